@@ -14,7 +14,7 @@ struct eviction {
     _Atomic int64_t closed;
 };
 
-static bool judge(struct client *c, void *ctx)
+static bool evict_if_disallowed(struct client *c, void *ctx)
 {
     struct eviction *eviction = ctx;
     if (eviction->closes(c))
@@ -24,7 +24,7 @@ static bool judge(struct client *c, void *ctx)
 
 static void on_loop(struct net_loop *l, void *ctx)
 {
-    client_each(l, judge, ctx);
+    client_each(l, evict_if_disallowed, ctx);
 }
 
 static void on_end(void *ctx)
@@ -36,7 +36,7 @@ static void on_end(void *ctx)
     free(eviction);
 }
 
-static void begin(const struct eviction *what)
+static void start_eviction(const struct eviction *what)
 {
     struct eviction *eviction = calloc(1, sizeof *eviction);
     if (eviction != NULL) {
@@ -50,10 +50,10 @@ static void begin(const struct eviction *what)
 
 void evict_excess(struct client_host *h)
 {
-    begin(&(struct eviction){.host = h,
-                             .closes = client_shed,
-                             .before = "Closed",
-                             .behind = "connections to fall within max_connections"});
+    start_eviction(&(struct eviction){.host = h,
+                                      .closes = client_shed,
+                                      .before = "Closed",
+                                      .behind = "connections to fall within max_connections"});
 }
 
 static bool close_unpinned(struct client *c)
@@ -66,10 +66,10 @@ static bool close_unpinned(struct client *c)
 
 void evict_unpinned(struct client_host *h)
 {
-    begin(&(struct eviction){.host = h,
-                             .closes = close_unpinned,
-                             .before = "Disconnect",
-                             .behind = "clients due to pinned certs reload"});
+    start_eviction(&(struct eviction){.host = h,
+                                      .closes = close_unpinned,
+                                      .before = "Disconnect",
+                                      .behind = "clients due to pinned certs reload"});
 }
 
 static bool check_token(struct client *c)
@@ -80,7 +80,7 @@ static bool check_token(struct client *c)
 
 void evict_withdrawn_keys(void *host)
 {
-    begin(&(struct eviction){.host = host, .closes = check_token});
+    start_eviction(&(struct eviction){.host = host, .closes = check_token});
 }
 
 /* ---- closing the newest connections of an account that exceeds its limit ---- */
@@ -103,7 +103,7 @@ static void free_newest(void *ctx)
     free(n);
 }
 
-static bool take_number(struct client *c, void *ctx)
+static bool collect_client_number(struct client *c, void *ctx)
 {
     struct newest *n = ctx;
     uint64_t number = client_number_in(c, n->account);
@@ -115,11 +115,11 @@ static bool take_number(struct client *c, void *ctx)
     return true;
 }
 
-static void take_numbers(struct net_loop *l, void *ctx)
+static void collect_client_numbers(struct net_loop *l, void *ctx)
 {
     struct newest *n = ctx;
     pthread_mutex_lock(&n->lock);
-    client_each(l, take_number, n);
+    client_each(l, collect_client_number, n);
     pthread_mutex_unlock(&n->lock);
 }
 
@@ -142,7 +142,7 @@ static int newest_first(const void *a, const void *b)
     return x > y ? -1 : x < y;
 }
 
-static void numbers_taken(void *ctx)
+static void on_numbers_collected(void *ctx)
 {
     struct newest *n = ctx;
     size_t going = n->excess < n->count ? n->excess : n->count;
@@ -176,7 +176,7 @@ void evict_account(struct client_host *h, const struct account *a)
         return;
     *n = (struct newest){.host = h, .account = a->id, .excess = (size_t)excess};
     pthread_mutex_init(&n->lock, NULL);
-    if (net_gather(h->loops, take_numbers, numbers_taken, n) < 0)
+    if (net_gather(h->loops, collect_client_numbers, on_numbers_collected, n) < 0)
         free_newest(n);
 }
 

@@ -22,7 +22,7 @@ static bool retire(struct client *c, void *ctx)
     return true;
 }
 
-static void ask_clients(struct net_loop *l, void *ctx)
+static void retire_loop_clients(struct net_loop *l, void *ctx)
 {
     client_each(l, retire, ctx);
 }
@@ -33,21 +33,21 @@ static void return_to_first_loop(void *ctx)
     net_post(&d->loops->loops[0], &d->asked);
 }
 
-static void ask_loops(void *ctx)
+static void poll_loops(void *ctx)
 {
     struct reply_drain *d = ctx;
     atomic_store(&d->expected, false);
-    if (net_gather(d->loops, ask_clients, return_to_first_loop, d) < 0)
+    if (net_gather(d->loops, retire_loop_clients, return_to_first_loop, d) < 0)
         finish(d);
 }
 
-static void on_asked(struct net_task *task, struct net_loop *l)
+static void on_loops_polled(struct net_task *task, struct net_loop *l)
 {
     struct reply_drain *d = CONTAINER_OF(task, struct reply_drain, asked);
     if (d->done == NULL)
         return;
     if (!atomic_load(&d->expected) || l->now >= d->deadline ||
-        !net_arm(l, &d->timer, l->now + POLL_NS, ask_loops, d))
+        !net_arm(l, &d->timer, l->now + POLL_NS, poll_loops, d))
         finish(d);
 }
 
@@ -56,11 +56,11 @@ void reply_drain_start(struct reply_drain *d, struct net_loops *loops, void (*do
     if (d->done != NULL)
         return;
     d->loops = loops;
-    d->asked.fn = on_asked;
+    d->asked.fn = on_loops_polled;
     d->deadline = loops->loops[0].now + DRAIN_MAX_NS;
     d->done = done;
     d->ctx = ctx;
-    ask_loops(d);
+    poll_loops(d);
 }
 
 void reply_drain_stop(struct reply_drain *d, struct net_loop *first)

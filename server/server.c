@@ -143,7 +143,8 @@ static void await_uploads(void *ctx)
     struct server *s = ctx;
     struct net_loop *l = &s->host.loops->loops[0];
     bool flushing = s->jetstream != NULL && js_node_is_flushing(s->jetstream);
-    bool escorts = s->jetstream != NULL && tier_service_has_escorts(js_view_options(s->jetstream)->tier);
+    bool escorts =
+        s->jetstream != NULL && tier_service_has_waiting_followers(js_view_options(s->jetstream)->tier);
     if ((flushing || escorts) && l->now < s->handover_deadline &&
         net_arm(l, &s->handover_poll, l->now + HANDOVER_POLL_NS, await_uploads, s))
         return;

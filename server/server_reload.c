@@ -36,7 +36,7 @@ static void jetstream_started(void *ctx, const char *failure)
 
 /* Applies the reloaded options to JetStream, and starts it if they enable it. If it cannot start, that is
  * logged and the server continues without it. */
-static void follow_jetstream(struct server *s)
+static void apply_jetstream_options(struct server *s)
 {
     char err[JETSTREAM_ERROR_MAX];
     bool on = s->options->jetstream.enabled;
@@ -231,8 +231,9 @@ static void apply_areas(struct server *s, unsigned areas)
 /* Builds the new settings and accounts, and returns true with jwt_accounts_lock held. On failure it returns
  * false with a message in `err`, and without the lock. The lock is taken after the settings are built, so
  * that JWT accounts can still be loaded while a slow OCSP responder is queried for a staple. */
-static bool make_snapshots(struct server *s, struct options *options, struct client_settings **settings,
-                           struct import_set **accounts, struct jwt_account_set **jwt_accounts, char *err)
+static bool build_settings_and_accounts(struct server *s, struct options *options,
+                                        struct client_settings **settings, struct import_set **accounts,
+                                        struct jwt_account_set **jwt_accounts, char *err)
 {
     struct settings_context ctx = {.identity = &s->identity,
                                    .port = server_port(s),
@@ -255,7 +256,7 @@ static bool make_snapshots(struct server *s, struct options *options, struct cli
 }
 
 /* Returns whether clients need no credentials, although the configuration names no user for them. */
-static bool is_open(struct server *s)
+static bool allows_anonymous_clients(struct server *s)
 {
     epoch_enter(&s->control);
     const struct accounts *t = accounts_now(&s->host.accounts);
@@ -291,13 +292,13 @@ bool server_reload(struct server *s, struct options *options, char *err)
         return false;
     }
     struct jwt_account_set *jwt_accounts;
-    if (!make_snapshots(s, options, &settings, &accounts, &jwt_accounts, err)) {
+    if (!build_settings_and_accounts(s, options, &settings, &accounts, &jwt_accounts, err)) {
         ocsp_commit(s->host.ocsp, NULL);
         ocsp_configure(s->host.ocsp, s->options);
         arena_free(arena);
         return false;
     }
-    bool was_open = is_open(s);
+    bool was_open = allows_anonymous_clients(s);
     /* Nothing fails from here on. The settings are published before the accounts, so that clients are
      * reauthorized under the new settings. */
     s->settings = settings;
@@ -323,10 +324,10 @@ bool server_reload(struct server *s, struct options *options, char *err)
         .ocsp = s->host.ocsp, .log = server_log(s), .fabric = s->fabric, .gateways = s->gateways};
     peer_tls_renew(&peers, settings_options(old), options);
     server_log_advice(s);
-    if (!was_open && is_open(s))
+    if (!was_open && allows_anonymous_clients(s))
         log_wrn(server_log(s), "The new configuration has no users%s: any client may connect now",
                 options_auth_required(options) ? " outside the system account" : "");
-    follow_jetstream(s);
+    apply_jetstream_options(s);
     apply_areas(s, diff->areas);
     if (old != s->first_settings && old != s->first_leaf_settings)
         settings_retire(old, &s->control);

@@ -27,7 +27,7 @@ static void host_port(const struct server *s, int port, char *buf, size_t size)
 
 /* Logs an accept error of the client listener. A lasting error is logged once, and an intermittent one at
  * most once a second. */
-static void on_trouble(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int sleep_ms, void *ctx)
 {
     struct server *s = ctx;
     char where[300], reason[ERRTEXT_MAX];
@@ -43,7 +43,8 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
         log_limited_key(server_log(s), LOG_ERR, SLICE_LIT("accept"), "Client Accept error: %s", reason);
 }
 
-const struct net_listener_handler server_client_listener = {.accepted = on_accepted, .trouble = on_trouble};
+const struct net_listener_handler server_client_listener = {.accepted = on_accepted,
+                                                            .trouble = on_accept_error};
 
 /* Puts the bound port, or client_advertise, into INFO. Returns NULL, or the error in client_advertise. */
 static const char *publish_port(struct server *s, int port)
@@ -174,7 +175,7 @@ static void run_monitor(struct net_task *task, struct net_loop *l)
 }
 
 /* Opens the WebSocket and MQTT listeners. Returns false if one fails, which has then logged the reason. */
-static bool listen_for_layers(struct server *s)
+static bool listen_for_websocket_and_mqtt(struct server *s)
 {
     int websocket = websocket_server_listen(s->websocket, s->options);
     if (websocket < 0)
@@ -235,7 +236,7 @@ static void run_start(struct net_task *task, struct net_loop *l)
     claims_start(s->claims);
     preloads_begin(&s->host, s->options);
     uint16_t port = 0;
-    if (!subscribed || !listen_for_layers(s) ||
+    if (!subscribed || !listen_for_websocket_and_mqtt(s) ||
         (!s->config.no_client_port && (port = listen_for_clients(s)) == 0)) {
         cannot_start(s);
         return;
@@ -258,7 +259,7 @@ static void run_failure(struct net_task *task, struct net_loop *l)
         cannot_start(s);
 }
 
-static void let_clients_in(void *ctx, const char *failure)
+static void post_listener_start(void *ctx, const char *failure)
 {
     struct server *s = ctx;
     if (failure != NULL)
@@ -273,7 +274,7 @@ void server_start(struct server *s)
     s->monitor_task = (struct control_task){.task = {.fn = run_monitor}, .server = s};
     net_post(&s->host.loops->loops[0], &s->monitor_task.task);
     if (s->jetstream != NULL)
-        js_node_start(s->jetstream, let_clients_in, s);
+        js_node_start(s->jetstream, post_listener_start, s);
     else
-        let_clients_in(s, NULL);
+        post_listener_start(s, NULL);
 }

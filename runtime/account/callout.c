@@ -46,7 +46,8 @@ static bool has(const slice *list, size_t count, slice one)
 
 /* In operator mode, stores the callout configuration from the JWT of account `bound` in *out. Returns false
  * if it has none. */
-static bool of_account(const struct accounts *t, const struct account *bound, struct callout_config *out)
+static bool get_account_callout(const struct accounts *t, const struct account *bound,
+                                struct callout_config *out)
 {
     const struct jwt *claims = bound == NULL ? NULL : accounts_claims(t, bound->name);
     if (claims == NULL || claims->account.callout.users.count == 0)
@@ -63,7 +64,7 @@ static bool of_account(const struct accounts *t, const struct account *bound, st
 }
 
 /* Returns whether the user is in the list of users that bypass the callout. An empty name never matches. */
-static bool is_spared(const slice *names, size_t count, slice name)
+static bool bypasses_callout(const slice *names, size_t count, slice name)
 {
     return name.len > 0 && has(names, count, name);
 }
@@ -73,7 +74,7 @@ bool callout_applies(const struct accounts *t, const struct account *bound, slic
 {
     const struct callout_config *c = accounts_callout(t);
     if (accounts_trust(t) != NULL)
-        return of_account(t, bound, out) && !is_spared(out->users, out->user_count, name);
+        return get_account_callout(t, bound, out) && !bypasses_callout(out->users, out->user_count, name);
     if (c == NULL)
         return false;
     *out = *c;
@@ -82,7 +83,7 @@ bool callout_applies(const struct accounts *t, const struct account *bound, slic
     if (bound != NULL && bound != accounts_global(t) && c->account_count > 0 &&
         !has(c->accounts, c->account_count, bound->name))
         return false;
-    return !is_spared(c->users, c->user_count, name);
+    return !bypasses_callout(c->users, c->user_count, name);
 }
 
 bool callout_is_service(const struct accounts *t, const struct account *bound, slice name)
@@ -90,8 +91,8 @@ bool callout_is_service(const struct accounts *t, const struct account *bound, s
     struct callout_config own;
     const struct callout_config *c = accounts_callout(t);
     if (accounts_trust(t) != NULL)
-        return of_account(t, bound, &own) && is_spared(own.users, own.user_count, name);
-    return c != NULL && is_spared(c->users, c->user_count, name) &&
+        return get_account_callout(t, bound, &own) && bypasses_callout(own.users, own.user_count, name);
+    return c != NULL && bypasses_callout(c->users, c->user_count, name) &&
            slice_eq(bound->name, c->account.len > 0 ? c->account : SLICE_LIT(ACCOUNT_GLOBAL));
 }
 
@@ -268,9 +269,10 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
 
 /* Decides the login in operator mode: the user must belong to the service's account, or to an account that
  * the service may assign. */
-static enum login_verdict judge_claimed(struct callout_answer *a, const struct callout_asked *asked,
-                                        const struct accounts *t, struct login *out, struct account **account,
-                                        struct permissions **perms, char wanted[CODEC_NKEY_PUBLIC + 1])
+static enum login_verdict judge_in_operator_mode(struct callout_answer *a, const struct callout_asked *asked,
+                                                 const struct accounts *t, struct login *out,
+                                                 struct account **account, struct permissions **perms,
+                                                 char wanted[CODEC_NKEY_PUBLIC + 1])
 {
     const struct callout_config *c = asked->config;
     char note[LOGIN_NOTE_MAX] = "";
@@ -313,8 +315,9 @@ enum login_verdict callout_judge(struct callout_answer *a, const struct callout_
         fail(a, "proxy connection required");
         return LOGIN_NO_PROXY;
     }
-    enum login_verdict v = asked->operator_mode ? judge_claimed(a, asked, t, out, account, perms, wanted)
-                                                : judge_configured(a, asked, t, left, out, account, perms);
+    enum login_verdict v = asked->operator_mode
+                               ? judge_in_operator_mode(a, asked, t, out, account, perms, wanted)
+                               : judge_configured(a, asked, t, left, out, account, perms);
     out->called_out = v == LOGIN_OK;
     return v;
 }

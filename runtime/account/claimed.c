@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 /* Notes a time at which the accounts must be described again, unless it has passed. */
-static void changes_at(struct claimed_world *w, int64_t time)
+static void note_next_change(struct claimed_world *w, int64_t time)
 {
     if (time > w->now && (w->next == 0 || time < w->next))
         w->next = time;
@@ -21,7 +21,7 @@ static int64_t clamp(int64_t n)
     return n < -1 ? 0 : n > INT32_MAX ? INT32_MAX : n;
 }
 
-static int64_t or_none(int64_t n)
+static int64_t positive_or_unlimited(int64_t n)
 {
     return n > 0 ? n : -1;
 }
@@ -49,7 +49,7 @@ static bool has_jetstream(const struct claim_account_limits *l)
     return has;
 }
 
-static void take_limits(const struct account_claims *a, struct account_config *out)
+static void convert_limits(const struct account_claims *a, struct account_config *out)
 {
     const struct claim_account_limits *l = &a->limits;
     const struct claim_jetstream *js = jetstream_of(l);
@@ -61,11 +61,11 @@ static void take_limits(const struct account_claims *a, struct account_config *o
         .enabled = has_jetstream(l),
         .max_memory = js->memory,
         .max_storage = js->disk,
-        .max_streams = or_none(js->streams),
-        .max_consumers = or_none(js->consumers),
-        .max_ack_pending = or_none(js->max_ack_pending),
-        .memory_max_stream_bytes = or_none(js->memory_max_stream),
-        .storage_max_stream_bytes = or_none(js->disk_max_stream),
+        .max_streams = positive_or_unlimited(js->streams),
+        .max_consumers = positive_or_unlimited(js->consumers),
+        .max_ack_pending = positive_or_unlimited(js->max_ack_pending),
+        .memory_max_stream_bytes = positive_or_unlimited(js->memory_max_stream),
+        .storage_max_stream_bytes = positive_or_unlimited(js->disk_max_stream),
         .max_bytes_required = js->max_bytes_required,
         .owner_traffic = slice_eq_str(a->cluster_traffic, "owner"),
         .tiered = l->tier_count > 0 ? l : NULL,
@@ -81,7 +81,8 @@ static enum share_response response_of(slice type)
                                            : SHARE_SINGLETON;
 }
 
-static bool take_exports(struct claimed_world *w, const struct account_claims *a, struct account_config *out)
+static bool convert_exports(struct claimed_world *w, const struct account_claims *a,
+                            struct account_config *out)
 {
     const struct claim_export *e = a->exports.items;
     struct export_config *to = arena_array(w->arena, a->exports.count, sizeof *to);
@@ -131,8 +132,8 @@ static bool is_signer(const struct jwt *account, slice key)
     return slice_eq(account->subject, key);
 }
 
-static bool activates(const struct jwt *t, const struct jwt *exporter, const struct claim_import *im,
-                      slice subject, slice importer, int64_t now)
+static bool is_valid_activation(const struct jwt *t, const struct jwt *exporter,
+                                const struct claim_import *im, slice subject, slice importer, int64_t now)
 {
     slice owner = t->activation.issuer_account.len > 0 ? t->activation.issuer_account : t->issuer;
     const struct claim_export *e = export_of(&exporter->account, im->type, subject);
@@ -147,9 +148,9 @@ static bool is_activated(struct claimed_world *w, const struct jwt *importer, si
     const struct claim_import *im = (const struct claim_import *)importer->account.imports.items + i;
     const struct jwt *exporter = im->token.len == 0 ? NULL : w->find(w->ctx, im->account);
     const struct jwt *t = exporter == NULL ? NULL : jwt_activation(importer, i);
-    bool ok = t != NULL && activates(t, exporter, im, subject, importer->subject, w->now);
+    bool ok = t != NULL && is_valid_activation(t, exporter, im, subject, importer->subject, w->now);
     if (t != NULL)
-        changes_at(w, ok ? t->expires : t->not_before);
+        note_next_change(w, ok ? t->expires : t->not_before);
     return ok;
 }
 
@@ -157,7 +158,7 @@ static bool is_activated(struct claimed_world *w, const struct jwt *importer, si
 
 /* Converts one import. The deprecated field im->to is a prefix for a stream import, and the exporter's
  * subject for a service import. */
-static void take_import(const struct claim_import *im, struct import_config *to)
+static void convert_import(const struct claim_import *im, struct import_config *to)
 {
     bool service = im->type == CLAIM_SERVICE;
     *to = (struct import_config){.service = service,
@@ -174,13 +175,13 @@ static void take_import(const struct claim_import *im, struct import_config *to)
     }
 }
 
-static bool take_imports(struct claimed_world *w, const struct jwt *t, struct account_config *out)
+static bool convert_imports(struct claimed_world *w, const struct jwt *t, struct account_config *out)
 {
     const struct claim_import *im = t->account.imports.items;
     size_t count = t->account.imports.count;
     struct import_config *to = arena_array(w->arena, count, sizeof *to);
     for (size_t i = 0; to != NULL && i < count; i++) {
-        take_import(&im[i], &to[i]);
+        convert_import(&im[i], &to[i]);
         to[i].activated = is_activated(w, t, i, to[i].subject);
     }
     out->imports = to;
@@ -190,7 +191,7 @@ static bool take_imports(struct claimed_world *w, const struct jwt *t, struct ac
 
 /* ---- mappings ---- */
 
-static bool take_mapping(struct claimed_world *w, const struct claim_mapping *m, struct mapping_config *to)
+static bool convert_mapping(struct claimed_world *w, const struct claim_mapping *m, struct mapping_config *to)
 {
     const struct claim_target *t = m->targets.items;
     struct mapping_destination *list = arena_array(w->arena, m->targets.count, sizeof *list);
@@ -205,14 +206,15 @@ static bool take_mapping(struct claimed_world *w, const struct claim_mapping *m,
 }
 
 /* Converts the mappings and skips the invalid ones. Returns false on allocation failure. */
-static bool take_mappings(struct claimed_world *w, const struct account_claims *a, struct account_config *out)
+static bool convert_mappings(struct claimed_world *w, const struct account_claims *a,
+                             struct account_config *out)
 {
     char err[MAPPING_ERROR_MAX];
     struct mapping_config *to = arena_array(w->arena, a->mapping_count, sizeof *to);
     if (to == NULL)
         return false;
     for (size_t i = 0; i < a->mapping_count; i++) {
-        if (!take_mapping(w, &a->mappings[i], &to[out->mapping_count]))
+        if (!convert_mapping(w, &a->mappings[i], &to[out->mapping_count]))
             return false;
         out->mapping_count += mapping_check(&to[out->mapping_count], err, sizeof err);
     }
@@ -227,7 +229,7 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX])
     bool ok = w.arena != NULL;
     snprintf(err, MAPPING_ERROR_MAX, "out of memory");
     for (size_t i = 0; ok && i < t->account.mapping_count; i++)
-        ok = take_mapping(&w, &t->account.mappings[i], &m) && mapping_check(&m, err, MAPPING_ERROR_MAX);
+        ok = convert_mapping(&w, &t->account.mappings[i], &m) && mapping_check(&m, err, MAPPING_ERROR_MAX);
     arena_free(w.arena);
     return ok;
 }
@@ -235,7 +237,7 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX])
 bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_config *out)
 {
     *out = (struct account_config){.name = t->subject, .nkey = t->subject, .claims = t};
-    take_limits(&t->account, out);
+    convert_limits(&t->account, out);
     if (t->account.has_trace && codec_subject_is_destination(t->account.trace.destination)) {
         int64_t sampling = t->account.trace.sampling;
         out->trace_dest = t->account.trace.destination;
@@ -244,10 +246,11 @@ bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_conf
     /* The streams and consumers of an expired account go on, so it must not share subjects until its renewal.
      */
     if (t->expires > 0 && t->expires <= w->now)
-        return take_mappings(w, &t->account, out);
+        return convert_mappings(w, &t->account, out);
     if (t->account.exports.count + t->account.imports.count > 0)
-        changes_at(w, t->expires);
-    return take_exports(w, &t->account, out) && take_imports(w, t, out) && take_mappings(w, &t->account, out);
+        note_next_change(w, t->expires);
+    return convert_exports(w, &t->account, out) && convert_imports(w, t, out) &&
+           convert_mappings(w, &t->account, out);
 }
 
 /* ---- permissions ---- */

@@ -175,8 +175,8 @@ static int by_subject(const void *x, const void *y)
 
 /* Appends the grants' subjects of these parts to the list, and `more` unless it is empty. The new entries are
  * sorted, and distinct. */
-static void extend(struct permission_list *list, const struct grant *grants, size_t count, unsigned parts,
-                   slice more, struct arena *arena)
+static void append_grant_subjects(struct permission_list *list, const struct grant *grants, size_t count,
+                                  unsigned parts, slice more, struct arena *arena)
 {
     struct permission_entry *all = arena_array(arena, list->count + count * ROWS + 1, sizeof *all);
     size_t n = list->count, kept = n;
@@ -214,12 +214,12 @@ bool grants_expand(const struct grant *grants, size_t count, struct permissions_
                    struct arena *arena)
 {
     assert(count > 0 && !p->has_grants);
-    extend(&p->publish.allow, grants, count, ~(unsigned)(OFFER | INBOX), SLICE_LIT("$SYS.REQ.USER.INFO"),
-           arena);
-    extend(&p->subscribe.allow, grants, count, OFFER | INBOX, SLICE_EMPTY, arena);
+    append_grant_subjects(&p->publish.allow, grants, count, ~(unsigned)(OFFER | INBOX),
+                          SLICE_LIT("$SYS.REQ.USER.INFO"), arena);
+    append_grant_subjects(&p->subscribe.allow, grants, count, OFFER | INBOX, SLICE_EMPTY, arena);
     p->shares_inbox = !grants_has_own_inbox(p);
     if (p->shares_inbox)
-        extend(&p->subscribe.allow, grants, 0, 0, SLICE_LIT("_INBOX.>"), arena);
+        append_grant_subjects(&p->subscribe.allow, grants, 0, 0, SLICE_LIT("_INBOX.>"), arena);
     for (size_t i = 0; i < count; i++)
         p->responses |= grants[i].kind == GRANT_OFFER_SERVICE;
     p->has_grants = true;

@@ -117,7 +117,7 @@ static void expire_at(struct login *l, int64_t at, bool of_account)
     }
 }
 
-static enum login_verdict check_place(const struct judge *j, struct login *out)
+static enum login_verdict check_address_and_times(const struct judge *j, struct login *out)
 {
     int64_t left;
     if (!restriction_allows_address(&j->limits->sources, j->ask->address)) {
@@ -187,7 +187,7 @@ static enum login_verdict judge(struct judge *j, struct login *out)
         v = find_signer(j);
     if (v == LOGIN_OK)
         v = check_against_account(j);
-    return v == LOGIN_OK ? check_place(j, out) : v;
+    return v == LOGIN_OK ? check_address_and_times(j, out) : v;
 }
 
 /* Applies the checks and the times of a login to the JWT that a callout user presented, if there is one. */

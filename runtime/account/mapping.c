@@ -42,7 +42,7 @@ static bool is_listed(const struct mapping_config *m, size_t before, slice subje
 }
 
 /* Returns the total weight of the destinations up to index `last` that have the same cluster as that one. */
-static int weight_with(const struct mapping_config *m, size_t last)
+static int cluster_weight_up_to(const struct mapping_config *m, size_t last)
 {
     int sum = 0;
     for (size_t i = 0; i <= last; i++) {
@@ -67,7 +67,7 @@ bool mapping_check(const struct mapping_config *m, char *err, size_t err_size)
         }
         if (d->weight < 0 || d->weight > 100)
             return fail(err, err_size, "individual weights need to be <= 100");
-        if (weight_with(m, i) > 100)
+        if (cluster_weight_up_to(m, i) > 100)
             return fail(err, err_size, "total weight needs to be <= 100");
         if (!transform_check(m->source, d->subject, err, err_size))
             return false;
@@ -83,7 +83,7 @@ static int by_weight(const void *a, const void *b)
 }
 
 /* Returns a transform that maps the source to itself, for the weight that the destinations leave over. */
-static struct transform *to_itself(slice source, char *err, size_t err_size)
+static struct transform *identity_transform(slice source, char *err, size_t err_size)
 {
     size_t room = source.len * 12; /* a `*` becomes `$` and a number */
     uint8_t *text = malloc(room);
@@ -127,7 +127,7 @@ static bool build(struct mapping *m, const struct mapping_config *c, slice clust
         sum += d->weight;
     }
     if (sum < 100 && !is_listed(c, c->count, c->source)) {
-        struct transform *t = to_itself(c->source, err, err_size);
+        struct transform *t = identity_transform(c->source, err, err_size);
         if (t == NULL)
             return false;
         m->to[m->count++] = (struct destination){t, 100 - sum};
@@ -148,7 +148,7 @@ static void clear(struct mapping *m)
 
 /* Returns the slot for a mapping: the cleared slot of an earlier mapping with the same source, or a new one
  * at the end. */
-static struct mapping *place(struct account_mappings *all, slice source)
+static struct mapping *slot_for_source(struct account_mappings *all, slice source)
 {
     for (size_t i = 0; i < all->count; i++) {
         if (slice_eq(all->list[i].source, source)) {
@@ -172,7 +172,7 @@ struct account_mappings *account_mappings_new(const struct mapping_config *list,
     }
     uint8_t *text = (uint8_t *)&all->list[count];
     for (size_t i = 0; i < count; i++) {
-        struct mapping *m = place(all, list[i].source);
+        struct mapping *m = slot_for_source(all, list[i].source);
         m->source = slice_make(text, list[i].source.len);
         memcpy(text, list[i].source.ptr, list[i].source.len);
         text += list[i].source.len;
@@ -198,8 +198,8 @@ slice account_mappings_source(const struct account_mappings *all, size_t i)
     return all != NULL && i < all->count ? all->list[i].source : SLICE_EMPTY;
 }
 
-static enum mapping_result take_one(const struct mapping *m, slice subject, uint64_t random,
-                                    struct codec_out *out)
+static enum mapping_result apply_random_destination(const struct mapping *m, slice subject, uint64_t random,
+                                                    struct codec_out *out)
 {
     int chance = (int)((random >> 32) * 100 >> 32);
     for (size_t i = 0; i < m->count; i++) {
@@ -224,7 +224,7 @@ enum mapping_result account_mappings_apply(const struct account_mappings *all, s
                                            struct codec_out *out)
 {
     const struct mapping *m = mapping_for(all, subject);
-    return m == NULL ? MAPPING_NONE : take_one(m, subject, random, out);
+    return m == NULL ? MAPPING_NONE : apply_random_destination(m, subject, random, out);
 }
 
 enum mapping_kind account_mappings_kind(const struct account_mappings *all, slice subject)

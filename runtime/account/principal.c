@@ -205,7 +205,7 @@ static void on_last_second(void *ctx)
 }
 
 /* The expiry is Unix time, but the timer is monotonic: a wall clock that jumps later does not move it. */
-static bool arm(struct principal_login *l, struct net_loop *loop, struct env *env)
+static bool arm_expiry_timer(struct principal_login *l, struct net_loop *loop, struct env *env)
 {
     if (l->login.expires == 0 || l->login.expires > INT64_MAX / (2 * NS_PER_SECOND))
         return true; /* The login never expires, or not in the lifetime of this process. */
@@ -229,7 +229,7 @@ bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *
     *p->login =
         (struct principal_login){.login = *login, .principal = p, .conn = c, .expired = expired, .ctx = ctx};
     *login = (struct login){.user = NULL};
-    return arm(p->login, c->loop, env);
+    return arm_expiry_timer(p->login, c->loop, env);
 }
 
 /* ---- review ---- */

@@ -9,7 +9,8 @@
 #include <stdlib.h>
 
 /* The export of that very subject, else the first that covers it. */
-static const struct share_export *covering(const struct share_export *list, size_t count, slice subject)
+static const struct share_export *find_covering_export(const struct share_export *list, size_t count,
+                                                       slice subject)
 {
     const struct share_export *wider = NULL;
     for (size_t i = 0; i < count; i++) {
@@ -23,7 +24,7 @@ static const struct share_export *covering(const struct share_export *list, size
 
 const struct share_export *share_service(const struct share *exporter, slice subject)
 {
-    return covering(exporter->service_exports, exporter->service_export_count, subject);
+    return find_covering_export(exporter->service_exports, exporter->service_export_count, subject);
 }
 
 static bool has_token(slice subject, size_t position, slice want)
@@ -40,7 +41,7 @@ bool share_permits(const struct share *exporter, bool service, slice subject, sl
 {
     const struct share_export *e =
         service ? share_service(exporter, subject)
-                : covering(exporter->stream_exports, exporter->stream_export_count, subject);
+                : find_covering_export(exporter->stream_exports, exporter->stream_export_count, subject);
     if (e == NULL || e->closed)
         return false;
     /* The exported pattern itself is refused, because it has a wildcard in place of the importer's name. */

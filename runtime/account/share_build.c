@@ -61,7 +61,7 @@ static struct share *find(struct builder *b, slice name)
 
 /* Appends the configured importers to the export's approved accounts, and reports those that do not exist.
  * Returns false on allocation failure. */
-static bool approve(struct builder *b, struct share_export *e, const struct export_config *c)
+static bool add_approved_accounts(struct builder *b, struct share_export *e, const struct export_config *c)
 {
     slice *names = arena_array(b->arena, e->approved_count + c->account_count, sizeof *names);
     size_t n = e->approved_count;
@@ -95,7 +95,7 @@ static bool is_star_at(slice subject, int64_t position)
 
 /* Returns the existing export of this subject, or a new slot. A second export of one subject adds to the
  * first. */
-static struct share_export *export_place(struct share_export *list, size_t *count, slice subject)
+static struct share_export *find_or_add_export(struct share_export *list, size_t *count, slice subject)
 {
     for (size_t i = 0; i < *count; i++) {
         if (slice_eq(list[i].subject, subject))
@@ -112,8 +112,8 @@ static const char *latency_fault(const struct share *s, const struct share_expor
     return e->response != SHARE_SINGLETON ? "bad service response type" : NULL;
 }
 
-static void measure(struct builder *b, const struct share *s, struct share_export *e,
-                    const struct export_config *c)
+static void enable_latency_tracking(struct builder *b, const struct share *s, struct share_export *e,
+                                    const struct export_config *c)
 {
     const char *why = latency_fault(s, e, c);
     if (b->cfg->system.len == 0) {
@@ -131,11 +131,11 @@ static void measure(struct builder *b, const struct share *s, struct share_expor
 
 static void add_export(struct builder *b, struct share *s, const struct export_config *c)
 {
-    struct share_export *e = c->service
-                                 ? export_place(s->service_exports, &s->service_export_count, c->subject)
-                                 : export_place(s->stream_exports, &s->stream_export_count, c->subject);
+    struct share_export *e =
+        c->service ? find_or_add_export(s->service_exports, &s->service_export_count, c->subject)
+                   : find_or_add_export(s->stream_exports, &s->stream_export_count, c->subject);
     e->subject = arena_copy(b->arena, c->subject);
-    if (!approve(b, e, c))
+    if (!add_approved_accounts(b, e, c))
         return;
     if (c->token_position != 0 && !is_star_at(c->subject, c->token_position)) {
         fault(b, "Error adding %s export %s: sublist: invalid subject", c->service ? "service" : "stream",
@@ -151,7 +151,7 @@ static void add_export(struct builder *b, struct share *s, const struct export_c
     e->threshold = c->threshold > 0 ? duration_clamp(c->threshold) : SHARE_THRESHOLD_NS;
     e->allow_trace = e->allow_trace || c->allow_trace;
     if (c->latency)
-        measure(b, s, e, c);
+        enable_latency_tracking(b, s, e, c);
 }
 
 /* ---- cycles ---- */
@@ -456,8 +456,8 @@ static void export_system(struct builder *b, struct share *system)
 
 /* An account without JetStream may import another account's API. The system account must then not also reply
  * that JetStream is not enabled. */
-static bool borrows_jetstream(const struct share *s, const struct account_config *c,
-                              const struct share *system)
+static bool imports_jetstream_api(const struct share *s, const struct account_config *c,
+                                  const struct share *system)
 {
     for (size_t i = 0; !c->jetstream.enabled && i < s->service_count; i++) {
         if (s->services[i].exporter != system &&
@@ -496,13 +496,13 @@ static void import_system(struct builder *b, struct share *s, const struct accou
     }
     const struct import_config api = {.subject = SLICE_LIT(JETSTREAM_API), .share = true};
     if (b->cfg->jetstream_elsewhere && s != system && find_service(s, system, api.subject) == NULL &&
-        !borrows_jetstream(s, config, system))
+        !imports_jetstream_api(s, config, system))
         add_service(b, s, system, &api, api.subject);
 }
 
 /* ---- building the table ---- */
 
-static bool make_room(struct builder *b, struct share *s, const struct account_config *c)
+static bool allocate_share(struct builder *b, struct share *s, const struct account_config *c)
 {
     size_t services = b->cfg->services && slice_eq(c->name, b->cfg->system) ? SYSTEM_EXPORTS : 0;
     for (size_t i = 0; i < c->export_count; i++)
@@ -527,7 +527,7 @@ static void map_account(struct builder *b, struct share *s, const struct account
         fault(b, "Error adding mapping for account %s: %s", quoted(b, c->name), err);
 }
 
-static void each_export(struct builder *b, bool service)
+static void add_all_exports(struct builder *b, bool service)
 {
     for (size_t i = 0; i < b->cfg->count; i++) {
         const struct account_config *c = &b->cfg->accounts[i];
@@ -538,7 +538,7 @@ static void each_export(struct builder *b, bool service)
     }
 }
 
-static void each_import(struct builder *b, bool service)
+static void add_all_imports(struct builder *b, bool service)
 {
     for (size_t i = 0; i < b->cfg->count; i++) {
         const struct account_config *c = &b->cfg->accounts[i];
@@ -561,19 +561,19 @@ static void build(struct builder *b)
     if (arena_failed(b->arena) || !name_index_init(&b->names, b->cfg->count, b->cfg->seed))
         return;
     for (; t->count < b->cfg->count; t->count++) {
-        if (!make_room(b, &t->shares[t->count], &b->cfg->accounts[t->count]))
+        if (!allocate_share(b, &t->shares[t->count], &b->cfg->accounts[t->count]))
             return;
         name_index_put(&b->names, t->shares[t->count].name, t->count);
     }
     for (size_t i = 0; i < t->count; i++)
         map_account(b, &t->shares[i], &b->cfg->accounts[i]);
-    each_export(b, false);
-    each_export(b, true);
+    add_all_exports(b, false);
+    add_all_exports(b, true);
     struct share *system = b->cfg->services ? find(b, b->cfg->system) : NULL;
     if (system != NULL)
         export_system(b, system);
-    each_import(b, false);
-    each_import(b, true);
+    add_all_imports(b, false);
+    add_all_imports(b, true);
     for (size_t i = 0; system != NULL && i < t->count; i++)
         import_system(b, &t->shares[i], &b->cfg->accounts[i], system);
 }

@@ -46,7 +46,7 @@ static bool close_oldest(struct budgeted_disk *d, size_t most, unsigned ticks)
     bool found = f != NULL && d->held > most && d->tick - f->used >= ticks;
     if (found) {
         ring_remove(&f->place);
-        inner = lasting_give_up(f);
+        inner = lasting_detach_descriptor(f);
         hash = f->link.hash;
     }
     pthread_mutex_unlock(&d->lock);
@@ -75,7 +75,7 @@ static bool halve_budget(struct budgeted_disk *d)
 /* Returns true if a call has failed for lack of descriptors and should be retried. It closes descriptors, or
  * else pauses, because other threads hold some only during an fsync. After PAUSES_MAX pauses, no thread
  * pauses again until a call has succeeded. */
-static bool made_room(struct budgeted_disk *d, int rc)
+static bool should_retry_after_emfile(struct budgeted_disk *d, int rc)
 {
     if (rc >= 0)
         atomic_store(&d->pauses, 0);
@@ -93,12 +93,12 @@ static bool made_room(struct budgeted_disk *d, int rc)
 
 static int open_inner(struct disk *d, const char *path, int flags, struct disk_file **out)
 {
-    if (fence_bars(disk_fence(d), path, false))
+    if (fence_blocks_path(disk_fence(d), path, false))
         return -ESTALE;
     int rc;
     do
         rc = disk_open(descriptors_inner(d), path, flags, out);
-    while (made_room(disk_of(d), rc));
+    while (should_retry_after_emfile(disk_of(d), rc));
     return rc;
 }
 
@@ -200,7 +200,7 @@ static int lasting_close(struct disk_file *file)
     assert(f->calls == 0);
     if (f->inner != NULL)
         ring_remove(&f->place);
-    struct disk_file *inner = f->inner != NULL ? lasting_give_up(f) : NULL;
+    struct disk_file *inner = f->inner != NULL ? lasting_detach_descriptor(f) : NULL;
     int rc = f->error;
     f->closed = true;
     lasting_release(f);
@@ -330,7 +330,7 @@ struct move {
 /* A table_sweep callback. Returns true for a file that the rename does not affect. Any other file gets its
  * new path and joins the move's list. On allocation failure it gets an empty path, so that its writes and its
  * next fsync fail. */
-static bool stays(void *ctx, struct table_link *link)
+static bool update_path_if_moved(void *ctx, struct table_link *link)
 {
     struct move *m = ctx;
     struct lasting_file *f = CONTAINER_OF(link, struct lasting_file, link);
@@ -360,10 +360,10 @@ static void note_moved(struct budgeted_disk *d, const char *from, const char *to
     pthread_mutex_lock(&d->lock);
     for (struct lasting_file *f; (f = lasting_next(d, from, NULL)) != NULL;) {
         table_remove(&d->files, &f->link);
-        (void)stays(&m, &f->link);
+        (void)update_path_if_moved(&m, &f->link);
     }
     if (m.first == NULL)
-        table_sweep(&d->files, stays, &m);
+        table_sweep(&d->files, update_path_if_moved, &m);
     for (struct lasting_file *f = m.first; f != NULL; f = f->moved)
         table_add(&d->files, &f->link, table_hash(&d->files, slice_str(f->path)));
     pthread_mutex_unlock(&d->lock);
@@ -371,7 +371,7 @@ static void note_moved(struct budgeted_disk *d, const char *from, const char *to
 
 static int budgeted_rename(struct disk *disk, const char *from, const char *to)
 {
-    if (fence_bars(disk_fence(disk), from, true))
+    if (fence_blocks_path(disk_fence(disk), from, true))
         return -ESTALE;
     struct budgeted_disk *d = disk_of(disk);
     struct disk_stat st;
@@ -392,7 +392,7 @@ static int budgeted_rename(struct disk *disk, const char *from, const char *to)
 
 static int budgeted_unlink(struct disk *disk, const char *path)
 {
-    if (fence_bars(disk_fence(disk), path, true))
+    if (fence_blocks_path(disk_fence(disk), path, true))
         return -ESTALE;
     struct budgeted_disk *d = disk_of(disk);
     if (!is_lasting(d, path))
@@ -410,29 +410,29 @@ static int budgeted_unlink(struct disk *disk, const char *path)
 
 static int budgeted_list(struct disk *d, const char *path, disk_list_fn fn, void *ctx)
 {
-    if (fence_bars(disk_fence(d), path, false))
+    if (fence_blocks_path(disk_fence(d), path, false))
         return -ESTALE;
     int rc;
     do
         rc = disk_list(descriptors_inner(d), path, fn, ctx);
-    while (made_room(disk_of(d), rc));
+    while (should_retry_after_emfile(disk_of(d), rc));
     return rc;
 }
 
 static int budgeted_sync_dir(struct disk *d, const char *path)
 {
-    if (fence_bars(disk_fence(d), path, false))
+    if (fence_blocks_path(disk_fence(d), path, false))
         return -ESTALE;
     int rc;
     do
         rc = disk_sync_dir(descriptors_inner(d), path);
-    while (made_room(disk_of(d), rc));
+    while (should_retry_after_emfile(disk_of(d), rc));
     return rc;
 }
 
 static int budgeted_stat(struct disk *d, const char *path, struct disk_stat *out)
 {
-    if (fence_bars(disk_fence(d), path, false))
+    if (fence_blocks_path(disk_fence(d), path, false))
         return -ESTALE;
     return disk_stat(descriptors_inner(d), path, out);
 }
@@ -444,14 +444,14 @@ static bool budgeted_is_link(struct disk *d, const char *path)
 
 static int budgeted_mkdir(struct disk *d, const char *path)
 {
-    if (fence_bars(disk_fence(d), path, true))
+    if (fence_blocks_path(disk_fence(d), path, true))
         return -ESTALE;
     return disk_mkdir(descriptors_inner(d), path);
 }
 
 static int budgeted_rmdir(struct disk *d, const char *path)
 {
-    if (fence_bars(disk_fence(d), path, true))
+    if (fence_blocks_path(disk_fence(d), path, true))
         return -ESTALE;
     return disk_rmdir(descriptors_inner(d), path);
 }

@@ -53,7 +53,7 @@ static void wake_if_due(struct budgeted_disk *d)
         d->wake(d->wake_ctx);
 }
 
-struct disk_file *lasting_give_up(struct lasting_file *f)
+struct disk_file *lasting_detach_descriptor(struct lasting_file *f)
 {
     struct budgeted_disk *d = f->disk;
     struct disk_file *inner = f->inner;

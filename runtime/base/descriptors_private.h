@@ -88,7 +88,7 @@ static inline void ring_append(struct ring *ring, struct ring *r)
 struct lasting_file *lasting_next(struct budgeted_disk *, const char *path, struct lasting_file *after);
 /* Takes `inner` from a file that is not in `idle`, and keeps it if it awaits an fsync. Returns a descriptor
  * for the caller to close, or NULL. */
-struct disk_file *lasting_give_up(struct lasting_file *);
+struct disk_file *lasting_detach_descriptor(struct lasting_file *);
 /* Frees the file if it is closed and has no kept descriptor, running fsync or unreported error. */
 void lasting_release(struct lasting_file *);
 

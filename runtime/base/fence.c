@@ -32,7 +32,7 @@ bool fence_is_closed(const struct fence *f)
     return f != NULL && atomic_load_explicit(&f->closed, memory_order_relaxed);
 }
 
-bool fence_bars(struct fence *f, const char *path, bool check)
+bool fence_blocks_path(struct fence *f, const char *path, bool check)
 {
     size_t len = f != NULL && (check || fence_is_closed(f)) ? atomic_load(&f->dir_len) : 0;
     if (len == 0 || strncmp(path, f->sentinel, len) != 0 || (path[len] != '/' && path[len] != '\0'))

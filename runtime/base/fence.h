@@ -34,6 +34,6 @@ int fence_check(struct fence *);
 bool fence_is_closed(const struct fence *);
 /* Returns whether the path lies in the directory and the fence is closed, after a new check if `check` is
  * set. */
-bool fence_bars(struct fence *, const char *path, bool check);
+bool fence_blocks_path(struct fence *, const char *path, bool check);
 
 #endif

@@ -21,8 +21,8 @@ static bool is_muted(const struct log_patience *p, const struct log_line *line)
     return p->muted_for > 0 && since >= 0 && since < p->muted_for;
 }
 
-bool log_patiently(struct log_patience *p, const struct log_line *line, struct log_sink *sink,
-                   bool (*send)(struct log_sink *sink, const struct log_line *line), const char *who)
+bool log_send_or_drop(struct log_patience *p, const struct log_line *line, struct log_sink *sink,
+                      bool (*send)(struct log_sink *sink, const struct log_line *line), const char *who)
 {
     bool ok = !is_muted(p, line);
     int64_t start = log_patience_now();

@@ -21,8 +21,8 @@ struct log_patience {
 
 /* Writes a line with one call of `send`, which must have a timeout, or drops it while the sink is muted.
  * Returns false if the line is lost. `who` names the reader in the warning about dropped lines. */
-bool log_patiently(struct log_patience *p, const struct log_line *line, struct log_sink *sink,
-                   bool (*send)(struct log_sink *sink, const struct log_line *line), const char *who);
+bool log_send_or_drop(struct log_patience *p, const struct log_line *line, struct log_sink *sink,
+                      bool (*send)(struct log_sink *sink, const struct log_line *line), const char *who);
 
 /* Returns the monotonic time in ns. */
 int64_t log_patience_now(void);

@@ -45,7 +45,7 @@ static size_t size_of(const struct item *item)
 /* ---- the thread ---- */
 
 /* Returns false if a line was lost. */
-static bool carry_out(struct log_queue *q, const struct item *item)
+static bool process_item(struct log_queue *q, const struct item *item)
 {
     switch (item->kind) {
     case ITEM_LINE:
@@ -69,7 +69,7 @@ static void report_dropped(struct log_queue *q, const struct item *item)
     q->sink->write(q->sink, &note);
 }
 
-static void *serve(void *ctx)
+static void *writer_thread_main(void *ctx)
 {
     use_c_locale();
     thread_set_name("midge-log");
@@ -83,7 +83,7 @@ static void *serve(void *ctx)
             continue;
         }
         pthread_mutex_unlock(&q->lock);
-        bool written = carry_out(q, item);
+        bool written = process_item(q, item);
         pthread_mutex_lock(&q->lock);
         q->lost += !written;
         q->first = item->next;
@@ -203,7 +203,7 @@ struct log_queue *log_queue_new(struct log_sink *sink)
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
     pthread_cond_init(&q->drained, &monotonic);
     pthread_condattr_destroy(&monotonic);
-    if (pthread_create(&q->thread, NULL, serve, q) == 0)
+    if (pthread_create(&q->thread, NULL, writer_thread_main, q) == 0)
         return q;
     destroy(q);
     return NULL;

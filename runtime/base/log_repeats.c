@@ -6,13 +6,13 @@
 #define FIRST_COUNT_NS (10 * NS_PER_SECOND)
 #define LATER_COUNT_NS INT64_C(60000000000)
 
-static unsigned free_lines(enum log_level level)
+static unsigned lines_before_counting(enum log_level level)
 {
     return level == LOG_INF ? LOG_REPEATS_FREE_NOTICES : LOG_REPEATS_FREE;
 }
 
-static void begin(struct repeat *r, enum log_level level, const struct log_names *names, slice line,
-                  uint64_t hash)
+static void init_row(struct repeat *r, enum log_level level, const struct log_names *names, slice line,
+                     uint64_t hash)
 {
     const slice fields[] = {names->problem, names->account, names->stream, names->consumer};
     size_t at = 0;
@@ -54,9 +54,9 @@ bool repeats_count(struct repeats *t, enum log_level level, const struct log_nam
     if (r == NULL)
         return false;
     if (r->hash != hash || r->level != level || (r->counted == 0 && now - r->last >= FORGET_NS))
-        begin(r, level, names, line, hash);
+        init_row(r, level, names, line, hash);
     r->last = now;
-    if (r->written < free_lines(level)) {
+    if (r->written < lines_before_counting(level)) {
         r->written++;
         r->since = now;
         return false;
@@ -68,13 +68,13 @@ bool repeats_count(struct repeats *t, enum log_level level, const struct log_nam
 bool repeats_take(struct repeats *t, int64_t now, bool all, struct repeat *out)
 {
     for (struct repeat *r = t->rows; t->pending > 0 && r < t->rows + LOG_REPEATS_ROWS; r++) {
-        int64_t period = r->written > free_lines(r->level) ? LATER_COUNT_NS : FIRST_COUNT_NS;
+        int64_t period = r->written > lines_before_counting(r->level) ? LATER_COUNT_NS : FIRST_COUNT_NS;
         if (r->counted == 0 || !(all || now - r->since >= period || now - r->last >= FORGET_NS))
             continue;
         *out = *r;
         r->counted = 0;
         r->since = now;
-        r->written = free_lines(r->level) + 1;
+        r->written = lines_before_counting(r->level) + 1;
         t->pending--;
         return true;
     }

@@ -58,7 +58,7 @@ static bool stderr_write(struct log_sink *sink, const struct log_line *line)
     struct stderr_sink *s = CONTAINER_OF(sink, struct stderr_sink, sink);
     char buf[LOG_PREFIX_MAX], object[LOG_JSON_MAX];
     if (s->has_reader)
-        return log_patiently(&s->patience, line, sink, send_line, "standard error");
+        return log_send_or_drop(&s->patience, line, sink, send_line, "standard error");
     return log_write_fd(STDERR_FILENO, false, log_prefix(buf, line, s->colour), log_body(object, line),
                         SLICE_LIT("\n"));
 }

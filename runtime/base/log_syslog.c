@@ -160,8 +160,8 @@ static bool send_line(struct log_sink *sink, const struct log_line *line)
 
 static bool syslog_write(struct log_sink *sink, const struct log_line *line)
 {
-    return log_patiently(&CONTAINER_OF(sink, struct syslog_sink, sink)->patience, line, sink, send_line,
-                         "syslog");
+    return log_send_or_drop(&CONTAINER_OF(sink, struct syslog_sink, sink)->patience, line, sink, send_line,
+                            "syslog");
 }
 
 static void syslog_close(struct log_sink *sink)

@@ -66,7 +66,7 @@ bool memory_budget_admits(const struct memory_budget *b, int64_t bytes)
                                                           atomic_load(&b->parts[MEMORY_QUEUES]));
 }
 
-bool memory_budget_defers(const struct memory_budget *b, int64_t bytes)
+bool memory_budget_defers_delivery(const struct memory_budget *b, int64_t bytes)
 {
     return b != NULL && atomic_load(&b->parts[MEMORY_OUTBOXES]) >= b->limit / 32 &&
            atomic_load_explicit(&b->size, memory_order_relaxed) + bytes >= threshold(b->limit, MEMORY_FULL);

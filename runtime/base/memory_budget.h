@@ -114,7 +114,7 @@ static inline int64_t memory_budget_ceiling(const struct memory_budget *b)
 bool memory_budget_admits(const struct memory_budget *, int64_t bytes);
 /* Returns true if a delivery of so many bytes should wait until outboxes have drained, although its own has
  * no backlog. Without backlogs it returns false, so a message of any size is delivered in the end. */
-bool memory_budget_defers(const struct memory_budget *, int64_t bytes);
+bool memory_budget_defers_delivery(const struct memory_budget *, int64_t bytes);
 /* Returns the bytes that must be freed to end MEMORY_EXHAUSTED with a margin. */
 int64_t memory_budget_excess(const struct memory_budget *);
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 /* Returns the index of the first item whose name is not below `name`. */
-static size_t place_of(const struct names *n, slice name)
+static size_t lower_bound(const struct names *n, slice name)
 {
     size_t low = 0, high = n->count;
     while (low < high) {
@@ -22,7 +22,7 @@ static bool is_at(const struct names *n, size_t at, slice name)
 
 void *names_get(const struct names *n, slice name)
 {
-    size_t at = place_of(n, name);
+    size_t at = lower_bound(n, name);
     return is_at(n, at, name) ? n->items[at].value : NULL;
 }
 
@@ -43,7 +43,7 @@ bool names_put(struct names *n, slice name, void *value)
 {
     if (!names_reserve(n))
         return false;
-    size_t at = place_of(n, name);
+    size_t at = lower_bound(n, name);
     memmove(n->items + at + 1, n->items + at, (n->count - at) * sizeof(*n->items));
     n->items[at] = (struct named){name, value};
     n->count++;
@@ -52,7 +52,7 @@ bool names_put(struct names *n, slice name, void *value)
 
 void *names_take(struct names *n, slice name)
 {
-    size_t at = place_of(n, name);
+    size_t at = lower_bound(n, name);
     if (!is_at(n, at, name))
         return NULL;
     void *value = n->items[at].value;

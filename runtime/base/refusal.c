@@ -15,14 +15,14 @@ static _Thread_local struct {
 
 int refusal_note(int rc, const char *path)
 {
-    if (refusal_is(rc)) {
+    if (refusal_is_errno(rc)) {
         last.rc = rc;
         snprintf(last.path, sizeof last.path, "%s", path);
     }
     return rc;
 }
 
-static bool is_at_fault(const char *path, struct stat *st)
+static bool lacks_access(const char *path, struct stat *st)
 {
     return stat(path, st) == 0 &&
            faccessat(AT_FDCWD, path, R_OK | W_OK | (S_ISDIR(st->st_mode) ? X_OK : 0), 0) != 0;
@@ -30,12 +30,12 @@ static bool is_at_fault(const char *path, struct stat *st)
 
 /* Shortens the path to the nearest file or directory that this process cannot read and write. Returns false,
  * and leaves the path unchanged, if neither the file nor the last reachable directory is at fault. */
-static bool find_culprit(char *path, struct stat *st)
+static bool find_inaccessible_path(char *path, struct stat *st)
 {
     char up[sizeof last.path];
     snprintf(up, sizeof up, "%s", path);
     for (unsigned reached = 0; reached < 2;) {
-        if (is_at_fault(up, st)) {
+        if (lacks_access(up, st)) {
             path[strlen(up)] = '\0';
             return true;
         }
@@ -61,7 +61,7 @@ void refusal_explain(char *text, size_t size)
     if (rc == -EROFS)
         snprintf(text + len, size - len, ". \"%s\" is on a read-only file system: mount that writable",
                  last.path);
-    else if (!find_culprit(last.path, &st))
+    else if (!find_inaccessible_path(last.path, &st))
         snprintf(
             text + len, size - len,
             ". The system refuses \"%s\" to user %lu: check the file's attributes and the security policy",

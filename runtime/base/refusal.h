@@ -12,7 +12,7 @@
 
 /* Returns whether a -errno says that a file's owner, mode or mount forbids the call. Only an operator can
  * change those. */
-static inline bool refusal_is(int rc)
+static inline bool refusal_is_errno(int rc)
 {
     return rc == -EACCES || rc == -EPERM || rc == -EROFS;
 }

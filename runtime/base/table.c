@@ -31,14 +31,14 @@ static struct table_link **bucket_of(struct table *t, uint64_t hash)
 }
 
 /* Returns the highest hash of the bucket that has `hash`. */
-static uint64_t last_in(const struct table_buckets *b, uint64_t hash)
+static uint64_t last_hash_in_bucket(const struct table_buckets *b, uint64_t hash)
 {
     return hash | UINT64_MAX >> b->bits;
 }
 
-static uint64_t last_of(const struct table *t, uint64_t hash)
+static uint64_t last_hash_of_current_bucket(const struct table *t, uint64_t hash)
 {
-    return last_in(hash < t->moved ? &t->next : &t->now, hash);
+    return last_hash_in_bucket(hash < t->moved ? &t->next : &t->now, hash);
 }
 
 static void free_buckets(struct table_buckets *b)
@@ -69,7 +69,8 @@ static void prefetch_ahead(const struct table_buckets *from, struct table_link *
  * a resize touches no memory. */
 static void move_next(struct table *t)
 {
-    uint64_t first = t->moved, last = last_in(t->now.bits < t->next.bits ? &t->now : &t->next, first);
+    uint64_t first = t->moved,
+             last = last_hash_in_bucket(t->now.bits < t->next.bits ? &t->now : &t->next, first);
     for (struct table_link **b = bucket_in(&t->next, first); b <= bucket_in(&t->next, last); b++)
         *b = NULL;
     for (struct table_link **b = bucket_in(&t->now, first); b <= bucket_in(&t->now, last); b++) {
@@ -97,7 +98,7 @@ static void start_resize(struct table *t, unsigned bits)
 }
 
 /* Starts or continues a resize, or frees the buckets of an empty table. Call it after each change. */
-static void adjust(struct table *t)
+static void resize_step(struct table *t)
 {
     if (t->count == 0) {
         free_buckets(&t->now);
@@ -130,7 +131,7 @@ void table_add(struct table *t, struct table_link *link, uint64_t hash)
     link->hash = hash;
     push(bucket_of(t, hash), link);
     t->count++;
-    adjust(t);
+    resize_step(t);
 }
 
 void table_remove(struct table *t, struct table_link *link)
@@ -140,14 +141,14 @@ void table_remove(struct table *t, struct table_link *link)
         assert(*at != NULL);
     *at = link->next;
     t->count--;
-    adjust(t);
+    resize_step(t);
 }
 
 struct table_link *table_after(const struct table *t, const struct table_link *link)
 {
     struct table_link *next = link == NULL ? table_chain(t, 0) : link->next;
     uint64_t hash = link == NULL ? 0 : link->hash;
-    while (next == NULL && (hash = last_of(t, hash) + 1) != 0)
+    while (next == NULL && (hash = last_hash_of_current_bucket(t, hash) + 1) != 0)
         next = table_chain(t, hash);
     return next;
 }
@@ -167,9 +168,9 @@ bool table_sweep_some(struct table *t, uint64_t *cursor, size_t *budget, table_k
             }
         }
         *budget -= cost < *budget ? cost : *budget;
-        *cursor = last_of(t, *cursor) + 1;
+        *cursor = last_hash_of_current_bucket(t, *cursor) + 1;
         if (t->count < before)
-            adjust(t);
+            resize_step(t);
         if (*cursor == 0)
             return true;
     }
@@ -191,7 +192,7 @@ struct table_link *table_take_all(struct table *t)
         push(&all, link);
     }
     t->count = 0;
-    adjust(t);
+    resize_step(t);
     return all;
 }
 
@@ -202,13 +203,13 @@ void table_free_items(struct table *t)
         free(link);
     }
     t->count = 0;
-    adjust(t);
+    resize_step(t);
 }
 
 void table_forget_all(struct table *t)
 {
     t->count = 0;
-    adjust(t);
+    resize_step(t);
 }
 
 static void push_chain(struct table *t, struct table_link *chain)

@@ -5,7 +5,7 @@
 
 enum order { BIG, LITTLE };
 
-static uint32_t unit(const uint8_t *p, enum order order)
+static uint32_t utf16_unit(const uint8_t *p, enum order order)
 {
     return order == LITTLE ? (uint32_t)p[1] << 8 | p[0] : (uint32_t)p[0] << 8 | p[1];
 }
@@ -22,15 +22,15 @@ static size_t put_utf8(uint8_t *to, uint32_t c)
 
 /* Removes one UTF-16 character from the front of *in and returns it, or UINT32_MAX if it is truncated or
  * invalid. */
-static uint32_t take(slice *in, enum order order)
+static uint32_t take_utf16_char(slice *in, enum order order)
 {
     if (in->len < 2)
         return UINT32_MAX;
-    uint32_t c = unit(in->ptr, order);
+    uint32_t c = utf16_unit(in->ptr, order);
     *in = slice_from(*in, 2);
     if (c < 0xd800 || c > 0xdfff)
         return c;
-    uint32_t low = in->len < 2 ? 0 : unit(in->ptr, order);
+    uint32_t low = in->len < 2 ? 0 : utf16_unit(in->ptr, order);
     if (c > 0xdbff || low < 0xdc00 || low > 0xdfff)
         return UINT32_MAX;
     *in = slice_from(*in, 2);
@@ -45,7 +45,7 @@ static int decode_utf16(slice in, enum order order, struct arena *arena, slice *
     if (text == NULL)
         return -ENOMEM;
     while (in.len > 0) {
-        uint32_t c = take(&in, order);
+        uint32_t c = take_utf16_char(&in, order);
         if (c == UINT32_MAX)
             return -EILSEQ;
         len += put_utf8(text + len, c);

@@ -122,7 +122,7 @@ static int64_t day_of(const struct zone_change *c, int64_t year)
 
 /* Returns the time of the last occurrence of the change that is not after `at`. c->time is local time,
  * `ahead` seconds ahead of UTC. */
-static int64_t latest(const struct zone_change *c, int32_t ahead, int64_t at)
+static int64_t last_change_before(const struct zone_change *c, int32_t ahead, int64_t at)
 {
     for (int64_t year = 1970 + at / (CYCLE / 400) + 2;; year--) {
         int64_t when = day_of(c, year) * DAY + c->time - ahead;
@@ -137,5 +137,7 @@ int32_t zone_rule_offset(const struct zone_rule *r, int64_t at)
         return r->standard;
     at = at % CYCLE + 2 * CYCLE; /* the same date in a year that keeps all numbers positive and small */
     /* If the start and the end fall on the same moment, daylight saving time lasts all year. */
-    return latest(&r->start, r->standard, at) >= latest(&r->end, r->daylight, at) ? r->daylight : r->standard;
+    return last_change_before(&r->start, r->standard, at) >= last_change_before(&r->end, r->daylight, at)
+               ? r->daylight
+               : r->standard;
 }

@@ -254,7 +254,7 @@ void client_close(struct client *c, enum close_reason why)
     principal_end_login(&c->principal, c->conn.loop);
     client_events_free(c);
     if (c->conn.layer != NULL)
-        client_say_close(c, why);
+        client_queue_websocket_close(c, why);
     net_conn_close(&c->conn, linger_of(c, why));
 }
 

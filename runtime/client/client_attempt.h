@@ -34,12 +34,12 @@ struct auth_attempt {
 void client_fill_request(struct client *c, struct auth_request *req);
 /* If no_auth_user or the certificate has selected the user, updates the options as if the CONNECT had named
  * that user. */
-void client_name_unnamed(const struct auth *a, struct codec_connect *o);
+void client_fill_implicit_user(const struct auth *a, struct codec_connect *o);
 /* Admits or closes the client after the check has ended. The caller still has to free `t`. */
-void client_conclude(struct client *c, struct auth_attempt *t);
+void client_apply_auth_result(struct client *c, struct auth_attempt *t);
 /* Applies the account's current limits and imports to a client whose login is still valid after the accounts
  * have changed. */
-void client_stays(struct client *c);
+void client_apply_account_changes(struct client *c);
 void client_refuse(struct client *c, const struct auth_request *req, enum close_reason why);
 
 #endif

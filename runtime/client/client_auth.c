@@ -97,7 +97,7 @@ void client_fill_request(struct client *c, struct auth_request *req)
 }
 
 /* Replaces the result of the server's own check with the auth callout service's decision. */
-static void take_answer(struct client *c, struct auth_attempt *t, struct client_callout_result *r)
+static void apply_callout_result(struct client *c, struct auth_attempt *t, struct client_callout_result *r)
 {
     struct auth *a = &t->auth;
     struct codec_connect o = client_options_so_far(c);
@@ -125,9 +125,9 @@ static void take_answer(struct client *c, struct auth_attempt *t, struct client_
         auth_cancel(a, &c->conn.loop->reader);
 }
 
-static void conclude(struct client *c, struct auth_attempt *t);
+static void finish_attempt(struct client *c, struct auth_attempt *t);
 
-static void answered(void *ctx, struct client_callout_result *r)
+static void on_callout_result(void *ctx, struct client_callout_result *r)
 {
     struct auth_attempt *t = ctx;
     struct client *c = t->client;
@@ -140,10 +140,10 @@ static void answered(void *ctx, struct client_callout_result *r)
         return;
     }
     c->auth = NULL;
-    take_answer(c, t, r);
+    apply_callout_result(c, t, r);
     t->refusal = r->reason;
     t->overloaded = r->overloaded;
-    conclude(c, t);
+    finish_attempt(c, t);
     net_conn_resume(&c->conn);
 }
 
@@ -163,8 +163,8 @@ static slice checked_name(const struct accounts *t, const struct auth *a, const 
     return u != NULL ? u->name : slice_eq(accounts_single(t)->user, req->user) ? req->user : SLICE_EMPTY;
 }
 
-static bool ask_service(struct client *c, struct auth_attempt *t, const struct codec_connect *said,
-                        const struct callout_config *config)
+static bool send_callout_request(struct client *c, struct auth_attempt *t, const struct codec_connect *said,
+                                 const struct callout_config *config)
 {
     struct client_info info;
     c->who.tell(&c->who, &info);
@@ -184,7 +184,7 @@ static bool ask_service(struct client *c, struct auth_attempt *t, const struct c
                                     .needs_proxy =
                                         t->auth.verdict != AUTH_OK && t->auth.reason == AUTH_PROXY_REQUIRED,
                                     .proxied = t->auth.proxy[0] != '\0'};
-    return client_callout_begin(&g, config, answered, t);
+    return client_callout_begin(&g, config, on_callout_result, t);
 }
 
 /* Returns whether the text is a correctly signed user JWT, whoever has issued it. */
@@ -199,7 +199,7 @@ static bool is_user_jwt(slice text)
 
 /* Sends the login to the auth callout service if one applies. Returns true if it did so: the connection is
  * then parked until the response. */
-static bool call_out(struct client *c, struct auth_attempt *t)
+static bool try_auth_callout(struct client *c, struct auth_attempt *t)
 {
     struct callout_config config;
     bool ok = t->auth.verdict == AUTH_OK;
@@ -212,7 +212,7 @@ static bool call_out(struct client *c, struct auth_attempt *t)
         !callout_applies(accounts_now(&c->host->accounts), ok ? t->auth.account : NULL, name, &config))
         return false;
     struct codec_connect said = client_options_so_far(c);
-    client_name_unnamed(&t->auth, &said);
+    client_fill_implicit_user(&t->auth, &said);
     const struct trust *trust = accounts_trust(accounts_now(&c->host->accounts));
     if (t->auth.sentinel)
         said.jwt = trust_sentinel_text(trust);
@@ -221,7 +221,7 @@ static bool call_out(struct client *c, struct auth_attempt *t)
     t->asked = true;
     t->client = c;
     t->loop = c->conn.loop;
-    if (!ask_service(c, t, &said, &config)) {
+    if (!send_callout_request(c, t, &said, &config)) {
         auth_cancel(&t->auth, &c->conn.loop->reader); /* The server's own check must not admit the client. */
         t->overloaded = true;
         return false;
@@ -233,7 +233,7 @@ static bool call_out(struct client *c, struct auth_attempt *t)
     return true;
 }
 
-static void attempt(struct client *c, struct auth_attempt *t);
+static void run_attempt(struct client *c, struct auth_attempt *t);
 
 /* Closes a client whose credentials could not be checked. That is no verdict on them, so it should retry.
  *
@@ -259,12 +259,12 @@ static void close_unchecked(struct client *c, const struct auth_attempt *t)
 }
 
 /* Admits or closes the client, and frees the attempt. */
-static void conclude(struct client *c, struct auth_attempt *t)
+static void finish_attempt(struct client *c, struct auth_attempt *t)
 {
     if (t->overloaded || (t->auth.verdict != AUTH_OK && t->auth.no_memory))
         close_unchecked(c, t);
     else
-        client_conclude(c, t);
+        client_apply_auth_result(c, t);
     free(t);
 }
 
@@ -365,20 +365,20 @@ static void auth_job_done(void *ctx)
     }
     if (verdict == AUTH_AGAIN) {
         memcpy(t->request.proxy, t->auth.proxy, sizeof t->request.proxy);
-        attempt(c, t);
+        run_attempt(c, t);
         if (c->auth == NULL)
             net_conn_resume(&c->conn);
         return;
     }
-    if (await_keys(c, t) || call_out(c, t))
+    if (await_keys(c, t) || try_auth_callout(c, t))
         return;
-    conclude(c, t);
+    finish_attempt(c, t);
     net_conn_resume(&c->conn);
 }
 
 static void recheck(struct client *c);
 
-static void reload_again(void *ctx)
+static void on_recheck_timer(void *ctx)
 {
     recheck(ctx);
 }
@@ -389,14 +389,14 @@ static void recheck_later(struct client *c, struct auth_attempt *t)
 {
     struct net_loop *l = c->conn.loop;
     auth_cancel(&t->auth, &l->reader);
-    if (!net_arm(l, &c->auth_timer, l->now + RELOAD_AGAIN_NS, reload_again, c))
+    if (!net_arm(l, &c->auth_timer, l->now + RELOAD_AGAIN_NS, on_recheck_timer, c))
         close_unchecked(c, t);
     free(t);
 }
 
 /* Returns whether the loop may verify another signature itself in this turn. That saves the round trip to a
  * job, which costs a third as much as the verification. */
-static bool may_check_here(struct net_loop *l)
+static bool may_verify_on_loop(struct net_loop *l)
 {
     struct client_loop *share = l->user;
     if (share->checks_at != l->now)
@@ -405,12 +405,12 @@ static bool may_check_here(struct net_loop *l)
     return share->checks++ < TURN_CHECKS_MAX;
 }
 
-static enum auth_verdict begin(struct client *c, struct auth_attempt *t)
+static enum auth_verdict begin_auth_check(struct client *c, struct auth_attempt *t)
 {
     const struct accounts *accounts = accounts_now(&c->host->accounts);
     struct net_loop *l = c->conn.loop;
     enum auth_verdict verdict = auth_begin(&t->auth, accounts, &t->request, &l->reader);
-    if (verdict != AUTH_WORK || !auth_work_is_short(&t->auth) || t->reload || !may_check_here(l))
+    if (verdict != AUTH_WORK || !auth_work_is_short(&t->auth) || t->reload || !may_verify_on_loop(l))
         return verdict;
     auth_work(&t->auth);
     return auth_finish(&t->auth, accounts, &l->reader);
@@ -418,15 +418,15 @@ static enum auth_verdict begin(struct client *c, struct auth_attempt *t)
 
 /* Starts or restarts the check. Either finishes it and frees `t`, or parks the connection and passes `t` to a
  * job or a callout. */
-static void attempt(struct client *c, struct auth_attempt *t)
+static void run_attempt(struct client *c, struct auth_attempt *t)
 {
     bool parked = t->loop != NULL;
     t->client = c;
     t->loop = c->conn.loop;
-    if (begin(c, t) != AUTH_WORK) {
-        if (call_out(c, t))
+    if (begin_auth_check(c, t) != AUTH_WORK) {
+        if (try_auth_callout(c, t))
             return;
-        conclude(c, t);
+        finish_attempt(c, t);
         return;
     }
     if (!reserve_check(c, t)) {
@@ -480,7 +480,7 @@ static void end_delay(void *ctx)
     }
     c->auth = NULL;
     client_fill_request(c, &t->request); /* A reload may have replaced the settings. */
-    attempt(c, t);
+    run_attempt(c, t);
     if (c->auth == NULL)
         net_conn_resume(&c->conn);
 }
@@ -495,7 +495,7 @@ static void attempt_login(struct client *c, struct auth_attempt *t)
     if (!guesses_must_wait(&c->host->guesses, c->ip, name, l->now) ||
         auth_has_bearer(accounts_now(&c->host->accounts), &t->request) ||
         !login_queue_delay(&client_loop(c)->logins, l, &t->entry)) {
-        attempt(c, t);
+        run_attempt(c, t);
         return;
     }
     t->client = c;
@@ -556,7 +556,7 @@ static void recheck(struct client *c)
     if (review == PRINCIPAL_GONE && c->speech != NULL && c->speech->removed != NULL)
         c->speech->removed(c);
     if (review == PRINCIPAL_STAYS)
-        client_stays(c);
+        client_apply_account_changes(c);
     else if (review == PRINCIPAL_GONE)
         client_close(c, CLOSE_CLIENT);
     if (review != PRINCIPAL_AUTHENTICATE)
@@ -568,7 +568,7 @@ static void recheck(struct client *c)
     again->request.only_oidc = principal_oidc_login(&c->principal) != NULL;
     again->request.login = accounts_trust(t) == NULL ? NULL : client_login_of(c);
     client_fill_request(c, &again->request);
-    attempt(c, again);
+    run_attempt(c, again);
 }
 
 void client_reloaded(struct client *c)
@@ -609,6 +609,6 @@ bool client_gate(struct client *c, slice in)
         return false;
     t->from_verb = true;
     t->request.no_connect = true;
-    attempt(c, t);
+    run_attempt(c, t);
     return !c->conn.closing && c->conn.parked == 0;
 }

@@ -71,7 +71,7 @@ static void unlink_callout(struct callout *q)
     *at = q->next;
 }
 
-static void end(struct callout *q, struct client_callout_result *r)
+static void finish_callout(struct callout *q, struct client_callout_result *r)
 {
     net_disarm(q->loop, &q->timer);
     unlink_callout(q);
@@ -97,7 +97,7 @@ static void refuse_as(struct callout *q, enum login_verdict verdict, const char 
                 LOG_SLICE(q->config->account));
     else if (!log_peer_repeats(q->host, LOG_WRN, "", slice_str(reason)))
         log_wrn(q->host->log, "%s", reason);
-    end(q, &r);
+    finish_callout(q, &r);
 }
 
 static void refuse(struct callout *q, const char *reason)
@@ -111,7 +111,7 @@ static void refuse_overloaded(struct callout *q)
         .verdict = LOGIN_REFUSED, .reason = "", .account = q->account, .overloaded = true};
     log_limited(q->host->log, LOG_WRN,
                 "Too many authentications at once, or the auth callout service is too slow");
-    end(q, &r);
+    finish_callout(q, &r);
 }
 
 /* A service may refuse a login by not replying. With several logins in flight it may also be lagging, and the
@@ -129,7 +129,7 @@ static void on_timeout(void *ctx)
         refuse(q, "");
 }
 
-static bool is_over(struct callout *q)
+static bool refuse_if_expired(struct callout *q)
 {
     if (q->of->closed)
         refuse(q, "");
@@ -142,17 +142,17 @@ static bool is_over(struct callout *q)
 
 /* ---- the response ---- */
 
-static void judge(struct callout *q);
+static void apply_response(struct callout *q);
 
 static void account_fetched(struct net_task *task, struct net_loop *l)
 {
     struct callout *q = CONTAINER_OF(task, struct callout, wish);
     net_enter(l);
-    if (!is_over(q))
-        judge(q);
+    if (!refuse_if_expired(q))
+        apply_response(q);
 }
 
-static void judge(struct callout *q)
+static void apply_response(struct callout *q)
 {
     char wanted[CODEC_NKEY_PUBLIC + 1];
     struct client_callout_result r = {.reason = ""};
@@ -169,7 +169,7 @@ static void judge(struct callout *q)
     }
     if (r.verdict == LOGIN_OK) {
         r.name = q->answer.user->name;
-        end(q, &r);
+        finish_callout(q, &r);
         return;
     }
     if (r.verdict == LOGIN_UNKNOWN && q->stage != FETCHING) {
@@ -190,18 +190,18 @@ static void judge(struct callout *q)
     refuse_as(q, r.verdict == LOGIN_NO_PROXY ? LOGIN_NO_PROXY : LOGIN_REFUSED, reason);
 }
 
-static void read_answer(void *ctx)
+static void parse_response_job(void *ctx)
 {
     struct callout *q = ctx;
     callout_read(&q->answer, &q->asked, q->host->xseed, codec_out_slice(&q->text));
 }
 
-static void answer_read(void *ctx)
+static void on_response_parsed(void *ctx)
 {
     struct callout *q = ctx;
     net_enter(q->loop);
-    if (!is_over(q))
-        judge(q);
+    if (!refuse_if_expired(q))
+        apply_response(q);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
@@ -216,7 +216,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     q->text.len = 0;
     codec_out_put(&q->text, l->data);
     q->stage = READING;
-    const struct env_job job = {.work = read_answer, .done = answer_read, .ctx = q};
+    const struct env_job job = {.work = parse_response_job, .done = on_response_parsed, .ctx = q};
     if (!codec_out_ok(&q->text) || env_job(q->loop->el, &job) < 0)
         refuse_overloaded(q);
     return true;
@@ -224,7 +224,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 
 /* ---- the request ---- */
 
-static void put_if(struct codec_json_writer *w, const char *key, slice value)
+static void put_if_not_empty(struct codec_json_writer *w, const char *key, slice value)
 {
     if (value.len > 0)
         codec_json_put_string(w, key, value);
@@ -251,32 +251,32 @@ static void put_server(struct codec_json_writer *w, const struct client_host *h,
     codec_json_put_string(w, "name", s->info.server_name);
     codec_json_put_string(w, "host", s->info.host);
     codec_json_put_string(w, "id", s->info.server_id);
-    put_if(w, "version", s->info.version);
-    put_if(w, "cluster", cluster.cluster);
+    put_if_not_empty(w, "version", s->info.version);
+    put_if_not_empty(w, "cluster", cluster.cluster);
     put_strings(w, "tags", &s->tags);
     if (sealed)
         codec_json_put_string(w, "xkey", s->info.xkey);
     codec_json_object_end(w);
 }
 
-static void put_guest(struct codec_json_writer *w, const struct callout_guest *g)
+static void put_client_info(struct codec_json_writer *w, const struct callout_guest *g)
 {
     codec_json_key(w, SLICE_LIT("client_info"));
     codec_json_object(w);
-    put_if(w, "host", g->ip);
+    put_if_not_empty(w, "host", g->ip);
     codec_json_put_uint(w, "id", g->id);
     slice user = g->user.len > 0 ? g->user : g->said->user;
-    put_if(w, "user", user.len == 0 && g->presented != NULL ? g->presented->subject : user);
-    put_if(w, "name", g->said->name);
+    put_if_not_empty(w, "user", user.len == 0 && g->presented != NULL ? g->presented->subject : user);
+    put_if_not_empty(w, "name", g->said->name);
     if (g->presented != NULL) {
         put_strings(w, "tags", &g->presented->tags);
-        put_if(w, "name_tag", g->presented->name);
+        put_if_not_empty(w, "name_tag", g->presented->name);
     }
     codec_json_put_string(w, "kind", g->kind);
-    put_if(w, "type", g->type);
-    put_if(w, "mqtt_id", g->mqtt_id);
+    put_if_not_empty(w, "type", g->type);
+    put_if_not_empty(w, "mqtt_id", g->mqtt_id);
     if (g->said->sig.len > 0)
-        put_if(w, "nonce", g->nonce);
+        put_if_not_empty(w, "nonce", g->nonce);
     codec_json_object_end(w);
 }
 
@@ -284,15 +284,15 @@ static void put_options(struct codec_json_writer *w, const struct codec_connect 
 {
     codec_json_key(w, SLICE_LIT("connect_opts"));
     codec_json_object(w);
-    put_if(w, "jwt", o->jwt);
-    put_if(w, "nkey", o->nkey);
-    put_if(w, "sig", o->sig);
-    put_if(w, "auth_token", o->auth_token);
-    put_if(w, "user", o->user);
-    put_if(w, "pass", o->pass);
-    put_if(w, "name", o->name);
-    put_if(w, "lang", o->lang);
-    put_if(w, "version", o->version);
+    put_if_not_empty(w, "jwt", o->jwt);
+    put_if_not_empty(w, "nkey", o->nkey);
+    put_if_not_empty(w, "sig", o->sig);
+    put_if_not_empty(w, "auth_token", o->auth_token);
+    put_if_not_empty(w, "user", o->user);
+    put_if_not_empty(w, "pass", o->pass);
+    put_if_not_empty(w, "name", o->name);
+    put_if_not_empty(w, "lang", o->lang);
+    put_if_not_empty(w, "version", o->version);
     codec_json_put_int(w, "protocol", o->protocol);
     codec_json_object_end(w);
 }
@@ -353,7 +353,7 @@ static void put_claims(struct callout *q, const struct callout_guest *g)
     codec_json_object(&w);
     put_server(&w, q->host, client_settings(q->host), q->config->xkey.len > 0);
     codec_json_put_string(&w, "user_nkey", slice_str(q->user));
-    put_guest(&w, g);
+    put_client_info(&w, g);
     put_options(&w, g->said);
     put_tls(&w, g);
     codec_json_put_string(&w, "type", SLICE_LIT("authorization_request"));
@@ -380,7 +380,7 @@ static void make_request(void *ctx)
     q->text = sealed;
 }
 
-static void request_made(void *ctx)
+static void publish_request(void *ctx)
 {
     struct callout *q = ctx;
     struct delivery *d = delivery_on(q->host->delivery, q->loop);
@@ -388,7 +388,7 @@ static void request_made(void *ctx)
     struct message_sizes sizes;
     char hdr[128] = "";
     net_enter(q->loop);
-    if (is_over(q))
+    if (refuse_if_expired(q))
         return;
     if (!q->ok) {
         refuse(q, "Error encrypting auth request claim");
@@ -427,7 +427,7 @@ static struct client_callouts *callouts_on(struct client_host *h, struct net_loo
 
 /* Generates the reply subject, the encryption nonce and a one-time user nkey. The response must name that
  * nkey, so an old response cannot be replayed. */
-static void make_names(struct callout *q)
+static void generate_nkey_and_reply(struct callout *q)
 {
     static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     uint8_t key[CODEC_NKEY_KEY], seed[CODEC_NKEY_KEY], random[16];
@@ -467,7 +467,7 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
     q->account = account;
     q->text.grow = delivery_text_grow;
     q->id = ++all->next_id;
-    make_names(q);
+    generate_nkey_and_reply(q);
     q->next = all->list;
     all->list = q;
     return q;
@@ -475,7 +475,7 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
 
 /* Returns whether the account's service has its whole share of this loop's callouts. A service that does not
  * reply must leave room for those of other accounts. */
-static bool has_its_share(const struct callout_guest *g, slice account)
+static bool service_is_at_limit(const struct callout_guest *g, slice account)
 {
     const struct client_callouts *all = ((const struct client_loop *)g->loop->user)->callouts;
     size_t count = 0;
@@ -489,7 +489,7 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
 {
     struct client_host *h = g->host;
     int64_t timeout = client_settings(h)->auth_timeout, now = env_wall_ns(h->env) / NS_PER_SECOND;
-    if (atomic_fetch_add(&h->callouts, 1) >= CALLOUTS_MAX || has_its_share(g, config->account)) {
+    if (atomic_fetch_add(&h->callouts, 1) >= CALLOUTS_MAX || service_is_at_limit(g, config->account)) {
         atomic_fetch_sub(&h->callouts, 1);
         log_limited_key(h->log, LOG_WRN, SLICE_LIT("callout"), "Too many authorization callouts at once");
         return false;
@@ -521,7 +521,7 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
                                 .issued = now,
                                 .expires = now + (timeout + INT64_C(999999999)) / NS_PER_SECOND};
     put_claims(q, g);
-    const struct env_job job = {.work = make_request, .done = request_made, .ctx = q};
+    const struct env_job job = {.work = make_request, .done = publish_request, .ctx = q};
     if (net_arm(q->loop, &q->timer, q->loop->now + timeout, on_timeout, q) && env_job(q->loop->el, &job) >= 0)
         return true;
     q->done = client_callout_ignore;
@@ -537,7 +537,7 @@ void client_callout_ignore(void *ctx, struct client_callout_result *r)
 
 /* ---- stopping the loop ---- */
 
-static void box_gone(struct internal_sub *box)
+static void on_subscriber_closed(struct internal_sub *box)
 {
     (void)box; /* The subscriber's memory stays until the loop is freed. */
 }
@@ -554,5 +554,5 @@ void client_callouts_stop(struct client_loop *cl)
         if (q->stage == WAITING)
             refuse(q, "");
     }
-    internal_sub_close(&all->box, box_gone);
+    internal_sub_close(&all->box, on_subscriber_closed);
 }

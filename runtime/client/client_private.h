@@ -74,7 +74,7 @@ static inline bool client_auth_required(const struct client *c, const struct acc
 
 /* client_websocket.c */
 /* The close frame with what the reason means to a browser. */
-void client_say_close(struct client *c, enum close_reason why);
+void client_queue_websocket_close(struct client *c, enum close_reason why);
 /* What the cookies say where CONNECT was silent. */
 struct codec_connect client_with_cookies(const struct client *c, struct codec_connect o);
 

@@ -10,19 +10,19 @@
 
 #define HEADER_TIMEOUT_NS INT64_C(5000000000)
 
-static void fail(struct client *c, const char *before, const char *why)
+static void fail(struct client *c, const char *error_prefix, const char *why)
 {
     char text[256];
-    snprintf(text, sizeof text, "Error reading PROXY protocol header: %s%s", before, why);
+    snprintf(text, sizeof text, "Error reading PROXY protocol header: %s%s", error_prefix, why);
     if (!log_client_repeats(c, LOG_WRN, slice_str(text)) && client_may_log(c, LOG_WRN))
         log_wrn(c->host->log, "Error reading PROXY protocol header from %s%s%s:%u: %s%s",
                 strchr(c->ip, ':') != NULL ? "[" : "", c->ip, strchr(c->ip, ':') != NULL ? "]" : "", c->port,
-                before, why);
+                error_prefix, why);
     client_close(c, CLOSE_PROTOCOL);
 }
 
 /* Returns the prefix that the Go server puts before the text of this error. */
-static const char *before(int error)
+static const char *error_prefix(int error)
 {
     switch (error) {
     case CODEC_PROXY_NOT_STREAM:
@@ -64,7 +64,7 @@ bool client_read_proxy(struct client *c, slice *in)
     case CODEC_MORE:
         return false;
     case CODEC_ERROR:
-        fail(c, before(e.error.kind), codec_proxy_error_text(e.error.kind));
+        fail(c, error_prefix(e.error.kind), codec_proxy_error_text(e.error.kind));
         return false;
     default:
         break;

@@ -97,7 +97,7 @@ static void refuse_reply(struct client *c, slice reply)
 static inline bool is_forbidden_reply(const struct client *c, slice reply)
 {
     return permissions_reserved_reply(reply) ||
-           api_guard_leads_there(client_delivery(c), c->principal.account, reply);
+           api_guard_reaches_api(client_delivery(c), c->principal.account, reply);
 }
 
 /* The permissions, or an answer to a request that was delivered here. */

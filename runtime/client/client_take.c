@@ -12,7 +12,7 @@
 #define STALL_FULL_NS 5000000 /* The same for a subscriber that has reached max_pending. */
 
 /* Queues an auto-unsubscribed subscription for removal by the client's own loop. */
-static void client_expire(struct client *to, struct sub *sub)
+static void queue_expired_sub(struct client *to, struct sub *sub)
 {
     if (to->expired_count == to->expired_cap) {
         uint32_t cap = to->expired_cap == 0 ? 4 : 2 * to->expired_cap;
@@ -50,7 +50,7 @@ static inline void end_count(struct client *to, struct sub *sub, size_t count)
     if (sub->max == 0 || (sub->delivered += count) < sub->max)
         return;
     sub_close(sub);
-    client_expire(to, sub);
+    queue_expired_sub(to, sub);
 }
 
 static void note_stall(struct origin *from, const struct outbox *o)
@@ -72,7 +72,7 @@ static bool lacks_consumer(const struct permissions *p, const struct message *m)
 
 /* A consumer's delivery shows the stored subject. Only the deny list applies to that, so that a user who may
  * subscribe to nothing but its inboxes can consume. */
-static bool denies(const struct client *to, const struct sub *sub, const struct message *m)
+static bool is_denied_by_permissions(const struct client *to, const struct sub *sub, const struct message *m)
 {
     const struct permissions *p = to->principal.perms;
     return !permissions_receive(p, m->subject, sub_queue(sub)) ||
@@ -105,10 +105,10 @@ static void withhold_delivery(struct client *c, const struct delivery *d, const 
                 c->label, client_quote(m->reply, ack));
 }
 
-static __attribute__((noinline)) bool withholds(const struct delivery *d, struct client *to,
-                                                const struct sub *sub, const struct message *m)
+static __attribute__((noinline)) bool withhold_if_denied(const struct delivery *d, struct client *to,
+                                                         const struct sub *sub, const struct message *m)
 {
-    if (!denies(to, sub, m))
+    if (!is_denied_by_permissions(to, sub, m))
         return false;
     if (lacks_consumer(to->principal.perms, m)) {
         withhold_delivery(to, d, m);
@@ -132,7 +132,7 @@ static inline enum delivery_verdict judge(const struct delivery *d, struct clien
     if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall &&
         outbox_is_nearly_full(o))
         return DELIVERY_NO;
-    if ((sub->flags & CLIENT_SUB_FILTERED) && withholds(d, to, sub, m))
+    if ((sub->flags & CLIENT_SUB_FILTERED) && withhold_if_denied(d, to, sub, m))
         return DELIVERY_NO;
     return DELIVERY_YES;
 }
@@ -195,7 +195,7 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     for (size_t i = 1; (sub->flags & CLIENT_SUB_FILTERED) && i < run.count; i++) {
         const struct message m = message_of_run(run, i);
         if (slice_eq(m.subject, run.items[0].subject) ? lacks_consumer(to->principal.perms, &m)
-                                                      : denies(to, sub, &m))
+                                                      : is_denied_by_permissions(to, sub, &m))
             run.count = i;
     }
     uint64_t msgs = o->msgs, bytes = o->bytes;
@@ -219,13 +219,13 @@ const struct delivery_ops client_delivery_ops = {.take = client_take, .take_run 
 /* ---- traced messages ---- */
 
 /* Returns the reason why the message is not delivered, or NULL. The caller holds the outbox lock. */
-static const char *obstacle(const struct client *to, const struct origin *from, const struct sub *sub,
-                            const struct message *m)
+static const char *non_delivery_reason(const struct client *to, const struct origin *from,
+                                       const struct sub *sub, const struct message *m)
 {
     const struct outbox *o = &to->conn.out;
     if ((const void *)to == from->self && from->no_echo)
         return "Not delivered because of no echo";
-    if ((sub->flags & CLIENT_SUB_FILTERED) && denies(to, sub, m))
+    if ((sub->flags & CLIENT_SUB_FILTERED) && is_denied_by_permissions(to, sub, m))
         return "Not delivered because subscription denies this subject";
     if (sub_closed(sub))
         return sub->max > 0 && sub->delivered >= sub->max ? "Not delivered because auto-unsubscribe exceeded"
@@ -244,7 +244,7 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
     struct msg_trace *t = d->trace;
     outbox_lock(&to->conn.out); /* The lock also guards the client's name, which may change. */
     const struct codec_connect *said = client_said(to);
-    const char *why = obstacle(to, from, sub, m);
+    const char *why = non_delivery_reason(to, from, sub, m);
     msg_trace_egress(t, d, to->cid, said == NULL ? SLICE_EMPTY : said->name, sub, why);
     outbox_unlock(&to->conn.out);
     if (why != NULL)

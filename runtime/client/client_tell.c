@@ -6,7 +6,7 @@
 
 #include "base/duration.h"
 
-static void tell(const struct origin_client *who, struct client_info *out)
+static void fill_client_info(const struct origin_client *who, struct client_info *out)
 {
     const struct client *c = CONTAINER_OF(who, struct client, who);
     const struct codec_connect *said = client_said(c);
@@ -48,7 +48,7 @@ static void tell(const struct origin_client *who, struct client_info *out)
 
 void client_begin_origin(struct client *c)
 {
-    c->who = (struct origin_client){.cid = c->cid, .tell = tell};
+    c->who = (struct origin_client){.cid = c->cid, .tell = fill_client_info};
     c->origin = (struct origin){.from = FROM_CLIENT, .self = c, .client = &c->who};
 }
 
@@ -57,7 +57,7 @@ void client_report(struct client *c, enum client_event_kind news, const char *re
     struct client_info info;
     if (c->host->report == NULL || c->conn.loop->stopping)
         return;
-    tell(&c->who, &info);
+    fill_client_info(&c->who, &info);
     outbox_lock(&c->conn.out);
     struct client_report r = {
         .news = news,

@@ -57,8 +57,8 @@ static enum plan make_plan(struct client *c, struct msg_trace_request *ask)
     return DROP;
 }
 
-static void begin(struct client *c, const struct codec_client_pub *pub, slice hdr,
-                  const struct msg_trace_request *ask, struct msg_trace *t)
+static void begin_trace(struct client *c, const struct codec_client_pub *pub, slice hdr,
+                        const struct msg_trace_request *ask, struct msg_trace *t)
 {
     const struct codec_connect *said = client_said(c);
     const struct msg_trace_start start = {.account = c->principal.account,
@@ -99,20 +99,20 @@ static void publish_silenced(struct client *c, const struct codec_client_pub *pu
 
 /* Returns whether the headers request a trace, and then fills in *ask. A cheap scan runs before the full
  * parse. */
-static bool asks(const struct client *c, slice hdr, struct msg_trace_request *ask)
+static bool requests_trace(const struct client *c, slice hdr, struct msg_trace_request *ask)
 {
     const struct share *share = account_share(c->principal.account);
     return msg_trace_may_be_requested(hdr, share != NULL && share->trace_dest.len > 0) &&
            msg_trace_parse_request(hdr, ask);
 }
 
-static void publish_asking(struct client *c, const struct codec_client_pub *pub, slice payload,
-                           struct body *body, struct msg_trace_request *ask)
+static void publish_with_trace_request(struct client *c, const struct codec_client_pub *pub, slice payload,
+                                       struct body *body, struct msg_trace_request *ask)
 {
     struct msg_trace t;
     switch (make_plan(c, ask)) {
     case TRACE:
-        begin(c, pub, slice_first(payload, pub->hdr_size), ask, &t);
+        begin_trace(c, pub, slice_first(payload, pub->hdr_size), ask, &t);
         client_publish_now(c, pub, payload, body);
         msg_trace_end(&t, client_delivery(c));
         break;
@@ -131,8 +131,8 @@ void client_publish_headers(struct client *c, const struct codec_client_pub *pub
                             struct body *body)
 {
     struct msg_trace_request ask;
-    if (asks(c, slice_first(payload, pub->hdr_size), &ask))
-        publish_asking(c, pub, payload, body, &ask);
+    if (requests_trace(c, slice_first(payload, pub->hdr_size), &ask))
+        publish_with_trace_request(c, pub, payload, body, &ask);
     else
         client_publish_now(c, pub, payload, body);
 }
@@ -141,9 +141,9 @@ void client_trace_oversized(struct client *c, const struct codec_client_pub *pub
 {
     struct msg_trace t;
     struct msg_trace_request ask;
-    if (hdr.len == 0 || !asks(c, hdr, &ask) || make_plan(c, &ask) != TRACE)
+    if (hdr.len == 0 || !requests_trace(c, hdr, &ask) || make_plan(c, &ask) != TRACE)
         return;
-    begin(c, pub, hdr, &ask, &t);
+    begin_trace(c, pub, hdr, &ask, &t);
     msg_trace_refused(&t, SLICE_LIT("maximum payload exceeded"));
     msg_trace_end(&t, client_delivery(c));
 }

@@ -63,7 +63,7 @@ static void finish_connect(struct client *c, const struct auth_request *req, boo
         client_ok(c);
 }
 
-static void note(struct client *c, const struct auth *a)
+static void log_auth_notes(struct client *c, const struct auth *a)
 {
     if (a->debug[0] != '\0' && a->reason == AUTH_OIDC)
         client_log(c, LOG_WRN, "OIDC token refused: %s", a->debug);
@@ -73,7 +73,7 @@ static void note(struct client *c, const struct auth *a)
         log_wrn(c->host->log, "%s", a->warning);
 }
 
-void client_name_unnamed(const struct auth *a, struct codec_connect *o)
+void client_fill_implicit_user(const struct auth *a, struct codec_connect *o)
 {
     const struct user *u = a->unnamed;
     if (u == NULL)
@@ -102,7 +102,7 @@ static void name_bearer(slice user, struct codec_connect *o)
 static bool adopt_identity(struct client *c, const struct auth *a)
 {
     struct codec_connect o = client_options_so_far(c);
-    client_name_unnamed(a, &o);
+    client_fill_implicit_user(a, &o);
     if (a->reason == AUTH_OIDC)
         name_bearer(auth_oidc_user(a), &o);
     return (a->unnamed == NULL && a->reason != AUTH_OIDC) || client_keep_options(c, &o);
@@ -117,7 +117,7 @@ static bool keep_proxy(struct client *c, const struct auth *a)
 
 /* After a reload, drops the subscriptions that are no longer allowed, and closes the client if the rest
  * exceed its limit. */
-static void settle_subs(struct client *c)
+static void recheck_subscriptions(struct client *c)
 {
     client_check_subs(c);
     client_follow_streams(c);
@@ -158,7 +158,7 @@ static void refuse_expired(struct client *c, const struct auth_attempt *t)
 
 /* Closes a logged-in client whose account has gone, or whose JWT or signing key was revoked, and returns true
  * then. A new login gets the ordinary refusal instead. */
-static bool is_dismissed(struct client *c, const struct auth_attempt *t)
+static bool close_if_revoked(struct client *c, const struct auth_attempt *t)
 {
     if (t->request.login == NULL)
         return false;
@@ -175,7 +175,7 @@ static bool is_dismissed(struct client *c, const struct auth_attempt *t)
 
 /* Returns whether the client is in the account of an auth callout service, where only the server may publish
  * callout requests. */
-static bool is_with_service(const struct client *c)
+static bool is_in_callout_account(const struct client *c)
 {
     const struct accounts *t = accounts_now(&c->host->accounts);
     const struct callout_config *configured = accounts_callout(t);
@@ -188,19 +188,19 @@ static bool is_with_service(const struct client *c)
                                          : slice_eq(c->principal.account->name, configured->account));
 }
 
-void client_stays(struct client *c)
+void client_apply_account_changes(struct client *c)
 {
-    c->no_callout = is_with_service(c);
+    c->no_callout = is_in_callout_account(c);
     if (!client_set_rate(c, NULL))
         return;
     if (accounts_trust(accounts_now(&c->host->accounts)) != NULL)
         client_follow_streams(c); /* The account's JWT is unchanged, so the limits are too. */
     else
-        settle_subs(c);
+        recheck_subscriptions(c);
 }
 
 /* Closes a client whose OIDC token a reload has mapped to another account, as it closes a configured user. */
-static bool has_moved(struct client *c, struct auth_attempt *t)
+static bool close_if_account_changed(struct client *c, struct auth_attempt *t)
 {
     if (!t->reload || t->auth.verdict != AUTH_OK || t->auth.reason != AUTH_OIDC ||
         t->auth.account == c->principal.account)
@@ -212,11 +212,11 @@ static bool has_moved(struct client *c, struct auth_attempt *t)
     return true;
 }
 
-void client_conclude(struct client *c, struct auth_attempt *t)
+void client_apply_auth_result(struct client *c, struct auth_attempt *t)
 {
-    note(c, &t->auth);
+    log_auth_notes(c, &t->auth);
     c->principal.judged_by = t->auth.generation;
-    if (has_moved(c, t))
+    if (close_if_account_changed(c, t))
         return;
     if (t->auth.verdict != AUTH_OK || (t->again && t->auth.account != c->principal.account)) {
         if (!t->reload)
@@ -231,7 +231,7 @@ void client_conclude(struct client *c, struct auth_attempt *t)
             t->request.user = t->auth.unnamed->name;
         if (t->auth.refusal == AUTH_TOKEN_EXPIRED && !t->again)
             refuse_expired(c, t);
-        else if (!is_dismissed(c, t))
+        else if (!close_if_revoked(c, t))
             refuse_as(c, &t->request, reason_of(&t->auth), t->refusal);
         auth_cancel(&t->auth, &c->conn.loop->reader);
         return;
@@ -260,7 +260,7 @@ void client_conclude(struct client *c, struct auth_attempt *t)
     if (!client_set_rate(c, &(struct principal_user){t->auth.user, t->auth.rate}))
         return;
     c->authenticated = true;
-    c->no_callout = is_with_service(c);
+    c->no_callout = is_in_callout_account(c);
     if (!t->from_verb && !t->again && t->request.login == NULL)
         client_report(c, CLIENT_CAME, NULL, false);
     if (c->principal.no_subs) {
@@ -269,7 +269,7 @@ void client_conclude(struct client *c, struct auth_attempt *t)
         return;
     }
     if (t->reload || t->again) {
-        settle_subs(c);
+        recheck_subscriptions(c);
         if (c->conn.closing) /* It has lost its account and its MQTT session. */
             return;
     }

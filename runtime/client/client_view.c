@@ -89,7 +89,7 @@ static void copy_strings(struct client_view *v, const struct client *c, struct c
     }
 }
 
-void client_view_numbers(struct client_view *v, const struct client *c)
+void client_view_update_counters(struct client_view *v, const struct client *c)
 {
     /* The cast drops const in order to take the outbox lock. */
     struct outbox *o = (struct outbox *)(uintptr_t)&c->conn.out;
@@ -127,7 +127,7 @@ struct client_view *client_view_new(const struct client *c)
     atomic_init(&v->refs, 1);
     struct codec_arena arena = codec_arena_on(v->strings, size.used);
     copy_strings(v, c, &arena);
-    client_view_numbers(v, c);
+    client_view_update_counters(v, c);
     return v;
 }
 
@@ -217,7 +217,7 @@ bool client_overlaps(const struct client *c, slice pattern)
     return false;
 }
 
-uint64_t client_sub_look(const struct sub *sub, struct client_sub_view *v)
+uint64_t client_sub_view_fill(const struct sub *sub, struct client_sub_view *v)
 {
     *v = (struct client_sub_view){
         .subject = sub_subject(sub), .queue = shared_queue_name(sub_queue(sub)), .sid = sub_sid(sub)};

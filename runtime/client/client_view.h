@@ -89,11 +89,11 @@ struct client_key {
 };
 void client_key(const struct client *c, struct client_key *key);
 /* [the client's loop] Updates the view's numeric fields, and leaves its strings unchanged. */
-void client_view_numbers(struct client_view *v, const struct client *c);
+void client_view_update_counters(struct client_view *v, const struct client *c);
 /* [the client's loop] Returns whether any subscription of the client overlaps the pattern. */
 bool client_overlaps(const struct client *c, slice pattern);
 /* [any, while the subscription is listed] Fills in the view of one subscription, without copying its strings.
  * Returns the cid of the client that owns it, or 0 if it is not a client's. */
-uint64_t client_sub_look(const struct sub *sub, struct client_sub_view *v);
+uint64_t client_sub_view_fill(const struct sub *sub, struct client_sub_view *v);
 
 #endif

@@ -82,7 +82,7 @@ static unsigned code_of(enum close_reason why)
     }
 }
 
-void client_say_close(struct client *c, enum close_reason why)
+void client_queue_websocket_close(struct client *c, enum close_reason why)
 {
     websocket_queue_close(c->conn.layer, code_of(why), slice_str(close_reason_text(why)));
 }

@@ -30,8 +30,8 @@ static struct client_url_list fill_list(slice *items, uint8_t **text, const stru
     return list;
 }
 
-static struct client_urls *make(slice cluster, const struct client_places *own,
-                                const struct client_places *others)
+static struct client_urls *new_url_set(slice cluster, const struct client_places *own,
+                                       const struct client_places *others)
 {
     size_t plain = own->plain.count + others->plain.count;
     size_t count = plain + own->websocket.count + others->websocket.count;
@@ -58,7 +58,7 @@ static bool same_urls(const struct client_url_list *a, const struct client_url_l
 /* Bits of what has changed. */
 enum { PLAIN = 1, WEBSOCKET = 2 };
 
-static bool tell_client(struct client *c, void *changed)
+static bool send_info_if_changed(struct client *c, void *changed)
 {
     int mine = c->kind == CLIENT_WEBSOCKET ? WEBSOCKET : PLAIN;
     if ((*(const int *)changed & mine) && !c->conn.closing && c->protocol >= 1 && c->first_pong_sent)
@@ -66,15 +66,15 @@ static bool tell_client(struct client *c, void *changed)
     return true;
 }
 
-static void tell_clients(struct net_loop *l, void *changed)
+static void notify_loop_clients(struct net_loop *l, void *changed)
 {
-    client_each(l, tell_client, changed);
+    client_each(l, send_info_if_changed, changed);
 }
 
 /* Returns the own addresses to advertise: none, unless other servers are known or have been. */
-static struct codec_json_strings to_tell(const struct codec_json_strings *own,
-                                         const struct codec_json_strings *others,
-                                         const struct client_url_list *before)
+static struct codec_json_strings own_urls_to_advertise(const struct codec_json_strings *own,
+                                                       const struct codec_json_strings *others,
+                                                       const struct client_url_list *before)
 {
     static const struct codec_json_strings none = {0};
     return others->count == 0 && before->count == 0 ? none : *own;
@@ -88,10 +88,10 @@ bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluste
     static int changes[] = {0, PLAIN, WEBSOCKET, PLAIN | WEBSOCKET};
     struct client_urls *old = atomic_load_explicit(&h->urls, memory_order_relaxed);
     const struct client_urls *before = old == NULL ? &none : old;
-    const struct client_places told = {.plain = to_tell(&own->plain, &others->plain, &before->plain),
-                                       .websocket =
-                                           to_tell(&own->websocket, &others->websocket, &before->websocket)};
-    struct client_urls *new = make(cluster, &told, others);
+    const struct client_places told = {
+        .plain = own_urls_to_advertise(&own->plain, &others->plain, &before->plain),
+        .websocket = own_urls_to_advertise(&own->websocket, &others->websocket, &before->websocket)};
+    struct client_urls *new = new_url_set(cluster, &told, others);
     if (new == NULL)
         return false;
     int changed = (same_urls(&before->plain, &new->plain) ? 0 : PLAIN) |
@@ -99,7 +99,7 @@ bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluste
     atomic_store_explicit(&h->urls, new, memory_order_release);
     if (old != NULL)
         epoch_retire(r, &old->dead, free_set);
-    return changed == 0 || net_gather(h->loops, tell_clients, NULL, &changes[changed]) == 0;
+    return changed == 0 || net_gather(h->loops, notify_loop_clients, NULL, &changes[changed]) == 0;
 }
 
 static void put(const struct client_url_list *list, bool lame_duck, struct codec_json_strings *out)

@@ -24,7 +24,7 @@ static enum codec_rc fail(struct codec_reader *r, int kind)
 }
 
 /* Moves up to n bytes from the input to the buffer. */
-static void hold(struct codec_reader *r, slice *in, size_t n)
+static void move_to_buffer(struct codec_reader *r, slice *in, size_t n)
 {
     slice bytes = slice_first(slice_first(*in, n), r->cap - r->held);
     if (bytes.len > 0)
@@ -91,10 +91,10 @@ static enum codec_rc collect(struct codec_reader *r, slice *in, void *event)
             if ((step.size > 0 ? step.size : 1) > r->cap - message.len)
                 return fail(r, CODEC_READER_TOO_LARGE);
             if (r->held == 0)
-                hold(r, in, message.len);
+                move_to_buffer(r, in, message.len);
             if (in->len == 0)
                 return CODEC_MORE;
-            hold(r, in, step.size > 0 ? step.size : rest_of_line(*in));
+            move_to_buffer(r, in, step.size > 0 ? step.size : rest_of_line(*in));
             break;
         case READER_ERROR:
             return CODEC_ERROR;

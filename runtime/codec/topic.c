@@ -17,7 +17,7 @@ static bool is_white(uint8_t b)
 }
 
 /* Returns whether the byte is a whole level or token. */
-static bool is_alone(slice text, size_t at, uint8_t separator)
+static bool is_whole_token(slice text, size_t at, uint8_t separator)
 {
     return (at == 0 || text.ptr[at - 1] == separator) &&
            (at + 1 == text.len || text.ptr[at + 1] == separator);
@@ -28,7 +28,7 @@ static bool needs_escape(slice topic, size_t at)
     uint8_t b = topic.ptr[at];
     if (b != '*' && b != '>')
         return is_white(b);
-    return is_alone(topic, at, '/');
+    return is_whole_token(topic, at, '/');
 }
 
 static unsigned hex_value(uint8_t digit)
@@ -140,7 +140,7 @@ static inline size_t topic_of(slice subject, bool filter, uint8_t *out)
         uint8_t b = subject.ptr[i], next = i + 1 < subject.len ? subject.ptr[i + 1] : 0;
         if (b == '.') {
             b = '/';
-        } else if (filter && (b == '*' || b == '>') && is_alone(subject, i, '.')) {
+        } else if (filter && (b == '*' || b == '>') && is_whole_token(subject, i, '.')) {
             b = b == '*' ? '+' : '#';
         } else if (b == '/' && (next == '.' || next == '/')) {
             b = next == '.' ? '/' : '.';

@@ -44,9 +44,9 @@ struct arrival {
     unsigned *budget;
 };
 
-static bool stays_away(struct arrival *, const struct share *, slice subject);
+static bool cannot_reach_api(struct arrival *, const struct share *, slice subject);
 
-static bool has_passed(const struct import_step *s, const struct service_import *im)
+static bool has_passed_export(const struct import_step *s, const struct service_import *im)
 {
     while (s != NULL && s->export != im->export)
         s = s->before;
@@ -54,21 +54,21 @@ static bool has_passed(const struct import_step *s, const struct service_import 
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): DELIVERY_DEPTH_MAX bounds it. */
-static bool import_stays_away(const struct arrival *at, const struct sub *sub, slice subject)
+static bool import_cannot_reach_api(const struct arrival *at, const struct sub *sub, slice subject)
 {
     struct delivery *d = at->delivery;
     const struct service_import *im = (const struct service_import *)sub->target;
     if (delivery_kind(sub) != DELIVERY_SERVICE_IMPORT ||
-        (sub->flags & (IMPORT_SUB_ANSWERS | IMPORT_SUB_MAPPED)) != 0 || has_passed(at->steps, im))
+        (sub->flags & (IMPORT_SUB_ANSWERS | IMPORT_SUB_MAPPED)) != 0 || has_passed_export(at->steps, im))
         return true;
     const struct import_step step = {im, im->export, at->steps};
-    const slice there = import_subject_there(im, subject, &d->levels[d->depth].subject);
-    return there.len > 0 &&
-           stays_away(&(struct arrival){d, im->exporter->account, &step, at->budget}, im->exporter, there);
+    const slice there = import_exporter_subject(im, subject, &d->levels[d->depth].subject);
+    return there.len > 0 && cannot_reach_api(&(struct arrival){d, im->exporter->account, &step, at->budget},
+                                             im->exporter, there);
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static bool mapped_stays_away(void *arrival, slice subject)
+static bool mapped_cannot_reach_api(void *arrival, slice subject)
 {
     const struct arrival *at = arrival;
     struct delivery *d = at->delivery;
@@ -81,18 +81,18 @@ static bool mapped_stays_away(void *arrival, slice subject)
     d->depth++;
     const struct sublist_result *r = delivery_match(d, at->account, subject);
     for (uint32_t i = 0; stays && i < r->plain_count; i++)
-        stays = import_stays_away(at, r->plain[i], subject);
+        stays = import_cannot_reach_api(at, r->plain[i], subject);
     d->depth--;
     return stays;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static bool stays_away(struct arrival *at, const struct share *share, slice subject)
+static bool cannot_reach_api(struct arrival *at, const struct share *share, slice subject)
 {
     bool is_mapped = share != NULL && share->mappings != NULL &&
                      account_mappings_kind(share->mappings, subject) != MAPPING_KEEPS;
-    return is_mapped ? account_mappings_all(share->mappings, subject, mapped_stays_away, at)
-                     : mapped_stays_away(at, subject);
+    return is_mapped ? account_mappings_all(share->mappings, subject, mapped_cannot_reach_api, at)
+                     : mapped_cannot_reach_api(at, subject);
 }
 
 /* Returns true if the first byte shows that neither the API, a mapping nor an import takes the subject. */
@@ -120,7 +120,7 @@ bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
     /* The subject itself is checked too, because the server's own replies are not mapped. So a mapping away
      * from the API does not make it safe. */
     return api_guard_is_call(subject) ||
-           !stays_away(&(struct arrival){d, a, NULL, &budget}, account_share(a), subject);
+           !cannot_reach_api(&(struct arrival){d, a, NULL, &budget}, account_share(a), subject);
 }
 
 /* ---- messages that are not requests ---- */

@@ -4,7 +4,7 @@
  * its subjects. A client that chooses such a subject would act with the permissions of the server or of a
  * responder. Two checks prevent that (docs/internals/prefixes.md):
  *
- *   api_guard_leads_there   A client or leaf node may not name a reply subject that leads to the API.
+ *   api_guard_reaches_api   A client or leaf node may not name a reply subject that leads to the API.
  *   api_guard_withholds     A message that is no request is dropped as soon as its subject is the API's.
  *
  * The functions run on the publisher's loop, and keep nothing.
@@ -29,7 +29,7 @@ static inline bool api_guard_is_inbox(slice subject)
 bool api_guard_follow(struct delivery *, struct account *, slice subject);
 /* [online] Returns whether a publish on the subject, which may be empty, can reach the API: directly, or
  * through mappings and service imports. The match of the current message stays valid. */
-static inline bool api_guard_leads_there(struct delivery *d, struct account *a, slice subject)
+static inline bool api_guard_reaches_api(struct delivery *d, struct account *a, slice subject)
 {
     return subject.len > 0 && !api_guard_is_inbox(subject) && api_guard_follow(d, a, subject);
 }

@@ -90,7 +90,7 @@ const struct sublist_result *delivery_match(struct delivery *d, struct account *
 
 /* Adds a peer, and optionally a queue group, to the receivers of the current message. The list is allocated
  * at its first use. Returns false on allocation failure. */
-static bool collect(struct delivery *d, struct delivery_peer *to, const slice *group)
+static bool collect_peer(struct delivery *d, struct delivery_peer *to, const slice *group)
 {
     struct peer_list **list = &d->levels[d->depth].peers;
     if (*list == NULL)
@@ -115,7 +115,7 @@ static inline bool is_gateway(const struct sub *s)
 
 void delivery_collect(struct delivery *d, struct delivery_peer *to)
 {
-    collect(d, to, NULL);
+    collect_peer(d, to, NULL);
 }
 
 static enum delivery_verdict serve(struct delivery *d, struct origin *from, struct sub *sub,
@@ -139,8 +139,8 @@ static __attribute__((noinline)) void note_reply(struct delivery *d, const struc
 }
 
 /* Delivers the message to a local subscriber. */
-static inline enum delivery_verdict hand_over(struct delivery *d, struct origin *from, struct sub *sub,
-                                              struct message *m)
+static inline enum delivery_verdict deliver_local(struct delivery *d, struct origin *from, struct sub *sub,
+                                                  struct message *m)
 {
     if (from->from >= FROM_ROUTE && m->reply.len > 0)
         note_reply(d, sub, m);
@@ -151,7 +151,7 @@ static inline enum delivery_verdict hand_over(struct delivery *d, struct origin 
 
 /* Returns whether this server must serve the queue group. A peer's frame names the groups to serve; the
  * others were served elsewhere. */
-static bool serves(const struct origin *from, slice queue)
+static bool must_serve_group(const struct origin *from, slice queue)
 {
     if (from->from == FROM_CLIENT || from->from == FROM_INTERNAL || from->imported || from->answer ||
         from->mapped)
@@ -175,14 +175,14 @@ static bool is_last_resort(const struct origin *from, const struct sub *s)
 
 /* Returns whether the subscription belongs to the leaf cluster that the message came from. An imported
  * message does not count, because that cluster has not seen it. */
-static bool is_of_origin(const struct origin *from, const struct sub *s)
+static bool is_from_origin_cluster(const struct origin *from, const struct sub *s)
 {
     slice sid = sub_sid(s), cluster = from->cluster;
     return (s->flags & DELIVERY_SUB_LEAF_ORIGIN) && !from->imported && cluster.len > 0 &&
            slice_starts(sid, cluster) && (sid.len == cluster.len || sid.ptr[cluster.len] == ' ');
 }
 
-static bool accepts(struct delivery *d, const struct sub *s, const struct message *m)
+static bool peer_accepts(struct delivery *d, const struct sub *s, const struct message *m)
 {
     const struct delivery_ops *ops = d->host->ops[peer_of(s)->kind];
     return ops->accepts == NULL || ops->accepts(d, peer_of(s), m->subject, sub_queue(s));
@@ -194,14 +194,14 @@ static uint32_t choose_remote(struct delivery *d, const struct sub *s)
 {
     if (s != NULL) {
         slice queue = sub_queue(s);
-        collect(d, peer_of(s), &queue);
+        collect_peer(d, peer_of(s), &queue);
     }
     return 0;
 }
 
 /* Returns the index of a random local member, or of any member if none is local. A start at any index would
  * favor a local member that follows a run of remote ones. */
-static uint32_t start_here(struct delivery *d, const struct sublist_group *g)
+static uint32_t random_local_member(struct delivery *d, const struct sublist_group *g)
 {
     uint32_t here = 0, at = 0;
     /* A few random picks usually find one, without a walk over a large group. */
@@ -222,15 +222,16 @@ static uint32_t start_here(struct delivery *d, const struct sublist_group *g)
 
 /* Chooses the route for a message that no member here takes. A server that understands requeueing is
  * preferred: any other delivers the message to its plain subscribers a second time. */
-static struct sub *requeue_to(struct delivery *d, const struct origin *from, const struct sublist_group *g,
-                              const struct message *m, bool members_here)
+static struct sub *choose_requeue_route(struct delivery *d, const struct origin *from,
+                                        const struct sublist_group *g, const struct message *m,
+                                        bool members_here)
 {
     struct sub *other = NULL;
     uint32_t at = sublist_queue_start(g->count, delivery_random(d));
     for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
         struct sub *s = g->members[at];
-        if (delivery_kind(s) != DELIVERY_ROUTE || is_gateway(s) || is_of_origin(from, s) ||
-            !peers_may_requeue(from, peer_of(s), members_here) || !accepts(d, s, m))
+        if (delivery_kind(s) != DELIVERY_ROUTE || is_gateway(s) || is_from_origin_cluster(from, s) ||
+            !peers_may_requeue(from, peer_of(s), members_here) || !peer_accepts(d, s, m))
             continue;
         if (atomic_load_explicit(&peer_of(s)->requeues, memory_order_relaxed))
             return s;
@@ -247,21 +248,22 @@ static uint32_t group_from_route(struct delivery *d, struct origin *from, const 
 {
     struct sub *leaf = NULL;
     bool members_here = false;
-    uint32_t at = start_here(d, g);
+    uint32_t at = random_local_member(d, g);
     for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
         struct sub *s = g->members[at];
         if (delivery_kind(s) == DELIVERY_ROUTE)
             continue;
-        if (!is_remote(s) && hand_over(d, from, s, m) == DELIVERY_YES)
+        if (!is_remote(s) && deliver_local(d, from, s, m) == DELIVERY_YES)
             return 1;
-        if (is_remote(s) && leaf == NULL && peers_may(from, peer_of(s), m->subject) && accepts(d, s, m))
+        if (is_remote(s) && leaf == NULL && peers_may_forward(from, peer_of(s), m->subject) &&
+            peer_accepts(d, s, m))
             leaf = s;
         members_here = members_here || !sub_closed(s);
     }
-    return choose_remote(d, leaf != NULL ? leaf : requeue_to(d, from, g, m, members_here));
+    return choose_remote(d, leaf != NULL ? leaf : choose_requeue_route(d, from, g, m, members_here));
 }
 
-static struct sub *nearer(struct sub *a, struct sub *b)
+static struct sub *nearer_gateway(struct sub *a, struct sub *b)
 {
     return a == NULL || atomic_load_explicit(&peer_of(b)->distance, memory_order_relaxed) <
                             atomic_load_explicit(&peer_of(a)->distance, memory_order_relaxed)
@@ -281,21 +283,22 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
     for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
         struct sub *s = g->members[at];
         if (!is_remote(s)) {
-            if (hand_over(d, from, s, m) == DELIVERY_YES)
+            if (deliver_local(d, from, s, m) == DELIVERY_YES)
                 return 1;
             continue;
         }
-        if (!peers_may(from, peer_of(s), m->subject) || is_of_origin(from, s) || !accepts(d, s, m))
+        if (!peers_may_forward(from, peer_of(s), m->subject) || is_from_origin_cluster(from, s) ||
+            !peer_accepts(d, s, m))
             continue;
         if (is_gateway(s))
-            gateway = nearer(gateway, s);
+            gateway = nearer_gateway(gateway, s);
         else if (!is_last_resort(from, s))
             return choose_remote(d, s);
         else
             last_resort = last_resort == NULL ? s : last_resort;
     }
     if (last_resort == NULL && from->choice == HUB_CHOSE_THIS && (from->imported || from->mapped)) {
-        struct sub *route = requeue_to(d, from, g, m, true);
+        struct sub *route = choose_requeue_route(d, from, g, m, true);
         if (route != NULL && atomic_load_explicit(&peer_of(route)->requeues, memory_order_relaxed))
             last_resort = route; /* A Go server gets the message from the hub, and serves its own members. */
     }
@@ -347,7 +350,7 @@ static uint32_t deliver_to_pairs(struct delivery *d, struct origin *from, const 
     for (uint32_t i = 0; i < r->group_count; i++) {
         const struct sublist_group *g = &r->groups[i];
         const struct sublist_group *shared = shared_queue_is(g->queue) ? NULL : shared_partner(r, g);
-        if (shared == NULL || (!serves(from, g->queue) && !serves(from, shared->queue)))
+        if (shared == NULL || (!must_serve_group(from, g->queue) && !must_serve_group(from, shared->queue)))
             continue;
         if (mqtt_copy_exists(from, m))
             mqtt_warn(d->host, d->account, MQTT_WARN_MIXED_GROUP, m->subject);
@@ -373,9 +376,9 @@ static uint32_t deliver_plain(struct delivery *d, struct origin *from, const str
     for (uint32_t i = 0; i < r->plain_count; i++) {
         struct sub *s = r->plain[i];
         if (!is_remote(s))
-            n += hand_over(d, from, s, m) == DELIVERY_YES;
-        else if (peers_may(from, peer_of(s), m->subject) && !is_of_origin(from, s))
-            collect(d, peer_of(s), NULL);
+            n += deliver_local(d, from, s, m) == DELIVERY_YES;
+        else if (peers_may_forward(from, peer_of(s), m->subject) && !is_from_origin_cluster(from, s))
+            collect_peer(d, peer_of(s), NULL);
     }
     return n;
 }
@@ -405,7 +408,7 @@ static __attribute__((noinline)) uint32_t deliver_groups(struct delivery *d, str
     if (joined != NULL)
         n = deliver_to_pairs(d, from, r, joined, m);
     for (uint32_t i = 0; i < r->group_count; i++) {
-        if ((joined == NULL || !joined[i]) && serves(from, r->groups[i].queue) &&
+        if ((joined == NULL || !joined[i]) && must_serve_group(from, r->groups[i].queue) &&
             !asks_for_numbers(&r->groups[i]))
             n += deliver_to_group(d, from, &r->groups[i], m);
     }
@@ -425,7 +428,7 @@ static inline struct payload payload_of(const struct message *m)
     return (struct payload){m->body, m->hdr.ptr, m->data.ptr};
 }
 
-static inline void restore(struct message *m, const struct payload *before)
+static inline void restore_payload(struct message *m, const struct payload *before)
 {
     if (m->body == before->body)
         return;
@@ -492,7 +495,7 @@ static inline uint32_t deliver(struct delivery *d, struct origin *from, struct a
         is_for_gateways(d->host, from))
         return deliver_all(d, from, a, m);
     d->offers++;
-    return hand_over(d, from, r->plain[0], m) == DELIVERY_YES;
+    return deliver_local(d, from, r->plain[0], m) == DELIVERY_YES;
 }
 
 bool delivery_send(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
@@ -501,14 +504,14 @@ bool delivery_send(struct delivery *d, struct origin *from, struct account *a, s
     const struct payload before = payload_of(m);
     const struct delivery_frame frame = {.peer = to, .plain = true};
     bool sent = d->host->ops[to->kind]->send(d, from, a, &frame, m);
-    restore(m, &before);
+    restore_payload(m, &before);
     return sent;
 }
 
 /* Sends a response to a request from another cluster on its mapped reply subject, through a gateway or this
  * leaf node's hub. Both subscribe to all such subjects. Returns 0 if the message is no such response. */
-static __attribute__((noinline)) uint32_t answer(struct delivery *d, struct origin *from, struct account *a,
-                                                 const struct message *m)
+static __attribute__((noinline)) uint32_t send_mapped_response(struct delivery *d, struct origin *from,
+                                                               struct account *a, const struct message *m)
 {
     latency_remote_on_response(d, from, a, m->subject);
     slice subject = reply_map_find(d, from, a, m->subject);
@@ -521,17 +524,17 @@ static __attribute__((noinline)) uint32_t answer(struct delivery *d, struct orig
     for (uint32_t i = 0; i < r->plain_count; i++) {
         struct sub *s = r->plain[i];
         if (is_remote(s) && (peer_of(s)->answers || peer_of(s)->spoke))
-            collect(d, peer_of(s), NULL);
+            collect_peer(d, peer_of(s), NULL);
     }
     struct peer_list *peers = d->levels[d->depth].peers;
     uint32_t n = peers == NULL ? 0 : peer_list_send(peers, d, from, a, &there);
-    restore(&there, &before);
+    restore_payload(&there, &before);
     return n;
 }
 
 /* Returns whether the message may be a response with a recorded reply mapping or latency measurement.
  * Measurements are kept for two minutes, so the prefix test spares other messages the lookup. */
-static inline bool may_answer(const struct delivery *d, slice subject)
+static inline bool may_be_tracked_response(const struct delivery *d, slice subject)
 {
     return atomic_load_explicit(&d->host->reply_map_count, memory_order_relaxed) > 0 ||
            (atomic_load_explicit(&d->host->measured_count, memory_order_relaxed) > 0 &&
@@ -540,7 +543,7 @@ static inline bool may_answer(const struct delivery *d, slice subject)
 
 bool delivery_may_leave_unmatched(const struct delivery *d, const struct origin *from, slice subject)
 {
-    return is_for_gateways(d->host, from) || may_answer(d, subject);
+    return is_for_gateways(d->host, from) || may_be_tracked_response(d, subject);
 }
 
 static inline bool is_wanted(struct delivery *d, const struct origin *from, struct account *a, slice subject)
@@ -562,8 +565,8 @@ static inline __attribute__((always_inline)) uint32_t publish_matched(struct del
 {
     if (api_guard_withholds(d, from, a, m->subject))
         return 0;
-    if (may_answer(d, m->subject)) {
-        uint32_t n = answer(d, from, a, m);
+    if (may_be_tracked_response(d, m->subject)) {
+        uint32_t n = send_mapped_response(d, from, a, m);
         if (n > 0)
             return n;
         match(d, a, m->subject);
@@ -572,7 +575,7 @@ static inline __attribute__((always_inline)) uint32_t publish_matched(struct del
     const struct payload payload = payload_of(m);
     d->account = a;
     uint32_t n = deliver(d, from, a, m);
-    restore(m, &payload);
+    restore_payload(m, &payload);
     d->account = before;
     return n;
 }

@@ -9,7 +9,7 @@
 
 enum { GZIP_WINDOW = 15 + 16 }; /* zlib: the largest window, and gzip's frame around it */
 
-static bool has_letters(slice text, const char *want)
+static bool contains_ignoring_case(slice text, const char *want)
 {
     size_t len = strlen(want);
     for (size_t i = 0; i + len <= text.len; i++) {
@@ -23,14 +23,14 @@ enum encoding encoding_accepted(slice value)
 {
     if (value.len == 0)
         return ENCODING_NONE;
-    if (has_letters(value, "snappy") || has_letters(value, "s2"))
+    if (contains_ignoring_case(value, "snappy") || contains_ignoring_case(value, "s2"))
         return ENCODING_SNAPPY;
-    return has_letters(value, "gzip") ? ENCODING_GZIP : ENCODING_IDENTITY;
+    return contains_ignoring_case(value, "gzip") ? ENCODING_GZIP : ENCODING_IDENTITY;
 }
 
-/* pack_snappy and pack_gzip return the compressed length, or 0 on failure. */
+/* compress_snappy and compress_gzip return the compressed length, or 0 on failure. */
 
-static size_t pack_snappy(slice text, uint8_t *to)
+static size_t compress_snappy(slice text, uint8_t *to)
 {
     struct s2_table *table = malloc(sizeof *table);
     size_t len = table == NULL ? 0 : s2_stream_encode(table, S2_SNAPPY, text, to);
@@ -43,7 +43,7 @@ static size_t gzip_bound(size_t len)
     return compressBound(len) + 18; /* The gzip frame is longer than zlib's own. */
 }
 
-static size_t pack_gzip(slice text, uint8_t *to)
+static size_t compress_gzip(slice text, uint8_t *to)
 {
     z_stream z = {.next_in = (Bytef *)(uintptr_t)text.ptr, /* zlib reads it only */
                   .avail_in = (uInt)text.len,
@@ -56,7 +56,7 @@ static size_t pack_gzip(slice text, uint8_t *to)
     return len;
 }
 
-static bool pack(enum encoding encoding, struct codec_out *text)
+static bool compress_text(enum encoding encoding, struct codec_out *text)
 {
     bool gzip = encoding == ENCODING_GZIP;
     if (text->len > INT_MAX / 2)
@@ -65,7 +65,8 @@ static bool pack(enum encoding encoding, struct codec_out *text)
     uint8_t *packed = malloc(room);
     if (packed == NULL)
         return false;
-    size_t len = gzip ? pack_gzip(codec_out_slice(text), packed) : pack_snappy(codec_out_slice(text), packed);
+    size_t len =
+        gzip ? compress_gzip(codec_out_slice(text), packed) : compress_snappy(codec_out_slice(text), packed);
     if (len == 0) {
         free(packed);
         return false;
@@ -77,9 +78,9 @@ static bool pack(enum encoding encoding, struct codec_out *text)
 
 slice encoding_compress(enum encoding encoding, struct codec_out *text)
 {
-    if (encoding == ENCODING_SNAPPY && pack(encoding, text))
+    if (encoding == ENCODING_SNAPPY && compress_text(encoding, text))
         return SLICE_LIT("NATS/1.0\r\nContent-Encoding: snappy\r\n\r\n");
-    if (encoding == ENCODING_GZIP && pack(encoding, text))
+    if (encoding == ENCODING_GZIP && compress_text(encoding, text))
         return SLICE_LIT("NATS/1.0\r\nContent-Encoding: gzip\r\n\r\n");
     return encoding == ENCODING_NONE ? SLICE_EMPTY
                                      : SLICE_LIT("NATS/1.0\r\nContent-Encoding: identity\r\n\r\n");

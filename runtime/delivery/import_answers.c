@@ -59,8 +59,8 @@ static slice reply_subject(const struct delivery *d, const struct sub *answers, 
     return codec_out_slice(&out);
 }
 
-struct answer *import_expect(struct delivery *d, const struct answer_request *r,
-                             char text[REPLY_MEASURED_LEN], slice *subject)
+struct answer *import_expect_response(struct delivery *d, const struct answer_request *r,
+                                      char text[REPLY_MEASURED_LEN], slice *subject)
 {
     /* An account that has left the table is no longer swept, so it must get no new entries. */
     bool stays = account_share(r->owner) != NULL;
@@ -81,10 +81,10 @@ struct answer *import_expect(struct delivery *d, const struct answer_request *r,
     a->deadline = d->loop->now + r->threshold;
     a->latency = r->latency;
     bool ok = answers_add(&r->owner->answers, answer_ref(a), &full);
-    import_settle(d, full, 504);
+    import_release_entries(d, full, 504);
     if (!ok) {
         answer_drop(a, &d->loop->reader);
-        import_settle(d, a, 0);
+        import_release_entries(d, a, 0);
         return NULL;
     }
     *subject = reply_subject(d, answers, a->id, measured, text);
@@ -137,8 +137,8 @@ bool import_is_abandoned(const struct delivery *d, struct account *owner, slice 
 
 /* If the response has a reply subject of its own, adds an entry for it with the two accounts swapped, and
  * replaces m->reply. Returns false if that fails. */
-static bool ask_back(struct delivery *d, struct account *owner, const struct answer *a, struct message *m,
-                     char text[REPLY_MEASURED_LEN], struct answer **back)
+static bool expect_reply_to_response(struct delivery *d, struct account *owner, const struct answer *a,
+                                     struct message *m, char text[REPLY_MEASURED_LEN], struct answer **back)
 {
     const struct answer_request r = {.owner = a->requestor,
                                      .requestor = owner,
@@ -151,14 +151,14 @@ static bool ask_back(struct delivery *d, struct account *owner, const struct ans
     *back = NULL;
     if (m->reply.len == 0 || slice_starts(m->reply, SLICE_LIT("$JS.ACK.")))
         return true;
-    *back = import_expect(d, &r, text, &m->reply);
+    *back = import_expect_response(d, &r, text, &m->reply);
     return *back != NULL;
 }
 
 /* Publishes the response in the requestor's account, and returns the number of receivers. It cannot become a
  * request through the same export. */
-static uint32_t pass_on(struct delivery *d, struct origin *from, struct account *owner,
-                        const struct answer *a, const struct message *m)
+static uint32_t forward_response(struct delivery *d, struct origin *from, struct account *owner,
+                                 const struct answer *a, const struct message *m)
 {
     char text[REPLY_MEASURED_LEN];
     struct answer *back;
@@ -168,7 +168,7 @@ static uint32_t pass_on(struct delivery *d, struct origin *from, struct account 
                             .hdr = m->hdr,
                             .data = m->data,
                             .body = m->body};
-    if (!ask_back(d, owner, a, &there, text, &back))
+    if (!expect_reply_to_response(d, owner, a, &there, text, &back))
         return 0;
     const struct crossing way = {a->requestor, account_share(a->requestor), NULL, m->subject};
     struct import_step step = {NULL, a->generation == d->generation ? a->export : NULL, d->steps};
@@ -184,7 +184,7 @@ static uint32_t pass_on(struct delivery *d, struct origin *from, struct account 
 }
 
 /* Once the import is withdrawn, only a single response that ends the exchange may still pass. */
-static bool may_pass(struct answer *a, const struct message *m)
+static bool may_forward_response(struct answer *a, const struct message *m)
 {
     return (a->response == SHARE_SINGLETON && m->reply.len == 0) || answer_is_granted(a);
 }
@@ -204,7 +204,7 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
     }
     /* A stored message may be empty too, but a consumer's delivery does not end the responses. */
     bool last = message_size(m) == 0 && !slice_starts(m->reply, SLICE_LIT("$JS.ACK."));
-    uint32_t n = a->reply.len > 0 && may_pass(a, m) ? pass_on(d, from, owner, a, m) : 0;
+    uint32_t n = a->reply.len > 0 && may_forward_response(a, m) ? forward_response(d, from, owner, a, m) : 0;
     enum delivery_verdict verdict = DELIVERY_YES;
     if (n == 0 && from->patient)
         verdict = from->stall > 0 ? DELIVERY_NOT_NOW : DELIVERY_NO;
@@ -243,10 +243,10 @@ void import_forward_cancel(struct delivery *d, const struct service_import *im, 
         a = answers_take(&owner->answers, id + ANSWER_MEASURED, im->importer->account);
     if (a != NULL)
         import_cancel_pull(d, owner, a);
-    import_settle(d, a, 408);
+    import_release_entries(d, a, 408);
 }
 
-void import_settle(struct delivery *d, struct answer *list, int status)
+void import_release_entries(struct delivery *d, struct answer *list, int status)
 {
     while (list != NULL) {
         struct answer *a = list;
@@ -262,7 +262,7 @@ void import_settle(struct delivery *d, struct answer *list, int status)
 void import_withdraw(struct delivery *d, struct account *owner, struct answer *a, int status)
 {
     if (answers_remove(&owner->answers, a))
-        import_settle(d, a, status);
+        import_release_entries(d, a, status);
     answer_drop(a, &d->loop->reader);
 }
 

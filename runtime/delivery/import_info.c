@@ -35,8 +35,8 @@ slice import_checked(const struct origin *from, const struct message *m)
 
 /* Describes the publisher. A message that the server publishes for a user (a republished copy, a consumer's
  * delivery, a will) has no client and is attributed to the account that it was published in. */
-static void describe(const struct delivery *d, const struct origin *from, const struct service_import *im,
-                     bool detailed, struct client_info *info)
+static void describe_publisher(const struct delivery *d, const struct origin *from,
+                               const struct service_import *im, bool detailed, struct client_info *info)
 {
     if (from->client != NULL)
         import_describe_client(d, from->client, detailed, info);
@@ -47,15 +47,16 @@ static void describe(const struct delivery *d, const struct origin *from, const 
 
 /* Builds the client info for the request. In a chain of imports, the first import's header is kept, except
  * that a leaf connection is always described itself. */
-static void gather(const struct delivery *d, const struct origin *from, const struct service_import *im,
-                   const struct message *m, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM])
+static void build_request_info(const struct delivery *d, const struct origin *from,
+                               const struct service_import *im, const struct message *m,
+                               struct client_info *info, uint8_t room[CLIENT_INFO_ROOM])
 {
     const struct service_import *before = from->imported ? import_before(d) : NULL;
     bool shared = before != NULL ? before->share : im->share;
     bool known = before != NULL && client_info_read(m->hdr, info, room);
     slice reply = known ? info->reply : SLICE_EMPTY;
     if (!known || is_leaf(from)) {
-        describe(d, from, im, shared, info);
+        describe_publisher(d, from, im, shared, info);
         info->reply = reply;
         /* Fast batch publishes (reply subjects that end in $FI) need the original reply subject. */
         if (reply.len == 0 && m->reply.len >= 4 &&
@@ -109,7 +110,7 @@ slice import_info(struct delivery *d, const struct origin *from, const struct se
 {
     struct client_info info;
     uint8_t room[CLIENT_INFO_ROOM];
-    gather(d, from, im, m, &info, room);
+    build_request_info(d, from, im, m, &info, room);
     out->len = 0;
     put_other_headers(out, m->hdr);
     codec_out_put(out, SLICE_LIT(CLIENT_INFO_HEADER ": "));

@@ -15,15 +15,15 @@ struct latency {
 
 /* ---- sampling ---- */
 
-static bool is_chosen(struct delivery *d, int percent)
+static bool is_sampled(struct delivery *d, int percent)
 {
     return percent >= 100 || (percent > 0 && (int)(delivery_random(d) % 100) <= percent);
 }
 
 /* Writes the requestor's client info as JSON and returns it, and sets *rtt. Details are included only if
  * `detailed`. Returns an empty slice if the publisher is not a client. */
-static slice describe(const struct delivery *d, const struct origin *from, bool detailed, int64_t *rtt,
-                      struct codec_out *json)
+static slice describe_requestor(const struct delivery *d, const struct origin *from, bool detailed,
+                                int64_t *rtt, struct codec_out *json)
 {
     struct client_info info;
     if (from->client == NULL)
@@ -41,11 +41,11 @@ struct latency *latency_begin(struct delivery *d, const struct origin *from, con
     const struct share_export *e = im->export;
     struct codec_out header = {.grow = delivery_text_grow}, who = {.grow = delivery_text_grow};
     struct latency *l = NULL;
-    if (!e->latency || (!is_chosen(d, e->latency_sampling) && !trace_headers_sampled(m->hdr, &header)))
+    if (!e->latency || (!is_sampled(d, e->latency_sampling) && !trace_headers_sampled(m->hdr, &header)))
         return NULL;
     int64_t rtt = 0;
     const struct service_import *before = import_before(d);
-    slice requestor = describe(d, from, before != NULL ? before->share : im->share, &rtt, &who);
+    slice requestor = describe_requestor(d, from, before != NULL ? before->share : im->share, &rtt, &who);
     if (codec_out_ok(&header) && codec_out_ok(&who))
         l = malloc(sizeof *l + e->latency_subject.len + requestor.len + header.len);
     if (l != NULL) {
@@ -94,8 +94,8 @@ void latency_end(struct delivery *d, struct latency *l, int status)
 }
 
 /* Completes and publishes the metric for a responder on this server. */
-static void answered_here(struct delivery *d, const struct latency *l, const struct origin *responder,
-                          struct latency_metric *m)
+static void publish_local_metric(struct delivery *d, const struct latency *l, const struct origin *responder,
+                                 struct latency_metric *m)
 {
     int64_t came = env_mono_ns(d->host->env), elapsed = came - l->began;
     struct client_info info = {.rtt = 0};
@@ -120,7 +120,7 @@ void latency_on_response(struct delivery *d, struct latency *l, const struct ori
         return;
     struct latency_metric m = metric_of(d, l, 200, start);
     if (responder->from < FROM_ROUTE) {
-        answered_here(d, l, responder, &m);
+        publish_local_metric(d, l, responder, &m);
     } else {
         m.service = env_mono_ns(d->host->env) - l->began;
         m.total = l->rtt + m.service;

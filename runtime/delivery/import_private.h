@@ -43,10 +43,10 @@ void import_describe_client(const struct delivery *d, const struct origin_client
                             struct client_info *out);
 
 /* import_answers.c */
-/* import_expect adds a pending response to the table of `owner`, for a requestor that waits on `reply`. It
- * writes the new reply subject to `text` and points `*subject` at it. It always takes ownership of
- * `latency`. It returns NULL if no response can be routed; otherwise the caller must call import_request_sent
- * or import_withdraw. */
+/* import_expect_response adds a pending response to the table of `owner`, for a requestor that waits on
+ * `reply`. It writes the new reply subject to `text` and points `*subject` at it. It always takes ownership
+ * of `latency`. It returns NULL if no response can be routed; otherwise the caller must call
+ * import_request_sent or import_withdraw. */
 struct answer_request {
     struct account *owner, *requestor;
     slice reply;
@@ -57,12 +57,12 @@ struct answer_request {
     int64_t threshold;
     struct latency *latency;
 };
-struct answer *import_expect(struct delivery *d, const struct answer_request *r,
-                             char text[REPLY_MEASURED_LEN], slice *subject);
+struct answer *import_expect_response(struct delivery *d, const struct answer_request *r,
+                                      char text[REPLY_MEASURED_LEN], slice *subject);
 /* Releases the caller's reference after the request was published. If no receiver has `taken` it,
  * withdraws the entry with status 503. */
 void import_request_sent(struct delivery *d, struct account *owner, struct answer *a, bool taken);
-/* Removes the entry and releases the caller's reference. `status` is as for import_settle. */
+/* Removes the entry and releases the caller's reference. `status` is as for import_release_entries. */
 void import_withdraw(struct delivery *d, struct account *owner, struct answer *a, int status);
 /* Passes a message on the account's response subscription to the requestor. A late or duplicate response
  * is dropped, and so is one whose import was withdrawn. Only a patient sender, such as a consumer, learns
@@ -71,7 +71,7 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
                                     struct message *m);
 /* Releases a list of removed entries. Those with latency tracking publish a metric with `status`, unless
  * it is 0. */
-void import_settle(struct delivery *d, struct answer *list, int status);
+void import_release_entries(struct delivery *d, struct answer *list, int status);
 /* Returns whether a request on this subject is a pull request, under any API prefix. The grant of its entry
  * holds that subject instead of the import's. */
 bool import_is_pull(slice subject);
@@ -96,7 +96,7 @@ struct crossing {
 };
 /* import_service.c: returns the exporter's subject for a request, which may lie in `text`. It is empty on
  * allocation failure. */
-slice import_subject_there(const struct service_import *, slice subject, struct codec_out *text);
+slice import_exporter_subject(const struct service_import *, slice subject, struct codec_out *text);
 /* Applies the target account's mappings and publishes there. Returns the number of
  * receivers. */
 uint32_t import_cross(struct delivery *d, struct origin *from, const struct crossing *way, struct message *m);

@@ -17,16 +17,16 @@ static bool is_jetstream_api(const struct service_import *im)
 
 /* Returns whether the message bypasses the import of the JetStream API. Pull requests and direct gets reach
  * their streams without it. */
-static bool passes_by(const struct service_import *im, slice subject)
+static bool bypasses_api_import(const struct service_import *im, slice subject)
 {
     return is_jetstream_api(im) && (slice_starts(subject, SLICE_LIT("$JS.API.DIRECT.GET.")) ||
                                     slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT.")));
 }
 
-static bool takes(const struct delivery *d, const struct origin *from, const struct service_import *im,
-                  slice subject)
+static bool import_applies(const struct delivery *d, const struct origin *from,
+                           const struct service_import *im, slice subject)
 {
-    if (im->importer->generation != d->generation || passes_by(im, subject))
+    if (im->importer->generation != d->generation || bypasses_api_import(im, subject))
         return false;
     /* The server at which the message entered the cluster has applied the import. */
     if (from->from == FROM_ROUTE || from->from == FROM_GATEWAY)
@@ -38,7 +38,7 @@ static bool takes(const struct delivery *d, const struct origin *from, const str
     return true;
 }
 
-slice import_subject_there(const struct service_import *im, slice subject, struct codec_out *text)
+slice import_exporter_subject(const struct service_import *im, slice subject, struct codec_out *text)
 {
     if (im->transform == NULL)
         return im->same ? subject : im->subject;
@@ -79,14 +79,15 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
 /* Returns the exporter's subject for a pull request, and an empty slice for any other message. */
 static slice pull_subject(struct delivery *d, const struct service_import *im, const struct message *m)
 {
-    slice subject = import_subject_there(im, m->subject, &d->levels[d->depth + 1].subject);
+    slice subject = import_exporter_subject(im, m->subject, &d->levels[d->depth + 1].subject);
     return import_is_pull(subject) ? subject : SLICE_EMPTY;
 }
 
 /* Adds the entry for the pending response, and sets *reply to the subject that the responder sees. Returns
  * false if no response could be routed. */
-static bool expect(struct delivery *d, const struct service_import *im, const struct message *m,
-                   struct latency *l, char text[REPLY_MEASURED_LEN], struct answer **answer, slice *reply)
+static bool add_pending_response(struct delivery *d, const struct service_import *im, const struct message *m,
+                                 struct latency *l, char text[REPLY_MEASURED_LEN], struct answer **answer,
+                                 slice *reply)
 {
     slice pull = pull_subject(d, im, m), granted = pull.len > 0 ? pull : im->subject;
     const struct answer_request r = {.owner = im->exporter->account,
@@ -98,12 +99,12 @@ static bool expect(struct delivery *d, const struct service_import *im, const st
                                      .response = im->export->response,
                                      .threshold = im->export->threshold,
                                      .latency = l};
-    *answer = import_expect(d, &r, text, reply);
+    *answer = import_expect_response(d, &r, text, reply);
     return *answer != NULL;
 }
 
-static enum delivery_verdict request(struct delivery *d, struct origin *from, const struct service_import *im,
-                                     const struct message *m)
+static enum delivery_verdict forward_request(struct delivery *d, struct origin *from,
+                                             const struct service_import *im, const struct message *m)
 {
     char text[REPLY_MEASURED_LEN];
     struct delivery_level *level = &d->levels[d->depth + 1];
@@ -118,9 +119,9 @@ static enum delivery_verdict request(struct delivery *d, struct origin *from, co
     bool tracked = m->reply.len == 0 && from->from != FROM_INTERNAL && is_jetstream_api(im);
     if (!answered)
         latency_end(d, l, m->reply.len == 0 ? 400 : 0);
-    if ((answered || tracked) && !expect(d, im, m, answered ? l : NULL, text, &answer, &reply))
+    if ((answered || tracked) && !add_pending_response(d, im, m, answered ? l : NULL, text, &answer, &reply))
         return DELIVERY_NO;
-    struct message there = {.subject = import_subject_there(im, m->subject, &level->subject),
+    struct message there = {.subject = import_exporter_subject(im, m->subject, &level->subject),
                             .reply = reply,
                             .hdr = hdr,
                             .data = m->data};
@@ -143,23 +144,25 @@ static bool reads_too_much(struct delivery *d, const struct service_import *im, 
 {
     return subject.len > 0 && subject.ptr[subject.len - 1] == '>' &&
            !codec_subject_subset(subject, im->local) &&
-           permissions_is_wildcard_read(import_subject_there(im, subject, &d->levels[d->depth + 1].subject));
+           permissions_is_wildcard_read(
+               import_exporter_subject(im, subject, &d->levels[d->depth + 1].subject));
 }
 
-static enum delivery_verdict take(struct delivery *d, struct origin *from, struct sub *sub, struct message *m)
+static enum delivery_verdict deliver_to_import(struct delivery *d, struct origin *from, struct sub *sub,
+                                               struct message *m)
 {
     if (d->depth + 1 == DELIVERY_DEPTH_MAX || (sub->flags & IMPORT_SUB_MAPPED))
         return DELIVERY_NO;
     if (sub->flags & IMPORT_SUB_ANSWERS)
         return import_answer(d, from, (struct account *)sub->target, m);
     const struct service_import *im = (const struct service_import *)sub->target;
-    if (!takes(d, from, im, m->subject) || reads_too_much(d, im, m->subject))
+    if (!import_applies(d, from, im, m->subject) || reads_too_much(d, im, m->subject))
         return DELIVERY_NO;
     slice cancelled = m->reply.len == 0 ? pull_cancel_target(m->data) : SLICE_EMPTY;
     if (cancelled.len == 0 || pull_subject(d, im, m).len == 0)
-        return request(d, from, im, m);
+        return forward_request(d, from, im, m);
     import_forward_cancel(d, im, cancelled);
     return DELIVERY_YES;
 }
 
-const struct delivery_ops import_service_ops = {.take = take};
+const struct delivery_ops import_service_ops = {.take = deliver_to_import};

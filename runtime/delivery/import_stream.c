@@ -49,8 +49,9 @@ static slice local_subject(struct delivery *d, const struct stream_import *im, s
     return codec_out_ok(text) ? codec_out_slice(text) : SLICE_EMPTY;
 }
 
-static enum mqtt_copy copy_behind(const struct origin *from, const struct account *importer,
-                                  const struct stream_import *im, const struct message *m, slice local)
+static enum mqtt_copy mqtt_copy_after_import(const struct origin *from, const struct account *importer,
+                                             const struct stream_import *im, const struct message *m,
+                                             slice local)
 {
     bool follows = mqtt_copy_exists(from, m) &&
                    mqtt_copy_follows_stream(account_share(importer), im->exporter, m->subject, local);
@@ -87,7 +88,8 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
     return verdict;
 }
 
-static enum delivery_verdict take(struct delivery *d, struct origin *from, struct sub *sub, struct message *m)
+static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin *from, struct sub *sub,
+                                               struct message *m)
 {
     struct shadow *shadow = (struct shadow *)sub->target;
     /* A message that came through a service import is not forwarded through a stream import. */
@@ -101,7 +103,7 @@ static enum delivery_verdict take(struct delivery *d, struct origin *from, struc
         warn_of_dead_letter(d, shadow->importer, shadow->import, &there, &shadow->warned);
     enum mqtt_copy copy = from->mqtt_copy;
     if (delivery_kind(shadow->original) == DELIVERY_MQTT)
-        from->mqtt_copy = copy_behind(from, shadow->importer, shadow->import, m, there.subject);
+        from->mqtt_copy = mqtt_copy_after_import(from, shadow->importer, shadow->import, m, there.subject);
     enum delivery_verdict verdict = d->trace == NULL ? delivery_take(d, from, shadow->original, &there)
                                                      : take_traced(d, from, shadow, &there);
     from->mqtt_copy = copy;
@@ -111,8 +113,8 @@ static enum delivery_verdict take(struct delivery *d, struct origin *from, struc
     return verdict;
 }
 
-static bool send_on_traced(struct delivery *d, struct origin *from, const struct shadow_peer *p,
-                           const struct delivery_frame *to, struct message *there)
+static bool forward_to_leaf_traced(struct delivery *d, struct origin *from, const struct shadow_peer *p,
+                                   const struct delivery_frame *to, struct message *there)
 {
     struct msg_trace *t = d->trace;
     bool follow = p->import->allow_trace;
@@ -126,8 +128,8 @@ static bool send_on_traced(struct delivery *d, struct origin *from, const struct
     return sent;
 }
 
-static bool send_on(struct delivery *d, struct origin *from, struct account *a,
-                    const struct delivery_frame *to, struct message *m)
+static bool forward_to_leaf(struct delivery *d, struct origin *from, struct account *a,
+                            const struct delivery_frame *to, struct message *m)
 {
     struct shadow_peer *p = CONTAINER_OF(to->peer, struct shadow_peer, peer);
     struct delivery_frame frame = *to;
@@ -141,9 +143,9 @@ static bool send_on(struct delivery *d, struct origin *from, struct account *a,
     /* The message is new to the importer's account, also at the leaf cluster that has published it. */
     struct origin crossed = *from;
     crossed.imported = true;
-    crossed.mqtt_copy = copy_behind(from, p->importer, p->import, m, there.subject);
+    crossed.mqtt_copy = mqtt_copy_after_import(from, p->importer, p->import, m, there.subject);
     bool sent = d->trace == NULL ? mqtt_copy_send(d, &crossed, p->importer, &frame, &there)
-                                 : send_on_traced(d, &crossed, p, &frame, &there);
+                                 : forward_to_leaf_traced(d, &crossed, p, &frame, &there);
     from->stall = crossed.stall;
     m->body = there.body;
     m->hdr = there.hdr;
@@ -158,7 +160,8 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
     return ops->accepts == NULL || ops->accepts(d, to->behind, local_subject(d, p->import, subject), queue);
 }
 
-const struct delivery_ops import_stream_ops = {.take = take, .send = send_on, .accepts = accepts};
+const struct delivery_ops import_stream_ops = {
+    .take = deliver_to_shadow, .send = forward_to_leaf, .accepts = accepts};
 
 /* ---- the table ---- */
 
@@ -328,7 +331,7 @@ static bool keep_shadow(struct shadows *t, const struct stream_import *im, const
 }
 
 /* Removes the subscription's shadows that are not marked as kept, and clears the marks. */
-static void sift(struct shadows *t, const struct sub *s, struct epoch_reader *r)
+static void remove_unmarked_shadows(struct shadows *t, const struct sub *s, struct epoch_reader *r)
 {
     uint64_t hash = hash_of(t, s);
     for (struct shadow *sh = shadow_of(table_first(&t->table, hash)); sh != NULL;) {
@@ -344,8 +347,8 @@ static void sift(struct shadows *t, const struct sub *s, struct epoch_reader *r)
         shadow_of(link)->keep &= shadow_of(link)->original != s;
 }
 
-static bool follow_one(struct shadows *t, struct account *a, struct stream_import *im, struct sub *s,
-                       struct epoch_reader *r)
+static bool ensure_shadow(struct shadows *t, struct account *a, struct stream_import *im, struct sub *s,
+                          struct epoch_reader *r)
 {
     struct codec_out subject = {.grow = delivery_text_grow};
     int needed = keep_shadow(t, im, s) ? 0 : put_exporter_subject(im, sub_subject(s), &subject);
@@ -359,16 +362,16 @@ bool shadows_follow(struct shadows *t, struct account *a, struct sub *s, struct 
     const struct share *share = account_share(a);
     bool ok = true;
     for (size_t i = 0; share != NULL && i < share->stream_count; i++)
-        ok = follow_one(t, a, share->streams[i].import, s, r) && ok;
+        ok = ensure_shadow(t, a, share->streams[i].import, s, r) && ok;
     if (t->table.count > 0)
-        sift(t, s, r);
+        remove_unmarked_shadows(t, s, r);
     return ok;
 }
 
 void shadows_leave(struct shadows *t, const struct sub *s, struct epoch_reader *r)
 {
     if (t->table.count > 0)
-        sift(t, s, r);
+        remove_unmarked_shadows(t, s, r);
 }
 
 struct clearing {

@@ -61,7 +61,7 @@ static struct sub *add_sub(const struct imports *im, struct account *a, slice su
     return NULL;
 }
 
-static struct sub *take_answers(const struct imports *im, struct account *a, struct epoch_reader *r)
+static struct sub *subscribe_to_responses(const struct imports *im, struct account *a, struct epoch_reader *r)
 {
     char subject[REPLY_PREFIX_LEN + 1] = "_R_.";
     uint64_t random;
@@ -80,7 +80,7 @@ const struct sub *imports_answers_sub(struct imports *im, struct account *a, str
     pthread_mutex_lock(&im->answering);
     s = atomic_load_explicit(&a->answers_sub, memory_order_relaxed);
     if (s == NULL) {
-        s = take_answers(im, a, r);
+        s = subscribe_to_responses(im, a, r);
         atomic_store_explicit(&a->answers_sub, s, memory_order_release);
     }
     pthread_mutex_unlock(&im->answering);
@@ -88,7 +88,7 @@ const struct sub *imports_answers_sub(struct imports *im, struct account *a, str
 }
 
 /* Removes up to `most` of the set's subscriptions. Returns true when none is left. */
-static bool take_down(struct import_set *set, size_t most, struct epoch_reader *r)
+static bool remove_import_subs(struct import_set *set, size_t most, struct epoch_reader *r)
 {
     for (; set->count > 0 && most > 0; most--) {
         set->count--;
@@ -111,7 +111,7 @@ static struct sub *add_to_set(struct import_set *set, const struct share *s, sli
     return sub;
 }
 
-static bool put_up(struct import_set *set, const struct share *s, struct epoch_reader *r)
+static bool insert_import_subs(struct import_set *set, const struct share *s, struct epoch_reader *r)
 {
     slice source;
     for (size_t i = 0; i < s->service_count; i++) {
@@ -154,8 +154,8 @@ struct import_set *imports_prepare(struct imports *im, struct accounts *t, struc
     set->imports = im;
     set->table = t;
     for (size_t i = 0; !keeps_imports(im, t) && i < sharing->count; i++) {
-        if (!put_up(set, &sharing->shares[i], r)) {
-            take_down(set, SIZE_MAX, r);
+        if (!insert_import_subs(set, &sharing->shares[i], r)) {
+            remove_import_subs(set, SIZE_MAX, r);
             free(set);
             return NULL;
         }
@@ -167,21 +167,21 @@ struct import_set *imports_prepare(struct imports *im, struct accounts *t, struc
 
 /* Drops the pending responses of accounts that are only in the old table, because the sweep no longer visits
  * them. */
-static void settle_leavers(struct delivery *d, const struct accounts *old)
+static void drop_responses_of_removed_accounts(struct delivery *d, const struct accounts *old)
 {
     const struct account *a;
     for (size_t i = 0; (a = accounts_at(old, i)) != NULL; i++) {
         if (account_share(a) == NULL)
-            import_settle(d, answers_clear(&((struct account *)(uintptr_t)a)->answers), 0);
+            import_release_entries(d, answers_clear(&((struct account *)(uintptr_t)a)->answers), 0);
     }
 }
 
 /* Removes the old set's subscriptions, and then frees it. It works in steps, because ten thousand accounts
  * have many, and clients would wait meanwhile. */
-static void clear(struct net_task *task, struct net_loop *l)
+static void remove_old_set(struct net_task *task, struct net_loop *l)
 {
     struct import_set *set = CONTAINER_OF(task, struct import_set, task);
-    if (!take_down(set, l->stopping ? SIZE_MAX : REMOVALS, &l->reader)) {
+    if (!remove_import_subs(set, l->stopping ? SIZE_MAX : REMOVALS, &l->reader)) {
         net_post(l, task);
         return;
     }
@@ -189,17 +189,17 @@ static void clear(struct net_task *task, struct net_loop *l)
     free(set);
 }
 
-static void all_passed(struct net_task *task, struct net_loop *l)
+static void on_all_loops_visited(struct net_task *task, struct net_loop *l)
 {
     struct import_set *set = CONTAINER_OF(task, struct import_set, task);
-    settle_leavers(delivery_on(set->imports->host, l), set->table);
-    task->fn = clear;
-    clear(task, l);
+    drop_responses_of_removed_accounts(delivery_on(set->imports->host, l), set->table);
+    task->fn = remove_old_set;
+    remove_old_set(task, l);
 }
 
 /* Passes the task from loop to loop. A loop that has run it is no longer delivering any message under the old
  * table. */
-static void pass(struct net_task *task, struct net_loop *l)
+static void visit_next_loop(struct net_task *task, struct net_loop *l)
 {
     if (l->index + 1 < l->group->count) {
         net_post(&l->group->loops[l->index + 1], task);
@@ -210,7 +210,7 @@ static void pass(struct net_task *task, struct net_loop *l)
         net_post(&workers->loops[0], task);
         return;
     }
-    task->fn = all_passed;
+    task->fn = on_all_loops_visited;
     net_post(net_connection_loop(l), task);
 }
 
@@ -225,7 +225,7 @@ void imports_publish(struct imports *im, struct import_set *set, struct net_loop
     accounts_swap(im->accounts, set->table);
     im->now = set;
     if (old != NULL) {
-        old->task.fn = pass;
+        old->task.fn = visit_next_loop;
         net_post(&loops->loops[0], &old->task);
     }
 }
@@ -245,7 +245,7 @@ void imports_end(struct imports *im, struct epoch_reader *r)
             answer_drop(list, r);
         }
     }
-    take_down(set, SIZE_MAX, r);
+    remove_import_subs(set, SIZE_MAX, r);
     accounts_publish(im->accounts, NULL, r);
     free(set);
     im->now = NULL;
@@ -271,14 +271,14 @@ static bool is_wanted_in_system(void *ctx, const struct answer *a)
 
 /* Ends the removed entries: with status 504 if they have timed out, and 408 if the requestor has lost
  * interest. */
-static void settle_due(struct delivery *d, struct account *owner, struct answer *list)
+static void end_expired_entries(struct delivery *d, struct account *owner, struct answer *list)
 {
     while (list != NULL) {
         struct answer *a = list;
         list = a->next;
         a->next = NULL;
         import_cancel_pull(d, owner, a);
-        import_settle(d, a, a->deadline <= d->loop->now ? 504 : 408);
+        import_release_entries(d, a, a->deadline <= d->loop->now ? 504 : 408);
     }
 }
 
@@ -287,7 +287,7 @@ static void sweep_account(struct delivery *d, struct account *a, int *steps)
 {
     bool more = true;
     for (; *steps > 0 && more && answers_count(&a->answers) > 0; --*steps)
-        settle_due(
+        end_expired_entries(
             d, a,
             answers_expire(&a->answers, d->loop->now, a->system ? is_wanted_in_system : is_wanted, d, &more));
 }

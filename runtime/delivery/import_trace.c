@@ -13,7 +13,7 @@ struct passage {
     char text[REPLY_MEASURED_LEN];
 };
 
-static void open_passage(struct delivery *d, const struct crossing *way, struct passage *p)
+static void map_trace_destination(struct delivery *d, const struct crossing *way, struct passage *p)
 {
     p->answer = NULL;
     p->dest = SLICE_LIT(MSG_TRACE_DISABLED);
@@ -24,11 +24,11 @@ static void open_passage(struct delivery *d, const struct crossing *way, struct 
                                      .reply = d->trace->dest,
                                      .response = SHARE_STREAM,
                                      .threshold = SHARE_THRESHOLD_NS};
-    p->answer = import_expect(d, &r, p->text, &p->dest);
+    p->answer = import_expect_response(d, &r, p->text, &p->dest);
 }
 
-static uint32_t enter(struct delivery *d, struct origin *from, struct account *to, const struct passage *p,
-                      struct message *m)
+static uint32_t enter_with_trace_header(struct delivery *d, struct origin *from, struct account *to,
+                                        const struct passage *p, struct message *m)
 {
     struct codec_out hdr = {.grow = delivery_text_grow};
     struct message there = *m;
@@ -49,14 +49,14 @@ uint32_t import_enter_traced(struct delivery *d, struct origin *from, const stru
     struct msg_trace *t = d->trace;
     slice dest = t->dest;
     msg_trace_service(t, d, way->to->name, way->before, m->subject);
-    open_passage(d, way, &p);
+    map_trace_destination(d, way, &p);
     if (p.answer == NULL && t->start.only)
         return 0;
     if (p.answer == NULL)
         msg_trace_pause(d);
     t->dest = p.dest;
     unsigned hops = t->hops;
-    uint32_t n = enter(d, from, way->to, &p, m);
+    uint32_t n = enter_with_trace_header(d, from, way->to, &p, m);
     t->dest = dest;
     msg_trace_resume(d, t);
     if (p.answer != NULL && t->hops > hops)

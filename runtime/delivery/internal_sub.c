@@ -24,8 +24,8 @@ static size_t room_for(const struct message *m, const struct body *shared)
            (shared != NULL ? 0 : message_size(m));
 }
 
-static inline __attribute__((always_inline)) void write_letter(struct internal_msg *l,
-                                                               const struct message *m, struct body *shared)
+static inline __attribute__((always_inline)) void
+write_internal_msg(struct internal_msg *l, const struct message *m, struct body *shared)
 {
     l->subject = m->subject;
     l->shown = m->shown;
@@ -55,8 +55,8 @@ static bool declines(struct internal_sub *box, const struct origin *from, const 
             net_loop_stalled(box->mail.owner));
 }
 
-static enum delivery_verdict letter_take(struct delivery *d, struct origin *from, struct sub *sub,
-                                         struct message *m)
+static enum delivery_verdict enqueue_message(struct delivery *d, struct origin *from, struct sub *sub,
+                                             struct message *m)
 {
     struct internal_sub *box = (struct internal_sub *)sub->target;
     if (declines(box, from, sub) || (box->wants != NULL && !box->wants(m)))
@@ -70,7 +70,7 @@ static enum delivery_verdict letter_take(struct delivery *d, struct origin *from
     *l = envelope(d, from, sub);
     l->traced = m->traced;
     l->number = m->number;
-    write_letter(l, m, shared);
+    write_internal_msg(l, m, shared);
     mailbox_put(&box->mail, &d->loop->touched);
     return DELIVERY_YES;
 }
@@ -91,14 +91,14 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
         if (l == NULL)
             break;
         *l = envelope(d, from, sub);
-        write_letter(l, &m, NULL);
+        write_internal_msg(l, &m, NULL);
     }
     if (taken > 0)
         mailbox_put(&box->mail, &d->loop->touched);
     return taken;
 }
 
-const struct delivery_ops internal_sub_ops = {.take = letter_take, .take_run = take_run};
+const struct delivery_ops internal_sub_ops = {.take = enqueue_message, .take_run = take_run};
 
 /* ---- the owner ---- */
 
@@ -181,7 +181,7 @@ void internal_sub_unsubscribe(struct internal_sub *box, struct account *a, struc
     sublist_remove(a->sublist, &box->mail.owner->reader, sub);
 }
 
-static void gone(struct mailbox *m)
+static void on_mailbox_closed(struct mailbox *m)
 {
     struct internal_sub *box = box_of(m);
     struct internal_msg *l = box->held != NULL ? box->held : mailbox_next(m);
@@ -197,7 +197,7 @@ static void gone(struct mailbox *m)
 void internal_sub_close(struct internal_sub *box, void (*after)(struct internal_sub *box))
 {
     box->gone = after;
-    mailbox_close(&box->mail, gone);
+    mailbox_close(&box->mail, on_mailbox_closed);
 }
 
 static void free_owner(struct epoch_node *n)
@@ -214,7 +214,7 @@ static void retire(struct net_task *task, struct net_loop *l)
         epoch_retire(&l->reader, &box->dead, free_owner);
 }
 
-static void post_last(struct internal_sub *box)
+static void post_retire_task(struct internal_sub *box)
 {
     box->last.fn = retire;
     net_post(box->mail.owner, &box->last);
@@ -223,5 +223,5 @@ static void post_last(struct internal_sub *box)
 void internal_sub_free(struct internal_sub *box, const bool *busy)
 {
     box->busy = busy;
-    internal_sub_close(box, post_last);
+    internal_sub_close(box, post_retire_task);
 }

@@ -63,8 +63,8 @@ void latency_remote_on_request(struct delivery *d, const struct sub *taker, cons
     reply_notes_put(d->host->measured, &key, slice_make(&now, sizeof now), d->loop->now);
 }
 
-static void tell(struct delivery *d, const struct origin *from, const struct account *a, slice reply,
-                 int64_t elapsed)
+static void send_service_time(struct delivery *d, const struct origin *from, const struct account *a,
+                              slice reply, int64_t elapsed)
 {
     struct account *system = accounts_system(accounts_now(d->host->imports->accounts));
     struct codec_out who = {.grow = delivery_text_grow}, json = {.grow = delivery_text_grow};
@@ -100,7 +100,7 @@ void latency_remote_on_response(struct delivery *d, const struct origin *from, c
     const struct reply_key key = {.who = from->self, .account = a->id, .reply = subject};
     if (from->from == FROM_CLIENT && from->client != NULL && is_measured_elsewhere(d, subject) &&
         reply_notes_take(d->host->measured, &key, &value, d->loop->now))
-        tell(d, from, a, subject, env_mono_ns(d->host->env) - asked);
+        send_service_time(d, from, a, subject, env_mono_ns(d->host->env) - asked);
 }
 
 /* ---- the requestor's server ---- */
@@ -127,14 +127,14 @@ static void send_merged(struct delivery *d, struct account *exporter, struct hal
 }
 
 /* Stores this half, or publishes the metric if the other half has arrived already. */
-static void meet(struct delivery *d, struct account *exporter, struct half *h)
+static void store_or_merge_half(struct delivery *d, struct account *exporter, struct half *h)
 {
     struct codec_out mine = {.grow = delivery_text_grow}, text = {.grow = delivery_text_grow};
     const struct reply_key key = {.account = exporter->id, .reply = h->reply};
     struct half other;
     void *room = NULL;
     if (write_half(h, &mine) &&
-        reply_notes_meet(d->host->measured, &key, codec_out_slice(&mine), &text, d->loop->now) &&
+        reply_notes_take_or_put(d->host->measured, &key, codec_out_slice(&mine), &text, d->loop->now) &&
         read_half(codec_out_slice(&text), &other, &room)) {
         if (h->subject.len > 0 && other.subject.len == 0)
             send_merged(d, exporter, h, &other);
@@ -151,7 +151,7 @@ void latency_remote_add_local(struct delivery *d, struct account *exporter, slic
 {
     struct half h = {
         .account = exporter->name, .reply = reply, .subject = subject, .has_metric = true, .metric = *m};
-    meet(d, exporter, &h);
+    store_or_merge_half(d, exporter, &h);
 }
 
 void latency_remote_add_remote(struct delivery *d, slice json)
@@ -164,7 +164,7 @@ void latency_remote_add_remote(struct delivery *d, slice json)
         struct account *exporter = accounts_find(accounts_now(d->host->imports->accounts), h.account);
         h.subject = SLICE_EMPTY; /* Only the local half may name the metric's subject. */
         if (exporter != NULL)
-            meet(d, exporter, &h);
+            store_or_merge_half(d, exporter, &h);
     }
     free(room);
 }

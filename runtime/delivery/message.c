@@ -84,8 +84,8 @@ static size_t line_room(const struct message *m, slice sid)
            m->size_text.len + 2;
 }
 
-static __attribute__((noinline)) void frame(struct message *m, slice sid, bool hmsg, struct outbox *to,
-                                            struct touched *t)
+static __attribute__((noinline)) void frame_general(struct message *m, slice sid, bool hmsg,
+                                                    struct outbox *to, struct touched *t)
 {
     struct body *shared = share(m);
     size_t size = m->data.len + (hmsg ? m->hdr.len : 0);
@@ -167,7 +167,7 @@ static __attribute__((noinline)) void frame_with_headers(struct message *m, slic
                                                          struct outbox *to, struct touched *t)
 {
     if (!hmsg || m->body != NULL || message_size(m) >= SHARE_MIN || m->blank_reply) {
-        frame(m, sid, hmsg, to, t);
+        frame_general(m, sid, hmsg, to, t);
         return;
     }
     const struct run_item item = {.subject = message_shown(m),
@@ -183,7 +183,7 @@ void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, s
     if (m->hdr.len > 0) {
         frame_with_headers(m, sid, hmsg, to, t);
     } else if (m->body != NULL || m->data.len >= SHARE_MIN || hmsg || m->blank_reply) {
-        frame(m, sid, hmsg, to, t);
+        frame_general(m, sid, hmsg, to, t);
     } else {
         const struct run_item item = {
             .subject = message_shown(m), .reply = m->reply, .payload = m->data, .size_text = m->size_text};
@@ -202,7 +202,7 @@ void message_frame_run(struct message_run run, slice sid, bool headers, struct o
             frame_small(&item, SLICE_EMPTY, sid, true, to, t);
         } else {
             struct message m = message_of_run(run, i);
-            frame(&m, sid, false, to, t);
+            frame_general(&m, sid, false, to, t);
         }
     }
 }

@@ -71,8 +71,8 @@ static bool is_from_store(const struct message *m)
     return m->shown.len > 0 || slice_starts(m->subject, SLICE_LIT("$MQTT."));
 }
 
-bool mqtt_copy_send_without(struct delivery *d, struct origin *from, struct account *a,
-                            const struct delivery_frame *to, struct message *m)
+bool mqtt_copy_send_unannounced(struct delivery *d, struct origin *from, struct account *a,
+                                const struct delivery_frame *to, struct message *m)
 {
     const struct delivery_ops *ops = d->ops[to->peer->kind];
     if (is_from_store(m))

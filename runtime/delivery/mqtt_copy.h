@@ -54,8 +54,8 @@ bool mqtt_copy_follows_service(const struct share *importer, const struct share 
 bool mqtt_copy_follows_mapping(const struct share *share, slice before, slice after);
 
 /* The slow path of mqtt_copy_send. */
-bool mqtt_copy_send_without(struct delivery *d, struct origin *from, struct account *a,
-                            const struct delivery_frame *to, struct message *m);
+bool mqtt_copy_send_unannounced(struct delivery *d, struct origin *from, struct account *a,
+                                const struct delivery_frame *to, struct message *m);
 
 /* Calls the peer's `send`, with headers that announce a stored copy only if there is one. Returns false if
  * the peer did not accept the frame, or on allocation failure. */
@@ -63,7 +63,7 @@ static inline bool mqtt_copy_send(struct delivery *d, struct origin *from, struc
                                   const struct delivery_frame *to, struct message *m)
 {
     if (mqtt_copy_is_announced(m->hdr) && !mqtt_copy_exists(from, m))
-        return mqtt_copy_send_without(d, from, a, to, m);
+        return mqtt_copy_send_unannounced(d, from, a, to, m);
     return d->ops[to->peer->kind]->send(d, from, a, to, m);
 }
 

@@ -11,7 +11,7 @@
 /* ---- events ---- */
 
 /* Returns the number that a trace event uses for this kind of connection. */
-static int number_of(enum delivery_kind kind)
+static int connection_kind_number(enum delivery_kind kind)
 {
     return kind == DELIVERY_ROUTE ? 1 : kind == DELIVERY_GATEWAY ? 2 : kind == DELIVERY_LEAF ? 4 : 0;
 }
@@ -33,7 +33,7 @@ static struct codec_json_writer add_event(struct msg_trace *t, struct delivery *
     return begin_event(&t->events, type, env_wall_ns(d->host->env));
 }
 
-static void put_if(struct codec_json_writer *w, const char *key, slice value)
+static void put_if_not_empty(struct codec_json_writer *w, const char *key, slice value)
 {
     if (value.len > 0)
         codec_json_put_string(w, key, value);
@@ -74,13 +74,13 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
 {
     const struct account *in = t->subscriber != NULL ? t->subscriber : d->account;
     struct codec_json_writer w = add_event(t, d, "eg");
-    codec_json_put_int(&w, "kind", number_of(DELIVERY_CLIENT));
+    codec_json_put_int(&w, "kind", connection_kind_number(DELIVERY_CLIENT));
     codec_json_put_uint(&w, "cid", cid);
-    put_if(&w, "name", name);
+    put_if_not_empty(&w, "name", name);
     if (in != t->start.account)
         codec_json_put_string(&w, "acc", in->name);
     codec_json_put_string(&w, "sub", t->subscriber != NULL ? t->subscription : sub_subject(sub));
-    put_if(&w, "queue", sub_queue(sub));
+    put_if_not_empty(&w, "queue", sub_queue(sub));
     if (error != NULL)
         codec_json_put_string(&w, "error", slice_str(error));
     codec_json_object_end(&w);
@@ -88,8 +88,8 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
 
 /* ---- receivers that a trace-only message skips ---- */
 
-static enum delivery_verdict pass_over(struct delivery *d, struct origin *from, struct sub *sub,
-                                       struct message *m)
+static enum delivery_verdict skip_delivery(struct delivery *d, struct origin *from, struct sub *sub,
+                                           struct message *m)
 {
     (void)d;
     (void)from;
@@ -98,7 +98,7 @@ static enum delivery_verdict pass_over(struct delivery *d, struct origin *from, 
     return DELIVERY_YES;
 }
 
-static const struct delivery_ops passed_over = {.take = pass_over};
+static const struct delivery_ops skip_delivery_ops = {.take = skip_delivery};
 
 static enum delivery_verdict serve_traced(struct delivery *d, struct origin *from, struct sub *sub,
                                           struct message *m)
@@ -107,18 +107,18 @@ static enum delivery_verdict serve_traced(struct delivery *d, struct origin *fro
     return s->traces ? delivery_service_ops.take(d, from, sub, m) : DELIVERY_YES;
 }
 
-static const struct delivery_ops only_traced = {.take = serve_traced};
+static const struct delivery_ops trace_only_service_ops = {.take = serve_traced};
 
 /* ---- other servers ---- */
 
-static void left_for(struct msg_trace *t, struct delivery *d, const struct delivery_peer *to,
-                     const struct account *a, slice hop, const char *error)
+static void add_peer_egress_event(struct msg_trace *t, struct delivery *d, const struct delivery_peer *to,
+                                  const struct account *a, slice hop, const char *error)
 {
     struct codec_json_writer w = add_event(t, d, "eg");
-    codec_json_put_int(&w, "kind", number_of(to->kind));
+    codec_json_put_int(&w, "kind", connection_kind_number(to->kind));
     codec_json_put_uint(&w, "cid", to->number);
-    put_if(&w, "name", delivery_peer_name(to));
-    put_if(&w, "hop", hop);
+    put_if_not_empty(&w, "name", delivery_peer_name(to));
+    put_if_not_empty(&w, "hop", hop);
     if (to->kind == DELIVERY_LEAF && a != t->start.account)
         codec_json_put_string(&w, "acc", a->name);
     if (error != NULL)
@@ -168,7 +168,7 @@ static bool send_traced(struct delivery *d, struct origin *from, struct account 
     if (!sent && error == NULL)
         error = to->peer->kind == DELIVERY_LEAF ? "Not delivered because publish denied for this subject"
                                                 : "Not delivered because client is closed";
-    left_for(t, d, to->peer, a, codec_out_slice(&hop), error);
+    add_peer_egress_event(t, d, to->peer, a, codec_out_slice(&hop), error);
     free(hop.ptr);
     return sent;
 }
@@ -188,8 +188,8 @@ void msg_trace_begin(struct msg_trace *t, struct delivery *d, const struct msg_t
     t->ops[DELIVERY_CLIENT] = d->host->traced_clients;
     t->ops[DELIVERY_ROUTE] = t->ops[DELIVERY_LEAF] = t->ops[DELIVERY_GATEWAY] = &traced_peers;
     if (start->only) {
-        t->ops[DELIVERY_MQTT] = t->ops[DELIVERY_MAILBOX] = &passed_over;
-        t->ops[DELIVERY_SERVICE] = &only_traced;
+        t->ops[DELIVERY_MQTT] = t->ops[DELIVERY_MAILBOX] = &skip_delivery_ops;
+        t->ops[DELIVERY_SERVICE] = &trace_only_service_ops;
     }
     msg_trace_resume(d, t);
 }
@@ -198,12 +198,12 @@ static void put_events(const struct msg_trace *t, struct codec_out *out)
 {
     codec_out_byte(out, '[');
     struct codec_json_writer w = begin_event(out, "in", t->began);
-    codec_json_put_int(&w, "kind", number_of(t->start.kind));
+    codec_json_put_int(&w, "kind", connection_kind_number(t->start.kind));
     codec_json_put_uint(&w, "cid", t->start.cid);
-    put_if(&w, "name", t->start.name);
+    put_if_not_empty(&w, "name", t->start.name);
     codec_json_put_string(&w, "acc", t->start.account->name);
     codec_json_put_string(&w, "subj", t->start.subject);
-    put_if(&w, "error", codec_out_slice(&t->fault));
+    put_if_not_empty(&w, "error", codec_out_slice(&t->fault));
     codec_json_object_end(&w);
     codec_out_put(out, codec_out_slice(&t->events));
     codec_out_byte(out, ']');

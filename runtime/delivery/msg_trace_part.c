@@ -75,7 +75,7 @@ static void put_parts(struct msg_trace_rest *r)
     codec_out_put(&r->text, end);
 }
 
-static void told(struct msg_trace_rest *r, struct delivery *d)
+static void publish_if_last_part(struct msg_trace_rest *r, struct delivery *d)
 {
     if (atomic_fetch_sub(&r->missing, 1) > 1)
         return;
@@ -98,12 +98,12 @@ static void told(struct msg_trace_rest *r, struct delivery *d)
 void msg_trace_part_end(struct msg_trace_part *p, struct delivery *d, slice event)
 {
     codec_out_put(&p->event, event);
-    told(p->rest, d);
+    publish_if_last_part(p->rest, d);
 }
 
 void msg_trace_rest_end(struct msg_trace_rest *r, struct delivery *d, struct codec_out *text)
 {
     r->text = *text;
     *text = (struct codec_out){0};
-    told(r, d);
+    publish_if_last_part(r, d);
 }

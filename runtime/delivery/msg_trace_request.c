@@ -16,7 +16,7 @@ static bool is_blank(uint8_t c)
     return c == ' ' || c == '\t';
 }
 
-static bool same_letters(slice text, const char *want)
+static bool equals_ignoring_case(slice text, const char *want)
 {
     return text.len == strlen(want) && strncasecmp((const char *)text.ptr, want, text.len) == 0;
 }
@@ -45,7 +45,7 @@ bool msg_trace_may_be_requested(slice hdr, bool external)
     while ((eol = memchr(rest.ptr, '\n', rest.len)) != NULL) {
         rest = slice_from(rest, (size_t)(eol + 1 - rest.ptr));
         if (slice_starts(rest, SLICE_LIT(MSG_TRACE_DEST)) ||
-            (rest.len > 11 && same_letters(slice_first(rest, 11), "traceparent")))
+            (rest.len > 11 && equals_ignoring_case(slice_first(rest, 11), "traceparent")))
             return true;
         if (rest.len == 0)
             break;
@@ -123,7 +123,8 @@ static bool is_sampled(slice value)
 
 static bool is_yes(slice value)
 {
-    return slice_eq_str(value, "1") || same_letters(value, "true") || same_letters(value, "on");
+    return slice_eq_str(value, "1") || equals_ignoring_case(value, "true") ||
+           equals_ignoring_case(value, "on");
 }
 
 /* Stores the field's value if it has this name. Of repeated headers the first counts. */
@@ -147,7 +148,7 @@ bool msg_trace_parse_request(slice hdr, struct msg_trace_request *out)
         keep_first(&out->hop, &f, MSG_TRACE_HOP);
         keep_first(&only, &f, "Nats-Trace-Only");
         keep_first(&accepted, &f, "Accept-Encoding");
-        sampled = sampled || (same_letters(f.name, "traceparent") && is_sampled(f.value));
+        sampled = sampled || (equals_ignoring_case(f.name, "traceparent") && is_sampled(f.value));
     }
     if (out->hop.len > MSG_TRACE_HOP_MAX)
         /* An overlong hop is ignored, because the trace would repeat it for each server that the message goes

@@ -9,7 +9,7 @@
 
 enum to_kind { TO_ROUTE, TO_LEAF, TO_SPOKE, TO_GATEWAY, TO_KINDS };
 
-static const bool may[FROM_KINDS][TO_KINDS] = {
+static const bool may_forward[FROM_KINDS][TO_KINDS] = {
     /*                 route  leaf  spoke  gateway */
     [FROM_CLIENT] = {true, true, true, true},   [FROM_INTERNAL] = {true, true, true, true},
     [FROM_ROUTE] = {false, true, false, false}, [FROM_GATEWAY] = {true, true, true, false},
@@ -19,7 +19,7 @@ static const bool may[FROM_KINDS][TO_KINDS] = {
 /* Returns whether the message would return to the leaf cluster that it came from. After an import it may go
  * there, except from one hub connection to another of the same cluster, because hubs apply imports
  * themselves. */
-static bool comes_home(const struct origin *from, const struct delivery_peer *to)
+static bool returns_to_origin_cluster(const struct origin *from, const struct delivery_peer *to)
 {
     slice cluster = to->behind != NULL ? to->behind->cluster : to->cluster;
     bool same = slice_eq(from->cluster, cluster);
@@ -31,31 +31,31 @@ static bool comes_home(const struct origin *from, const struct delivery_peer *to
 /* Returns whether the message is a response through an import. Only responses arrive by a route and then pass
  * an import, because requests pass it where they enter the cluster. The requestor may be on any other server,
  * even the responder's. */
-static bool is_for_requestor(const struct origin *from)
+static bool is_imported_response(const struct origin *from)
 {
     return from->from == FROM_ROUTE && from->imported;
 }
 
-bool peers_may(const struct origin *from, const struct delivery_peer *to, slice subject)
+bool peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject)
 {
-    if (is_for_requestor(from) && to->kind == DELIVERY_ROUTE)
+    if (is_imported_response(from) && to->kind == DELIVERY_ROUTE)
         return true;
     if (from->self == to || (to->behind != NULL && (from->imported || from->self == to->behind)))
         /* A message never returns to its sender, and one from a service import is not forwarded through a
          * stream import. */
         return false;
     if (to->kind == DELIVERY_ROUTE)
-        return from->answer || may[from->from][TO_ROUTE];
+        return from->answer || may_forward[from->from][TO_ROUTE];
     if (to->kind == DELIVERY_GATEWAY && to->answers != is_mapped_reply(subject))
         return false;
     if (to->kind == DELIVERY_GATEWAY)
-        return from->imported ||
-               (from->answer ? !slice_starts(subject, SLICE_LIT("_R_.")) : may[from->from][TO_GATEWAY]);
-    if (comes_home(from, to))
+        return from->imported || (from->answer ? !slice_starts(subject, SLICE_LIT("_R_."))
+                                               : may_forward[from->from][TO_GATEWAY]);
+    if (returns_to_origin_cluster(from, to))
         return false;
-    if (may[from->from][to->spoke ? TO_SPOKE : TO_LEAF])
+    if (may_forward[from->from][to->spoke ? TO_SPOKE : TO_LEAF])
         return true;
-    return is_for_requestor(from) ||
+    return is_imported_response(from) ||
            slice_starts(subject, SLICE_LIT("_R_.")); /* A response has no other path to its requestor. */
 }
 

@@ -10,7 +10,7 @@
 #include "delivery/delivery.h"
 
 /* Returns whether a message on `subject` from the origin `from` may be forwarded to `to`. */
-bool peers_may(const struct origin *from, const struct delivery_peer *to, slice subject);
+bool peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject);
 
 /* Requeueing. A server that was chosen for a queue group may have no member that takes the message: the last
  * one has just left, or its permissions deny the subject. It then sends the message to another server of the

@@ -178,8 +178,8 @@ bool reply_notes_take(struct reply_notes *n, const struct reply_key *key, struct
     return found;
 }
 
-bool reply_notes_meet(struct reply_notes *n, const struct reply_key *key, slice mine, struct codec_out *value,
-                      int64_t now)
+bool reply_notes_take_or_put(struct reply_notes *n, const struct reply_key *key, slice mine,
+                             struct codec_out *value, int64_t now)
 {
     uint64_t hash = hash_bytes(key->reply, n->seed);
     struct stripe *s = lock_stripe(n, hash, now);

@@ -39,7 +39,7 @@ bool reply_notes_find(struct reply_notes *n, const struct reply_key *key, struct
 bool reply_notes_take(struct reply_notes *n, const struct reply_key *key, struct codec_out *value,
                       int64_t now);
 /* Like reply_notes_take, but if there is no note, atomically adds `mine` for the next caller. */
-bool reply_notes_meet(struct reply_notes *n, const struct reply_key *key, slice mine, struct codec_out *value,
-                      int64_t now);
+bool reply_notes_take_or_put(struct reply_notes *n, const struct reply_key *key, slice mine,
+                             struct codec_out *value, int64_t now);
 
 #endif

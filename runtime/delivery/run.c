@@ -85,7 +85,7 @@ static bool suits_origin(const struct origin *from, const struct sublist_result 
     return from->from != FROM_GATEWAY || r->plain_count > 0;
 }
 
-static bool goes_alone(const struct delivery *d, const struct origin *from, slice subject)
+static bool needs_single_delivery(const struct delivery *d, const struct origin *from, slice subject)
 {
     return (delivery_screens(d, subject) && d->host->needs_screen(subject)) ||
            delivery_may_leave_unmatched(d, from, subject);
@@ -95,7 +95,7 @@ enum run_scope delivery_run_begin(struct delivery *d, const struct origin *from,
                                   slice subject)
 {
     struct sublist_result *r = &d->levels[d->depth].result;
-    if (goes_alone(d, from, subject))
+    if (needs_single_delivery(d, from, subject))
         return RUN_IMPOSSIBLE;
     bool by_patterns = sublist_match_pattern_only(a->sublist, subject, d->scratch, r);
     if (!by_patterns)
@@ -108,15 +108,15 @@ enum run_scope delivery_run_begin(struct delivery *d, const struct origin *from,
 bool delivery_run_admits(const struct delivery *d, const struct origin *from, const struct account *a,
                          slice subject)
 {
-    return sublist_matches_alike(a->sublist, subject, d->scratch) && !goes_alone(d, from, subject);
+    return sublist_matches_alike(a->sublist, subject, d->scratch) && !needs_single_delivery(d, from, subject);
 }
 
-/* For a client's message, peers_may does not depend on the subject. */
+/* For a client's message, peers_may_forward does not depend on the subject. */
 static size_t forward(struct delivery *d, struct origin *from, struct delivery_peer *to,
                       struct message_run run)
 {
     const struct delivery_ops *ops = d->ops[to->kind];
-    if (!peers_may(from, to, run.items[0].subject))
+    if (!peers_may_forward(from, to, run.items[0].subject))
         return 0;
     size_t sent =
         from->from == FROM_CLIENT && ops->send_run != NULL ? ops->send_run(d, from, d->account, to, run) : 0;

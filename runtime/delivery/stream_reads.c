@@ -113,7 +113,7 @@ static bool may_read(const struct permissions *p, const struct copied *o, slice 
 
 /* Returns whether the user may configure this mirror or source. If it uses an existing consumer, it gets
  * everything on that deliver subject, so its own filters do not count. */
-static bool may_copy(struct targets_check *c, const struct copied *o)
+static bool may_use_origin(struct targets_check *c, const struct copied *o)
 {
     const struct part *transforms = o->subject_transforms.items;
     const size_t count = o->has_consumer ? 0 : o->subject_transforms.count;
@@ -130,10 +130,11 @@ static bool may_copy(struct targets_check *c, const struct copied *o)
  * read. */
 static bool may_mirror(struct targets_check *c, const struct copied *o)
 {
-    return may_copy(c, o) && (!permissions_have_grants(c->permissions) ||
-                              may_call(c->permissions, o, ".STREAM.UPDATE.", "", SLICE_EMPTY) ||
-                              targets_refuse(c, "mirror of", o->name,
-                                             "with grants, only a user who manages a stream may mirror it"));
+    return may_use_origin(c, o) &&
+           (!permissions_have_grants(c->permissions) ||
+            may_call(c->permissions, o, ".STREAM.UPDATE.", "", SLICE_EMPTY) ||
+            targets_refuse(c, "mirror of", o->name,
+                           "with grants, only a user who manages a stream may mirror it"));
 }
 
 static bool may_configure(struct targets_check *c, const struct reader *r)
@@ -144,7 +145,7 @@ static bool may_configure(struct targets_check *c, const struct reader *r)
     for (size_t i = 0; allowed && i < r->subjects.count; i++)
         allowed = may_capture(c, r->name, r->subjects.items[i]);
     for (size_t i = 0; allowed && i < r->sources.count; i++)
-        allowed = may_copy(c, (const struct copied *)r->sources.items + i);
+        allowed = may_use_origin(c, (const struct copied *)r->sources.items + i);
     return allowed;
 }
 

@@ -178,7 +178,7 @@ static bool may_republish(struct targets_check *c, slice dest)
     return may_relay_to(c, "republish", dest.len > 0 ? dest : SLICE_LIT(">"));
 }
 
-static bool may_copy(struct targets_check *c, const struct origin_stream *o)
+static bool may_use_external_origin(struct targets_check *c, const struct origin_stream *o)
 {
     const struct subjects *e = &o->external;
     return (e->api.len == 0 || check_below(c, may_publish, "external api", e->api, ".CONSUMER.>")) &&
@@ -222,9 +222,10 @@ static bool may_request(struct targets_check *c, const struct message *m)
                                  "hardening.check_targets: it could publish to any topic");
     allowed = allowed && may_receive_on(c, "deliver_subject", r.config.deliver_subject) &&
               may_receive_on(c, "deliver_subject", r.deliver_subject) &&
-              (!r.has_republish || may_republish(c, r.republish.dest)) && may_copy(c, &r.mirror);
+              (!r.has_republish || may_republish(c, r.republish.dest)) &&
+              may_use_external_origin(c, &r.mirror);
     for (size_t i = 0; allowed && i < r.sources.count; i++)
-        allowed = may_copy(c, (const struct origin_stream *)r.sources.items + i);
+        allowed = may_use_external_origin(c, (const struct origin_stream *)r.sources.items + i);
     free(memory);
     return allowed;
 }
@@ -263,7 +264,7 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
 bool targets_allow_response_topic(struct targets_check *c, struct delivery *d, struct account *a, slice hdr)
 {
     const slice topic = header_of(hdr, TARGETS_RESPONSE_TOPIC);
-    return !api_guard_leads_there(d, a, topic) ||
+    return !api_guard_reaches_api(d, a, topic) ||
            targets_refuse(c, "response topic", topic, "it leads to the JetStream API");
 }
 

@@ -38,7 +38,7 @@ static bool next_field(struct codec_headers *parser, slice *rest, slice *name, s
 }
 
 /* Finds the first value of the header with that name. */
-static bool get(slice block, const char *want, slice *value)
+static bool get_header(slice block, const char *want, slice *value)
 {
     struct codec_headers parser = {0};
     slice rest = block, name;
@@ -50,7 +50,7 @@ static bool get(slice block, const char *want, slice *value)
 }
 
 /* Returns the n-th part between separators, counted from 0, and sets *count to the number of parts. */
-static slice part(slice text, char separator, size_t n, size_t *count)
+static slice nth_part(slice text, char separator, size_t n, size_t *count)
 {
     slice found = SLICE_EMPTY;
     size_t begin = 0;
@@ -89,7 +89,7 @@ static void put_header(struct codec_json_writer *w, slice block, const char *wan
 {
     struct codec_headers parser = {0};
     slice rest = block, name, value;
-    if (!get(block, want, &value))
+    if (!get_header(block, want, &value))
         return;
     codec_json_key(w, slice_str(want));
     codec_json_array(w);
@@ -148,24 +148,24 @@ static void put_jaeger(struct codec_out *out, slice block)
 
 /* ---- the sampling decision ---- */
 
-static bool jaeger_asks(slice id)
+static bool jaeger_is_sampled(slice id)
 {
     size_t parts;
-    slice flags = part(id, ':', 3, &parts);
+    slice flags = nth_part(id, ':', 3, &parts);
     return parts == 4 && flags.len <= 2 && is_odd_hex(flags);
 }
 
-static bool b3_asks(slice b3)
+static bool b3_is_sampled(slice b3)
 {
     size_t parts;
-    slice sampled = part(b3, '-', 2, &parts);
+    slice sampled = nth_part(b3, '-', 2, &parts);
     return !(parts > 2 && slice_eq_str(sampled, "0")) && !slice_eq_str(b3, "0");
 }
 
-static bool w3c_asks(slice parent)
+static bool w3c_is_sampled(slice parent)
 {
     size_t parts;
-    slice flags = part(parent, '-', 3, &parts);
+    slice flags = nth_part(parent, '-', 3, &parts);
     /* The Go server parses the flags as a signed byte. */
     return parts == 4 && flags.len == 2 && hex(flags.ptr[0]) < 8 && is_odd_hex(flags);
 }
@@ -175,26 +175,26 @@ bool trace_headers_sampled(slice block, struct codec_out *json)
     static const char *const several[] = {"X-B3-Parentspanid", "X-B3-Sampled", "X-B3-Spanid", "X-B3-Traceid"};
     static const char *const single[] = {"B3"}, *const w3c[] = {"Traceparent", "Tracestate"};
     slice value, sampled;
-    if (get(block, "Uber-Trace-Id", &value)) {
-        if (!jaeger_asks(value))
+    if (get_header(block, "Uber-Trace-Id", &value)) {
+        if (!jaeger_is_sampled(value))
             return false;
         put_jaeger(json, block);
         return true;
     }
-    bool says = get(block, "X-B3-Sampled", &sampled);
+    bool says = get_header(block, "X-B3-Sampled", &sampled);
     if (says && slice_eq_str(sampled, "0"))
         return false;
-    if ((says && slice_eq_str(sampled, "1")) || get(block, "X-B3-Traceid", &value)) {
+    if ((says && slice_eq_str(sampled, "1")) || get_header(block, "X-B3-Traceid", &value)) {
         put_headers(json, block, several, 4);
         return true;
     }
-    if (get(block, "B3", &value)) {
-        if (!b3_asks(value))
+    if (get_header(block, "B3", &value)) {
+        if (!b3_is_sampled(value))
             return false;
         put_headers(json, block, single, 1);
         return true;
     }
-    if (!get(block, "Traceparent", &value) || !w3c_asks(value))
+    if (!get_header(block, "Traceparent", &value) || !w3c_is_sampled(value))
         return false;
     put_headers(json, block, w3c, 2);
     return true;

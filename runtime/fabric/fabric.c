@@ -114,7 +114,7 @@ static struct codec_json_strings gather_urls(const struct fabric *f, bool websoc
 }
 
 /* Advertises the URLs of all connected servers to the clients. The caller holds the fabric's lock. */
-static void tell_clients(struct fabric *f, struct epoch_reader *r)
+static void advertise_urls_to_clients(struct fabric *f, struct epoch_reader *r)
 {
     const struct own_client_urls *own = atomic_load(&f->client_urls);
     if (own == NULL) /* fabric_start calls this function again. */
@@ -153,7 +153,7 @@ void route_set_urls(struct route *r, const struct codec_info *info)
     r->urls = (struct client_places){.plain = copy_strings(&info->connect_urls),
                                      .websocket = copy_strings(&info->ws_connect_urls)};
     if (r->registered)
-        tell_clients(f, &r->link.conn.loop->reader);
+        advertise_urls_to_clients(f, &r->link.conn.loop->reader);
     pthread_mutex_unlock(&f->lock);
 }
 
@@ -170,13 +170,13 @@ void route_forget_urls(struct route *r)
             same->urls = (struct client_places){.plain = {0}};
         }
     }
-    tell_clients(f, &r->link.conn.loop->reader);
+    advertise_urls_to_clients(f, &r->link.conn.loop->reader);
     pthread_mutex_unlock(&f->lock);
 }
 
 /* Returns whether the new route must be gossiped. If this server learned of the peer by gossip, the same
  * source has notified the other servers, unless it asked for the gossip to be passed on. */
-static bool is_news(const struct route *new)
+static bool needs_gossip(const struct route *new)
 {
     if (new->link.dial == NULL)
         return new->gossip != GOSSIP_DISABLED;
@@ -195,7 +195,7 @@ static uint8_t gossip_mode(const struct route *new, const struct route *to)
  * first pooled route, and one on the route of each pinned account. */
 static void gossip(const struct route_set *set, const struct route *new, struct touched *t)
 {
-    for (size_t i = 0; is_news(new) && i < set->count; i++) {
+    for (size_t i = 0; needs_gossip(new) && i < set->count; i++) {
         struct route *r = set->routes[i];
         if (strcmp(r->id, new->id) != 0 && r->slot == 0 && new->slot == 0 &&
             strcmp(r->account, new->account) == 0)
@@ -205,8 +205,8 @@ static void gossip(const struct route_set *set, const struct route *new, struct 
 
 /* Calls the `linked` callback for the first or last route to a server. The caller holds the fabric's lock,
  * which keeps the calls in order. Routes are compared by name, because a restarted server has a new id. */
-static void tell_linked(const struct fabric *f, const struct route_set *set, const struct route *r,
-                        bool there)
+static void notify_linked(const struct fabric *f, const struct route_set *set, const struct route *r,
+                          bool there)
 {
     size_t routes = 0;
     for (size_t i = 0; i < set->count; i++)
@@ -237,7 +237,7 @@ static bool has_own_leaf_url(const struct route *r)
 
 /* Call this after the first connection to a server has opened, or the last has closed. It sends the new
  * address lists to leaf nodes and gateways, and gossips the known gateways to a new server. */
-static void tell_others(struct route *r, bool came)
+static void notify_leafs_and_gateways(struct route *r, bool came)
 {
     struct fabric *f = fabric_of(r);
     if (f->leafs != NULL && (has_own_leaf_url(r) || r->urls.websocket.count > 0))
@@ -270,13 +270,13 @@ bool fabric_register(struct route *r)
         publish(f, set, reader);
         r->registered = true;
         gossip(set, r, &r->link.conn.loop->touched);
-        tell_clients(f, reader);
-        tell_linked(f, set, r, true);
+        advertise_urls_to_clients(f, reader);
+        notify_linked(f, set, r, true);
     }
     bool first = set != NULL && connections_to(set, r) == 1;
     pthread_mutex_unlock(&f->lock);
     if (first)
-        tell_others(r, true);
+        notify_leafs_and_gateways(r, true);
     if (set != NULL)
         link_report_joined(&r->link);
     return set != NULL;
@@ -289,13 +289,13 @@ void fabric_unregister(struct route *r)
     struct route_set *set = set_without(atomic_load_explicit(&f->routes, memory_order_relaxed), r);
     publish(f, set, &r->link.conn.loop->reader);
     if (!r->link.conn.loop->stopping)
-        tell_linked(f, set, r, false);
-    tell_clients(f, &r->link.conn.loop->reader);
+        notify_linked(f, set, r, false);
+    advertise_urls_to_clients(f, &r->link.conn.loop->reader);
     r->registered = false;
     bool last = connections_to(set, r) == 0;
     pthread_mutex_unlock(&f->lock);
     if (last && !r->link.conn.loop->stopping)
-        tell_others(r, false);
+        notify_leafs_and_gateways(r, false);
 }
 
 bool fabric_knows(const struct fabric *f, const char *id, slice account)
@@ -354,7 +354,7 @@ static void remote_changed_for_gateways(void *ctx, struct epoch_reader *caller, 
     gateway_remote_changed(ctx, caller, sub, came, local);
 }
 
-static void watch(struct account_link *link)
+static void install_sublist_hooks(struct account_link *link)
 {
     struct sublist *sl = link->account->sublist;
     /* The replay covers subscriptions that a reload has added together with the account. */
@@ -386,7 +386,7 @@ static bool add_account(struct fabric *f, struct account *a)
     atomic_init(&link->slot, pool_slot(f, a->name));
     f->links = link;
     atomic_store(&a->link, link);
-    watch(link);
+    install_sublist_hooks(link);
     return true;
 }
 
@@ -451,7 +451,7 @@ bool fabric_accounts_changed(struct fabric *f)
 
 /* ---- lifecycle ---- */
 
-static void on_trouble(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int sleep_ms, void *ctx)
 {
     struct fabric *f = ctx;
     (void)sleep_ms;
@@ -462,7 +462,7 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 struct fabric *fabric_new(const struct fabric_options *o)
 {
     static const struct net_listener_handler handler = {
-        .accepted = route_accept, .trouble = on_trouble, .vital = true};
+        .accepted = route_accept, .trouble = on_accept_error, .vital = true};
     struct fabric *f = calloc(1, sizeof *f);
     if (f == NULL) {
         net_tls_context_drop(o->params.tls);
@@ -514,7 +514,7 @@ void fabric_renamed(struct fabric *f, const struct route *by, struct net_loop *l
         if (set->routes[i] != by)
             link_request_close(&set->routes[i]->link, &l->touched, "Cluster Name Conflict");
     }
-    tell_clients(f, &l->reader);
+    advertise_urls_to_clients(f, &l->reader);
     log_inf(f->options.params.log, "Cluster name updated to %s", f->cluster);
     pthread_mutex_unlock(&f->lock);
     if (f->leafs != NULL)
@@ -561,22 +561,22 @@ void fabric_set_compression(struct fabric *f, const struct compression *c)
 
 /* Stops advertising on the routes that the new pool drops. An account's interest must be advertised on only
  * one route, so this happens before other routes take their accounts over. */
-static void silence(const struct fabric *f)
+static void stop_advertising_on_dropped_routes(const struct fabric *f)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct route *r = set->routes[i];
         pthread_mutex_lock(&r->lock);
-        r->advertising = r->advertising && pool_keeps(r);
+        r->advertising = r->advertising && pool_route_is_pinned(r);
         pthread_mutex_unlock(&r->lock);
     }
 }
 
-static void end_unwanted(struct fabric *f)
+static void close_unwanted_routes(struct fabric *f)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
-        if (!pool_wants(set->routes[i]))
+        if (!pool_route_is_current(set->routes[i]))
             link_request_close(&set->routes[i]->link, &f->options.params.loops->loops[0].touched,
                                "Client Closed");
     }
@@ -590,7 +590,7 @@ static bool same_accounts(const struct pinned_accounts *own, const slice *accoun
     return i == count && i == own->count;
 }
 
-static void free_own(struct epoch_node *n)
+static void free_pinned_accounts(struct epoch_node *n)
 {
     free(n);
 }
@@ -605,14 +605,14 @@ bool fabric_set_pool(struct fabric *f, unsigned size, const slice *accounts, siz
         return false;
     atomic_store(&f->pool_size, size);
     atomic_store(&f->own, own);
-    silence(f);
+    stop_advertising_on_dropped_routes(f);
     for (struct account_link *link = fabric_first_link(f); link != NULL; link = link->next) {
         atomic_store(&link->slot, pool_slot(f, link->account->name));
         atomic_store(&link->dedicated, pool_is_dedicated(f, link->account->name));
     }
     atomic_fetch_add(&f->pool_number, 1);
-    end_unwanted(f);
-    epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, free_own);
+    close_unwanted_routes(f);
+    epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, free_pinned_accounts);
     return true;
 }
 
@@ -702,7 +702,7 @@ bool fabric_set_client_urls(struct fabric *f, const struct client_places *urls, 
     }
     pthread_mutex_lock(&f->lock);
     atomic_store(&f->client_urls, new);
-    tell_clients(f, reader);
+    advertise_urls_to_clients(f, reader);
     pthread_mutex_unlock(&f->lock);
     if (old != NULL)
         epoch_retire(reader, &old->dead, free_client_urls);

@@ -16,7 +16,7 @@ static bool may_send_to(struct link *l, const struct account *a, slice dest)
 
 /* Rewrites the headers so that no other server traces the message. Returns false on allocation failure, and
  * the message is then lost. */
-static bool silence(struct traced *t, struct message *m)
+static bool disable_tracing(struct traced *t, struct message *m)
 {
     t->on = true;
     t->tells = false;
@@ -28,8 +28,8 @@ static bool silence(struct traced *t, struct message *m)
     return codec_out_ok(&t->hdr);
 }
 
-static void begin(struct traced *t, struct link *l, struct delivery *d, struct account *a,
-                  const struct message *m, const struct msg_trace_request *ask)
+static void begin_trace(struct traced *t, struct link *l, struct delivery *d, struct account *a,
+                        const struct message *m, const struct msg_trace_request *ask)
 {
     const struct msg_trace_start start = {.account = a,
                                           .kind = l->kind->delivery,
@@ -47,7 +47,8 @@ static void begin(struct traced *t, struct link *l, struct delivery *d, struct a
     msg_trace_begin(&t->trace, d, &start);
 }
 
-bool traced_look(struct traced *t, struct link *l, struct delivery *d, struct account *a, struct message *m)
+bool traced_begin_slow(struct traced *t, struct link *l, struct delivery *d, struct account *a,
+                       struct message *m)
 {
     const struct share *share = account_share(a);
     slice to = share == NULL ? SLICE_EMPTY : share->trace_dest;
@@ -59,7 +60,7 @@ bool traced_look(struct traced *t, struct link *l, struct delivery *d, struct ac
             l, LOG_ERR,
             "Message tracing disabled because of header \"Nats-Trace-Origin-Account\" with value=\"%.*s\"",
             LOG_SLICE(ask.obsolete));
-        return !ask.only && silence(t, m);
+        return !ask.only && disable_tracing(t, m);
     }
     if (ask.dest.len == 0)
         ask.dest = to; /* The sending server has already made the sampling decision. */
@@ -74,7 +75,7 @@ bool traced_look(struct traced *t, struct link *l, struct delivery *d, struct ac
         link_log(l, LOG_ERR, "Publish Violation - Subject \"%.*s\"", LOG_SLICE(ask.dest));
         return false;
     }
-    begin(t, l, d, a, m, &ask);
+    begin_trace(t, l, d, a, m, &ask);
     return true;
 }
 

@@ -23,7 +23,8 @@ struct traced {
 };
 
 /* Internal: the slow paths of traced_begin (the message has headers) and traced_end. */
-bool traced_look(struct traced *t, struct link *l, struct delivery *d, struct account *a, struct message *m);
+bool traced_begin_slow(struct traced *t, struct link *l, struct delivery *d, struct account *a,
+                       struct message *m);
 void traced_finish(struct traced *t, struct delivery *d);
 
 /* Starts a trace if the message's headers request one. May replace the headers of `m` with a copy in `t`
@@ -33,7 +34,7 @@ static inline bool traced_begin(struct traced *t, struct link *l, struct deliver
                                 struct message *m)
 {
     t->on = false;
-    return m->hdr.len == 0 || traced_look(t, l, d, a, m);
+    return m->hdr.len == 0 || traced_begin_slow(t, l, d, a, m);
 }
 /* Completes the trace, if one was started, and frees rewritten headers. `m` must not be used afterwards. */
 static inline void traced_end(struct traced *t, struct delivery *d)

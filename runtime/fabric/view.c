@@ -4,12 +4,12 @@
 
 #include <stdio.h>
 
-static slice packing_of(const struct link *l)
+static slice compression_name_of(const struct link *l)
 {
     return compression_text(atomic_load_explicit(&l->effective_compression, memory_order_relaxed));
 }
 
-static void show(struct route *r, struct route_view *v)
+static void fill_route_view(struct route *r, struct route_view *v)
 {
     struct link *l = &r->link;
     struct outbox *o = &l->conn.out;
@@ -31,7 +31,7 @@ static void show(struct route *r, struct route_view *v)
                              .account = slice_str(r->account),
                              .may_import = permissions == NULL ? SLICE_EMPTY : permissions->import,
                              .may_export = permissions == NULL ? SLICE_EMPTY : permissions->export,
-                             .compression = packing_of(l)};
+                             .compression = compression_name_of(l)};
     outbox_lock(o);
     v->pending = o->pending;
     v->out_msgs = o->msgs;
@@ -44,7 +44,7 @@ void fabric_each_route(const struct fabric *f, void (*fn)(void *ctx, const struc
     const struct route_set *set = f == NULL ? NULL : atomic_load_explicit(&f->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct route_view v;
-        show(set->routes[i], &v);
+        fill_route_view(set->routes[i], &v);
         fn(ctx, &v);
     }
 }

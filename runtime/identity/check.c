@@ -107,7 +107,7 @@ void check_permissions(struct check *c, const struct claim_permissions *p)
     check_rules(c, &p->publish, false);
 }
 
-static void check_hour(struct check *c, slice text, const char *missing, const char *bad)
+static void check_time_of_day(struct check *c, slice text, const char *missing, const char *bad)
 {
     int seconds;
     if (text.len == 0)
@@ -126,9 +126,10 @@ void check_user_limits(struct check *c, const struct claim_user_limits *l)
             check_quoted(c, "invalid cidr ", l->sources.items[i], " in user src limits");
     }
     for (size_t i = 0; i < l->windows.count; i++) {
-        check_hour(c, w[i].start, "time ranges start must contain a start",
-                   "start in time range is invalid ");
-        check_hour(c, w[i].end, "time ranges end must contain an end", "end in time range is invalid ");
+        check_time_of_day(c, w[i].start, "time ranges start must contain a start",
+                          "start in time range is invalid ");
+        check_time_of_day(c, w[i].end, "time ranges end must contain an end",
+                          "end in time range is invalid ");
     }
     struct zone *zone = l->windows_zone.len == 0 ? NULL : zone_load(l->windows_zone);
     if (l->windows_zone.len > 0 && zone == NULL)

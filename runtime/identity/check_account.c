@@ -116,12 +116,12 @@ static unsigned long reference(slice token)
     return n;
 }
 
-static bool ends_open(slice s)
+static bool ends_with_full_wildcard(slice s)
 {
     return s.len > 0 && s.ptr[s.len - 1] == '>' && (s.len == 1 || s.ptr[s.len - 2] == '.');
 }
 
-static unsigned long stars(slice subject)
+static unsigned long count_star_tokens(slice subject)
 {
     unsigned long n = 0;
     slice rest = subject, token;
@@ -133,10 +133,10 @@ static unsigned long stars(slice subject)
 static void check_local(struct check *c, const struct claim_import *im)
 {
     char a[QUOTED_MAX], b[QUOTED_MAX];
-    unsigned long from = stars(im->subject), used = 0;
+    unsigned long from = count_star_tokens(im->subject), used = 0;
     slice rest = im->local_subject, token;
     check_subject(c, im->local_subject);
-    if (ends_open(im->subject) != ends_open(im->local_subject))
+    if (ends_with_full_wildcard(im->subject) != ends_with_full_wildcard(im->local_subject))
         check_blocking(c, "both, renaming subject and subject, need to end or not end in >");
     while (codec_subject_token(&rest, &token)) {
         unsigned long n = reference(token);
@@ -206,7 +206,7 @@ static slice local_pattern(const struct claim_import *im, struct codec_out *out)
     return codec_out_ok(out) ? codec_out_slice(out) : local;
 }
 
-static void check_services_apart(struct check *c, const struct claim_import *list, size_t count)
+static void check_service_import_overlap(struct check *c, const struct claim_import *list, size_t count)
 {
     char room_a[1024], room_b[1024], a[QUOTED_MAX], b[QUOTED_MAX], of[QUOTED_MAX];
     for (size_t i = 0; i < count && c->blocking <= 100; i++) {
@@ -310,7 +310,7 @@ void check_account(struct check *c, const struct jwt *t)
     const struct account_claims *a = &t->account;
     const struct claim_import *imports = a->imports.items;
     const struct claim_export *exports = a->exports.items;
-    check_services_apart(c, imports, a->imports.count);
+    check_service_import_overlap(c, imports, a->imports.count);
     for (size_t i = 0; i < a->imports.count; i++) {
         check_import(c, &imports[i]);
         if (imports[i].token.len > 0)

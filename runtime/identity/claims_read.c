@@ -52,8 +52,8 @@ static bool is_null(slice value)
 
 /* Allocates a zeroed array in the arena for the members of a map or list, and stores their number in
  * `*count`. Returns false if the arena is full. */
-static bool take_items(slice value, enum codec_json_event open, size_t size, struct codec_arena *arena,
-                       void *items, size_t *count)
+static bool alloc_items(slice value, enum codec_json_event open, size_t size, struct codec_arena *arena,
+                        void *items, size_t *count)
 {
     *count = count_of(value, open);
     void *p = codec_arena_take(arena, *count * size, alignof(max_align_t));
@@ -83,7 +83,7 @@ static bool read_object(const struct codec_json_table *table, void *into, slice 
 
 /* ---- custom parsers ---- */
 
-static bool read_share(slice value, void *member, struct codec_arena *arena)
+static bool read_export_type(slice value, void *member, struct codec_arena *arena)
 {
     enum claim_share *type = member;
     (void)arena;
@@ -93,7 +93,7 @@ static bool read_share(slice value, void *member, struct codec_arena *arena)
     return *type != 0;
 }
 
-static void refuse_share(struct codec_out *out, slice value)
+static void put_export_type_error(struct codec_out *out, slice value)
 {
     codec_out_put(out, SLICE_LIT("unknown export type "));
     codec_out_put(out, value);
@@ -107,7 +107,7 @@ static bool read_revocations(slice value, void *member, struct codec_arena *aren
     if (is_null(value))
         return true;
     if (!walk_begin(&w, value, CODEC_JSON_OBJECT) ||
-        !take_items(value, CODEC_JSON_OBJECT, sizeof *r->items, arena, &r->items, &count))
+        !alloc_items(value, CODEC_JSON_OBJECT, sizeof *r->items, arena, &r->items, &count))
         return false;
     while (n < count && walk_next(&w)) {
         if (w.event != CODEC_JSON_NUMBER || !codec_json_int64(&w.value, &r->items[n].at))
@@ -129,7 +129,7 @@ static bool read_sources(slice value, void *member, struct codec_arena *arena)
         return true;
     *sources = (struct codec_json_strings){NULL, 0}; /* If the key occurs twice, the last value wins. */
     if (walk_begin(&w, value, CODEC_JSON_ARRAY)) {
-        if (!take_items(value, CODEC_JSON_ARRAY, sizeof(slice), arena, &sources->items, &count))
+        if (!alloc_items(value, CODEC_JSON_ARRAY, sizeof(slice), arena, &sources->items, &count))
             return false;
         for (; n < count && walk_next(&w); n++) {
             if (w.event != CODEC_JSON_STRING)
@@ -247,7 +247,7 @@ static TABLE(latency_table, "jwt.ServiceLatency", struct claim_latency, latency_
 static const struct codec_json_field export_rows[] = {
     ROW(struct claim_export, name, "name", STRING),
     ROW(struct claim_export, subject, "subject", STRING),
-    ROW_CUSTOM(struct claim_export, type, "type", read_share, refuse_share),
+    ROW_CUSTOM(struct claim_export, type, "type", read_export_type, put_export_type_error),
     ROW(struct claim_export, token_required, "token_req", BOOL),
     ROW_CUSTOM(struct claim_export, revocations, "revocations", read_revocations, NULL),
     ROW(struct claim_export, response_type, "response_type", STRING),
@@ -265,7 +265,7 @@ static const struct codec_json_field import_rows[] = {
     ROW(struct claim_import, token, "token", STRING),
     ROW(struct claim_import, to, "to", STRING),
     ROW(struct claim_import, local_subject, "local_subject", STRING),
-    ROW_CUSTOM(struct claim_import, type, "type", read_share, refuse_share),
+    ROW_CUSTOM(struct claim_import, type, "type", read_export_type, put_export_type_error),
     ROW(struct claim_import, share, "share", BOOL),
     ROW(struct claim_import, allow_trace, "allow_trace", BOOL),
 };
@@ -290,7 +290,7 @@ static bool read_tiers(slice value, void *member, struct codec_arena *arena)
     if (is_null(value))
         return true;
     if (!walk_begin(&w, value, CODEC_JSON_OBJECT) ||
-        !take_items(value, CODEC_JSON_OBJECT, sizeof *l->tiers, arena, &l->tiers, &count))
+        !alloc_items(value, CODEC_JSON_OBJECT, sizeof *l->tiers, arena, &l->tiers, &count))
         return false;
     while (n < count && walk_next(&w)) {
         l->tiers[n].name = text_of(&w.key, arena);
@@ -353,7 +353,7 @@ static bool read_signers(slice value, void *member, struct codec_arena *arena)
     if (is_null(value))
         return true;
     if (!walk_begin(&w, value, CODEC_JSON_ARRAY) ||
-        !take_items(value, CODEC_JSON_ARRAY, sizeof *a->signers, arena, &a->signers, &count))
+        !alloc_items(value, CODEC_JSON_ARRAY, sizeof *a->signers, arena, &a->signers, &count))
         return false;
     while (n < count && walk_next(&w)) {
         if (!read_signer(&w, &a->signers[n++], arena))
@@ -363,7 +363,7 @@ static bool read_signers(slice value, void *member, struct codec_arena *arena)
     return true;
 }
 
-static void refuse_signers(struct codec_out *out, slice value)
+static void put_signers_error(struct codec_out *out, slice value)
 {
     (void)value;
     codec_out_put(out, SLICE_LIT("unknown signing key scope"));
@@ -384,7 +384,7 @@ static bool read_targets(slice value, struct codec_json_array *to, struct codec_
     if (is_null(value))
         return true;
     if (!walk_begin(&w, value, CODEC_JSON_ARRAY) ||
-        !take_items(value, CODEC_JSON_ARRAY, sizeof *items, arena, &items, &count))
+        !alloc_items(value, CODEC_JSON_ARRAY, sizeof *items, arena, &items, &count))
         return false;
     while (n < count && walk_next(&w)) {
         if (!read_object(&target_table, &items[n++], w.raw, arena))
@@ -402,7 +402,7 @@ static bool read_mappings(slice value, void *member, struct codec_arena *arena)
     if (is_null(value))
         return true;
     if (!walk_begin(&w, value, CODEC_JSON_OBJECT) ||
-        !take_items(value, CODEC_JSON_OBJECT, sizeof *a->mappings, arena, &a->mappings, &count))
+        !alloc_items(value, CODEC_JSON_OBJECT, sizeof *a->mappings, arena, &a->mappings, &count))
         return false;
     while (n < count && walk_next(&w)) {
         a->mappings[n].subject = text_of(&w.key, arena);
@@ -428,7 +428,7 @@ static const struct codec_json_field account_rows[] = {
     CODEC_JSON_FIELD_OBJECTS(struct account_claims, imports, "imports", 0, &import_table),
     CODEC_JSON_FIELD_OBJECTS(struct account_claims, exports, "exports", 0, &export_table),
     ROW_OBJECT(struct account_claims, limits, "limits", &account_limits_table),
-    ROW_CUSTOM(struct account_claims, signers, "signing_keys", read_signers, refuse_signers),
+    ROW_CUSTOM(struct account_claims, signers, "signing_keys", read_signers, put_signers_error),
     ROW_CUSTOM(struct account_claims, revocations, "revocations", read_revocations, NULL),
     ROW_OBJECT(struct account_claims, defaults, "default_permissions", &permissions_table),
     ROW_CUSTOM(struct account_claims, mappings, "mappings", read_mappings, NULL),
@@ -453,14 +453,14 @@ TABLE(operator_claims_table, "jwt.OperatorClaims", struct operator_claims, opera
 
 static const struct codec_json_field activation_rows[] = {
     ROW(struct activation_claims, subject, "subject", STRING),
-    ROW_CUSTOM(struct activation_claims, kind, "kind", read_share, refuse_share),
+    ROW_CUSTOM(struct activation_claims, kind, "kind", read_export_type, put_export_type_error),
     ROW(struct activation_claims, issuer_account, "issuer_account", STRING),
 };
 TABLE(activation_claims_table, "jwt.ActivationClaims", struct activation_claims, activation_rows);
 
 static const struct codec_json_field activation_v1_rows[] = {
     ROW(struct activation_claims, subject, "subject", STRING),
-    ROW_CUSTOM(struct activation_claims, kind, "type", read_share, refuse_share),
+    ROW_CUSTOM(struct activation_claims, kind, "type", read_export_type, put_export_type_error),
 };
 TABLE(activation_claims_v1_table, "jwt.ActivationClaims", struct activation_claims, activation_v1_rows);
 

@@ -158,7 +158,7 @@ enum ocsp_rc ocsp_read(slice answer, X509 *cert, X509 *issuer, struct ocsp_respo
 
 /* ---- what a certificate says ---- */
 
-static bool is_web(const char *url)
+static bool is_http_url(const char *url)
 {
     return strncasecmp(url, "http://", 7) == 0 || strncasecmp(url, "https://", 8) == 0;
 }
@@ -169,7 +169,7 @@ char *ocsp_responder(X509 *cert, int i)
     char *found = NULL;
     for (int at = 0; found == NULL && at < sk_OPENSSL_STRING_num(urls); at++) {
         const char *url = sk_OPENSSL_STRING_value(urls, at);
-        if (is_web(url) && i-- == 0)
+        if (is_http_url(url) && i-- == 0)
             found = strdup(url);
     }
     X509_email_free(urls);

@@ -44,7 +44,7 @@ bool scope_is_bare(const struct jwt *user)
 
 /* ---- templates ---- */
 
-static bool same_letters(slice a, const char *low)
+static bool starts_ignoring_case(slice a, const char *low)
 {
     size_t n = strlen(low);
     for (size_t i = 0; i < n && i < a.len; i++) {
@@ -57,7 +57,7 @@ static bool same_letters(slice a, const char *low)
 
 static bool is_operation(slice op, const char *low)
 {
-    return op.len == strlen(low) && same_letters(op, low);
+    return op.len == strlen(low) && starts_ignoring_case(op, low);
 }
 
 /* Finds the next template at or after `*at`, and advances `*at` past it. Returns false if there is none. */
@@ -89,8 +89,8 @@ static slice operation(slice text)
 }
 
 /* Sets the part's values to the text after "name:" in each tag with that name. */
-static void take_tags(const struct scope *s, struct part *p, const struct codec_json_strings *tags,
-                      slice name)
+static void collect_tag_values(const struct scope *s, struct part *p, const struct codec_json_strings *tags,
+                               slice name)
 {
     slice *values = arena_array(s->arena, tags->count, sizeof *values);
     for (size_t i = 0; values != NULL && i < tags->count; i++) {
@@ -110,7 +110,7 @@ static void take_tags(const struct scope *s, struct part *p, const struct codec_
 static bool resolve(const struct scope *s, struct part *p, slice subject)
 {
     slice op = operation(p->text);
-    bool tag = same_letters(op, "tag("), account_tag = same_letters(op, "account-tag(");
+    bool tag = starts_ignoring_case(op, "tag("), account_tag = starts_ignoring_case(op, "account-tag(");
     p->count = 1;
     if (is_operation(op, "name()")) {
         p->values = &s->user->name;
@@ -123,8 +123,8 @@ static bool resolve(const struct scope *s, struct part *p, slice subject)
     } else if ((tag || account_tag) && op.ptr[op.len - 1] == ')') {
         size_t open = tag ? 4 : 12;
         p->count = 0;
-        take_tags(s, p, tag ? &s->user->tags : &s->account->tags,
-                  slice_make(op.ptr + open, op.len - open - 1));
+        collect_tag_values(s, p, tag ? &s->user->tags : &s->account->tags,
+                           slice_make(op.ptr + open, op.len - open - 1));
     } else {
         return fail(s, "template operation in \"", subject, "\" is not defined");
     }
@@ -133,7 +133,7 @@ static bool resolve(const struct scope *s, struct part *p, slice subject)
 
 /* ---- lists ---- */
 
-static slice put_together(const struct scope *s, slice subject, const struct part *parts, size_t count)
+static slice substitute_parts(const struct scope *s, slice subject, const struct part *parts, size_t count)
 {
     slice pieces[2 * PARTS_MAX + 1];
     size_t n = 0, from = 0;
@@ -207,7 +207,7 @@ static bool expand_one(const struct scope *s, slice subject, bool strict, slice 
             return fail(s, "template of \"", subject, "\" has too many results");
     }
     do {
-        slice made = put_together(s, subject, parts, count);
+        slice made = substitute_parts(s, subject, parts, count);
         if (is_valid_entry(s, made, parts, count))
             out[(*n)++] = made;
         else if (strict)

@@ -33,11 +33,11 @@ static bool bad(const struct compiler *c, const char *what, slice token)
     return fail(c->err, c->err_size, what, token);
 }
 
-static bool not_enough(const struct compiler *c, slice token)
+static bool fail_too_few_arguments(const struct compiler *c, slice token)
 {
     return bad(c, BAD_MAPPING "not enough arguments passed to the function", token);
 }
-static bool too_many(const struct compiler *c, slice token)
+static bool fail_too_many_arguments(const struct compiler *c, slice token)
 {
     return bad(c, BAD_MAPPING "too many arguments passed to the function", token);
 }
@@ -153,7 +153,7 @@ static bool read_random(struct compiler *c, struct step *s, slice token, slice a
 {
     int64_t n;
     if (count_arguments(args) != 1)
-        return not_enough(c, token);
+        return fail_too_few_arguments(c, token);
     if (!read_argument(args, INT64_MIN, &n))
         return bad_argument(c, token);
     s->number = (int32_t)(uint32_t)(uint64_t)n;
@@ -173,9 +173,9 @@ static bool read_token_function(struct compiler *c, struct step *s, slice token,
     slice first, second = SLICE_EMPTY;
     int64_t wildcard, number = 0;
     if (count < want || (want == 1 && args.len == 0))
-        return not_enough(c, token);
+        return fail_too_few_arguments(c, token);
     if (count > want)
-        return too_many(c, token);
+        return fail_too_many_arguments(c, token);
     next_argument(&args, &first);
     next_argument(&args, &second);
     if (!read_argument(first, INT64_MIN, &wildcard))

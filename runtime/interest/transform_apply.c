@@ -197,7 +197,7 @@ void transform_apply(const struct transform *t, slice subject, uint64_t random, 
 
 /* Stores in `*asked` the value that the pattern requires of one source token. A literal takes precedence over
  * `*`. Returns false if the pattern requires two different literals. */
-static bool asked_token(const struct transform *t, slice pattern, size_t source_token, slice *asked)
+static bool required_token(const struct transform *t, slice pattern, size_t source_token, slice *asked)
 {
     *asked = SLICE_LIT("*");
     for (size_t i = 0; i < t->step_count; i++) {
@@ -226,7 +226,7 @@ bool transform_undo(const struct transform *t, slice pattern, struct codec_out *
             codec_out_byte(out, '.');
         if (token_is_gt(token))
             token = from_token(pattern, t->step_count);
-        else if (token_is_star(token) && !asked_token(t, pattern, i, &token))
+        else if (token_is_star(token) && !required_token(t, pattern, i, &token))
             return false;
         codec_out_put(out, token);
     }

@@ -78,7 +78,7 @@ void net_addr_text(const struct env_addr *a, char text[NET_ADDR_TEXT])
         inet_ntop(AF_INET6, six, text, NET_ADDR_TEXT);
 }
 
-bool net_addr_is(const char *host)
+bool net_addr_is_literal(const char *host)
 {
     struct in6_addr any;
     return inet_pton(AF_INET, host, &any) == 1 || inet_pton(AF_INET6, host, &any) == 1;

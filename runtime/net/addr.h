@@ -14,7 +14,7 @@
 int net_addr_to_listen(struct env *e, const char *host, uint16_t port, struct env_addr *out);
 
 /* Returns true if `host` is an IPv4 or IPv6 address rather than a name. */
-bool net_addr_is(const char *host);
+bool net_addr_is_literal(const char *host);
 uint16_t net_addr_port(const struct env_addr *a);
 void net_addr_set_port(struct env_addr *a, uint16_t port);
 /* Formats the address without port and zone. An IPv4-mapped IPv6 address is written as IPv4. */

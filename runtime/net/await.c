@@ -31,7 +31,7 @@ bool net_loop_stalled(const struct net_loop *l)
     return since != 0 && env_mono_ns(l->env) - since >= NET_STALL_NS;
 }
 
-static bool only_stalled_are_out(const struct await *a)
+static bool only_stalled_loops_remain(const struct await *a)
 {
     for (unsigned i = 0; i < a->count; i++) {
         if (!a->probes[i].returned && !net_loop_stalled(a->probes[i].loop))
@@ -51,7 +51,7 @@ static void finish(struct await *a)
 static void check(void *ctx)
 {
     struct await *a = ctx;
-    if (only_stalled_are_out(a))
+    if (only_stalled_loops_remain(a))
         finish(a);
     else /* If the timer cannot be armed, only the probes end the wait. */
         net_arm(a->here, &a->timer, a->here->now + CHECK_EVERY_NS, check, a);
@@ -64,7 +64,7 @@ static void probe_returned(struct net_task *task, struct net_loop *l)
     (void)l;
     p->returned = true;
     a->out--;
-    if (a->done != NULL && only_stalled_are_out(a))
+    if (a->done != NULL && only_stalled_loops_remain(a))
         finish(a);
     if (a->out == 0)
         free(a);

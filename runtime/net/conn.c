@@ -114,7 +114,7 @@ void net_conn_start(struct net_conn *c)
     c->out.idle = may_be_direct(c) && c->wq.head == NULL;
     outbox_unlock(&c->out);
     update_want(c);
-    net_conn_look_again(c); /* TLS may have read ahead before net_conn_move. */
+    net_conn_read_buffered(c); /* TLS may have read ahead before net_conn_move. */
 }
 
 /* ---- reading ---- */
@@ -434,7 +434,7 @@ void net_conn_tls_dial_address(struct net_conn *c, struct net_tls_context *ctx, 
 
 /* ---- writing ---- */
 
-void net_conn_look_again(struct net_conn *c)
+void net_conn_read_buffered(struct net_conn *c)
 {
     if (!c->closing && holds_more(c))
         read_soon(c);

@@ -40,7 +40,7 @@ struct job_pool *job_pool_new(const char *name, unsigned threads_max)
 }
 
 /* Waits for a task, under the lock. Returns NULL if there is none at the timeout or when the pool stops. */
-static struct pool_task *take(struct job_pool *p)
+static struct pool_task *wait_for_task(struct job_pool *p)
 {
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
@@ -64,7 +64,7 @@ static void *serve(void *ctx)
     use_c_locale();
     thread_set_name(p->name);
     pthread_mutex_lock(&p->lock);
-    for (struct pool_task *t; (t = take(p)) != NULL;) {
+    for (struct pool_task *t; (t = wait_for_task(p)) != NULL;) {
         pthread_mutex_unlock(&p->lock);
         t->run(t);
         pthread_mutex_lock(&p->lock);

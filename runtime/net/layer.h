@@ -36,7 +36,7 @@ struct net_layer {
  * was queued before bypasses the new layer. */
 void net_conn_layer(struct net_conn *c, struct net_layer *layer);
 /* [owner] Schedules another read if the layer holds input for which the pipe will report no event. */
-void net_conn_look_again(struct net_conn *c);
+void net_conn_read_buffered(struct net_conn *c);
 /* [owner, from the layer's read] Reads from the next layer below, or from the connection's pipe. */
 ssize_t net_layer_receive(struct net_layer *layer, struct net_conn *c, void *buf, size_t len);
 /* [owner] Makes the connection call `wrap` at the end of this turn, because the layer has output of its

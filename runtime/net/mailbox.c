@@ -25,7 +25,7 @@ struct entry {
 
 /* [owner] Runs the owner's callback. The mailbox is in no list or inbox now, so the next sender schedules it
  * again. */
-static void arrive(struct mailbox *m)
+static void run_owner_callback(struct mailbox *m)
 {
     latch_take(&m->lock);
     m->scheduled = false;
@@ -39,7 +39,7 @@ static void arrive(struct mailbox *m)
 static void run_task(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    arrive(CONTAINER_OF(task, struct mailbox, task));
+    run_owner_callback(CONTAINER_OF(task, struct mailbox, task));
 }
 
 void mailbox_init(struct mailbox *m, struct net_loop *owner, size_t max_count, size_t max_bytes,
@@ -51,7 +51,7 @@ void mailbox_init(struct mailbox *m, struct net_loop *owner, size_t max_count, s
 
 /* ---- senders ---- */
 
-static struct mail_chunk *chunk_with(struct mailbox *m, size_t size)
+static struct mail_chunk *chunk_with_room(struct mailbox *m, size_t size)
 {
     struct mail_chunk *t = m->tail;
     if (t != NULL && t->cap - t->len >= size)
@@ -82,7 +82,7 @@ void *mailbox_more_room(struct mailbox *m, size_t size)
 {
     size_t whole = (sizeof(struct entry) + size + ALIGN - 1) / ALIGN * ALIGN;
     bool fits = !m->closed && m->count < m->max_count && (m->bytes + whole <= m->max_bytes || m->count == 0);
-    struct mail_chunk *c = fits ? chunk_with(m, whole) : NULL;
+    struct mail_chunk *c = fits ? chunk_with_room(m, whole) : NULL;
     if (c == NULL)
         return NULL;
     struct entry *e = (struct entry *)(void *)(c->data + c->len);
@@ -123,7 +123,7 @@ void mailbox_flush(struct touched *t, struct net_loop *self)
     while (m != NULL) {
         struct mailbox *next = m->next;
         if (m->owner == self)
-            arrive(m);
+            run_owner_callback(m);
         else
             net_post(m->owner, &m->task);
         m = next;
@@ -148,7 +148,7 @@ void mailbox_flush_foreign(struct touched *t, struct net_loop *self)
 /* ---- the owner ---- */
 
 /* Subtracts the consumed entries from the counts, and moves the newly arrived chunks to `taken`. */
-static void take(struct mailbox *m)
+static void take_arrived_chunks(struct mailbox *m)
 {
     latch_take(&m->lock);
     m->count -= m->done_count;
@@ -168,7 +168,7 @@ void *mailbox_next(struct mailbox *m)
         free(done);
     }
     if (m->taken == NULL)
-        take(m);
+        take_arrived_chunks(m);
     if (m->taken == NULL)
         return NULL;
     struct entry *e = (struct entry *)(void *)(m->taken->data + m->at);

@@ -80,7 +80,7 @@ static void close_largest(struct net_loop *l, void *ctx)
     net_walk_end(l, &walk);
 }
 
-static void largest_found(void *ctx)
+static void on_largest_found(void *ctx)
 {
     struct memory_watch *w = ctx;
     if (atomic_load(&w->largest) == 0 || net_gather(w->loops, close_largest, end_round, w) < 0)
@@ -99,7 +99,7 @@ static void begin_round(struct net_task *task, struct net_loop *l)
     atomic_store(&w->largest, 0);
     atomic_store(&w->excess, memory_budget_excess(b));
     if (memory_budget_pressure_on(b, MEMORY_OUTBOXES) != MEMORY_EXHAUSTED ||
-        net_gather(w->loops, find_largest, largest_found, w) < 0)
+        net_gather(w->loops, find_largest, on_largest_found, w) < 0)
         end_round(w);
 }
 

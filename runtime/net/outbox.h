@@ -124,7 +124,7 @@ static inline bool outbox_is_nearly_full(const struct outbox *o)
 static inline bool outbox_defers(const struct outbox *o, size_t n)
 {
     enum { LARGE = 64 << 10 };
-    return o->stalls || (n >= LARGE && memory_budget_defers(o->memory, (int64_t)n));
+    return o->stalls || (n >= LARGE && memory_budget_defers_delivery(o->memory, (int64_t)n));
 }
 
 /* Private: counts n appended bytes against the limits. */

@@ -98,7 +98,7 @@ BIO_METHOD *net_tls_bio_method(void)
 /* An address is no name to ask for. */
 static bool ask_for(SSL *ssl, const char *server)
 {
-    return net_addr_is(server) || SSL_set_tlsext_host_name(ssl, server) == 1;
+    return net_addr_is_literal(server) || SSL_set_tlsext_host_name(ssl, server) == 1;
 }
 
 static struct net_tls *session_new(struct net_conn *c, struct net_tls_context *ctx, slice first,

@@ -25,7 +25,7 @@ bool tls_aside_begin(struct net_tls *t)
     return t->aside != NULL;
 }
 
-static void end(struct net_tls *t)
+static void free_aside(struct net_tls *t)
 {
     free(t->aside->out);
     free(t->aside);
@@ -39,7 +39,7 @@ bool tls_aside_leave(struct net_tls *t)
     t->aside->orphan = t->aside->away;
     if (t->aside->orphan)
         return true;
-    end(t);
+    free_aside(t);
     return false;
 }
 
@@ -58,7 +58,7 @@ bool tls_aside_write(struct tls_aside *a, slice bytes)
     return true;
 }
 
-static void work(void *ctx)
+static void run_handshake_step(void *ctx)
 {
     struct net_tls *t = ctx;
     t->aside->step = net_tls_shake(t, t->aside->err, sizeof t->aside->err);
@@ -66,7 +66,7 @@ static void work(void *ctx)
 
 /* ---- the loop's side ---- */
 
-static void done(void *ctx)
+static void on_handshake_step_done(void *ctx)
 {
     struct net_tls *t = ctx;
     struct net_conn *c = t->conn;
@@ -134,7 +134,7 @@ enum net_tls_step tls_aside_handshake(struct net_tls *t, char *err, size_t err_s
         if (step == NET_TLS_FAILED)
             return fail(err, err_size, a->err);
         if (step == NET_TLS_DONE) {
-            end(t);
+            free_aside(t);
             return step;
         }
     }
@@ -145,7 +145,8 @@ enum net_tls_step tls_aside_handshake(struct net_tls *t, char *err, size_t err_s
     if (got == 0)
         return NET_TLS_WANT_READ;
     /* The first step checks no peer certificate, so its job does not wait for another machine. */
-    const struct env_job job = {.work = work, .done = done, .ctx = t, .waits = a->begun};
+    const struct env_job job = {
+        .work = run_handshake_step, .done = on_handshake_step_done, .ctx = t, .waits = a->begun};
     a->step = NET_TLS_FAILED; /* The job overwrites this result. It may never run if the loop stops. */
     a->begun = a->away = true;
     net_conn_hold(t->conn);

@@ -31,8 +31,8 @@ static bool fail(char *err, size_t size, const char *what, const char *file)
 /* OpenSSL's security callback. A peer's keys and signatures must meet OpenSSL's level 1, which refuses RSA
  * below 1024 bits and SHA-1. The server's own certificate is never refused as weak: the operator has chosen
  * it, and Go serves it too. */
-static int judge_security(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, int nid, void *other,
-                          void *ex)
+static int check_security_level(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, int nid, void *other,
+                                void *ex)
 {
     if (op == SSL_SECOP_EE_KEY || op == SSL_SECOP_CA_KEY || op == SSL_SECOP_CA_MD)
         return 1;
@@ -43,7 +43,7 @@ static void set_security(struct net_tls_context *ctx, SSL_CTX *ssl)
 {
     SSL_CTX_set_security_level(ssl, 1);
     SSL_CTX_set0_security_ex_data(ssl, ctx);
-    SSL_CTX_set_security_callback(ssl, judge_security);
+    SSL_CTX_set_security_callback(ssl, check_security_level);
 }
 
 static bool load_chain(SSL_CTX *ssl, const char *path)
@@ -137,7 +137,7 @@ static bool has_suite_for(SSL *ssl, EVP_PKEY *key)
     return false;
 }
 
-static bool suits(SSL *ssl, SSL_CTX *pair, const char *name)
+static bool certificate_suits_client(SSL *ssl, SSL_CTX *pair, const char *name)
 {
     X509 *leaf = SSL_CTX_get0_certificate(pair);
     if (name != NULL && !net_tls_name_matches(leaf, name))
@@ -155,12 +155,13 @@ static bool suits(SSL *ssl, SSL_CTX *pair, const char *name)
 
 /* Selects the first certificate that suits the client, or else the first of all. OpenSSL calls it after it
  * has read a ClientHello. */
-static int show_certificate(SSL *ssl, void *arg)
+static int select_certificate(SSL *ssl, void *arg)
 {
     const struct net_tls_context *ctx = arg;
     const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
     size_t i = 0;
-    while (SSL_is_server(ssl) == 1 && i < ctx->pair_count && !suits(ssl, ctx->pairs[i], name))
+    while (SSL_is_server(ssl) == 1 && i < ctx->pair_count &&
+           !certificate_suits_client(ssl, ctx->pairs[i], name))
         i++;
     SSL_CTX *pair = ctx->pairs[i < ctx->pair_count ? i : 0];
     SSL_certs_clear(ssl);
@@ -231,7 +232,7 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
     } else if (c->pair_count > 1) {
         if (!load_pairs(ctx, c, err, size))
             return false;
-        SSL_CTX_set_cert_cb(ssl, show_certificate, ctx);
+        SSL_CTX_set_cert_cb(ssl, select_certificate, ctx);
     }
     if ((c->verify || c->dials) && !net_tls_trust(ctx, c->ca_file))
         return fail(err, size, "loading CA file", c->ca_file != NULL ? c->ca_file : "of the system");

@@ -92,7 +92,7 @@ bool tls_ticket_check_expiry(struct net_tls_context *ctx);
 /* tls_staple.c */
 void tls_staple_use(struct net_tls_context *ctx);
 /* Runs the context's peer check. Returns false if it refuses, with the reason in `t->refusal`. */
-bool tls_judge_ask(struct net_tls *t, const STACK_OF(X509) * chain, slice staple);
+bool tls_run_peer_check(struct net_tls *t, const STACK_OF(X509) * chain, slice staple);
 
 BIO_METHOD *net_tls_bio_method(void);
 /* These read and write the session's underlying transport: the connection's socket, or the outer TLS

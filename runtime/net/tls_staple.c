@@ -55,7 +55,7 @@ bool net_staple_set(struct net_staple *s, slice der)
 
 /* Staples the OCSP response to the handshake. The response is valid only for the context's first
  * certificate. */
-static int show(SSL *ssl, const struct net_tls_context *ctx)
+static int staple_ocsp_response(SSL *ssl, const struct net_tls_context *ctx)
 {
     struct net_staple *s = ctx->staple;
     const X509 *shown = SSL_get_certificate(ssl), *first = net_tls_first_certificate(ctx);
@@ -75,12 +75,12 @@ static int on_status(SSL *ssl, void *arg)
 {
     const struct net_tls_context *ctx = arg;
     if (SSL_is_server(ssl) == 1)
-        return show(ssl, ctx);
+        return staple_ocsp_response(ssl, ctx);
     const uint8_t *der = NULL;
     long len = SSL_get_tlsext_status_ocsp_resp(ssl, &der);
     struct net_tls *t = SSL_get_app_data(ssl);
-    return tls_judge_ask(t, SSL_get0_verified_chain(ssl),
-                         len > 0 ? slice_make(der, (size_t)len) : SLICE_EMPTY)
+    return tls_run_peer_check(t, SSL_get0_verified_chain(ssl),
+                              len > 0 ? slice_make(der, (size_t)len) : SLICE_EMPTY)
                ? 1
                : 0;
 }
@@ -97,7 +97,7 @@ void tls_staple_use(struct net_tls_context *ctx)
     }
 }
 
-bool tls_judge_ask(struct net_tls *t, const STACK_OF(X509) * chain, slice staple)
+bool tls_run_peer_check(struct net_tls *t, const STACK_OF(X509) * chain, slice staple)
 {
     const struct net_tls_judge *j = &t->ctx->judge;
     char err[NET_TLS_ERROR_MAX] = "";

@@ -14,7 +14,7 @@ struct validity {
     int64_t from, until;
 };
 
-static bool narrow(struct validity *v, const X509 *cert)
+static bool narrow_validity(struct validity *v, const X509 *cert)
 {
     struct tm from, until;
     if (ASN1_TIME_to_tm(X509_get0_notBefore(cert), &from) != 1 ||
@@ -35,7 +35,7 @@ static int on_new_ticket(SSL *ssl, void *arg)
     if (SSL_session_reused(ssl) == 1 || sk_X509_num(chain) <= 0)
         return 1;
     for (int i = 0; i < sk_X509_num(chain); i++) {
-        if (!narrow(&v, sk_X509_value(chain, i)))
+        if (!narrow_validity(&v, sk_X509_value(chain, i)))
             return 1; /* a ticket without a period is never accepted */
     }
     return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &v, sizeof v);

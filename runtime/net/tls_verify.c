@@ -72,7 +72,7 @@ static void add_subject(const X509 *cert, BIO *out)
 }
 
 /* Stores the reason for the refusal in `t->refusal`. The handshake then fails and reports it. */
-static void explain(struct net_tls *t, X509_STORE_CTX *store, int error)
+static void record_refusal(struct net_tls *t, X509_STORE_CTX *store, int error)
 {
     BIO *out = BIO_new(BIO_s_mem());
     if (out == NULL)
@@ -219,7 +219,7 @@ static int find_issuer(X509 **issuer, X509_STORE_CTX *store, X509 *x)
 }
 
 /* Maps OpenSSL's several errors for an unknown authority to one. */
-static int simplify(int error)
+static int merge_unknown_ca_errors(int error)
 {
     switch (error) {
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
@@ -312,7 +312,7 @@ static bool issuers_are_authorities(X509_STORE_CTX *store)
     return true;
 }
 
-static int judge_use(X509_STORE_CTX *store, uint32_t use)
+static int check_extended_key_usage(X509_STORE_CTX *store, uint32_t use)
 {
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
     for (int i = 0; i < sk_X509_num(chain); i++) {
@@ -324,7 +324,7 @@ static int judge_use(X509_STORE_CTX *store, uint32_t use)
 }
 
 /* Checks the server's name. As in Go, only the subject alternative names count. */
-static int judge_name(X509_STORE_CTX *store, const struct net_tls *t)
+static int check_server_name(X509_STORE_CTX *store, const struct net_tls *t)
 {
     X509 *certificate = X509_STORE_CTX_get0_cert(store);
     bool good = net_tls_name_matches(certificate, t->server) ||
@@ -332,20 +332,20 @@ static int judge_name(X509_STORE_CTX *store, const struct net_tls *t)
     return good ? X509_V_OK : X509_V_ERR_HOSTNAME_MISMATCH;
 }
 
-static int judge_peer(X509_STORE_CTX *store, const struct net_tls *t)
+static int check_peer_chain(X509_STORE_CTX *store, const struct net_tls *t)
 {
     X509_STORE_CTX_set_verify_cb(store, rebuild_chain);
     if (X509_verify_cert(store) != 1)
-        return simplify(X509_STORE_CTX_get_error(store));
+        return merge_unknown_ca_errors(X509_STORE_CTX_get_error(store));
     if (!issuers_are_authorities(store))
         return X509_V_ERR_INVALID_CA;
-    int error = judge_use(store, t->server != NULL ? XKU_SSL_SERVER : XKU_SSL_CLIENT);
-    return error == X509_V_OK && t->server != NULL ? judge_name(store, t) : error;
+    int error = check_extended_key_usage(store, t->server != NULL ? XKU_SSL_SERVER : XKU_SSL_CLIENT);
+    return error == X509_V_OK && t->server != NULL ? check_server_name(store, t) : error;
 }
 
 /* Returns the error that makes OpenSSL send the alert that Go sends to a client. To a server, Go always sends
  * bad_certificate. */
-static int alerting(int error)
+static int error_for_go_alert(int error)
 {
     switch (error) {
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT: /* unknown_ca */
@@ -363,19 +363,20 @@ bool tls_verify_peer(struct net_tls *t, X509_STORE_CTX *store)
     X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(store);
     X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_ANY);
     X509_VERIFY_PARAM_set_time(param, (time_t)(env_wall_ns(t->transport.env) / NS_PER_SECOND));
-    int error = X509_STORE_CTX_set_app_data(store, t) == 1 ? judge_peer(store, t) : X509_V_ERR_OUT_OF_MEM;
+    int error =
+        X509_STORE_CTX_set_app_data(store, t) == 1 ? check_peer_chain(store, t) : X509_V_ERR_OUT_OF_MEM;
     /* The peer check then waits for the server's stapled OCSP response. */
     bool later = t->ctx->judge.staples && t->server != NULL;
-    if (error == X509_V_OK && (later || tls_judge_ask(t, X509_STORE_CTX_get0_chain(store), SLICE_EMPTY)))
+    if (error == X509_V_OK && (later || tls_run_peer_check(t, X509_STORE_CTX_get0_chain(store), SLICE_EMPTY)))
         return true;
     if (error != X509_V_OK)
-        explain(t, store, error);
-    X509_STORE_CTX_set_error(store, t->server != NULL ? X509_V_ERR_CERT_REJECTED : alerting(error));
+        record_refusal(t, store, error);
+    X509_STORE_CTX_set_error(store, t->server != NULL ? X509_V_ERR_CERT_REJECTED : error_for_go_alert(error));
     return false;
 }
 
 /* OpenSSL calls this instead of its own verification. */
-static int judge(X509_STORE_CTX *store, void *arg)
+static int on_verify_certificate(X509_STORE_CTX *store, void *arg)
 {
     (void)arg;
     const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
@@ -449,6 +450,6 @@ bool net_tls_trust(struct net_tls_context *ctx, const char *ca_file)
     X509_STORE_set_get_issuer(SSL_CTX_get_cert_store(ssl), find_issuer);
     read_extensions(SSL_CTX_get_cert_store(ssl));
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
-    SSL_CTX_set_cert_verify_callback(ssl, judge, NULL);
+    SSL_CTX_set_cert_verify_callback(ssl, on_verify_certificate, NULL);
     return true;
 }

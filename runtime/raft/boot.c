@@ -9,7 +9,7 @@
 
 /* How long a peer's log bars bootstrapping. The bar expires, because the only server with a log may be gone
  * for good. */
-#define REMEMBERED (2 * RAFT_ELECTION_MAX)
+#define BOOT_BAR_NS (2 * RAFT_ELECTION_MAX)
 
 bool raft_boot_founding(const struct raft *r)
 {
@@ -22,7 +22,7 @@ void raft_boot_log_seen(struct raft *r, raft_id holder)
         return;
     if (!raft_boot_barred(r) && r->leader == 0)
         raft_note(r, RAFT_NOTE_GROUP_EXISTS)->peer = holder;
-    r->no_boot_until = r->now + REMEMBERED;
+    r->no_boot_until = r->now + BOOT_BAR_NS;
 }
 
 bool raft_boot_barred(const struct raft *r)

@@ -75,7 +75,7 @@ void raft_lone_campaign(struct raft *r)
 {
     const struct raft_membership *now = raft_members_now(&r->members);
     if (r->role == RAFT_FOLLOWER && r->online && !r->had_leader && now->size == 1 &&
-        raft_is_member(r, r->cfg.id) && !raft_roster_stands(r) && r->processed >= r->commit)
+        raft_is_member(r, r->cfg.id) && !raft_roster_overrides_log(r) && r->processed >= r->commit)
         raft_election_due(r);
 }
 

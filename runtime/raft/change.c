@@ -203,7 +203,7 @@ static bool strike(struct raft *r, const struct raft_peers *gone)
 {
     bool any = false;
     for (uint32_t i = 0; i < gone->count; i++)
-        any |= raft_roster_strike(r, gone->ids[i]);
+        any |= raft_roster_remove(r, gone->ids[i]);
     return any;
 }
 
@@ -247,7 +247,7 @@ enum raft_rc raft_reassign(struct raft *r, const struct raft_peers *peers)
         return RAFT_PEER_NOT_FOUND;
     for (uint32_t i = r->roster.count; i-- > 0;) {
         if (!named(peers, r->roster.ids[i]))
-            (void)raft_roster_strike(r, r->roster.ids[i]);
+            (void)raft_roster_remove(r, r->roster.ids[i]);
     }
     force_members(r, &(struct raft_peers){.size = peers->count,
                                           .count = peers->count,

@@ -47,7 +47,7 @@ uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_
     struct raft_effect *f = raft_emit(r, RAFT_DO_APPEND);
     f->index = end.index + 1;
     f->msg = msg;
-    raft_date_entry(r);
+    raft_record_append_time(r);
     raft_map_push(&r->log, r->term, raft_append_size(entries, count));
     for (size_t i = 0; i < count; i++) {
         if (entries[i].type != RAFT_NORMAL)

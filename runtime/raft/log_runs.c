@@ -4,7 +4,7 @@
 #include <errno.h>
 
 /* The largest buffer, in bytes, that log_runs_clear keeps for reuse. */
-#define KEPT 512
+#define KEPT_BUFFER_MAX 512
 /* A run of this length is followed by another one instead of growing, which would copy it. */
 #define LONG_RUN ((size_t)16 << 10)
 #define NEXT_RUN ((size_t)64 << 10) /* The least capacity of the run that follows a long run. */
@@ -104,7 +104,7 @@ void log_runs_clear(struct log_runs *r)
 {
     for (size_t i = 0; i < r->count; i++) {
         storage_file_release(r->runs[i].file);
-        if (r->runs[i].bytes.cap > KEPT || r->runs[i].bytes.failed)
+        if (r->runs[i].bytes.cap > KEPT_BUFFER_MAX || r->runs[i].bytes.failed)
             buf_free(&r->runs[i].bytes);
     }
     r->count = 0;

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-static enum raft_rc head_of(const struct raft_node *n, bool force, struct raft_snapshot_file *s)
+static enum raft_rc get_snapshot_head(const struct raft_node *n, bool force, struct raft_snapshot_file *s)
 {
     if (n->error != 0)
         return RAFT_WRITE_ERROR;
@@ -17,7 +17,7 @@ static enum raft_rc head_of(const struct raft_node *n, bool force, struct raft_s
                                                                                      : rc;
 }
 
-static enum raft_rc tell_saved(struct raft_node *n, int64_t now, uint64_t index, size_t len)
+static enum raft_rc report_snapshot_saved(struct raft_node *n, int64_t now, uint64_t index, size_t len)
 {
     const struct raft_event e = {.type = RAFT_EV_SNAPSHOT_SAVED, .now = now, .index = index, .bytes = len};
     return raft_node_event(n, &e, NULL);
@@ -39,14 +39,14 @@ enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, b
 {
     BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
     struct raft_snapshot_file s = {.data = state};
-    enum raft_rc rc = head_of(n, force, &s);
+    enum raft_rc rc = get_snapshot_head(n, force, &s);
     if (rc != RAFT_OK)
         return rc;
     /* A failed snapshot does not put the node into its error state, because the log still has all entries. */
     if (raft_files_save_snapshot(&n->files, &s) != 0)
         return RAFT_WRITE_ERROR;
     raft_node_void_drafts(n);
-    return tell_saved(n, now, s.index, state.len);
+    return report_snapshot_saved(n, now, s.index, state.len);
 }
 
 /* ---- saving through the storage ---- */
@@ -55,7 +55,7 @@ enum raft_rc raft_node_draft(struct raft_node *n, slice state)
 {
     struct raft_snapshot_file s = {.data = state};
     drop_draft(&n->draft);
-    enum raft_rc rc = head_of(n, false, &s);
+    enum raft_rc rc = get_snapshot_head(n, false, &s);
     if (rc != RAFT_OK)
         return rc;
     n->draft.state_len = state.len;
@@ -83,8 +83,8 @@ static void on_written(struct storage_job *job, int rc)
         raft_install_resume(n, rc == 0 ? index : 0);
     raft_ahead_clear(&n->held);
     /* A follower may have begun to catch up from the log meanwhile. The log is then not compacted. */
-    if (rc == 0 && !is_leaders && !s->is_void && head_of(n, false, &head) == RAFT_OK)
-        tell_saved(n, n->now, index, len);
+    if (rc == 0 && !is_leaders && !s->is_void && get_snapshot_head(n, false, &head) == RAFT_OK)
+        report_snapshot_saved(n, n->now, index, len);
     if (s->ended != NULL)
         s->ended(n->ctx);
     else if (n->draft.wanted)

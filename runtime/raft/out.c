@@ -168,7 +168,7 @@ static bool promise_due(const struct raft *r)
 
 static bool peers_due(const struct raft *r)
 {
-    return r->peers_dirty && !raft_roster_stands(r);
+    return r->peers_dirty && !raft_roster_overrides_log(r);
 }
 
 struct raft_effect *raft_emit_disk(struct raft *r, enum raft_effect_type type)

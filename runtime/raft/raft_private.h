@@ -399,10 +399,10 @@ bool raft_boot_barred(const struct raft *r);
 /* ---- roster.c */
 bool raft_roster_reserve(struct raft *r, size_t count);
 void raft_roster_set(struct raft *r, const struct raft_peers *peers); /* room was reserved */
-bool raft_roster_strike(struct raft *r, raft_id id); /* on an operator's word; was it there? */
-bool raft_roster_has_more(const struct raft *r);     /* than the membership in effect */
-bool raft_roster_stands(const struct raft *r);       /* it has more, and the log is in doubt */
-bool raft_roster_voted(struct raft *r);              /* candidate: all on it, if it stands */
+bool raft_roster_remove(struct raft *r, raft_id id);  /* on an operator's word; was it there? */
+bool raft_roster_has_more(const struct raft *r);      /* than the membership in effect */
+bool raft_roster_overrides_log(const struct raft *r); /* it has more, and the log is in doubt */
+bool raft_roster_voted(struct raft *r);               /* candidate: all on it, if it stands */
 
 /* ---- tick.c */
 void raft_tick(struct raft *r);
@@ -421,6 +421,6 @@ void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index);
  * RAFT_NOTE_WRITTEN if a quorum has the whole log. `own_is_firm` is raft_event.firm. */
 void raft_recv_receipt(struct raft *r, const struct raft_append_response *receipt, bool own_is_firm);
 /* Records the time of the entry that the leader is about to append. */
-void raft_date_entry(struct raft *r);
+void raft_record_append_time(struct raft *r);
 
 #endif

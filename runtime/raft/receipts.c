@@ -30,7 +30,7 @@ void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index)
     raft_send(r, leader, RAFT_NOWHERE, &msg);
 }
 
-void raft_date_entry(struct raft *r)
+void raft_record_append_time(struct raft *r)
 {
     if (r->now - r->age[1].since <= RAFT_FIRM_FOR / 2)
         return;

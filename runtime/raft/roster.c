@@ -23,7 +23,7 @@ void raft_roster_set(struct raft *r, const struct raft_peers *peers)
     }
 }
 
-bool raft_roster_strike(struct raft *r, raft_id id)
+bool raft_roster_remove(struct raft *r, raft_id id)
 {
     uint32_t before = r->roster.count;
     for (uint32_t i = before; i-- > 0;) {
@@ -42,14 +42,14 @@ bool raft_roster_has_more(const struct raft *r)
     return false;
 }
 
-bool raft_roster_stands(const struct raft *r)
+bool raft_roster_overrides_log(const struct raft *r)
 {
     return (r->forgot_log || raft_behind_promise(r)) && raft_roster_has_more(r);
 }
 
 bool raft_roster_voted(struct raft *r)
 {
-    if (!raft_roster_stands(r))
+    if (!raft_roster_overrides_log(r))
         return true;
     for (uint32_t i = 0; i < r->roster.count; i++) {
         const struct raft_peer *p = raft_peer_of(r, r->roster.ids[i]);

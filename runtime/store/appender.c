@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-static size_t kept(const struct appender *a)
+static size_t partial_page_bytes(const struct appender *a)
 {
     return (size_t)(a->size % DISK_PAGE);
 }
@@ -14,7 +14,7 @@ static bool grow(struct appender *a, size_t need)
     if (pages == NULL)
         return false;
     if (a->pages != NULL)
-        memcpy(pages, a->pages, kept(a) + a->gathered);
+        memcpy(pages, a->pages, partial_page_bytes(a) + a->gathered);
     free(a->pages);
     a->pages = pages;
     a->cap = cap;
@@ -23,7 +23,7 @@ static bool grow(struct appender *a, size_t need)
 
 uint8_t *appender_room(struct appender *a, size_t n)
 {
-    size_t at = kept(a) + a->gathered;
+    size_t at = partial_page_bytes(a) + a->gathered;
     a->failed = a->failed || (at + n > a->cap && !grow(a, at + n));
     if (a->failed)
         return NULL;
@@ -33,14 +33,14 @@ uint8_t *appender_room(struct appender *a, size_t n)
 
 static int write_pages(struct appender *a, struct disk_file *f)
 {
-    size_t len = kept(a) + a->gathered;
+    size_t len = partial_page_bytes(a) + a->gathered;
     const struct iovec all = {.iov_base = a->pages, .iov_len = (size_t)disk_whole_pages(len)};
     memset(a->pages + len, 0, all.iov_len - len);
-    int rc = disk_pwritev_synced(f, &all, 1, a->size - kept(a));
+    int rc = disk_pwritev_synced(f, &all, 1, a->size - partial_page_bytes(a));
     if (rc < 0)
         return rc;
     a->size += a->gathered;
-    memmove(a->pages, a->pages + len - kept(a), kept(a));
+    memmove(a->pages, a->pages + len - partial_page_bytes(a), partial_page_bytes(a));
     return 0;
 }
 

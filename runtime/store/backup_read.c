@@ -11,7 +11,7 @@
 
 /* The most input that may precede the first decompressed bytes. S2 padding decompresses to nothing, and no
  * backup begins with more padding than the largest chunk. */
-#define UNKNOWN_MAX (UINT64_C(17) << 20)
+#define PREAMBLE_BYTES_MAX (UINT64_C(17) << 20)
 
 enum store_rc backup_reader_fail(struct backup_reader *r, enum store_rc rc, const char *fmt, ...)
 {
@@ -246,7 +246,7 @@ enum store_rc backup_reader_feed(struct backup_reader *r, slice bytes)
     if (rc != STORE_OK)
         return r->why[0] != 0 ? rc : backup_reader_fail(r, rc, "%s", store_rc_text(rc));
     r->fed += bytes.len;
-    if (r->form == BACKUP_UNKNOWN && r->fed > UNKNOWN_MAX)
+    if (r->form == BACKUP_UNKNOWN && r->fed > PREAMBLE_BYTES_MAX)
         return backup_reader_fail(r, STORE_CORRUPT, "backup format not recognized within the size limit");
     if (in.len > 0 && in.len < r->packed.len)
         memmove(r->packed.ptr, in.ptr, in.len);

@@ -386,7 +386,7 @@ static enum store_rc remove_tree(struct disk *d, const char *dir, unsigned depth
             rc = remove_tree(d, path, depth + 1);
         else
             rc = files_rc(disk_unlink(d, path));
-        refused = refusal_is(files_errno(rc)) ? rc : refused;
+        refused = refusal_is_errno(files_errno(rc)) ? rc : refused;
         rc = rc == STORE_NOT_FOUND || rc == refused ? STORE_OK : rc;
     }
     files_free_list(&l);

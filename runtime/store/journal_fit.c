@@ -159,7 +159,7 @@ static bool is_misfit(const struct fit_path *p)
 }
 
 /* Returns true if the files have the times of their last writes, and not those of a copy. */
-static bool keeps_times(struct fit *f)
+static bool has_original_mtimes(struct fit *f)
 {
     char path[DISK_PATH_MAX];
     struct disk_stat there;
@@ -174,10 +174,10 @@ static bool keeps_times(struct fit *f)
 
 /* Runs the checks on `dir` and keeps the first verdict. A verdict that rests on file times sets `*has_doubt`,
  * and is kept only with `trusts_times`. */
-static void judge(struct fit *f, struct fit_path *dir, bool trusts_times, bool *has_doubt)
+static void check_directory(struct fit *f, struct fit_path *dir, bool trusts_times, bool *has_doubt)
 {
     static bool (*const judges[])(struct fit *, const struct fit_path *, struct verdict *) = {
-        fit_judge_meta, fit_judge_consumer_log, fit_judge_group, fit_judge_block_list, fit_judge_blocks};
+        fit_check_meta, fit_check_consumer_log, fit_check_raft_group, fit_check_block_list, fit_check_blocks};
     for (size_t i = 0; f->rc == 0 && i < sizeof judges / sizeof judges[0]; i++) {
         struct verdict v = {0};
         if (!judges[i](f, dir, &v) || storage_find_hold(f->q->storage, dir->item.key) != NULL)
@@ -193,19 +193,19 @@ static void judge(struct fit *f, struct fit_path *dir, bool trusts_times, bool *
 /* Checks every directory. If the store was copied without preserving file times, the times only show the
  * order of copying, which says nothing about a crashed store. So such times count only if other files prove
  * that the copy was made while the server ran. */
-static void judge_all(struct fit *f)
+static void check_all_directories(struct fit *f)
 {
-    bool trusts_times = keeps_times(f), has_doubt = false, has_proof = false;
+    bool trusts_times = has_original_mtimes(f), has_doubt = false, has_proof = false;
     for (struct fit_path *p = table_item_after(&f->paths, NULL); p != NULL;
          p = table_item_after(&f->paths, &p->item)) {
-        judge(f, p, trusts_times, &has_doubt);
+        check_directory(f, p, trusts_times, &has_doubt);
         has_proof |= is_misfit(p) && p->verdict.kind != MISFIT_EARLIER;
     }
     if (trusts_times || !has_doubt || !has_proof)
         return;
     for (struct fit_path *p = table_item_after(&f->paths, NULL); p != NULL;
          p = table_item_after(&f->paths, &p->item))
-        judge(f, p, true, &has_doubt);
+        check_directory(f, p, true, &has_doubt);
 }
 
 static bool is_in_skipped_tree(const struct fit *f, slice path)
@@ -277,7 +277,7 @@ static void skip_misfits(struct fit *f, struct misfits *out)
         f->counts[i] = f->counts[i] && !is_skipped(f, &f->edits[i]);
 }
 
-int journal_find_misfits(const struct fit_question *q, bool *counts, struct misfits *out)
+int journal_find_misfits(const struct fit_request *q, bool *counts, struct misfits *out)
 {
     struct fit f = {.q = q, .counts = counts};
     *out = (struct misfits){0};
@@ -287,7 +287,7 @@ int journal_find_misfits(const struct fit_question *q, bool *counts, struct misf
     for (size_t i = 0; f.rc == 0 && i < f.count; i++)
         index_edit(&f, i);
     if (f.rc == 0)
-        judge_all(&f);
+        check_all_directories(&f);
     if (f.rc == 0)
         skip_misfits(&f, out);
     table_free_items(&f.paths);

@@ -38,7 +38,7 @@ struct misfits {
     size_t count;
 };
 
-struct fit_question {
+struct fit_request {
     struct disk *disk;
     const char *dir;     /* The journal's directory. */
     const char *witness; /* NULL, or a file below `dir` that is older than the journal's groups */
@@ -51,7 +51,7 @@ struct fit_question {
 
 /* Finds the misfits. For the entries that must be skipped, it clears counts[i] of journal_edits, and drops
  * the claims. Returns 0 or -errno. A file that cannot be read because of damage proves nothing. */
-int journal_find_misfits(const struct fit_question *, bool *counts, struct misfits *out);
+int journal_find_misfits(const struct fit_request *, bool *counts, struct misfits *out);
 
 /* Returns the end of a sentence that begins with the misfit's directory, or with "The store". */
 const char *misfit_text(enum misfit_kind);

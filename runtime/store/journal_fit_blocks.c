@@ -133,7 +133,7 @@ static void read_lists(struct stream_survey *s)
 
 /* Returns true if the block has the size that the list requires. A sealed block must have exactly its listed
  * size, except while a job replaces it and the list says 1. */
-static bool satisfies(const struct seqmap_entry *b, const struct listed_block *e)
+static bool has_listed_size(const struct seqmap_entry *b, const struct listed_block *e)
 {
     if (e == NULL || has_any(b, BLOCK_UNREADABLE | BLOCK_REMOVED))
         return true;
@@ -145,23 +145,23 @@ static bool satisfies(const struct seqmap_entry *b, const struct listed_block *e
  * blocks.db does not know those writes either. Otherwise it may be damaged: the store then reports the loss,
  * and its later blocks need the journal. Such a block counts as old only if the journal creates or writes it,
  * and a block that the journal removes still exists too. */
-static bool is_old(const struct stream_survey *s, const struct seqmap_entry *b, bool has_doomed_block)
+static bool is_old_version(const struct stream_survey *s, const struct seqmap_entry *b, bool has_doomed_block)
 {
-    bool list_agrees = s->knows_present && satisfies(b, block_list_find(&s->present, (uint32_t)b->key));
+    bool list_agrees = s->knows_present && has_listed_size(b, block_list_find(&s->present, (uint32_t)b->key));
     return has_doomed_block ? list_agrees || has_any(b, BLOCK_CREATED | BLOCK_CLAIMED)
                             : list_agrees && has_any(b, BLOCK_EXISTS);
 }
 
-static bool judge_survey(const struct stream_survey *s, bool has_doomed_block, struct verdict *v)
+static bool check_surveyed_blocks(const struct stream_survey *s, bool has_doomed_block, struct verdict *v)
 {
     uint64_t first_short = 0;
     *v = (struct verdict){.kind = MISFIT_EARLIER, .edits = SKIPS_REMOVALS, .claims_below = ALL_CLAIMS};
     for (const struct seqmap_entry *b = seqmap_after(&s->blocks, 0); b != NULL;
          b = seqmap_after(&s->blocks, b->key)) {
-        if (!has_any(b, BLOCK_HAS_GAP) && satisfies(b, block_list_find(&s->replayed, (uint32_t)b->key)))
+        if (!has_any(b, BLOCK_HAS_GAP) && has_listed_size(b, block_list_find(&s->replayed, (uint32_t)b->key)))
             continue;
         first_short = first_short == 0 ? b->key : first_short;
-        if (is_old(s, b, has_doomed_block)) {
+        if (is_old_version(s, b, has_doomed_block)) {
             v->edits = SKIPS_MESSAGES;
             v->claims_below = first_short + 1;
             return true;
@@ -170,7 +170,7 @@ static bool judge_survey(const struct stream_survey *s, bool has_doomed_block, s
     return first_short != 0 && has_doomed_block;
 }
 
-bool fit_judge_blocks(struct fit *f, const struct fit_path *dir, struct verdict *v)
+bool fit_check_blocks(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     struct stream_survey s = {.fit = f, .dir = dir->item.key};
     if (path_is_in_group(s.dir) || (!dir->has_claims && !dir->has_block_removal &&
@@ -180,7 +180,7 @@ bool fit_judge_blocks(struct fit *f, const struct fit_path *dir, struct verdict 
     read_lists(&s);
     for (size_t i = 0; f->rc == 0 && i < s.replayed.count; i++)
         (void)block_of(&s, s.replayed.items[i].number);
-    bool is_misfit = f->rc == 0 && judge_survey(&s, dir->has_doomed_block, v);
+    bool is_misfit = f->rc == 0 && check_surveyed_blocks(&s, dir->has_doomed_block, v);
     survey_free(&s);
     return is_misfit;
 }
@@ -262,7 +262,7 @@ static bool lacks_snapshot(struct fit *f, slice dir)
 
 /* The storage writes a promise to its file after the journal has it, and fsyncs the file before the journal
  * drops it. The promises of a journal that is ahead still count, so that the member keeps its vote. */
-bool fit_judge_group(struct fit *f, const struct fit_path *dir, struct verdict *v)
+bool fit_check_raft_group(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     struct disk_stat there;
     if (!path_is_in_group(dir->item.key) || (!dir->has_claims && !dir->has_block_removal))

@@ -15,8 +15,8 @@ struct sightings {
     bool is_complete; /* The history names every version that a crash can have left. */
 };
 
-static struct sightings look_for(const struct fit *f, struct history h, uint64_t version,
-                                 uint64_t (*version_of)(slice content))
+static struct sightings find_version_in_history(const struct fit *f, struct history h, uint64_t version,
+                                                uint64_t (*version_of)(slice content))
 {
     struct sightings s = {.is_complete = h.is_from_birth};
     bool is_unread = false;
@@ -33,7 +33,8 @@ static struct sightings look_for(const struct fit *f, struct history h, uint64_t
 }
 
 /* Returns true if the intact file is a version that its history lacks. */
-static bool is_foreign(struct fit *f, slice dir, const char *name, struct sightings s, struct verdict *v)
+static bool is_unknown_version(struct fit *f, slice dir, const char *name, struct sightings s,
+                               struct verdict *v)
 {
     struct disk_stat there;
     if (s.count > 0)
@@ -69,18 +70,18 @@ static bool is_intact_meta(struct fit *f, slice dir, slice content)
 
 /* A meta.inf that the journal does not know may belong to another stream with the same name, so all entries
  * for its directory are skipped. */
-bool fit_judge_meta(struct fit *f, const struct fit_path *dir, struct verdict *v)
+bool fit_check_meta(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     struct byte_buf file = {0};
     const struct history h = fit_history(f, dir->item.key, "meta.inf");
     bool is_removed = dir->last != NO_EDIT && f->counts[dir->last] &&
                       f->edits[dir->last].kind == JOURNAL_REMOVE && f->edits[dir->last].offset > 0;
     *v = (struct verdict){.edits = SKIPS_TREE};
-    bool is_misfit = (is_removed || h.replacement != NO_EDIT) &&
-                     fit_read(f, dir->item.key, "meta.inf", &file) == 0 &&
-                     is_foreign(f, dir->item.key, "meta.inf",
-                                look_for(f, h, basis_of_meta(buf_view(&file)), basis_of_meta), v) &&
-                     is_intact_meta(f, dir->item.key, buf_view(&file));
+    bool is_misfit =
+        (is_removed || h.replacement != NO_EDIT) && fit_read(f, dir->item.key, "meta.inf", &file) == 0 &&
+        is_unknown_version(f, dir->item.key, "meta.inf",
+                           find_version_in_history(f, h, basis_of_meta(buf_view(&file)), basis_of_meta), v) &&
+        is_intact_meta(f, dir->item.key, buf_view(&file));
     buf_free(&file);
     return is_misfit;
 }
@@ -131,16 +132,16 @@ static bool has_last_edit(const struct fit *f, const struct log_file *l)
            slice_starts(slice_from(slice_first(buf_view(&l->bytes), l->intact), (size_t)e->offset), e->bytes);
 }
 
-static struct sightings look_for_log(const struct fit *f, const struct log_file *l)
+static struct sightings find_log_in_history(const struct fit *f, const struct log_file *l)
 {
-    return look_for(f, l->history, basis_of_log(buf_view(&l->bytes)), basis_of_log);
+    return find_version_in_history(f, l->history, basis_of_log(buf_view(&l->bytes)), basis_of_log);
 }
 
 /* Returns true if the file is another log than the one that the journal replaces or continues. */
 static bool is_other_log(struct fit *f, slice dir, const struct log_file *l, struct verdict *v)
 {
     if (l->history.replacement != NO_EDIT)
-        return is_foreign(f, dir, l->name, look_for_log(f, l), v);
+        return is_unknown_version(f, dir, l->name, find_log_in_history(f, l), v);
     v->kind = MISFIT_OTHER;
     return f->edits[l->history.last].offset < l->intact && !has_last_edit(f, l);
 }
@@ -168,13 +169,13 @@ static bool has_later_checkpoint(const struct fit *f, const struct log_file *l)
 {
     if (l->history.replacement == NO_EDIT)
         return false;
-    const struct sightings s = look_for_log(f, l);
+    const struct sightings s = find_log_in_history(f, l);
     const uint64_t journaled =
         s.count == 0 && !s.is_complete ? progress_of(f->edits[l->history.replacement].bytes) : 0;
     return journaled > 0 && progress_of(buf_view(&l->bytes)) > journaled;
 }
 
-bool fit_judge_consumer_log(struct fit *f, const struct fit_path *dir, struct verdict *v)
+bool fit_check_consumer_log(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     struct log_file l = {.name = STATE_LOG_FILE};
     *v = (struct verdict){.kind = MISFIT_LATER, .edits = SKIPS_TREE};
@@ -193,7 +194,7 @@ static bool continues_journal(const struct fit *f, const struct log_file *l)
     const size_t replacement = l->history.replacement;
     return has_last_edit(f, l) && l->intact > e->offset + e->bytes.len &&
            (replacement == NO_EDIT || (slice_starts(buf_view(&l->bytes), f->edits[replacement].bytes) &&
-                                       look_for_log(f, l).count == 1));
+                                       find_log_in_history(f, l).count == 1));
 }
 
 /* Returns true if the file is whole, and ends before the journal's first frame. */
@@ -205,7 +206,7 @@ static bool ends_before_journal(const struct fit *f, const struct log_file *l)
     return i != NO_EDIT && l->intact == l->bytes.len && f->edits[i].offset > l->intact;
 }
 
-bool fit_judge_block_list(struct fit *f, const struct fit_path *dir, struct verdict *v)
+bool fit_check_block_list(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     const struct hash_key key = hash_key_of(slice_first(path_name(dir->item.key), HASH_NAME_MAX));
     struct log_file l = {.name = "blocks.db", .key = &key};

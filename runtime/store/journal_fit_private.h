@@ -47,7 +47,7 @@ struct fit_path {
 };
 
 struct fit {
-    const struct fit_question *q;
+    const struct fit_request *q;
     const struct journal_entry *edits;
     size_t count;
     bool *counts;
@@ -75,13 +75,13 @@ int fit_stat(struct fit *, slice dir, const char *name, struct disk_stat *out);
 
 /* ---- journal_fit_files.c ---- */
 /* Each returns true with a verdict if the file in the directory proves a misfit. */
-bool fit_judge_meta(struct fit *, const struct fit_path *dir, struct verdict *);
-bool fit_judge_consumer_log(struct fit *, const struct fit_path *dir, struct verdict *);
-bool fit_judge_block_list(struct fit *, const struct fit_path *dir, struct verdict *);
+bool fit_check_meta(struct fit *, const struct fit_path *dir, struct verdict *);
+bool fit_check_consumer_log(struct fit *, const struct fit_path *dir, struct verdict *);
+bool fit_check_block_list(struct fit *, const struct fit_path *dir, struct verdict *);
 
 /* ---- journal_fit_blocks.c ---- */
-bool fit_judge_blocks(struct fit *, const struct fit_path *dir, struct verdict *);
-bool fit_judge_group(struct fit *, const struct fit_path *dir, struct verdict *);
+bool fit_check_blocks(struct fit *, const struct fit_path *dir, struct verdict *);
+bool fit_check_raft_group(struct fit *, const struct fit_path *dir, struct verdict *);
 /* Narrows a verdict on blocks.db if that file lists a block that is missing. */
 void fit_restore_missing_blocks(struct fit *, const struct fit_path *dir, struct verdict *);
 

@@ -24,8 +24,9 @@ uint64_t store_list_cost(struct store *s, struct store_filter f)
                           : subject_index_cost(x, f.subjects, f.count, false);
 }
 
-static enum store_rc list(struct store *s, slice filter, bool counts, struct subject_walk *w, size_t *budget,
-                          subject_index_fn fn, void *ctx)
+static enum store_rc walk_matching_subjects(struct store *s, slice filter, bool counts,
+                                            struct subject_walk *w, size_t *budget, subject_index_fn fn,
+                                            void *ctx)
 {
     bool wraps = store_local(s) != s;
     struct subject_index *x = wraps ? NULL : s->ops->index(s);
@@ -41,7 +42,7 @@ static enum store_rc list(struct store *s, slice filter, bool counts, struct sub
 enum store_rc store_list_subjects(struct store *s, slice filter, struct subject_walk *w, size_t *budget,
                                   subject_index_fn fn, void *ctx)
 {
-    return list(s, filter, true, w, budget, fn, ctx);
+    return walk_matching_subjects(s, filter, true, w, budget, fn, ctx);
 }
 
 /* ---- the last messages that the index knows ---- */
@@ -87,7 +88,7 @@ static bool note_last(void *ctx, slice subject, struct subject_entry *e)
 }
 
 /* Returns true if one walk that tests every subject is cheaper than a walk for each filter. */
-static bool tests_all(struct store *s, struct store_filter f)
+static bool prefers_full_walk(struct store *s, struct store_filter f)
 {
     return f.count > FEW_FILTERS && f.index != NULL &&
            store_list_cost(s, f) > 2 * store_list_cost(s, STORE_ALL) + f.count;
@@ -100,15 +101,15 @@ static enum store_rc walk_index(struct store *s, struct store_filter f, struct s
 {
     if (l->walk.limit == 0) { /* the first step */
         l->walk.limit = UINT64_MAX;
-        l->filter_at = f.count == 0 || tests_all(s, f) ? TESTING_ALL : 0;
+        l->filter_at = f.count == 0 || prefers_full_walk(s, f) ? TESTING_ALL : 0;
     }
     while (l->filter_at != WALKED) {
         bool all = l->filter_at == TESTING_ALL;
         struct visit v = {.store = s, .lasts = l, .test = all && f.count > 0 ? &f : NULL};
         if (*budget == 0)
             return STORE_MORE;
-        enum store_rc rc =
-            list(s, all ? SLICE_EMPTY : f.subjects[l->filter_at], false, &l->walk, budget, note_last, &v);
+        enum store_rc rc = walk_matching_subjects(s, all ? SLICE_EMPTY : f.subjects[l->filter_at], false,
+                                                  &l->walk, budget, note_last, &v);
         if (v.no_memory || (rc != STORE_OK && rc != STORE_MORE))
             return v.no_memory ? STORE_NO_MEMORY : rc;
         if (rc == STORE_OK) {
@@ -145,7 +146,7 @@ static enum store_rc read_below(struct store *s, struct store_filter f, const st
     return rc == STORE_OK && m->seq < least ? STORE_EOF : rc;
 }
 
-static enum store_rc take_found(struct store_lasts *l, const struct store_msg *m)
+static enum store_rc add_found_message(struct store_lasts *l, const struct store_msg *m)
 {
     if (!seqset_insert(&l->seqs, m->seq))
         return STORE_NO_MEMORY;
@@ -162,7 +163,7 @@ static enum store_rc search_all(struct store *s, struct store_lasts *l)
     if (rc != STORE_OK)
         return rc;
     l->searched = l->through - m.seq + 1;
-    return subject_index_find(l->missing, m.subject) != NULL ? take_found(l, &m) : STORE_OK;
+    return subject_index_find(l->missing, m.subject) != NULL ? add_found_message(l, &m) : STORE_OK;
 }
 
 /* Searches for the first missing subject alone, which lets the store skip the blocks without it. */
@@ -181,7 +182,7 @@ static enum store_rc search_one(struct store *s, struct store_lasts *l)
     }
     l->searched_one = 0;
     if (rc == STORE_OK)
-        return take_found(l, &m);
+        return add_found_message(l, &m);
     subject_index_remove(l->missing, subject, 0);
     return STORE_OK;
 }

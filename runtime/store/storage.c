@@ -520,7 +520,7 @@ static void run_group(struct storage *st, struct storage_job *jobs)
         gather_end(&st->gather, st->requests, atomic_exchange(&st->early_requests, 0), monotonic_ns());
     end_group(st, jobs, files);
     if (needs_journal) /* when nobody waits for the group any more */
-        storage_keep_pace(st);
+        storage_retire_after_group(st);
 }
 
 /* Waits for the clients that the last group has served, if that pays (gather.h). Under the lock. */

@@ -241,7 +241,7 @@ int storage_removal_error(struct storage *st, unsigned failures)
 
 /* Makes the current segment depend on the path, so that the path is synced before the segment is retired.
  * `changed` says that an edit has just changed it. */
-static int list_path(struct storage *st, slice path, bool changed)
+static int add_path_to_segment(struct storage *st, slice path, bool changed)
 {
     struct storage_file *f = storage_edited_file(st, path, true);
     if (f == NULL)
@@ -258,12 +258,13 @@ static int list_path(struct storage *st, slice path, bool changed)
 
 /* Lists the edit's path and the directories above it, up to the journal's. The first `changed` of them need
  * an fsync. */
-static int list_with_parents(struct storage *st, const struct journal_entry *e, uint64_t changed)
+static int add_path_and_parents_to_segment(struct storage *st, const struct journal_entry *e,
+                                           uint64_t changed)
 {
     slice root = slice_str(st->dir), path = e->path;
     int rc = 0;
     for (uint64_t level = 0; rc == 0 && path.len > 0; level++, path = storage_parent(path)) {
-        rc = list_path(st, path, level < changed);
+        rc = add_path_to_segment(st, path, level < changed);
         if (slice_eq(path, root))
             break;
     }
@@ -274,7 +275,7 @@ int storage_edits_list(struct storage *st, const struct storage_edits *l)
 {
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < l->count; i++)
-        rc = list_with_parents(st, &l->items[i], 0);
+        rc = add_path_and_parents_to_segment(st, &l->items[i], 0);
     return rc;
 }
 
@@ -299,7 +300,8 @@ void storage_edits_note_failure(struct storage *st, const struct storage_edits *
 static void note_edit(struct storage *st, const struct journal_entry *e, int rc)
 {
     bool appends = e->kind == JOURNAL_WRITE && e->offset > 0;
-    (void)list_with_parents(st, e, appends ? 1 : 2 + (e->kind == JOURNAL_MKDIR ? e->offset : 0));
+    (void)add_path_and_parents_to_segment(st, e,
+                                          appends ? 1 : 2 + (e->kind == JOURNAL_MKDIR ? e->offset : 0));
     struct storage_file *f = appends ? NULL : storage_edited_file(st, e->path, false);
     if (f == NULL)
         return;
@@ -316,21 +318,21 @@ static void note_edit(struct storage *st, const struct journal_entry *e, int rc)
 
 /* ---- applying ---- */
 
-static int catch_up_path(struct storage *st, slice path)
+static int sync_path_if_dirty(struct storage *st, slice path)
 {
     struct storage_file *f = storage_edited_file(st, path, false);
     if (f == NULL)
         return 0;
-    int rc = storage_catch_up(f);
+    int rc = storage_sync_if_dirty(f);
     storage_file_unref(f);
     return rc;
 }
 
-int storage_catch_up_names(const struct storage_file *f)
+int storage_sync_parent_dirs(const struct storage_file *f)
 {
     int rc = 0;
     for (slice dir = storage_parent(slice_str(f->path)); rc == 0 && dir.len > 0; dir = storage_parent(dir))
-        rc = catch_up_path(f->storage, dir);
+        rc = sync_path_if_dirty(f->storage, dir);
     return rc;
 }
 
@@ -350,8 +352,8 @@ int storage_edits_begin(struct storage *st, const struct storage_edits *l)
     if (f == NULL)
         return 0;
     storage_file_unref(f);
-    int rc = catch_up_path(st, path);
-    return rc == 0 ? catch_up_path(st, storage_parent(path)) : rc;
+    int rc = sync_path_if_dirty(st, path);
+    return rc == 0 ? sync_path_if_dirty(st, storage_parent(path)) : rc;
 }
 
 static void name_staged(const struct journal_entry *e, char staged[DISK_PATH_MAX])
@@ -526,7 +528,7 @@ int storage_edits_without_journal(struct storage *st, struct storage_job *j, int
 /* ---- syncing ---- */
 
 /* Repeats an edit that has failed, or replaces a file whose fsync has failed. The caller holds edit_lock. */
-static int repair(struct storage_file *f)
+static int repair_edited_file(struct storage_file *f)
 {
     struct disk *d = f->storage->opt.disk;
     struct edited *x = &f->edited;
@@ -569,7 +571,7 @@ int storage_sync_edited(struct storage_file *f)
     pthread_mutex_lock(&st->edit_lock);
     bool repairs = f->edited.owed || f->edited.suspect;
     bool is_done = repairs || f->edited.name_only;
-    int rc = repairs ? repair(f) : 0;
+    int rc = repairs ? repair_edited_file(f) : 0;
     pthread_mutex_unlock(&st->edit_lock);
     /* A block is synced through its own storage_file, which must be the one that sees an fsync error. */
     if (is_done)

@@ -10,19 +10,21 @@
 
 #define SEGMENT_FILES 16384 /* A segment is also full once it names this many dirty files. */
 
-#define SYNCS_A_STEP 64 /* The files of an old segment that one step syncs. */
+#define SYNCS_PER_STEP 64 /* The files of an old segment that one step syncs. */
 /* The least time in ns between two retirements that erases cause. */
-#define SHED_APART INT64_C(60000000000)
+#define ERASE_RETIRE_INTERVAL_NS INT64_C(60000000000)
 /* With this many segments, group commits wait for the oldest to retire. */
 #define SEGMENTS_MAX 16
 
 /* The journal may keep an eighth of a segment, and what the present load writes in a minute. */
-#define REVIEW_APART INT64_C(5000000000) /* ns */
-#define KEPT_REVIEWS 12
-#define KEPT_PART    8
+#define SIZE_REVIEW_INTERVAL_NS INT64_C(5000000000) /* ns */
+#define KEPT_REVIEWS            12
+#define KEPT_PART               8
 
-#define RIPE  4  /* An old segment is not retired until the next one has reached 1/RIPE of its full size. */
-#define ROOMY 16 /* Segment space is written ahead only if the disk has room for this many segments. */
+#define RETIRE_DELAY_DIVISOR \
+    4 /* An old segment is not retired until the next one has reached 1/RIPE of its full size. */
+#define GROW_AHEAD_FREE_SEGMENTS \
+    16 /* Segment space is written ahead only if the disk has room for this many segments. */
 
 /* ---- files ---- */
 
@@ -289,7 +291,7 @@ static int sync_file(struct storage_file *f)
             return rc;
         forget_suspect(st, f->dir, f->block); /* The file was deleted, so its bytes no longer matter. */
     }
-    rc = reserve_suspect(f) ? storage_catch_up_names(f) : -ENOMEM;
+    rc = reserve_suspect(f) ? storage_sync_parent_dirs(f) : -ENOMEM;
     if (rc < 0)
         return rc;
     rc = disk_sync(f->file);
@@ -302,7 +304,7 @@ static int sync_file(struct storage_file *f)
 
 /* Syncs the file if it is dirty, or with `always`. The flag is cleared first, because the group commit may
  * write to the file during the fsync. */
-static int sync_if(struct storage_file *f, bool always)
+static int sync_if_needed(struct storage_file *f, bool always)
 {
     int rc = 0;
     pthread_mutex_lock(&f->syncing);
@@ -316,12 +318,12 @@ static int sync_if(struct storage_file *f, bool always)
 
 int storage_sync_file(struct storage_file *f)
 {
-    return sync_if(f, true);
+    return sync_if_needed(f, true);
 }
 
-int storage_catch_up(struct storage_file *f)
+int storage_sync_if_dirty(struct storage_file *f)
 {
-    return sync_if(f, false);
+    return sync_if_needed(f, false);
 }
 
 /* Fsyncs the directory of a removed file. Until that has succeeded, a power cut may bring the file back, and
@@ -354,7 +356,8 @@ bool storage_close_released(struct storage *st)
     pthread_mutex_unlock(&st->lock);
     if (f == NULL)
         return false;
-    if ((f->unsynced && (is_discarded(f) || (f->removed && sync_removal(f)))) || storage_catch_up(f) == 0) {
+    if ((f->unsynced && (is_discarded(f) || (f->removed && sync_removal(f)))) ||
+        storage_sync_if_dirty(f) == 0) {
         pthread_mutex_lock(&f->syncing);
         struct disk_file *open = f->file;
         f->file = NULL;
@@ -432,7 +435,7 @@ static bool is_oversized(struct storage *st, int64_t now)
     if (now < st->tick.review_after)
         return false;
     uint64_t total = st->journaled, recent = total - st->tick.at_review, held = total - st->tick.at_shed;
-    st->tick.review_after = now + REVIEW_APART;
+    st->tick.review_after = now + SIZE_REVIEW_INTERVAL_NS;
     st->tick.at_review = total;
     if (held > 2 * st->opt.journal_bytes)
         held = 2 * st->opt.journal_bytes;
@@ -446,7 +449,7 @@ void storage_tick(struct storage *st, int64_t now)
         quiet + 1 == QUIET_DUE && st->opt.wake != NULL)
         st->opt.wake(st->opt.wake_ctx);
     if (now >= st->tick.shed_after && atomic_exchange(&st->erased, false))
-        st->tick.shed_after = now + SHED_APART;
+        st->tick.shed_after = now + ERASE_RETIRE_INTERVAL_NS;
     else if (!is_oversized(st, now))
         return;
     st->tick.at_shed = st->journaled;
@@ -479,7 +482,7 @@ bool storage_grow_ahead(struct storage *st)
     uint64_t space, total;
     if (!st->opt.ahead || atomic_load(&st->stopped_growing) || st->journal_broken ||
         !journal_can_grow(st->journal) || disk_space(st->opt.disk, st->dir, &space, &total) < 0 ||
-        space < ROOMY * st->opt.journal_bytes)
+        space < GROW_AHEAD_FREE_SEGMENTS * st->opt.journal_bytes)
         return false;
     int rc = journal_grow(st->journal);
     if (rc < 0) {
@@ -513,12 +516,12 @@ int storage_list_file(struct storage *st, struct storage_file *f)
 /* Returns true if the oldest segment takes no more entries and should be retired now. Usually that waits
  * until the next segment is partly full: by then busy Raft logs have removed their blocks, which never have
  * to be written to the disk. */
-static bool is_ripe(const struct storage *st)
+static bool oldest_may_retire(const struct storage *st)
 {
     const struct dirty_list *next = st->dirty->next;
-    return next != NULL &&
-           (next->next != NULL || st->dirty->generation <= st->shed_through || storage_is_scarce(st) ||
-            next->count >= SEGMENT_FILES / RIPE || journal_size(st->journal) >= st->opt.journal_bytes / RIPE);
+    return next != NULL && (next->next != NULL || st->dirty->generation <= st->shed_through ||
+                            storage_is_scarce(st) || next->count >= SEGMENT_FILES / RETIRE_DELAY_DIVISOR ||
+                            journal_size(st->journal) >= st->opt.journal_bytes / RETIRE_DELAY_DIVISOR);
 }
 
 /* The files that one step of a segment's retirement syncs. */
@@ -528,28 +531,28 @@ struct sync_step {
     atomic_int rc;
 };
 
-static void *next_of_step(void *ctx)
+static void *next_file_of_step(void *ctx)
 {
     struct sync_step *s = ctx;
     return s->left == 0 ? NULL : s->files[--s->left];
 }
 
-static void sync_of_step(void *ctx, void *file)
+static void sync_file_of_step(void *ctx, void *file)
 {
-    int rc = storage_catch_up(file);
+    int rc = storage_sync_if_dirty(file);
     if (rc < 0)
         atomic_store(&((struct sync_step *)ctx)->rc, rc);
 }
 
 /* Syncs the next files of a segment that takes no more entries. After a failure the next call tries the same
  * files again. */
-static int sync_some(struct storage *st, struct dirty_list *l)
+static int sync_next_files(struct storage *st, struct dirty_list *l)
 {
-    size_t count = 0, unsynced = 0, most = st->opt.parallel ? SYNCS_A_STEP : SYNCS_A_STEP / 4;
+    size_t count = 0, unsynced = 0, most = st->opt.parallel ? SYNCS_PER_STEP : SYNCS_PER_STEP / 4;
     for (; l->synced + count < l->count && unsynced < most; count++)
         unsynced += l->files[l->synced + count]->unsynced;
     struct sync_step s = {.files = l->files + l->synced, .left = count};
-    storage_in_parallel(st, &(struct storage_calls){next_of_step, sync_of_step, &s}, unsynced);
+    storage_in_parallel(st, &(struct storage_calls){next_file_of_step, sync_file_of_step, &s}, unsynced);
     if (s.rc == 0)
         l->synced += count;
     return s.rc;
@@ -587,7 +590,7 @@ bool storage_sync_retiring(struct storage *st)
     pthread_mutex_unlock(&st->lock);
     if (l == NULL)
         return false;
-    int rc = sync_some(st, l);
+    int rc = sync_next_files(st, l);
     if (rc == 0 && l->synced < l->count)
         return true;
     pthread_mutex_lock(&st->lock);
@@ -602,7 +605,7 @@ bool storage_sync_retiring(struct storage *st)
 bool storage_retire_step(struct storage *st)
 {
     struct dirty_list *l = st->dirty;
-    if (l == NULL || !is_ripe(st))
+    if (l == NULL || !oldest_may_retire(st))
         return false;
     pthread_mutex_lock(&st->lock);
     bool busy = st->retiring != NULL;
@@ -614,18 +617,18 @@ bool storage_retire_step(struct storage *st)
         st->opt.wake_bulk(st->opt.wake_ctx);
     if (busy || hands_over)
         return false;
-    return (l->synced < l->count ? sync_some(st, l) : retire_oldest(st)) == 0;
+    return (l->synced < l->count ? sync_next_files(st, l) : retire_oldest(st)) == 0;
 }
 
 int storage_retire_all(struct storage *st)
 {
     int rc = 0;
     while (rc == 0 && st->dirty != NULL)
-        rc = st->dirty->synced < st->dirty->count ? sync_some(st, st->dirty) : retire_oldest(st);
+        rc = st->dirty->synced < st->dirty->count ? sync_next_files(st, st->dirty) : retire_oldest(st);
     return rc;
 }
 
-void storage_keep_pace(struct storage *st)
+void storage_retire_after_group(struct storage *st)
 {
     size_t segments = 0;
     for (const struct dirty_list *l = st->dirty; l != NULL && segments < SEGMENTS_MAX; l = l->next)
@@ -655,7 +658,7 @@ int storage_settle(struct storage *st, const struct storage_job *j)
     for (struct dirty_list *l = st->dirty; l != NULL; l = l->next) {
         for (size_t i = 0; rc == 0 && i < l->count; i++) {
             if ((forgets || l->files[i]->dir != NULL) && is_settled_by(l->files[i], j, store))
-                rc = storage_catch_up(l->files[i]);
+                rc = storage_sync_if_dirty(l->files[i]);
         }
     }
     if (rc < 0 || (!j->settle && !forgets))

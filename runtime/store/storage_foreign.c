@@ -33,7 +33,7 @@ struct survey {
     int rc;
 };
 
-static struct seen *add(struct survey *s, struct table *t, slice path)
+static struct seen *add_seen_path(struct survey *s, struct table *t, slice path)
 {
     struct seen *f = calloc(1, sizeof *f + path.len + 1);
     if (f == NULL) {
@@ -60,7 +60,7 @@ static bool stat_of(struct survey *s, slice path, struct disk_stat *out)
 }
 
 /* A power cut can undo the last changes of a segment's mtime, so the groups carry their time too. */
-static void find_end(struct survey *s, const struct journal_entry *edits, size_t count)
+static void find_journal_end_time(struct survey *s, const struct journal_entry *edits, size_t count)
 {
     struct files_list l = {0};
     struct disk_stat there;
@@ -83,19 +83,19 @@ int storage_find_end(struct storage *st, int64_t *ended)
     size_t count;
     const struct journal_entry *edits = journal_edits(st->journal, &count);
     struct survey s = {.storage = st};
-    find_end(&s, edits, count);
+    find_journal_end_time(&s, edits, count);
     *ended = s.ended;
     return s.rc;
 }
 
-static void look_at(struct survey *s, slice dir, const char *name)
+static void check_file(struct survey *s, slice dir, const char *name)
 {
     char path[DISK_PATH_MAX];
     struct disk_stat there;
     int n = snprintf(path, sizeof path, "%.*s/%s", (int)dir.len, (const char *)dir.ptr, name);
     if (n < 0 || n >= DISK_PATH_MAX || table_get(&s->files, slice_str(path)) != NULL)
         return;
-    struct seen *f = add(s, &s->files, slice_str(path));
+    struct seen *f = add_seen_path(s, &s->files, slice_str(path));
     if (f == NULL)
         return;
     f->dir_len = dir.len;
@@ -108,7 +108,7 @@ static bool is_numbered(const char *name, const char *suffix)
     return strcmp(name + strspn(name, "0123456789"), suffix) == 0;
 }
 
-static void look_at_blocks(struct survey *s, slice stream)
+static void check_block_files(struct survey *s, slice stream)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     struct files_list l = {0};
@@ -116,31 +116,31 @@ static void look_at_blocks(struct survey *s, slice stream)
                   succeeded(s, files_errno(files_list_dir(s->storage->opt.disk, path, &l)));
     for (size_t i = 0; listed && i < l.count; i++) {
         if (is_numbered(l.names[i], ".blk") && files_path(path, "msgs", l.names[i]))
-            look_at(s, stream, path);
+            check_file(s, stream, path);
     }
     files_free_list(&l);
 }
 
-static void look_around(struct survey *s, const struct journal_entry *e)
+static void check_files_near_edit(struct survey *s, const struct journal_entry *e)
 {
     char name[32];
     struct disk_stat there;
     bool raft = path_is_in_group(e->path), removes = e->kind == JOURNAL_REMOVE;
     slice parent = storage_parent(e->path);
     for (slice dir = e->path; dir.len > 0; dir = storage_parent(dir)) {
-        look_at(s, dir, raft ? "msgs/index.db" : "meta.inf");
-        look_at(s, dir, "o.dat");
+        check_file(s, dir, raft ? "msgs/index.db" : "meta.inf");
+        check_file(s, dir, "o.dat");
     }
     if (!raft && removes && e->offset > 0)
-        look_at_blocks(s, e->path);
+        check_block_files(s, e->path);
     if (raft || parent.len == 0)
         return;
     snprintf(name, sizeof name, "%.*s", (int)(e->path.len - parent.len - 1),
              (const char *)e->path.ptr + parent.len + 1);
     if (e->kind == JOURNAL_WRITE && is_numbered(name, ".blk") && !stat_of(s, e->path, &there))
-        look_at(s, parent, "index.db");
+        check_file(s, parent, "index.db");
     else if (is_numbered(name, removes ? ".blk" : ".key"))
-        look_at(s, parent, name);
+        check_file(s, parent, name);
 }
 
 /* Returns true if the file has the edit's content, or what a power cut may leave of it. */
@@ -162,7 +162,7 @@ static void list_directories(struct survey *s, struct table *dirs)
     for (struct seen *f = table_item_after(&s->files, NULL); s->rc == 0 && f != NULL;
          f = table_item_after(&s->files, &f->item)) {
         slice dir = slice_make(f->path, f->dir_len);
-        if (f->foreign && table_get(dirs, dir) == NULL && add(s, dirs, dir) != NULL)
+        if (f->foreign && table_get(dirs, dir) == NULL && add_seen_path(s, dirs, dir) != NULL)
             storage_warn(s->storage,
                          "JetStream skips the journal's changes of \"%.*s\", because another server has "
                          "written %s there since",
@@ -174,10 +174,10 @@ int storage_skip_foreign(struct storage *st, const struct journal_entry *edits, 
 {
     struct survey s = {.storage = st};
     struct table dirs = {0};
-    find_end(&s, edits, count);
+    find_journal_end_time(&s, edits, count);
     for (size_t i = 0; s.rc == 0 && i < count; i++) {
         if (counts[i])
-            look_around(&s, &edits[i]);
+            check_files_near_edit(&s, &edits[i]);
     }
     for (size_t i = count; s.rc == 0 && i-- > 0;) {
         struct seen *f = edits[i].kind == JOURNAL_PUT ? table_get(&s.files, edits[i].path) : NULL;

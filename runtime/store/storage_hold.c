@@ -62,7 +62,7 @@ static slice owner_of(slice path)
 }
 
 /* Returns the directory within `owner` that has the path and that an edit removes, or an empty slice. */
-static slice deleted_around(const struct storage *st, const bool *counts, slice owner, slice path)
+static slice deleted_dir_containing(const struct storage *st, const bool *counts, slice owner, slice path)
 {
     size_t count;
     const struct journal_entry *edits = journal_edits(st->journal, &count);
@@ -89,11 +89,13 @@ static void warn_of(const struct storage *st, const struct storage_hold *h)
 int storage_hold(struct storage *st, const bool *counts, slice path, int rc)
 {
     const slice owner = owner_of(path);
-    if (st->opt.holds == NULL || owner.len == 0 || (!refusal_is(rc) && rc != -EBUSY && rc != -ENOTEMPTY))
+    if (st->opt.holds == NULL || owner.len == 0 ||
+        (!refusal_is_errno(rc) && rc != -EBUSY && rc != -ENOTEMPTY))
         return rc;
     if (storage_find_hold(st, path) != NULL)
         return 0;
-    const slice deleted = deleted_around(st, counts, owner, path), dir = deleted.len > 0 ? deleted : owner;
+    const slice deleted = deleted_dir_containing(st, counts, owner, path),
+                dir = deleted.len > 0 ? deleted : owner;
     struct storage_hold *grown = realloc(st->holds, (st->hold_count + 1) * sizeof *grown);
     if (grown == NULL)
         return -ENOMEM;

@@ -12,7 +12,7 @@ struct spread {
     const struct storage_calls *calls;
 };
 
-static void *serve(void *ctx)
+static void *run_items(void *ctx)
 {
     struct spread *s = ctx;
     for (;;) {
@@ -34,9 +34,9 @@ void storage_in_parallel(const struct storage *st, const struct storage_calls *c
         wanted = st->opt.syncs_max;
     pthread_mutex_init(&s.lock, NULL);
     while (started + 1 < wanted && started < THREADS_MAX &&
-           pthread_create(&threads[started], NULL, serve, &s) == 0)
+           pthread_create(&threads[started], NULL, run_items, &s) == 0)
         started++;
-    serve(&s);
+    run_items(&s);
     while (started > 0)
         pthread_join(threads[--started], NULL);
     pthread_mutex_destroy(&s.lock);

@@ -184,7 +184,7 @@ void storage_in_parallel(const struct storage *st, const struct storage_calls *c
 int storage_sync_file(struct storage_file *f);
 /* Works like storage_sync_file, but skips a file that is durable already. Waits for an fsync that another
  * thread has begun. */
-int storage_catch_up(struct storage_file *f);
+int storage_sync_if_dirty(struct storage_file *f);
 void storage_file_unref(struct storage_file *f);
 /* [any thread] Returns the record of an edited path, with a reference, or NULL if there is none. With
  * `create` a missing record is created, and NULL means allocation failure. */
@@ -216,7 +216,7 @@ int storage_retire_all(struct storage *st);
 /* Writes ahead one chunk of the space that the current segment will need. Returns true if it did any work. */
 bool storage_grow_ahead(struct storage *st);
 /* Continues to retire old segments after a group commit, and waits for that if there are too many. */
-void storage_keep_pace(struct storage *st);
+void storage_retire_after_group(struct storage *st);
 /* Syncs what only the journal holds of the job's store (`settle`) and of its path `forget`, and then cancels
  * those entries in the journal. */
 int storage_settle(struct storage *st, const struct storage_job *j);
@@ -247,7 +247,7 @@ int storage_sync_edited(struct storage_file *f);
 int storage_remove_path(struct disk *, const char *path);
 /* Syncs the file's ancestor directories whose changes only the journal holds. Without that, an fsync of the
  * file would not make its bytes durable. */
-int storage_catch_up_names(const struct storage_file *f);
+int storage_sync_parent_dirs(const struct storage_file *f);
 bool storage_is_within(slice path, slice dir);
 
 /* storage_trash.c */

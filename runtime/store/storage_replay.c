@@ -31,7 +31,7 @@ struct replay {
 };
 
 /* Returns the path's item, which it adds if need be, or NULL on allocation failure. */
-static struct named *name(struct table *t, slice path)
+static struct named *find_or_add_path(struct table *t, slice path)
 {
     struct named *n = table_get(t, path);
     if (n == NULL && (n = calloc(1, sizeof *n + path.len + 1)) != NULL) {
@@ -54,14 +54,15 @@ static bool is_cancelled(const struct replay *r, slice path)
 }
 
 /* Sets counts[i] for the edits that have to be repeated. */
-static int choose(struct replay *r, const struct journal_entry *edits, size_t count, bool *counts)
+static int choose_edits_to_repeat(struct replay *r, const struct journal_entry *edits, size_t count,
+                                  bool *counts)
 {
     for (size_t i = count; i-- > 0;) {
         const struct journal_entry *e = &edits[i];
         counts[i] = e->kind < JOURNAL_FORGET && e->path.len > 0 && !is_cancelled(r, e->path);
         if (e->kind == JOURNAL_BASIS || (e->kind == JOURNAL_WRITE && e->offset > 0))
             continue;
-        struct named *n = name(&r->later, e->path);
+        struct named *n = find_or_add_path(&r->later, e->path);
         if (n == NULL)
             return -ENOMEM;
         n->cancels_tree |= e->kind != JOURNAL_PUT && e->kind != JOURNAL_WRITE;
@@ -91,7 +92,7 @@ static int keep_other_key(struct disk *d, const char *path, slice bytes)
 
 /* Replaces a file. A full disk has no room for the temporary copy, which is no error if the file already has
  * the content, as after a kill. */
-static int put(struct disk *d, const char *path, slice bytes)
+static int replace_file(struct disk *d, const char *path, slice bytes)
 {
     struct byte_buf there = {0};
     int kept = keep_other_key(d, path, bytes);
@@ -111,7 +112,7 @@ static int note_changed(struct replay *r, const struct journal_entry *e, slice p
     for (uint64_t i = 0; i < levels && path.len > 0; i++, path = storage_parent(path)) {
         if (i == 0 && e->kind == JOURNAL_WRITE && e->bytes.len == 0)
             continue; /* The block's store syncs its bytes. */
-        struct named *n = name(&r->changed, path);
+        struct named *n = find_or_add_path(&r->changed, path);
         if (n == NULL)
             return -ENOMEM;
         n->renew |= i == 0 && e->kind == JOURNAL_WRITE && e->bytes.len > 0;
@@ -121,13 +122,13 @@ static int note_changed(struct replay *r, const struct journal_entry *e, slice p
 
 /* An edit whose directory is missing is skipped: an operator has deleted that, or its disk is not mounted. A
  * write keeps what follows it in the file, which may be later writes that bypassed the journal. */
-static int repeat(struct replay *r, const struct journal_entry *e)
+static int repeat_edit(struct replay *r, const struct journal_entry *e)
 {
     char path[DISK_PATH_MAX];
     struct disk *d = r->storage->opt.disk;
     if (!storage_full_path(r->storage, e->path, path))
         return -ENAMETOOLONG;
-    int rc = e->kind == JOURNAL_PUT     ? put(d, path, e->bytes)
+    int rc = e->kind == JOURNAL_PUT     ? replace_file(d, path, e->bytes)
              : e->kind == JOURNAL_MKDIR ? storage_make_dir(d, path, e->offset)
              : e->kind == JOURNAL_REMOVE
                  ? storage_remove_path(d, path)
@@ -191,11 +192,11 @@ static int skip_misfits(struct storage *st, bool *counts)
 {
     char dir[DISK_PATH_MAX] = "";
     struct misfits found = {0};
-    struct fit_question q = {.disk = st->opt.disk,
-                             .dir = st->dir,
-                             .witness = st->opt.witness,
-                             .journal = st->journal,
-                             .storage = st};
+    struct fit_request q = {.disk = st->opt.disk,
+                            .dir = st->dir,
+                            .witness = st->opt.witness,
+                            .journal = st->journal,
+                            .storage = st};
     int rc = storage_find_end(st, &q.ended);
     if (rc == 0)
         rc = journal_find_misfits(&q, counts, &found);
@@ -271,7 +272,7 @@ static int replay(struct storage *st, slice held)
     const struct journal_entry *edits = journal_edits(st->journal, &count);
     struct replay r = {.storage = st};
     bool *counts = malloc((count + 1) * sizeof *counts);
-    int rc = counts == NULL ? -ENOMEM : choose(&r, edits, count, counts);
+    int rc = counts == NULL ? -ENOMEM : choose_edits_to_repeat(&r, edits, count, counts);
     const int skipped = rc == 0 ? compare_with_files(st, counts) : rc;
     rc = skipped < 0 ? skipped : 0;
     for (size_t i = 0; rc == 0 && st->opt.keep_directory != NULL && i < count; i++) {
@@ -281,7 +282,7 @@ static int replay(struct storage *st, slice held)
     }
     for (size_t i = 0; rc == 0 && i < count; i++) {
         if (counts[i] && storage_find_hold(st, edits[i].path) == NULL)
-            rc = storage_hold(st, counts, edits[i].path, repeat(&r, &edits[i]));
+            rc = storage_hold(st, counts, edits[i].path, repeat_edit(&r, &edits[i]));
     }
     if (rc == 0)
         rc = sync_all_changed(&r, counts);
@@ -317,7 +318,7 @@ size_t storage_count_new_stores(struct disk *d, const char *dir)
         return 0;
     const struct journal_entry *edits = journal_edits(j, &count);
     bool *counts = malloc((count + 1) * sizeof *counts);
-    bool chosen = counts != NULL && choose(&r, edits, count, counts) == 0;
+    bool chosen = counts != NULL && choose_edits_to_repeat(&r, edits, count, counts) == 0;
     for (size_t i = 0; chosen && i < count; i++)
         stores += counts[i] && edits[i].kind == JOURNAL_MKDIR && edits[i].offset == STORAGE_PARENTS_MAX;
     free(counts);

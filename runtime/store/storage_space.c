@@ -7,13 +7,13 @@
 #include "store/room.h"
 #include "store/storage_private.h"
 
-#define RESERVE_FILE  "midge.reserve"
-#define HEADROOM_MAX  (UINT64_C(64) << 20)
-#define HEADROOM_PART 8                     /* On a small disk, the headroom is 1/8 of the disk. */
-#define RESERVE_PART  4                     /* The reserve is 1/4 of the headroom. */
-#define SEGMENT_PART  8                     /* While space is scarce, a segment is 1/8 of the headroom. */
-#define SCARCE_BELOW  4                     /* Space is scarce below this many headrooms. */
-#define AMPLE         (UINT64_C(256) << 30) /* With this many free bytes, no reserve is taken. */
+#define RESERVE_FILE     "midge.reserve"
+#define HEADROOM_MAX     (UINT64_C(64) << 20)
+#define HEADROOM_PART    8                     /* On a small disk, the headroom is 1/8 of the disk. */
+#define RESERVE_PART     4                     /* The reserve is 1/4 of the headroom. */
+#define SEGMENT_PART     8                     /* While space is scarce, a segment is 1/8 of the headroom. */
+#define SCARCE_BELOW     4                     /* Space is scarce below this many headrooms. */
+#define AMPLE_FREE_BYTES (UINT64_C(256) << 30) /* With this many free bytes, no reserve is taken. */
 
 void storage_drop_reserve(struct storage *st)
 {
@@ -42,7 +42,7 @@ static void adjust_reserve(struct storage *st, uint64_t space, uint64_t headroom
     if (st->has_reserve && space < headroom / 2) {
         storage_drop_reserve(st);
         storage_warn(st, "JetStream has released its reserve of space: the disk of \"%s\" is full", st->dir);
-    } else if (!st->has_reserve && space >= headroom && space < AMPLE) {
+    } else if (!st->has_reserve && space >= headroom && space < AMPLE_FREE_BYTES) {
         take_reserve(st, headroom / RESERVE_PART);
     }
     st->adjusts_reserve = false;
@@ -74,7 +74,7 @@ bool storage_has_room(struct storage *st, uint64_t bytes)
     return !storage_is_scarce(st) || storage_check_space(st) > bytes;
 }
 
-static bool leaves_part(struct storage *st, uint64_t bytes, unsigned part)
+static bool leaves_part_of_headroom(struct storage *st, uint64_t bytes, unsigned part)
 {
     uint64_t space, total;
     return !storage_is_scarce(st) || (disk_space(st->opt.disk, st->dir, &space, &total) >= 0 &&
@@ -83,12 +83,12 @@ static bool leaves_part(struct storage *st, uint64_t bytes, unsigned part)
 
 bool storage_has_headroom(struct storage *st, uint64_t bytes)
 {
-    return leaves_part(st, bytes, RESERVE_PART);
+    return leaves_part_of_headroom(st, bytes, RESERVE_PART);
 }
 
 bool storage_can_spare(struct storage *st, uint64_t bytes)
 {
-    return leaves_part(st, bytes, 2 * RESERVE_PART);
+    return leaves_part_of_headroom(st, bytes, 2 * RESERVE_PART);
 }
 
 bool storage_is_full(const struct storage *st)

@@ -49,7 +49,7 @@ void work_end_all(struct store_work **list)
         work_end(list, &(struct store_cursor){.work = *list});
 }
 
-static bool takes(const struct store_work *w, slice subject)
+static bool filter_matches(const struct store_work *w, slice subject)
 {
     return store_filter_matches(w->filter, subject);
 }
@@ -59,7 +59,7 @@ static bool takes(const struct store_work *w, slice subject)
 static bool add_to_total(void *ctx, slice subject, struct subject_entry *e)
 {
     struct store_work *w = ctx;
-    w->total += w->filter.count == 1 || takes(w, subject) ? e->msgs : 0;
+    w->total += w->filter.count == 1 || filter_matches(w, subject) ? e->msgs : 0;
     return true;
 }
 
@@ -148,23 +148,23 @@ enum store_rc work_plan_purge(struct store_work **list, struct store_filter f, u
 static bool is_in_total(const struct store_work *w, slice subject)
 {
     return w->sum != SUM_NONE && (w->sum == SUM_KNOWN || slice_cmp(subject, buf_view(&w->walk.at)) < 0) &&
-           takes(w, subject);
+           filter_matches(w, subject);
 }
 
-void work_came(struct store_work *list, slice subject)
+void work_on_stored(struct store_work *list, slice subject)
 {
     for (struct store_work *w = list; w != NULL; w = w->next) {
-        if (w->counts && !w->leave_out && takes(w, subject))
+        if (w->counts && !w->leave_out && filter_matches(w, subject))
             w->found++;
         w->total += is_in_total(w, subject);
     }
 }
 
-void work_gone(struct store_work *list, slice subject, uint64_t seq)
+void work_on_removed(struct store_work *list, slice subject, uint64_t seq)
 {
     for (struct store_work *w = list; w != NULL; w = w->next) {
         bool counted = (seq >= w->first && seq < w->at) || (seq > w->last && !w->leave_out);
-        if (w->counts && counted && takes(w, subject))
+        if (w->counts && counted && filter_matches(w, subject))
             w->found--;
         w->total -= is_in_total(w, subject);
     }

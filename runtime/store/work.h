@@ -67,8 +67,8 @@ bool work_prefers_walk(struct subject_index *index, struct store_filter, uint64_
 bool work_may_visit(struct subject_index *index, struct store_filter, size_t budget);
 
 /* These notify all operations that a message on the subject was appended, or removed. */
-void work_came(struct store_work *list, slice subject);
-void work_gone(struct store_work *list, slice subject, uint64_t seq);
+void work_on_stored(struct store_work *list, slice subject);
+void work_on_removed(struct store_work *list, slice subject, uint64_t seq);
 /* Notes that the store was emptied or reloaded, and now ends at `last`. */
 void work_reset(struct store_work *list, uint64_t last);
 

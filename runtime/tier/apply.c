@@ -52,7 +52,7 @@ static enum store_rc drop_front(struct tier *t, uint64_t through)
 }
 
 /* Makes the messages up to `through` remote, and drops them from the local store. If the disk fails, they
- * count twice until tier_shed succeeds. */
+ * count twice until tier_drop_evicted succeeds. */
 static enum store_rc move_split(struct tier *t, uint64_t through)
 {
     assert(through <= t->saving.saved_evicted);
@@ -73,7 +73,7 @@ static enum store_rc finish_evictions(struct tier *t)
     return rc == STORE_OK ? move_split(t, m->evicted) : rc;
 }
 
-void tier_shed(struct tier *t)
+void tier_drop_evicted(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     uint64_t goal = min_u64(m->evicted, t->saving.saved_evicted);
@@ -82,11 +82,11 @@ void tier_shed(struct tier *t)
         return;
     size_t next = manifest_position(m, m->split + 1);
     enum store_rc rc = move_split(t, next < m->count ? min_u64(m->segments[next]->last, goal) : goal);
-    tier_note(t, TIER_SAVING, rc == STORE_OK ? NULL : store_rc_text(rc));
+    tier_record_outcome(t, TIER_SAVING, rc == STORE_OK ? NULL : store_rc_text(rc));
     tier_turn_in(t, TIER_MS);
 }
 
-enum store_rc tier_align(struct tier *t)
+enum store_rc tier_align_local_store(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     enum store_rc rc = tier_compare_disk(t);
@@ -98,13 +98,13 @@ enum store_rc tier_align(struct tier *t)
         return rc;
     rc = move_split(t, m->evicted);
     uint64_t last = local_state(t).last;
-    /* Only then is a failure fatal. Otherwise the stream can run, and tier_shed tries again. */
+    /* Only then is a failure fatal. Otherwise the stream can run, and tier_drop_evicted tries again. */
     if (last < m->evicted)
         return rc;
     rc = t->view.replicated || last >= m->uploaded
              ? STORE_OK
              : store_skip(t->local, 0, m->uploaded - last, m->uploaded_ts);
-    return rc == STORE_OK ? tier_place_limits(t) : rc;
+    return rc == STORE_OK ? tier_update_local_limits(t) : rc;
 }
 
 /* ---- whole manifests ---- */
@@ -146,7 +146,7 @@ enum store_rc tier_load(struct tier *t)
         return rc;
     }
     replace_manifest(t, &stored);
-    tier_save_settled(t);
+    tier_mark_all_saved(t);
     if (outdated)
         tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
     return STORE_OK;
@@ -160,8 +160,9 @@ enum store_rc tier_roll_back(struct tier *t)
     t->saving.rolled_back = false;
     enum store_rc rc = tier_load(t);
     if (rc == STORE_OK)
-        rc = tier_align(t);
-    /* An eviction that has failed meanwhile leaves the manifest as loaded, and tier_shed repeats it. */
+        rc = tier_align_local_store(t);
+    /* An eviction that has failed meanwhile leaves the manifest as loaded, and tier_drop_evicted repeats it.
+     */
     t->saving.rolled_back = rc != STORE_OK || (t->saving.rolled_back && !store_is_loaded(t->local));
     return rc == STORE_OK && t->saving.rolled_back ? STORE_WRITE_FAILED : rc;
 }
@@ -201,7 +202,7 @@ enum store_rc tier_install(struct tier *t, slice bytes, uint64_t first)
     replace_manifest(t, &next);
     t->view.replicated = true;
     rc = tier_save_now(t);
-    return rc == STORE_OK ? tier_align(t) : rc;
+    return rc == STORE_OK ? tier_align_local_store(t) : rc;
 }
 
 /* ---- records ---- */
@@ -258,7 +259,7 @@ static enum store_rc apply_recall(struct tier *t, struct tier_record record)
 
 /* A checkpoint that was announced after this start comes from a leader that may write. So a member whose
  * files were moved by copying belongs to the original group. */
-static void follow_standing(struct tier *t, enum tier_record_kind kind)
+static void update_ownership(struct tier *t, enum tier_record_kind kind)
 {
     if (t->place == PLACE_FOREIGN &&
         (kind == TIER_BRANCH ||
@@ -301,12 +302,12 @@ static enum store_rc apply_numbered(struct tier *t, struct tier_record record, s
     /* Older frames of tier.db still have the erased message's subject. */
     if (has_discarded_erased(&t->manifest, garbage))
         tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
-    follow_standing(t, kind);
+    update_ownership(t, kind);
     upload_check_recorded(t);
     tier_fold(t);
     /* A reader may wait for an object that has been replaced. */
     t->options.hooks.ready(t->options.hooks.ctx);
-    enum store_rc placed = tier_place_limits(t);
+    enum store_rc placed = tier_update_local_limits(t);
     return rc != STORE_OK ? rc : placed;
 }
 

@@ -74,8 +74,8 @@ static bool may_mark(const struct directory *d, struct bucket_error *e)
 
 /* Checks that the root is mounted, marks it, and creates the directories above the key. Writes the object's
  * path and its parent's. */
-static bool prepare(const struct directory *d, const char *key, char path[DISK_PATH_MAX],
-                    char parent[DISK_PATH_MAX], struct bucket_error *e)
+static bool prepare_put(const struct directory *d, const char *key, char path[DISK_PATH_MAX],
+                        char parent[DISK_PATH_MAX], struct bucket_error *e)
 {
     struct disk_stat st;
     bool marked;
@@ -100,7 +100,7 @@ static bool dir_put(struct bucket *b, const char *key, slice bytes, struct bucke
 {
     const struct directory *d = (struct directory *)b;
     char path[DISK_PATH_MAX], parent[DISK_PATH_MAX];
-    return prepare(d, key, path, parent, e) &&
+    return prepare_put(d, key, path, parent, e) &&
            check_write(files_write(d->disk, path, bytes, parent), path, e);
 }
 
@@ -112,7 +112,7 @@ static bool dir_create(struct bucket *b, const char *key, slice bytes, struct bu
     char path[DISK_PATH_MAX], parent[DISK_PATH_MAX];
     struct disk_file *f;
     struct disk_stat st;
-    if (!prepare(d, key, path, parent, e) ||
+    if (!prepare_put(d, key, path, parent, e) ||
         !check_write(files_rc(disk_open(d->disk, path, DISK_WRITE | DISK_CREATE, &f)), path, e))
         return false;
     int rc = disk_lock(f) == -EWOULDBLOCK ? -EWOULDBLOCK : disk_file_stat(f, &st);

@@ -5,8 +5,9 @@
 
 #include "base/turn_work.h"
 
-#define KEPT      (30 * NS_PER_SECOND)
-#define ABANDONED (2 * NS_PER_SECOND) /* A census counts as abandoned after this time without a call. */
+#define CENSUS_TTL_NS (30 * NS_PER_SECOND)
+#define ABANDONED_AFTER_NS \
+    (2 * NS_PER_SECOND) /* A census counts as abandoned after this time without a call. */
 
 enum { SUBJECTS_MAX = 500000 }; /* The most subjects in all censuses of a stream together. */
 
@@ -36,7 +37,7 @@ static void reset(struct census *c)
 void census_sweep(struct tier *t, bool all)
 {
     for (struct census **link = &t->censuses, *c; (c = *link) != NULL;) {
-        if (!all && !tier_is_time(t, c->used_at + KEPT)) {
+        if (!all && !tier_is_time(t, c->used_at + CENSUS_TTL_NS)) {
             link = &c->next;
             continue;
         }
@@ -98,7 +99,7 @@ static bool has_room(struct tier *t, const struct census *own)
     for (struct census *c = t->censuses; c != NULL; c = c->next) {
         uint64_t count = c != own && c->remote != NULL ? subject_index_count(c->remote) : 0;
         if (count > 0 && all + count > SUBJECTS_MAX &&
-            (c->all != NULL || own->used_at - c->used_at > ABANDONED))
+            (c->all != NULL || own->used_at - c->used_at > ABANDONED_AFTER_NS))
             reset(c);
         else
             all += count;
@@ -115,16 +116,16 @@ static void load_ahead(struct tier *t, size_t i, struct store_filter f)
     }
 }
 
-static enum store_rc complete(struct tier *t, struct census *c, bool any_age)
+static enum store_rc complete_census(struct tier *t, struct census *c, bool any_age)
 {
     TURN_EXEMPT(); /* The rows' budget and the downloads in flight bound it. */
     const struct manifest *m = &t->manifest;
     const struct store_filter f = {.subjects = &c->filter, .count = 1};
     struct tier_segment *s = manifest_find(m, c->through);
     int64_t now = env_mono_ns(t->service->env);
-    bool is_abandoned = (now - c->used_at > ABANDONED && t->loads == NULL) ||
+    bool is_abandoned = (now - c->used_at > ABANDONED_AFTER_NS && t->loads == NULL) ||
                         t->troubles[TIER_READING].backoff.failures > 0 ||
-                        (c->requests != t->requests && now - c->used_at > ABANDONED);
+                        (c->requests != t->requests && now - c->used_at > ABANDONED_AFTER_NS);
     bool is_merged = s != NULL && s->last > c->through;
     if (is_merged || c->through > m->split ||
         (c->removals != m->removals && !any_age && (!c->is_repeated || is_abandoned))) {
@@ -157,7 +158,7 @@ static enum store_rc complete(struct tier *t, struct census *c, bool any_age)
 enum store_rc census_remote(struct tier *t, slice filter, struct subject_index **out)
 {
     struct census *c = census_of(t, filter);
-    enum store_rc rc = c != NULL ? complete(t, c, true) : STORE_NO_MEMORY;
+    enum store_rc rc = c != NULL ? complete_census(t, c, true) : STORE_NO_MEMORY;
     *out = rc == STORE_OK ? c->remote : NULL;
     return rc;
 }
@@ -195,7 +196,7 @@ enum store_rc tier_index_for(struct store *s, slice filter, bool counts, bool be
     struct census *c = census_of(t, filter);
     if (c == NULL)
         return STORE_NO_MEMORY;
-    enum store_rc rc = begins || c->all == NULL ? complete(t, c, false) : STORE_OK;
+    enum store_rc rc = begins || c->all == NULL ? complete_census(t, c, false) : STORE_OK;
     if (rc == STORE_OK && (c->all == NULL || (begins && c->reports != t->reports)))
         rc = add_local(t, c);
     c->used_at = env_mono_ns(t->service->env);

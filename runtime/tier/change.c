@@ -18,7 +18,7 @@ static struct store_limits local_limits(const struct store_limits *all, bool are
     return are_local ? *all : (struct store_limits){.discard = all->discard};
 }
 
-enum store_rc tier_place_limits(struct tier *t)
+enum store_rc tier_update_local_limits(struct tier *t)
 {
     bool are_local = t->manifest.count == 0;
     if (are_local == t->limits_are_local)
@@ -56,7 +56,7 @@ static enum store_rc op_append(struct store *s, const struct store_append *a, in
     const struct store_limits *l = &t->limits;
     if (l->discard == STORE_DISCARD_NEW && a->refuse_over_limit && !t->limits_are_local) {
         uint64_t size = tier_message_size(a->subject.len, a->hdr.len, a->data.len);
-        uint64_t lacking_bytes, lacking = tier_lacking(t, &lacking_bytes);
+        uint64_t lacking_bytes, lacking = tier_count_missing_locally(t, &lacking_bytes);
         if (l->max_msgs > 0 && t->reported_msgs + lacking >= (uint64_t)l->max_msgs)
             return STORE_MAX_MSGS;
         if (l->max_bytes > 0 && t->reported_bytes + lacking_bytes + size > (uint64_t)l->max_bytes)
@@ -141,7 +141,7 @@ static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_rem
     enum store_rc rc = store_remove(t->local, seq, how, removed);
     t->leading.no_erase &= !erase;
     bool is_gone = rc == STORE_OK || has_left_the_disk(t, seq);
-    if (erase && is_gone && manifest_erase_copies(&t->manifest, seq))
+    if (erase && is_gone && manifest_mark_erased_objects(&t->manifest, seq))
         save_removal(t, &(struct byte_buf){0});
     /* An erase also takes an already removed message out of its object. Without the segment's index, a
      * replica cannot tell whether the object has the message. */
@@ -239,7 +239,7 @@ static enum store_rc bisect(struct tier *t, struct tier_segment *s, struct store
     return STORE_OK;
 }
 
-static enum store_rc find_kept(struct tier *t, struct store_filter f, uint64_t keep, uint64_t *below)
+static enum store_rc find_first_kept(struct tier *t, struct store_filter f, uint64_t keep, uint64_t *below)
 {
     TURN_EXEMPT(); /* The manifest and the local store must be read at the same instant. */
     const struct store_state st = local_state(t);
@@ -302,7 +302,7 @@ enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, 
      * low. */
     uint64_t from = *keep == 0 && tier_eviction_fails(t) ? UINT64_MAX : 0;
     enum store_rc rc = !tier_may_read(t, from) ? STORE_AGAIN
-                       : *keep > 0             ? find_kept(t, f, *keep, &bound)
+                       : *keep > 0             ? find_first_kept(t, f, *keep, &bound)
                                                : STORE_OK;
     if (rc == STORE_OK && t->manifest.folding.segments > 0)
         rc = prepare_folded(t, f, bound == 0 ? UINT64_MAX : bound);
@@ -332,7 +332,7 @@ static enum store_rc op_close(struct store *s, int64_t now)
     return saved != STORE_OK ? saved : closed;
 }
 
-/* The objects stay in the bucket, because other replicas may need them (tier_service_condemn). */
+/* The objects stay in the bucket, because other replicas may need them (tier_service_schedule_deletion). */
 static enum store_rc op_destroy(struct store *s, size_t budget, struct store_cursor *c)
 {
     struct tier *t = tier_of(s);

@@ -30,8 +30,8 @@ static bool read_marker(struct tier_service *s, const char *key, struct tier_obj
 
 /* Creates the marker unless it exists, and replaces *value by what it holds. The first read narrows the race
  * in a store without conditional writes. */
-static bool settle_marker(struct tier_service *s, const char *key, struct tier_object *value,
-                          struct bucket_error *e)
+static bool create_or_read_marker(struct tier_service *s, const char *key, struct tier_object *value,
+                                  struct bucket_error *e)
 {
     uint8_t bytes[MARKER_SIZE];
     put_u64(bytes, value->version);
@@ -67,7 +67,7 @@ static bool is_own(const struct tier_claim *c, struct tier_object o)
     return false;
 }
 
-static enum claim_verdict overtaken(const char *key, struct bucket_error *e)
+static enum claim_verdict fail_as_overtaken(const char *key, struct bucket_error *e)
 {
     bucket_fail(
         e,
@@ -105,8 +105,8 @@ static void link_key(const struct tier_claim *c, struct tier_object o, char key[
 }
 
 /* Advances *at to the last checkpoint of its chain. */
-static enum claim_verdict follow(struct tier_service *s, const struct tier_claim *c, struct tier_object *at,
-                                 struct bucket_error *e)
+static enum claim_verdict follow_links(struct tier_service *s, const struct tier_claim *c,
+                                       struct tier_object *at, struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];
     for (struct tier_object next;; *at = next) {
@@ -116,7 +116,7 @@ static enum claim_verdict follow(struct tier_service *s, const struct tier_claim
         if (next.version == 0)
             return CLAIM_HOLDS;
         if (next.version <= at->version || !is_own(c, next))
-            return overtaken(key, e);
+            return fail_as_overtaken(key, e);
     }
 }
 
@@ -137,9 +137,9 @@ enum claim_verdict claim_prove(struct tier_service *s, struct tier_claim *c, str
                     key);
         return CLAIM_SUCCEEDED;
     }
-    enum claim_verdict v = c->parent.version != 0 ? follow(s, c, &c->parent, e) : CLAIM_HOLDS;
+    enum claim_verdict v = c->parent.version != 0 ? follow_links(s, c, &c->parent, e) : CLAIM_HOLDS;
     if (v == CLAIM_HOLDS && (c->parent.version == 0 || !tier_object_eq(c->parent, c->tip)))
-        v = follow(s, c, &c->tip, e);
+        v = follow_links(s, c, &c->tip, e);
     return v == CLAIM_HOLDS ? find_tip(s, c, e) : v;
 }
 
@@ -159,11 +159,11 @@ enum claim_verdict claim_link(struct tier_service *s, const struct tier_claim *c
     if (tier_object_eq(c->tip, checkpoint))
         return CLAIM_HOLDS;
     link_key(c, c->tip, key);
-    if (!settle_marker(s, key, &next, e))
+    if (!create_or_read_marker(s, key, &next, e))
         return CLAIM_UNKNOWN;
     /* Since the proof, another instance of the stream may have linked the tip, and deleted the tip and its
      * link. */
-    return tier_object_eq(next, checkpoint) ? find_tip(s, c, e) : overtaken(key, e);
+    return tier_object_eq(next, checkpoint) ? find_tip(s, c, e) : fail_as_overtaken(key, e);
 }
 
 void claim_key(const struct tier_claim *c, const char *suffix, char out[BUCKET_KEY_MAX])
@@ -193,7 +193,7 @@ bool claim_seize(struct tier_service *s, struct tier_claim *c, struct bucket_err
         struct tier_object marker = {.version = n, .nonce = c->owner};
         bool has_successor = true;
         tier_owner_key(c->prefix, n, key);
-        if (!settle_marker(s, key, &marker, e))
+        if (!create_or_read_marker(s, key, &marker, e))
             return false;
         tier_owner_key(c->prefix, n + 1, key);
         if (n > c->recoveries && marker.nonce == c->owner && !service_find(s, key, &has_successor, e))

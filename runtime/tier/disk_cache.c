@@ -127,7 +127,7 @@ static bool write_file(struct tier_service *s, uint64_t file, slice bytes)
     return disk_close(f) == 0 && written;
 }
 
-static void keep(struct tier_service *s, struct part_id id, slice bytes)
+static void add_to_cache(struct tier_service *s, struct part_id id, slice bytes)
 {
     pthread_mutex_lock(&s->lock);
     uint64_t file = s->cache.emptied && bytes.len <= room_of(s) ? ++s->cache.files : 0;
@@ -174,7 +174,7 @@ bool disk_cache_fill(struct tier_service *s, const char *key, uint64_t nonce, st
     if (!segment_part_is_intact(part, buf_view(out)))
         return bucket_fail(e, "%s is damaged in the %" PRIu32 " bytes at offset %" PRIu32, key, part.len,
                            part.at);
-    keep(s, (struct part_id){nonce, part.at, part.crc}, buf_view(out));
+    add_to_cache(s, (struct part_id){nonce, part.at, part.crc}, buf_view(out));
     return true;
 }
 

@@ -10,11 +10,11 @@
  * values. */
 #define INDEX UINT32_MAX
 #define PAGES (UINT32_MAX - 1)
-/* How long an unused part stays in memory. IDLE is the usual time, IDLE_TIGHT applies while the server's
- * budget is exceeded, and IDLE_READ after a reader has moved past the part. */
-#define IDLE       (5 * NS_PER_SECOND)
-#define IDLE_TIGHT (250 * TIER_MS)
-#define IDLE_READ  (10 * TIER_MS)
+/* How long an unused part stays in memory. IDLE is the usual time, IDLE_OVER_BUDGET applies while the
+ * server's budget is exceeded, and IDLE_AFTER_READ after a reader has moved past the part. */
+#define IDLE             (5 * NS_PER_SECOND)
+#define IDLE_OVER_BUDGET (250 * TIER_MS)
+#define IDLE_AFTER_READ  (10 * TIER_MS)
 /* How long a failing load is kept after the last reader has requested it. */
 #define LOAD_KEPT  (15 * NS_PER_SECOND)
 #define SLOT_PAUSE (20 * TIER_MS)
@@ -248,7 +248,7 @@ static void take_result(struct tier *t, struct load *l)
         ledger_take(&t->service->memory, (int64_t)l->bytes.cap);
         l->bytes = (struct byte_buf){0};
     }
-    t->sweep_at = t->sweep_at < t->view.now + IDLE_READ ? t->sweep_at : t->view.now + IDLE_READ;
+    t->sweep_at = t->sweep_at < t->view.now + IDLE_AFTER_READ ? t->sweep_at : t->view.now + IDLE_AFTER_READ;
 }
 
 static void load_done(struct tier_job *job)
@@ -264,7 +264,7 @@ static void load_done(struct tier_job *job)
     } else {
         l->segment->doubts_summary |= l->is_damaged;
         backoff_fail(t, &l->backoff);
-        tier_note(t, TIER_READING, job->error.text);
+        tier_record_outcome(t, TIER_READING, job->error.text);
     }
     buf_free(&l->bytes);
     index_free(&l->index);
@@ -302,7 +302,7 @@ static bool is_overdue(const struct load *l, int64_t now)
            now - l->backoff.since >= (l->backoff.failures > 0 ? 1 : 4) * TIER_STALL_NS;
 }
 
-bool tier_store_is_away(struct store *s)
+bool tier_store_is_unavailable(struct store *s)
 {
     const struct load *l = s->ops == &tier_store_ops ? tier_of(s)->loads : NULL;
     int64_t now = l != NULL ? env_mono_ns(tier_of(s)->service->env) : 0;
@@ -363,7 +363,7 @@ static enum store_rc want_load(struct tier *t, struct tier_segment *s, uint32_t 
     return STORE_AGAIN;
 }
 
-static enum store_rc want(struct tier *t, struct tier_segment *s, uint32_t chunk)
+static enum store_rc request_part(struct tier *t, struct tier_segment *s, uint32_t chunk)
 {
     struct load *unused;
     enum store_rc rc = want_load(t, s, chunk, NULL, &unused);
@@ -409,7 +409,7 @@ void tier_release_pages(struct summary_cursor *pages)
 enum store_rc tier_want_index(struct tier *t, struct tier_segment *s)
 {
     if (s->index == NULL)
-        return want(t, s, INDEX);
+        return request_part(t, s, INDEX);
     resident_of(s)->used_at = JUST_USED;
     return STORE_OK;
 }
@@ -458,14 +458,15 @@ static void read_ahead(struct tier *t, struct tier_hit at, uint32_t part, struct
 {
     bool stalled = t->stalled;
     unsigned most = part < at.segment->index->chunk_count ? READ_AHEAD : PIECES_AHEAD;
-    for (unsigned n = 0; n < most && !tier_is_tight(t); n++) {
+    for (unsigned n = 0; n < most && !tier_exceeds_memory_budget(t); n++) {
         const struct segment_index *x = at.segment->index;
         const struct store_range rest = {x->entries[x->chunks[part].end - 1].seq + 1, t->manifest.split};
         if (tier_find_first(t, f, rest, &at) != STORE_OK)
             break;
         part = part_for(at.segment, at.entry, &f);
         if (!has_chunk(at.segment, part))
-            (void)want(t, at.segment, part); /* The reader requests the part again when it gets there. */
+            (void)request_part(t, at.segment,
+                               part); /* The reader requests the part again when it gets there. */
     }
     t->stalled = stalled;
 }
@@ -478,7 +479,7 @@ static void read_small_ahead(struct tier *t, struct tier_segment *s, uint32_t pa
     for (unsigned n = 0; n < PIECES_AHEAD && ++part < parts_of(s->index);) {
         n += s->index->chunks[part].plain_len < SMALL_PIECE;
         if (s->index->chunks[part].plain_len < SMALL_PIECE && !has_chunk(s, part))
-            (void)want(t, s, part);
+            (void)request_part(t, s, part);
     }
     t->stalled = stalled;
 }
@@ -509,7 +510,7 @@ enum store_rc tier_want_message(struct tier *t, struct tier_segment *s, const st
     const struct segment_part *p = &s->index->chunks[part];
     struct chunk *c = &r->chunks[part];
     if (!has_chunk(s, part)) {
-        enum store_rc rc = want(t, s, part);
+        enum store_rc rc = request_part(t, s, part);
         if (forward == NULL && part != e->chunk && p->plain_len < SMALL_PIECE && r->small_pieces > 0)
             read_small_ahead(t, s, part);
         return rc;
@@ -532,15 +533,16 @@ enum store_rc tier_want_backward(struct tier *t, struct tier_segment *s, const s
 {
     struct chunk *c = &resident_of(s)->chunks[e->chunk];
     if (!has_chunk(s, e->chunk))
-        return want(t, s, e->chunk);
+        return request_part(t, s, e->chunk);
     if (!c->entered) {
         bool stalled = t->stalled;
         c->entered = true;
         if (e->chunk + 1 < s->index->chunk_count)
             c[1].left = true;
-        for (uint32_t n = 1; n <= READ_AHEAD && n <= e->chunk && !tier_is_tight(t); n++) {
+        for (uint32_t n = 1; n <= READ_AHEAD && n <= e->chunk && !tier_exceeds_memory_budget(t); n++) {
             if (!has_chunk(s, e->chunk - n))
-                (void)want(t, s, e->chunk - n); /* The reader requests the chunk again when it gets there. */
+                (void)request_part(
+                    t, s, e->chunk - n); /* The reader requests the chunk again when it gets there. */
         }
         t->stalled = stalled;
     }
@@ -595,7 +597,7 @@ static int64_t oldest_wait(const struct tier *t)
  * the oldest segment again and again. */
 static bool is_pinned(const struct tier *t, const struct tier_segment *s)
 {
-    return s == t->manifest.segments[0] && s->oldest > s->first && !tier_is_tight(t) &&
+    return s == t->manifest.segments[0] && s->oldest > s->first && !tier_exceeds_memory_budget(t) &&
            (t->limits.max_msgs > 0 || t->limits.max_bytes > 0 || t->limits.max_age_ns > 0);
 }
 
@@ -605,11 +607,11 @@ static void sweep(struct tier *t)
     for (struct resident *r = t->residents, *next; r != NULL; r = next) {
         /* A slow reader would decode its index again for each batch, so readers may exceed the budget. */
         int64_t budget = ledger_limit(&t->service->memory) * (r->has_reader ? 3 : 1);
-        int64_t idle = ledger_used(&t->service->memory) > budget ? IDLE_TIGHT : IDLE;
+        int64_t idle = ledger_used(&t->service->memory) > budget ? IDLE_OVER_BUDGET : IDLE;
         bool has_chunks = false;
         next = r->next;
         for (struct chunk *c = r->chunks; c < r->chunks + parts_of(&r->index); c++) {
-            if (c->bytes.ptr != NULL && is_idle(t, &c->used_at, c->left ? IDLE_READ : idle))
+            if (c->bytes.ptr != NULL && is_idle(t, &c->used_at, c->left ? IDLE_AFTER_READ : idle))
                 free_chunk(t, c);
             has_chunks |= c->bytes.ptr != NULL;
         }
@@ -619,14 +621,14 @@ static void sweep(struct tier *t)
             !is_pinned(t, r->segment))
             free_resident(t, r);
     }
-    t->sweep_at = t->view.now + (tier_is_tight(t) ? IDLE_TIGHT : IDLE / 2);
+    t->sweep_at = t->view.now + (tier_exceeds_memory_budget(t) ? IDLE_OVER_BUDGET : IDLE / 2);
 }
 
 /* Every replica loads the indexes of its stale segments, so that its counts become exact. */
 static void refresh_stale(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
-    size_t left = (size_t)min_u64(m->stale_count, tier_is_tight(t) ? 1 : STALE_LOADS);
+    size_t left = (size_t)min_u64(m->stale_count, tier_exceeds_memory_budget(t) ? 1 : STALE_LOADS);
     for (size_t i = 0; left > 0 && i < m->count; i++) {
         if (!m->segments[i]->stale)
             continue;
@@ -645,14 +647,14 @@ void tier_fetch_turn(struct tier *t)
         if (!l->runs && !l->announced && tier_is_time(t, l->backoff.retry_at))
             wakes = l->announced = true;
         if (l->runs && !l->is_late && tier_is_time(t, l->backoff.since + TIER_STALL_NS / 2))
-            wakes = l->is_late = true; /* See tier_store_is_away. */
+            wakes = l->is_late = true; /* See tier_store_is_unavailable. */
         if (l->announced && tier_is_time(t, l->wanted_at + (l->has_pages ? IDLE : LOAD_KEPT)))
             forget_load(l);
         else
             failing |= l->backoff.failures > 0;
     }
     if (!failing && !tier_is_recovering(t))
-        tier_note(t, TIER_READING, NULL);
+        tier_record_outcome(t, TIER_READING, NULL);
     if (t->residents != NULL && tier_is_time(t, t->sweep_at)) {
         sweep(t);
         (void)tier_is_time(t, t->sweep_at);

@@ -9,7 +9,7 @@
 enum {
     ENTRY_COST = 10, /* The encoded size of a table entry, without its text. */
     ROWS_BASE = 64 << 10,
-    ROWS_A_SEGMENT = 2 << 10,
+    ROWS_PER_SEGMENT = 2 << 10,
     SHIFT_MAX = 31,
     CUTS_SIZE_MAX = 2 << 20,
     WILDCARD_CUTS_MAX = 128, /* Each wildcard cut is tested against every subject of an index. */
@@ -88,7 +88,7 @@ static bool widen_ends(struct manifest *m, slice subject, struct store_range r, 
     return true;
 }
 
-void fold_settle(struct manifest *m, struct tier_ends *e, uint64_t last)
+void fold_set_exact_last(struct manifest *m, struct tier_ends *e, uint64_t last)
 {
     e->last = last;
     e->unsure = false;
@@ -144,11 +144,11 @@ static struct store_range trim(struct manifest *m, slice filter, bool is_literal
     if (!is_literal)
         table_sweep(&m->folding.ends, keep_trimmed, &x);
     else if (e != NULL && !trim_ends(&x, e))
-        fold_settle(m, e, 0);
+        fold_set_exact_last(m, e, 0);
     return x.touched;
 }
 
-void fold_doubt(struct manifest *m, slice subject, struct store_range gone)
+void fold_note_removed_range(struct manifest *m, slice subject, struct store_range gone)
 {
     (void)trim(m, subject, subject.len > 0, gone);
 }
@@ -484,7 +484,7 @@ static bool fold(struct manifest *m, struct tier_segment *s, size_t budget)
 enum store_rc fold_next(struct manifest *m, size_t budget, struct tier_segment **segment)
 {
     size_t share =
-        m->segments_size > MANIFEST_SIZE_MAX / 4 ? ROWS_BASE : ROWS_BASE + ROWS_A_SEGMENT * m->count;
+        m->segments_size > MANIFEST_SIZE_MAX / 4 ? ROWS_BASE : ROWS_BASE + ROWS_PER_SEGMENT * m->count;
     struct tier_segment *s = NULL;
     if (!m->modern || m->rows_size <= min_u64(share, budget))
         return STORE_EOF;

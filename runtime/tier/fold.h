@@ -37,7 +37,7 @@ struct tier_ends *fold_ends(const struct manifest *, slice subject);
 /* Returns the ends that follow `after`, the first for NULL, and NULL at the end. */
 struct tier_ends *fold_next_ends(const struct manifest *, const struct tier_ends *after);
 /* Sets the exact last sequence of ends that were `unsure`. A `last` of 0 frees them. */
-void fold_settle(struct manifest *, struct tier_ends *, uint64_t last);
+void fold_set_exact_last(struct manifest *, struct tier_ends *, uint64_t last);
 /* Returns bounds of the folded messages that can match. The cost does not depend on the subjects. */
 struct store_range fold_bounds(const struct manifest *, slice filter);
 /* Returns true if the filter is known to match every folded message. */
@@ -69,7 +69,7 @@ void fold_cut_front(struct manifest *, struct tier_segment *, uint64_t below);
 bool fold_cut(struct manifest *, slice filter, uint64_t below, uint64_t from);
 /* Updates the ends after a range of messages has left the manifest. `subject` is that of all its messages, or
  * empty. */
-void fold_doubt(struct manifest *, slice subject, struct store_range);
+void fold_note_removed_range(struct manifest *, slice subject, struct store_range);
 void fold_encode(const struct manifest *, struct byte_buf *);
 /* Returns false on allocation failure, and sets `bad` for malformed bytes. */
 bool fold_decode(struct manifest *, struct byte_reader *);

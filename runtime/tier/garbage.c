@@ -9,10 +9,10 @@
  * original of a clone can object (claim.h). */
 #include "tier/tier_private.h"
 
-#define FORGET_TOGETHER (30 * NS_PER_SECOND)
+#define SECOND_DELETION_ROUND_NS (30 * NS_PER_SECOND)
 /* The interval between checks of the garbage. The bucket may fill, or a reload may shorten the grace
  * period. */
-#define LOOK_AGAIN (3 * NS_PER_SECOND)
+#define COLLECT_INTERVAL_NS (3 * NS_PER_SECOND)
 
 enum { BATCH = 64, DELETIONS = 2 };
 
@@ -53,8 +53,8 @@ static void deletion_done(struct tier_job *job)
             g->deleted_at = t->view.now;
         }
     }
-    if (t->view.leads && !tier_heed(t, d->verdict))
-        tier_note(t, TIER_DELETING, job->ok ? NULL : job->error.text);
+    if (t->view.leads && !tier_handle_refused_claim(t, d->verdict))
+        tier_record_outcome(t, TIER_DELETING, job->ok ? NULL : job->error.text);
     buf_free(&d->claim.own);
     free(d);
 }
@@ -64,8 +64,8 @@ static void deletion_done(struct tier_job *job)
 static bool is_due(const struct tier *t, const struct tier_garbage *g, bool is_full)
 {
     if (g->deletions > 0)
-        return g->deletions < DELETIONS &&
-               t->view.now / FORGET_TOGETHER > (g->deleted_at + BUCKET_LATE_NS) / FORGET_TOGETHER;
+        return g->deletions < DELETIONS && t->view.now / SECOND_DELETION_ROUND_NS >
+                                               (g->deleted_at + BUCKET_LATE_NS) / SECOND_DELETION_ROUND_NS;
     if (g->object.version <= t->manifest.borrowed)
         return false;
     if (g->released == 0)
@@ -90,7 +90,7 @@ static void start_deletion(struct tier *t)
     }
     struct deletion *d = batch.count > 0 ? malloc(sizeof *d) : NULL;
     if (d == NULL) {
-        tier_note(t, TIER_DELETING, batch.count > 0 ? store_rc_text(STORE_NO_MEMORY) : NULL);
+        tier_record_outcome(t, TIER_DELETING, batch.count > 0 ? store_rc_text(STORE_NO_MEMORY) : NULL);
         return;
     }
     *d = batch;
@@ -101,7 +101,7 @@ static void start_deletion(struct tier *t)
 
 /* Proposes a record that drops the fully deleted objects from the manifest, or that closes a tier that is
  * off. Returns whether it has proposed one. */
-static bool forget(struct tier *t)
+static bool propose_forget_or_close(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     size_t finished = 0, kept = 0;
@@ -131,10 +131,10 @@ void tier_collect_garbage(struct tier *t)
         t->deleting || t->saving.saved_version < m->version || !tier_may_propose(t) ||
         (l->collected == m->checkpoint.version && !tier_is_time(t, l->collect_at)) ||
         !tier_is_time(t, t->troubles[TIER_DELETING].backoff.retry_at) ||
-        !tier_is_time(t, tier_objections_end(t)) || forget(t))
+        !tier_is_time(t, tier_objections_end(t)) || propose_forget_or_close(t))
         return;
     l->collected = m->checkpoint.version;
-    l->collect_at = t->view.now + LOOK_AGAIN;
-    tier_turn_in(t, LOOK_AGAIN);
+    l->collect_at = t->view.now + COLLECT_INTERVAL_NS;
+    tier_turn_in(t, COLLECT_INTERVAL_NS);
     start_deletion(t);
 }

@@ -49,7 +49,7 @@ size_t tier_end_of_incomplete(const struct tier *t)
 }
 
 /* Returns the oldest segment that has yet to leave the disk because of an incomplete one, or NULL. */
-static const struct tier_segment *next_to_leave(const struct tier *t)
+static const struct tier_segment *next_to_evict(const struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     size_t i = t->incomplete == 0 ? m->count : manifest_position(m, m->split + 1);
@@ -58,7 +58,7 @@ static const struct tier_segment *next_to_leave(const struct tier *t)
 
 bool tier_awaits_eviction(struct tier *t, uint64_t from)
 {
-    const struct tier_segment *s = from <= t->incomplete ? next_to_leave(t) : NULL;
+    const struct tier_segment *s = from <= t->incomplete ? next_to_evict(t) : NULL;
     return s != NULL && (!t->view.replicated || t->view.leads) && !tier_can_repair(t, s);
 }
 
@@ -68,7 +68,7 @@ bool tier_eviction_fails(struct tier *t)
                                           t->troubles[TIER_SAVING].backoff.failures > 1);
 }
 
-uint64_t tier_lacking(struct tier *t, uint64_t *bytes)
+uint64_t tier_count_missing_locally(struct tier *t, uint64_t *bytes)
 {
     const struct manifest *m = &t->manifest;
     uint64_t msgs = tier_awaits_eviction(t, 0) ? m->msgs - m->remote_msgs : 0;
@@ -83,7 +83,7 @@ uint64_t tier_lacking(struct tier *t, uint64_t *bytes)
 
 void tier_compare_turn(struct tier *t)
 {
-    if (t->incomplete > 0 && next_to_leave(t) == NULL) {
+    if (t->incomplete > 0 && next_to_evict(t) == NULL) {
         t->incomplete = 0;
         t->options.hooks.ready(t->options.hooks.ctx);
     }

@@ -28,7 +28,7 @@ static bool find_objects(struct tier_job *job)
     return true;
 }
 
-static void take_finding(struct tier *t, struct tier_segment *s, bool found)
+static void record_inspection(struct tier *t, struct tier_segment *s, bool found)
 {
     bool is_news = !found && !s->lost;
     s->inspected_at = t->view.now;
@@ -52,10 +52,10 @@ static void inspection_done(struct tier_job *job)
     for (size_t i = 0; t->view.leads && i < x->done; i++) {
         struct tier_segment *s = manifest_find(&t->manifest, x->items[i].first);
         if (s != NULL && tier_object_eq(s->object, x->items[i].object))
-            take_finding(t, s, x->items[i].found);
+            record_inspection(t, s, x->items[i].found);
     }
     if (t->view.leads)
-        tier_note(t, TIER_INSPECTING, job->ok ? NULL : job->error.text);
+        tier_record_outcome(t, TIER_INSPECTING, job->ok ? NULL : job->error.text);
     if (t->view.leads && t->incomplete > 0)
         t->options.hooks.ready(t->options.hooks.ctx);
     free(x);
@@ -78,12 +78,12 @@ size_t tier_inspect(struct tier *t, size_t from, size_t to, int64_t since)
     while (from < to && is_inspected(m->segments[from], since))
         from++;
     if (from == to)
-        tier_note(t, TIER_INSPECTING, NULL);
+        tier_record_outcome(t, TIER_INSPECTING, NULL);
     if (from == to || t->inspecting || !tier_is_time(t, t->troubles[TIER_INSPECTING].backoff.retry_at))
         return from;
     struct inspection *x = malloc(sizeof *x);
     if (x == NULL) {
-        tier_note(t, TIER_INSPECTING, store_rc_text(STORE_NO_MEMORY));
+        tier_record_outcome(t, TIER_INSPECTING, store_rc_text(STORE_NO_MEMORY));
         return from;
     }
     *x = (struct inspection){.job = {.work = find_objects, .done = inspection_done}};

@@ -17,7 +17,7 @@ struct intake {
     struct bucket_error error;
 };
 
-static enum store_rc announce(struct intake *in)
+static enum store_rc announce_next_objects(struct intake *in)
 {
     struct manifest *m = &in->manifest;
     m->pending = (struct tier_object){.version = ++m->version};
@@ -27,7 +27,7 @@ static enum store_rc announce(struct intake *in)
 }
 
 /* Reading the index back shows that the object is complete. */
-static enum store_rc put(struct intake *in, slice object)
+static enum store_rc put_segment_object(struct intake *in, slice object)
 {
     char key[BUCKET_KEY_MAX];
     bool ok = false;
@@ -52,9 +52,10 @@ static enum store_rc flush(struct intake *in)
     if (in->builder.msgs == 0)
         return STORE_OK;
     buf_sv(&fields, in->builder.last_ts);
-    enum store_rc rc = m->pending.version == 0 ? announce(in) : STORE_OK;
+    enum store_rc rc = m->pending.version == 0 ? announce_next_objects(in) : STORE_OK;
     if (rc == STORE_OK)
-        rc = segment_finish(&in->builder, &object, &fields) ? put(in, buf_view(&object)) : STORE_NO_MEMORY;
+        rc = segment_finish(&in->builder, &object, &fields) ? put_segment_object(in, buf_view(&object))
+                                                            : STORE_NO_MEMORY;
     if (rc == STORE_OK)
         rc = tier_record_apply(m, (struct tier_record){TIER_ADD, byte_reader_of(buf_view(&fields))});
     m->evicted = m->confirmed = m->uploaded;
@@ -67,7 +68,7 @@ static enum store_rc flush(struct intake *in)
     return rc;
 }
 
-static enum store_rc take(struct restore_outlet *outlet, const struct store_msg *m)
+static enum store_rc take_message(struct restore_outlet *outlet, const struct store_msg *m)
 {
     struct intake *in = (struct intake *)outlet;
     if (m->subject.len > STORE_SUBJECT_MAX ||
@@ -98,7 +99,7 @@ static enum store_rc remove_range(struct restore_outlet *outlet, uint64_t first,
         struct tier_segment *s = m->segments[i];
         const struct store_range gone = {max_u64(first, s->first), min_u64(last, s->last)};
         rc = segment_add_dead(s, gone) ? STORE_OK : STORE_NO_MEMORY;
-        fold_doubt(m, SLICE_EMPTY, gone);
+        fold_note_removed_range(m, SLICE_EMPTY, gone);
         manifest_recount(m, s);
     }
     return rc;
@@ -135,7 +136,7 @@ struct restore_outlet *tier_intake_new(struct tier_service *s, slice account, sl
     if (in == NULL)
         return NULL;
     env_random(s->env, random, sizeof random);
-    *in = (struct intake){{take, remove_range, finish},
+    *in = (struct intake){{take_message, remove_range, finish},
                           s,
                           account,
                           stream,

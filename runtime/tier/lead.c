@@ -2,9 +2,9 @@
  * leader needs nothing from the old one, and a lost proposal is simply made again. */
 #include "tier/tier_private.h"
 
-#define CHECKPOINT_LATEST (10 * NS_PER_SECOND)
-#define INSPECTION_VALID  (10 * NS_PER_SECOND)
-#define AGE_MAX           (INT64_MAX / 4)
+#define CHECKPOINT_PAUSE_MAX (10 * NS_PER_SECOND)
+#define INSPECTION_VALID     (10 * NS_PER_SECOND)
+#define AGE_MAX              (INT64_MAX / 4)
 
 enum {
     SEGMENT_SMALLEST = 4 << 10,
@@ -33,15 +33,16 @@ void tier_propose(struct tier *t, struct byte_buf *record)
     }
     tier_turn_in(t, TIER_PROPOSAL_NS);
     if (rc == STORE_OK && t->view.replicated && record->len > PROPOSAL_MAX)
-        tier_note(t, TIER_SAVING,
-                  "a message or the manifest is too large to replicate; scale the stream to one replica");
+        tier_record_outcome(
+            t, TIER_SAVING,
+            "a message or the manifest is too large to replicate; scale the stream to one replica");
     else if (rc == STORE_OK && t->view.replicated)
         /* A refused proposal is treated as a lost one, and is repeated. */
         (void)t->options.propose(t->options.hooks.ctx, buf_view(record));
     else if (rc == STORE_OK)
         rc = tier_apply(t, buf_view(record));
     if (rc != STORE_OK)
-        tier_note(t, TIER_SAVING, store_rc_text(rc));
+        tier_record_outcome(t, TIER_SAVING, store_rc_text(rc));
     buf_free(record);
 }
 
@@ -56,7 +57,7 @@ static bool put_range(void *record, uint64_t first, uint64_t last)
 
 /* Proposes TIER_CONFIRM for the newest segment. Since TIER_ADD, every removal has reached the segment too.
  * The gaps of the local store show the removals that came before. */
-static void confirm(struct tier *t)
+static void confirm_newest_segment(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     if (m->confirmed == m->uploaded || !tier_may_propose(t))
@@ -102,7 +103,7 @@ static int64_t age_of(const struct tier *t, int64_t ts)
 /* Returns whether the stream has to free its disk early. The local limits of a server's streams may add up to
  * more than max_file_store. A stream without a local limit keeps all messages on its disk, and never
  * yields. */
-static bool must_yield(const struct tier *t)
+static bool must_free_disk(const struct tier *t)
 {
     int64_t limit = atomic_load(t->service->disk_limit);
     return (t->settings.local_bytes >= 0 || t->settings.local_age > 0 || t->recall_waits) && limit > 0 &&
@@ -111,7 +112,7 @@ static bool must_yield(const struct tier *t)
 
 void tier_watch_disk(struct tier *t)
 {
-    if (t != NULL && t->view.leads && must_yield(t) && local_state(t).bytes > 0)
+    if (t != NULL && t->view.leads && must_free_disk(t) && local_state(t).bytes > 0)
         t->options.wake(t->options.hooks.ctx);
 }
 
@@ -128,7 +129,7 @@ static size_t end_of_excess(struct tier *t)
         bool goes =
             s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
             (c->local_age > 0 && tier_is_time(t, t->view.now + c->local_age - age_of(t, s->newest_ts))) ||
-            (i == first && must_yield(t));
+            (i == first && must_free_disk(t));
         if (!goes && !(s->stale && t->troubles[TIER_READING].backoff.failures > 0))
             break;
         bytes -= min_u64(bytes, s->bytes);
@@ -177,7 +178,7 @@ static uint64_t segment_size(const struct tier_settings *c)
 }
 
 /* Notes the first message that is not uploaded. */
-static void find_waiting(struct tier *t)
+static void find_first_unuploaded(struct tier *t)
 {
     struct tier_leading *l = &t->leading;
     struct store_msg m;
@@ -188,7 +189,7 @@ static void find_waiting(struct tier *t)
         return;
     enum store_rc rc = store_next(t->local, STORE_ALL, t->manifest.uploaded + 1, &m, NULL);
     if (rc != STORE_OK && rc != STORE_EOF && rc != STORE_AGAIN && l->upload == NULL)
-        tier_note(t, TIER_UPLOADING, store_rc_text(rc));
+        tier_record_outcome(t, TIER_UPLOADING, store_rc_text(rc));
     if (rc != STORE_OK || m.seq > t->view.visible)
         return;
     l->waiting_seq = m.seq;
@@ -230,7 +231,7 @@ static bool is_upload_due(struct tier *t)
     uint64_t pending = tier_pending_bytes(t);
     bool is_large = pending >= segment_size(c) ||
                     (t->leading.full_size > 0 && pending >= t->leading.full_size) ||
-                    (must_yield(t) && pending >= early_upload_size(t));
+                    (must_free_disk(t) && pending >= early_upload_size(t));
     if (t->flushes)
         return has_to_flush(t);
     if (t->leading.waiting_seq == 0 || (!is_large && !tier_is_time(t, t->leading.waiting_since + interval)))
@@ -385,7 +386,7 @@ static bool checkpoint_cannot_wait(struct tier *t)
 }
 
 /* Starts a checkpoint, or the upload that has to precede it. */
-static void approach_checkpoint(struct tier *t, bool needed)
+static void start_checkpoint_or_upload(struct tier *t, bool needed)
 {
     struct tier_leading *l = &t->leading;
     bool is_live = !is_torn(t) || checkpoint_cannot_wait(t);
@@ -412,12 +413,12 @@ static void consider_checkpoint(struct tier *t, bool upload_is_due)
     if ((!t->settings.on && !needed) || (has_to_flush(t) && t->view.now - l->checkpoint_at < NS_PER_SECOND))
         return;
     bool is_busy = upload_is_due || (l->frozen != NULL && l->frozen->of == m->checkpoint_of);
-    uint64_t pause = min_u64(needed && !is_busy ? NS_PER_SECOND : CHECKPOINT_LATEST,
+    uint64_t pause = min_u64(needed && !is_busy ? NS_PER_SECOND : CHECKPOINT_PAUSE_MAX,
                              (uint64_t)t->settings.upload_interval);
     pause = t->flushes ? 0 : max_u64(pause, manifest_size(m) / CHECKPOINT_RATE * NS_PER_SECOND);
     if ((needed || l->checkpointed != t->changes) &&
         (l->checkpoint_at == 0 || tier_is_time(t, l->checkpoint_at + (int64_t)pause)))
-        approach_checkpoint(t, needed);
+        start_checkpoint_or_upload(t, needed);
 }
 
 static void choose_upload(struct tier *t)
@@ -439,7 +440,7 @@ static void choose_upload(struct tier *t)
         return;
     }
     l->rewrote = false;
-    tier_note(t, TIER_UPLOADING, "the manifest is full, because the stream has too many segments");
+    tier_record_outcome(t, TIER_UPLOADING, "the manifest is full, because the stream has too many segments");
 }
 
 /* Returns false while the replica is being repaired, because its gaps may then be damage and not
@@ -468,7 +469,7 @@ void tier_lead(struct tier *t)
     bool writes = is_understood && tier_standing_step(t);
     if (writes && t->leading.upload != NULL)
         upload_step(t);
-    confirm(t);
+    confirm_newest_segment(t);
     tier_trim(t);
     drop_from(t, 0);
     bool may_evict = !t->view.replicated || t->members.share_bucket;
@@ -478,7 +479,7 @@ void tier_lead(struct tier *t)
     if (!t->settings.on && (!is_understood || t->incomplete > 0 || !tier_recall_step(t)))
         return;
     if (t->settings.on)
-        find_waiting(t);
+        find_first_unuploaded(t);
     note_last(t);
     if (!writes)
         return;

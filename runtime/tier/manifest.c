@@ -112,7 +112,7 @@ void manifest_set_stale(struct manifest *m, struct tier_segment *s, bool stale)
 }
 
 /* Finds the oldest message after rows have changed. */
-static void review(struct manifest *m, struct tier_segment *s)
+static void update_oldest(struct manifest *m, struct tier_segment *s)
 {
     if (!s->folded || s->msgs == 0)
         s->oldest = s->last + 1;
@@ -185,7 +185,7 @@ void manifest_recount(struct manifest *m, struct tier_segment *s)
     s->erased = s->erased && (s->index == NULL || holds_erased(s));
     if (!s->erased)
         buf_free(&s->erasures);
-    review(m, s);
+    update_oldest(m, s);
 }
 
 void manifest_attach(struct manifest *m, struct tier_segment *s, struct segment_index *x)
@@ -311,7 +311,7 @@ void manifest_insert(struct manifest *m, struct tier_segment *s)
         row->msgs = row->bytes = 0;
         set_counts(m, s, row, given.msgs, given.bytes, 0);
     }
-    review(m, s);
+    update_oldest(m, s);
 }
 
 void manifest_discard(struct manifest *m, struct tier_object *o, bool urgent)
@@ -346,7 +346,7 @@ void manifest_branch(struct manifest *m, uint32_t recovery, uint64_t owner)
     m->version = m->reshaped = max_u64(m->version, (uint64_t)recovery << 32);
 }
 
-bool manifest_erase_copies(struct manifest *m, uint64_t seq)
+bool manifest_mark_erased_objects(struct manifest *m, uint64_t seq)
 {
     bool any = false;
     size_t at = manifest_position(m, seq);
@@ -433,7 +433,7 @@ static bool cut_rows(struct manifest *m, struct tier_segment *s, struct tier_row
     if (partial)
         manifest_recount(m, s);
     else if (any)
-        review(m, s);
+        update_oldest(m, s);
     return any;
 }
 
@@ -523,8 +523,8 @@ bool manifest_remove(struct manifest *m, struct tier_segment *s, uint64_t seq)
         return false;
     m->removals++;
     s->removals++;
-    fold_doubt(m, e != NULL ? s->index->subjects[e->subject].text : SLICE_EMPTY,
-               (struct store_range){seq, seq});
+    fold_note_removed_range(m, e != NULL ? s->index->subjects[e->subject].text : SLICE_EMPTY,
+                            (struct store_range){seq, seq});
     if (e != NULL && s->folded) {
         fold_remove(m, s, e);
     } else if (e != NULL) {
@@ -535,7 +535,7 @@ bool manifest_remove(struct manifest *m, struct tier_segment *s, uint64_t seq)
             recount_row(m, s, subject);
     }
     manifest_set_stale(m, s, s->index == NULL);
-    review(m, s);
+    update_oldest(m, s);
     return true;
 }
 

@@ -265,7 +265,7 @@ void manifest_branch(struct manifest *, uint32_t recovery, uint64_t owner);
 void segment_note_erase(struct tier_segment *, uint64_t seq);
 /* Marks the objects that may hold an erased message, other than its live segment. Returns whether there is
  * such an object. */
-bool manifest_erase_copies(struct manifest *, uint64_t seq);
+bool manifest_mark_erased_objects(struct manifest *, uint64_t seq);
 /* Raises the split to a sequence that no segment straddles. */
 void manifest_raise_split(struct manifest *, uint64_t split);
 

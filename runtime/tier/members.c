@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define MODERN ".3"
+#define VERSION_3_SUFFIX ".3"
 
 struct member_check {
     struct tier_job job;
@@ -43,13 +43,13 @@ static bool find_marker(struct tier_service *s, uint64_t id, const char *suffix,
 
 bool members_announce(struct tier_service *s, struct bucket_error *e)
 {
-    return atomic_load(&s->member) == 0 || (put_marker(s, MODERN, e) && put_marker(s, "", e));
+    return atomic_load(&s->member) == 0 || (put_marker(s, VERSION_3_SUFFIX, e) && put_marker(s, "", e));
 }
 
 bool members_watch(struct tier_service *s, struct bucket_error *e)
 {
     bool found;
-    return find_marker(s, atomic_load(&s->member), MODERN, &found, e) &&
+    return find_marker(s, atomic_load(&s->member), VERSION_3_SUFFIX, &found, e) &&
            (found ||
             bucket_fail(e, "this server's marker is gone, so the tier is not mounted or was emptied"));
 }
@@ -76,7 +76,7 @@ static bool find_markers(struct tier_job *job)
     const uint64_t *absent = NULL;
     for (const uint64_t *id = c->ids; id < c->ids + c->count; id++) {
         bool modern, old = false;
-        if (!find_marker(s, *id, MODERN, &modern, &job->error) ||
+        if (!find_marker(s, *id, VERSION_3_SUFFIX, &modern, &job->error) ||
             (!modern && !find_marker(s, *id, "", &old, &job->error)))
             return false;
         if (old)
@@ -98,7 +98,7 @@ static void check_done(struct tier_job *job)
     if (!t->closed && are_members(t, c->ids, c->count)) {
         t->members.share_bucket = job->ok;
         t->members.are_modern = c->are_modern;
-        tier_note(t, TIER_SHARING, job->ok ? NULL : job->error.text);
+        tier_record_outcome(t, TIER_SHARING, job->ok ? NULL : job->error.text);
     }
     free(c);
 }
@@ -117,7 +117,7 @@ void tier_members_turn(struct tier *t)
         return;
     struct member_check *c = malloc(sizeof *c + m->ids.len);
     if (c == NULL) {
-        tier_note(t, TIER_SHARING, store_rc_text(STORE_NO_MEMORY));
+        tier_record_outcome(t, TIER_SHARING, store_rc_text(STORE_NO_MEMORY));
         return;
     }
     *c = (struct member_check){{.work = find_markers, .done = check_done},

@@ -9,13 +9,13 @@
 
 #include "base/turn_work.h"
 
-#define TALLIES_KEPT (60 * NS_PER_SECOND)
-#define SETTLE_APART (100 * TIER_MS)
+#define TALLIES_KEPT      (60 * NS_PER_SECOND)
+#define RETRY_INTERVAL_NS (100 * TIER_MS)
 
 enum {
     TALLIES_MAX = 1 << 19,
     PROBES_TO_LEARN = 4,
-    FOLDED_A_CALL = 1 << 20 /* The bytes of rows that one call of tier_fold folds. */
+    FOLD_BYTES_PER_CALL = 1 << 20 /* The bytes of rows that one call of tier_fold folds. */
 };
 
 struct fingerprints {
@@ -58,7 +58,7 @@ static bool wants_fingerprints(const struct tier *t, const struct tier_segment *
 
 /* Computes the segment's fingerprints, from `pages` (all pages of the summary) or, if that is NULL, from the
  * index. */
-static void learn(struct tier *t, struct tier_segment *s, struct summary_cursor *pages)
+static void compute_fingerprints(struct tier *t, struct tier_segment *s, struct summary_cursor *pages)
 {
     struct byte_buf all = {0};
     if (!wants_fingerprints(t, s))
@@ -80,7 +80,7 @@ static void learn(struct tier *t, struct tier_segment *s, struct summary_cursor 
 
 void probe_learn(struct tier *t, struct tier_segment *s)
 {
-    learn(t, s, NULL);
+    compute_fingerprints(t, s, NULL);
 }
 
 void probe_forget(struct tier *t, struct tier_segment *s)
@@ -165,7 +165,7 @@ enum store_rc probe_subjects(struct tier *t, struct tier_segment *s, struct stor
         return rc;
     s->probes += is_literal;
     if (whole && is_literal)
-        learn(t, s, pages);
+        compute_fingerprints(t, s, pages);
     if (pages == NULL)
         return visit_index(s, f, fn, ctx);
     rc = visit_pages(t, s, pages, f, fn, ctx);
@@ -225,7 +225,8 @@ static enum store_rc tally(struct tier *t, struct tier_segment *s, struct store_
     return STORE_OK;
 }
 
-bool probe_knows(struct tier *t, struct tier_segment *s, struct store_filter f, struct tier_tally *out)
+bool probe_tally_from_memory(struct tier *t, struct tier_segment *s, struct store_filter f,
+                             struct tier_tally *out)
 {
     return tally(t, s, f, false, out) == STORE_OK;
 }
@@ -280,10 +281,10 @@ enum store_rc probe_last(struct tier *t, slice filter, struct store_range range,
 
 void tier_fold(struct tier *t)
 {
-    TURN_EXEMPT(); /* The size of one segment and FOLDED_A_CALL bound the work. */
+    TURN_EXEMPT(); /* The size of one segment and FOLD_BYTES_PER_CALL bound the work. */
     struct tier_segment *s = NULL;
     enum store_rc rc = STORE_OK;
-    for (size_t size = 0; rc == STORE_OK && size < FOLDED_A_CALL;
+    for (size_t size = 0; rc == STORE_OK && size < FOLD_BYTES_PER_CALL;
          size += rc == STORE_OK ? s->rows_size + t->manifest.count : 0) {
         rc = fold_next(&t->manifest, atomic_load(&t->service->subject_bytes), &s);
         if (rc == STORE_OK)
@@ -291,12 +292,12 @@ void tier_fold(struct tier *t)
     }
     if (rc == STORE_AGAIN)
         (void)tier_want_index(t, s);
-    t->fold_at = rc == STORE_EOF ? TIER_NEVER : t->view.now + (rc == STORE_OK ? TIER_MS : SETTLE_APART);
+    t->fold_at = rc == STORE_EOF ? TIER_NEVER : t->view.now + (rc == STORE_OK ? TIER_MS : RETRY_INTERVAL_NS);
 }
 
 /* Finds the exact last message of the subjects whose ends are unsure, as after the delete of a subject's last
  * message. */
-static void settle_ends(struct tier *t)
+static void resolve_unsure_ends(struct tier *t)
 {
     struct manifest *m = &t->manifest;
     struct tier_ends *unsure[64];
@@ -310,11 +311,11 @@ static void settle_ends(struct tier *t)
     for (size_t i = 0; i < count && probe_last(t, unsure[i]->item.key, (struct store_range){1, UINT64_MAX},
                                                true, &last) == STORE_OK;
          i++) {
-        fold_settle(m, unsure[i], last);
+        fold_set_exact_last(m, unsure[i], last);
         tier_drop_merged(t);
     }
-    t->settle_at = t->view.now + SETTLE_APART;
-    tier_turn_in(t, SETTLE_APART);
+    t->settle_at = t->view.now + RETRY_INTERVAL_NS;
+    tier_turn_in(t, RETRY_INTERVAL_NS);
 }
 
 static bool keep_used(void *ctx, struct table_link *link)
@@ -335,7 +336,7 @@ void probe_turn(struct tier *t)
         (void)tier_is_time(t, t->fold_at);
     }
     if (t->manifest.folding.has_unsure && t->settings.on && tier_is_time(t, t->settle_at))
-        settle_ends(t);
+        resolve_unsure_ends(t);
     if (t->manifest.stale_count == 0 && t->cuts_reviewed != t->manifest.reshaped) {
         t->cuts_reviewed = t->manifest.reshaped;
         fold_retire_cuts(&t->manifest);

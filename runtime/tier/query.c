@@ -37,7 +37,7 @@ void tier_state(struct store *s, struct store_state *st)
     store_state(t->local, st);
     if (m->uploaded > 0 && st->last == m->uploaded)
         st->last_ts = m->uploaded_ts; /* This disk may never have had the message. */
-    uint64_t lacking_bytes, lacking = tier_lacking(t, &lacking_bytes);
+    uint64_t lacking_bytes, lacking = tier_count_missing_locally(t, &lacking_bytes);
     if (m->remote_msgs == 0 && lacking == 0)
         return;
     if (!t->shared_known && local_index(t) != NULL) {
@@ -236,7 +236,7 @@ enum store_rc tier_last_of(struct tier *t, slice filter, bool may_wait, uint64_t
     if (rc == STORE_OK && (!is_literal || !fold_tracks(m, filter) || add_ends(m, filter, &st)))
         rc = probe_last(t, filter, (struct store_range){in_rows + 1, m->split}, may_wait, &st.last);
     *last = max_u64(in_rows, st.last);
-    return rc == STORE_AGAIN && tier_store_is_away(tier_store(t)) ? STORE_UNAVAILABLE : rc;
+    return rc == STORE_AGAIN && tier_store_is_unavailable(tier_store(t)) ? STORE_UNAVAILABLE : rc;
 }
 
 /* ---- the index of all subjects. Of folded segments it has only the ends, and no counts. ---- */

@@ -79,8 +79,8 @@ static enum store_rc enter_folded(struct tier *t, struct tier_segment *s, struct
 
 /* Narrows the range to the segment's part and gets the index. Returns STORE_EOF if the rows rule out a match.
  */
-static enum store_rc enter(struct tier *t, struct tier_segment *s, struct store_filter f,
-                           struct store_range *range)
+static enum store_rc enter_segment(struct tier *t, struct tier_segment *s, struct store_filter f,
+                                   struct store_range *range)
 {
     const struct tier_row *row = NULL;
     bool literal = is_literal(f);
@@ -110,7 +110,7 @@ enum store_rc tier_find_first(struct tier *t, struct store_filter f, struct stor
          i++) {
         struct tier_segment *s = m->segments[i];
         struct store_range part = range;
-        enum store_rc rc = enter(t, s, f, &part);
+        enum store_rc rc = enter_segment(t, s, f, &part);
         passed |= rc == STORE_EOF;
         if (rc == STORE_EOF)
             continue;
@@ -137,7 +137,7 @@ enum store_rc tier_find_last(struct tier *t, struct store_filter f, struct store
     for (i += i<m->count; i--> 0 && m->segments[i]->last >= range.first;) {
         struct tier_segment *s = m->segments[i];
         struct store_range part = range;
-        enum store_rc rc = enter(t, s, f, &part);
+        enum store_rc rc = enter_segment(t, s, f, &part);
         passed |= rc == STORE_EOF;
         if (rc == STORE_EOF)
             continue;

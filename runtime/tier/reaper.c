@@ -135,7 +135,7 @@ enum store_rc reaper_note_intake(struct tier_service *s, const struct manifest *
 
 /* Appends the stream's keys and claim to a note. The checkpoint comes first, so that no recovery uses a
  * stream whose segments are being deleted. */
-static void describe(const struct manifest *m, bool is_alone, struct byte_buf *note)
+static void describe_stream(const struct manifest *m, bool is_alone, struct byte_buf *note)
 {
     struct tier_claim claim = claim_of(m);
     put_key(note, m, m->checkpoint);
@@ -164,7 +164,7 @@ static void describe(const struct manifest *m, bool is_alone, struct byte_buf *n
     buf_free(&claim.own);
 }
 
-static void condemn_stream(struct tier_service *s, struct tier *open, const char *dir)
+static void write_deletion_note(struct tier_service *s, struct tier *open, const char *dir)
 {
     struct manifest stored = {0};
     struct byte_buf texts = {0};
@@ -180,7 +180,7 @@ static void condemn_stream(struct tier_service *s, struct tier *open, const char
         log_inf(s->log, "JetStream tier keeps the objects under %s that a deleted stream did not own",
                 m->prefix);
     if (rc == STORE_OK && m->version > 0 && writes) {
-        describe(m, open != NULL && !open->view.replicated, &texts);
+        describe_stream(m, open != NULL && !open->view.replicated, &texts);
         if (open != NULL && open->unopposed_at != 0 && open->unopposed_at <= env_mono_ns(s->env))
             put_number(&texts, TAG_UNOPPOSED, 0);
         rc = write_note(s, m, dir, &texts);
@@ -192,23 +192,24 @@ static void condemn_stream(struct tier_service *s, struct tier *open, const char
     manifest_free(&stored);
 }
 
-void tier_service_condemn(struct tier_service *s, struct tier *open, const char *dir, bool is_account)
+void tier_service_schedule_deletion(struct tier_service *s, struct tier *open, const char *dir,
+                                    bool is_account)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     char streams[DISK_PATH_MAX], path[DISK_PATH_MAX];
     struct files_list l;
     if (!is_account) {
-        condemn_stream(s, open, dir);
+        write_deletion_note(s, open, dir);
     } else if (files_path(streams, dir, "streams") && files_list_dir(s->env->disk, streams, &l) == STORE_OK) {
         for (size_t i = 0; i < l.count; i++) {
             if (l.is_dir[i] && files_path(path, streams, l.names[i]))
-                condemn_stream(s, NULL, path);
+                write_deletion_note(s, NULL, path);
         }
         files_free_list(&l);
     }
 }
 
-enum store_rc reaper_pardon(struct tier_service *s, const struct manifest *m)
+enum store_rc reaper_withdraw_note(struct tier_service *s, const struct manifest *m)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     int rc = m->version > 0 && note_path(s, m, dir, path) ? disk_unlink(s->env->disk, path) : -ENOENT;
@@ -304,12 +305,12 @@ static enum claim_verdict prove(struct reaping *r)
 }
 
 /* Puts a marker. A full bucket is no failure, because it needs the deletion more than the marker. */
-static bool mark(struct reaping *r, const char *key)
+static bool put_bucket_marker(struct reaping *r, const char *key)
 {
     return service_put(r->service, key, SLICE_LIT("midge\n"), &r->error) || r->error.full;
 }
 
-static bool unmark(struct reaping *r, const char *key)
+static bool remove_bucket_marker(struct reaping *r, const char *key)
 {
     return service_remove(r->service, key, &r->error);
 }
@@ -320,17 +321,17 @@ static bool mark_as_unsure(struct reaping *r, const char *deleted, const char *u
 {
     bool found;
     return service_find(r->service, deleted, &found, &r->error) &&
-           (found || (mark(r, unsure) && mark(r, deleted)));
+           (found || (put_bucket_marker(r, unsure) && put_bucket_marker(r, deleted)));
 }
 
 static bool mark_as_sure(struct reaping *r, const char *deleted, const char *unsure)
 {
-    return mark(r, deleted) && unmark(r, unsure);
+    return put_bucket_marker(r, deleted) && remove_bucket_marker(r, unsure);
 }
 
 static bool unmark_both(struct reaping *r, const char *deleted, const char *unsure)
 {
-    return unmark(r, deleted) && unmark(r, unsure);
+    return remove_bucket_marker(r, deleted) && remove_bucket_marker(r, unsure);
 }
 
 /* Visits the deletion markers of the recorded checkpoint and of each one that was announced after it. Any of
@@ -373,7 +374,7 @@ static bool delete_all(struct reaping *r)
     char key[BUCKET_KEY_MAX];
     claim_key(&r->claim, CLAIM_DELETING, key);
     if (r->stage != '-' && !r->has[TAG_PROVEN]) {
-        if (r->has[TAG_SHARED] && r->claim.tip.version != 0 && !mark(r, key))
+        if (r->has[TAG_SHARED] && r->claim.tip.version != 0 && !put_bucket_marker(r, key))
             return false;
         put_number(&r->bytes, TAG_PROVEN, 0); /* run_note has made room, so the texts stay in place. */
         enum store_rc rc = files_write(r->service->env->disk, r->path, buf_view(&r->bytes), r->notes);
@@ -382,7 +383,7 @@ static bool delete_all(struct reaping *r)
     }
     return remove_keys(r, false) &&
            claim_remove(r->service, r->claim.prefix, tier_root(r->claim.owner), &r->error) &&
-           each_marker(r, unmark_both) && (r->stage != '-' || unmark(r, key));
+           each_marker(r, unmark_both) && (r->stage != '-' || remove_bucket_marker(r, key));
 }
 
 /* This function and the following ones return how long to wait until the note's next pass. */
@@ -391,7 +392,7 @@ static int64_t drop_note(const struct reaping *r)
     return disk_unlink(r->service->env->disk, r->path) == 0 ? TIER_NEVER : RETRY_LONG;
 }
 
-static int64_t advance(const struct reaping *r, char stage, int64_t time, const char *suffix)
+static int64_t rename_to_stage(const struct reaping *r, char stage, int64_t time, const char *suffix)
 {
     char next[DISK_PATH_MAX + 48];
     snprintf(next, sizeof next, "%s/%.*s%c%" PRId64 "%s", r->notes, TIER_ID_LEN, r->name, stage, time,
@@ -413,23 +414,24 @@ static bool awaits_objections(const struct reaping *r)
 }
 
 /* Takes the next step of a note whose claim holds. Returns a negative number if a request fails. */
-static int64_t proceed(struct reaping *r, int64_t grace)
+static int64_t take_next_deletion_step(struct reaping *r, int64_t grace)
 {
     bool is_new = is_unmarked(r);
     if (is_new && !r->has[TAG_INTAKE] && !r->has[TAG_UNOPPOSED] && !r->has[TAG_PROVEN] && !r->has_begun)
-        return each_marker(r, mark_as_unsure) ? advance(r, '+', env_wall_ns(r->service->env), "~") : -1;
+        return each_marker(r, mark_as_unsure) ? rename_to_stage(r, '+', env_wall_ns(r->service->env), "~")
+                                              : -1;
     if (r->has[TAG_BORROWED] && !claim_yield(r->service, &r->claim, &r->error))
         return -1;
     if ((is_new || awaits_objections(r)) && grace > 0 && !r->has[TAG_INTAKE])
         return each_marker(r, mark_as_sure) && remove_keys(r, true)
-                   ? advance(r, '+', is_new ? r->wall : r->time, "")
+                   ? rename_to_stage(r, '+', is_new ? r->wall : r->time, "")
                    : -1;
     if (!delete_all(r))
         return -1;
-    return r->stage == '-' ? drop_note(r) : advance(r, '-', r->wall + BUCKET_LATE_NS, "");
+    return r->stage == '-' ? drop_note(r) : rename_to_stage(r, '-', r->wall + BUCKET_LATE_NS, "");
 }
 
-static int64_t carry_out(struct reaping *r, int64_t grace)
+static int64_t execute_note(struct reaping *r, int64_t grace)
 {
     struct tier_service *s = r->service;
     if (r->has[TAG_LOCATION] && place_compare(&s->place, r->volume, r->location) == PLACE_FOREIGN) {
@@ -442,7 +444,7 @@ static int64_t carry_out(struct reaping *r, int64_t grace)
     if ((r->has[TAG_INTAKE] && atomic_load(&s->intakes) > 0) || !is_gone(s, r->dir, r->claim.prefix))
         return r->stage == '+' ? drop_note(r) : RETRY;
     enum claim_verdict v = prove(r);
-    int64_t pause = v == CLAIM_HOLDS ? proceed(r, grace) : -1;
+    int64_t pause = v == CLAIM_HOLDS ? take_next_deletion_step(r, grace) : -1;
     if (pause >= 0)
         return pause;
     bool is_new = r->stage == '\0';
@@ -455,7 +457,7 @@ static int64_t carry_out(struct reaping *r, int64_t grace)
                                    : r->error.text);
     if (ends || v != CLAIM_MISSING)
         return ends ? drop_note(r) : RETRY_LONG;
-    return is_new                               ? advance(r, '+', r->wall, "_")
+    return is_new                               ? rename_to_stage(r, '+', r->wall, "_")
            : r->wall - r->time > BUCKET_LATE_NS ? BUCKET_LATE_NS
                                                 : RETRY_LONG;
 }
@@ -476,7 +478,7 @@ static int64_t run_note(struct tier_service *s, const char *dir, const char *nam
         buf_room(&r.bytes, TIER_ID_LEN + 2) == NULL)
         pause = RETRY_LONG;
     else
-        pause = parse(&r) ? carry_out(&r, grace) : drop_note(&r);
+        pause = parse(&r) ? execute_note(&r, grace) : drop_note(&r);
     buf_free(&r.bytes);
     buf_free(&r.claim.own);
     return pause;

@@ -24,7 +24,7 @@ static bool drop_open_batch(struct manifest *m)
         const struct store_range open = {max_u64(first, s->first), s->last};
         if (!segment_add_dead(s, open))
             return false;
-        fold_doubt(m, SLICE_EMPTY, open);
+        fold_note_removed_range(m, SLICE_EMPTY, open);
         manifest_recount(m, s);
     }
     m->open_batch = 0;
@@ -33,7 +33,7 @@ static bool drop_open_batch(struct manifest *m)
 
 /* Turns the checkpoint's manifest into that of the recovered stream, and encodes it in a->fields. The
  * checkpoint was encoded before its own upload was announced, so its name is filled in here. */
-static bool continue_after(struct adoption *a, struct checkpoint *c)
+static bool build_adopted_manifest(struct adoption *a, struct checkpoint *c)
 {
     struct manifest *m = &c->manifest;
     struct tier_segment *s;
@@ -84,8 +84,9 @@ static bool fetch_checkpoint(struct tier_job *job)
     else if (!found && job->error.absent)
         bucket_fail(&job->error, "%s: " TIER_ABSENT_TEXT, key);
     a->claim.recoveries = c.manifest.recoveries;
-    bool ok = rc == STORE_OK && (a->read_only || claim_seize(t->service, &a->claim, &job->error)) &&
-              (continue_after(a, &c) || bucket_fail(&job->error, "%s", store_rc_text(STORE_NO_MEMORY)));
+    bool ok =
+        rc == STORE_OK && (a->read_only || claim_seize(t->service, &a->claim, &job->error)) &&
+        (build_adopted_manifest(a, &c) || bucket_fail(&job->error, "%s", store_rc_text(STORE_NO_MEMORY)));
     checkpoint_free(&c);
     buf_free(&object);
     return ok;
@@ -97,7 +98,7 @@ static void checkpoint_fetched(struct tier_job *job)
     struct tier *t = job->tier;
     t->adopting = false;
     if (t->view.leads) {
-        tier_note(t, TIER_READING, job->ok ? NULL : job->error.text);
+        tier_record_outcome(t, TIER_READING, job->ok ? NULL : job->error.text);
         t->options.hooks.ready(t->options.hooks.ctx);
     }
     if (t->view.leads && job->ok && tier_is_recovering(t)) {
@@ -115,7 +116,7 @@ void tier_adopt_step(struct tier *t)
         return;
     struct adoption *a = malloc(sizeof *a);
     if (a == NULL) {
-        tier_note(t, TIER_READING, store_rc_text(STORE_NO_MEMORY));
+        tier_record_outcome(t, TIER_READING, store_rc_text(STORE_NO_MEMORY));
         return;
     }
     *a = (struct adoption){{.work = fetch_checkpoint, .done = checkpoint_fetched},
@@ -209,7 +210,7 @@ static bool has_room(struct tier *t)
         return false;
     if (fits_disk(t))
         return true;
-    tier_note(t, TIER_SAVING, TIER_NO_ROOM_TEXT);
+    tier_record_outcome(t, TIER_SAVING, TIER_NO_ROOM_TEXT);
     return false;
 }
 
@@ -223,7 +224,7 @@ static void recall_some(struct tier *t)
         *r = (struct recall){.evicted = m->evicted, .from = m->evicted + 1};
     enum store_rc rc = r != NULL ? gather(t, r) : STORE_NO_MEMORY;
     if (rc != STORE_OK && rc != STORE_AGAIN)
-        tier_note(t, TIER_SAVING, store_rc_text(rc));
+        tier_record_outcome(t, TIER_SAVING, store_rc_text(rc));
     if (rc != STORE_OK)
         return;
     struct byte_buf record = tier_record_begin(m, TIER_RECALL);

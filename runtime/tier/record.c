@@ -55,7 +55,7 @@ static enum store_rc apply_delete(struct manifest *m, struct byte_reader *r)
     bool erase = take_u8(r) != 0;
     struct tier_segment *s = manifest_find(m, seq);
     if (!r->bad && erase)
-        (void)manifest_erase_copies(m, seq);
+        (void)manifest_mark_erased_objects(m, seq);
     if (r->bad || s == NULL)
         return r->bad ? STORE_BAD_STATE : STORE_OK;
     if (erase)
@@ -279,7 +279,7 @@ static enum store_rc apply_drop(struct manifest *m, struct byte_reader *r)
         const struct tier_segment *s = m->segments[i];
         m->removals += s->msgs > 0;
         if (s->msgs > 0) /* The segment is stale, or its object is lost. */
-            fold_doubt(m, SLICE_EMPTY, (struct store_range){s->first, s->last});
+            fold_note_removed_range(m, SLICE_EMPTY, (struct store_range){s->first, s->last});
     }
     manifest_drop(m, from, from + count);
     return STORE_OK;
@@ -367,7 +367,7 @@ static enum store_rc apply_close(struct manifest *m, struct byte_reader *r)
 static void end_at(struct manifest *m, uint64_t last)
 {
     manifest_drop(m, manifest_position(m, last + 1), m->count);
-    fold_doubt(m, SLICE_EMPTY, (struct store_range){last + 1, STORE_SEQUENCE_MAX});
+    fold_note_removed_range(m, SLICE_EMPTY, (struct store_range){last + 1, STORE_SEQUENCE_MAX});
     m->uploaded = m->confirmed = m->evicted = last;
     m->open_batch = 0;
     m->removals++;

@@ -182,7 +182,7 @@ static void give_up_batch(struct tier_saving *v)
 static void finish_batch(struct tier *t, const struct save_batch *b)
 {
     struct tier_saving *v = &t->saving;
-    tier_note(t, TIER_SAVING, b->job.ok ? NULL : b->job.error.text);
+    tier_record_outcome(t, TIER_SAVING, b->job.ok ? NULL : b->job.error.text);
     if (!b->job.ok) {
         give_up_batch(v);
         return;
@@ -215,7 +215,7 @@ void tier_save_turn(struct tier *t)
         tier_is_time(t, t->troubles[TIER_SAVING].backoff.retry_at)) {
         struct save_batch *b = malloc(sizeof *b);
         if (b == NULL) {
-            tier_note(t, TIER_SAVING, store_rc_text(STORE_NO_MEMORY));
+            tier_record_outcome(t, TIER_SAVING, store_rc_text(STORE_NO_MEMORY));
             return;
         }
         fill_batch(t, b);
@@ -242,7 +242,7 @@ void tier_save_cancel(struct tier *t)
         batch_done(&b->job);
 }
 
-void tier_save_settled(struct tier *t)
+void tier_mark_all_saved(struct tier *t)
 {
     struct tier_saving *v = &t->saving;
     assert(v->batch == NULL);

@@ -10,7 +10,7 @@
 #define WATCH_AGAIN (20 * NS_PER_SECOND)
 /* How long the bucket counts as full after a refused put. It is longer than the pause between two attempts of
  * an upload. */
-#define FULL_FOR (15 * NS_PER_SECOND)
+#define FULL_TIMEOUT_NS (15 * NS_PER_SECOND)
 
 enum {
     MEMORY_BYTES = 96 << 20,
@@ -133,7 +133,7 @@ static bool end_write(struct tier_service *s, struct shared_bucket *b, bool ok, 
     if (!ok && e->full) {
         if (!service_is_full(s))
             log_wrn(s->log, "JetStream tier is full, and deletes removed data without its grace period");
-        atomic_store(&s->full_until, env_mono_ns(s->env) + FULL_FOR);
+        atomic_store(&s->full_until, env_mono_ns(s->env) + FULL_TIMEOUT_NS);
     }
     return end_request(s, b, ok, sent, 0);
 }
@@ -413,7 +413,7 @@ bool tier_service_is_unusable(struct tier_service *s)
     return atomic_load(&s->is_unusable);
 }
 
-bool tier_service_has_escorts(struct tier_service *s)
+bool tier_service_has_waiting_followers(struct tier_service *s)
 {
     return atomic_load(&s->escorts) > 0;
 }

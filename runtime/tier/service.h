@@ -41,7 +41,7 @@ int64_t tier_service_cached(struct tier_service *);
 /* Changes the number of flushes (tier_flush) that a stop waits for, and returns it. */
 int tier_service_count_flush(struct tier_service *, int change);
 /* Returns whether a follower still waits for the flush of a leader that may be stopping too. */
-bool tier_service_has_escorts(struct tier_service *);
+bool tier_service_has_waiting_followers(struct tier_service *);
 /* Makes all requests fail, so that their jobs do not delay a shutdown. */
 void tier_service_stop(struct tier_service *);
 /* NULL is allowed. */
@@ -51,7 +51,8 @@ void tier_service_free(struct tier_service *);
  * deleted stream's directory is removed, but not when a replica moves. `open` is the stream's tier, on its
  * thread, or NULL. If `dir` is that of an account, the call covers all its streams. It blocks, and logs a
  * failure. */
-void tier_service_condemn(struct tier_service *, struct tier *open, const char *dir, bool is_account);
+void tier_service_schedule_deletion(struct tier_service *, struct tier *open, const char *dir,
+                                    bool is_account);
 
 struct tier_service_stats {
     bool configured;

@@ -117,6 +117,6 @@ int64_t reaper_run(struct tier_service *);
  * while `intakes` is above 0. */
 enum store_rc reaper_note_intake(struct tier_service *, const struct manifest *, const char *dir);
 /* Removes the deletion note of a stream that was not deleted after all. It blocks. */
-enum store_rc reaper_pardon(struct tier_service *, const struct manifest *);
+enum store_rc reaper_withdraw_note(struct tier_service *, const struct manifest *);
 
 #endif

@@ -3,9 +3,9 @@
  * look only for the two markers of a clone. The commands take-over and skip are carried out here too. */
 #include "tier/tier_private.h"
 
-#define AUDIT_PAUSE       (100 * TIER_MS) /* The delay of the next audit after a refusal. */
-#define FULL_AUDIT_LATEST (3600 * NS_PER_SECOND)
-#define KEEPS_ALL         "keeps all objects in its tier, because " CLAIM_DISPUTE_TEXT
+#define AUDIT_PAUSE           (100 * TIER_MS) /* The delay of the next audit after a refusal. */
+#define FULL_AUDIT_LATEST     (3600 * NS_PER_SECOND)
+#define DISPUTED_PROBLEM_TEXT "keeps all objects in its tier, because " CLAIM_DISPUTE_TEXT
 
 struct audit {
     struct tier_job job;
@@ -40,7 +40,7 @@ const char *tier_standing_problem(const struct tier *t)
                "run `midge tier take-over` for the right one";
     if (!tier_is_writer(t))
         return "has a read-only tier, because its files are a copy from another store; " CLAIM_REMEDY;
-    return t->leading.is_disputed ? KEEPS_ALL : NULL;
+    return t->leading.is_disputed ? DISPUTED_PROBLEM_TEXT : NULL;
 }
 
 struct tier_claim tier_claim(const struct tier *t)
@@ -50,7 +50,7 @@ struct tier_claim tier_claim(const struct tier *t)
     return claim;
 }
 
-bool tier_heed(struct tier *t, enum claim_verdict verdict)
+bool tier_handle_refused_claim(struct tier *t, enum claim_verdict verdict)
 {
     bool refused = verdict > CLAIM_HOLDS;
     if (refused) {
@@ -85,11 +85,11 @@ uint64_t tier_owner_token(const struct tier *t)
 
 /* ---- jobs ---- */
 
-static void start(struct tier *t, struct tier_job job, const struct tier_segment *s)
+static void start_audit_job(struct tier *t, struct tier_job job, const struct tier_segment *s)
 {
     struct audit *a = malloc(sizeof *a);
     if (a == NULL) {
-        tier_note(t, TIER_CLAIMING, store_rc_text(STORE_NO_MEMORY));
+        tier_record_outcome(t, TIER_CLAIMING, store_rc_text(STORE_NO_MEMORY));
         return;
     }
     *a = (struct audit){job, tier_claim(t), t->manifest.version, t->manifest.checkpoint,
@@ -108,7 +108,7 @@ static void start(struct tier *t, struct tier_job job, const struct tier_segment
 }
 
 /* Frees the job, and returns a copy of its audit without claim.own. */
-static struct audit finish(struct tier_job *job)
+static struct audit finish_audit_job(struct tier_job *job)
 {
     struct audit a = *(struct audit *)job;
     job->tier->auditing = false;
@@ -117,7 +117,7 @@ static struct audit finish(struct tier_job *job)
     return a;
 }
 
-static bool prove(struct tier_job *job)
+static bool run_audit(struct tier_job *job)
 {
     struct audit *a = (struct audit *)job;
     struct tier_service *s = job->tier->service;
@@ -146,13 +146,13 @@ static void take_full_audit(struct tier *t, const struct audit *a)
     if (a->claim.owner != t->manifest.owner)
         return;
     if (a->is_disputed && !l->is_disputed)
-        tier_log(t, 2, KEEPS_ALL);
+        tier_log(t, 2, DISPUTED_PROBLEM_TEXT);
     l->is_disputed = a->is_disputed;
 }
 
-static void proved(struct tier_job *job)
+static void on_audit_done(struct tier_job *job)
 {
-    const struct audit a = finish(job);
+    const struct audit a = finish_audit_job(job);
     struct tier *t = a.job.tier;
     struct tier_leading *l = &t->leading;
     bool outdated = !tier_object_eq(a.checkpoint, t->manifest.checkpoint) ||
@@ -171,23 +171,23 @@ static void proved(struct tier_job *job)
     l->revives |= a.is_marked;
     if (a.job.ok && !a.is_brief)
         take_full_audit(t, &a);
-    tier_note(t, TIER_CLAIMING, a.job.ok ? NULL : a.job.error.text);
+    tier_record_outcome(t, TIER_CLAIMING, a.job.ok ? NULL : a.job.error.text);
     if (a.job.ok)
         l->audit_at = t->view.now + CLAIM_WATCH_NS;
     else if (l->refused)
         upload_abandon(t);
 }
 
-static bool dispute(struct tier_job *job)
+static bool put_dispute_marker(struct tier_job *job)
 {
     char key[BUCKET_KEY_MAX];
     claim_key(&((struct audit *)job)->claim, CLAIM_DISPUTED, key);
     return service_put(job->tier->service, key, SLICE_LIT("midge\n"), &job->error);
 }
 
-static void disputed(struct tier_job *job)
+static void on_dispute_put(struct tier_job *job)
 {
-    const struct audit a = finish(job);
+    const struct audit a = finish_audit_job(job);
     struct tier *t = a.job.tier;
     if (!t->view.leads)
         return;
@@ -195,7 +195,7 @@ static void disputed(struct tier_job *job)
     if (a.job.ok)
         t->troubles[TIER_CLAIMING].backoff = (struct backoff){0};
     else
-        tier_note(t, TIER_CLAIMING, a.job.error.text);
+        tier_record_outcome(t, TIER_CLAIMING, a.job.error.text);
 }
 
 /* Returns true if the bucket has shown that the segment or its index is lost. A bucket without the checkpoint
@@ -217,9 +217,9 @@ static bool is_lost(struct tier_job *job)
     return lost;
 }
 
-static void found_lost(struct tier_job *job)
+static void on_loss_checked(struct tier_job *job)
 {
-    const struct audit a = finish(job);
+    const struct audit a = finish_audit_job(job);
     struct tier *t = a.job.tier;
     const struct tier_segment *s = t->view.leads ? manifest_find(&t->manifest, t->settings.skip) : NULL;
     if (s == NULL || !tier_object_eq(s->object, a.segment))
@@ -237,12 +237,12 @@ static bool seize(struct tier_job *job)
     return claim_seize(job->tier->service, &((struct audit *)job)->claim, &job->error);
 }
 
-static void seized(struct tier_job *job)
+static void on_claim_seized(struct tier_job *job)
 {
-    const struct audit a = finish(job);
+    const struct audit a = finish_audit_job(job);
     struct tier *t = a.job.tier;
     if (t->view.leads)
-        tier_note(t, TIER_CLAIMING, a.job.ok ? NULL : a.job.error.text);
+        tier_record_outcome(t, TIER_CLAIMING, a.job.ok ? NULL : a.job.error.text);
     if (!t->view.leads || !a.job.ok || a.version != t->manifest.version || t->saving.rolled_back)
         return;
     struct byte_buf record = tier_record_begin(&t->manifest, TIER_BRANCH);
@@ -283,7 +283,7 @@ static void skip_lost(struct tier *t, const struct tier_segment *s)
     if (!tier_may_propose(t))
         return;
     if (!tier_object_eq(s->object, t->leading.lost)) {
-        start(t, (struct tier_job){.work = is_lost, .done = found_lost}, s);
+        start_audit_job(t, (struct tier_job){.work = is_lost, .done = on_loss_checked}, s);
         return;
     }
     tier_log(t, 2, "gives up the sequences %llu to %llu, whose object is lost", (unsigned long long)s->first,
@@ -318,7 +318,7 @@ static bool may_take_over(struct tier *t)
                 "the take-over is refused, because segments are missing between the sequences %llu and %llu; "
                 "correct the url, recover a newer checkpoint, or first purge them",
                 (unsigned long long)lost.first, (unsigned long long)lost.last);
-    tier_note(t, TIER_CLAIMING, e.text);
+    tier_record_outcome(t, TIER_CLAIMING, e.text);
     return false;
 }
 
@@ -333,7 +333,7 @@ bool tier_standing_step(struct tier *t)
     if (t->settings.seize == m->recoveries + 1) {
         upload_abandon(t);
         if (is_free && tier_may_propose(t) && may_take_over(t))
-            start(t, (struct tier_job){.work = seize, .done = seized}, NULL);
+            start_audit_job(t, (struct tier_job){.work = seize, .done = on_claim_seized}, NULL);
         return false;
     }
     propose_standing(t);
@@ -341,9 +341,9 @@ bool tier_standing_step(struct tier *t)
     if (skipped != NULL)
         skip_lost(t, skipped);
     else if (is_free && m->standing == TIER_DISPUTED && tier_is_time(t, l->audit_at))
-        start(t, (struct tier_job){.work = dispute, .done = disputed}, NULL);
+        start_audit_job(t, (struct tier_job){.work = put_dispute_marker, .done = on_dispute_put}, NULL);
     else if (is_free && tier_is_writer(t) && tier_is_time(t, l->audit_at))
-        start(t, (struct tier_job){.work = prove, .done = proved}, NULL);
+        start_audit_job(t, (struct tier_job){.work = run_audit, .done = on_audit_done}, NULL);
     if (!tier_is_writer(t))
         upload_abandon(t);
     if (atomic_load(&t->service->read_only)) /* A reload may end the read-only mode. */

@@ -87,7 +87,7 @@ static enum store_rc take_frame(const struct store_keys *keys, slice *in, struct
     return rc;
 }
 
-static enum store_rc as_damage(enum store_rc rc)
+static enum store_rc map_to_corrupt(enum store_rc rc)
 {
     return rc == STORE_EOF || rc == STORE_BAD_STATE || rc == STORE_OLD_UPDATE ? STORE_CORRUPT : rc;
 }
@@ -128,14 +128,14 @@ enum store_rc tier_file_decode(const struct store_keys *keys, slice bytes, struc
 {
     struct byte_buf plain = {0};
     bool foreign = false;
-    enum store_rc rc = as_damage(take_frame(keys, &bytes, &plain, &foreign));
+    enum store_rc rc = map_to_corrupt(take_frame(keys, &bytes, &plain, &foreign));
     *outdated = foreign || bytes.len > 0;
     if (rc == STORE_OK)
         rc = manifest_decode(m, buf_view(&plain));
     while (rc == STORE_OK && (rc = take_frame(keys, &bytes, &plain, &foreign)) == STORE_OK)
         rc = replay(m, buf_view(&plain));
     buf_free(&plain);
-    return rc == STORE_EOF && is_torn_end(bytes) ? STORE_OK : as_damage(rc);
+    return rc == STORE_EOF && is_torn_end(bytes) ? STORE_OK : map_to_corrupt(rc);
 }
 
 enum store_rc tier_file_find(struct disk *disk, const char *dir, const char *name)
@@ -187,14 +187,14 @@ enum store_rc checkpoint_decode(const struct store_keys *keys, slice object, str
     bool foreign;
     enum store_rc rc = take_frame(keys, &object, &c->bytes, &foreign);
     if (rc != STORE_OK)
-        return as_damage(rc);
+        return map_to_corrupt(rc);
     struct byte_reader r = byte_reader_of(buf_view(&c->bytes));
     c->account = take_counted(&r);
     c->stream = take_counted(&r);
     c->config = take_counted(&r);
     c->time = take_sv(&r);
     c->facts = tier_record_facts(&r);
-    return as_damage(manifest_decode(&c->manifest, take_bytes(&r, reader_left(&r))));
+    return map_to_corrupt(manifest_decode(&c->manifest, take_bytes(&r, reader_left(&r))));
 }
 
 void checkpoint_free(struct checkpoint *c)

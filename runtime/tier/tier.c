@@ -5,10 +5,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define RETRY_FIRST (100 * TIER_MS)
-#define SLOT_AGAIN  (50 * TIER_MS)
+#define RETRY_FIRST   (100 * TIER_MS)
+#define SLOT_RETRY_NS (50 * TIER_MS)
 /* The interval at which a waiting recall is checked, because no event signals free disk space. */
-#define ROOM_AGAIN (3 * NS_PER_SECOND)
+#define RECALL_RETRY_NS (3 * NS_PER_SECOND)
 /* How far uploads may lag beyond the upload interval before the status shows an error. */
 #define LAG_TOLERATED (60 * NS_PER_SECOND)
 
@@ -83,7 +83,7 @@ static void submit_queued(struct tier *t)
         fails |= t->troubles[i].backoff.failures > 0;
     for (struct tier_job *job; (job = t->queued) != NULL;) {
         if ((fails && ledger_used(slots) >= ledger_limit(slots) / 2) || !ledger_reserve(slots, 1)) {
-            tier_turn_in(t, SLOT_AGAIN);
+            tier_turn_in(t, SLOT_RETRY_NS);
             return;
         }
         t->queued = job->next;
@@ -118,7 +118,7 @@ void backoff_fail(struct tier *t, struct backoff *b)
     (void)tier_is_time(t, b->retry_at);
 }
 
-void tier_note(struct tier *t, enum tier_activity activity, const char *error)
+void tier_record_outcome(struct tier *t, enum tier_activity activity, const char *error)
 {
     static const char *const verbs[TIER_ACTIVITIES] = {"write to its tier",
                                                        "upload to its tier",
@@ -223,9 +223,9 @@ static void on_folded_removed(void *ctx, slice subject, uint64_t seq, uint32_t s
         report(t, -1, -(int64_t)size, seq, subject);
 }
 
-static bool knows(void *ctx, struct tier_segment *s, slice filter, struct tier_tally *out)
+static bool lookup_known_tally(void *ctx, struct tier_segment *s, slice filter, struct tier_tally *out)
 {
-    return probe_knows(ctx, s, (struct store_filter){.subjects = &filter, .count = 1}, out);
+    return probe_tally_from_memory(ctx, s, (struct store_filter){.subjects = &filter, .count = 1}, out);
 }
 
 static void on_dropped(void *ctx, struct tier_segment *s)
@@ -240,7 +240,7 @@ static void on_dropped(void *ctx, struct tier_segment *s)
 void tier_observe(struct tier *t)
 {
     t->manifest.observer =
-        (struct manifest_observer){t, on_remote_changed, on_dropped, on_folded_removed, knows};
+        (struct manifest_observer){t, on_remote_changed, on_dropped, on_folded_removed, lookup_known_tally};
     t->shared_known = false;
     t->fold_at = 0;
     t->changes++;
@@ -301,7 +301,7 @@ static bool has_plain_segment(const struct manifest *m)
 /* Creates the witness file (TIER_WITNESS) if a manifest was loaded. If only the witness is left, logs the
  * loss of the manifest and deletes the witness. A replica does not, because it gets its manifest back from
  * its Raft snapshot and log. */
-static void review_witness(const struct tier *t)
+static void update_witness_file(const struct tier *t)
 {
     char path[DISK_PATH_MAX];
     struct disk *disk = t->service->env->disk;
@@ -335,11 +335,11 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
                      ? "it is missing"
                      : tier_stored_error(rc));
     else
-        review_witness(t);
+        update_witness_file(t);
     bool has_history = t->manifest.version > 0 || rc == STORE_CORRUPT;
     if (rc == STORE_CORRUPT && o->replicated) { /* The Raft snapshot and log have the same manifest. */
         tier_observe(t);
-        tier_save_settled(t);
+        tier_mark_all_saved(t);
         rc = STORE_OK;
     }
     t->loaded_version = t->manifest.version > 0 ? t->manifest.version : STORE_SEQUENCE_MAX;
@@ -355,9 +355,9 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
             "has objects in its tier from before encryption was turned on. They are rewritten after its next "
             "upload; then run `midge tier reclaim` to delete the plain checkpoints");
     if (rc == STORE_OK)
-        rc = reaper_pardon(t->service, &t->manifest);
+        rc = reaper_withdraw_note(t->service, &t->manifest);
     if (rc == STORE_OK)
-        rc = tier_align(t);
+        rc = tier_align_local_store(t);
     if (rc != STORE_OK) {
         *out = NULL;
         tier_end(t);
@@ -417,7 +417,7 @@ static void end_flush(struct tier *t)
 
 /* Ends a stopping follower's wait once the leader has flushed, or has not changed the manifest for a second.
  * The follower waits because the leader may be stopping too, and needs a quorum for its last uploads. */
-static void review_escort(struct tier *t)
+static void check_follower_stop_wait(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     if (t->escort.until == 0 || t->escort.version != m->version || m->pending.version != 0)
@@ -441,7 +441,7 @@ void tier_flush(struct tier *t)
     t->options.wake(t->options.hooks.ctx);
 }
 
-static void review_flush(struct tier *t)
+static void check_flush_done(struct tier *t)
 {
     bool is_uploaded = t->manifest.uploaded >= t->flush_through || tier_pending_bytes(t) == 0;
     bool fails = !tier_is_writer(t) || t->troubles[TIER_CLAIMING].backoff.failures > 1 ||
@@ -452,7 +452,7 @@ static void review_flush(struct tier *t)
                  (unsigned long long)tier_pending_bytes(t));
     if (fails || (is_uploaded && is_checkpointed(t)))
         end_flush(t);
-    tier_turn_in(t, SLOT_AGAIN);
+    tier_turn_in(t, SLOT_RETRY_NS);
 }
 
 void tier_step_down(struct tier *t)
@@ -471,18 +471,18 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
 {
     tier_review_recall(t, view->leads);
     t->view = *view;
-    t->due = t->recall_waits ? view->now + ROOM_AGAIN : TIER_NEVER;
+    t->due = t->recall_waits ? view->now + RECALL_RETRY_NS : TIER_NEVER;
     if (t->saving.rolled_back)
         return view->now + NS_PER_SECOND;
     if (!view->busy) {
-        tier_shed(t);
+        tier_drop_evicted(t);
         tier_compare_turn(t);
     }
     probe_turn(t);
     if (t->flushes)
-        review_flush(t);
+        check_flush_done(t);
     if (t->escort.runs)
-        review_escort(t);
+        check_follower_stop_wait(t);
     if (view->leads && !view->busy && !t->held)
         tier_lead(t);
     tier_members_turn(t);

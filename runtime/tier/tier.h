@@ -134,7 +134,7 @@ enum store_rc tier_prepare_remove(struct tier *, uint64_t seq);
 bool tier_is_stalled(const struct tier *);
 
 /* Returns whether the store is a tier of which some object has been unreadable for seconds. */
-bool tier_store_is_away(struct store *);
+bool tier_store_is_unavailable(struct store *);
 /* Returns whether the store is a tier that needs downloads to answer for some subjects. store_subject_state
  * and store_filtered_state then return STORE_UNAVAILABLE for those. */
 bool tier_store_is_folded(struct store *);

@@ -246,7 +246,7 @@ void tier_start_job(struct tier *, struct tier_job *, bool on_disk);
 void backoff_fail(struct tier *, struct backoff *);
 /* Records the outcome of an activity, and logs when it starts or stops failing. `error` is NULL for a
  * success. */
-void tier_note(struct tier *, enum tier_activity, const char *error);
+void tier_record_outcome(struct tier *, enum tier_activity, const char *error);
 /* Connects a new manifest to the tier. */
 void tier_observe(struct tier *);
 /* Reports, as one change, by how much the totals differ from the reports so far. */
@@ -257,9 +257,9 @@ void tier_report(struct tier *);
 /* Reads tier.db in place of the present manifest. */
 enum store_rc tier_load(struct tier *);
 /* Brings the local store in line with a manifest that was just read or installed. */
-enum store_rc tier_align(struct tier *);
+enum store_rc tier_align_local_store(struct tier *);
 /* Drops the local copy of the next evicted segment, once its record is durable. */
-void tier_shed(struct tier *);
+void tier_drop_evicted(struct tier *);
 /* Calls `fn` for each part of the range in which the local store has no message. Returns the number of
  * messages. */
 uint64_t tier_local_gaps(struct tier *, struct store_range, store_range_fn fn, void *ctx);
@@ -279,7 +279,7 @@ enum store_rc tier_save_now(struct tier *);
 /* Waits for a write that has begun, and cancels the others. */
 void tier_save_cancel(struct tier *);
 /* Marks the present manifest as saved, without writing it. */
-void tier_save_settled(struct tier *);
+void tier_mark_all_saved(struct tier *);
 void tier_progress(struct store *, struct store_progress *);
 
 /* ---- fetch.c: results are STORE_OK, STORE_AGAIN or STORE_NO_MEMORY, and stay valid until the next turn ----
@@ -313,7 +313,7 @@ enum store_rc tier_want_pages(struct tier *, struct tier_segment *, struct store
                               struct summary_cursor **, bool *whole);
 void tier_release_pages(struct summary_cursor *);
 /* Returns whether indexes and chunks exceed the server's budget. */
-static inline bool tier_is_tight(const struct tier *t)
+static inline bool tier_exceeds_memory_budget(const struct tier *t)
 {
     return ledger_used(&t->service->memory) > ledger_limit(&t->service->memory);
 }
@@ -329,9 +329,9 @@ bool probe_may_match(const struct tier *, const struct tier_segment *, struct st
 typedef bool (*probe_fn)(void *ctx, slice subject, const struct tier_tally *);
 enum store_rc probe_subjects(struct tier *, struct tier_segment *, struct store_filter, probe_fn fn,
                              void *ctx);
-/* Both functions sum up a segment's matches, and remember the result. probe_knows returns false where
- * probe_tally would download. */
-bool probe_knows(struct tier *, struct tier_segment *, struct store_filter, struct tier_tally *);
+/* Both functions sum up a segment's matches, and remember the result. probe_tally_from_memory returns false
+ * where probe_tally would download. */
+bool probe_tally_from_memory(struct tier *, struct tier_segment *, struct store_filter, struct tier_tally *);
 enum store_rc probe_tally(struct tier *, struct tier_segment *, struct store_filter, struct tier_tally *);
 /* Starts the downloads for the segments in the range that follow or precede a position. */
 void probe_ahead(struct tier *, size_t position, bool forward, struct store_filter, struct store_range);
@@ -366,7 +366,7 @@ bool tier_standing_step(struct tier *);
 struct tier_claim tier_claim(const struct tier *);
 /* Handles the claim verdict that a job other than an audit has got. Returns true if the claim was refused,
  * which an audit will then examine. */
-bool tier_heed(struct tier *, enum claim_verdict);
+bool tier_handle_refused_claim(struct tier *, enum claim_verdict);
 /* Notes that this leader has linked a checkpoint to the tip of that claim. */
 void tier_note_link(struct tier *, const struct tier_claim *);
 /* Returns the time until which the leader deletes nothing, because it may be a clone. */
@@ -397,7 +397,7 @@ bool tier_awaits_eviction(struct tier *, uint64_t from);
 /* Returns whether reads wait for an eviction (see tier_awaits_eviction) that keeps failing. */
 bool tier_eviction_fails(struct tier *);
 /* Returns the number of messages that the eviction will bring back, and estimates their bytes. */
-uint64_t tier_lacking(struct tier *, uint64_t *bytes);
+uint64_t tier_count_missing_locally(struct tier *, uint64_t *bytes);
 
 /* ---- members.c ---- */
 
@@ -462,7 +462,7 @@ enum store_rc tier_pending(struct store *, struct store_filter, uint64_t from, b
 
 extern const struct store_ops tier_store_ops;
 /* Gives the limits to the local store or takes them away, as the manifest requires. */
-enum store_rc tier_place_limits(struct tier *);
+enum store_rc tier_update_local_limits(struct tier *);
 /* Frees the tier, but not its local store, as soon as its jobs have ended. It is in tier.c. */
 void tier_end(struct tier *);
 

@@ -5,7 +5,7 @@
  * last segment has been dropped, the local store enforces the limits again. */
 #include "tier/tier_private.h"
 
-#define AGE_APART (250 * TIER_MS)
+#define AGE_CUT_INTERVAL (250 * TIER_MS)
 
 /* The amount by which the stream exceeds its limits. An inexact count is rounded so that fewer messages are
  * removed. */
@@ -39,13 +39,13 @@ static struct excess excess_of(struct tier *t)
     return x;
 }
 
-static bool must_go(const struct excess *x, int64_t ts)
+static bool must_be_removed(const struct excess *x, int64_t ts)
 {
     return x->msgs > 0 || x->bytes > 0 || ts <= x->cutoff;
 }
 
 /* Returns true, and takes the segment off the excess, if all its messages must go. */
-static bool take_whole(const struct tier *t, const struct tier_segment *s, struct excess *x)
+static bool trim_whole_segment(const struct tier *t, const struct tier_segment *s, struct excess *x)
 {
     bool uncounted = s->stale && s->last <= t->manifest.split;
     int64_t msgs = uncounted ? 0 : (int64_t)s->msgs, bytes = uncounted ? 0 : (int64_t)s->bytes;
@@ -57,13 +57,13 @@ static bool take_whole(const struct tier *t, const struct tier_segment *s, struc
 }
 
 /* Returns the sequence after the last message of the segment that must go. */
-static uint64_t take_some(const struct tier_segment *s, struct excess *x)
+static uint64_t trim_part_of_segment(const struct tier_segment *s, struct excess *x)
 {
     for (size_t i = index_position(s->index, s->oldest); i < s->index->count; i++) {
         const struct index_entry *e = &s->index->entries[i];
         if (!segment_has(s, e))
             continue;
-        if (!must_go(x, e->ts))
+        if (!must_be_removed(x, e->ts))
             return e->seq;
         x->msgs--;
         x->bytes -= index_size(s->index, e);
@@ -80,17 +80,17 @@ static uint64_t find_bound(struct tier *t, struct excess x)
         struct tier_segment *s = m->segments[i];
         if (s->msgs == 0)
             continue;
-        if (!must_go(&x, s->oldest_ts)) {
+        if (!must_be_removed(&x, s->oldest_ts)) {
             if (x.cutoff != INT64_MIN)
                 tier_turn_in(
                     t, (int64_t)min_u64((uint64_t)wrap_sub(s->oldest_ts, x.cutoff), 3600 * NS_PER_SECOND));
             break;
         }
         if (s->oldest_ts <= x.cutoff)
-            t->leading.aged_at = t->view.now + AGE_APART;
-        if (take_whole(t, s, &x))
+            t->leading.aged_at = t->view.now + AGE_CUT_INTERVAL;
+        if (trim_whole_segment(t, s, &x))
             below = s->last + 1;
-        else if (tier_want_index(t, s) != STORE_OK || (below = take_some(s, &x)) <= s->last)
+        else if (tier_want_index(t, s) != STORE_OK || (below = trim_part_of_segment(s, &x)) <= s->last)
             break;
     }
     (void)tier_is_time(t, t->leading.aged_at);

@@ -11,19 +11,20 @@
 #include "store/format/crypt.h"
 #include "tier/tier_private.h"
 
-#define REWRITE_AGAIN (30 * NS_PER_SECOND) /* The pause after a rewrite that could not read its segments. */
-#define ROOM_AGAIN    (100 * TIER_MS)
-#define RUN_LONGEST   (30 * NS_PER_SECOND) /* On a slow line a checkpoint must not wait for a whole run. */
+#define REWRITE_RETRY_NS \
+    (30 * NS_PER_SECOND) /* The pause after a rewrite that could not read its segments. */
+#define UPLOAD_RETRY_NS (100 * TIER_MS)
+#define RUN_LONGEST     (30 * NS_PER_SECOND) /* On a slow line a checkpoint must not wait for a whole run. */
 
 enum {
     BATCH = 128,
     STEP_BYTES = 4 << 20,
     IN_FLIGHT_MAX = 3,
     SMALL_BYTES = 2 << 20,
-    KEPT_A_GRACE = 24,
+    KEPT_PER_GRACE_PERIOD = 24,
     KEPT_MAX = 64,
     KEPT_BYTES = 4 << 20, /* The bytes by which the kept checkpoints may exceed the size of the stream. */
-    LARGE_KEPT_A_GRACE = 288,
+    LARGE_KEPT_PER_GRACE_PERIOD = 288,
 };
 
 enum upload_stage { GATHERING, ENCODING, ANNOUNCING, PUTTING, RECORDING };
@@ -156,7 +157,7 @@ static bool put(struct tier_job *job)
 }
 
 /* Returns whether a segment whose put has failed should make way for a checkpoint or for other streams. */
-static bool is_in_the_way(struct tier *t, const struct upload *u)
+static bool should_abandon_failed_put(struct tier *t, const struct upload *u)
 {
     return u->kind != TIER_CHECKPOINT && t->troubles[TIER_UPLOADING].backoff.failures > 1 &&
            (t->view.now < atomic_load(&t->service->crowded_until) || u->kind == TIER_REPLACE ||
@@ -173,7 +174,7 @@ static void job_done(struct tier_job *job)
         return;
     }
     u->stage = was_put && job->ok ? RECORDING : ANNOUNCING;
-    if (was_put && tier_heed(t, u->verdict))
+    if (was_put && tier_handle_refused_claim(t, u->verdict))
         return;
     if (was_put && u->kind == TIER_CHECKPOINT && job->ok)
         tier_note_link(t, &u->claim);
@@ -182,12 +183,12 @@ static void job_done(struct tier_job *job)
     if (t->leading.checkpoint_is_stuck) /* Segments may now go before their release. */
         frozen_drop(&t->leading.frozen);
     if (was_put || !job->ok)
-        tier_note(t, TIER_UPLOADING, job->ok ? NULL : job->error.text);
+        tier_record_outcome(t, TIER_UPLOADING, job->ok ? NULL : job->error.text);
     if (u->stage == RECORDING)
         service_return_buffer(t->service, &u->object);
-    if (!job->ok && (!was_put || is_in_the_way(t, u))) {
+    if (!job->ok && (!was_put || should_abandon_failed_put(t, u))) {
         t->leading.checkpointed = 0;
-        t->leading.rewrite_at = t->view.now + REWRITE_AGAIN / 4;
+        t->leading.rewrite_at = t->view.now + REWRITE_RETRY_NS / 4;
         abandon_from(t, u);
     }
 }
@@ -209,13 +210,13 @@ static struct upload *upload_new(struct tier *t, enum tier_record_kind kind, uin
         ledger_take(room, (int64_t)size); /* A small upload need not wait for the backlogs of others. */
     } else if (!ledger_reserve(room, (int64_t)size)) {
         atomic_store(&t->service->crowded_until, t->view.now + NS_PER_SECOND);
-        tier_turn_in(t, ROOM_AGAIN);
+        tier_turn_in(t, UPLOAD_RETRY_NS);
         return NULL;
     }
     struct upload *u = calloc(1, sizeof *u);
     if (u == NULL) {
         ledger_release(&t->service->uploads, (int64_t)size);
-        tier_note(t, TIER_UPLOADING, store_rc_text(STORE_NO_MEMORY));
+        tier_record_outcome(t, TIER_UPLOADING, store_rc_text(STORE_NO_MEMORY));
         return NULL;
     }
     u->kind = kind;
@@ -333,11 +334,11 @@ static bool keeps_previous(struct tier *t, const struct manifest *next)
     bool for_loss = for_limit || next->msgs < l->checkpoint_msgs - l->checkpoint_msgs / 10;
     bool keeps = now >= l->keep_at || for_request || (for_loss && kept < UINT64_C(4) * KEPT_MAX);
     if (keeps) {
-        l->keep_at = now + grace / KEPT_A_GRACE;
+        l->keep_at = now + grace / KEPT_PER_GRACE_PERIOD;
         l->kept_through = l->checkpoint_last;
     }
     if (for_request)
-        l->keep_large_at = now + grace / LARGE_KEPT_A_GRACE;
+        l->keep_large_at = now + grace / LARGE_KEPT_PER_GRACE_PERIOD;
     l->checkpoint_msgs = next->msgs;
     l->checkpoint_last = next->uploaded;
     l->checkpoint_requests = t->requests;
@@ -465,9 +466,9 @@ static void gather(struct tier *t, struct upload *u)
         return;
     }
     if (rc != STORE_EOF && rc != STORE_AGAIN)
-        tier_note(t, TIER_UPLOADING, store_rc_text(rc));
+        tier_record_outcome(t, TIER_UPLOADING, store_rc_text(rc));
     if (u->kind == TIER_REPLACE) {
-        t->leading.rewrite_at = t->view.now + (rc == STORE_EOF ? NS_PER_SECOND : REWRITE_AGAIN);
+        t->leading.rewrite_at = t->view.now + (rc == STORE_EOF ? NS_PER_SECOND : REWRITE_RETRY_NS);
         t->leading.review_from = u->range.last + 1;
     }
     t->leading.waiting_seq = 0;
@@ -486,7 +487,7 @@ static void put_when_announced(struct tier *t, struct upload *u)
 {
     const struct manifest *m = &t->manifest;
     if (u->kind == TIER_ADD && u->builder.range.last > t->view.visible) {
-        tier_turn_in(t, ROOM_AGAIN);
+        tier_turn_in(t, UPLOAD_RETRY_NS);
         return;
     }
     if (!is_pending(t, u) || t->saving.saved_version < m->pending.version ||

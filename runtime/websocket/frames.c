@@ -51,7 +51,7 @@ static size_t put_head(uint8_t *out, uint8_t opcode, bool first, bool last, bool
 
 /* Wraps the whole list in one frame. The frame header goes into the first chunk's headroom if it fits, and
  * otherwise into a new chunk. Returns false on allocation failure. */
-static bool wrap_once(struct chunk **list)
+static bool wrap_in_one_frame(struct chunk **list)
 {
     uint8_t head[CODEC_WS_HEAD_MAX];
     struct chunk *first = *list;
@@ -75,7 +75,7 @@ static bool wrap_once(struct chunk **list)
 
 /* Splits the bytes into frames of at most `most` bytes. Compressed bytes become the fragments of one message;
  * otherwise each frame is a message. Returns NULL on allocation failure. */
-static struct chunk *cut(const uint8_t *in, size_t len, size_t most, bool packed)
+static struct chunk *split_into_frames(const uint8_t *in, size_t len, size_t most, bool packed)
 {
     size_t frames = (len + most - 1) / most;
     struct chunk *c = chunk_with_room(len + frames * CODEC_WS_HEAD_MAX);
@@ -135,7 +135,7 @@ static size_t own_prefix(slice plain)
 
 /* Compresses one message, without the 00 00 FF FF at its end. The connection's own prefix goes first, as a
  * stored block (RFC 1951, 3.2.4). The caller frees the result. */
-static uint8_t *pack(struct websocket_loop *l, slice plain, size_t *packed)
+static uint8_t *compress_message(struct websocket_loop *l, slice plain, size_t *packed)
 {
     size_t own = own_prefix(plain), at = own == 0 ? 0 : STORED_HEAD + own;
     slice shared = deflated(l, slice_from(plain, own));
@@ -186,21 +186,22 @@ static struct chunk *mask(const struct websocket *w, const struct chunk *from, s
 }
 
 /* Returns the frames of one compressed message, or NULL on allocation failure. */
-static struct chunk *packed_message(const struct websocket *w, slice plain)
+static struct chunk *frame_compressed_message(const struct websocket *w, slice plain)
 {
     size_t n = 0;
-    uint8_t *packed = pack(w->shared, plain, &n);
+    uint8_t *packed = compress_message(w->shared, plain, &n);
     if (packed == NULL)
         return NULL;
     const struct chunk one = {.ptr = packed, .len = (uint32_t)n};
     size_t most = w->params.browser && !w->params.whole ? WEBSOCKET_FRAME_BROWSER : n;
-    struct chunk *frames = websocket_masks(w) ? mask(w, &one, n, true) : cut(packed, n, most, true);
+    struct chunk *frames =
+        websocket_masks(w) ? mask(w, &one, n, true) : split_into_frames(packed, n, most, true);
     free(packed);
     return frames;
 }
 
 /* Sends small messages, because the Go server refuses one that inflates to more than its max_payload. */
-static bool wrap_packed(const struct websocket *w, struct chunk **list, size_t len)
+static bool wrap_compressed(const struct websocket *w, struct chunk **list, size_t len)
 {
     size_t most =
         w->params.max_payload > WEBSOCKET_COMPRESS_MIN && w->params.max_payload < WEBSOCKET_COMPRESS_MAX
@@ -209,7 +210,8 @@ static bool wrap_packed(const struct websocket *w, struct chunk **list, size_t l
     struct chunk *messages = NULL, **end = &messages;
     uint8_t *all = flatten(*list, len);
     slice rest = slice_make(all, len);
-    while (all != NULL && rest.len > 0 && (*end = packed_message(w, slice_first(rest, most))) != NULL) {
+    while (all != NULL && rest.len > 0 &&
+           (*end = frame_compressed_message(w, slice_first(rest, most))) != NULL) {
         end = &(*end)->next;
         rest = slice_from(rest, rest.len < most ? rest.len : most);
     }
@@ -226,13 +228,13 @@ static bool wrap_data(struct websocket *w, struct chunk **list)
     if (len == 0)
         return true;
     if (w->params.compress && len > WEBSOCKET_COMPRESS_MIN)
-        return wrap_packed(w, list, len);
+        return wrap_compressed(w, list, len);
     if (websocket_masks(w))
         return replace(list, mask(w, *list, len, false));
     if (!w->params.browser || len <= WEBSOCKET_FRAME_BROWSER)
-        return wrap_once(list);
+        return wrap_in_one_frame(list);
     uint8_t *all = flatten(*list, len);
-    bool ok = all != NULL && replace(list, cut(all, len, WEBSOCKET_FRAME_BROWSER, false));
+    bool ok = all != NULL && replace(list, split_into_frames(all, len, WEBSOCKET_FRAME_BROWSER, false));
     free(all);
     return ok;
 }
@@ -264,9 +266,10 @@ static bool wrap_packets(struct websocket *w, struct chunk **list)
         slice part = slice_first(rest, size);
         if (w->params.compress && part.len > WEBSOCKET_COMPRESS_MIN) {
             part = slice_first(part, WEBSOCKET_COMPRESS_MAX);
-            *end = packed_message(w, part);
+            *end = frame_compressed_message(w, part);
         } else {
-            *end = cut(part.ptr, part.len, w->params.browser ? WEBSOCKET_FRAME_BROWSER : part.len, false);
+            *end = split_into_frames(part.ptr, part.len,
+                                     w->params.browser ? WEBSOCKET_FRAME_BROWSER : part.len, false);
         }
         if (*end == NULL)
             break;
@@ -282,7 +285,7 @@ static bool wrap_packets(struct websocket *w, struct chunk **list)
 }
 
 /* Moves already framed bytes to the start or the end of the list. Returns false on allocation failure. */
-static bool join(struct websocket_bytes *frames, struct chunk **list, bool before)
+static bool insert_framed_bytes(struct websocket_bytes *frames, struct chunk **list, bool before)
 {
     if (frames->len == 0)
         return true;
@@ -302,6 +305,7 @@ static bool join(struct websocket_bytes *frames, struct chunk **list, bool befor
 bool websocket_wrap(struct net_layer *layer, struct net_conn *c, struct chunk **list)
 {
     struct websocket *w = CONTAINER_OF(layer, struct websocket, layer);
-    return (w->params.mqtt ? wrap_packets(w, list) : wrap_data(w, list)) && join(&w->control, list, true) &&
-           (!c->closing || join(&w->bye, list, false));
+    return (w->params.mqtt ? wrap_packets(w, list) : wrap_data(w, list)) &&
+           insert_framed_bytes(&w->control, list, true) &&
+           (!c->closing || insert_framed_bytes(&w->bye, list, false));
 }

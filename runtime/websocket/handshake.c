@@ -36,7 +36,7 @@ size_t websocket_head_end(slice in, size_t from)
     return 0;
 }
 
-static bool same(slice a, slice b)
+static bool equals_ignoring_case(slice a, slice b)
 {
     return a.len == b.len && strncasecmp((const char *)slice_ptr(a), (const char *)slice_ptr(b), a.len) == 0;
 }
@@ -72,8 +72,8 @@ static void read_extensions(slice value, struct seen *h)
     while (!h->deflate && next_part(&value, ',', &extension)) {
         bool offered = false, limited = false, full = false;
         while (next_part(&extension, ';', &word)) {
-            offered = offered || same(word, SLICE_LIT("permessage-deflate"));
-            if (same(slice_first(word, bits.len), bits)) {
+            offered = offered || equals_ignoring_case(word, SLICE_LIT("permessage-deflate"));
+            if (equals_ignoring_case(slice_first(word, bits.len), bits)) {
                 limited = true;
                 full = memmem(word.ptr, word.len, "15", 2) != NULL;
             }
@@ -111,7 +111,7 @@ static void read_cookies(slice value, const struct websocket_settings *s, struct
 }
 
 /* Stores the value only for the first occurrence of a header. */
-static void first(slice value, slice *to, bool *has)
+static void keep_first_value(slice value, slice *to, bool *has)
 {
     if (!*has)
         *to = value;
@@ -124,7 +124,7 @@ static void read_header(const struct codec_http_event *e, const struct websocket
     bool ignored = false;
     switch (e->header.id) {
     case CODEC_HTTP_HOST:
-        first(v, &h->host, &h->has_host);
+        keep_first_value(v, &h->host, &h->has_host);
         break;
     case CODEC_HTTP_UPGRADE:
         h->upgrade = h->upgrade || codec_http_has_token(v, SLICE_LIT("websocket"));
@@ -133,7 +133,7 @@ static void read_header(const struct codec_http_event *e, const struct websocket
         h->connection = h->connection || codec_http_has_token(v, SLICE_LIT("upgrade"));
         break;
     case CODEC_HTTP_WS_KEY:
-        first(v, &h->key, &h->has_key);
+        keep_first_value(v, &h->key, &h->has_key);
         break;
     case CODEC_HTTP_WS_VERSION:
         h->version = h->version || codec_http_has_token(v, SLICE_LIT("13"));
@@ -146,17 +146,17 @@ static void read_header(const struct codec_http_event *e, const struct websocket
         break;
     case CODEC_HTTP_ORIGIN:
         ignored = h->origin.len > 0;
-        first(v, &h->origin, &ignored);
+        keep_first_value(v, &h->origin, &ignored);
         break;
     case CODEC_HTTP_WS_ORIGIN:
         ignored = h->ws_origin.len > 0;
-        first(v, &h->ws_origin, &ignored);
+        keep_first_value(v, &h->ws_origin, &ignored);
         break;
     case CODEC_HTTP_USER_AGENT:
-        first(v, &h->agent, &h->has_agent);
+        keep_first_value(v, &h->agent, &h->has_agent);
         break;
     case CODEC_HTTP_X_FORWARDED_FOR:
-        first(v, &h->forwarded, &h->has_forwarded);
+        keep_first_value(v, &h->forwarded, &h->has_forwarded);
         break;
     case CODEC_HTTP_COOKIE:
         read_cookies(v, s, h);
@@ -207,7 +207,8 @@ static bool read_head(slice head, const struct websocket_settings *s, struct see
 
 static bool same_origin(const struct websocket_origin *a, const struct websocket_origin *b)
 {
-    return a->port == b->port && same(a->host, b->host) && same(a->scheme, b->scheme);
+    return a->port == b->port && equals_ignoring_case(a->host, b->host) &&
+           equals_ignoring_case(a->scheme, b->scheme);
 }
 
 static bool has_loopback_host(const struct seen *h)

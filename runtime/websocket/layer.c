@@ -152,7 +152,7 @@ static void on_close(struct websocket *w, const struct codec_ws_event *e)
 /* ---- reading ---- */
 
 /* Pings of a peer that does not read its pongs go unanswered, so that they cost no memory. */
-static const char *take_ping(struct websocket *w, const struct codec_ws_event *e)
+static const char *handle_ping(struct websocket *w, const struct codec_ws_event *e)
 {
     uint8_t payload[CODEC_WS_CONTROL_MAX];
     if (w->pong_bytes > WEBSOCKET_PONGS_MAX)
@@ -174,7 +174,8 @@ static void note_sent_pongs(struct websocket *w, struct net_conn *c)
 
 /* Unmasks a frame's payload into the target, and buffers the excess in `plain`. Returns NULL or an error
  * text. */
-static const char *take_data(struct websocket *w, const struct codec_ws_event *e, struct websocket_target *to)
+static const char *unmask_payload(struct websocket *w, const struct codec_ws_event *e,
+                                  struct websocket_target *to)
 {
     static const uint8_t none[4];
     const uint8_t *mask = e->masked ? e->mask : none;
@@ -192,7 +193,8 @@ static const char *take_data(struct websocket *w, const struct codec_ws_event *e
     return NULL;
 }
 
-static const char *take(struct websocket *w, const struct codec_ws_event *e, struct websocket_target *to)
+static const char *handle_frame_event(struct websocket *w, const struct codec_ws_event *e,
+                                      struct websocket_target *to)
 {
     switch (e->kind) {
     case CODEC_WS_FRAME:
@@ -200,9 +202,9 @@ static const char *take(struct websocket *w, const struct codec_ws_event *e, str
             w->in_packed = e->compressed;
         /* fall through */
     case CODEC_WS_PAYLOAD:
-        return w->in_packed ? websocket_inflate_add(w, e) : take_data(w, e, to);
+        return w->in_packed ? websocket_inflate_add(w, e) : unmask_payload(w, e, to);
     case CODEC_WS_PING:
-        return take_ping(w, e);
+        return handle_ping(w, e);
     case CODEC_WS_CLOSE:
         on_close(w, e);
         break;
@@ -213,7 +215,7 @@ static const char *take(struct websocket *w, const struct codec_ws_event *e, str
 }
 
 /* Saves the unparsed input in `raw`, into which `in` may itself point. Returns NULL or an error text. */
-static const char *hold(struct websocket *w, slice in)
+static const char *save_unparsed_input(struct websocket *w, slice in)
 {
     struct websocket_bytes old = w->raw;
     w->raw = (struct websocket_bytes){.ptr = NULL};
@@ -237,13 +239,13 @@ static ssize_t parse(struct websocket *w, slice in, uint8_t *buf, size_t len)
         }
         rc = codec_ws_next(&w->parser, &in, &e);
         if (rc == CODEC_EVENT)
-            wrong = take(w, &e, &to);
+            wrong = handle_frame_event(w, &e, &to);
         else if (rc == CODEC_ERROR)
             wrong = protocol_error(w, &e);
     }
     w->unparsed = rc == CODEC_EVENT;
     if (wrong == NULL)
-        wrong = hold(w, in);
+        wrong = save_unparsed_input(w, in);
     if (wrong != NULL) {
         w->error = wrong;
         w->ended = true;
@@ -252,7 +254,7 @@ static ssize_t parse(struct websocket *w, slice in, uint8_t *buf, size_t len)
     return n == 0 && w->error != NULL ? -EPROTO : n;
 }
 
-static ssize_t give_plain(struct websocket *w, void *buf, size_t len)
+static ssize_t read_buffered_payload(struct websocket *w, void *buf, size_t len)
 {
     size_t n = w->plain.len - w->plain.at;
     if (n > len)
@@ -284,7 +286,7 @@ static ssize_t layer_read(struct net_layer *layer, struct net_conn *c, void *buf
         note_sent_pongs(w, c);
     for (int i = 0; i < EMPTY_READS; i++) {
         if (w->plain.len > 0)
-            return give_plain(w, buf, len);
+            return read_buffered_payload(w, buf, len);
         if (w->ended)
             return w->error != NULL ? -EPROTO : 0;
         slice in = slice_make(w->raw.ptr, w->raw.len);

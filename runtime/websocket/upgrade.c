@@ -11,10 +11,10 @@
 
 #define HEAD_MAX 65536
 /* The number of bytes of an incomplete request head that are checked for valid HTTP. */
-#define BEGIN_MAX   4096
-#define ANSWER_MAX  65536
-#define MAX_PENDING ((size_t)1 << 20)
-#define LINGER_NS   NS_PER_SECOND
+#define BEGIN_MAX    4096
+#define RESPONSE_MAX 65536
+#define MAX_PENDING  ((size_t)1 << 20)
+#define LINGER_NS    NS_PER_SECOND
 
 struct websocket_upgrade {
     struct net_conn conn; /* Must be the first member. */
@@ -90,7 +90,7 @@ static void refuse(struct websocket_upgrade *d, const struct websocket_request *
 }
 
 /* Replies to a request that is not HTTP as the Go server's HTTP library does, and closes the connection. */
-static void refuse_nonsense(struct websocket_upgrade *d)
+static void refuse_malformed_http(struct websocket_upgrade *d)
 {
     log_failure(d, false, "malformed HTTP request");
     net_conn_send(&d->conn,
@@ -126,7 +126,7 @@ static size_t on_bytes(struct net_conn *c, slice in)
     struct websocket_request r;
     d->seen = in.len;
     if (len == 0 && !websocket_may_begin(slice_first(in, BEGIN_MAX))) {
-        refuse_nonsense(d);
+        refuse_malformed_http(d);
         return in.len;
     }
     if (len == 0 && in.len <= HEAD_MAX)
@@ -139,7 +139,7 @@ static size_t on_bytes(struct net_conn *c, slice in)
     }
     websocket_validate(slice_first(in, len), c->tls != NULL, &config->s, &r);
     if (r.status == 0) {
-        refuse_nonsense(d);
+        refuse_malformed_http(d);
         return in.len;
     }
     if (r.status == 200) {
@@ -167,14 +167,14 @@ bool websocket_upgrade_complete(struct websocket_upgrade *d, const struct websoc
 {
     const struct websocket_upgrade_config *config = d->host->config(d->host->ctx);
     struct websocket_loop **shared = &d->host->loops[d->conn.loop->index];
-    uint8_t *answer = malloc(ANSWER_MAX);
-    size_t n = answer == NULL ? 0 : websocket_write_response(r, &config->s, answer, ANSWER_MAX);
+    uint8_t *answer = malloc(RESPONSE_MAX);
+    size_t n = answer == NULL ? 0 : websocket_write_response(r, &config->s, answer, RESPONSE_MAX);
     if (*shared == NULL)
         *shared = websocket_loop_new();
     struct websocket_params params = r->params;
     params.mqtt = r->path == WEBSOCKET_MQTT;
     struct net_layer *layer = *shared == NULL ? NULL : websocket_new(*shared, &params);
-    bool ok = n > 0 && n <= ANSWER_MAX && layer != NULL;
+    bool ok = n > 0 && n <= RESPONSE_MAX && layer != NULL;
     if (ok) {
         net_disarm(d->conn.loop, &d->timer);
         net_conn_send(&d->conn, slice_make(answer, n));

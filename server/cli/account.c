@@ -78,7 +78,7 @@ static void print_step(size_t step, struct account_streams all, const struct acc
     interrupt_flush_output();
 }
 
-static slice describe(struct backup_totals t)
+static slice format_totals(struct backup_totals t)
 {
     return cli_format("%lld messages, %.*s", (long long)t.messages, CLI_S(output_size(t.bytes)));
 }
@@ -141,13 +141,13 @@ static void run_account_backup(void)
         struct arena *outer = cli_scope_begin();
         s->backup.totals = backup_save(slice_str(s->name), s->directory, true);
         account_redrives_after(all, s);
-        print_step(++step, all, s, describe(s->backup.totals));
+        print_step(++step, all, s, format_totals(s->backup.totals));
         cli_scope_end(outer);
         in_order[saved++] = s;
     }
     if (saved == 0)
         cli_fail(CLI_NOT_FOUND, "the account has no streams to back up");
-    account_order_review(in_order, saved);
+    account_order_warn_of_moved_jobs(in_order, saved);
     account_files_commit(operand(0), all, began);
     output_line("Backed up %zu streams to %s", saved, operand(0));
 }
@@ -160,7 +160,7 @@ static void run_account_verify(void)
     slice began = json_get_text(all.items->record, "began");
     for (size_t i = 0; i < all.count; i++) {
         account_files_check(&all.items[i]);
-        print_step(i + 1, all, &all.items[i], describe(all.items[i].backup.totals));
+        print_step(i + 1, all, &all.items[i], format_totals(all.items[i].backup.totals));
     }
     output_line("The backup of %zu streams is intact%s", all.count,
                 began.len > 0 ? cli_str(cli_format("; it began at %.*s", CLI_S(output_time(began)))) : "");
@@ -294,7 +294,7 @@ static void check_skipped(const char *directory, struct account_streams all)
 
 /* Returns whether the stream mirrors or sources a stream outside the backup. A stream that is restored with
  * all its origins takes from them only what it would have taken before. */
-static bool copies_from_outside(struct account_streams all, const struct account_stream *s)
+static bool has_origin_outside_backup(struct account_streams all, const struct account_stream *s)
 {
     slice mirror = json_get(s->config, "mirror");
     bool outside = mirror.len > 0 && account_find(all, json_get_text(mirror, "name")) == NULL;
@@ -317,7 +317,7 @@ static void run_account_restore(void)
         account_files_check(&all.items[i]);
     }
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
-        if (copies_from_outside(all, s))
+        if (has_origin_outside_backup(all, s))
             stream_confirm_creation("restore", cli_format("stream %s", s->name), s->config);
     }
     bool deleted = flag_on("replace") && account_delete_existing(all, operand(0));

@@ -94,6 +94,6 @@ void account_order_restore(struct account_streams);
  * for a mirror. */
 struct account_stream *account_order_next(struct account_streams);
 /* Warns if applications may have moved jobs against the order in which these streams were saved. */
-void account_order_review(struct account_stream *const *saved, size_t count);
+void account_order_warn_of_moved_jobs(struct account_stream *const *saved, size_t count);
 
 #endif

@@ -89,7 +89,7 @@ static void remove_streams(const char *directory)
     directory_sync(directory);
 }
 
-static void advance(const char *directory, const char *from, const char *to)
+static void rename_subdirectory(const char *directory, const char *from, const char *to)
 {
     path_check(rename(path_in(directory, from), path_in(directory, to)) == 0, "rename",
                path_in(directory, from));
@@ -116,7 +116,7 @@ static void finish_replacing(const char *directory)
     if (path_exists(path_in(directory, COMPLETE))) {
         keep_dropped_streams(directory);
         remove_streams(directory);
-        advance(directory, COMPLETE, MOVING);
+        rename_subdirectory(directory, COMPLETE, MOVING);
     }
     if (!path_exists(moving))
         return;
@@ -204,7 +204,7 @@ void account_files_commit(const char *directory, struct account_streams all, sli
         directory_sync(s->directory);
     }
     directory_sync(path_in(directory, WRITING));
-    advance(directory, WRITING, COMPLETE);
+    rename_subdirectory(directory, WRITING, COMPLETE);
     finish_replacing(directory);
 }
 

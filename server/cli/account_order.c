@@ -126,7 +126,7 @@ static int64_t last_sequence(const struct account_stream *s)
 
 /* Waits up to CATCH_UP_TIME for the mirror to reach its origin's present last sequence, and returns whether
  * it did. */
-static bool catches_up(const struct account_stream *mirror, const struct account_stream *origin)
+static bool await_mirror_catch_up(const struct account_stream *mirror, const struct account_stream *origin)
 {
     int64_t wanted = last_sequence(origin), deadline = cli_now() + CATCH_UP_TIME;
     for (; wanted > 0 && last_sequence(mirror) < wanted; connection_sleep(POLL_PAUSE)) {
@@ -144,7 +144,7 @@ static bool yields_to_mirrors(struct account_stream *origin)
     for (struct order_rule **at = &origin->rules, *r; (r = *at) != NULL;) {
         bool undecided = r->kind == RULE_UNLESS_CAUGHT_UP && !r->later->taken;
         r->kind = undecided ? RULE_NEEDED : r->kind;
-        if (!undecided || !catches_up(r->later, origin)) {
+        if (!undecided || !await_mirror_catch_up(r->later, origin)) {
             at = &r->next;
             continue;
         }
@@ -161,7 +161,7 @@ static int64_t removed_count(slice info)
     return json_get_int(info, "state.last_seq") - json_get_int(info, "state.messages");
 }
 
-void account_order_review(struct account_stream *const *saved, size_t count)
+void account_order_warn_of_moved_jobs(struct account_stream *const *saved, size_t count)
 {
     const struct account_stream *grown = NULL;
     for (size_t i = 0; i < count; i++) {

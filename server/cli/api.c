@@ -28,7 +28,7 @@ static bool may_retry(int64_t deadline)
 
 /* Returns whether the request changes nothing, and so can be sent again. A cluster without a leader may not
  * reply to a request. */
-static bool only_reads(slice suffix)
+static bool is_read_only_request(slice suffix)
 {
     static const char *const reads[] = {"INFO",           "STREAM.INFO.",    "STREAM.LIST",
                                         "STREAM.NAMES",   "STREAM.MSG.GET.", "CONSUMER.INFO.",
@@ -74,7 +74,7 @@ static slice without_html_escapes(slice json)
     return codec_out_slice(&out);
 }
 
-static slice exchange(slice suffix, slice body, int64_t timeout, bool patient)
+static slice request_with_retries(slice suffix, slice body, int64_t timeout, bool patient)
 {
     slice subject = api_subject(suffix);
     struct nats_message m;
@@ -83,7 +83,7 @@ static slice exchange(slice suffix, slice body, int64_t timeout, bool patient)
         body = without_html_escapes(body);
     int64_t deadline = cli_now() + timeout;
     do {
-        if (!request(subject, SLICE_EMPTY, body, patient || only_reads(suffix), &m, deadline))
+        if (!request(subject, SLICE_EMPTY, body, patient || is_read_only_request(suffix), &m, deadline))
             cli_fail(CLI_NO_REPLY, "no reply to %.*s within %.*s", CLI_S(subject),
                      CLI_S(output_duration(timeout)));
     } while ((m.status == STATUS_NO_RESPONDERS ? patient : api_error(m.payload) == API_UNAVAILABLE) &&
@@ -100,12 +100,12 @@ static slice exchange(slice suffix, slice body, int64_t timeout, bool patient)
 
 slice api_try(slice suffix, slice body)
 {
-    return exchange(suffix, body, settings_get()->timeout, false);
+    return request_with_retries(suffix, body, settings_get()->timeout, false);
 }
 
 slice api_try_through_outage(slice suffix, slice body)
 {
-    return exchange(suffix, body, settings_get()->timeout + CONNECTION_OUTAGE_MAX, true);
+    return request_with_retries(suffix, body, settings_get()->timeout + CONNECTION_OUTAGE_MAX, true);
 }
 
 slice api_optional(slice subject, slice body)
@@ -165,7 +165,7 @@ static bool is_allowed(slice publish, slice suffix)
     return allowed;
 }
 
-static slice list(slice what, slice suffix, slice body, const char *member, bool whole)
+static slice fetch_all_pages(slice what, slice suffix, slice body, const char *member, bool whole)
 {
     struct codec_out out = cli_buffer();
     struct codec_json_writer all = codec_json_writer_on(&out);
@@ -193,15 +193,16 @@ static slice list(slice what, slice suffix, slice body, const char *member, bool
 slice api_list(slice what, slice suffix, slice body, const char *member)
 {
     if (!slice_eq_str(suffix, "STREAM.LIST") || !connection_has_grants())
-        return list(what, suffix, body, member, false);
+        return fetch_all_pages(what, suffix, body, member, false);
     /* Grants do not allow STREAM.LIST, which describes every stream. For a user with grants, the streams that
      * it may see are requested one by one. */
     const slice publish =
         json_get(api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY), "data.permissions.publish");
     if (is_allowed(publish, suffix))
-        return list(what, suffix, body, member, false);
+        return fetch_all_pages(what, suffix, body, member, false);
     struct json_list all = json_list_new();
-    for (struct json_walk w = json_walk_of(list(what, SLICE_LIT("STREAM.NAMES"), body, member, false));
+    for (struct json_walk w =
+             json_walk_of(fetch_all_pages(what, SLICE_LIT("STREAM.NAMES"), body, member, false));
          json_next(&w);) {
         const slice call = cli_format("STREAM.INFO.%.*s", CLI_S(json_get_text(w.value, "")));
         const slice info = is_allowed(publish, call) ? api_try(call, SLICE_EMPTY) : SLICE_EMPTY;
@@ -216,7 +217,7 @@ slice api_list(slice what, slice suffix, slice body, const char *member)
 
 slice api_whole_list(slice what, slice suffix, const char *member)
 {
-    return list(what, suffix, SLICE_LIT("{}"), member, true);
+    return fetch_all_pages(what, suffix, SLICE_LIT("{}"), member, true);
 }
 
 slice api_try_publish(slice subject, slice headers, slice payload)

@@ -52,7 +52,7 @@ bool names_have(const char *names, slice word)
     return has_word(names, ' ', word);
 }
 
-static const char *hint(const struct spelling *s, const char *prefix)
+static const char *spelling_hint(const struct spelling *s, const char *prefix)
 {
     return s->nearest.len == 0 ? ""
                                : cli_str(cli_format(" (did you mean %s%.*s?)", prefix, CLI_S(s->nearest)));
@@ -187,14 +187,14 @@ void arguments_print_words(const struct command *c, const struct flag *common)
 
 /* ---- parsing ---- */
 
-static void enter(const char *word)
+static void enter_subcommand(const char *word)
 {
     struct spelling near = spelling_of(slice_str(word));
     const struct command *c = line.command->commands;
     for (; c->names != NULL && !has_word(c->names, ' ', slice_str(word)); c++)
         spelling_offer(&near, main_name(c->names));
     if (c->names == NULL)
-        cli_fail(CLI_USAGE, "`%s` has no command \"%s\"%s", line.path, word, hint(&near, ""));
+        cli_fail(CLI_USAGE, "`%s` has no command \"%s\"%s", line.path, word, spelling_hint(&near, ""));
     line.command = c;
     line.path = cli_str(cli_format("%s %.*s", line.path, CLI_S(main_name(c->names))));
     line.tables[0] = c->flags;
@@ -210,7 +210,7 @@ static bool has_one_dash(const char *arg)
 }
 
 /* Takes the switches at the start of a group such as -Jq, and returns the rest as a short flag. */
-static const char *take_switches(const char *arg)
+static const char *parse_grouped_switches(const char *arg)
 {
     const char *rest = arg + 1;
     for (; rest[1] != '\0' && rest[1] != '='; rest++) {
@@ -224,10 +224,10 @@ static const char *take_switches(const char *arg)
 }
 
 /* Takes the flag at args[0]. Returns the number of arguments that it has used. */
-static int take_flag(char **args)
+static int parse_flag(char **args)
 {
     bool has_two_dashes = args[0][1] == '-', is_long = has_two_dashes || has_one_dash(args[0]);
-    const char *text = is_long ? args[0] + (has_two_dashes ? 2 : 1) : take_switches(args[0]) + 1;
+    const char *text = is_long ? args[0] + (has_two_dashes ? 2 : 1) : parse_grouped_switches(args[0]) + 1;
     const char *equals = is_long ? strchr(text, '=') : NULL;
     slice name = slice_make(text, !is_long ? 1 : equals != NULL ? (size_t)(equals - text) : strlen(text));
     struct spelling near = spelling_of(is_long ? name : slice_str(text));
@@ -240,7 +240,7 @@ static int take_flag(char **args)
     }
     if (g.flag == NULL)
         cli_fail(CLI_USAGE, "`%s` has no option %s%.*s%s", line.path, is_long ? "--" : "-", CLI_S(name),
-                 hint(&near, "--"));
+                 spelling_hint(&near, "--"));
     int used = g.text == NULL && !is_switch(g.flag) ? 2 : 1;
     g.text = g.text != NULL ? g.text : used == 2 ? args[1] : "true";
     if (g.text == NULL)
@@ -291,9 +291,9 @@ const struct command *arguments_parse(int argc, char **argv, const struct comman
                          : line.command->commands != NULL && strcmp(a, "help") == 0)
             help = true;
         else if (is_flag)
-            i += take_flag(argv + i) - 1;
+            i += parse_flag(argv + i) - 1;
         else if (line.command->commands != NULL)
-            enter(a);
+            enter_subcommand(a);
         else if (i > 0 && !flags_ended && help &&
                  strcmp(argv[i - 1], "-h") == 0) /* The user may have meant -h as a host or header option. */
             cli_fail(CLI_USAGE, "-h asks for help, and takes no value such as \"%s\"", a);

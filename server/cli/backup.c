@@ -188,7 +188,7 @@ static slice read_chunk(FILE *f, size_t size, const char *path)
 /* Returns whether the state in the archive matches the state in the metadata, which ties the two together,
  * because an archive does not name its stream. `nats backup edit` leaves zeros for what it does not know in
  * advance, and then the messages are compared instead. */
-static bool has_state(slice state)
+static bool archive_matches_state(slice state)
 {
     const struct store_state *own = &reader.announced;
     uint64_t last = (uint64_t)json_get_int(state, "last_seq");
@@ -217,7 +217,8 @@ void backup_check(struct stream_backup *b)
     if (reader.form == BACKUP_TAR && !tar_complete(&tar))
         cli_fail(CLI_FAILED, "%s is truncated, damaged or no backup: unexpected EOF", b->archive);
     tar_close(&tar);
-    if (reader.form == BACKUP_ARCHIVE && json_get(b->state, "last_seq").len > 0 && !has_state(b->state))
+    if (reader.form == BACKUP_ARCHIVE && json_get(b->state, "last_seq").len > 0 &&
+        !archive_matches_state(b->state))
         cli_fail(CLI_FAILED, "%s belongs to another backup than the " BACKUP_METADATA " beside it",
                  b->archive);
 }
@@ -272,7 +273,7 @@ static void receive_archive(struct stream_backup *b, FILE *f)
 
 /* Renames the partial files to their final names. They are complete, and become the valid backup as soon as
  * the earlier backup's metadata is removed. So a second call finishes an interrupted one. */
-static void commit(const char *directory)
+static void rename_partial_files(const char *directory)
 {
     const struct backup_files partial = partial_files_in(directory);
     directory_sync(directory);
@@ -319,7 +320,7 @@ struct backup_totals backup_save(slice stream, const char *directory, bool wants
     const char *lacks = backup_lacks(backup_files_in(directory), partial);
     if (lacks != NULL)
         backup_keep_files_of(directory, lacks);
-    commit(directory);
+    rename_partial_files(directory);
     if (json_get(b.state, "lost.msgs").len > strlen("[]"))
         cli_note("warning: stream %.*s has lost messages to damage, which the backup lacks", CLI_S(stream));
     return b.totals;
@@ -335,7 +336,7 @@ void run_backup(void)
     directory_lock(directory, true);
     if (!path_exists(path_in(directory, BACKUP_METADATA)) &&
         path_exists(partial_files_in(directory).metadata))
-        commit(directory);
+        rename_partial_files(directory);
     if (path_exists(path_in(directory, BACKUP_METADATA)))
         question_confirm("replace the backup in %s", directory);
     struct backup_totals t = backup_save(slice_str(name), directory, false);
@@ -479,7 +480,7 @@ static slice upload(const struct stream_backup *b, slice subject, bool has_tier,
 
 /* Prints a note that the stream's tier may have newer messages than the backup. This command cannot check
  * that, because it lacks the bucket's credentials. */
-static void point_to_tier(const struct stream_backup *b)
+static void print_tier_recovery_hint(const struct stream_backup *b)
 {
     slice rest = json_get_text(b->state, "midge_tier.prefix"), id = SLICE_EMPTY;
     while (rest.len > 0)
@@ -524,7 +525,7 @@ int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
     if (waits)
         await_consumers(b, name);
     if (has_tier(b->config))
-        point_to_tier(b);
+        print_tier_recovery_hint(b);
     int64_t messages = json_get_int(info, "state.messages");
     if (messages < b->totals.messages)
         cli_note(

@@ -59,7 +59,7 @@ static bool read_archive(const char *archive, struct backup_reader *reader, cons
 
 /* Returns an object whose keys are the consumers that never expire. They precede the messages, so only the
  * beginning of the archive is read. A damaged archive has those before the damage. */
-static slice lasting_consumers(const char *archive)
+static slice non_expiring_consumers(const char *archive)
 {
     struct json_list names = json_list_new();
     struct backup_reader reader = {.sink = {.ctx = &names, .consumer = note_consumer}};
@@ -127,9 +127,10 @@ const char *backup_lacks(struct backup_files earlier, struct backup_files later)
                        messages, CLI_S(name)));
     if (messages > 0 && was_emptied(is) && !is_brokers)
         return cli_str(cli_format("all %lld messages of stream %.*s", messages, CLI_S(name)));
-    slice listed = is_brokers ? SLICE_EMPTY : lasting_consumers(later.archive);
+    slice listed = is_brokers ? SLICE_EMPTY : non_expiring_consumers(later.archive);
     const struct json_index consumers = json_index_of(listed);
-    for (struct json_walk w = json_walk_of(listed.len > 0 ? lasting_consumers(earlier.archive) : SLICE_EMPTY);
+    for (struct json_walk w =
+             json_walk_of(listed.len > 0 ? non_expiring_consumers(earlier.archive) : SLICE_EMPTY);
          json_next(&w);) {
         if (json_index_get(&consumers, w.key).len == 0)
             return cli_str(cli_format("consumer %.*s of stream %.*s", CLI_S(w.key), CLI_S(name)));
@@ -190,7 +191,8 @@ static const char *keep_in(const char *kept, const char *from, const char *name,
 /* Moves the earlier backup to DIRECTORY.kept, and prints a warning. That place is beside the directory,
  * because the `nats` tool takes every entry in the directory for a stream. It is inside only if the directory
  * is a mount point, or this user cannot use its parent. */
-static void keep(const char *directory, const char *from, const char *name, mover move, const char *lacks)
+static void keep_earlier_backup(const char *directory, const char *from, const char *name, mover move,
+                                const char *lacks)
 {
     struct stat own, parent;
     char *real = realpath(directory, NULL);
@@ -207,11 +209,11 @@ static void keep(const char *directory, const char *from, const char *name, move
 
 void backup_keep_stream_of(const char *directory, const char *stream, const char *lacks)
 {
-    keep(directory, path_in(directory, stream), stream, move_directory, lacks);
+    keep_earlier_backup(directory, path_in(directory, stream), stream, move_directory, lacks);
 }
 
 void backup_keep_files_of(const char *directory, const char *lacks)
 {
     slice name = json_get_text(metadata_of(backup_files_in(directory)), "config.name");
-    keep(directory, directory, cli_str(name), link_files, lacks);
+    keep_earlier_backup(directory, directory, cli_str(name), link_files, lacks);
 }

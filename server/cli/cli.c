@@ -26,12 +26,12 @@ __attribute__((format(printf, 1, 0))) static void print_line(const char *fmt, va
     fputc('\n', stderr);
 }
 
-static const char *addition;
+static const char *failure_suffix;
 
 const char *cli_add_to_failure(const char *text)
 {
-    const char *before = addition;
-    addition = text;
+    const char *before = failure_suffix;
+    failure_suffix = text;
     return before;
 }
 
@@ -47,7 +47,8 @@ void cli_fail(enum cli_exit code, const char *fmt, ...)
     char text[LINE_MAX_BYTES];
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    cli_note("%s%s%s", text, addition != NULL ? "; " : "", addition != NULL ? addition : "");
+    cli_note("%s%s%s", text, failure_suffix != NULL ? "; " : "",
+             failure_suffix != NULL ? failure_suffix : "");
     interrupt_undo();
     exit(first_code);
 }
@@ -67,7 +68,7 @@ static void *or_fail(void *memory)
     return memory;
 }
 
-static struct arena *current(void)
+static struct arena *current_arena(void)
 {
     if (scopes[depth] == NULL)
         scopes[depth] = or_fail(arena_new(0));
@@ -76,7 +77,7 @@ static struct arena *current(void)
 
 struct arena *cli_scope_begin(void)
 {
-    struct arena *outer = current();
+    struct arena *outer = current_arena();
     if (++depth == SCOPES_MAX)
         abort();
     return outer;
@@ -92,7 +93,7 @@ void cli_scope_end(struct arena *outer)
 
 void *cli_alloc(size_t size)
 {
-    return or_fail(arena_alloc(current(), size + 1));
+    return or_fail(arena_alloc(current_arena(), size + 1));
 }
 
 slice cli_copy(slice s)
@@ -104,9 +105,9 @@ slice cli_format(const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    slice s = arena_vprintf(current(), fmt, args);
+    slice s = arena_vprintf(current_arena(), fmt, args);
     va_end(args);
-    return arena_failed(current()) ? slice_make(or_fail(NULL), 0) : s.len == 0 ? slice_str("") : s;
+    return arena_failed(current_arena()) ? slice_make(or_fail(NULL), 0) : s.len == 0 ? slice_str("") : s;
 }
 
 static bool grow(struct codec_out *out, size_t need)

@@ -187,7 +187,7 @@ static void run_step_down(void)
 
 /* Sends a request that takes streams off a server. Unless the flag named by `waiver` is on, the meta leader
  * first checks the streams' replicas. A leader that lacks this check refuses the unknown field. */
-static void leave_server(slice subject, slice body, const char *waiver, const char *advice)
+static void request_server_departure(slice subject, slice body, const char *waiver, const char *advice)
 {
     slice reply =
         api_try(subject, flag_on(waiver) ? body : json_set(body, "midge_keep_copies", SLICE_LIT("true")));
@@ -209,8 +209,8 @@ static void run_evacuate(void)
 {
     need_cluster();
     cluster_need_system_account();
-    leave_server(SLICE_LIT("SERVER.EVACUATE"), with_text("peer", operand(0)), "partial",
-                 "add a server, change their placement or replicas, or accept fewer replicas");
+    request_server_departure(SLICE_LIT("SERVER.EVACUATE"), with_text("peer", operand(0)), "partial",
+                             "add a server, change their placement or replicas, or accept fewer replicas");
     output_line("The streams of %s are being moved; `midge cluster info` shows when it has none", operand(0));
 }
 
@@ -220,8 +220,9 @@ static void run_remove(void)
     cluster_need_system_account();
     question_confirm("remove server %s from the cluster%s", operand(0),
                      flag_on("lose-data") ? ", with the streams that only it holds" : "");
-    leave_server(SLICE_LIT("SERVER.REMOVE"), with_text(flag_on("id") ? "peer_id" : "peer", operand(0)),
-                 "lose-data", "evacuate the server while it runs, or give them up");
+    request_server_departure(SLICE_LIT("SERVER.REMOVE"),
+                             with_text(flag_on("id") ? "peer_id" : "peer", operand(0)), "lose-data",
+                             "evacuate the server while it runs, or give them up");
     output_line("Server %s was removed", operand(0));
 }
 
@@ -276,7 +277,7 @@ static void run_begin_again(void)
 }
 
 /* Shows what each server has of the account. Returns false if one may have streams that no client can see. */
-static bool show_holdings(const char *account)
+static bool print_account_streams_by_server(const char *account)
 {
     struct cluster_replies r =
         cluster_gather(SLICE_LIT("$SYS.REQ.SERVER.PING.JSZ"),
@@ -314,7 +315,7 @@ static void run_purge_account(void)
 {
     const char *account = operand_name(0, "account");
     cluster_need_system_account();
-    if (!show_holdings(account) && !flag_on("unseen"))
+    if (!print_account_streams_by_server(account) && !flag_on("unseen"))
         cli_fail(CLI_FAILED,
                  "nothing was deleted: start all servers and move those streams with `midge store "
                  "move-account`, or delete them too with --unseen");

@@ -127,7 +127,7 @@ static bool write_queued(void)
 }
 
 /* Reads more bytes. Returns GOT_MESSAGE if it did. */
-static enum outcome fill(int64_t deadline)
+static enum outcome read_more_input(int64_t deadline)
 {
     if (nc.at > 0) {
         memmove(nc.in.ptr, nc.in.ptr + nc.at, nc.in.len - nc.at);
@@ -191,8 +191,8 @@ static enum outcome receive(struct nats_message *m, int64_t deadline)
             return broken("the peer does not speak the NATS client protocol");
         /* An incomplete event is parsed again from its start after the next read. */
         if (rc == CODEC_MORE || (is_message && !e.msg.payload_complete)) {
-            enum outcome o =
-                nc.out.len > 0 && !write_queued() ? broken(current_socket()->error) : fill(deadline);
+            enum outcome o = nc.out.len > 0 && !write_queued() ? broken(current_socket()->error)
+                                                               : read_more_input(deadline);
             if (o != GOT_MESSAGE)
                 return o;
             continue;
@@ -370,7 +370,7 @@ slice connection_read_payload(const char *path)
     return cli_read_file(path, (size_t)connection_max_payload());
 }
 
-void connection_keep(void)
+void connection_enable_reconnect(void)
 {
     need_connection();
     nc.reconnects = true;
@@ -388,7 +388,7 @@ const struct codec_info *connection_info(void)
 }
 
 /* Handles BROKEN: opens the connection again, or ends the process. */
-static void recover(void)
+static void reconnect_or_fail(void)
 {
     bool violation = nc.refused && slice_starts(slice_str(nc.error), SLICE_LIT(VIOLATION));
     if (!violation)
@@ -410,12 +410,12 @@ static void recover(void)
     }
 }
 
-static void keep(const struct nats_message *m);
+static void queue_received_message(const struct nats_message *m);
 
 /* Reads pending input after the command has not read for ABSENCE_MAX. While it waited for a pager, the user
  * or a disk, the server's PINGs got no reply. If the server has closed the connection as stale, it has
  * processed all that was sent before, so this function simply reconnects. */
-static void attend(void)
+static void poll_after_idle(void)
 {
     struct nats_message m;
     enum outcome o;
@@ -423,7 +423,7 @@ static void attend(void)
         return;
     for (int64_t end = cli_now() + 5 * PLAIN_SLEEP; (o = receive(&m, end)) != TIMED_OUT && o != BROKEN;) {
         if (o == GOT_MESSAGE)
-            keep(&m);
+            queue_received_message(&m);
         if (cli_now() >= end)
             return;
     }
@@ -431,7 +431,7 @@ static void attend(void)
         connection_close();
         need_connection();
     } else if (o == BROKEN) {
-        recover();
+        reconnect_or_fail();
     }
 }
 
@@ -440,7 +440,7 @@ static void attend(void)
 static void subscribe_as(unsigned sid, slice subject, const char *queue)
 {
     need_connection();
-    attend();
+    poll_after_idle();
     nc.subs[sid].subject = heap_text(subject);
     nc.subs[sid].queue = queue == NULL ? NULL : heap_text(slice_str(queue));
     queue_sub(sid);
@@ -459,7 +459,7 @@ unsigned connection_subscribe(slice subject, const char *queue)
 
 void connection_unsubscribe(unsigned sid)
 {
-    attend();
+    poll_after_idle();
     queue_event(
         &(struct codec_client_event){.kind = CODEC_CLIENT_UNSUB, .unsub = {.sid = cli_format("%u", sid)}});
     free(nc.subs[sid].subject);
@@ -508,7 +508,7 @@ void connection_publish(slice subject, slice reply, slice headers, slice payload
         cli_fail(CLI_FAILED, "the message has %zu bytes, and the server takes at most %zu", size, most);
     if (headers.len > 0 && !nc.info.headers)
         cli_fail(CLI_FAILED, "the server does not support headers");
-    attend();
+    poll_after_idle();
     codec_out_put(&all, headers);
     codec_out_put(&all, payload);
     queue_event(&(struct codec_client_event){.kind = headers.len > 0 ? CODEC_CLIENT_HPUB : CODEC_CLIENT_PUB,
@@ -520,7 +520,7 @@ void connection_publish(slice subject, slice reply, slice headers, slice payload
                                                      .payload = codec_out_slice(&all)}});
     if (nc.out.len >= WRITE_SIZE && !write_queued()) {
         broken(current_socket()->error);
-        recover();
+        reconnect_or_fail();
     }
 }
 
@@ -543,7 +543,7 @@ static void copy_message(struct nats_message *to, const struct nats_message *m, 
     to->description = move_to(&bytes, m->description);
 }
 
-static void keep(const struct nats_message *m)
+static void queue_received_message(const struct nats_message *m)
 {
     size_t size = m->subject.len + m->reply.len + m->headers.len + m->payload.len + m->description.len;
     struct kept *k = nc.kept_bytes + size > KEPT_MAX ? NULL : calloc(1, sizeof *k + size);
@@ -557,7 +557,7 @@ static void keep(const struct nats_message *m)
 }
 
 /* Returns GOT_PONG, GOT_MESSAGE or TIMED_OUT. A reconnect counts as GOT_PONG, because that PONG is lost. */
-static enum outcome receive_alive(struct nats_message *m, int64_t deadline)
+static enum outcome receive_with_keepalive(struct nats_message *m, int64_t deadline)
 {
     need_connection();
     for (bool pinged = false;;) {
@@ -566,7 +566,7 @@ static enum outcome receive_alive(struct nats_message *m, int64_t deadline)
         if (o == TIMED_OUT && deadline > silent_at && pinged)
             o = broken("the server does not answer");
         if (o == BROKEN) {
-            recover();
+            reconnect_or_fail();
             return GOT_PONG;
         }
         if (o != GOT_INFO && (o != TIMED_OUT || deadline <= silent_at))
@@ -582,11 +582,11 @@ void connection_flush(void)
     struct nats_message m;
     enum outcome o;
     need_connection();
-    attend();
+    poll_after_idle();
     int64_t deadline = connection_deadline();
     queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PING});
-    while ((o = receive_alive(&m, deadline)) == GOT_MESSAGE)
-        keep(&m);
+    while ((o = receive_with_keepalive(&m, deadline)) == GOT_MESSAGE)
+        queue_received_message(&m);
     if (o == TIMED_OUT)
         cli_fail(CLI_NO_REPLY, "the server has not confirmed the messages within the timeout");
 }
@@ -595,13 +595,13 @@ void connection_sleep(int64_t ns)
 {
     int64_t end = cli_now() + ns;
     if (nc.open)
-        attend();
+        poll_after_idle();
     /* The socket's timeouts are too coarse for short pauses, so a plain sleep takes the last part. */
     while (cli_now() < end - PLAIN_SLEEP) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
-        if (receive_alive(&m, end - PLAIN_SLEEP) == GOT_MESSAGE)
-            keep(&m);
+        if (receive_with_keepalive(&m, end - PLAIN_SLEEP) == GOT_MESSAGE)
+            queue_received_message(&m);
         cli_scope_end(outer);
     }
     cli_sleep(end - cli_now());
@@ -618,19 +618,19 @@ bool connection_next(struct nats_message *m, int64_t deadline)
         free(k);
         return true;
     }
-    while ((o = receive_alive(m, deadline)) == GOT_PONG) {
+    while ((o = receive_with_keepalive(m, deadline)) == GOT_PONG) {
     }
     return o == GOT_MESSAGE;
 }
 
 bool connection_await(slice inbox, struct nats_message *m, int64_t deadline)
 {
-    for (enum outcome o; (o = receive_alive(m, deadline)) != TIMED_OUT;) {
+    for (enum outcome o; (o = receive_with_keepalive(m, deadline)) != TIMED_OUT;) {
         if (o == GOT_MESSAGE && m->sid == CONNECTION_INBOX_SID &&
             (m->subject.len == 0 || slice_eq(m->subject, inbox)))
             return true;
         if (o == GOT_MESSAGE && m->sid != CONNECTION_INBOX_SID)
-            keep(m);
+            queue_received_message(m);
     }
     return false;
 }

@@ -1,8 +1,8 @@
 /* connection.h: the one NATS connection of a client command. It blocks, and is built on the codec library.
  *
  * The first call that needs the connection opens it, with the settings of settings.h. A lost connection and
- * an -ERR of the server end the process, unless connection_keep was called, or the server has closed the
- * connection as stale while the command was blocked. Deadlines are monotonic ns.
+ * an -ERR of the server end the process, unless connection_enable_reconnect was called, or the server has
+ * closed the connection as stale while the command was blocked. Deadlines are monotonic ns.
  *
  * Limits: a received message may have 128 MiB, and a command may hold 64 subscriptions. */
 #ifndef SERVER_CLI_CONNECTION_H
@@ -53,7 +53,7 @@ int64_t connection_max_payload(void);
 /* Reads a file as cli_read_file does, but no more than the server takes in one message. */
 slice connection_read_payload(const char *path);
 /* From here on a lost connection is opened again, with its subscriptions, for up to CONNECTION_OUTAGE_MAX. */
-void connection_keep(void);
+void connection_enable_reconnect(void);
 /* While this is on, a permissions violation is returned as a reply with STATUS_DENIED to the pending
  * request. */
 void connection_expect_denial(bool on);

@@ -107,15 +107,15 @@ static const struct flag redrive_flags[] = {
 static const struct flag release_flags[] = {
     {"key", FLAG_TEXT, "KEY", NULL, "only the held messages of this key"}, FLAG_FORCE, FLAGS_END};
 
-static slice named(void)
+static slice consumer_label(void)
 {
     return cli_format("consumer %s > %s", operand_name(0, "stream"), operand_name(1, "consumer"));
 }
 
 /* Sends a request about the consumer that the operands name. */
-static slice call(const char *verb, slice body)
+static slice call_consumer_api(const char *verb, slice body)
 {
-    slice what = named();
+    slice what = consumer_label();
     return api_call(what, cli_format("CONSUMER.%s.%s.%s", verb, operand(0), operand(1)), body);
 }
 
@@ -233,10 +233,11 @@ static void print_info(slice info)
 
 /* Creates or updates the consumer with `config`, to which it adds the expiry for a newly set dead-letter
  * subject (pin_expiry). Returns the reply, which may hold an error. */
-static slice put(slice before, slice config, const char *action)
+static slice put_consumer(slice before, slice config, const char *action)
 {
     if (api_needs_midge(config))
-        cli_fail(CLI_FAILED, "%.*s: ordering by key and dead letters need a midge server", CLI_S(named()));
+        cli_fail(CLI_FAILED, "%.*s: ordering by key and dead letters need a midge server",
+                 CLI_S(consumer_label()));
     slice expiring = pin_expiry(operand(0), before, config);
     slice info = api_try_put_consumer(operand(0), operand(1), expiring, action);
     /* Releases up to 0.4.0 refuse "auto". */
@@ -250,12 +251,12 @@ static void note_mistakes(slice before, slice after)
     slice stream = flag_given("filter") || flag_given("config")
                        ? api_optional(api_subject(cli_format("STREAM.INFO.%s", operand(0))), SLICE_EMPTY)
                        : SLICE_EMPTY;
-    mistakes_of_consumer(named(), before, after, json_get(stream, "config"), mistakes_server_stores);
+    mistakes_of_consumer(consumer_label(), before, after, json_get(stream, "config"), mistakes_server_stores);
 }
 
 static void print_result(slice info, const char *done)
 {
-    api_check(info, named());
+    api_check(info, consumer_label());
     if (flag_on("json"))
         print_info(info);
     else
@@ -275,14 +276,14 @@ static void run_add(void)
     config =
         json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
     operand_name(0, "stream");
-    slice pinned = pin_new_settings(SLICE_EMPTY, config), info = put(SLICE_EMPTY, pinned, "create");
+    slice pinned = pin_new_settings(SLICE_EMPTY, config), info = put_consumer(SLICE_EMPTY, pinned, "create");
     /* Repeating the command must succeed even if the existing consumer lacks the added expiry, or the added
      * pin too. So the request is retried without them. */
     if (api_error(info) == JS_ERR_CONSUMER_ALREADY_EXISTS &&
         !slice_eq(pin_expiry(operand(0), SLICE_EMPTY, pinned), pinned))
-        info = put(pinned, pinned, "create");
+        info = put_consumer(pinned, pinned, "create");
     if (api_error(info) == JS_ERR_CONSUMER_ALREADY_EXISTS && !flag_given("pin") && !slice_eq(pinned, config))
-        info = put(config, config, "create");
+        info = put_consumer(config, config, "create");
     print_result(info, "created");
     note_mistakes(SLICE_EMPTY, config);
 }
@@ -292,42 +293,43 @@ static void run_add(void)
 static struct risks risks_of(const struct config_changes *changes, slice info)
 {
     slice stream = risks_filter_narrows(changes)
-                       ? api_call(named(), cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY)
+                       ? api_call(consumer_label(), cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY)
                        : SLICE_EMPTY;
     return risks_of_consumer(changes, info, json_get_text(stream, "config.retention"));
 }
 
 static void run_edit(void)
 {
-    slice info = call("INFO", SLICE_EMPTY), before = json_get(info, "config"),
+    slice info = call_consumer_api("INFO", SLICE_EMPTY), before = json_get(info, "config"),
           after = pin_new_settings(before, with_flags(config_from_file(before)));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
-        cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff", CLI_S(named()));
+        cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff",
+                 CLI_S(consumer_label()));
     struct config_changes changes = config_compare(&(struct config_kind){.is_consumer = true}, before,
                                                    pin_expiry(operand(0), before, after));
     if (!config_note_changes(&changes))
         return;
     if (flag_on("dry-run"))
-        config_check_update(&(struct config_kind){.is_consumer = true}, &changes, named());
+        config_check_update(&(struct config_kind){.is_consumer = true}, &changes, consumer_label());
     if (flag_on("dry-run") || !question_is_skipped()) {
         const struct risks risks = risks_of(&changes, info);
         if (flag_on("dry-run")) {
-            risks_warn(&risks, named());
+            risks_warn(&risks, consumer_label());
             note_mistakes(before, after);
             return;
         }
-        if (risks_confirm(&risks, "change", named(), RISKS_STOP))
+        if (risks_confirm(&risks, "change", consumer_label(), RISKS_STOP))
             api_check_unchanged(operand(0), operand(1), before);
     }
-    info = put(before, after, "update");
+    info = put_consumer(before, after, "update");
     slice again = pin_repeat_removal(before, after, info);
-    print_result(again.len > 0 ? put(again, again, "update") : info, "updated");
+    print_result(again.len > 0 ? put_consumer(again, again, "update") : info, "updated");
     note_mistakes(before, after);
 }
 
 static void run_info(void)
 {
-    print_info(call("INFO", SLICE_EMPTY));
+    print_info(call_consumer_api("INFO", SLICE_EMPTY));
 }
 
 static void run_ls(void)
@@ -362,7 +364,7 @@ static void run_ls(void)
 
 /* Prints a pulled message and acknowledges it as the flags say. The output is flushed before the ack, so a
  * failed write loses nothing. */
-static void take(const struct nats_message *m, bool acks)
+static void print_and_ack(const struct nats_message *m, bool acks)
 {
     struct codec_ack_reply place = {.delivered = 0};
     struct nats_message confirmation;
@@ -407,17 +409,18 @@ static void pull_one(slice request, slice inbox, int64_t wait, struct nats_messa
             request = json_set(request, "id", SLICE_EMPTY);
         else if (m->status != STATUS_NO_RESPONDERS && !slice_eq_str(m->description, "Leadership Change") &&
                  !slice_eq_str(m->description, "Server Shutdown"))
-            cli_fail(CLI_FAILED, "%.*s: %u %.*s", CLI_S(named()), m->status, CLI_S(m->description));
+            cli_fail(CLI_FAILED, "%.*s: %u %.*s", CLI_S(consumer_label()), m->status, CLI_S(m->description));
         connection_sleep(RETRY_PAUSE);
     }
-    cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(named()), CLI_S(output_duration(wait)));
+    cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(consumer_label()),
+             CLI_S(output_duration(wait)));
 }
 
 static void run_next(void)
 {
     if (flag_on("ack") + flag_on("nak") + flag_on("term") > 1)
         cli_fail(CLI_USAGE, "--ack, --nak and --term exclude each other");
-    slice config = json_get(call("INFO", SLICE_EMPTY), "config");
+    slice config = json_get(call_consumer_api("INFO", SLICE_EMPTY), "config");
     struct json_walk groups = json_walk_of(json_get(config, "priority_groups"));
     slice request = flags_apply(
         json_set(SLICE_LIT("{\"batch\":1}"), "group", json_next(&groups) ? groups.value : SLICE_EMPTY));
@@ -437,7 +440,7 @@ static void run_next(void)
                  wait, &m);
         if (codec_headers_get(m.headers, SLICE_LIT("Nats-Pin-Id"), &id))
             snprintf(pin, sizeof pin, "%.*s", CLI_S(id));
-        take(&m, !slice_eq_str(json_get_text(config, "ack_policy"), "none"));
+        print_and_ack(&m, !slice_eq_str(json_get_text(config, "ack_policy"), "none"));
         cli_scope_end(outer);
     }
 }
@@ -449,34 +452,34 @@ static void run_pause(void)
     slice until = duration_read(text, &ns) ? json_of_time(ns) : json_of_text(text);
     if (!duration_read(text, &ns) && strchr(operand(2), 'T') == NULL)
         cli_fail(CLI_USAGE, "UNTIL must be a duration such as 2h or a time such as 2030-01-31T08:00:00Z");
-    slice reply = call("PAUSE", json_set(SLICE_LIT("{}"), "pause_until", until));
+    slice reply = call_consumer_api("PAUSE", json_set(SLICE_LIT("{}"), "pause_until", until));
     if (!json_get_bool(reply, "paused"))
-        cli_fail(CLI_FAILED, "%.*s is not paused, because that time has passed", CLI_S(named()));
+        cli_fail(CLI_FAILED, "%.*s is not paused, because that time has passed", CLI_S(consumer_label()));
     output_line("Consumer %s > %s is paused until %.*s", operand(0), operand(1),
                 CLI_S(output_time(json_get_text(reply, "pause_until"))));
 }
 
 static void run_resume(void)
 {
-    call("PAUSE", SLICE_EMPTY);
+    call_consumer_api("PAUSE", SLICE_EMPTY);
     output_line("Consumer %s > %s was resumed", operand(0), operand(1));
 }
 
 static void run_reset(void)
 {
     /* Check that the consumer exists, because a reset of an unknown consumer gets no reply. */
-    call("INFO", SLICE_EMPTY);
-    question_confirm("reset %.*s, which forgets its acks or skips messages", CLI_S(named()));
-    slice reply = call("RESET", flags_apply(SLICE_LIT("{}")));
+    call_consumer_api("INFO", SLICE_EMPTY);
+    question_confirm("reset %.*s, which forgets its acks or skips messages", CLI_S(consumer_label()));
+    slice reply = call_consumer_api("RESET", flags_apply(SLICE_LIT("{}")));
     output_line("Consumer %s > %s goes on at message %lld", operand(0), operand(1),
                 (long long)json_get_int(reply, "reset_seq"));
 }
 
 static void need_midge(void)
 {
-    call("INFO", SLICE_EMPTY); /* An unknown consumer would have no responder. */
+    call_consumer_api("INFO", SLICE_EMPTY); /* An unknown consumer would have no responder. */
     if (!slice_eq_str(connection_info()->go, "midge"))
-        cli_fail(CLI_FAILED, "%.*s: dead letters need a midge server", CLI_S(named()));
+        cli_fail(CLI_FAILED, "%.*s: dead letters need a midge server", CLI_S(consumer_label()));
 }
 
 /* Returns the request body with the value of --key. The empty key is a key like any other: only a request
@@ -503,9 +506,10 @@ static void run_redrive(void)
                     flag_given("count") ? json_set(request, "max", json_of_int(most - redriven)) : request);
         redriven = api_sum(redriven, json_get_int(reply, "redriven"));
         bool unnamed = json_get(reply, "stream").len > 0 && json_get_text(reply, "stream").len == 0;
-        api_check(reply,
-                  unnamed ? cli_format("%.*s, without --from-stream (see also --from-domain)", CLI_S(named()))
-                          : cli_format("%.*s, after %lld dead letters", CLI_S(named()), (long long)redriven));
+        api_check(reply, unnamed ? cli_format("%.*s, without --from-stream (see also --from-domain)",
+                                              CLI_S(consumer_label()))
+                                 : cli_format("%.*s, after %lld dead letters", CLI_S(consumer_label()),
+                                              (long long)redriven));
         skipped = api_sum(skipped, json_get_int(reply, "skipped"));
         left = api_sum(left, json_get_int(reply, "left"));
         reason = json_get_int(reply, "left") > 0 ? json_get_text(reply, "left_reason") : reason;
@@ -533,9 +537,9 @@ static void run_release(void)
     int64_t released = 0;
     slice request = keyed_request();
     need_midge();
-    question_confirm("acknowledge the messages that %.*s holds", CLI_S(named()));
+    question_confirm("acknowledge the messages that %.*s holds", CLI_S(consumer_label()));
     for (bool more = true; more;) {
-        slice reply = call("RELEASE", request);
+        slice reply = call_consumer_api("RELEASE", request);
         released = api_sum(released, json_get_int(reply, "released"));
         more = json_get_bool(reply, "more");
     }
@@ -561,9 +565,9 @@ static slice removed_with_consumer(void)
 
 static void run_rm(void)
 {
-    slice what = named(), removed = removed_with_consumer();
+    slice what = consumer_label(), removed = removed_with_consumer();
     question_confirm("delete %.*s%.*s", CLI_S(what), CLI_S(removed));
-    call("DELETE", SLICE_EMPTY);
+    call_consumer_api("DELETE", SLICE_EMPTY);
     output_line("Consumer %s > %s was deleted", operand(0), operand(1));
 }
 

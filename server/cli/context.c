@@ -199,7 +199,7 @@ static slice with_options(slice context)
 }
 
 /* Returns whether the environment variable is unset, or equals the context's member. */
-static bool agrees(slice context, const char *key, const char *variable)
+static bool variable_matches_member(slice context, const char *key, const char *variable)
 {
     return settings_variable(variable) == NULL ||
            slice_eq_str(json_get_text(context, key), settings_variable(variable));
@@ -207,15 +207,16 @@ static bool agrees(slice context, const char *key, const char *variable)
 
 /* Returns whether the member may be set from its environment variable. The variables may be meant for another
  * NATS system, so they complete a context and renew its password, but never change its server or its user. */
-static bool takes_variable(slice context, const struct member *m)
+static bool may_set_from_variable(slice context, const struct member *m)
 {
     bool has_user = false, is_free = json_get_text(context, m->key).len == 0;
     for (const struct member *other = members; other < members + MEMBERS; other++)
         has_user = has_user || (other->names_user && json_get_text(context, other->key).len > 0);
     if (strcmp(m->key, "password") == 0)
-        return !has_user || (json_get_text(context, "user").len > 0 && agrees(context, "user", "NATS_USER"));
+        return !has_user || (json_get_text(context, "user").len > 0 &&
+                             variable_matches_member(context, "user", "NATS_USER"));
     if (strcmp(m->key, "user_seed") == 0 && json_get_text(context, "user_jwt").len > 0)
-        return is_free && agrees(context, "user_jwt", "NATS_JWT");
+        return is_free && variable_matches_member(context, "user_jwt", "NATS_JWT");
     return m->names_user ? !has_user : is_free;
 }
 
@@ -224,9 +225,9 @@ static slice with_variables(slice given)
     slice context = given, in_use = with_login_from_url(given);
     for (const struct member *m = members; m < members + MEMBERS; m++) {
         bool is_url = strcmp(m->key, "url") == 0;
-        if (flag_given(m->flag) || agrees(is_url ? given : in_use, m->key, m->variable))
+        if (flag_given(m->flag) || variable_matches_member(is_url ? given : in_use, m->key, m->variable))
             continue;
-        if (!takes_variable(in_use, m)) {
+        if (!may_set_from_variable(in_use, m)) {
             cli_note("%s is not saved, because the context has another %s; --%s changes it", m->variable,
                      is_url ? "server" : "login", m->flag);
             continue;

@@ -41,7 +41,7 @@ static void subscribe(void)
     if (count == 0)
         cli_fail(CLI_USAGE, "the options exclude every kind of event");
     connection_flush();
-    connection_keep();
+    connection_enable_reconnect();
 }
 
 static slice text_of(slice value)

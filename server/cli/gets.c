@@ -9,7 +9,7 @@ enum { WIDTH_MIN = 2, WIDTH_MAX = 1024, BYTES_MAX = 4 << 20, WASTE_MAX = 16 };
 
 /* Requests the first match at or after each of `count` adjacent sequences. A reply that is missing after
  * SILENCE_MAX stays empty, as after a reconnect. */
-static void exchange(const struct gets *g, size_t count, slice *replies)
+static void request_batch(const struct gets *g, size_t count, slice *replies)
 {
     slice subject = api_subject(cli_format("STREAM.MSG.GET.%s", g->stream)), filter = json_of_text(g->filter);
     slice *inboxes = cli_alloc(count * sizeof *inboxes);
@@ -44,7 +44,7 @@ size_t gets_next(struct gets *g, size_t most, slice **messages)
     size_t wanted = g->width < WIDTH_MIN ? WIDTH_MIN : g->width, found = 0;
     size_t count = least(least(wanted, most), BYTES_MAX / (g->largest + 1) + 1);
     slice *replies = *messages = cli_alloc(count * sizeof *replies);
-    exchange(g, count, replies);
+    request_batch(g, count, replies);
     for (size_t i = 0; i < count; i++) {
         slice message = json_get(replies[i], "message");
         int64_t seq = json_get_int(message, "seq");

@@ -3,7 +3,7 @@
 enum { HELP_COLUMN = 30 };
 
 /* Returns "-f, --force" or "--size SIZE". */
-static slice spelled(const struct flag *f)
+static slice flag_synopsis(const struct flag *f)
 {
     slice rest = slice_str(f->names), name = cli_split(&rest, ' '), alias = cli_split(&rest, ' ');
     return cli_format("%s--%.*s%s%s", alias.len == 1 ? cli_str(cli_format("-%c, ", alias.ptr[0])) : "",
@@ -21,7 +21,7 @@ static void print_flags(FILE *to, const struct flag *f)
     for (; f != NULL && f->names != NULL; f++) {
         if (f->help == NULL)
             continue;
-        slice text = spelled(f);
+        slice text = flag_synopsis(f);
         int n = fprintf(to, "  %s%.*s ", text.ptr[1] == '-' ? "    " : "", CLI_S(text));
         fprintf(to, "%s%*s%s\n", n >= HELP_COLUMN ? "\n" : "",
                 n >= HELP_COLUMN ? HELP_COLUMN : HELP_COLUMN - n, "", f->help);
@@ -74,7 +74,7 @@ static void man_flags(const struct flag *f)
 {
     for (; f != NULL && f->names != NULL; f++) {
         if (f->help != NULL) {
-            roff_line(".TP\n.B ", spelled(f));
+            roff_line(".TP\n.B ", flag_synopsis(f));
             roff_line("", slice_str(f->help));
         }
     }

@@ -63,7 +63,7 @@ static const struct flag watch_flags[] = {
     FLAGS_END,
 };
 
-static slice named(void)
+static slice bucket_label(void)
 {
     return cli_format("bucket %s", bucket_operand());
 }
@@ -80,8 +80,9 @@ static slice subject_of(const char *key, bool pattern)
 static slice stored_subject_of(const char *key, bool pattern)
 {
     slice own = subject_of(key, pattern);
-    slice mirror = json_get(api_call(named(), cli_format("STREAM.INFO.KV_%s", bucket_operand()), SLICE_EMPTY),
-                            "config.mirror");
+    slice mirror =
+        json_get(api_call(bucket_label(), cli_format("STREAM.INFO.KV_%s", bucket_operand()), SLICE_EMPTY),
+                 "config.mirror");
     slice origin = json_get_text(mirror, "name");
     if (!slice_starts(origin, SLICE_LIT("KV_")) || json_get(mirror, "subject_transforms").len > 0)
         return own;
@@ -131,7 +132,7 @@ static slice try_put(slice headers, slice value)
 
 static slice put(slice headers, slice value)
 {
-    return api_check(try_put(headers, value), named());
+    return api_check(try_put(headers, value), bucket_label());
 }
 
 static void check_history(void)
@@ -210,7 +211,7 @@ static struct reader_options reader_of(const char *pattern)
 {
     return (struct reader_options){.stream = cli_str(cli_format("KV_%s", bucket_operand())),
                                    .filter = stored_subject_of(pattern != NULL ? pattern : ">", true),
-                                   .what = named(),
+                                   .what = bucket_label(),
                                    .policy = "last_per_subject"};
 }
 
@@ -291,9 +292,10 @@ static slice find_entry(int64_t revision)
                           revision > 0 ? json_set(SLICE_LIT("{}"), "seq", json_of_int(revision))
                                        : json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(subject)));
     connection_expect_denial(false);
-    slice entry = reply.len == 0                       ? get_directly(subject, revision)
-                  : api_error(reply) == API_NO_MESSAGE ? SLICE_EMPTY
-                                                       : json_get(api_check(reply, named()), "message");
+    slice entry = reply.len == 0 ? get_directly(subject, revision)
+                  : api_error(reply) == API_NO_MESSAGE
+                      ? SLICE_EMPTY
+                      : json_get(api_check(reply, bucket_label()), "message");
     return slice_eq(json_get_text(entry, "subject"), subject) ? entry : SLICE_EMPTY;
 }
 
@@ -328,7 +330,7 @@ static void run_get(void)
 
 /* Puts the value only if the key's last revision is `revision`, where 0 means that the key has none. Returns
  * the reply, or an empty slice if the revision differs. */
-static slice put_after(int64_t revision, slice value)
+static slice put_if_last_revision(int64_t revision, slice value)
 {
     slice ack = try_put(
         cli_format("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: %lld\r\n\r\n", (long long)revision),
@@ -340,10 +342,10 @@ static slice put_after(int64_t revision, slice value)
 
 static void run_create(void)
 {
-    slice value = given_value(), ack = put_after(0, value);
+    slice value = given_value(), ack = put_if_last_revision(0, value);
     if (ack.len == 0) {
         slice last = find_entry(0);
-        ack = has_value(last) ? SLICE_EMPTY : put_after(json_get_int(last, "seq"), value);
+        ack = has_value(last) ? SLICE_EMPTY : put_if_last_revision(json_get_int(last, "seq"), value);
     }
     if (ack.len == 0)
         cli_fail(CLI_FAILED, "%s > %s exists already", operand(0), operand(1));
@@ -352,7 +354,8 @@ static void run_create(void)
 
 static void run_update(void)
 {
-    slice ack = put_after(strcmp(operand(3), "0") == 0 ? 0 : operand_number(3, "REVISION"), given_value());
+    slice ack =
+        put_if_last_revision(strcmp(operand(3), "0") == 0 ? 0 : operand_number(3, "REVISION"), given_value());
     if (ack.len == 0)
         cli_fail(CLI_FAILED, "%s > %s was not changed: its last revision is not %s", operand(0), operand(1),
                  operand(3));
@@ -373,7 +376,7 @@ static void run_revert(void)
     slice earlier = entry_of(operand_number(2, "REVISION")), last = find_entry(0);
     question_confirm("replace revision %lld of key %s of bucket %s by the value of revision %s",
                      (long long)json_get_int(last, "seq"), operand(1), operand(0), operand(2));
-    slice ack = put_after(json_get_int(last, "seq"), json_get_bytes(earlier, "data"));
+    slice ack = put_if_last_revision(json_get_int(last, "seq"), json_get_bytes(earlier, "data"));
     if (ack.len == 0)
         cli_fail(CLI_FAILED, "%s > %s was changed by someone else meanwhile, and was not reverted",
                  operand(0), operand(1));
@@ -490,7 +493,7 @@ static void run_watch(void)
     o.follows = true;
     o.each = print_entry;
     o.ctx = &left;
-    connection_keep();
+    connection_enable_reconnect();
     reader_run(&o);
 }
 

@@ -205,7 +205,7 @@ static void read_stream(const char *policy)
         cli_fail(CLI_USAGE, "a stream is read with at most one subject, and without --queue");
     slice filter = connection_subject(operand(0) != NULL ? operand(0) : ">", true);
     const char *stream = chosen_stream(filter);
-    connection_keep();
+    connection_enable_reconnect();
     reader_run(&(struct reader_options){.stream = stream,
                                         .filter = filter,
                                         .what = cli_format("stream %s", stream),
@@ -235,7 +235,7 @@ void run_sub(void)
     for (size_t i = 0; i < operand_count(); i++)
         connection_subscribe(connection_subject(operand(i), true), flag_text("queue"));
     connection_flush();
-    connection_keep();
+    connection_enable_reconnect();
     if (!flag_on("raw"))
         cli_note("subscribed to %s%s", operand(0), operand_count() > 1 ? " and more" : "");
     for (int64_t n = 1; n <= count || count <= 0; n++) {
@@ -294,7 +294,7 @@ void run_reply(void)
     connection_subscribe(connection_subject(operand(0), true),
                          flag_given("queue") ? flag_text("queue") : "NATS-RPLY-22");
     connection_flush();
-    connection_keep();
+    connection_enable_reconnect();
     cli_note("answering requests on %s", operand(0));
     for (int64_t n = 1; n <= count || count <= 0; n++) {
         struct arena *outer = cli_scope_begin();

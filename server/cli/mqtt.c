@@ -138,7 +138,7 @@ static slice filters_of(slice record)
 
 /* Sends a request about the session's queue (jetstream/mqtt_queues/wire.h), and returns the reply, or "{}" if
  * there is no queue. *address caches the subject prefix of these requests, and is empty at first. */
-static slice ask_queue(slice *address, slice record, const char *member, const char *verb)
+static slice request_from_queue(slice *address, slice record, const char *member, const char *verb)
 {
     slice name = json_get_text(record, member);
     struct nats_message m;
@@ -165,7 +165,7 @@ static const char *form_of(slice record)
     return queue ? "queue" : consumers ? "consumers" : "none";
 }
 
-static int64_t queued_in(slice consumer)
+static int64_t count_queued_in_consumer(slice consumer)
 {
     slice info = api_try(cli_format("CONSUMER.INFO.$MQTT_msgs.%.*s", CLI_S(consumer)), SLICE_EMPTY);
     if (api_error(info) == API_CONSUMER_NOT_FOUND)
@@ -175,13 +175,13 @@ static int64_t queued_in(slice consumer)
 }
 
 /* Counts the messages in the session's consumers and in those of its groups. */
-static int64_t queued_for(const struct stored *session)
+static int64_t count_queued_for_session(const struct stored *session)
 {
     int64_t queued = 0;
     for (struct json_walk w = json_walk_of(json_get(session->json, "cons")); json_next(&w);)
-        queued = api_sum(queued, queued_in(json_get_text(w.value, "durable_name")));
+        queued = api_sum(queued, count_queued_in_consumer(json_get_text(w.value, "durable_name")));
     for (struct stored membership = {0}; next_membership(session, &membership);)
-        queued = api_sum(queued, queued_in(consumer_of(&membership)));
+        queued = api_sum(queued, count_queued_in_consumer(consumer_of(&membership)));
     return queued;
 }
 
@@ -244,8 +244,8 @@ static void list_session(slice *address, const struct stored *session, const cha
     slice record = session->json, id = json_get_text(record, "id"), filters = filters_of(record);
     if (id.len == 0)
         return;
-    slice queue = ask_queue(address, record, "queue", "info");
-    int64_t queued = api_sum(queued_for(session), json_get_int(queue, "num_pending")),
+    slice queue = request_from_queue(address, record, "queue", "info");
+    int64_t queued = api_sum(count_queued_for_session(session), json_get_int(queue, "num_pending")),
             dropped = json_get_int(queue, "dropped");
     output_table_add(t, (slice[]){id, output_count(queued), output_count(dropped), slice_str(form),
                                   json_get_list(filters, "")});
@@ -466,8 +466,8 @@ static void run_rm(void)
         delete_consumer("$MQTT_msgs", json_get_text(w.value, "durable_name"));
     for (struct stored membership = {0}; next_membership(&session, &membership);)
         leave_group(&membership);
-    ask_queue(&address, record, "queue", "delete");
-    ask_queue(&address, record, "queue_left", "delete");
+    request_from_queue(&address, record, "queue", "delete");
+    request_from_queue(&address, record, "queue_left", "delete");
     delete_consumer("$MQTT_out", json_get_text(record, "pubrel.durable_name"));
     if (json_get(record, "will").len > 0)
         end_with_will(&session);

@@ -8,7 +8,7 @@
 
 enum { PASSWORD_MAX = 72, INPUT_MAX = 4096, COST_MIN = 4, COST_MAX = 31, COST = 11, RANDOM_LEN = 22 };
 
-static const char *typed(const char *prompt)
+static const char *prompt_for_password(const char *prompt)
 {
     const char *text = getpass(prompt);
     if (text == NULL)
@@ -26,8 +26,8 @@ static slice password(void)
     if (text != NULL || (text = getenv("PASSWORD")) != NULL)
         return slice_str(text);
     if (isatty(STDIN_FILENO)) {
-        text = typed("Password: ");
-        if (strcmp(text, typed("Again: ")) != 0)
+        text = prompt_for_password("Password: ");
+        if (strcmp(text, prompt_for_password("Again: ")) != 0)
             cli_fail(CLI_FAILED, "the passwords differ");
         return slice_str(text);
     }

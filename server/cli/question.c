@@ -35,7 +35,7 @@ static slice account_of_login(void)
     return SLICE_LIT("an account that the server does not name");
 }
 
-static slice place(void)
+static slice describe_server_and_account(void)
 {
     const char *prefix = settings_get()->api_prefix;
     slice account = account_of_login();
@@ -45,7 +45,8 @@ static slice place(void)
                       strcmp(prefix, "$JS.API") != 0 ? prefix : "");
 }
 
-__attribute__((format(printf, 2, 0))) static void ask(bool names_place, const char *fmt, va_list args)
+__attribute__((format(printf, 2, 0))) static void prompt_or_fail(bool names_place, const char *fmt,
+                                                                 va_list args)
 {
     char what[QUESTION_MAX], answer[16];
     vsnprintf(what, sizeof what, fmt, args);
@@ -53,7 +54,7 @@ __attribute__((format(printf, 2, 0))) static void ask(bool names_place, const ch
         cli_fail(CLI_USAGE, "without a terminal, --force is needed to %s", what);
     fflush(stdout);
     if (names_place) {
-        output_escaped(stderr, place(), false);
+        output_escaped(stderr, describe_server_and_account(), false);
         fputc('\n', stderr);
     }
     fputs("Really ", stderr);
@@ -69,7 +70,7 @@ void question_confirm(const char *fmt, ...)
     if (question_is_skipped())
         return;
     va_start(args, fmt);
-    ask(true, fmt, args);
+    prompt_or_fail(true, fmt, args);
     va_end(args);
 }
 
@@ -79,6 +80,6 @@ void question_confirm_local(const char *fmt, ...)
     if (flag_on("force"))
         return;
     va_start(args, fmt);
-    ask(false, fmt, args);
+    prompt_or_fail(false, fmt, args);
     va_end(args);
 }

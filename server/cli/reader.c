@@ -10,7 +10,7 @@
 
 #define PULL_EXPIRES     (2 * NS_PER_SECOND)
 #define PULL_EXPIRES_MIN (NS_PER_SECOND / 10)
-#define PULL_PATIENCE    (5 * NS_PER_SECOND)
+#define PULL_TIMEOUT     (5 * NS_PER_SECOND)
 #define INACTIVE         (60 * NS_PER_SECOND)
 
 enum { BATCH = 256, ATTEMPTS = 5, STATUS_TIMEOUT = 408 };
@@ -28,7 +28,7 @@ struct reader {
     uint64_t next; /* The stream sequence at which the next consumer must start, or 0 to start by `policy`. */
 };
 
-static slice call(const struct reader *r, const char *verb, slice rest, slice body)
+static slice call_stream_api(const struct reader *r, const char *verb, slice rest, slice body)
 {
     slice subject = cli_format("%s.%s%.*s", verb, r->o->stream, CLI_S(rest));
     return api_check(r->again && r->o->follows ? api_try_through_outage(subject, body)
@@ -39,7 +39,8 @@ static slice call(const struct reader *r, const char *verb, slice rest, slice bo
 /* Forgets the position if the stream has been created again, or has lost the messages up to it. */
 static void check_position(struct reader *r)
 {
-    slice info = call(r, "STREAM.INFO", SLICE_EMPTY, SLICE_EMPTY), created = json_get_text(info, "created");
+    slice info = call_stream_api(r, "STREAM.INFO", SLICE_EMPTY, SLICE_EMPTY),
+          created = json_get_text(info, "created");
     if (r->again && (!slice_eq_str(created, r->created) ||
                      r->next > (uint64_t)json_get_int(info, "state.last_seq") + 1)) {
         cli_note("%.*s has been replaced; reading it from the start", CLI_S(r->o->what));
@@ -66,15 +67,15 @@ static int64_t create_consumer(struct reader *r)
     slice request = json_set(json_set(SLICE_LIT("{}"), "config", config), "stream_name",
                              json_of_text(slice_str(r->o->stream)));
     connection_expect_denial(true);
-    slice info = call(r, "CONSUMER.CREATE", SLICE_EMPTY, request);
+    slice info = call_stream_api(r, "CONSUMER.CREATE", SLICE_EMPTY, request);
     connection_expect_denial(false);
     /* The user may be allowed to create consumers only with certain filters, so retry with the filter in the
      * subject. */
     if (info.len == 0) {
         unsigned long long id;
         env_random(cli_env(), &id, sizeof id);
-        info = call(r, "CONSUMER.CREATE", cli_format(".%016llx.%.*s", id, CLI_S(r->o->filter)),
-                    json_set(request, "config.name", cli_format("\"%016llx\"", id)));
+        info = call_stream_api(r, "CONSUMER.CREATE", cli_format(".%016llx.%.*s", id, CLI_S(r->o->filter)),
+                               json_set(request, "config.name", cli_format("\"%016llx\"", id)));
     }
     r->again = true;
     r->name = json_get_text(info, "name");
@@ -87,7 +88,7 @@ static int64_t create_consumer(struct reader *r)
     return json_get_int(info, "num_pending");
 }
 
-static enum step take(struct reader *r, const struct nats_message *m)
+static enum step handle_delivery(struct reader *r, const struct nats_message *m)
 {
     struct codec_ack_reply place;
     if (!codec_ack_reply_read(m->reply, &place) || place.consumer_seq != r->delivered + 1)
@@ -112,12 +113,12 @@ static enum step pull(struct reader *r, unsigned sid)
     for (int n = 0; n < r->batch && step == STEP_MORE && !expired;) {
         struct nats_message m;
         outer = cli_scope_begin();
-        if (!connection_next(&m, cli_now() + PULL_PATIENCE)) {
+        if (!connection_next(&m, cli_now() + PULL_TIMEOUT)) {
             step = STEP_LOST;
         } else if (m.sid == sid) {
             n++;
             expired = m.status == STATUS_TIMEOUT;
-            step = expired ? STEP_MORE : m.status != 0 ? STEP_LOST : take(r, &m);
+            step = expired ? STEP_MORE : m.status != 0 ? STEP_LOST : handle_delivery(r, &m);
         }
         cli_scope_end(outer);
     }

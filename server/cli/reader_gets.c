@@ -18,18 +18,19 @@ struct position {
     int64_t created, active;
 };
 
-static slice ask(const struct reader_options *o, const char *verb, slice body)
+static slice optional_stream_request(const struct reader_options *o, const char *verb, slice body)
 {
     return api_optional(api_subject(cli_format("%s.%s", verb, o->stream)), body);
 }
 
 /* Returns whether other consumers wait for every message of an interest stream. The counts of two consumers
  * add up only if their filters do not overlap. */
-static bool is_all_claimed(const struct reader_options *o, slice info)
+static bool consumers_cover_all_messages(const struct reader_options *o, slice info)
 {
     int64_t messages = json_get_int(info, "state.messages"), sum = 0;
-    slice consumers =
-        messages > 0 ? json_get(ask(o, "CONSUMER.LIST", SLICE_EMPTY), "consumers") : SLICE_EMPTY;
+    slice consumers = messages > 0
+                          ? json_get(optional_stream_request(o, "CONSUMER.LIST", SLICE_EMPTY), "consumers")
+                          : SLICE_EMPTY;
     struct owned_subjects filters = {.index.count = 0};
     for (struct json_walk w = json_walk_of(consumers); json_next(&w);)
         owned_subjects_add(&filters, subjects_filters_of(json_get(w.value, "config")), w.value.ptr);
@@ -52,7 +53,7 @@ static bool consumer_is_harmless(const struct reader_options *o, slice info)
 {
     slice retention = json_get_text(info, "config.retention");
     return slice_eq_str(retention, "limits") ||
-           (slice_eq_str(retention, "interest") && is_all_claimed(o, info));
+           (slice_eq_str(retention, "interest") && consumers_cover_all_messages(o, info));
 }
 
 /* Returns the message that the request selects, or an empty slice if there is none. */
@@ -83,7 +84,7 @@ static void start(struct position *p, slice info, const char *policy, int64_t se
 
 /* Gets the next message and passes it to the `each` callback. Returns false if there is none, and sets *done
  * if the callback wants no more. */
-static bool step(struct position *p, bool *done)
+static bool deliver_next_message(struct position *p, bool *done)
 {
     const struct reader_options *o = p->o;
     slice request = json_set(SLICE_LIT("{}"), "next_by_subj", json_of_text(o->filter));
@@ -108,7 +109,7 @@ static bool step(struct position *p, bool *done)
  * this position. */
 static bool check_stream(struct position *p)
 {
-    slice info = ask(p->o, "STREAM.INFO", SLICE_EMPTY);
+    slice info = optional_stream_request(p->o, "STREAM.INFO", SLICE_EMPTY);
     if (json_get(info, "config").len == 0)
         return false;
     if (json_get_time(info, "created") != p->created) {
@@ -122,7 +123,7 @@ static bool check_stream(struct position *p)
  * if the stream is a work queue or has no consumers. */
 static bool must_use_consumer(const struct reader_options *o, slice info)
 {
-    if (ask(o, "STREAM.MSG.GET", SLICE_LIT("{\"seq\":1}")).len > 0)
+    if (optional_stream_request(o, "STREAM.MSG.GET", SLICE_LIT("{\"seq\":1}")).len > 0)
         return false;
     if (slice_eq_str(json_get_text(info, "config.retention"), "workqueue") ||
         (info.len > 0 && json_get_int(info, "state.consumer_count") == 0))
@@ -151,7 +152,7 @@ bool reader_run_by_gets(struct reader_options *o)
     bool done = false, hands_over = false;
     for (unsigned polls = 0; !done && !hands_over;) {
         struct arena *outer = cli_scope_begin();
-        if (!step(&p, &done)) {
+        if (!deliver_next_message(&p, &done)) {
             done = !o->follows || (o->idle > 0 && cli_now() - p.active >= o->idle);
             hands_over = !done && polls++ % POLLS_PER_CHECK == 0 && p.created != 0 && check_stream(&p);
             connection_sleep(done || hands_over ? 0 : POLL_PAUSE);

@@ -58,7 +58,7 @@ static const char *choose_directory(const char *beside, int64_t bytes)
     return directory;
 }
 
-static void remove_copies(void)
+static void remove_saved_backups(void)
 {
     if (saved.directory != NULL)
         account_files_remove(saved.directory);
@@ -67,7 +67,7 @@ static void remove_copies(void)
 
 /* Restores the saved streams that are missing after a failure. A stream that exists is left alone, because it
  * is the old one or a complete replacement, unless its restore has just failed. */
-static void put_back(void)
+static void restore_old_streams(void)
 {
     bool all_old = true;
     output_line("Putting the old streams back");
@@ -100,7 +100,7 @@ static void put_back(void)
         interrupt_flush_output();
     }
     if (all_old)
-        remove_copies();
+        remove_saved_backups();
     if (all_old)
         output_line("The existing streams are as they were");
     else
@@ -126,7 +126,7 @@ void replaced_save(struct account_streams all, const char *beside, bool puts_bac
             (struct account_stream){.name = s->name, .info = s->info};
     }
     saved.directory = choose_directory(beside, bytes);
-    interrupt_undo_with(remove_copies);
+    interrupt_undo_with(remove_saved_backups);
     const char *writing = account_files_begin(saved.directory);
     for (struct account_stream *s = saved.streams.items; s < saved.streams.items + saved.streams.count; s++) {
         s->directory = path_in(writing, s->name);
@@ -140,13 +140,13 @@ void replaced_save(struct account_streams all, const char *beside, bool puts_bac
     cli_add_to_failure(NULL);
     output_line("Until the new streams work, the existing ones are saved in %s", saved.directory);
     interrupt_flush_output();
-    interrupt_undo_with(puts_back ? put_back : NULL);
+    interrupt_undo_with(puts_back ? restore_old_streams : NULL);
 }
 
 void replaced_drop(void)
 {
     interrupt_undo_with(NULL);
-    remove_copies();
+    remove_saved_backups();
 }
 
 /* Returns the archive of a stream that has never had a message (docs/internals/file-formats.md). */

@@ -30,7 +30,7 @@ bool secret_is_reference(const char *text)
 }
 
 /* Recognizes a seed, a JWT, and the text of a credentials or PEM file. */
-static bool is_contents(const char *source)
+static bool looks_like_secret_contents(const char *source)
 {
     enum codec_nkey_kind kind;
     uint8_t seed[CODEC_NKEY_KEY];
@@ -41,8 +41,9 @@ static bool is_contents(const char *source)
 
 const char *secret_shown(const char *source, const char *what)
 {
-    return starts(source, "data:") || is_contents(source) ? cli_str(cli_format("the value of %s", what))
-                                                          : source;
+    return starts(source, "data:") || looks_like_secret_contents(source)
+               ? cli_str(cli_format("the value of %s", what))
+               : source;
 }
 
 void secret_need_path(const char *source, const char *what)
@@ -50,11 +51,11 @@ void secret_need_path(const char *source, const char *what)
     if (scheme_of(source) != NULL)
         cli_fail(CLI_USAGE, "%s is given as a %s reference, which midge cannot resolve for it; name a file",
                  what, scheme_of(source));
-    if (is_contents(source))
+    if (looks_like_secret_contents(source))
         cli_fail(CLI_USAGE, "%s takes the path of a file, and was given its contents", what);
 }
 
-static slice embedded(const char *source, const char *what)
+static slice decode_data_reference(const char *source, const char *what)
 {
     static const char mark[] = ";base64,";
     const char *at = strstr(source, mark);
@@ -69,7 +70,7 @@ static slice embedded(const char *source, const char *what)
 slice secret_read(const char *source, const char *what)
 {
     if (starts(source, "data:"))
-        return embedded(source, what);
+        return decode_data_reference(source, what);
     if (starts(source, "env://")) {
         const char *name = source + strlen("env://"), *value = getenv(name);
         if (value == NULL || value[0] == '\0')

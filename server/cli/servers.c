@@ -19,7 +19,7 @@ static slice text_or_dash(slice json, const char *path)
 
 /* Sends a request to all servers, and returns the successful replies as an array. Prints a note for each
  * server that replies with an error. */
-static slice ask_all(const char *endpoint, slice body)
+static slice request_from_all_servers(const char *endpoint, slice body)
 {
     struct json_list all = json_list_new();
     cluster_need_system_account();
@@ -56,7 +56,7 @@ static void run_ls(void)
 {
     struct output_table t =
         output_table_of("NAME,CLUSTER,VERSION,JETSTREAM,CONNS,SUBS,SLOW,MEMORY,CPU %,UPTIME");
-    slice all = ask_all("VARZ", SLICE_EMPTY);
+    slice all = request_from_all_servers("VARZ", SLICE_EMPTY);
     for (struct json_walk w = json_walk_of(all); json_next(&w);) {
         slice s = json_get(w.value, "server"), d = json_get(w.value, "data");
         output_table_add(
@@ -124,8 +124,9 @@ static void run_report_connections(void)
     while (flag_given("sort") && strcmp(flag_text("sort"), sorts[sort][0]) != 0)
         sort++;
     int64_t limit = flag_number("top", 0) > 0 ? flag_number("top", 0) : CONNECTIONS;
-    slice replies = ask_all("CONNZ", flags_apply(cli_format("{\"auth\":true,\"sort\":\"%s\",\"limit\":%lld}",
-                                                            sorts[sort][1], (long long)limit)));
+    slice replies = request_from_all_servers(
+        "CONNZ", flags_apply(cli_format("{\"auth\":true,\"sort\":\"%s\",\"limit\":%lld}", sorts[sort][1],
+                                        (long long)limit)));
     slice all = ranked_by(merged(replies, "data.connections"), sorts[sort][2]);
     for (struct json_walk w = json_walk_of(replies); json_next(&w) && !flag_given("top");) {
         if (json_get_int(w.value, "data.total") > limit)

@@ -19,7 +19,7 @@ const char *settings_variable(const char *name)
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
-static const char *given(const char *flag, const char *name)
+static const char *flag_or_variable(const char *flag, const char *name)
 {
     return flag_given(flag) ? flag_text(flag) : settings_variable(name);
 }
@@ -41,7 +41,7 @@ const char *settings_name_in(const char *file)
 
 const char *settings_context_name(void)
 {
-    const char *name = given("context", "NATS_CONTEXT");
+    const char *name = flag_or_variable("context", "NATS_CONTEXT");
     if (flag_on("no-context"))
         return NULL;
     if (name != NULL && name[0] == '\0') /* An empty name may come from an unset variable in a script. */
@@ -96,7 +96,7 @@ static const char *path_of(const char *source, bool in_context)
 
 static const char *setting(const char *flag, const char *name, slice context, const char *key)
 {
-    const char *value = given(flag, name), *saved = cli_str(json_get_text(context, key));
+    const char *value = flag_or_variable(flag, name), *saved = cli_str(json_get_text(context, key));
     if (value != NULL || saved[0] == '\0')
         return value;
     if (!secret_is_reference(saved))
@@ -109,7 +109,7 @@ static const char *setting(const char *flag, const char *name, slice context, co
 
 static const char *file_setting(const char *flag, const char *name, slice context, const char *key)
 {
-    const char *path = given(flag, name), *saved = cli_str(json_get_text(context, key));
+    const char *path = flag_or_variable(flag, name), *saved = cli_str(json_get_text(context, key));
     return path != NULL ? path_of(path, false) : saved[0] != '\0' ? path_of(saved, true) : NULL;
 }
 
@@ -149,7 +149,7 @@ static void read_login(struct settings *s, slice context)
     read_keys(s, SLICE_EMPTY);
     if (s->user != NULL || s->creds != NULL || s->nkey != NULL || s->jwt != NULL || s->seed != NULL)
         return;
-    const char *urls = given("server", "NATS_URL");
+    const char *urls = flag_or_variable("server", "NATS_URL");
     if (urls != NULL && url_login_first(slice_str(urls)).password.len > 0)
         return;
     read_keys(s, context);
@@ -172,13 +172,15 @@ static const char *without_replaced_logins(const struct settings *s, slice conte
 {
     slice urls = slice_str(s->urls), user = url_login_first(urls).user;
     const char *variable = settings_variable("NATS_USER");
-    bool is_saved = given("server", "NATS_URL") == NULL;
+    bool is_saved = flag_or_variable("server", "NATS_URL") == NULL;
     bool by_option = flag_given("user") || flag_given("token") || flag_given("token-file");
     bool by_variable = !flag_given("server") && ((variable != NULL && !slice_eq_str(user, variable)) ||
                                                  settings_variable("NATS_TOKEN") != NULL ||
                                                  settings_variable("NATS_TOKEN_FILE") != NULL);
-    bool by_keys = is_saved && (given("creds", "NATS_CREDS") != NULL || given("nkey", "NATS_NKEY") != NULL ||
-                                given("jwt", "NATS_JWT") != NULL || given("seed", "NATS_SEED") != NULL);
+    bool by_keys =
+        is_saved &&
+        (flag_or_variable("creds", "NATS_CREDS") != NULL || flag_or_variable("nkey", "NATS_NKEY") != NULL ||
+         flag_or_variable("jwt", "NATS_JWT") != NULL || flag_or_variable("seed", "NATS_SEED") != NULL);
     /* `context add` cannot remove the old login from a URL that is a reference. */
     bool by_context = is_saved && secret_is_reference(cli_str(json_get_text(context, "url"))) &&
                       context_has_any(context, SLICE_LIT("user token token_file"));

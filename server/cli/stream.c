@@ -104,14 +104,14 @@ static const struct flag purge_flags[] = {
     FLAGS_END,
 };
 
-static slice named(const char *name)
+static slice stream_label(const char *name)
 {
     return cli_format("stream %s", name);
 }
 
 static slice info_of(const char *name)
 {
-    return api_call(named(name), cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
+    return api_call(stream_label(name), cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
 }
 
 slice config_from_file(slice otherwise)
@@ -261,7 +261,7 @@ static void run_add(void)
         operand(0) != NULL ? operand_name(0, "stream") : cli_str(json_get_text(config, "name"));
     if (name[0] == '\0')
         cli_fail(CLI_USAGE, "usage: midge stream add STREAM");
-    print_result(stream_create(named(name), with_name(config, name)), "created");
+    print_result(stream_create(stream_label(name), with_name(config, name)), "created");
 }
 
 /* Returns the configuration that `stream copy` inherits from the original. --source and --mirror replace the
@@ -309,7 +309,7 @@ static void run_copy(void)
                  "--retention limits keeps the messages",
                  name);
     warn_of_inherited_denials(name, config);
-    print_result(stream_create(named(name), with_name(config, name)),
+    print_result(stream_create(stream_label(name), with_name(config, name)),
                  copies ? "created without consumers, and copies the messages of its origins"
                         : "created, without messages or consumers");
 }
@@ -409,7 +409,7 @@ static void run_view(void)
     int64_t seq = flag_number("id", 1), count = flag_number("count", VIEW_COUNT), shown = 0;
     if (operand(1) != NULL)
         count = operand_number(1, "COUNT");
-    connection_keep(); /* The server closes the connection while a pager blocks the output. */
+    connection_enable_reconnect(); /* The server closes the connection while a pager blocks the output. */
     for (bool more = true; more;) {
         struct arena *outer = cli_scope_begin();
         slice reply = api_try(cli_format("STREAM.MSG.GET.%s", name),
@@ -418,7 +418,7 @@ static void run_view(void)
                                   : json_set(request, "seq", json_of_int(seq > 0 ? seq : 1)));
         more = api_error(reply) != API_NO_MESSAGE;
         if (more) {
-            seq = api_sum(json_get_int(api_check(reply, named(name)), "message.seq"), 1);
+            seq = api_sum(json_get_int(api_check(reply, stream_label(name)), "message.seq"), 1);
             more = shown++ != count;
             if (more)
                 print_stored(json_get(reply, "message"));
@@ -445,7 +445,7 @@ static void run_get(void)
                         ? json_set(SLICE_LIT("{}"), "seq", json_of_int(operand_number(1, "SEQUENCE")))
                         : flags_apply(SLICE_LIT("{}"));
     slice message =
-        json_get(api_call(named(name), cli_format("STREAM.MSG.GET.%s", name), request), "message");
+        json_get(api_call(stream_label(name), cli_format("STREAM.MSG.GET.%s", name), request), "message");
     if (flag_on("raw") && !flag_on("json"))
         output_raw(payload_of(message));
     else
@@ -463,7 +463,7 @@ static void run_rmm(void)
     if (api_error(reply) == API_SEQUENCE_NOT_FOUND || slice_eq_str(why, "stream store EOF") ||
         slice_eq_str(why, "no message found"))
         cli_fail(CLI_NOT_FOUND, "stream %s has no message %lld", name, seq);
-    api_check(reply, named(name));
+    api_check(reply, stream_label(name));
     output_line("Message %lld of stream %s was deleted", seq, name);
 }
 
@@ -471,7 +471,7 @@ static void run_edit(void)
 {
     const char *name = operand_name(0, "stream");
     slice info = info_of(name);
-    print_result(stream_update(named(name), info,
+    print_result(stream_update(stream_label(name), info,
                                with_name(with_flags(config_from_file(json_get(info, "config"))), name)),
                  "updated");
 }
@@ -484,7 +484,7 @@ static void run_seal(void)
         question_confirm("seal stream %s with its %lld messages, which cannot be undone", name,
                          (long long)json_get_int(info, "state.messages"));
         api_check_unchanged(name, NULL, config);
-        info = api_call(named(name), cli_format("STREAM.UPDATE.%s", name),
+        info = api_call(stream_label(name), cli_format("STREAM.UPDATE.%s", name),
                         json_set(config, "sealed", SLICE_LIT("true")));
     }
     print_result(info, "sealed");
@@ -492,7 +492,7 @@ static void run_seal(void)
 
 /* Returns a text such as "its 12 messages" for a prompt. The number is left out if the user may not read the
  * stream's info, or no prompt will be shown. */
-static const char *its_messages(const char *name)
+static const char *describe_message_count(const char *name)
 {
     slice info = question_is_skipped() || !question_has_terminal()
                      ? SLICE_EMPTY
@@ -522,10 +522,10 @@ static void run_purge(void)
         request =
             json_set(request, "filter", json_of_text(connection_subject(flag_only_text("subject"), true)));
     if (slice_eq_str(request, "{}"))
-        question_confirm("purge stream %s of all %s", name, its_messages(name));
+        question_confirm("purge stream %s of all %s", name, describe_message_count(name));
     else
         question_confirm("purge all messages%s from stream %s", purge_selection(request), name);
-    slice reply = api_call(named(name), cli_format("STREAM.PURGE.%s", name), request);
+    slice reply = api_call(stream_label(name), cli_format("STREAM.PURGE.%s", name), request);
     if (flag_on("json"))
         json_print(json_set(reply, "type", SLICE_EMPTY));
     else
@@ -535,8 +535,8 @@ static void run_purge(void)
 static void run_rm(void)
 {
     const char *name = operand_name(0, "stream");
-    question_confirm("delete stream %s with %s and its consumers", name, its_messages(name));
-    api_call(named(name), cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
+    question_confirm("delete stream %s with %s and its consumers", name, describe_message_count(name));
+    api_call(stream_label(name), cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
     output_line("Stream %s was deleted", name);
 }
 

@@ -71,7 +71,7 @@ static const char *config_file(void)
 
 static const char *implied_id; /* Replaces --id once `recover` has found the origin of a restored stream. */
 
-static const struct tier_listing *selected(void)
+static const struct tier_listing *list_selected_streams(void)
 {
     const struct tier_listing *l = tier_list(config_file(), flag_text("account"), operand(0),
                                              implied_id != NULL ? implied_id : flag_text("id"));
@@ -149,7 +149,7 @@ static void add_row(struct output_table *table, struct codec_json_writer *all, s
 
 static void run_ls(void)
 {
-    const struct tier_listing *l = selected();
+    const struct tier_listing *l = list_selected_streams();
     bool every = flag_on("checkpoints");
     struct output_table table = output_table_of(every ? COLUMNS ",Name" : COLUMNS);
     struct codec_out out = cli_buffer();
@@ -218,7 +218,8 @@ static const struct listed_checkpoint *sole_owner(const struct listed_stream *s)
  * announced up to its version. A newer object is no orphan, because its upload may be in flight. */
 static bool is_orphan(const struct listed_checkpoint *owner, struct tier_object o)
 {
-    return owner != NULL && o.version != 0 && o.version <= owner->c.manifest.version && !tier_names(owner, o);
+    return owner != NULL && o.version != 0 && o.version <= owner->c.manifest.version &&
+           !tier_checkpoint_names_object(owner, o);
 }
 
 /* Returns whether some history still needs the segment. A running stream may have dropped it since the
@@ -285,7 +286,7 @@ static size_t verify(const struct tier_listing *l, const struct listed_stream *s
 
 static void run_verify(void)
 {
-    const struct tier_listing *l = selected();
+    const struct tier_listing *l = list_selected_streams();
     size_t faults = 0;
     bool forked = false;
     for (size_t i = 0; i < l->count; i++) {
@@ -360,7 +361,7 @@ static size_t prune(const struct tier_listing *l, const struct listed_stream *s,
  * the number of streams that must not be pruned, and prints those when it only counts. */
 static size_t prune_all(bool deletes, size_t *skipped)
 {
-    const struct tier_listing *l = selected();
+    const struct tier_listing *l = list_selected_streams();
     size_t count = 0;
     require_writable(l);
     *skipped = 0;
@@ -639,7 +640,7 @@ static bool is_turned_off(const struct listed_checkpoint *k)
            !mentions(metadata, "midge.tier.upload_interval") && k->c.manifest.count == 0;
 }
 
-static void offer_older(const struct tier_listing *l, struct choice c)
+static void suggest_older_checkpoint(const struct tier_listing *l, struct choice c)
 {
     for (size_t i = c.stream->count; i-- > 0;) {
         const struct tier_object o = c.stream->objects[i].object;
@@ -656,14 +657,14 @@ static void offer_older(const struct tier_listing *l, struct choice c)
     }
 }
 
-static struct choice choose(const char *name)
+static struct choice choose_checkpoint(const char *name)
 {
-    const struct tier_listing *l = selected();
+    const struct tier_listing *l = list_selected_streams();
     const struct choice c =
         flag_given("checkpoint") ? choose_named(l, flag_text("checkpoint")) : choose_current(l, name);
     size_t lacking = flag_on("incomplete") ? 0 : tier_count_lacking(c.stream, c.checkpoint);
     if (lacking > 0 || c.checkpoint->problem != NULL || is_turned_off(c.checkpoint))
-        offer_older(l, c);
+        suggest_older_checkpoint(l, c);
     if (is_turned_off(c.checkpoint))
         cli_fail(CLI_FAILED, "the tier of stream %s was turned off, so this checkpoint has no messages",
                  name);
@@ -701,7 +702,7 @@ static void create(struct choice c, const char *name)
 }
 
 /* Deletes the stream if it has neither read its checkpoint nor been used. Returns whether it was deleted. */
-static bool withdraw(const char *name, slice info)
+static bool delete_unused_recovery(const char *name, slice info)
 {
     slice state = json_get(info, "state");
     bool is_unused = slice_eq_str(json_get_text(json_get(state, "midge_tier"), "state"), "recovering") &&
@@ -713,7 +714,7 @@ static bool withdraw(const char *name, slice info)
 
 /* Returns whether an earlier, interrupted run has created the stream. Fails if another stream has its name.
  */
-static bool has_begun(struct choice c, const char *name)
+static bool recovery_has_begun(struct choice c, const char *name)
 {
     slice info = api_stream_info(name);
     if (info.len == 0)
@@ -722,12 +723,12 @@ static bool has_begun(struct choice c, const char *name)
     if (!slice_starts(json_get_text(json_get_key(metadata, SLICE_LIT(TIER_RECOVER_KEY)), ""),
                       slice_str(location_of(c))))
         cli_fail(CLI_FAILED, "stream %s exists already; see --replace", name);
-    return !withdraw(name, info);
+    return !delete_unused_recovery(name, info);
 }
 
 /* Waits until the new stream has read the checkpoint, and returns true. If the old stream has replaced that
  * checkpoint meanwhile, it deletes the new stream and returns false, so that the caller can retry. */
-static bool await_adoption(struct choice c, const char *name, bool may_repeat)
+static bool await_checkpoint_loaded(struct choice c, const char *name, bool may_repeat)
 {
     for (int64_t began = cli_now();; cli_sleep(NS_PER_SECOND / 10)) {
         slice info = info_of(name), tier = json_get(info, "state.midge_tier"),
@@ -740,9 +741,9 @@ static bool await_adoption(struct choice c, const char *name, bool may_repeat)
         if (cli_now() - began <= (problem.len > 0 ? WAIT_FAILING : WAIT))
             continue;
         bool is_withdrawn = (mentions(problem, TIER_ABSENT_TEXT) || mentions(problem, TIER_FOREIGN_TEXT)) &&
-                            withdraw(name, info);
+                            delete_unused_recovery(name, info);
         if (is_withdrawn && may_repeat &&
-            !tier_object_eq(choose(name).checkpoint->object, c.checkpoint->object))
+            !tier_object_eq(choose_checkpoint(name).checkpoint->object, c.checkpoint->object))
             return false;
         cli_fail(CLI_FAILED,
                  "stream %s %.*s. It needs a login of account %.*s, and servers with this tier and key. %s",
@@ -809,7 +810,7 @@ static void remove_existing(struct choice c, const char *name, slice *consumers)
 {
     char key[BUCKET_KEY_MAX];
     struct bucket_error e;
-    const struct tier_listing *l = selected();
+    const struct tier_listing *l = list_selected_streams();
     if (flag_on("read-only"))
         cli_fail(CLI_USAGE, "--replace writes to the tier, which --read-only forbids");
     require_writable(l);
@@ -838,7 +839,7 @@ static void remove_existing(struct choice c, const char *name, slice *consumers)
     if (!l->bucket->ops->create(l->bucket, key, SLICE_LIT(CLAIM_ANONYMOUS), &e))
         cli_fail(CLI_FAILED, "%s", e.text);
     /* Check again, because the checkpoint may have been deleted before the marker was written. */
-    (void)choose(name);
+    (void)choose_checkpoint(name);
     if (api_error(info) == API_STREAM_NOT_FOUND && replaced_are_kept() && is_damaged(name)) {
         replaced_set_aside(name);
         output_line("The server has set the files of the damaged stream %s aside", name);
@@ -866,26 +867,26 @@ static void run_recover(void)
 {
     enum { ATTEMPTS = 3 };
     const char *name = operand_name(0, "stream");
-    struct choice c = choose(name);
+    struct choice c = choose_checkpoint(name);
     warn_of_expiry(&c.checkpoint->c);
     slice consumers = flag_given("consumers")
                           ? consumers_of_backup(flag_text("consumers"), name, c.stream->prefix)
                           : SLICE_EMPTY;
     if (flag_on("replace"))
         remove_existing(c, name, &consumers);
-    bool exists = has_begun(c, name);
+    bool exists = recovery_has_begun(c, name);
     print_histories(c.stream);
     if (!exists && !flag_on("read-only") && !flag_on("replace") && !question_is_skipped()) {
         question_confirm("recover stream %s, which stops the uploads of the old stream", name);
-        c = choose(name);
+        c = choose_checkpoint(name);
     }
     if (!exists)
         create(c, name);
-    for (int attempt = 1; !await_adoption(c, name, attempt < ATTEMPTS); attempt++)
-        create(c = choose(name), name);
+    for (int attempt = 1; !await_checkpoint_loaded(c, name, attempt < ATTEMPTS); attempt++)
+        create(c = choose_checkpoint(name), name);
     const struct manifest *m = &c.checkpoint->c.manifest;
     for (size_t i = 0; i < m->count; i++) {
-        if (tier_lacks(c.stream, m->segments[i]))
+        if (tier_segment_is_missing(c.stream, m->segments[i]))
             command(name, SKIP_PATH, (int64_t)m->segments[i]->oldest, has_skipped, WAIT);
     }
     size_t consumer_count = consumers_create(name, consumers, (int64_t)m->uploaded);

@@ -117,7 +117,7 @@ bool tier_deletion_is_unsure(const struct listed_stream *s, const struct listed_
     return k->deleted && has_with_suffix(s, k->object, CLAIM_UNSURE);
 }
 
-bool tier_lacks(const struct listed_stream *s, const struct tier_segment *segment)
+bool tier_segment_is_missing(const struct listed_stream *s, const struct tier_segment *segment)
 {
     return segment->msgs > 0 && !has_with_suffix(s, segment->object, ".seg");
 }
@@ -126,7 +126,7 @@ size_t tier_count_lacking(const struct listed_stream *s, const struct listed_che
 {
     size_t count = 0;
     for (size_t i = 0; i < k->c.manifest.count; i++)
-        count += tier_lacks(s, k->c.manifest.segments[i]);
+        count += tier_segment_is_missing(s, k->c.manifest.segments[i]);
     return count;
 }
 
@@ -137,7 +137,7 @@ static int by_nonce(const void *a, const void *b)
     return memcmp(a, b, sizeof(uint64_t));
 }
 
-bool tier_names(const struct listed_checkpoint *k, struct tier_object o)
+bool tier_checkpoint_names_object(const struct listed_checkpoint *k, struct tier_object o)
 {
     return bsearch(&o.nonce, k->named, k->named_count, sizeof *k->named, by_nonce) != NULL;
 }
@@ -187,7 +187,7 @@ static bool is_continued(const struct listed_stream *s, struct tier_object o)
 {
     for (const struct listed_checkpoint *k = s->heads; k != NULL; k = k->next) {
         const struct manifest *m = &k->c.manifest;
-        if (tier_names(k, o) &&
+        if (tier_checkpoint_names_object(k, o) &&
             (o.version > m->borrowed || (!k->deleted && tier_has_owner(s, m->recoveries))))
             return true;
     }

@@ -54,16 +54,16 @@ const struct tier_listing *tier_list(const char *config_file, const char *accoun
 struct listed_checkpoint *tier_read_checkpoint(const struct tier_listing *, const struct listed_stream *,
                                                struct tier_object);
 /* Returns whether the checkpoint refers to the object, even if only as garbage. */
-bool tier_names(const struct listed_checkpoint *, struct tier_object);
+bool tier_checkpoint_names_object(const struct listed_checkpoint *, struct tier_object);
 /* Returns whether the marker of the n-th recovery was listed. */
 bool tier_has_owner(const struct listed_stream *, uint32_t recovery);
 /* Returns whether two copies have run at once in the checkpoint's history. */
 bool tier_is_disputed(const struct listed_stream *, const struct listed_checkpoint *);
 /* Returns whether the stream was deleted by a server that may be a clone, whose original can still object. */
 bool tier_deletion_is_unsure(const struct listed_stream *, const struct listed_checkpoint *);
-/* tier_lacks returns whether a segment has messages but no object in the listing. tier_count_lacking counts
- * such segments of a checkpoint. */
-bool tier_lacks(const struct listed_stream *, const struct tier_segment *);
+/* tier_segment_is_missing returns whether a segment has messages but no object in the listing.
+ * tier_count_lacking counts such segments of a checkpoint. */
+bool tier_segment_is_missing(const struct listed_stream *, const struct tier_segment *);
 size_t tier_count_lacking(const struct listed_stream *, const struct listed_checkpoint *);
 /* Downloads a segment, or only its index, and compares it with the manifest. Returns NULL, or what is wrong.
  */

@@ -74,7 +74,7 @@ static slice request(const struct target *t, const char *verb, slice body)
 
 /* Returns the configuration with a deliver policy that allows a reset. A server does not reset a consumer
  * that starts at the stream's end, so such a consumer gets by_start_sequence. */
-static slice placeable(const struct target *t, slice config, int64_t next)
+static slice with_resettable_policy(const struct target *t, slice config, int64_t next)
 {
     slice policy = json_get_text(config, "deliver_policy");
     if (!slice_starts(policy, SLICE_LIT("last")) && !slice_eq_str(policy, "new"))
@@ -96,7 +96,7 @@ static bool create_one(const char *stream, slice config, int64_t next)
     if (api_error(info) == API_CONSUMER_NOT_FOUND) {
         slice body =
             json_set(SLICE_LIT("{\"action\":\"create\"}"), "stream_name", json_of_text(slice_str(stream)));
-        slice paused = json_set(placeable(&t, config, next), "pause_until", SLICE_LIT(UNPLACED));
+        slice paused = json_set(with_resettable_policy(&t, config, next), "pause_until", SLICE_LIT(UNPLACED));
         info = request(&t, "CREATE", json_set(body, "config", paused));
     }
     if (!slice_eq_str(json_get(api_check(info, t.what), "config.pause_until"), UNPLACED)) {

@@ -24,7 +24,7 @@ static slice joined(slice list, const char *between, slice item)
 
 /* Fails with an explanation for a token that no configured issuer has issued. The server would try such a
  * text as a password, or pass it to the auth callout. */
-static __attribute__((noreturn)) void refuse_foreign(const struct oidc_config *config, slice text)
+static __attribute__((noreturn)) void refuse_unknown_issuer(const struct oidc_config *config, slice text)
 {
     struct arena *arena = arena_new(0);
     slice json, names = SLICE_EMPTY;
@@ -85,7 +85,7 @@ static slice allowed_by(const struct permission_rules *rules)
     return slice_str(rules->restricted ? "nothing" : "everything");
 }
 
-static void print_rights(const struct user_config *user, const struct permissions_config *p)
+static void print_user_permissions(const struct user_config *user, const struct permissions_config *p)
 {
     static const char *const names[] = {"STANDARD", "WEBSOCKET", "LEAFNODE",  "LEAFNODE_WS",
                                         "MQTT",     "MQTT_WS",   "IN_PROCESS"};
@@ -127,7 +127,7 @@ static const char *check(const struct oidc_issuer *issuer, struct oidc_token *t)
                      SLICE_LIT("matches, and adds"));
     if (!oidc_permissions_for(rule, issuer, t, &permissions))
         return t->reason;
-    print_rights(&rule->user, &permissions);
+    print_user_permissions(&rule->user, &permissions);
     return NULL;
 }
 
@@ -154,7 +154,7 @@ static void run_check(void)
         refuse("the input is empty; pass the token on standard input, or with --token-file");
     const struct oidc_issuer *issuer = oidc_issuer_of(options->oidc, text);
     if (issuer == NULL)
-        refuse_foreign(options->oidc, text);
+        refuse_unknown_issuer(options->oidc, text);
     if (text.len > OIDC_TOKEN_MAX)
         refuse("it is longer than 32 KiB");
     output_field("Issuer", issuer->name);

@@ -154,7 +154,7 @@ static void restore_terminal(void)
 
 /* Switches the terminal to reading single keys, and returns whether it did. A background job must not touch
  * the terminal. */
-static bool take_keys(void)
+static bool enable_key_input(void)
 {
     if (flag_on("json") || !isatty(STDOUT_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp() ||
         tcgetattr(STDIN_FILENO, &terminal_before) != 0)
@@ -190,8 +190,8 @@ void run_top(void)
         cli_fail(CLI_USAGE, "--conns must be from 1 to %d", CONNS_MAX);
     struct sample samples[2] = {{.items = cli_alloc((size_t)most * sizeof(struct counters))},
                                 {.items = cli_alloc((size_t)most * sizeof(struct counters))}};
-    connection_keep();
-    bool reads_keys = take_keys();
+    connection_enable_reconnect();
+    bool reads_keys = enable_key_input();
     for (int64_t n = 0; (rounds <= 0 || n < rounds) && pause_for(n > 0 ? interval : 0, reads_keys); n++) {
         struct arena *outer = cli_scope_begin();
         slice server = operand(0) != NULL ? slice_str(operand(0)) : connection_info()->server_name;

@@ -37,7 +37,7 @@ static const char *script_of(slice command)
 
 /* Writes the payload while it reads the output, because either pipe can fill. Closes both. Returns false if
  * the output is too long or cannot be read. */
-static bool exchange(int to, int from, slice payload, struct codec_out *output)
+static bool pump_pipes(int to, int from, slice payload, struct codec_out *output)
 {
     static uint8_t bytes[READ_SIZE];
     struct pollfd ends[] = {{.fd = from, .events = POLLIN}, {.fd = to, .events = POLLOUT}};
@@ -90,7 +90,7 @@ slice translate(slice subject, slice payload)
     struct sigaction before,
         ignore = {.sa_handler = SIG_IGN}; /* The command need not read all of its input. */
     sigaction(SIGPIPE, &ignore, &before);
-    bool complete = exchange(in[1], out[0], payload, &output);
+    bool complete = pump_pipes(in[1], out[0], payload, &output);
     sigaction(SIGPIPE, &before, NULL);
     while (waitpid(child, &status, 0) < 0 && errno == EINTR) {
     }

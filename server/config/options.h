@@ -459,7 +459,7 @@ const char *options_newer_safe_defaults(const struct options *o);
 
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */
-bool options_websocket_asks_less(const struct options *o, const struct opt_tls *own);
+bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own);
 /* Returns whether dead_letter_subjects allows the account this subject. */
 bool options_allow_dead_letter(const struct options *, slice account, slice subject);
 

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#define PING_MOST INT64_C(30000000000) /* The longest ping interval of routes, in ns. */
+#define ROUTE_PING_MAX_NS INT64_C(30000000000) /* The longest ping interval of routes, in ns. */
 
 static struct opt_cluster *cluster_of(void *into)
 {
@@ -70,7 +70,7 @@ static bool set_ping_interval(struct opt_reader *r, void *into, const struct cfg
     struct opt_cluster *c = into;
     if (!opt_duration(r, e->value, "ping_interval", &c->ping_interval_ns))
         return false;
-    if (c->ping_interval_ns > PING_MOST)
+    if (c->ping_interval_ns > ROUTE_PING_MAX_NS)
         opt_warning(r, e->value, "Cluster 'ping_interval' will reset to 30s which is the max for routes");
     return true;
 }
@@ -88,7 +88,7 @@ static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_e
 
 /* Reads the deprecated `permissions` inside `authorization`. The `permissions` of the cluster block itself
  * take precedence. */
-static bool set_old_permissions(struct opt_reader *r, void *into, const struct cfg_entry *e)
+static bool set_deprecated_permissions(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     const struct permissions_config *known = cluster_of(into)->permissions;
     if (!set_permissions(r, into, e))
@@ -115,7 +115,7 @@ static const struct opt_key auth_keys[] = {
             OPT_REACH(OPT_AS_PARENT, OPT_MAY_CLOSE), "Its password, in plain text or as a bcrypt hash."),
     OPT_KEY("timeout", OPT_SET("seconds", set_timeout), OPT_UNSET("2, or the TLS timeout + 1"),
             OPT_REACH(OPT_AS_PARENT, OPT_KEEP), "Time in which another server must authenticate."),
-    OPT_KEY("permissions", OPT_BLOCK("block", set_old_permissions, opt_permission_block), OPT_NONE,
+    OPT_KEY("permissions", OPT_BLOCK("block", set_deprecated_permissions, opt_permission_block), OPT_NONE,
             OPT_AS_PARENT, "Deprecated: use `permissions` in the `cluster` block."),
     OPT_KEY("users token auth_callout", OPT_SET("any", set_nothing), OPT_NONE, OPT_AS_PARENT,
             "Not supported for routes; setting one is an error."),

@@ -96,7 +96,7 @@ static enum compression_mode mode_of(slice text, enum compression_mode on)
 }
 
 /* Formats the RTT thresholds for an error message, such as "[10ms 50ms]". */
-static slice all_of(const struct opt_compression *c, struct arena *a)
+static slice format_rtt_thresholds(const struct opt_compression *c, struct arena *a)
 {
     slice text = SLICE_LIT("[");
     for (size_t i = 0; i < c->rtt_count; i++) {
@@ -107,7 +107,7 @@ static slice all_of(const struct opt_compression *c, struct arena *a)
     return arena_printf(a, "%.*s]", OPT_S(text));
 }
 
-static const char *keep(slice text)
+static const char *text_or_out_of_memory(slice text)
 {
     return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
 }
@@ -119,19 +119,20 @@ static const char *take_thresholds(const struct opt_compression *c, struct compr
     for (size_t i = 0; i < c->rtt_count; i++) {
         int64_t ns = c->rtt[i] < 0 ? 0 : c->rtt[i];
         if (ns != 0 && ns < most)
-            return keep(arena_printf(a, "RTT threshold values %.*s should be in ascending order",
-                                     OPT_S(all_of(c, a))));
+            return text_or_out_of_memory(
+                arena_printf(a, "RTT threshold values %.*s should be in ascending order",
+                             OPT_S(format_rtt_thresholds(c, a))));
         most = ns > most ? ns : most;
         used = ns != 0 ? i + 1 : used;
         if (i < COMPRESSION_STEPS)
             out->rtt[i] = ns;
     }
     if (used > COMPRESSION_STEPS)
-        return keep(arena_printf(a,
-                                 "compression mode \"%.*s\" should have no more than 4 RTT thresholds: %.*s",
-                                 OPT_S(c->mode), OPT_S(all_of(c, a))));
+        return text_or_out_of_memory(
+            arena_printf(a, "compression mode \"%.*s\" should have no more than 4 RTT thresholds: %.*s",
+                         OPT_S(c->mode), OPT_S(format_rtt_thresholds(c, a))));
     if (used == 0 && c->rtt_count > 0)
-        return keep(
+        return text_or_out_of_memory(
             arena_printf(a, "compression mode \"%.*s\" requires at least one RTT threshold", OPT_S(c->mode)));
     out->steps = (unsigned)used;
     return NULL;
@@ -142,6 +143,7 @@ const char *opt_compression_of(const struct opt_compression *c, enum compression
 {
     *out = (struct compression){.mode = c->mode.len == 0 ? unset : mode_of(c->mode, on)};
     if (out->mode == COMPRESSION_INVALID)
-        return keep(arena_printf(a, "unsupported compression mode \"%.*s\"", OPT_S(c->mode)));
+        return text_or_out_of_memory(
+            arena_printf(a, "unsupported compression mode \"%.*s\"", OPT_S(c->mode)));
     return out->mode == COMPRESSION_AUTO ? take_thresholds(c, out, a) : NULL;
 }

@@ -575,7 +575,7 @@ static bool is_first(const struct opt_tls *t)
 static void compare_remote(struct compare *c, const struct leaf_remote *a, const struct leaf_remote *b)
 {
     slice name = opt_remote_name(a, c->arena);
-    const char *wrong = opt_remote_fixed(a, b, c->arena);
+    const char *wrong = opt_remote_unreloadable_change(a, b, c->arena);
     if (wrong != NULL)
         fail(c, arena_printf(c->arena, "config reload not supported for LeafNode: remote %.*s: %s", S(name),
                              wrong));
@@ -612,7 +612,7 @@ static void compare_remotes(struct compare *c, const struct opt_leafnodes *a, co
 static void compare_leafnodes(struct compare *c)
 {
     const struct opt_leafnodes *a = &c->a->leafnodes, *b = &c->b->leafnodes;
-    const char *wrong = opt_leafnodes_fixed(a, b, c->arena);
+    const char *wrong = opt_leafnodes_unreloadable_change(a, b, c->arena);
     char delay[CODEC_DURATION_TEXT];
     int64_t before = is_first(a->tls) ? a->tls->first_delay_ns : 0;
     int64_t after = is_first(b->tls) ? b->tls->first_delay_ns : 0;

@@ -16,7 +16,7 @@ struct fields {
     const char *first; /* NULL if no field has differed yet. */
 };
 
-static void differ(struct fields *f, const char *name, slice before, slice after)
+static void record_difference(struct fields *f, const char *name, slice before, slice after)
 {
     if (f->first != NULL)
         return;
@@ -28,25 +28,26 @@ static void differ(struct fields *f, const char *name, slice before, slice after
 static void diff_text(struct fields *f, const char *name, slice a, slice b)
 {
     if (!slice_eq(a, b))
-        differ(f, name, a, b);
+        record_difference(f, name, a, b);
 }
 
 static void diff_secret(struct fields *f, const char *name, slice a, slice b)
 {
     if (!slice_eq(a, b))
-        differ(f, name, SLICE_LIT("[REDACTED]"), SLICE_LIT("[REDACTED]"));
+        record_difference(f, name, SLICE_LIT("[REDACTED]"), SLICE_LIT("[REDACTED]"));
 }
 
 static void diff_number(struct fields *f, const char *name, int64_t a, int64_t b)
 {
     if (a != b)
-        differ(f, name, arena_printf(f->arena, "%" PRId64, a), arena_printf(f->arena, "%" PRId64, b));
+        record_difference(f, name, arena_printf(f->arena, "%" PRId64, a),
+                          arena_printf(f->arena, "%" PRId64, b));
 }
 
 static void diff_flag(struct fields *f, const char *name, bool a, bool b)
 {
     if (a != b)
-        differ(f, name, slice_str(a ? "true" : "false"), slice_str(b ? "true" : "false"));
+        record_difference(f, name, slice_str(a ? "true" : "false"), slice_str(b ? "true" : "false"));
 }
 
 /* Compares two durations. An unset duration counts as the default `usual`. */
@@ -56,7 +57,8 @@ static void diff_duration(struct fields *f, const char *name, int64_t a, int64_t
     a = a > 0 ? a : usual;
     b = b > 0 ? b : usual;
     if (a != b)
-        differ(f, name, slice_make(x, codec_duration_text(a, x)), slice_make(y, codec_duration_text(b, y)));
+        record_difference(f, name, slice_make(x, codec_duration_text(a, x)),
+                          slice_make(y, codec_duration_text(b, y)));
 }
 
 static void diff_seconds(struct fields *f, const char *name, double a, double b, double usual)
@@ -65,7 +67,7 @@ static void diff_seconds(struct fields *f, const char *name, double a, double b,
     a = a > 0 ? a : usual;
     b = b > 0 ? b : usual;
     if (a < b || a > b)
-        differ(f, name, slice_str(float_text(a, x)), slice_str(float_text(b, y)));
+        record_difference(f, name, slice_str(float_text(a, x)), slice_str(float_text(b, y)));
 }
 
 static slice list_text(struct arena *a, const slice *items, size_t count)
@@ -104,8 +106,8 @@ static void diff_logins(struct fields *f, const struct opt_leafnodes *a, const s
     if (same_logins(a, b))
         return;
     if (a->user_list || b->user_list) {
-        differ(f, "Users", arena_printf(f->arena, "%zu users", a->login_count),
-               arena_printf(f->arena, "%zu users", b->login_count));
+        record_difference(f, "Users", arena_printf(f->arena, "%zu users", a->login_count),
+                          arena_printf(f->arena, "%zu users", b->login_count));
         return;
     }
     diff_text(f, "Username", x->user, y->user);
@@ -120,15 +122,15 @@ static double tls_timeout(const struct opt_tls *t)
     return t == NULL || t->timeout_s <= 0 ? 2 : t->timeout_s;
 }
 
-static slice lateness(enum opt_write_timeout t)
+static slice write_timeout_name(enum opt_write_timeout t)
 {
     return t == OPT_WRITE_CLOSE   ? SLICE_LIT("close")
            : t == OPT_WRITE_RETRY ? SLICE_LIT("retry")
                                   : SLICE_LIT("");
 }
 
-const char *opt_leafnodes_fixed(const struct opt_leafnodes *a, const struct opt_leafnodes *b,
-                                struct arena *arena)
+const char *opt_leafnodes_unreloadable_change(const struct opt_leafnodes *a, const struct opt_leafnodes *b,
+                                              struct arena *arena)
 {
     static const struct opt_tls none;
     const struct opt_tls *x = a->tls == NULL ? &none : a->tls, *y = b->tls == NULL ? &none : b->tls;
@@ -148,7 +150,7 @@ const char *opt_leafnodes_fixed(const struct opt_leafnodes *a, const struct opt_
     diff_flag(&f, "NoAdvertise", a->no_advertise, b->no_advertise);
     diff_duration(&f, "ReconnectInterval", a->reconnect_ns, b->reconnect_ns, NS_PER_SECOND);
     diff_duration(&f, "WriteDeadline", a->write_deadline_ns, b->write_deadline_ns, 0);
-    diff_text(&f, "WriteTimeout", lateness(a->write_timeout), lateness(b->write_timeout));
+    diff_text(&f, "WriteTimeout", write_timeout_name(a->write_timeout), write_timeout_name(b->write_timeout));
     diff_text(&f, "MinVersion", a->min_version, b->min_version);
     diff_flag(&f, "IsolateLeafnodeInterest", a->isolate, b->isolate);
     diff_duration(&f, "DialTimeout", a->dial_timeout_ns, b->dial_timeout_ns, 0);
@@ -162,7 +164,8 @@ static bool same_proxy(const struct leaf_remote *a, const struct leaf_remote *b)
            slice_eq(a->proxy_password, b->proxy_password) && a->proxy_timeout == b->proxy_timeout;
 }
 
-const char *opt_remote_fixed(const struct leaf_remote *a, const struct leaf_remote *b, struct arena *arena)
+const char *opt_remote_unreloadable_change(const struct leaf_remote *a, const struct leaf_remote *b,
+                                           struct arena *arena)
 {
     struct fields f = {.arena = arena};
     diff_flag(&f, "NoRandomize", a->no_randomize, b->no_randomize);
@@ -173,11 +176,11 @@ const char *opt_remote_fixed(const struct leaf_remote *a, const struct leaf_remo
     diff_duration(&f, "FirstInfoTimeout", a->first_info_timeout, b->first_info_timeout, NS_PER_SECOND);
     diff_duration(&f, "DialTimeout", a->dial_timeout, b->dial_timeout, 0);
     if (a->ws_compression != b->ws_compression || a->ws_no_masking != b->ws_no_masking)
-        differ(&f, "Websocket",
-               arena_printf(arena, "{%s %s}", a->ws_compression ? "true" : "false",
-                            a->ws_no_masking ? "true" : "false"),
-               arena_printf(arena, "{%s %s}", b->ws_compression ? "true" : "false",
-                            b->ws_no_masking ? "true" : "false"));
+        record_difference(&f, "Websocket",
+                          arena_printf(arena, "{%s %s}", a->ws_compression ? "true" : "false",
+                                       a->ws_no_masking ? "true" : "false"),
+                          arena_printf(arena, "{%s %s}", b->ws_compression ? "true" : "false",
+                                       b->ws_no_masking ? "true" : "false"));
     diff_flag(&f, "JetStreamClusterMigrate", a->migrate, b->migrate);
     diff_duration(&f, "JetStreamClusterMigrateDelay", a->migrate_delay, b->migrate_delay, 0);
     diff_flag(&f, "LocalIsolation", a->isolate, b->isolate);

@@ -180,7 +180,7 @@ bool opt_read_gateway(struct opt_reader *r, void *into, const struct cfg_entry *
 
 /* ---- defaults and validation ---- */
 
-static bool is_there(const struct opt_gateway *g)
+static bool is_gateway_configured(const struct opt_gateway *g)
 {
     return g->name.len > 0 || g->port != 0;
 }
@@ -194,7 +194,7 @@ void opt_end_gateway(struct opt_reader *r)
         r->o->cluster.name = g->name;
 }
 
-static const char *keep(slice text)
+static const char *text_or_out_of_memory(slice text)
 {
     return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
 }
@@ -202,7 +202,7 @@ static const char *keep(slice text)
 const char *opt_check_gateway_leafs(const struct options *o)
 {
     bool leafs = o->leafnodes.port != 0 || o->leafnodes.remote_count > 0;
-    return is_there(&o->gateway) && leafs && o->system_account.len == 0
+    return is_gateway_configured(&o->gateway) && leafs && o->system_account.len == 0
                ? "leaf nodes and gateways (both being defined) require a system account to also be configured"
                : NULL;
 }
@@ -210,18 +210,19 @@ const char *opt_check_gateway_leafs(const struct options *o)
 const char *opt_check_gateway(const struct options *o)
 {
     const struct opt_gateway *g = &o->gateway;
-    if (!is_there(g))
+    if (!is_gateway_configured(g))
         return NULL;
     if (g->name.len == 0)
         return "gateway has no name";
     if (g->port == 0)
-        return keep(arena_printf(
+        return text_or_out_of_memory(arena_printf(
             o->arena, "gateway \"%.*s\" has no port specified (select -1 for random port)", OPT_S(g->name)));
     for (size_t i = 0; i < g->remote_count; i++) {
         if (g->remotes[i].name.len == 0)
-            return keep(arena_printf(o->arena, "gateway in the list %zu has no name", i));
+            return text_or_out_of_memory(arena_printf(o->arena, "gateway in the list %zu has no name", i));
         if (g->remotes[i].url_count == 0)
-            return keep(arena_printf(o->arena, "gateway \"%.*s\" has no URL", OPT_S(g->remotes[i].name)));
+            return text_or_out_of_memory(
+                arena_printf(o->arena, "gateway \"%.*s\" has no URL", OPT_S(g->remotes[i].name)));
     }
     if (!slice_eq(o->cluster.name, g->name))
         return "cluster name conflicts between cluster and gateway definitions";
@@ -270,7 +271,7 @@ static bool has_remote(const struct opt_gateway *g, const struct gateway_remote 
 }
 
 /* Returns whether two TLS blocks check the names in a peer's certificate in the same way. */
-static bool same_proof(const struct opt_tls *a, const struct opt_tls *b)
+static bool same_certificate_checks(const struct opt_tls *a, const struct opt_tls *b)
 {
     static const struct opt_tls none;
     a = a == NULL ? &none : a;
@@ -283,11 +284,11 @@ bool opt_same_gateway(const struct opt_gateway *a, const struct opt_gateway *b)
     bool same = slice_eq(a->name, b->name) && slice_eq(a->host, b->host) && a->port == b->port &&
                 slice_eq(a->user, b->user) && slice_eq(a->password, b->password) &&
                 same_number(auth_timeout(a), auth_timeout(b)) &&
-                same_number(tls_timeout(a->tls), tls_timeout(b->tls)) && same_proof(a->tls, b->tls) &&
-                slice_eq(a->advertise, b->advertise) && a->connect_retries == b->connect_retries &&
-                a->connect_backoff == b->connect_backoff && a->reject_unknown == b->reject_unknown &&
-                a->write_deadline_ns == b->write_deadline_ns && a->write_timeout == b->write_timeout &&
-                a->remote_count == b->remote_count;
+                same_number(tls_timeout(a->tls), tls_timeout(b->tls)) &&
+                same_certificate_checks(a->tls, b->tls) && slice_eq(a->advertise, b->advertise) &&
+                a->connect_retries == b->connect_retries && a->connect_backoff == b->connect_backoff &&
+                a->reject_unknown == b->reject_unknown && a->write_deadline_ns == b->write_deadline_ns &&
+                a->write_timeout == b->write_timeout && a->remote_count == b->remote_count;
     for (size_t i = 0; same && i < a->remote_count; i++)
         same = has_remote(b, &a->remotes[i]);
     return same;

@@ -179,7 +179,7 @@ static bool has_pin(const struct opt_tls *tls, slice pin)
     return false;
 }
 
-bool options_websocket_asks_less(const struct options *o, const struct opt_tls *own)
+bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own)
 {
     const struct opt_tls *ws = o->websocket.l.tls;
     if (o->websocket.l.port == 0 || own == NULL || (!own->verify && own->pinned.count == 0))
@@ -202,7 +202,7 @@ static bool may_publish_some(const struct permission_rules *r, slice pattern)
     return some;
 }
 
-static bool reaches_past_its_list(const struct user_config *u)
+static bool can_bypass_publish_list(const struct user_config *u)
 {
     const struct permission_rules *r = u->permissions == NULL ? NULL : &u->permissions->publish;
     if (r == NULL ||
@@ -215,7 +215,7 @@ static bool reaches_past_its_list(const struct user_config *u)
 
 static bool has_unchecked_targets(const struct user_config *u)
 {
-    return reaches_past_its_list(u) && !u->permissions->has_grants;
+    return can_bypass_publish_list(u) && !u->permissions->has_grants;
 }
 
 static bool shares_inbox(const struct user_config *u)
@@ -241,11 +241,11 @@ static bool rules_share_inbox(const struct oidc_issuer *issuer)
 
 /* Returns whether the user can bypass its permission lists by creating or updating a stream: the stream's
  * subjects bypass a subscribe list, and its mirror or sources a publish list. */
-static bool reads_past_its_lists(const struct user_config *u)
+static bool can_read_through_streams(const struct user_config *u)
 {
     const struct permissions_config *p = u->permissions;
     return p != NULL && !p->has_grants &&
-           (p->subscribe.allow.count + p->subscribe.deny.count > 0 || reaches_past_its_list(u)) &&
+           (p->subscribe.allow.count + p->subscribe.deny.count > 0 || can_bypass_publish_list(u)) &&
            (may_publish_some(&p->publish, SLICE_LIT("$JS.API.STREAM.CREATE.*")) ||
             may_publish_some(&p->publish, SLICE_LIT("$JS.API.STREAM.UPDATE.*")));
 }
@@ -283,7 +283,7 @@ static bool any_user(const struct options *o, bool (*holds)(const struct user_co
     return any_configured_user(o, holds);
 }
 
-const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, size_t i)
+const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgency, size_t i)
 {
     const struct hardening *h = &o->hardening;
     bool jwts = opt_operator_mode(&o->operator); /* The users of JWTs are not known yet. */
@@ -298,13 +298,13 @@ const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, si
         quotas |= js->enabled && (js->max_storage > 0 || js->max_memory > 0) && !js->max_bytes_required;
         consumer_limits |= js->enabled && (js->max_ack_pending > 0 || (js->max_consumers > 0 && has_peers));
     }
-    bool restricted = any_user(o, reaches_past_its_list), confined = any_user(o, may_be_confined_leaf);
+    bool restricted = any_user(o, can_bypass_publish_list), confined = any_user(o, may_be_confined_leaf);
     /* Only configured users matter here, because the targets of an OIDC token's user are always checked. */
     bool unchecked = any_configured_user(o, has_unchecked_targets);
     bool shared_inbox = any_configured_user(o, shares_inbox);
     for (size_t k = 0; o->oidc != NULL && k < o->oidc->issuer_count; k++)
         shared_inbox |= rules_share_inbox(&o->oidc->issuers[k]);
-    const char *login = urgency == OPT_WARNING ? opt_open_login(o, &i) : NULL;
+    const char *login = urgency == OPT_WARNING ? opt_weak_login_warning(o, &i) : NULL;
     if (login != NULL)
         return login;
     const struct {
@@ -314,7 +314,7 @@ const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, si
         {!h->check_targets && streams && (jwts || unchecked), unchecked,
          "a user of the JetStream API can make the server publish where that user may not: set "
          "hardening.check_targets"},
-        {!h->check_reads && streams && (jwts || any_user(o, reads_past_its_lists)), false,
+        {!h->check_reads && streams && (jwts || any_user(o, can_read_through_streams)), false,
          "a user who may create or update a stream can read the whole account through it: set "
          "hardening.check_reads"},
         {shared_inbox, o->user_count > 1 || o->oidc != NULL,
@@ -332,8 +332,8 @@ const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, si
         {!h->confine_leaf_mqtt && mqtt && o->leafnodes.port != 0 && (jwts || confined), confined,
          "a leaf node can get MQTT sessions and topics beyond its allow lists: set "
          "hardening.confine_leaf_mqtt"},
-        {!h->match_websocket_tls && (options_websocket_asks_less(o, o->leafnodes.tls) ||
-                                     options_websocket_asks_less(o, o->mqtt.l.tls)),
+        {!h->match_websocket_tls && (options_websocket_tls_is_weaker(o, o->leafnodes.tls) ||
+                                     options_websocket_tls_is_weaker(o, o->mqtt.l.tls)),
          true,
          "the verify and pinned_certs of leafnodes and mqtt do not apply on the WebSocket port: set "
          "hardening.match_websocket_tls"},

@@ -175,8 +175,8 @@ COUNT(info_queue)
 #undef COUNT
 
 /* Reads a size from `min` to `max`. `range` describes these bounds in the Go server's error text. */
-static bool read_absolute(struct opt_reader *r, const struct cfg_entry *e, int64_t min, int64_t max,
-                          const char *range, int64_t *to)
+static bool read_size_in_range(struct opt_reader *r, const struct cfg_entry *e, int64_t min, int64_t max,
+                               const char *range, int64_t *to)
 {
     int64_t n;
     if (read_size(r, e->value, &n) != NULL || n < min || n > max)
@@ -189,17 +189,17 @@ static bool read_absolute(struct opt_reader *r, const struct cfg_entry *e, int64
 
 static bool set_concurrent_io(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_absolute(r, e, 4, 8192, " between 4 and 8192", &js_of(into)->max_concurrent_io);
+    return read_size_in_range(r, e, 4, 8192, " between 4 and 8192", &js_of(into)->max_concurrent_io);
 }
 
 static bool set_meta_compact(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_absolute(r, e, 0, INT64_MAX, "", &js_of(into)->meta_compact);
+    return read_size_in_range(r, e, 0, INT64_MAX, "", &js_of(into)->meta_compact);
 }
 
 static bool set_meta_compact_size(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_absolute(r, e, 0, INT64_MAX, "", &js_of(into)->meta_compact_size);
+    return read_size_in_range(r, e, 0, INT64_MAX, "", &js_of(into)->meta_compact_size);
 }
 
 /* ---- limits ---- */

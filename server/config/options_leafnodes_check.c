@@ -6,7 +6,7 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-static const char *keep(slice text)
+static const char *text_or_out_of_memory(slice text)
 {
     return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
 }
@@ -59,9 +59,9 @@ static const char *check_subjects(const struct options *o, const struct leaf_rem
 {
     for (size_t i = 0; i < subjects->count; i++) {
         if (!is_subject(subjects->items[i]))
-            return keep(arena_printf(o->arena,
-                                     "invalid %s for remote %.*s: subject \"%.*s\" is not a valid subject",
-                                     key, OPT_S(opt_remote_name(r, o->arena)), OPT_S(subjects->items[i])));
+            return text_or_out_of_memory(
+                arena_printf(o->arena, "invalid %s for remote %.*s: subject \"%.*s\" is not a valid subject",
+                             key, OPT_S(opt_remote_name(r, o->arena)), OPT_S(subjects->items[i])));
     }
     return NULL;
 }
@@ -78,7 +78,7 @@ static const char *check_names(const struct options *o)
             return wrong;
         for (size_t k = 0; k < i; k++) {
             if (leaf_remote_same(r, &b->remotes[k]))
-                return keep(
+                return text_or_out_of_memory(
                     arena_printf(o->arena, "duplicate remote %.*s", OPT_S(opt_remote_name(r, o->arena))));
         }
     }
@@ -102,10 +102,10 @@ static bool has_account(const struct options *o, slice name)
 
 static const char *check_account(const struct options *o, slice name, const char *where)
 {
-    return has_account(o, name)
-               ? NULL
-               : keep(arena_printf(o->arena, "cannot find local account \"%.*s\" specified in leafnode %s",
-                                   OPT_S(name), where));
+    return has_account(o, name) ? NULL
+                                : text_or_out_of_memory(arena_printf(
+                                      o->arena, "cannot find local account \"%.*s\" specified in leafnode %s",
+                                      OPT_S(name), where));
 }
 
 static const char *check_accounts(const struct options *o)
@@ -150,10 +150,11 @@ static const char *check_remote(const struct options *o, const struct leaf_remot
     struct compression unused;
     for (size_t i = 1; i < r->url_count; i++) {
         if (is_websocket(&r->urls[i]) != is_websocket(&r->urls[0]))
-            return keep(arena_printf(o->arena,
-                                     "remote leaf node configuration cannot have a mix of websocket and "
-                                     "non-websocket urls: %.*s",
-                                     OPT_S(url_list(r, o->arena))));
+            return text_or_out_of_memory(
+                arena_printf(o->arena,
+                             "remote leaf node configuration cannot have a mix of websocket and "
+                             "non-websocket urls: %.*s",
+                             OPT_S(url_list(r, o->arena))));
     }
     return r->compression == NULL ? NULL : opt_leaf_compression(r->compression, &unused, o->arena);
 }

@@ -21,10 +21,11 @@ slice opt_remote_name(const struct leaf_remote *remote, struct arena *a);
 
 /* Returns NULL if a reload may change block `a` to `b`, otherwise a text such as `field "Port": old=1,
  * new=2`. */
-const char *opt_leafnodes_fixed(const struct opt_leafnodes *a, const struct opt_leafnodes *b,
-                                struct arena *arena);
-/* Like opt_leafnodes_fixed, for two remotes with the same name. */
-const char *opt_remote_fixed(const struct leaf_remote *a, const struct leaf_remote *b, struct arena *arena);
+const char *opt_leafnodes_unreloadable_change(const struct opt_leafnodes *a, const struct opt_leafnodes *b,
+                                              struct arena *arena);
+/* Like opt_leafnodes_unreloadable_change, for two remotes with the same name. */
+const char *opt_remote_unreloadable_change(const struct leaf_remote *a, const struct leaf_remote *b,
+                                           struct arena *arena);
 /* Formats the setting as the Go server logs it, such as "{s2_fast []}". A NULL `c` means the default. */
 slice opt_compression_text(const struct opt_compression *c, struct arena *arena);
 

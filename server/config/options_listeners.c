@@ -62,7 +62,7 @@ static slice ports_text(const struct options *o, const struct listener all[KINDS
     return arena_printf(o->arena, "%.*s %s", OPT_S(text), several ? "ports" : "port");
 }
 
-const char *opt_open_listeners(const struct options *o, enum opt_urgency urgency)
+const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urgency urgency)
 {
     struct listener all[KINDS];
     unsigned remote = 0, local = 0, first_guarded = 0;

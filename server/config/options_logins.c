@@ -8,7 +8,7 @@
 
 /* Returns whether the issuer is a public one, from which any user can get a token, in most cases with an
  * audience of their choice. */
-static bool serves_strangers(slice issuer)
+static bool is_public_issuer(slice issuer)
 {
     static const char *const issuers[] = {
         "token.actions.githubusercontent.com",
@@ -33,12 +33,12 @@ static bool serves_strangers(slice issuer)
 
 /* Returns whether the condition excludes unrelated users of a public issuer. A condition on `iss` or `aud`,
  * or with the pattern "*", does not, because their tokens satisfy it too. */
-static bool selects(const struct oidc_condition *c)
+static bool is_selective_condition(const struct oidc_condition *c)
 {
-    bool selects = !slice_eq_str(c->claim, "iss") && !slice_eq_str(c->claim, "aud");
-    for (size_t i = 0; selects && i < c->patterns.count; i++)
-        selects = !slice_eq_str(c->patterns.items[i], "*");
-    return selects;
+    bool is_selective_condition = !slice_eq_str(c->claim, "iss") && !slice_eq_str(c->claim, "aud");
+    for (size_t i = 0; is_selective_condition && i < c->patterns.count; i++)
+        is_selective_condition = !slice_eq_str(c->patterns.items[i], "*");
+    return is_selective_condition;
 }
 
 static slice fault_of_rule(const struct options *o, const struct oidc_issuer *issuer, size_t i)
@@ -46,8 +46,8 @@ static slice fault_of_rule(const struct options *o, const struct oidc_issuer *is
     const struct oidc_rule *rule = &issuer->rules[i];
     bool is_selective = false;
     for (size_t k = 0; k < rule->condition_count; k++)
-        is_selective |= selects(&rule->conditions[k]);
-    if (!is_selective && serves_strangers(issuer->name))
+        is_selective |= is_selective_condition(&rule->conditions[k]);
+    if (!is_selective && is_public_issuer(issuer->name))
         return arena_printf(
             o->arena,
             "oidc: rule %zu of issuer \"%.*s\" admits strangers, because anybody can get a token "
@@ -120,7 +120,7 @@ static slice fault_of_passwords(const struct options *o)
                         OPT_S(open.first), open.count > 1 ? ", and the same holds for other users" : "");
 }
 
-const char *opt_open_login(const struct options *o, size_t *i)
+const char *opt_weak_login_warning(const struct options *o, size_t *i)
 {
     slice text = fault_of_passwords(o);
     if (text.len > 0 && (*i)-- == 0)

@@ -104,7 +104,7 @@ static void read_destinations(struct opt_reader *r, const struct cfg_value *v, s
         m->count += read_destination(r, items[i], &to[m->count]);
 }
 
-static bool take_mapping(struct opt_reader *r, const struct cfg_entry *e, struct mapping_config *m)
+static bool read_mapping(struct opt_reader *r, const struct cfg_entry *e, struct mapping_config *m)
 {
     char err[MAPPING_ERROR_MAX];
     const struct cfg_value *v = e->value;
@@ -143,7 +143,7 @@ bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, const st
     for (const struct cfg_entry *e = map->first; list != NULL && e != NULL; e = e->next) {
         if (!codec_subject_is_valid(e->key))
             opt_error(r, v, "Subject %s is not a valid subject", opt_quote(r, e->key));
-        else if (take_mapping(r, e, &list[*count]))
+        else if (read_mapping(r, e, &list[*count]))
             ++*count;
         else
             list[*count] = (struct mapping_config){.count = 0};

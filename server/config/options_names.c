@@ -26,7 +26,7 @@ static slice quoted(const struct options *o, slice name)
 
 /* ---- errors ---- */
 
-static bool has_files(const struct options *o, const struct account_config *a)
+static bool account_has_store_directory(const struct options *o, const struct account_config *a)
 {
     return a->jetstream.enabled ||
            (slice_eq(a->name, o->system_account) && (o->cluster.port != 0 || o->gateway.port != 0));
@@ -43,7 +43,7 @@ static const char *check_directory(const struct options *o, const struct account
     if (account_dir_is_plain(a->name)) /* Two plain names never share a directory. */
         return NULL;
     for (const struct account_config *b = o->accounts; b < o->accounts + o->account_count; b++) {
-        if (b == a || !has_files(o, b) || !account_dirs_overlap(a->name, b->name))
+        if (b == a || !account_has_store_directory(o, b) || !account_dirs_overlap(a->name, b->name))
             continue;
         slice name = quoted(o, a->name), other = quoted(o, b->name);
         return text_of(arena_printf(
@@ -66,7 +66,7 @@ const char *opt_check_names(const struct options *o)
 {
     const char *wrong = NULL;
     for (size_t i = 0; o->jetstream.enabled && wrong == NULL && i < o->account_count; i++)
-        wrong = has_files(o, &o->accounts[i]) ? check_directory(o, &o->accounts[i]) : NULL;
+        wrong = account_has_store_directory(o, &o->accounts[i]) ? check_directory(o, &o->accounts[i]) : NULL;
     if (wrong == NULL && o->mqtt.l.port != 0 && has_long_domain(o))
         wrong = text_of(
             arena_printf(o->arena, "mqtt: a JetStream domain may have at most %d bytes", MQTT_DOMAIN_MAX));

@@ -107,7 +107,7 @@ __attribute__((format(printf, 3, 4))) static bool fail(const struct place *p, co
     return false;
 }
 
-static bool peer_switch(const struct place *p, const struct cfg_entry *k, bool *out)
+static bool read_peer_bool(const struct place *p, const struct cfg_entry *k, bool *out)
 {
     if (k->value->type != CFG_BOOL)
         return fail(p, k->value, IN_PEER "unknown field [%s]", opt_quote(p->r, k->key));
@@ -171,13 +171,13 @@ bool opt_read_ocsp_peer(struct opt_reader *r, const struct cfg_entry *e, struct 
         int key = opt_key_index(&opt_ocsp_peer_block, k->key);
         bool ok;
         if (key == PEER_VERIFY)
-            ok = peer_switch(&p, k, &out->verify);
+            ok = read_peer_bool(&p, k, &out->verify);
         else if (key == PEER_WARN_ONLY)
-            ok = peer_switch(&p, k, &out->warn_only);
+            ok = read_peer_bool(&p, k, &out->warn_only);
         else if (key == PEER_UNKNOWN)
-            ok = peer_switch(&p, k, &out->unknown_is_good);
+            ok = read_peer_bool(&p, k, &out->unknown_is_good);
         else if (key == PEER_UNREACHABLE)
-            ok = peer_switch(&p, k, &out->allow_unreachable);
+            ok = read_peer_bool(&p, k, &out->allow_unreachable);
         else if (key == PEER_TIMEOUT)
             ok = peer_seconds(&p, k, false, &out->timeout_s);
         else if (key == PEER_SKEW)

@@ -518,7 +518,7 @@ static const char *permissions_fault(const struct permissions_config *p)
 
 /* Returns an error text if the rule is combined with an earlier one that admits other connections, or NULL. A
  * rule must not add its permissions to a connection that it would not admit. */
-static const char *sum_fault(const struct oidc_issuer *issuer, const struct oidc_rule *rule)
+static const char *combined_rules_fault(const struct oidc_issuer *issuer, const struct oidc_rule *rule)
 {
     for (const struct oidc_rule *other = issuer->rules; other < rule; other++) {
         if (oidc_rules_add_up(other, rule) && (other->user.connection_types != rule->user.connection_types ||
@@ -574,7 +574,7 @@ void opt_check_oidc(struct opt_reader *r)
         for (size_t k = 0; k < issuer->rule_count; k++) {
             const char *fault = bind_account(r, &issuer->rules[k].user);
             fault = fault != NULL ? fault : permissions_fault(issuer->rules[k].user.permissions);
-            fault = fault != NULL ? fault : sum_fault(issuer, &issuer->rules[k]);
+            fault = fault != NULL ? fault : combined_rules_fault(issuer, &issuer->rules[k]);
             if (fault != NULL)
                 opt_error(r, NULL, "oidc: rule %zu of the issuer %s: %s", k + 1, opt_quote(r, issuer->name),
                           fault);

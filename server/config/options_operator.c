@@ -81,7 +81,7 @@ static bool jwt_text(struct opt_reader *r, slice named, slice *out, char err[JWT
 
 /* Takes the resolver's URL and the system account from the JWT of the only operator, unless the configuration
  * sets them. */
-static void take_hints(struct opt_reader *r, const struct jwt *t)
+static void apply_operator_defaults(struct opt_reader *r, const struct jwt *t)
 {
     const struct operator_claims *c = &t->operator;
     struct opt_resolver *to = &r->o->operator.resolver;
@@ -111,7 +111,7 @@ bool opt_read_operators(struct opt_reader *r, void *into, const struct cfg_entry
             o->operators[o->operator_count++] = t;
     }
     if (o->operators != NULL && o->operator_count == 1)
-        take_hints(r, o->operators[0]);
+        apply_operator_defaults(r, o->operators[0]);
     return true;
 }
 
@@ -157,7 +157,7 @@ bool opt_preload_read(struct opt_preload *p)
 
 /* Verifies preload number `i`, as a parallel_for callback. An invalid JWT is released, and its `text` set to
  * NULL. */
-static void read_one(void *ctx, size_t i)
+static void verify_preload(void *ctx, size_t i)
 {
     struct opt_preload *p = (struct opt_preload *)ctx + i;
     if (p->text == NULL || opt_preload_read(p))
@@ -167,7 +167,7 @@ static void read_one(void *ctx, size_t i)
 }
 
 /* Creates a preload for each entry of the map, without verifying it. Returns false on allocation failure. */
-static bool take_preloads(struct opt_reader *r, struct opt_operator *o, const struct cfg_map *map)
+static bool create_preloads(struct opt_reader *r, struct opt_operator *o, const struct cfg_map *map)
 {
     drop_preloads(o);
     o->preloads = arena_array(r->arena, map->count, sizeof *o->preloads);
@@ -195,11 +195,11 @@ bool opt_read_preload(struct opt_reader *r, void *into, const struct cfg_entry *
         opt_error(r, e->value, "preload should be a map of account_public_key:account_jwt");
         return true;
     }
-    if (!take_preloads(r, o, e->value->map)) {
+    if (!create_preloads(r, o, e->value->map)) {
         opt_error(r, e->value, "out of memory");
         return true;
     }
-    parallel_for(o->preload_count, read_one, o->preloads);
+    parallel_for(o->preload_count, verify_preload, o->preloads);
     const struct opt_preload *read = o->preloads;
     for (const struct cfg_entry *p = e->value->map->first; p != NULL; p = p->next, read++) {
         if (p->value->type != CFG_STRING)

@@ -3,7 +3,7 @@
 
 #include "base/path.h"
 
-static bool in_name(uint8_t c)
+static bool is_variable_name_byte(uint8_t c)
 {
     return c == '_' || (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
@@ -18,7 +18,7 @@ static slice variable_at(slice text, slice *name)
         return slice_first(text, end == NULL ? 1 : (size_t)(end - text.ptr) + 1);
     }
     size_t n = 0;
-    while (n < text.len && in_name(text.ptr[n]))
+    while (n < text.len && is_variable_name_byte(text.ptr[n]))
         n++;
     return *name = slice_first(text, n);
 }

@@ -172,12 +172,12 @@ enum opt_urgency {
     OPT_HINT,    /* It depends on users, tokens, features or networks that the configuration does not show. */
 };
 /* Returns the i-th text of that urgency about a guard that the options leave open, or NULL after the last. */
-const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, size_t i);
+const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgency, size_t i);
 /* Returns a text that names each listener without credentials beside one with them, or NULL. */
-const char *opt_open_listeners(const struct options *o, enum opt_urgency urgency);
+const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urgency urgency);
 /* Returns warning number *i about logins that admit strangers, which lives as long as the options. Otherwise
  * returns NULL, and subtracts the number of those warnings from *i. */
-const char *opt_open_login(const struct options *o, size_t *i);
+const char *opt_weak_login_warning(const struct options *o, size_t *i);
 /* Returns whether only this machine can reach a listener on that host. */
 bool opt_is_loopback(slice host);
 

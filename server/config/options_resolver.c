@@ -8,7 +8,7 @@
 
 /* ---- the string form ---- */
 
-static size_t find(slice text, const char *low)
+static size_t find_ignoring_case(slice text, const char *low)
 {
     size_t n = strlen(low);
     for (size_t i = 0; i + n <= text.len; i++) {
@@ -24,7 +24,7 @@ static size_t find(slice text, const char *low)
 /* Returns the address inside URL(...), without quotes, or an empty slice. */
 static slice url_in(slice text)
 {
-    size_t at = find(text, "url");
+    size_t at = find_ignoring_case(text, "url");
     slice rest = at == SIZE_MAX ? SLICE_EMPTY : slice_from(text, at + 3);
     if (rest.len == 0 || rest.ptr[0] != '(')
         return SLICE_EMPTY;
@@ -47,15 +47,15 @@ static bool is_url(slice text)
     return (slice_eq_str(u.scheme, "http") || slice_eq_str(u.scheme, "https")) && u.authority.len > 0;
 }
 
-static void read_word(struct opt_reader *r, const struct cfg_value *v, struct opt_resolver *to)
+static void read_resolver_string(struct opt_reader *r, const struct cfg_value *v, struct opt_resolver *to)
 {
     slice url = url_in(v->string);
     *to = (struct opt_resolver){.tls = to->tls};
-    if (find(v->string, "mem") != SIZE_MAX) {
+    if (find_ignoring_case(v->string, "mem") != SIZE_MAX) {
         to->kind = OPT_RESOLVER_MEMORY;
         return;
     }
-    if (find(v->string, "url") == SIZE_MAX) {
+    if (find_ignoring_case(v->string, "url") == SIZE_MAX) {
         opt_error(
             r, v,
             "error parsing account resolver, should be MEM or  URL(\"url\") or a map containing dir and type "
@@ -150,7 +150,7 @@ static bool read_members(struct opt_reader *r, const struct cfg_map *map, struct
     return true;
 }
 
-static void check_folder(struct opt_reader *r, const struct cfg_value *v, slice dir)
+static void check_resolver_directory(struct opt_reader *r, const struct cfg_value *v, slice dir)
 {
     struct stat s;
     if (dir.len == 0)
@@ -159,29 +159,29 @@ static void check_folder(struct opt_reader *r, const struct cfg_value *v, slice 
         opt_error(r, v, "dir needs to point to an accessible directory");
 }
 
-static void read_folder(struct opt_reader *r, const struct cfg_value *v, struct opt_resolver *to)
+static void read_resolver_block(struct opt_reader *r, const struct cfg_value *v, struct opt_resolver *to)
 {
     struct folder f = {.at = v, .to = to};
     *to = (struct opt_resolver){.tls = to->tls};
     if (!read_members(r, v->map, &f))
         return;
-    if (f.type.len == 4 && find(f.type, "full") == 0) {
+    if (f.type.len == 4 && find_ignoring_case(f.type, "full") == 0) {
         to->kind = OPT_RESOLVER_FULL;
-        check_folder(r, v, to->dir);
+        check_resolver_directory(r, v, to->dir);
         if (to->ttl_ns != 0)
             opt_error(r, v, "FULL does not accept ttl");
         if (f.hard_set && !to->allow_delete)
             opt_error(r, v, "hard_delete has no effect without delete");
-    } else if (f.type.len == 5 && find(f.type, "cache") == 0) {
+    } else if (f.type.len == 5 && find_ignoring_case(f.type, "cache") == 0) {
         to->kind = OPT_RESOLVER_CACHE;
-        check_folder(r, v, to->dir);
+        check_resolver_directory(r, v, to->dir);
         if (to->interval_ns != 0)
             opt_error(r, v, "CACHE does not accept sync");
         if (to->allow_delete)
             opt_error(r, v, "CACHE does not accept allow_delete");
         if (f.hard_set)
             opt_error(r, v, "CACHE does not accept hard_delete");
-    } else if (find(f.type, "mem") == 0) {
+    } else if (find_ignoring_case(f.type, "mem") == 0) {
         to->kind = OPT_RESOLVER_MEMORY;
     } else {
         opt_error(
@@ -195,9 +195,9 @@ bool opt_read_resolver(struct opt_reader *r, void *into, const struct cfg_entry 
 {
     struct opt_resolver *to = &((struct options *)into)->operator.resolver;
     if (e->value->type == CFG_STRING)
-        read_word(r, e->value, to);
+        read_resolver_string(r, e->value, to);
     else if (e->value->type == CFG_MAP)
-        read_folder(r, e->value, to);
+        read_resolver_block(r, e->value, to);
     else
         opt_error(r, e->value, "error parsing operator resolver, wrong type %s",
                   cfg_type_name(e->value->type));

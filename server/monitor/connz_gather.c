@@ -85,7 +85,7 @@ static void look_at(struct part *p, struct client *c, struct net_conn *conn)
     struct pick one = {.rank = (int64_t)key.cid, .cid = key.cid, .conn = conn};
     if (o->order != CONNZ_BY_CID) {
         struct client_view numbers = {0};
-        client_view_numbers(&numbers, c);
+        client_view_update_counters(&numbers, c);
         one.rank = connz_rank(o->order, &numbers, z->now);
     }
     consider(p, &one);

@@ -156,7 +156,7 @@ static void on_sub(void *ctx, struct sub *sub)
     if (at < (uint64_t)o->offset || at - (uint64_t)o->offset >= (uint64_t)o->limit)
         return;
     struct client_sub_view v;
-    uint64_t cid = client_sub_look(sub, &v);
+    uint64_t cid = client_sub_view_fill(sub, &v);
     struct codec_json_writer *w = &s->json;
     codec_json_object(w);
     codec_json_put_string(w, "account", s->at->name);

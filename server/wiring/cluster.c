@@ -19,7 +19,7 @@
 static slice first_name(const struct opt_cluster *c)
 {
     for (size_t i = 0; i < c->route_count; i++) {
-        if (!net_addr_is((const char *)c->routes[i].host.ptr))
+        if (!net_addr_is_literal((const char *)c->routes[i].host.ptr))
             return c->routes[i].host;
     }
     return SLICE_EMPTY;

@@ -99,7 +99,7 @@ static void on_open(void *ctx, struct websocket_upgrade *d, const struct websock
     if (r->path == WEBSOCKET_CLIENT)
         client_accept_websocket(s->clients, d, r);
     else if (o->hardening.match_websocket_tls &&
-             options_websocket_asks_less(o, r->path == WEBSOCKET_MQTT ? o->mqtt.l.tls : o->leafnodes.tls))
+             options_websocket_tls_is_weaker(o, r->path == WEBSOCKET_MQTT ? o->mqtt.l.tls : o->leafnodes.tls))
         log_limited(s->clients->log, LOG_ERR,
                     "Refused %s on the WebSocket port, because of hardening.match_websocket_tls",
                     r->path == WEBSOCKET_MQTT ? "an MQTT client" : "a leaf node");

@@ -144,7 +144,7 @@ static unsigned algorithms_of_type(const struct oidc_value *jwk)
 }
 
 /* Returns whether the member is absent, or is or contains this text. */
-static bool permits(const struct oidc_value *jwk, const char *name, const char *wanted)
+static bool member_permits(const struct oidc_value *jwk, const char *name, const char *wanted)
 {
     const struct oidc_value *v = oidc_member(jwk, slice_str(name));
     for (const struct oidc_value *e = oidc_first(v); e != NULL; e = oidc_next(v, e)) {
@@ -163,8 +163,8 @@ static struct key read_key(const struct oidc_value *jwk, struct arena *scratch)
     if (oidc_member(jwk, SLICE_LIT("alg")) != NULL)
         k.algorithms &= oidc_algorithm_of(oidc_string(jwk, "alg"));
     /* SPIFFE bundles use "jwt-svid". */
-    const bool signs = permits(jwk, "use", "sig") || permits(jwk, "use", "jwt-svid");
-    if (k.algorithms == 0 || !signs || !permits(jwk, "key_ops", "verify") ||
+    const bool signs = member_permits(jwk, "use", "sig") || member_permits(jwk, "use", "jwt-svid");
+    if (k.algorithms == 0 || !signs || !member_permits(jwk, "key_ops", "verify") ||
         oidc_member(jwk, SLICE_LIT("d")) != NULL)
         return k;
     slice x = bytes_of(jwk, "x", scratch);
@@ -296,7 +296,7 @@ static slice ecdsa_as_der(slice raw, size_t coordinate, uint8_t der[ECDSA_DER_MA
     return slice_make(der, (size_t)(end - der));
 }
 
-static bool verifies(EVP_PKEY *key, const struct oidc_signature *s)
+static bool verify_signature(EVP_PKEY *key, const struct oidc_signature *s)
 {
     uint8_t der[ECDSA_DER_MAX];
     const struct algorithm *a = algorithm_at(s->algorithm);
@@ -316,7 +316,7 @@ static bool verifies(EVP_PKEY *key, const struct oidc_signature *s)
     return ok;
 }
 
-static bool serves(const struct key *k, const struct oidc_signature *s)
+static bool key_supports_algorithm(const struct key *k, const struct oidc_signature *s)
 {
     unsigned possible = k->algorithms & s->allowed;
     if ((possible & OIDC_RS256) != 0)
@@ -334,7 +334,7 @@ enum oidc_proof oidc_keys_verify(const struct oidc_keys *keys, const struct oidc
         if (s->has_id && !(k->has_id && slice_eq(k->id, s->id)))
             continue;
         has_id = s->has_id;
-        if (serves(k, s))
+        if (key_supports_algorithm(k, s))
             candidates[count++] = k->public;
     }
     if (count == 0)
@@ -342,7 +342,7 @@ enum oidc_proof oidc_keys_verify(const struct oidc_keys *keys, const struct oidc
     if (count > 1 && !s->has_id)
         return OIDC_SEVERAL_KEYS;
     for (size_t i = 0; i < count; i++) {
-        if (verifies(candidates[i], s))
+        if (verify_signature(candidates[i], s))
             return OIDC_PROVEN;
     }
     return OIDC_NOT_PROVEN;

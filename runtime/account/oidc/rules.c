@@ -61,7 +61,7 @@ static bool value_matches(const struct oidc_condition *c, const struct oidc_valu
     return v->kind != CODEC_JSON_NULL && (has_words ? word_matches(c, v->text) : text_matches(c, v->text));
 }
 
-static bool holds(const struct oidc_condition *c, const struct oidc_value *claim)
+static bool condition_holds(const struct oidc_condition *c, const struct oidc_value *claim)
 {
     for (const struct oidc_value *v = oidc_first(claim); v != NULL; v = oidc_next(claim, v)) {
         if (value_matches(c, v))
@@ -75,7 +75,7 @@ const struct oidc_condition *oidc_rule_unmet(const struct oidc_rule *rule, const
 {
     for (size_t i = 0; i < rule->condition_count; i++) {
         const struct oidc_condition *c = &rule->conditions[i];
-        if (!holds(c, oidc_token_claim(t, issuer, c->claim)))
+        if (!condition_holds(c, oidc_token_claim(t, issuer, c->claim)))
             return c;
     }
     return NULL;
@@ -104,7 +104,7 @@ const struct oidc_rule *oidc_next_added(const struct oidc_issuer *issuer, const 
 
 /* ---- claims in subjects ---- */
 
-static size_t find(slice text, const char *pair)
+static size_t find_brace_pair(slice text, const char *pair)
 {
     const uint8_t *at = text.len == 0 ? NULL : memmem(text.ptr, text.len, pair, 2);
     return at == NULL ? text.len : (size_t)(at - text.ptr);
@@ -114,9 +114,9 @@ static size_t find(slice text, const char *pair)
  * *before gets all of the text. */
 static bool take_reference(slice *rest, slice *before, slice *name)
 {
-    size_t open = find(*rest, "{{");
+    size_t open = find_brace_pair(*rest, "{{");
     slice inside = open < rest->len ? slice_from(*rest, open + 2) : SLICE_EMPTY;
-    size_t close = find(inside, "}}");
+    size_t close = find_brace_pair(inside, "}}");
     *before = close < inside.len ? slice_first(*rest, open) : *rest;
     *name = slice_first(inside, close);
     *rest = close < inside.len ? slice_from(inside, close + 2) : SLICE_EMPTY;
@@ -128,7 +128,7 @@ const char *oidc_template_fault(slice text)
     slice before, name;
     for (bool first = true, more = true; more; first = false) {
         more = take_reference(&text, &before, &name);
-        if (find(before, "{{") < before.len || find(before, "}}") < before.len ||
+        if (find_brace_pair(before, "{{") < before.len || find_brace_pair(before, "}}") < before.len ||
             (more && (name.len == 0 || memchr(name.ptr, '{', name.len) != NULL)))
             return "a claim is written as {{name}}, without spaces";
         if (more && !first && memchr(slice_ptr(before), '.', before.len) == NULL)
@@ -301,7 +301,7 @@ static bool begin_entry(struct expansion *x, const struct permission_entry *e)
     return true;
 }
 
-static slice fill(const struct expansion *x, slice text)
+static slice substitute_claims(const struct expansion *x, slice text)
 {
     uint8_t room[3 * OIDC_VALUE_MAX];
     slice parts[3] = {SLICE_EMPTY}, name;
@@ -331,8 +331,8 @@ static bool add_list(struct expansion *x, struct permission_list list, struct su
         if (!begin_entry(x, &list.items[i]))
             return false;
         for (size_t k = 0; sum->items != NULL && k < x->count; k++) {
-            sum->items[sum->count + k] =
-                (struct permission_entry){fill(x, list.items[i].subject), fill(x, list.items[i].queue)};
+            sum->items[sum->count + k] = (struct permission_entry){
+                substitute_claims(x, list.items[i].subject), substitute_claims(x, list.items[i].queue)};
             x->element = x->list == NULL ? NULL : next_usable(x, x->element->next);
         }
         sum->count += x->count;
@@ -350,7 +350,7 @@ static struct permission_list *list_of(struct permissions_config *p, enum list_k
 }
 
 /* Returns what a rule contributes to a sum. The shared inbox would undo the private one of another rule. */
-static struct permissions_config term_of(const struct oidc_rule *rule, bool has_own_inbox)
+static struct permissions_config rule_contribution(const struct oidc_rule *rule, bool has_own_inbox)
 {
     struct permissions_config p =
         rule->user.permissions != NULL ? *rule->user.permissions : (struct permissions_config){.seed = 0};
@@ -370,7 +370,7 @@ static bool add_rules(struct expansion x, enum list_kind kind, bool has_own_inbo
 {
     x.is_allow = kind < PUBLISH_DENY;
     for (; x.rule != NULL; x.rule = oidc_next_added(x.issuer, x.rule, x.token)) {
-        struct permissions_config term = term_of(x.rule, has_own_inbox);
+        struct permissions_config term = rule_contribution(x.rule, has_own_inbox);
         if (!add_list(&x, *list_of(&term, kind), sum))
             return false;
     }
@@ -379,7 +379,7 @@ static bool add_rules(struct expansion x, enum list_kind kind, bool has_own_inbo
 
 /* Returns the more generous of two limits on responses. 0 means the default, and a negative value means no
  * limit. */
-static int64_t wider(int64_t a, int64_t b, int64_t fallback)
+static int64_t wider_response_limit(int64_t a, int64_t b, int64_t fallback)
 {
     a = a == 0 ? fallback : a;
     b = b == 0 ? fallback : b;
@@ -390,12 +390,12 @@ static int64_t wider(int64_t a, int64_t b, int64_t fallback)
 static void add_settings(struct permissions_config *sum, const struct permissions_config *p)
 {
     if (p->responses) {
-        sum->max_responses = sum->responses
-                                 ? wider(sum->max_responses, p->max_responses, PERMISSIONS_RESPONSES_DEFAULT)
-                                 : p->max_responses;
-        sum->response_ns = sum->responses
-                               ? wider(sum->response_ns, p->response_ns, PERMISSIONS_RESPONSE_NS_DEFAULT)
-                               : p->response_ns;
+        sum->max_responses = sum->responses ? wider_response_limit(sum->max_responses, p->max_responses,
+                                                                   PERMISSIONS_RESPONSES_DEFAULT)
+                                            : p->max_responses;
+        sum->response_ns = sum->responses ? wider_response_limit(sum->response_ns, p->response_ns,
+                                                                 PERMISSIONS_RESPONSE_NS_DEFAULT)
+                                          : p->response_ns;
     }
     sum->responses |= p->responses;
     sum->publish.restricted |= p->publish.restricted;

@@ -305,7 +305,7 @@ bool oidc_has_control(slice text)
     return false;
 }
 
-static bool name_user(struct oidc_token *t, const struct oidc_issuer *issuer)
+static bool read_user_name(struct oidc_token *t, const struct oidc_issuer *issuer)
 {
     const struct oidc_value *v = oidc_token_claim(t, issuer, issuer->user_claim);
     t->user = v != NULL && v->kind == CODEC_JSON_STRING ? v->text : SLICE_EMPTY;
@@ -324,7 +324,7 @@ bool oidc_token_accept(struct oidc_token *t, const struct oidc_issuer *issuer, i
                   issuer->name))
         return oidc_token_refuse(t, "its issuer is %s", oidc_quote(oidc_string(t->claims, "iss")).text);
     if (!check_type(t, issuer) || !check_audience(t, issuer) || !check_times(t, issuer, now) ||
-        !name_user(t, issuer))
+        !read_user_name(t, issuer))
         return false;
     /* The skew does not apply to `exp`, because the connection ends then. */
     t->only_expired = t->expires <= now || t->expires == 0;

@@ -48,7 +48,7 @@ static void end(struct link *l)
     if (!gateway_outbound(g))
         gateway_end_advertising(g);
     else
-        gateway_forget(g);
+        gateway_remove_interest(g);
     if (!gateway_outbound(g) || !g->received_info)
         return;
     /* Dial again at once, because messages to that cluster are lost until then. The usual wait applies only

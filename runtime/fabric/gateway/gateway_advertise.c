@@ -11,8 +11,8 @@
 
 #include <stdlib.h>
 
-#define STRANGERS_MAX 10000
-#define PAGES         16 /* The pages of interest that are replayed in one turn. */
+#define UNKNOWN_ACCOUNTS_MAX 10000
+#define PAGES                16 /* The pages of interest that are replayed in one turn. */
 
 /* How much of an account's interest has been advertised. It is stored in `adverts`, under the account's id
  * with an empty subject. */
@@ -78,8 +78,8 @@ static void write_command(struct gateway *g, struct touched *t, slice account, u
 
 /* Sends a change of interest to the peer, if the account's stage requires it. The caller holds the locks of
  * the account's sublist and of the gateway. */
-static void tell_locked(struct gateway *g, struct touched *t, const struct account_link *at, slice subject,
-                        slice queue, bool wanted)
+static void advertise_locked(struct gateway *g, struct touched *t, const struct account_link *at,
+                             slice subject, slice queue, bool wanted)
 {
     enum stage stage = stage_of(g, at);
     const struct adverts_key key = {at->account->id, subject, queue, SLICE_EMPTY};
@@ -99,12 +99,12 @@ static void tell(struct gateway *g, struct touched *t, const struct account_link
                  slice queue, bool wanted)
 {
     pthread_mutex_lock(&g->lock);
-    tell_locked(g, t, at, subject, queue, wanted);
+    advertise_locked(g, t, at, subject, queue, wanted);
     pthread_mutex_unlock(&g->lock);
 }
 
-static void tell_all(const struct account_link *at, struct epoch_reader *caller, slice subject, slice queue,
-                     bool wanted)
+static void advertise_to_all_inbound(const struct account_link *at, struct epoch_reader *caller,
+                                     slice subject, slice queue, bool wanted)
 {
     const struct gateway_set *set = gateways_now(at->fabric->gateways);
     struct notifier t;
@@ -116,7 +116,7 @@ static void tell_all(const struct account_link *at, struct epoch_reader *caller,
     notifier_end(&t);
 }
 
-static uint64_t count_others(const struct account_link *at, slice subject, slice queue)
+static uint64_t count_remote_interest(const struct account_link *at, slice subject, slice queue)
 {
     const struct adverts_key key = {0, subject, queue, SLICE_EMPTY};
     return adverts_get(&at->gateways->others, &key);
@@ -125,8 +125,8 @@ static uint64_t count_others(const struct account_link *at, slice subject, slice
 void gateway_interest_changed(struct account_link *at, struct epoch_reader *caller, slice subject,
                               slice queue, uint64_t before, uint64_t after)
 {
-    if ((before > 0) != (after > 0) && count_others(at, subject, queue) == 0)
-        tell_all(at, caller, subject, queue, after > 0);
+    if ((before > 0) != (after > 0) && count_remote_interest(at, subject, queue) == 0)
+        advertise_to_all_inbound(at, caller, subject, queue, after > 0);
 }
 
 void gateway_prefetch_adverts(const struct account_link *at, const slice *subjects, size_t count)
@@ -163,7 +163,7 @@ void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller
     if (!adverts_set(&a->others, &key, after, &before))
         link_no_memory_for_sub(sub, caller, at->fabric->options.params.log);
     else if ((before > 0) != (after > 0) && local == 0)
-        tell_all(at, caller, key.subject, key.queue, after > 0);
+        advertise_to_all_inbound(at, caller, key.subject, key.queue, after > 0);
 }
 
 struct gateway_account *gateway_account_new(struct env *env)
@@ -183,15 +183,15 @@ void gateway_account_free(struct gateway_account *a)
 
 /* ---- replaying the existing interest ---- */
 
-static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, slice queue, uint64_t before,
-                         uint64_t after)
+static void advertise_replayed_subject(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
+                                       uint64_t before, uint64_t after)
 {
     struct gateway *g = ctx;
     (void)caller;
     (void)before;
     if (g->replay_plain || queue.len > 0)
         tell(g, &g->link.conn.loop->touched, g->replay_at, subject, queue,
-             after + count_others(g->replay_at, subject, queue) > 0);
+             after + count_remote_interest(g->replay_at, subject, queue) > 0);
 }
 
 /* Starts the replay of the current account. Returns false if this pass has nothing to send for it. */
@@ -234,7 +234,7 @@ static void begin_walk(struct gateway *g, bool plain)
     g->replay_first = g->replay_at = first_account(g);
 }
 
-static void tell_of_cluster(void *ctx, const struct codec_info *info)
+static void send_cluster_gossip(void *ctx, const struct codec_info *info)
 {
     struct gateway *g = ctx;
     struct codec_out out = {.grow = delivery_text_grow};
@@ -244,12 +244,12 @@ static void tell_of_cluster(void *ctx, const struct codec_info *info)
 }
 
 /* Gossips all known clusters to the peer, once for each connection. */
-static void greet(struct gateway *g)
+static void gossip_known_clusters(struct gateway *g)
 {
     struct gateways *gs = gateways_of(g);
     const struct codec_info like = {.server_id = gs->options.info.server_id, .gateway_cmd = GATEWAY_GOSSIP};
     if (!g->greeted)
-        clusters_each(gs, &like, tell_of_cluster, g);
+        clusters_each(gs, &like, send_cluster_gossip, g);
     g->greeted = true;
 }
 
@@ -258,7 +258,7 @@ static bool replay_page(struct gateway *g)
 {
     struct net_loop *l = g->link.conn.loop;
     if (g->replay_at == NULL && !g->replay_plain) {
-        greet(g);
+        gossip_known_clusters(g);
         begin_walk(g, true);
     } else if (g->replay_at == NULL) {
         if (g->replay_first == first_account(g))
@@ -268,8 +268,8 @@ static bool replay_page(struct gateway *g)
     if (g->replay_at == NULL)
         return true;
     g->replay_within = g->replay_within || enter_account(g);
-    if (!g->replay_within ||
-        !sublist_replay_step(g->replay_at->account->sublist, &g->replay, &l->reader, tell_present, g))
+    if (!g->replay_within || !sublist_replay_step(g->replay_at->account->sublist, &g->replay, &l->reader,
+                                                  advertise_replayed_subject, g))
         leave_account(g);
     return true;
 }
@@ -322,7 +322,7 @@ void gateway_send_no_interest(struct gateway *g, slice account, const struct acc
         tell =
             stage_of(g, at) == ALL && is_empty(at) && set_stage(g, &g->link.conn.loop->touched, at, NOBODY);
     } else {
-        tell = (g->strangers < STRANGERS_MAX || adverts_get(&g->adverts, &stranger) > 0) &&
+        tell = (g->strangers < UNKNOWN_ACCOUNTS_MAX || adverts_get(&g->adverts, &stranger) > 0) &&
                adverts_set(&g->adverts, &stranger, 1, &before) && before == 0;
         g->strangers += tell;
     }

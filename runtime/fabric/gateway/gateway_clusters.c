@@ -17,11 +17,11 @@ static struct gateway_url *find_url(const struct gateway_cluster *c, slice text)
     return u;
 }
 
-static bool is_name(slice host)
+static bool is_host_name(slice host)
 {
     char text[256];
     snprintf(text, sizeof text, "%.*s", LOG_SLICE(host));
-    return !net_addr_is(text);
+    return !net_addr_is_literal(text);
 }
 
 /* Adds a URL to the cluster, unless it is known or invalid. The caller holds the gateways' lock if the
@@ -40,7 +40,7 @@ static void add_url(struct gateway_cluster *c, slice text, const struct fabric_u
         u->url = *configured;
     else
         dial_read_address(slice_str(u->text), &u->url.host, &u->url.port);
-    if (c->tls_name[0] == '\0' && is_name(u->url.host))
+    if (c->tls_name[0] == '\0' && is_host_name(u->url.host))
         snprintf(c->tls_name, sizeof c->tls_name, "%.*s", LOG_SLICE(u->url.host));
     u->next = c->known;
     c->known = u;
@@ -121,7 +121,7 @@ static bool begin_round(struct dial *d)
     return !copy_urls(d->owner, cluster_of(d));
 }
 
-static void tell(const struct dial *d, const char *before, const char *after)
+static void log_dial_attempt(const struct dial *d, const char *before, const char *after)
 {
     const struct gateway_cluster *c = cluster_of((struct dial *)(uintptr_t)d);
     const struct fabric_url *u = dial_url(d);
@@ -136,7 +136,7 @@ static void tell(const struct dial *d, const char *before, const char *after)
 static void on_connecting(struct dial *d)
 {
     cluster_of(d)->last_url = url_hash(dial_url(d));
-    tell(d, "Connecting to", "");
+    log_dial_attempt(d, "Connecting to", "");
 }
 
 static bool has_inbound(const struct gateways *gs, const char *name)
@@ -157,7 +157,7 @@ static void on_failed(struct dial *d, const char *why, bool round)
     struct gateway_cluster *c = cluster_of(d);
     char after[520];
     snprintf(after, sizeof after, ": %s", why);
-    tell(d, "Error connecting to", after);
+    log_dial_attempt(d, "Error connecting to", after);
     if (round && !c->explicit && d->attempts > gs->options.retries && !has_inbound(gs, c->name))
         dial_stop(d);
 }
@@ -232,7 +232,7 @@ static void add_configured(struct gateways *gs, const struct gateway_remote *rem
     gs->clusters = c;
 }
 
-static void begin(void *ctx)
+static void dial_configured_clusters(void *ctx)
 {
     struct gateways *gs = ctx;
     for (struct gateway_cluster *c = gs->clusters; c != NULL; c = c->next) {
@@ -267,7 +267,7 @@ void clusters_start(struct gateways *gs)
     pthread_mutex_unlock(&gs->lock);
     /* The delay lets the cluster's routes form first, so that the first INFO can list the gateway URLs of all
      * its servers. */
-    net_arm(l, &gs->begin_timer, l->now + NS_PER_SECOND, begin, gs);
+    net_arm(l, &gs->begin_timer, l->now + NS_PER_SECOND, dial_configured_clusters, gs);
 }
 
 void clusters_stop(struct gateways *gs)
@@ -297,7 +297,7 @@ bool clusters_know(struct gateways *gs, slice name)
 
 /* ---- clusters discovered by gossip ---- */
 
-static void run_add(struct net_task *task, struct net_loop *l)
+static void add_discovered_cluster(struct net_task *task, struct net_loop *l)
 {
     struct gateway_cluster *c = cluster_of(CONTAINER_OF(task, struct dial, task));
     struct gateways *gs = c->dial.owner;
@@ -333,7 +333,7 @@ void clusters_discovered(struct gateways *gs, const struct codec_info *info)
         free_cluster(&c->dead);
         return;
     }
-    c->dial.task.fn = run_add;
+    c->dial.task.fn = add_discovered_cluster;
     net_post(&gs->options.params.loops->loops[0], &c->dial.task);
 }
 

@@ -22,7 +22,7 @@ static bool is_new(const struct sub *s, uint32_t now)
 
 /* Returns whether a subscription on the reply subject is so new that the other cluster may not know it
  * yet. */
-static bool is_recent(struct delivery *d, struct account *a, slice reply)
+static bool has_recent_reply_interest(struct delivery *d, struct account *a, slice reply)
 {
     uint32_t now = sub_time(d->loop->now);
     bool recent = false;
@@ -69,7 +69,7 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
     struct codec_out reply = {.grow = delivery_text_grow};
     if (!g->headers)
         m->hdr = SLICE_EMPTY;
-    if (m->reply.len > 0 && m->mapped_reply.len == 0 && is_recent(d, a, m->reply))
+    if (m->reply.len > 0 && m->mapped_reply.len == 0 && has_recent_reply_interest(d, a, m->reply))
         make_mapped_reply(gateways_of(g), m, &reply);
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_RMSG,
                                    .msg = {.account = a->name}};
@@ -83,8 +83,8 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
 }
 
 /* Sends a message on a mapped reply subject to the cluster whose hash the subject has. */
-static bool send_answer(const struct gateways *gs, struct delivery *d, struct account *a,
-                        const struct delivery_frame *to, struct message *m)
+static bool send_mapped_reply(const struct gateways *gs, struct delivery *d, struct account *a,
+                              const struct delivery_frame *to, struct message *m)
 {
     const struct gateway_set *set = gateways_now(gs);
     slice hash = slice_make(m->subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH);
@@ -103,7 +103,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     bool by_leaf = from->from == FROM_LEAF && !from->imported && !from->mapped;
     slice via = by_leaf ? leaf_via(link_of_peer(from->self)) : SLICE_EMPTY;
     if (to->peer->answers)
-        return send_answer(d->host->gateways_ctx, d, a, to, m);
+        return send_mapped_reply(d->host->gateways_ctx, d, a, to, m);
     return send_to(gateway_of(link_of_peer(to->peer)), d, a, to,
                    (struct frame_marks){via, api_guard_needs_mark(from, m)}, m);
 }

@@ -11,7 +11,7 @@
 
 #define STRINGS(json) (4 * (json).len + 1024) /* room for the strings of a document */
 
-static void keep(char *to, size_t size, slice text)
+static void copy_text(char *to, size_t size, slice text)
 {
     snprintf(to, size, "%.*s", LOG_SLICE(text));
 }
@@ -78,7 +78,7 @@ __attribute__((format(printf, 2, 3))) static void reject(struct gateway *g, cons
 
 /* ---- CONNECT ---- */
 
-static void on_result(struct link *l, const struct codec_route_connect *c, bool welcome)
+static void on_auth_result(struct link *l, const struct codec_route_connect *c, bool welcome)
 {
     struct gateway *g = gateway_of(l);
     const struct gateways_options *o = &gateways_of(g)->options;
@@ -105,14 +105,14 @@ static void check_login(struct link *l, struct peer_check *c)
 void gateway_on_connect(struct link *l, slice json)
 {
     if (!gateway_outbound(gateway_of(l)) && !l->received_connect)
-        peer_authenticate(l, json, check_login, on_result);
+        peer_authenticate(l, json, check_login, on_auth_result);
 }
 
 /* ---- INFO ---- */
 
 /* Closes the connection, and returns true, if the peer has the name of a server in this cluster. Server names
  * must be unique across connected clusters. */
-static bool is_double(struct gateway *g, slice name)
+static bool close_if_duplicate_name(struct gateway *g, slice name)
 {
     struct gateways *gs = gateways_of(g);
     const struct route_set *set = atomic_load_explicit(&gs->fabric->routes, memory_order_acquire);
@@ -126,23 +126,23 @@ static bool is_double(struct gateway *g, slice name)
     return true;
 }
 
-static void meet(struct gateway *g, const struct codec_info *info)
+static void store_peer_info(struct gateway *g, const struct codec_info *info)
 {
     g->received_info = true;
-    keep(g->id, sizeof g->id, info->server_id);
-    keep(g->server, sizeof g->server, info->server_name);
+    copy_text(g->id, sizeof g->id, info->server_id);
+    copy_text(g->server, sizeof g->server, info->server_name);
     g->headers = info->headers && gateways_of(g)->options.info.headers;
     g->link.peer.traces = info->proto >= LINK_TRACES;
 }
 
 /* Handles the first INFO on an inbound connection. */
-static void let_in(struct gateway *g, const struct codec_info *info)
+static void on_first_inbound_info(struct gateway *g, const struct codec_info *info)
 {
     struct gateways *gs = gateways_of(g);
-    if (is_double(g, info->server_name))
+    if (close_if_duplicate_name(g, info->server_name))
         return;
-    meet(g, info);
-    keep(g->name, sizeof g->name, info->gateway);
+    store_peer_info(g, info);
+    copy_text(g->name, sizeof g->name, info->gateway);
     if (!gateways_register(g)) {
         link_close(&g->link, "Read Error"); /* allocation failure */
         return;
@@ -157,10 +157,10 @@ static void let_in(struct gateway *g, const struct codec_info *info)
 }
 
 /* Handles the first INFO on an outbound connection: sends CONNECT and INFO, and registers the connection. */
-static void answer(struct gateway *g, const struct codec_info *info)
+static void on_first_outbound_info(struct gateway *g, const struct codec_info *info)
 {
     struct link *l = &g->link;
-    meet(g, info);
+    store_peer_info(g, info);
     g->iom = info->gateway_iom;
     link_authenticated(l);
     send_connect(g);
@@ -173,7 +173,7 @@ static void answer(struct gateway *g, const struct codec_info *info)
     link_may_ping(l);
 }
 
-static void take_command(struct gateway *g, const struct codec_info *info)
+static void handle_gateway_command(struct gateway *g, const struct codec_info *info)
 {
     bool ended = info->gateway_cmd == GATEWAY_ALL_END;
     if (info->gateway_cmd != GATEWAY_ALL_BEGIN && !ended)
@@ -183,7 +183,7 @@ static void take_command(struct gateway *g, const struct codec_info *info)
         link_refuse(&g->link, "Protocol Violation",
                     "Account absent from receive-all-subscriptions-%s command", ended ? "complete" : "start");
     else
-        gateway_on_all(g, info->gateway_cmd_payload, ended);
+        gateway_on_all_subs_command(g, info->gateway_cmd_payload, ended);
 }
 
 /* Announces a discovered cluster to the clusters that have connected to this server. Two clusters that
@@ -212,7 +212,7 @@ static void announce_discovered(struct gateway *g, const struct codec_info *info
 }
 
 /* Handles an INFO on an outbound connection. */
-static void hear(struct gateway *g, const struct codec_info *info)
+static void on_outbound_info(struct gateway *g, const struct codec_info *info)
 {
     struct gateways *gs = gateways_of(g);
     struct link *l = &g->link;
@@ -233,17 +233,17 @@ static void hear(struct gateway *g, const struct codec_info *info)
         return;
     }
     if (g->received_info && info->gateway_cmd > 0) {
-        take_command(g, info);
+        handle_gateway_command(g, info);
         return;
     }
-    if (is_double(g, info->server_name))
+    if (close_if_duplicate_name(g, info->server_name))
         return;
     if (info->gateway_urls.count > 0)
         clusters_set_urls(cluster_of(l->dial), &info->gateway_urls);
     gateway_check_identity(g, info);
     bool is_first = !g->received_info;
     if (is_first)
-        answer(g, info);
+        on_first_outbound_info(g, info);
     if (l->conn.closing)
         return;
     gateways_gossip(gs, info, &l->conn.loop->touched);
@@ -264,15 +264,15 @@ void gateway_on_info(struct link *l, slice json)
     if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
         link_close(l, "Protocol Violation");
     else if (gateway_outbound(g))
-        hear(g, &info);
+        on_outbound_info(g, &info);
     else if (!g->received_info)
-        let_in(g, &info);
+        on_first_inbound_info(g, &info);
     free(strings);
 }
 
 /* ---- the other servers of this cluster ---- */
 
-static void tell_route(struct route *r, const struct codec_info *info, struct touched *t)
+static void send_info_to_route(struct route *r, const struct codec_info *info, struct touched *t)
 {
     struct codec_out out = {.grow = delivery_text_grow};
     codec_info_write(&out, info, CODEC_INFO_NO_SPACE);
@@ -298,7 +298,7 @@ void gateways_gossip(struct gateways *gs, const struct codec_info *info, struct 
                                       .gateway_cmd = GATEWAY_GOSSIP};
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         if (route_set_is_first(set, i))
-            tell_route(set->routes[i], &gossip, t);
+            send_info_to_route(set->routes[i], &gossip, t);
     }
 }
 
@@ -310,7 +310,7 @@ void gateways_gossip_payload(struct gateways *gs, struct route *to, slice payloa
                                       .gateway = gs->options.name,
                                       .gateway_cmd = GATEWAY_GOSSIP,
                                       .gateway_cmd_payload = payload};
-    tell_route(to, &gossip, t);
+    send_info_to_route(to, &gossip, t);
 }
 
 struct greeting {
@@ -319,13 +319,13 @@ struct greeting {
     struct touched *touched;
 };
 
-static void greet_route(void *ctx, const struct codec_info *info)
+static void gossip_if_connected(void *ctx, const struct codec_info *info)
 {
     const struct greeting *s = ctx;
     const struct gateway_set *set = gateways_now(s->gateways);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         if (gateway_outbound(set->gateways[i]) && slice_eq_str(info->gateway, set->gateways[i]->name))
-            tell_route(s->to, info, s->touched);
+            send_info_to_route(s->to, info, s->touched);
     }
 }
 
@@ -337,5 +337,5 @@ void gateways_gossip_to_route(struct gateways *gs, struct route *to, struct touc
     const struct codec_info like = {.server_id = slice_str(id), .gateway_cmd = GATEWAY_GOSSIP};
     if (atomic_load(&gs->cluster_id) != 0)
         gateways_state_to_route(gs, to, t);
-    clusters_each(gs, &like, greet_route, &s);
+    clusters_each(gs, &like, gossip_if_connected, &s);
 }

@@ -95,7 +95,7 @@ static void note_if_foreign(struct gateway *g)
                  g->name, ID_TEXT(theirs), ID_TEXT(ours));
 }
 
-static bool is_of_jetstream(slice subject, bool only_clients)
+static bool is_jetstream_subject(slice subject, bool only_clients)
 {
     static const char *const tokens[] = {"$JSC.", "$NRG.", "$SYS.", "$JS.", "$KV.", "$O.", "$MQTT."};
     enum { OF_SERVERS = 3 };
@@ -112,7 +112,7 @@ static bool is_of_jetstream(slice subject, bool only_clients)
 bool gateway_is_for_own_jetstream(const struct gateway *g, const struct message *m)
 {
     bool only_clients = !atomic_load(&g->foreign);
-    return is_of_jetstream(m->subject, only_clients) || is_of_jetstream(m->reply, only_clients);
+    return is_jetstream_subject(m->subject, only_clients) || is_jetstream_subject(m->reply, only_clients);
 }
 
 static void review_outbound(struct net_loop *l, void *ctx)

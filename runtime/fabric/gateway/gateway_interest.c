@@ -80,7 +80,7 @@ static slice name_of(const struct remote_interest *h)
 }
 
 /* Returns the record of the account that the subscription's key begins with. */
-static struct remote_interest *heard_of(const struct gateway *g, const struct sub *sub)
+static struct remote_interest *record_of_sub(const struct gateway *g, const struct sub *sub)
 {
     slice key = sub_sid(sub);
     const uint8_t *end = memchr(key.ptr, ' ', key.len);
@@ -132,8 +132,8 @@ static void drop(struct gateway *g, struct remote_interest *h, struct sub *sub)
     release(g, h, sub);
 }
 
-static void store(struct gateway *g, struct remote_interest *h, const struct codec_fabric_interest *in,
-                  bool gained)
+static void apply_interest_line(struct gateway *g, struct remote_interest *h,
+                                const struct codec_fabric_interest *in, bool gained)
 {
     struct interest_key made;
     interest_key_make(&made, CODEC_GATEWAY, in);
@@ -188,7 +188,7 @@ void gateway_on_interest(struct link *l, const struct codec_fabric_interest *in,
     if (plain && h->mode != INTEREST_ONLY)
         note_miss(g, h, in->subject, gained);
     if (!plain || h->mode >= INTEREST_TRANSITIONING)
-        store(g, h, in, gained);
+        apply_interest_line(g, h, in, gained);
 }
 
 void gateway_prefetch_interest(struct link *l, const struct codec_fabric_interest *in)
@@ -237,7 +237,7 @@ void gateway_on_account(struct link *l, slice account, bool gained)
     gateways_update_optimistic(gateways_of(g));
 }
 
-void gateway_on_all(struct gateway *g, slice account, bool ended)
+void gateway_on_all_subs_command(struct gateway *g, slice account, bool ended)
 {
     pthread_mutex_lock(&g->lock);
     struct remote_interest *h = ended ? find(g, account) : find_or_add(g, account, INTEREST_TRANSITIONING);
@@ -285,7 +285,7 @@ static const struct remote_interest *rebind(struct gateway *g, const struct acco
 }
 
 /* Costs one pass over the subscriptions, however many accounts have changed. */
-void gateway_adopt(struct gateway *g)
+void gateway_rebind_accounts(struct gateway *g)
 {
     const struct accounts *t = accounts_now(g->link.params->accounts);
     size_t moving = mark_moves(g, t), copied = 0, at = 0;
@@ -295,7 +295,7 @@ void gateway_adopt(struct gateway *g)
         return;
     }
     for (struct sub *sub; copied < moving && (sub = sid_map_next(&g->subs, &at)) != NULL;) {
-        struct remote_interest *h = heard_of(g, sub);
+        struct remote_interest *h = record_of_sub(g, sub);
         if (!h->moves)
             continue;
         copies[copied++] = make_sub(g, sub_subject(sub), sub_queue(sub), sub_sid(sub));
@@ -305,18 +305,18 @@ void gateway_adopt(struct gateway *g)
     const struct remote_interest *incomplete = rebind(g, t);
     for (size_t i = 0; i < copied; i++) {
         if (copies[i] != NULL)
-            add(g, heard_of(g, copies[i]), copies[i]);
+            add(g, record_of_sub(g, copies[i]), copies[i]);
     }
     free(copies);
     if (incomplete != NULL)
         held_resync(&g->link, name_of(incomplete));
 }
 
-void gateway_forget(struct gateway *g)
+void gateway_remove_interest(struct gateway *g)
 {
     size_t at = 0;
     for (struct sub *sub; (sub = sid_map_next(&g->subs, &at)) != NULL;)
-        release(g, heard_of(g, sub), sub);
+        release(g, record_of_sub(g, sub), sub);
     sid_map_free(&g->subs);
     pthread_mutex_lock(&g->lock);
     for (struct remote_interest *h = table_item_after(&g->remote_interest, NULL); h != NULL;

@@ -38,7 +38,7 @@ struct remote_interest {
     size_t plain, groups;     /* subscriptions */
     struct account *account;  /* NULL: this server has no account of that name */
     struct held_account held; /* its interest while `account` is NULL */
-    bool moves;               /* during gateway_adopt: `account` is about to change */
+    bool moves;               /* during gateway_rebind_accounts: `account` is about to change */
     size_t len;
     char name[];
 };
@@ -245,12 +245,12 @@ void gateway_prefetch_interest(struct link *l, const struct codec_fabric_interes
 void gateway_on_account(struct link *l, slice account, bool gained);
 /* [the connection's loop] Records that the peer starts, or has `ended`, sending all its interest in an
  * account. */
-void gateway_on_all(struct gateway *g, slice account, bool ended);
+void gateway_on_all_subs_command(struct gateway *g, slice account, bool ended);
 /* [the connection's loop] Moves the peer's interest after accounts were loaded or removed. May close the
  * connection. */
-void gateway_adopt(struct gateway *g);
+void gateway_rebind_accounts(struct gateway *g);
 /* [the connection's loop] Removes all of the peer's interest. */
-void gateway_forget(struct gateway *g);
+void gateway_remove_interest(struct gateway *g);
 /* The delivery_gateways_fn: collects the gateways in optimistic mode. `ctx` is the struct gateways. */
 void gateways_optimistic(void *ctx, struct delivery *d, struct account *a, slice subject);
 

@@ -2,7 +2,7 @@
 
 #include "fabric/gateway/gateway_private.h"
 
-static const struct gateway_set *all(const struct fabric *f)
+static const struct gateway_set *current_gateway_set(const struct fabric *f)
 {
     return f == NULL || f->gateways == NULL ? NULL : gateways_now(f->gateways);
 }
@@ -23,7 +23,7 @@ int gateway_view_port(const struct fabric *f)
     return f->gateways == NULL ? 0 : gateways_port(f->gateways);
 }
 
-static void show(struct gateway *g, struct gateway_view *v)
+static void fill_gateway_view(struct gateway *g, struct gateway_view *v)
 {
     struct link *l = &g->link;
     struct outbox *o = &l->conn.out;
@@ -52,17 +52,17 @@ static void show(struct gateway *g, struct gateway_view *v)
 void fabric_each_gateway(const struct fabric *f, void (*fn)(void *ctx, const struct gateway_view *v),
                          void *ctx)
 {
-    const struct gateway_set *set = all(f);
+    const struct gateway_set *set = current_gateway_set(f);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct gateway_view v;
-        show(set->gateways[i], &v);
+        fill_gateway_view(set->gateways[i], &v);
         fn(ctx, &v);
     }
 }
 
 size_t fabric_gateways(const struct fabric *f)
 {
-    const struct gateway_set *set = all(f);
+    const struct gateway_set *set = current_gateway_set(f);
     size_t count = 0;
     for (size_t i = 0; set != NULL && i < set->count; i++)
         count += gateway_outbound(set->gateways[i]);
@@ -71,8 +71,8 @@ size_t fabric_gateways(const struct fabric *f)
 
 /* ---- accounts ---- */
 
-static void each_heard(struct gateway *g, slice name,
-                       void (*fn)(void *ctx, const struct gateway_account_view *a), void *ctx)
+static void each_remote_account(struct gateway *g, slice name,
+                                void (*fn)(void *ctx, const struct gateway_account_view *a), void *ctx)
 {
     static const char *const modes[] = {[INTEREST_OPTIMISTIC] = "Optimistic",
                                         [INTEREST_NONE] = "Optimistic",
@@ -98,7 +98,7 @@ void gateway_each_account(const struct gateway_view *v, slice name,
 {
     struct gateway *g = (struct gateway *)(uintptr_t)v->gateway;
     if (v->outbound)
-        each_heard(g, name, fn, ctx);
+        each_remote_account(g, name, fn, ctx);
     else
         gateway_each_advertised(g, name, fn, ctx);
 }

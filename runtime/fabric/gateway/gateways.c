@@ -104,7 +104,7 @@ void gateways_unregister(struct gateway *g)
 
 /* Subscribes the account to all mapped replies for other clusters. That interest is also advertised to leaf
  * nodes. */
-static void subscribe_answers(struct gateways *gs, struct account_link *at, struct epoch_reader *r)
+static void subscribe_mapped_replies(struct gateways *gs, struct account_link *at, struct epoch_reader *r)
 {
     if (at->gateways == NULL || at->gateways->answers)
         return;
@@ -123,7 +123,7 @@ static void subscribe_answers(struct gateways *gs, struct account_link *at, stru
                 LOG_SLICE(at->account->name));
 }
 
-static void take_accounts(struct net_loop *l, void *ctx)
+static void update_accounts_on_loop(struct net_loop *l, void *ctx)
 {
     struct gateways *gs = ctx;
     const struct gateway_set *set = gateways_now(gs);
@@ -131,14 +131,14 @@ static void take_accounts(struct net_loop *l, void *ctx)
     struct account_link *at = gs->fabric->links;
     pthread_mutex_unlock(&gs->fabric->lock);
     for (; l->index == 0 && at != NULL; at = at->next)
-        subscribe_answers(gs, at, &l->reader);
+        subscribe_mapped_replies(gs, at, &l->reader);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct gateway *g = set->gateways[i];
         /* The reload that changed the accounts may also have changed the pinned certificates. */
         if (g->link.conn.loop != l || g->link.conn.closing || !link_stays_pinned(&g->link))
             continue;
         if (gateway_outbound(g))
-            gateway_adopt(g);
+            gateway_rebind_accounts(g);
         else
             gateway_begin_advertising(g);
     }
@@ -146,7 +146,7 @@ static void take_accounts(struct net_loop *l, void *ctx)
 
 void gateways_accounts_changed(struct gateways *gs)
 {
-    if (net_gather(gs->options.params.loops, take_accounts, NULL, gs) < 0)
+    if (net_gather(gs->options.params.loops, update_accounts_on_loop, NULL, gs) < 0)
         log_err(gs->options.params.log, "out of memory: other clusters are not notified of new accounts");
 }
 
@@ -161,7 +161,7 @@ void gateways_send_urls(struct gateways *gs, struct touched *t)
 
 /* ---- lifecycle ---- */
 
-static void on_trouble(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int sleep_ms, void *ctx)
 {
     struct gateways *gs = ctx;
     (void)sleep_ms;
@@ -171,7 +171,8 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 
 struct gateways *gateways_new(const struct gateways_options *o, struct fabric *fabric)
 {
-    static const struct net_listener_handler handler = {.accepted = gateway_accept, .trouble = on_trouble};
+    static const struct net_listener_handler handler = {.accepted = gateway_accept,
+                                                        .trouble = on_accept_error};
     struct gateways *gs = calloc(1, sizeof *gs + (1 + o->remote_count) * sizeof gs->tls[0]);
     if (gs == NULL)
         return NULL;

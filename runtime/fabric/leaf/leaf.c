@@ -18,7 +18,7 @@ static void init(struct link *l)
     codec_leaf_init(&l->parser);
     leaf_follow_max_payload(f);
     f->shadows.peer = &l->peer;
-    leaf_introduce(f);
+    leaf_init_requestor(f);
     l->peer.spoke = remote != NULL && !remote->hub;
     if (remote != NULL)
         l->websocket = leaf_is_websocket(remote);
@@ -53,7 +53,7 @@ void leaf_await_info(struct leaf *f)
     int64_t tunnel = r->proxy.host.len == 0 ? 0
                      : r->proxy_timeout > 0 ? r->proxy_timeout
                                             : f->link.dial->timeout;
-    leaf_await(f, tunnel + (r->first_info_timeout > 0 ? r->first_info_timeout : NS_PER_SECOND));
+    leaf_arm_hub_timeout(f, tunnel + (r->first_info_timeout > 0 ? r->first_info_timeout : NS_PER_SECOND));
 }
 
 static void begin(struct link *l)
@@ -86,7 +86,7 @@ static void end(struct link *l)
     leaf_auth_cancel(f);
     if (l->dial != NULL)
         ((struct leaf_dial *)l->dial)->leaf = NULL;
-    leaf_remember(f);
+    leaf_record_closed(f);
     leaf_mqtt_warn_of_loss(f);
     leaf_drop_interest(f);
     if (rate_gate_is_holding(f->principal.rate))
@@ -122,12 +122,12 @@ static void destroy(struct link *l)
     free((void *)(uintptr_t)f->rate_user.name.ptr);
 }
 
-static bool has(slice text, const char *part)
+static bool text_contains(slice text, const char *part)
 {
     return text.len > 0 && memmem(text.ptr, text.len, part, strlen(part)) != NULL;
 }
 
-static void on_silence(void *ctx)
+static void on_hub_timeout(void *ctx)
 {
     struct leaf *f = ctx;
     if (f->received_info)
@@ -136,14 +136,14 @@ static void on_silence(void *ctx)
         link_close(&f->link, "Read Error");
 }
 
-void leaf_await(struct leaf *f, int64_t ns)
+void leaf_arm_hub_timeout(struct leaf *f, int64_t ns)
 {
     struct net_loop *l = f->link.conn.loop;
     if (!f->link.conn.closing)
-        net_arm(l, &f->hub_timer, l->now + ns, on_silence, f);
+        net_arm(l, &f->hub_timer, l->now + ns, on_hub_timeout, f);
 }
 
-void leaf_hold(struct link *l, int64_t ns)
+void leaf_delay_redial(struct link *l, int64_t ns)
 {
     if (l->dial != NULL)
         l->dial->hold = ns;
@@ -153,7 +153,7 @@ void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
 {
     struct codec_out line = {.grow = delivery_text_grow};
     char rule[PERMISSIONS_RULE_TEXT];
-    leaf_hold(&f->link, LEAF_HOLD);
+    leaf_delay_redial(&f->link, LEAF_HOLD);
     link_log(&f->link, LOG_ERR, "%s Violation on \"%.*s\" - Check other side configuration",
              publishes ? "Publish" : "Subscription", LOG_SLICE(subject));
     link_log(&f->link, LOG_WRN, "The permissions of user \"%s\" refuse it: %s", f->user,
@@ -172,17 +172,17 @@ void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
  * may concern only one line. Errors that an immediate reconnect would not fix delay the next dial. */
 static void on_err(struct link *l, slice text)
 {
-    bool loop = has(text, "Loop detected");
-    if (loop || has(text, "remote leafnode has same cluster name"))
-        leaf_hold(l, LEAF_HOLD);
-    else if (has(text, "connection rejected since minimum version required is"))
-        leaf_hold(l, LEAF_HOLD_VERSION);
+    bool loop = text_contains(text, "Loop detected");
+    if (loop || text_contains(text, "remote leafnode has same cluster name"))
+        leaf_delay_redial(l, LEAF_HOLD);
+    else if (text_contains(text, "connection rejected since minimum version required is"))
+        leaf_delay_redial(l, LEAF_HOLD_VERSION);
     if (loop)
         link_close(l, "Protocol Violation");
 }
 
 /* Applies a reload to the connection. leaf_remotes.c renews the settings of a remote. */
-static void renewed(struct link *l)
+static void on_reload(struct link *l)
 {
     struct leaf_inbound_state *e = leaf_inbound_state_use(leaf_nodes_of(leaf_of(l)));
     if (l->dial == NULL && l->offered_compression != COMPRESSION_UNSUPPORTED)
@@ -231,7 +231,7 @@ static const struct link_kind kind = {.name = "Leafnode",
                                       .on_pong = on_pong,
                                       .on_note = leaf_on_payload_note,
                                       .on_err = on_err,
-                                      .renewed = renewed,
+                                      .renewed = on_reload,
                                       .end = end,
                                       .free = destroy};
 

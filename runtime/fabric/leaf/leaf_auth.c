@@ -84,7 +84,7 @@ static char *tags_as_json(const struct codec_json_strings *tags)
 }
 
 /* Keeps the JWT's details for monitoring. */
-static void know_user(struct leaf *f, const struct leaf_check *c)
+static void store_jwt_details(struct leaf *f, const struct leaf_check *c)
 {
     const struct auth_request *said = &c->request;
     const struct login *login = &c->auth.login;
@@ -99,7 +99,7 @@ static void know_user(struct leaf *f, const struct leaf_check *c)
 /* Applies changed permissions. A peer filters messages and interest by the permissions that it received in
  * the handshake, and never sends withheld interest later. So wider permissions need a reconnect, while this
  * side alone enforces narrower ones. */
-static void follow_rules(struct leaf *f, const struct leaf_rules *before)
+static void apply_changed_permissions(struct leaf *f, const struct leaf_rules *before)
 {
     if (!leaf_rules_cover(before, leaf_rules_of(f))) {
         link_log(&f->link, LOG_INF,
@@ -113,7 +113,7 @@ static void follow_rules(struct leaf *f, const struct leaf_rules *before)
 
 /* Applies a successful reauthentication: updates the permissions, or closes the connection if its account has
  * changed. */
-static void keep_in(struct leaf *f, const struct leaf_check *c)
+static void apply_reauthentication(struct leaf *f, const struct leaf_check *c)
 {
     const struct leaf_rules *before = leaf_rules_of(f); /* valid for this turn */
     if (c->auth.account != f->principal.account)
@@ -121,12 +121,12 @@ static void keep_in(struct leaf *f, const struct leaf_check *c)
     else if (!leaf_set_rules(f, NULL, &c->connect, c->connect.domain))
         link_close(&f->link, "Protocol Violation");
     else
-        follow_rules(f, before);
+        apply_changed_permissions(f, before);
 }
 
 /* Admits or refuses the connection. Keeps the check for later reauthentications, or frees it if the
  * connection is closing. */
-static void conclude(struct leaf_check *c)
+static void finish_check(struct leaf_check *c)
 {
     struct leaf *f = c->leaf;
     f->check = NULL;
@@ -138,10 +138,10 @@ static void conclude(struct leaf_check *c)
     } else if (c->auth.verdict != AUTH_OK) {
         refuse(f, c);
     } else {
-        know_user(f, c);
+        store_jwt_details(f, c);
         snprintf(f->proxy, sizeof f->proxy, "%s", c->auth.proxy);
         if (leaf_take_login(f, &c->auth) && c->again)
-            keep_in(f, c);
+            apply_reauthentication(f, c);
         else if (!f->link.conn.closing)
             leaf_admit(f, &c->connect, c->auth.account);
     }
@@ -160,7 +160,7 @@ static void conclude(struct leaf_check *c)
 
 /* ---- the users of the listener ---- */
 
-static bool names(const struct cert_identity *id, const struct cert_candidate *c, slice user)
+static bool certificate_names_user(const struct cert_identity *id, const struct cert_candidate *c, slice user)
 {
     return c->kind == CERT_DN ? cert_dn_matches(id, user, false) || cert_dn_matches(id, user, true)
                               : slice_eq(c->text, user);
@@ -173,7 +173,7 @@ static const struct leaf_login *login_by_certificate(struct leaf *f, const struc
     struct cert_candidate c;
     for (size_t i = 0; f->cert != NULL && cert_candidate(f->cert, i, &c); i++) {
         for (size_t k = 0; k < o->login_count; k++) {
-            if (!names(f->cert, &c, o->logins[k].user))
+            if (!certificate_names_user(f->cert, &c, o->logins[k].user))
                 continue;
             if (req->user.len > 0)
                 log_limited_key(f->link.params->log, LOG_WRN, SLICE_LIT("leaf user"),
@@ -204,7 +204,7 @@ static struct rate_limit login_rate(struct leaf *f, const struct leaf_login *l)
     return i < s->leaf_login_count ? s->leaf_login_rates[i] : l->rate;
 }
 
-static enum auth_verdict by_login(struct leaf_check *c, const struct accounts *t)
+static enum auth_verdict begin_with_listener_users(struct leaf_check *c, const struct accounts *t)
 {
     struct epoch_reader *r = &c->loop->reader;
     const struct leaf_options *o = &leaf_nodes_of(c->leaf)->options;
@@ -224,29 +224,29 @@ static enum auth_verdict by_login(struct leaf_check *c, const struct accounts *t
 }
 
 /* Starts the check when no authentication is required. The peer gets the listener's default account. */
-static enum auth_verdict by_nothing(struct leaf_check *c, const struct accounts *t)
+static enum auth_verdict begin_without_auth(struct leaf_check *c, const struct accounts *t)
 {
     slice name = leaf_nodes_of(c->leaf)->options.account;
     return auth_begin_open(&c->auth, t, &c->request,
                            name.len > 0 ? accounts_find(t, name) : accounts_global(t));
 }
 
-static enum auth_verdict begin(struct leaf_check *c)
+static enum auth_verdict begin_auth_check(struct leaf_check *c)
 {
     const struct accounts *t = table_of(c->leaf);
     const struct client_settings *s = client_settings(leaf_nodes_of(c->leaf)->options.client_host);
     bool own = c->leaf->link.websocket && s->websocket.auth.no_auth_user.len > 0;
     c->request.own = own ? &s->websocket.auth : NULL;
     if (leaf_nodes_of(c->leaf)->options.login_count > 0)
-        return by_login(c, t);
+        return begin_with_listener_users(c, t);
     return accounts_auth_required(t) ? auth_begin(&c->auth, t, &c->request, &c->loop->reader)
-                                     : by_nothing(c, t);
+                                     : begin_without_auth(c, t);
 }
 
 /* ---- auth callout ---- */
 
 /* Replaces the result of the server's own check with the auth callout service's decision. */
-static void answered(void *ctx, struct client_callout_result *r)
+static void on_callout_result(void *ctx, struct client_callout_result *r)
 {
     struct leaf_check *c = ctx;
     struct leaf *f = c->leaf;
@@ -269,7 +269,7 @@ static void answered(void *ctx, struct client_callout_result *r)
         return;
     }
     c->answer = r;
-    conclude(c);
+    finish_check(c);
     net_conn_resume(&f->link.conn);
 }
 
@@ -284,7 +284,7 @@ static slice name_of(const struct accounts *t, const struct leaf_check *c)
 
 /* Sends the login to the auth callout service if one applies. Returns true if it did so: the connection is
  * then parked until the response. */
-static bool call_out(struct leaf_check *c, bool parked)
+static bool try_auth_callout(struct leaf_check *c, bool parked)
 {
     struct leaf *f = c->leaf;
     const struct codec_leaf_connect *o = &c->connect;
@@ -317,7 +317,7 @@ static bool call_out(struct leaf_check *c, bool parked)
                                     .said = &said,
                                     .proxied = c->auth.proxy[0] != '\0'};
     c->asked = true;
-    if (!client_callout_begin(&g, &config, answered, c)) {
+    if (!client_callout_begin(&g, &config, on_callout_result, c)) {
         auth_cancel(&c->auth, &c->loop->reader); /* The server's own check must not admit the peer. */
         c->overloaded = true;
         return false;
@@ -329,14 +329,14 @@ static bool call_out(struct leaf_check *c, bool parked)
 
 /* ---- the job ---- */
 
-static void attempt(struct leaf_check *c, bool parked);
+static void run_check(struct leaf_check *c, bool parked);
 
-static void done(void *ctx);
+static void on_auth_job_done(void *ctx);
 
-static void fetched(struct net_task *task, struct net_loop *l)
+static void on_account_fetched(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    done(CONTAINER_OF(task, struct leaf_check, wish));
+    on_auth_job_done(CONTAINER_OF(task, struct leaf_check, wish));
 }
 
 /* Starts loading the user's account, in operator mode. Returns false if no load can be started, or if this
@@ -347,10 +347,10 @@ static bool fetch(struct leaf_check *c)
         return false;
     c->fetched = true;
     return accounts_fetch(c->leaf->link.params->accounts, slice_str(c->auth.wanted), &c->wish, c->loop,
-                          fetched);
+                          on_account_fetched);
 }
 
-static void done(void *ctx)
+static void on_auth_job_done(void *ctx)
 {
     struct leaf_check *c = ctx;
     struct leaf *f = c->leaf;
@@ -374,26 +374,27 @@ static void done(void *ctx)
     }
     if (verdict == AUTH_AGAIN) {
         memcpy(c->request.proxy, c->auth.proxy, sizeof c->request.proxy);
-        attempt(c, true);
-    } else if (call_out(c, true)) {
+        run_check(c, true);
+    } else if (try_auth_callout(c, true)) {
         return;
     } else {
-        conclude(c);
+        finish_check(c);
     }
     if (f->check == NULL)
         net_conn_resume(&f->link.conn);
 }
 
-static void attempt(struct leaf_check *c, bool parked)
+static void run_check(struct leaf_check *c, bool parked)
 {
-    if (begin(c) == AUTH_WORK) {
+    if (begin_auth_check(c) == AUTH_WORK) {
         struct client_loop *clients = &leaf_nodes_of(c->leaf)->options.client_host->per_loop[c->loop->index];
-        c->entry = (struct login_entry){.auth = &c->auth, .done = done, .ctx = c, .recheck = c->again};
+        c->entry =
+            (struct login_entry){.auth = &c->auth, .done = on_auth_job_done, .ctx = c, .recheck = c->again};
         login_queue_add(&clients->logins, c->loop, &c->entry);
         if (!parked)
             net_conn_park(&c->leaf->link.conn);
-    } else if (!call_out(c, parked)) {
-        conclude(c);
+    } else if (!try_auth_callout(c, parked)) {
+        finish_check(c);
     }
 }
 
@@ -423,7 +424,7 @@ static void end_delay(void *ctx)
         free(c);
         return;
     }
-    attempt(c, true);
+    run_check(c, true);
     if (f->check == NULL)
         net_conn_resume(&f->link.conn);
 }
@@ -458,7 +459,7 @@ void leaf_authenticate(struct leaf *f, struct leaf_check *c)
         login_queue_delay(&client_loop_of(c->loop)->logins, c->loop, &c->entry))
         net_conn_park(&f->link.conn);
     else
-        attempt(c, false);
+        run_check(c, false);
 }
 
 /* A connection that this server dialled has no login here: it lasts as long as its local account. */
@@ -509,7 +510,7 @@ void leaf_reauthenticate(struct leaf *f)
     c->request.now = env_wall_ns(f->link.params->env) / NS_PER_SECOND;
     c->request.tls_map = leaf_inbound_state_of(f)->inbound.tls_map;
     snprintf(c->request.proxy, sizeof c->request.proxy, "%s", f->proxy);
-    attempt(c, false);
+    run_check(c, false);
 }
 
 void leaf_store_certificate(struct leaf *f)

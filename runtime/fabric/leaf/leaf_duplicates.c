@@ -89,7 +89,7 @@ void leaf_on_note(struct fabric *fabric, struct link *from, slice verb, slice wo
     pthread_mutex_lock(&a->lock);
     for (struct table_link *at = table_first(&a->accepted, table_hash(&a->accepted, identity)); at != NULL;
          at = table_next(at))
-        link_doubt(&CONTAINER_OF(at, struct leaf, by_name)->link, t);
+        link_request_liveness_check(&CONTAINER_OF(at, struct leaf, by_name)->link, t);
     pthread_mutex_unlock(&a->lock);
 }
 

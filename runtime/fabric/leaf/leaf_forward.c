@@ -29,7 +29,7 @@ static bool is_ordinary(slice subject)
 /* ---- to the peer ---- */
 
 /* Returns whether the peer has subscribed to exactly this subject, as the owner of a consumer does. */
-static bool wants_literally(struct delivery *d, struct leaf *f, struct account *a, slice subject)
+static bool has_literal_subscription(struct delivery *d, struct leaf *f, struct account *a, slice subject)
 {
     bool found = false;
     if (d->depth + 1 == DELIVERY_DEPTH_MAX)
@@ -44,8 +44,8 @@ static bool wants_literally(struct delivery *d, struct leaf *f, struct account *
 
 /* Returns whether the peer may receive the message, and counts it as withheld otherwise. All groups of the
  * frame have passed `accepts`, so only the first is checked. */
-static bool may_get(struct delivery *d, struct account *a, const struct delivery_frame *to,
-                    const struct message *m)
+static bool peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
+                             const struct message *m)
 {
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     const struct leaf_rules *rules = leaf_rules_of(f);
@@ -55,7 +55,7 @@ static bool may_get(struct delivery *d, struct account *a, const struct delivery
         !leaf_withholds_mqtt_state(f, m->subject, topic) &&
         (leaf_may_get(f, m->subject, queue, topic, d->loop->now) ||
          (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && !leaf_hardening(f)->confine_leaf_mqtt &&
-          leaf_rules_may_consume(rules, m->subject, topic) && wants_literally(d, f, a, m->subject)));
+          leaf_rules_may_consume(rules, m->subject, topic) && has_literal_subscription(d, f, a, m->subject)));
     if (!allowed)
         leaf_withhold(f, d, a, m->subject, queue, topic);
     return allowed;
@@ -93,7 +93,7 @@ static bool skip_delivery(struct delivery *d, struct origin *from, struct accoun
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     struct placeholder room;
     struct message *placeholder = placeholder_make(&room, m);
-    if (!wants_literally(d, f, a, m->subject) || !may_get(d, a, to, placeholder))
+    if (!has_literal_subscription(d, f, a, m->subject) || !peer_may_receive(d, a, to, placeholder))
         return false;
     if (f->link.header_allowance > 0) /* The peer is midge. */
         return send_frame(d, from, a, to, placeholder);
@@ -139,7 +139,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     struct message unwrapped;
     if (leaf_mqtt_stops(f, from, m))
         return false;
-    bool allowed = may_get(d, a, to, leaf_mqtt_unwrap(m, &unwrapped));
+    bool allowed = peer_may_receive(d, a, to, leaf_mqtt_unwrap(m, &unwrapped));
     if (allowed && part_size(f, m) > 0)
         return send_parts(d, from, a, to, m, part_size(f, m));
     if (is_mqtt_delivery(m) && !(allowed && leaf_peer_takes_size(f, m)))
@@ -206,7 +206,7 @@ struct requester {
 /* Returns whether the peer may publish to a subject that its request implies. Permissions apply to subjects
  * as they cross the connection. So if the peer has reached the API through a mapping, such as its domain's, a
  * related API call is checked under the same prefix. */
-static bool allows(void *ctx, slice subject)
+static bool requester_may_publish(void *ctx, slice subject)
 {
     const struct requester *r = ctx;
     const slice api = SLICE_LIT("$JS.API."), call = slice_from(r->mapped, api.len);
@@ -249,7 +249,7 @@ static bool leads_to_api(const struct leaf *f, slice reply)
 {
     struct delivery *d = delivery_on(f->link.params->delivery, f->link.conn.loop);
     return !slice_starts(reply, SLICE_LIT("$JS.ACK.")) &&
-           api_guard_leads_there(d, f->principal.account, reply);
+           api_guard_reaches_api(d, f->principal.account, reply);
 }
 
 static bool passes_permissions(struct leaf *f, struct delivery *d, struct targets_check *c,
@@ -280,7 +280,7 @@ static bool may_use_targets(struct leaf *f, struct delivery *d, const struct mes
 static void publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
 {
     struct requester requester = {f, sent, m->subject};
-    const struct delivery_publisher p = {f->principal.perms, allows, &requester};
+    const struct delivery_publisher p = {f->principal.perms, requester_may_publish, &requester};
     uint32_t takers;
     slice reply = m->reply;
     char *relayed = mqtt_relay_offer(d, from, f->principal.account, sent, m);

@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ANSWER        (2 * NS_PER_SECOND)     /* The ns that a hub may take to reply to CONNECT. */
-#define STRINGS(json) (4 * (json).len + 1024) /* room for the strings of a document */
+#define CONNECT_REPLY_TIMEOUT_NS (2 * NS_PER_SECOND)     /* The ns that a hub may take to reply to CONNECT. */
+#define STRINGS(json)            (4 * (json).len + 1024) /* room for the strings of a document */
 
-static void keep(char *to, size_t size, slice text)
+static void copy_text(char *to, size_t size, slice text)
 {
     snprintf(to, size, "%.*s", LOG_SLICE(text));
 }
@@ -27,7 +27,7 @@ static void make_nonce(struct leaf *f)
 }
 
 /* Adds the permissions of the connection's user to the INFO, if it has any. */
-static void put_rights(const struct leaf *f, struct codec_info *info)
+static void put_permissions(const struct leaf *f, struct codec_info *info)
 {
     const struct leaf_rules *r = leaf_rules_of(f);
     if (r == NULL || leaf_rules_user(r) == NULL)
@@ -69,7 +69,7 @@ static void send_info(struct leaf *f, bool answer)
     if (answer) {
         info.remote_account = f->principal.account->name;
         info.acc_is_sys = atomic_load(&f->principal.account->system);
-        put_rights(f, &info);
+        put_permissions(f, &info);
     } else {
         info.nonce = slice_make(f->nonce, sizeof f->nonce);
         info.compression = link_compression(&f->link);
@@ -131,7 +131,7 @@ static void send_connect(struct leaf *f)
         leaf_put_max_payload(f, &out);
     link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
     f->sent_connect = true;
-    leaf_await(f, ANSWER);
+    leaf_arm_hub_timeout(f, CONNECT_REPLY_TIMEOUT_NS);
 }
 
 void leaf_send_first_info(struct leaf *f)
@@ -145,11 +145,11 @@ void leaf_send_first_info(struct leaf *f)
 
 /* ---- binding the peer to its account ---- */
 
-static void know_peer(struct leaf *f, slice cluster, slice name)
+static void store_peer_names(struct leaf *f, slice cluster, slice name)
 {
-    keep(f->cluster, sizeof f->cluster, cluster);
+    copy_text(f->cluster, sizeof f->cluster, cluster);
     f->link.peer.cluster = slice_str(f->cluster);
-    keep(f->name, sizeof f->name, name);
+    copy_text(f->name, sizeof f->name, name);
 }
 
 /* Binds the connection to the account, where it counts both as a connection and as a leaf node. Returns false
@@ -167,7 +167,7 @@ static bool join(struct leaf *f, struct account *a)
     return true;
 }
 
-static bool has_room(struct leaf *f, struct account *a)
+static bool bind_account_or_refuse(struct leaf *f, struct account *a)
 {
     static const char full[] = "maximum account active connections exceeded";
     if (join(f, a))
@@ -178,7 +178,7 @@ static bool has_room(struct leaf *f, struct account *a)
 
 /* ---- the acceptor: CONNECT ---- */
 
-static bool refuse_stranger(struct leaf *f, const struct codec_leaf_connect *c)
+static bool refuse_invalid_connect(struct leaf *f, const struct codec_leaf_connect *c)
 {
     struct link *l = &f->link;
     char name[ROUTE_NAME];
@@ -215,7 +215,7 @@ static uint64_t version_number(slice text)
     return parts[0] << 40 | parts[1] << 20 | parts[2];
 }
 
-static bool is_too_old(struct leaf *f, const struct codec_leaf_connect *c)
+static bool refuse_if_too_old(struct leaf *f, const struct codec_leaf_connect *c)
 {
     slice least = leaf_nodes_of(f)->options.min_version;
     if (least.len == 0 || version_number(c->version) >= version_number(least))
@@ -237,19 +237,19 @@ void leaf_admit(struct leaf *f, const struct codec_leaf_connect *c, struct accou
                          ? COMPRESSION_UNSUPPORTED
                          : COMPRESSION_OFF);
     l->agreed = true;
-    if (refuse_stranger(f, c) || !has_room(f, a))
+    if (refuse_invalid_connect(f, c) || !bind_account_or_refuse(f, a))
         return;
     l->peer.spoke = c->is_hub;
     f->headers = c->headers && o->info.headers;
     l->peer.traces = c->protocol >= LINK_TRACES;
     f->isolated = o->isolate || c->isolate;
-    know_peer(f, c->cluster, c->name);
+    store_peer_names(f, c->cluster, c->name);
     if (c->cluster.len > 0 && !slice_eq(c->cluster, c->name) &&
         codec_nkey_is(c->server_id, CODEC_NKEY_SERVER))
         snprintf(f->via, sizeof f->via, FRAME_VIA "%.*s", FRAME_VIA_ID, (const char *)c->server_id.ptr);
-    keep(f->version, sizeof f->version, c->version);
-    keep(f->remote_account, sizeof f->remote_account, c->remote_account);
-    if (is_too_old(f, c))
+    copy_text(f->version, sizeof f->version, c->version);
+    copy_text(f->remote_account, sizeof f->remote_account, c->remote_account);
+    if (refuse_if_too_old(f, c))
         return;
     if (!leaf_set_rules(f, NULL, c, c->domain)) {
         link_close(l, "Protocol Violation");
@@ -289,9 +289,9 @@ void leaf_on_connect(struct link *l, slice json)
 
 /* ---- the solicitor: INFO ---- */
 
-static void begin(struct leaf *f, const struct codec_info *info)
+static void finish_solicited_handshake(struct leaf *f, const struct codec_info *info)
 {
-    keep(f->remote_account, sizeof f->remote_account, info->remote_account);
+    copy_text(f->remote_account, sizeof f->remote_account, info->remote_account);
     bool known = leaf_learn_alias(f);
     net_disarm(f->link.conn.loop, &f->hub_timer);
     link_authenticated(&f->link);
@@ -309,13 +309,13 @@ static void begin(struct leaf *f, const struct codec_info *info)
 
 /* Continues the handshake after TLS is established or found unnecessary: negotiates compression, or else
  * sends CONNECT. */
-static void go_on(struct leaf *f)
+static void continue_handshake(struct leaf *f)
 {
     struct link *l = &f->link;
     if (link_negotiate_compression(l, slice_str(f->offered_compression))) {
         send_compression(f);
         link_start_compression(l); /* The hub sends another INFO, and CONNECT follows that. */
-        leaf_await(f, ANSWER);
+        leaf_arm_hub_timeout(f, CONNECT_REPLY_TIMEOUT_NS);
     } else if (!l->conn.closing) {
         send_connect(f);
     }
@@ -341,7 +341,7 @@ void leaf_secured(struct link *l)
     else if (l->dial == NULL)
         leaf_send_first_info(f); /* This does nothing if the INFO was sent before TLS. */
     else if (f->received_info)
-        go_on(f);
+        continue_handshake(f);
 }
 
 /* Starts TLS if the hub or the configuration requires it. Returns true if the handshake has begun or the
@@ -366,7 +366,7 @@ static bool begin_tls(struct leaf *f, const struct codec_info *info)
     return true;
 }
 
-static bool is_wrong_port(struct leaf *f, const struct codec_info *info)
+static bool refuse_invalid_hub_info(struct leaf *f, const struct codec_info *info)
 {
     struct link *l = &f->link;
     if (info->client_id == 0 || (info->leafnode_urls.count == 0 && !info->info_on_connect)) {
@@ -384,13 +384,13 @@ static bool is_wrong_port(struct leaf *f, const struct codec_info *info)
 
 /* Handles the hub's first INFO: checks that the port accepts leaf nodes, binds the account, and continues the
  * handshake. */
-static void meet(struct leaf *f, const struct codec_info *info)
+static void on_first_hub_info(struct leaf *f, const struct codec_info *info)
 {
     struct link *l = &f->link;
     slice name = leaf_remote_of(f)->account;
     struct account *a = accounts_lookup(l->params->accounts, name);
     f->received_info = true;
-    if (is_wrong_port(f, info))
+    if (refuse_invalid_hub_info(f, info))
         return;
     if (a == NULL) {
         link_log(l, LOG_ERR, "Unable to lookup account %.*s for solicited leafnode connection: %s",
@@ -398,9 +398,9 @@ static void meet(struct leaf *f, const struct codec_info *info)
         link_close(l, "Missing Account");
         return;
     }
-    if (!has_room(f, a))
+    if (!bind_account_or_refuse(f, a))
         return;
-    know_peer(f, info->cluster, info->server_name);
+    store_peer_names(f, info->cluster, info->server_name);
     f->headers = info->headers && leaf_nodes_of(f)->options.info.headers;
     f->peer_max_payload = info->max_payload;
     f->peer_is_midge = slice_starts(info->go, SLICE_LIT("midge"));
@@ -408,13 +408,13 @@ static void meet(struct leaf *f, const struct codec_info *info)
     f->isolated = leaf_nodes_of(f)->options.isolate || leaf_remote_of(f)->isolate;
     f->info_on_connect = info->info_on_connect;
     memcpy(f->nonce, slice_ptr(info->nonce), slice_first(info->nonce, sizeof f->nonce).len);
-    keep(f->offered_compression, sizeof f->offered_compression, info->compression);
+    copy_text(f->offered_compression, sizeof f->offered_compression, info->compression);
     if (!begin_tls(f, info))
-        go_on(f);
+        continue_handshake(f);
 }
 
 /* Handles an INFO on an accepted connection, where it serves only to negotiate compression. */
-static void hear_spoke(struct leaf *f, const struct codec_info *info)
+static void on_inbound_info(struct leaf *f, const struct codec_info *info)
 {
     struct link *l = &f->link;
     if (info->cluster.len > 0 && memchr(info->cluster.ptr, ' ', info->cluster.len) != NULL) {
@@ -427,15 +427,15 @@ static void hear_spoke(struct leaf *f, const struct codec_info *info)
     send_info(f, false);
 }
 
-static void hear(struct leaf *f, const struct codec_info *info)
+static void handle_info(struct leaf *f, const struct codec_info *info)
 {
     bool first = !f->received_info;
     if (f->link.dial == NULL) {
-        hear_spoke(f, info);
+        on_inbound_info(f, info);
         return;
     }
     if (first)
-        meet(f, info);
+        on_first_hub_info(f, info);
     else if (f->link.pack != NULL && !f->sent_connect)
         send_connect(f);
     if (f->link.conn.closing)
@@ -448,7 +448,7 @@ static void hear(struct leaf *f, const struct codec_info *info)
     if (!f->sent_connect)
         return;
     if (f->at == NULL && (info->connect_info || !f->info_on_connect))
-        begin(f, info);
+        finish_solicited_handshake(f, info);
     else if (f->at != NULL && !first && (info->has_import || info->has_export) &&
              !leaf_set_rules(f, info, NULL, info->domain))
         link_close(&f->link, "Protocol Violation");
@@ -466,6 +466,6 @@ void leaf_on_info(struct link *l, slice json)
     if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
         link_close(l, "Protocol Violation");
     else
-        hear(leaf_of(l), &info);
+        handle_info(leaf_of(l), &info);
     free(strings);
 }

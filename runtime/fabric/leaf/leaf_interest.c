@@ -51,27 +51,28 @@ static uint64_t hash_of(const struct leaf_account *a, slice subject, slice queue
            (queue.len == 0 ? 0 : hash_bytes(queue, ~a->server_subs.seed));
 }
 
-static bool is_about(const struct remote_sub *w, slice subject, slice queue)
+static bool has_subject_and_queue(const struct remote_sub *w, slice subject, slice queue)
 {
     return slice_eq(sub_subject(w->sub), subject) && slice_eq(sub_queue(w->sub), queue);
 }
 
-static struct remote_sub *first_wish(const struct table *t, uint64_t hash)
+static struct remote_sub *first_remote_sub(const struct table *t, uint64_t hash)
 {
     return CONTAINER_OF(table_first(t, hash), struct remote_sub, link);
 }
 
-static struct remote_sub *next_wish(const struct remote_sub *w)
+static struct remote_sub *next_remote_sub(const struct remote_sub *w)
 {
     return w->next;
 }
 
 /* Walks both tables, the one that reaches isolated connections first. `w` is NULL at the start. */
-static const struct remote_sub *wish_after(const struct leaf_account *a, uint64_t hash,
-                                           const struct remote_sub *w)
+static const struct remote_sub *remote_sub_after(const struct leaf_account *a, uint64_t hash,
+                                                 const struct remote_sub *w)
 {
-    const struct remote_sub *next = w == NULL ? first_wish(&a->server_subs, hash) : next_wish(w);
-    return next == NULL && (w == NULL || reaches_isolated(w->kind)) ? first_wish(&a->leaf_subs, hash) : next;
+    const struct remote_sub *next = w == NULL ? first_remote_sub(&a->server_subs, hash) : next_remote_sub(w);
+    return next == NULL && (w == NULL || reaches_isolated(w->kind)) ? first_remote_sub(&a->leaf_subs, hash)
+                                                                    : next;
 }
 
 /* Updates the subscription count that monitoring shows for the subscription's leaf connection. */
@@ -88,10 +89,10 @@ static uint64_t hash_of_address(const struct leaf_account *a, const struct sub *
 }
 
 /* Returns false on allocation failure. */
-static bool add_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
+static bool add_remote_sub(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
-    struct remote_sub *w = malloc(sizeof *w), *head = first_wish(table_for(a, kind), hash);
+    struct remote_sub *w = malloc(sizeof *w), *head = first_remote_sub(table_for(a, kind), hash);
     if (w == NULL)
         return false;
     *w = (struct remote_sub){.sub = sub, .kind = kind, .previous = head};
@@ -108,7 +109,7 @@ static bool add_wish(struct leaf_account *a, const struct sub *sub, unsigned kin
     return true;
 }
 
-static struct remote_sub *find_later_wish(const struct leaf_account *a, const struct sub *sub)
+static struct remote_sub *find_later_remote_sub(const struct leaf_account *a, const struct sub *sub)
 {
     struct table_link *link = table_first(&a->later_subs, hash_of_address(a, sub));
     while (link != NULL && CONTAINER_OF(link, struct remote_sub, link)->sub != sub)
@@ -118,11 +119,11 @@ static struct remote_sub *find_later_wish(const struct leaf_account *a, const st
 
 /* Removes the record of a remote subscription in constant time, however many servers subscribe to the
  * subject. */
-static void remove_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
+static void remove_remote_sub(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
-    struct remote_sub *head = first_wish(table_for(a, kind), hash);
-    struct remote_sub *w = head != NULL && head->sub == sub ? head : find_later_wish(a, sub);
+    struct remote_sub *head = first_remote_sub(table_for(a, kind), hash);
+    struct remote_sub *w = head != NULL && head->sub == sub ? head : find_later_remote_sub(a, sub);
     if (w == NULL)
         return; /* It was never recorded, because an allocation failed. */
     if (w->next != NULL)
@@ -178,9 +179,10 @@ static void catalog_update(struct leaf_account *a, slice subject, slice queue, u
     uint64_t before;
     if (a->catalog.users == 0)
         return;
-    const struct remote_sub *w = local > 0 ? NULL : first_wish(&a->server_subs, hash_of(a, subject, queue));
-    while (w != NULL && !is_about(w, subject, queue))
-        w = next_wish(w);
+    const struct remote_sub *w =
+        local > 0 ? NULL : first_remote_sub(&a->server_subs, hash_of(a, subject, queue));
+    while (w != NULL && !has_subject_and_queue(w, subject, queue))
+        w = next_remote_sub(w);
     if (!adverts_set(&a->catalog.subjects, &key, local > 0 || w != NULL ? local + 1 : 0, &before))
         a->catalog.lossy = true;
 }
@@ -227,7 +229,7 @@ static enum remote_sub_kind kind_of(const struct sub *sub)
     return cluster_of(sub).len > 0 ? REMOTE_SUB_REMOTE : REMOTE_SUB_SERVER;
 }
 
-static bool hears(const struct leaf *to, enum remote_sub_kind kind)
+static bool receives_kind(const struct leaf *to, enum remote_sub_kind kind)
 {
     return kind == REMOTE_SUB_IMPORT || ((kind == REMOTE_SUB_SERVER || !to->isolated) &&
                                          (kind == REMOTE_SUB_LEAF || !to->link.peer.spoke));
@@ -256,11 +258,11 @@ static bool same_owner(const struct adverts_key *a, const struct adverts_key *b)
 static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
-    for (const struct remote_sub *w = wish_after(a, hash, NULL); w != NULL && (n == 0 || queue.len > 0);
-         w = wish_after(a, hash, w)) {
+    for (const struct remote_sub *w = remote_sub_after(a, hash, NULL); w != NULL && (n == 0 || queue.len > 0);
+         w = remote_sub_after(a, hash, w)) {
         if (to->isolated && !reaches_isolated(w->kind))
             break;
-        if (!hears(to, (enum remote_sub_kind)w->kind) || !is_about(w, subject, queue))
+        if (!receives_kind(to, (enum remote_sub_kind)w->kind) || !has_subject_and_queue(w, subject, queue))
             continue;
         const struct adverts_key owner = owner_of(w->sub),
                                  own = owner_key((enum remote_sub_kind)w->kind, &to->link.peer,
@@ -287,13 +289,14 @@ static bool make_tally(const struct leaf_account *a, slice subject, slice queue,
     uint64_t hash = hash_of(a, subject, queue), before;
     size_t few = 0;
     *t = (struct tally){.by_owner.table.seed = a->server_subs.seed};
-    for (const struct remote_sub *w = wish_after(a, hash, NULL); w != NULL && few < TALLY_FROM;
-         w = wish_after(a, hash, w))
+    for (const struct remote_sub *w = remote_sub_after(a, hash, NULL); w != NULL && few < TALLY_FROM;
+         w = remote_sub_after(a, hash, w))
         few++;
     if (few < TALLY_FROM)
         return false;
-    for (const struct remote_sub *w = wish_after(a, hash, NULL); w != NULL; w = wish_after(a, hash, w)) {
-        if (!is_about(w, subject, queue))
+    for (const struct remote_sub *w = remote_sub_after(a, hash, NULL); w != NULL;
+         w = remote_sub_after(a, hash, w)) {
+        if (!has_subject_and_queue(w, subject, queue))
             continue;
         const struct adverts_key owner = owner_of(w->sub);
         uint64_t members = queue.len > 0 ? w->sub->weight : 1;
@@ -309,7 +312,7 @@ static uint64_t tallied_for(const struct tally *t, const struct leaf *to)
     uint64_t n = 0;
     for (enum remote_sub_kind kind = 0; kind < REMOTE_SUB_KINDS; kind++) {
         const struct adverts_key own = owner_key(kind, &to->link.peer, to->link.peer.cluster);
-        if (t->all[kind] > 0 && hears(to, kind))
+        if (t->all[kind] > 0 && receives_kind(to, kind))
             n += t->all[kind] - adverts_get(&t->by_owner, &own);
     }
     return n;
@@ -318,16 +321,16 @@ static uint64_t tallied_for(const struct tally *t, const struct leaf *to)
 /* Returns whether adding or removing this subscription may change what any connection is sent. It does not if
  * all connections are isolated from it, or if it is plain interest that two other owners of its kind have
  * too. */
-static bool is_noticed(struct leaf_account *a, const struct sub *sub, enum remote_sub_kind kind)
+static bool may_change_adverts(struct leaf_account *a, const struct sub *sub, enum remote_sub_kind kind)
 {
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
     struct adverts_key first = {0};
     bool seen = false;
     if ((reaches_isolated(kind) ? a->leafs : a->not_isolated) == NULL)
         return false;
-    for (const struct remote_sub *w = first_wish(table_for(a, kind), hash); w != NULL && !sub_has_queue(sub);
-         w = next_wish(w)) {
-        if (w->sub == sub || w->kind != kind || !is_about(w, sub_subject(sub), SLICE_EMPTY))
+    for (const struct remote_sub *w = first_remote_sub(table_for(a, kind), hash);
+         w != NULL && !sub_has_queue(sub); w = next_remote_sub(w)) {
+        if (w->sub == sub || w->kind != kind || !has_subject_and_queue(w, sub_subject(sub), SLICE_EMPTY))
             continue;
         const struct adverts_key owner = owner_of(w->sub);
         if (seen && !same_owner(&first, &owner))
@@ -343,9 +346,9 @@ static bool is_noticed(struct leaf_account *a, const struct sub *sub, enum remot
 static bool is_imported(const struct leaf_account *a, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue);
-    const struct remote_sub *w = first_wish(&a->server_subs, hash);
-    while (w != NULL && !(w->kind == REMOTE_SUB_IMPORT && is_about(w, subject, queue)))
-        w = next_wish(w);
+    const struct remote_sub *w = first_remote_sub(&a->server_subs, hash);
+    while (w != NULL && !(w->kind == REMOTE_SUB_IMPORT && has_subject_and_queue(w, subject, queue)))
+        w = next_remote_sub(w);
     return w != NULL;
 }
 
@@ -392,8 +395,8 @@ static void advertise(struct leaf *f, struct touched *t, slice subject, slice qu
 }
 
 /* Advertises what differs from what the connection has received. The caller holds a->lock. */
-static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slice subject, slice queue,
-                 uint64_t local, const struct tally *tally)
+static void advertise_difference(struct leaf_account *a, struct leaf *f, struct touched *t, slice subject,
+                                 slice queue, uint64_t local, const struct tally *tally)
 {
     uint64_t now = local;
     if (local == 0 || queue.len > 0)
@@ -412,8 +415,8 @@ static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slic
 }
 
 /* Advertises a change to every connection, or without `isolated_too` to those that are not isolated. */
-static void tell_all(struct leaf_account *a, struct epoch_reader *caller, slice subject, slice queue,
-                     uint64_t local, bool isolated_too)
+static void advertise_to_leafs(struct leaf_account *a, struct epoch_reader *caller, slice subject,
+                               slice queue, uint64_t local, bool isolated_too)
 {
     struct notifier t;
     struct tally tally;
@@ -423,7 +426,7 @@ static void tell_all(struct leaf_account *a, struct epoch_reader *caller, slice 
     notifier_begin(&t, caller);
     for (struct leaf *f = isolated_too ? a->leafs : a->not_isolated; f != NULL;
          f = isolated_too ? f->next : f->next_not_isolated)
-        tell(a, f, t.touched, subject, queue, local, tallied ? &tally : NULL);
+        advertise_difference(a, f, t.touched, subject, queue, local, tallied ? &tally : NULL);
     notifier_end(&t);
     adverts_free(&tally.by_owner);
 }
@@ -434,14 +437,14 @@ void leaf_interest_changed(struct account_link *at, struct epoch_reader *caller,
     struct leaf_account *a = at->leafs;
     pthread_mutex_lock(&a->lock);
     catalog_update(a, subject, queue, local);
-    tell_all(a, caller, subject, queue, local, true);
+    advertise_to_leafs(a, caller, subject, queue, local, true);
     pthread_mutex_unlock(&a->lock);
 }
 
 /* ---- advertising to routes ---- */
 
 /* Returns whether the subscription comes from a leaf node whose hub is this server. */
-static bool is_ours(const struct sub *sub)
+static bool is_from_own_leaf(const struct sub *sub)
 {
     const struct delivery_peer *from = (const struct delivery_peer *)sub->target;
     return delivery_kind(sub) == DELIVERY_LEAF && !from->spoke;
@@ -450,10 +453,10 @@ static bool is_ours(const struct sub *sub)
 static uint64_t count_of(const struct leaf_account *a, slice cluster, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
-    const struct remote_sub *w = first_wish(&a->leaf_subs, hash);
-    for (; w != NULL && (n == 0 || queue.len > 0); w = next_wish(w)) {
+    const struct remote_sub *w = first_remote_sub(&a->leaf_subs, hash);
+    for (; w != NULL && (n == 0 || queue.len > 0); w = next_remote_sub(w)) {
         if (w->kind == REMOTE_SUB_LEAF && slice_eq(cluster_of(w->sub), cluster) &&
-            is_about(w, subject, queue))
+            has_subject_and_queue(w, subject, queue))
             n += queue.len > 0 ? w->sub->weight : 1;
     }
     return n;
@@ -464,12 +467,12 @@ static slice origin_text(slice cluster)
     return cluster.len > 0 ? cluster : SLICE_LIT("_");
 }
 
-static void tell_routes(struct account_link *at, struct epoch_reader *caller, const struct sub *sub)
+static void advertise_to_routes(struct account_link *at, struct epoch_reader *caller, const struct sub *sub)
 {
     slice cluster = cluster_of(sub), subject = sub_subject(sub), queue = sub_queue(sub);
     const struct route_set *routes = atomic_load_explicit(&at->fabric->routes, memory_order_acquire);
     /* A route that connects later gets all interest by a replay. */
-    if (is_ours(sub) && routes != NULL && routes->count > 0)
+    if (is_from_own_leaf(sub) && routes != NULL && routes->count > 0)
         route_leaf_interest(at, caller, origin_text(cluster), subject, queue,
                             count_of(at->leafs, cluster, subject, queue));
 }
@@ -480,9 +483,9 @@ void leaf_each_origin(struct leaf_account *a, slice subject, slice queue,
 {
     uint64_t hash = hash_of(a, subject, queue);
     pthread_mutex_lock(&a->lock);
-    const struct remote_sub *w = first_wish(&a->leaf_subs, hash);
-    for (; w != NULL; w = next_wish(w)) { /* a cluster may come twice, with the same number */
-        if (is_about(w, subject, queue) && is_ours(w->sub))
+    const struct remote_sub *w = first_remote_sub(&a->leaf_subs, hash);
+    for (; w != NULL; w = next_remote_sub(w)) { /* a cluster may come twice, with the same number */
+        if (has_subject_and_queue(w, subject, queue) && is_from_own_leaf(w->sub))
             fn(ctx, origin_text(cluster_of(w->sub)), subject, queue,
                queue.len == 0 ? 1 : count_of(a, cluster_of(w->sub), subject, queue));
     }
@@ -499,21 +502,21 @@ void leaf_remote_changed(void *ctx, struct epoch_reader *caller, const struct su
     enum remote_sub_kind kind = kind_of(sub);
     pthread_mutex_lock(&a->lock);
     if (!came)
-        remove_wish(a, sub, kind);
-    else if (!add_wish(a, sub, kind))
+        remove_remote_sub(a, sub, kind);
+    else if (!add_remote_sub(a, sub, kind))
         link_no_memory_for_sub(sub, caller, at->fabric->options.params.log);
     if (reaches_isolated(kind))
         catalog_update(a, sub_subject(sub), sub_queue(sub), local);
-    if (is_noticed(a, sub, kind))
-        tell_all(a, caller, sub_subject(sub), sub_queue(sub), local, reaches_isolated(kind));
-    tell_routes(at, caller, sub);
+    if (may_change_adverts(a, sub, kind))
+        advertise_to_leafs(a, caller, sub_subject(sub), sub_queue(sub), local, reaches_isolated(kind));
+    advertise_to_routes(at, caller, sub);
     pthread_mutex_unlock(&a->lock);
 }
 
 /* ---- a new leaf node ---- */
 
-static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, slice queue, uint64_t before,
-                         uint64_t after)
+static void advertise_replayed_subject(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
+                                       uint64_t before, uint64_t after)
 {
     struct leaf *f = ctx;
     struct leaf_account *a = f->at->leafs;
@@ -522,30 +525,33 @@ static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, 
     pthread_mutex_lock(&a->lock);
     if (f->isolated)
         catalog_update(a, subject, queue, after);
-    tell(a, f, &f->link.conn.loop->touched, subject, queue, after, NULL);
+    advertise_difference(a, f, &f->link.conn.loop->touched, subject, queue, after, NULL);
     pthread_mutex_unlock(&a->lock);
 }
 
 void leaf_advertise(struct leaf *f, slice subject)
 {
-    tell_present(f, NULL, subject, SLICE_EMPTY, 0, 1);
+    advertise_replayed_subject(f, NULL, subject, SLICE_EMPTY, 0, 1);
 }
 
-static void tell_cataloged(void *ctx, const struct adverts_key *key, uint64_t value)
+static void advertise_catalog_entry(void *ctx, const struct adverts_key *key, uint64_t value)
 {
     struct leaf *f = ctx;
-    tell(f->at->leafs, f, &f->link.conn.loop->touched, key->subject, key->queue, value - 1, NULL);
+    advertise_difference(f->at->leafs, f, &f->link.conn.loop->touched, key->subject, key->queue, value - 1,
+                         NULL);
 }
 
 /* Advertises the next subjects. Returns false after the last one. */
 static bool replay_step(struct leaf *f)
 {
     struct leaf_account *a = f->at->leafs;
-    bool more = !f->from_catalog && sublist_replay_step(f->principal.account->sublist, &f->replay,
-                                                        &f->link.conn.loop->reader, tell_present, f);
+    bool more =
+        !f->from_catalog && sublist_replay_step(f->principal.account->sublist, &f->replay,
+                                                &f->link.conn.loop->reader, advertise_replayed_subject, f);
     pthread_mutex_lock(&a->lock);
     if (f->from_catalog)
-        more = adverts_walk(&a->catalog.subjects, &f->catalog_cursor, SUBLIST_BATCH, tell_cataloged, f);
+        more =
+            adverts_walk(&a->catalog.subjects, &f->catalog_cursor, SUBLIST_BATCH, advertise_catalog_entry, f);
     else if (f->isolated && !more)
         a->catalog.filled = true;
     pthread_mutex_unlock(&a->lock);
@@ -605,7 +611,7 @@ static void unregister_leaf(struct leaf_account *a, struct leaf *f)
 
 static void refuse_loop(struct leaf *f)
 {
-    leaf_hold(&f->link, LEAF_HOLD);
+    leaf_delay_redial(&f->link, LEAF_HOLD);
     link_refuse(&f->link, "Protocol Violation",
                 "Loop detected for leafnode account=\"%.*s\". Delaying attempt to reconnect for 30s",
                 LOG_SLICE(f->principal.account->name));
@@ -613,7 +619,7 @@ static void refuse_loop(struct leaf *f)
 
 /* Returns whether the dialled hub's cluster is already connected as a leaf node of this server, which would
  * form a loop. */
-static bool comes_round(const struct leaf *f, const struct leaf *others)
+static bool forms_loop(const struct leaf *f, const struct leaf *others)
 {
     if (f->link.dial == NULL || f->cluster[0] == '\0')
         return false;
@@ -631,7 +637,7 @@ bool leaf_begin_interest(struct leaf *f)
     if (at == NULL || at->leafs == NULL)
         return false;
     pthread_mutex_lock(&at->leafs->lock);
-    bool round = comes_round(f, at->leafs->leafs);
+    bool round = forms_loop(f, at->leafs->leafs);
     pthread_mutex_unlock(&at->leafs->lock);
     if (round) {
         refuse_loop(f);
@@ -661,7 +667,7 @@ void leaf_readvertise(struct leaf *f)
 
 /* Returns whether the subject is for loop detection or gateway replies. Such interest does not follow stream
  * imports. */
-static bool is_own_affair(slice subject)
+static bool is_link_internal_subject(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$LDS.")) || slice_starts(subject, SLICE_LIT("_GR_."));
 }
@@ -694,7 +700,7 @@ static bool add_interest(struct leaf *f, const struct codec_fabric_interest *in,
         sub_free(sub);
         return false;
     }
-    bool complete = is_own_affair(in->subject) || shadows_follow(&f->shadows, a, sub, r);
+    bool complete = is_link_internal_subject(in->subject) || shadows_follow(&f->shadows, a, sub, r);
     if (known != NULL)
         remove_interest(f, known);
     if (!sid_map_insert(&f->subs, sub)) {
@@ -712,7 +718,7 @@ void leaf_follow_streams(struct leaf *f)
     if (f->shadows.table.count == 0 && (share == NULL || share->stream_count == 0))
         return;
     for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
-        if (!is_own_affair(sub_subject(sub)) &&
+        if (!is_link_internal_subject(sub_subject(sub)) &&
             !shadows_follow(&f->shadows, f->principal.account, sub, &f->link.conn.loop->reader))
             link_no_memory_here(&f->link);
     }

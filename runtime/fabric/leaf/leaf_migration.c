@@ -9,7 +9,7 @@ static struct net_loop *loop_of(const struct leaf_nodes *n)
     return &n->options.params.loops->loops[0];
 }
 
-static void tell(struct leaf_dial *d, bool there)
+static void report_hub_reachability(struct leaf_dial *d, bool there)
 {
     const struct leaf_options *o = &((struct leaf_nodes *)d->dial.owner)->options;
     d->away = !there;
@@ -17,9 +17,9 @@ static void tell(struct leaf_dial *d, bool there)
         o->reached(o->reached_ctx, d->remote.account, there);
 }
 
-static void on_impatient(void *ctx)
+static void on_migration_delay(void *ctx)
 {
-    tell(ctx, false);
+    report_hub_reachability(ctx, false);
 }
 
 /* Without a migration delay, the hub is reported as unreachable before every attempt but the first. The
@@ -34,9 +34,9 @@ bool leaf_next_attempt(struct dial *dial)
     if (!d->remote.migrate)
         return false;
     if (d->remote.migrate_delay <= 0 && dial->attempts > 0)
-        tell(d, false);
+        report_hub_reachability(d, false);
     else if (d->remote.migrate_delay > 0 && d->migration_timer.slot == 0)
-        net_arm(l, &d->migration_timer, l->now + d->remote.migrate_delay, on_impatient, d);
+        net_arm(l, &d->migration_timer, l->now + d->remote.migrate_delay, on_migration_delay, d);
     return false;
 }
 
@@ -44,5 +44,5 @@ void leaf_cancel_migration(struct leaf_dial *d)
 {
     net_disarm(loop_of(d->dial.owner), &d->migration_timer);
     if (d->away)
-        tell(d, true);
+        report_hub_reachability(d, true);
 }

@@ -8,8 +8,8 @@
 #include <midge/subject.h>
 
 /* The subjects of an edge server's streams, and of the PubAcks that show a takeover. */
-static const char *const wide[] = {"$MQTT.msgs.>", "$MQTT.rmsgs.>", "$MQTT.qos2.in.>", "$MQTT.out.>",
-                                   "$MQTT.JSA.*.SP.*.*"};
+static const char *const wide_subjects[] = {"$MQTT.msgs.>", "$MQTT.rmsgs.>", "$MQTT.qos2.in.>", "$MQTT.out.>",
+                                            "$MQTT.JSA.*.SP.*.*"};
 
 /* Returns whether another account imports the subject. The interest may then be that of a stream in the
  * importing account, whose wants (mqtt_edge.h) do not reach this one. */
@@ -36,8 +36,8 @@ bool leaf_mqtt_hides(const struct leaf *f, slice subject)
         return !leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY);
     if (!leaf_nodes_of(f)->options.mqtt_edge || f->serves_mqtt || leaf_rules_same_domain(leaf_rules_of(f)))
         return false;
-    for (size_t i = 0; i < sizeof wide / sizeof wide[0]; i++) {
-        if (slice_eq_str(subject, wide[i]))
+    for (size_t i = 0; i < sizeof wide_subjects / sizeof wide_subjects[0]; i++) {
+        if (slice_eq_str(subject, wide_subjects[i]))
             return !is_imported(f, subject);
     }
     return false;
@@ -59,8 +59,8 @@ void leaf_mqtt_note(struct leaf *f, const struct message *m)
     } else {
         f->serves_mqtt = slice_eq_str(kind, "sess") && slice_eq(owner, o->info.domain);
     }
-    for (size_t i = 0; f->serves_mqtt && i < sizeof wide / sizeof wide[0]; i++)
-        leaf_advertise(f, slice_str(wide[i]));
+    for (size_t i = 0; f->serves_mqtt && i < sizeof wide_subjects / sizeof wide_subjects[0]; i++)
+        leaf_advertise(f, slice_str(wide_subjects[i]));
 }
 
 bool leaf_mqtt_stops(const struct leaf *f, const struct origin *from, const struct message *m)

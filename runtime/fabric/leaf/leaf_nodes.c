@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void on_trouble(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int sleep_ms, void *ctx)
 {
     struct leaf_nodes *n = ctx;
     (void)sleep_ms;
@@ -33,7 +33,7 @@ void leaf_inbound_state_drop(struct leaf_inbound_state *e)
     free(e);
 }
 
-static bool set_entry(struct leaf_nodes *n, const struct leaf_inbound *inbound)
+static bool replace_inbound_state(struct leaf_nodes *n, const struct leaf_inbound *inbound)
 {
     struct leaf_inbound_state *e = calloc(1, sizeof *e);
     if (e == NULL) {
@@ -65,14 +65,14 @@ static void each_leaf(struct leaf_nodes *n, void (*fn)(struct link *l, struct to
     }
 }
 
-static void renew_guest(struct link *l, struct touched *t)
+static void reload_if_accepted(struct link *l, struct touched *t)
 {
     if (l->dial == NULL)
         link_renew(l, t);
 }
 
 /* Applies the reloaded settings to the link if it runs on the loop that owns `t`. */
-static void renew_own(struct link *l, struct touched *t)
+static void reload_if_on_loop(struct link *l, struct touched *t)
 {
     if (t == &l->conn.loop->touched)
         link_renew(l, t);
@@ -80,7 +80,7 @@ static void renew_own(struct link *l, struct touched *t)
 
 void leaf_nodes_loop_reloaded(struct leaf_nodes *n, struct net_loop *l)
 {
-    each_leaf(n, renew_own, &l->touched);
+    each_leaf(n, reload_if_on_loop, &l->touched);
     for (struct account_link *at = l->index == 0 ? fabric_first_link(n->fabric) : NULL; at != NULL;
          at = at->next)
         leaf_nodes_evict(at->account);
@@ -88,9 +88,9 @@ void leaf_nodes_loop_reloaded(struct leaf_nodes *n, struct net_loop *l)
 
 bool leaf_nodes_set_inbound(struct leaf_nodes *n, const struct leaf_inbound *inbound)
 {
-    if (!set_entry(n, inbound))
+    if (!replace_inbound_state(n, inbound))
         return false;
-    each_leaf(n, renew_guest, &n->options.params.loops->loops[0].touched);
+    each_leaf(n, reload_if_accepted, &n->options.params.loops->loops[0].touched);
     return true;
 }
 
@@ -109,7 +109,7 @@ void leaf_nodes_renamed(struct leaf_nodes *n, struct touched *t)
 
 struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *fabric)
 {
-    static const struct net_listener_handler handler = {.accepted = leaf_accept, .trouble = on_trouble};
+    static const struct net_listener_handler handler = {.accepted = leaf_accept, .trouble = on_accept_error};
     struct leaf_nodes *n = calloc(1, sizeof *n);
     if (n == NULL)
         return NULL;
@@ -131,7 +131,7 @@ struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *f
                                      .needless = leaf_next_attempt,
                                      .connected = leaf_dialled};
     n->listener = net_listener_new(o->params.loops, &handler, n);
-    if (!set_entry(n, &o->inbound) || n->listener == NULL) {
+    if (!replace_inbound_state(n, &o->inbound) || n->listener == NULL) {
         leaf_nodes_free(n);
         return NULL;
     }

@@ -45,7 +45,7 @@ static void add_list(struct denied *d, const struct codec_json_strings *list)
 
 /* Returns whether one JetStream domain extends across the connection. On the dialling side, the `joins`
  * callback makes the final decision. */
-static bool extends(const struct leaf *f, slice domain)
+static bool extends_js_domain(const struct leaf *f, slice domain)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     if (!atomic_load(&f->principal.account->system))
@@ -56,7 +56,7 @@ static bool extends(const struct leaf *f, slice domain)
 
 /* Returns whether the account uses the peer's JetStream regardless of domain names, because its default
  * domain is empty. */
-static bool is_open(const struct leaf *f)
+static bool uses_peer_jetstream(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     size_t i = 0;
@@ -65,11 +65,11 @@ static bool is_open(const struct leaf *f)
     return i < o->open_account_count;
 }
 
-static void tell_domains(const struct leaf *f, slice domain, bool extended)
+static void log_js_domains(const struct leaf *f, slice domain, bool extended)
 {
     slice ours = leaf_nodes_of(f)->options.info.domain;
     const struct link *l = &f->link;
-    if (is_open(f)) {
+    if (uses_peer_jetstream(f)) {
         link_log(l, LOG_DBG, "Skipping deny \"$JS.API.>\" for account \"%.*s\" due to default domain",
                  LOG_SLICE(f->principal.account->name));
         return;
@@ -101,7 +101,7 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
                   (remote == NULL ? 0 : remote->deny_imports.count + remote->deny_exports.count) +
                   (c == NULL ? 0 : c->deny_pub.count);
     char own_api[300];
-    bool extended = extends(f, domain);
+    bool extended = extends_js_domain(f, domain);
     slice *items = calloc(2 * room, sizeof *items);
     if (items == NULL)
         return false;
@@ -109,7 +109,7 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
     add_list(&sends, remote == NULL ? NULL : &remote->deny_imports);
     add_list(&gets, remote == NULL ? NULL : &remote->deny_exports);
     add_list(&gets, c == NULL ? NULL : &c->deny_pub);
-    for (size_t i = 0; i < OWN && !extended && !is_open(f); i++) {
+    for (size_t i = 0; i < OWN && !extended && !uses_peer_jetstream(f); i++) {
         if (own[i].system && !atomic_load(&f->principal.account->system))
             continue;
         add(&sends, slice_str(own[i].subject));
@@ -117,7 +117,7 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
     }
     slice ours = leaf_nodes_of(f)->options.info.domain;
     /* Requests to this domain's API must not be sent to a peer in another domain. */
-    if (ours.len > 0 && !slice_eq(ours, domain) && !is_open(f)) {
+    if (ours.len > 0 && !slice_eq(ours, domain) && !uses_peer_jetstream(f)) {
         snprintf(own_api, sizeof own_api, "$JS.%.*s.API.>", LOG_SLICE(ours));
         add(&gets, slice_str(own_api));
     }
@@ -137,7 +137,7 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
     if (rules == NULL)
         return false;
     if (leaf_rules_of(f) == NULL)
-        tell_domains(f, domain, extended);
+        log_js_domains(f, domain, extended);
     leaf_rules_retire(atomic_exchange(&f->rules, rules), &f->link.conn.loop->reader);
     return true;
 }

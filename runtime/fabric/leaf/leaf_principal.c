@@ -26,7 +26,7 @@ bool leaf_take_login(struct leaf *f, struct auth *a)
     return !l->conn.closing;
 }
 
-static void show_rate(struct leaf *f)
+static void update_rate_view(struct leaf *f)
 {
     outbox_lock(&f->link.conn.out);
     f->rate = rate_gate_view(f->principal.rate);
@@ -43,10 +43,10 @@ static void apply_rate(struct leaf *f)
     if (!principal_set_rate(&f->principal, &l->conn, accounts_now(l->params->accounts), &f->rate_user))
         link_refuse(l, "Authentication Failure", "out of memory");
     l->rate_limited = f->principal.rate != NULL;
-    show_rate(f);
+    update_rate_view(f);
 }
 
-#define REASSURE_EVERY INT64_C(500000000)
+#define THROTTLED_PONG_INTERVAL INT64_C(500000000)
 
 bool leaf_admits(struct link *l, const struct codec_fabric_msg *m)
 {
@@ -56,8 +56,8 @@ bool leaf_admits(struct link *l, const struct codec_fabric_msg *m)
         return true;
     if (l->conn.closing)
         return false;
-    show_rate(f);
-    if (l->conn.loop->now - f->reassured_at >= REASSURE_EVERY) {
+    update_rate_view(f);
+    if (l->conn.loop->now - f->reassured_at >= THROTTLED_PONG_INTERVAL) {
         /* The peer's PINGs wait behind its messages, and its ping interval may be shorter than this server's.
          */
         f->reassured_at = l->conn.loop->now;

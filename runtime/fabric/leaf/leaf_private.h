@@ -207,12 +207,12 @@ struct leaf_nodes {
 
 /* ---- leaf.c ---- */
 
-/* Extra reconnect delays in ns, for leaf_hold. */
+/* Extra reconnect delays in ns, for leaf_delay_redial. */
 #define LEAF_HOLD         (30 * NS_PER_SECOND)
 #define LEAF_HOLD_VERSION (5 * NS_PER_SECOND)
 
 /* Starts a timeout of `ns` for the hub's next step in the handshake. */
-void leaf_await(struct leaf *f, int64_t ns);
+void leaf_arm_hub_timeout(struct leaf *f, int64_t ns);
 /* Starts the timeout for the hub's first INFO. */
 void leaf_await_info(struct leaf *f);
 /* Starts the TLS handshake with the hub. */
@@ -221,7 +221,7 @@ void leaf_secure_hub(struct leaf *f, struct net_tls_context *tls);
  * waits LEAF_HOLD before it reconnects. */
 void leaf_permission_violation(struct leaf *f, bool publishes, slice subject);
 /* Delays the next reconnect by `ns`, if this side dialled. */
-void leaf_hold(struct link *l, int64_t ns);
+void leaf_delay_redial(struct link *l, int64_t ns);
 /* [loop l] Create a leaf connection on an accepted or a dialled pipe, and take ownership of the pipe. */
 void leaf_accept(struct net_loop *l, struct env_pipe *pipe, void *leaf_nodes);
 bool leaf_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe);
@@ -418,7 +418,7 @@ void leaf_aliases_free(struct leaf_nodes *n);
 
 /* ---- leaf_view.c ---- */
 
-void leaf_introduce(struct leaf *f); /* initializes `who` */
+void leaf_init_requestor(struct leaf *f); /* initializes `who` */
 
 /* [its loop] Reports a disconnect or, on a hub only, a connect as a system event. The connection must have
  * an account. */
@@ -426,7 +426,7 @@ void leaf_report(struct leaf *f, enum client_event_kind news);
 /* Publishes the events of a refused login. `service` is the account of the auth callout service, or NULL. */
 void leaf_report_refusal(struct leaf *f, struct account *service, const char *reason);
 /* [its loop] Adds the connection to monitoring's closed connections, whether it authenticated or not. */
-void leaf_remember(struct leaf *f);
+void leaf_record_closed(struct leaf *f);
 
 /* [any, online] Returns the current rules. */
 static inline const struct leaf_rules *leaf_rules_of(const struct leaf *f)

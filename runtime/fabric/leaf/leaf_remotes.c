@@ -78,10 +78,10 @@ static void free_dead(struct epoch_node *n)
 
 /* Returns the remote's first host that is not an IP address, or an empty slice. It is the TLS name for a hub
  * that is dialled by address. */
-static slice first_name(const struct leaf_remote *remote)
+static slice first_host_name(const struct leaf_remote *remote)
 {
     for (size_t i = 0; i < remote->url_count; i++) {
-        if (!net_addr_is((const char *)remote->urls[i].host.ptr))
+        if (!net_addr_is_literal((const char *)remote->urls[i].host.ptr))
             return remote->urls[i].host;
     }
     return SLICE_EMPTY;
@@ -99,12 +99,12 @@ static void shuffle(struct leaf_nodes *n, struct fabric_url *urls, size_t count)
     }
 }
 
-static void set_terms(struct leaf_nodes *n, struct leaf_dial *d)
+static void set_link_params(struct leaf_nodes *n, struct leaf_dial *d)
 {
     d->params = link_params_copy(&n->options.params);
     d->params.auth_timeout = HUB_TIMEOUT + d->remote.tls_timeout + d->remote.proxy_tls_timeout;
     d->params.compression = d->remote.effective_compression;
-    d->params.tls_name = first_name(&d->remote);
+    d->params.tls_name = first_host_name(&d->remote);
 }
 
 /* Returns whether the JWT in the remote's credentials file restricts its user. A file that cannot be read is
@@ -159,7 +159,7 @@ static void add_hub(struct leaf_nodes *n, const struct leaf_remote *from)
         shuffle(n, urls, from->url_count);
     d->configured = urls;
     d->configured_count = from->url_count;
-    set_terms(n, d);
+    set_link_params(n, d);
     d->dial = (struct dial){.kind = &n->dialling,
                             .owner = n,
                             .urls = urls,
@@ -182,7 +182,7 @@ static void drop_hub(struct leaf_dial *d)
 }
 
 /* Unlinks and retires the dials that are stopped and no longer busy. */
-static void prune(struct leaf_nodes *n)
+static void retire_stopped_dials(struct leaf_nodes *n)
 {
     struct leaf_dial **at = &n->dials;
     while (*at != NULL) {
@@ -239,7 +239,7 @@ static void replace_tls(struct net_tls_context **old, struct net_tls_context *ne
 
 /* Applies a reload to a remote. Certificate pins and compression take effect at once, the other TLS settings
  * from the next attempt on. */
-static void renew(struct leaf_dial *d, const struct leaf_remote *r)
+static void reload_remote(struct leaf_dial *d, const struct leaf_remote *r)
 {
     replace_tls(&d->remote.tls, r->tls);
     replace_tls(&d->remote.proxy_tls, r->proxy_tls);
@@ -259,12 +259,12 @@ void leaf_nodes_set(struct leaf_nodes *n, const struct leaf_remote *remotes, siz
         if (!d->dial.over && !is_wanted(d, remotes, count))
             drop_hub(d);
     }
-    prune(n);
+    retire_stopped_dials(n);
     for (size_t i = 0; i < count; i++) {
         const struct leaf_remote *r = &remotes[i];
         struct leaf_dial *d = dial_of(n, r);
         if (!n->stopped && !r->disabled && d != NULL)
-            renew(d, r);
+            reload_remote(d, r);
         else if (!n->stopped && !r->disabled && r->url_count > 0)
             add_hub(n, r);
         net_tls_context_drop(r->tls);

@@ -41,7 +41,7 @@ struct leaf_rules {
 
 /* ---- construction ---- */
 
-static bool read_rights(struct leaf_rules *r, slice json)
+static bool parse_user_permissions(struct leaf_rules *r, slice json)
 {
     size_t room = 4 * json.len + 1024;
     struct codec_arena strings = codec_arena_on(arena_alloc(r->arena, room), room);
@@ -119,7 +119,7 @@ struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
     r->hub_knows_queues = c->hub_knows_queues;
     r->same_domain = c->same_domain;
     r->user = c->user == NULL ? NULL : permissions_ref(c->user);
-    if ((r->user == NULL || read_rights(r, permissions_json(r->user))) && compile(r, c))
+    if ((r->user == NULL || parse_user_permissions(r, permissions_json(r->user))) && compile(r, c))
         return r;
     leaf_rules_free(r);
     return NULL;
@@ -268,7 +268,7 @@ bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice top
 }
 
 /* Returns whether the lists may allow some subject of the pattern, in some queue group. */
-static bool leaves_some(const struct codec_permission *p, slice subject)
+static bool may_allow_part_of(const struct codec_permission *p, slice subject)
 {
     bool some = p->allow.count == 0 || is_mqtt(subject);
     for (size_t i = 0; !some && i < p->allow.count; i++)
@@ -288,7 +288,7 @@ static bool allows_mqtt_api(const struct codec_permission *p)
                                         "$JS.*.API.STREAM.CREATE.$MQTT_sess"};
     bool some = false;
     for (size_t i = 0; !some && i < sizeof calls / sizeof calls[0]; i++)
-        some = leaves_some(p, slice_str(calls[i]));
+        some = may_allow_part_of(p, slice_str(calls[i]));
     return some;
 }
 
@@ -347,8 +347,8 @@ bool leaf_rules_may_advertise(const struct leaf_rules *r, slice subject, slice q
 {
     if (is_server_interest(subject))
         return true;
-    return !leaf_rules_peer_refuses(r, subject, queue) && leaves_some(&r->rights.publish, subject) &&
-           leaves_some(&r->sends, subject);
+    return !leaf_rules_peer_refuses(r, subject, queue) && may_allow_part_of(&r->rights.publish, subject) &&
+           may_allow_part_of(&r->sends, subject);
 }
 
 const struct codec_permission *leaf_rules_sends(const struct leaf_rules *r)

@@ -11,7 +11,7 @@
 
 #define TLS_TIMEOUT INT64_C(2000000000) /* ns */
 
-#define OFFER                                                                    \
+#define DEFLATE_OFFER_HEADER                                                     \
     "Sec-Websocket-Extensions: permessage-deflate; server_no_context_takeover; " \
     "client_no_context_takeover\r\n"
 
@@ -39,7 +39,7 @@ static void accept_tls(struct leaf *f, slice first)
 }
 
 /* A peer that sends bytes before it has received INFO is starting a TLS handshake. */
-static size_t on_early(struct link *l, slice in)
+static size_t on_bytes_before_info(struct link *l, slice in)
 {
     l->raw = NULL;
     net_disarm(l->conn.loop, &leaf_of(l)->hub_timer);
@@ -47,7 +47,7 @@ static size_t on_early(struct link *l, slice in)
     return in.len;
 }
 
-static void on_quiet(void *ctx)
+static void on_tls_first_timeout(void *ctx)
 {
     struct leaf *f = ctx;
     f->link.raw = NULL;
@@ -64,8 +64,8 @@ void leaf_open(struct leaf *f)
     if (l->conn.layer != NULL || inbound->tls == NULL) {
         leaf_send_first_info(f);
     } else if (inbound->tls_first && inbound->tls_wait > 0) {
-        l->raw = on_early;
-        net_arm(l->conn.loop, &f->hub_timer, l->conn.loop->now + inbound->tls_wait, on_quiet, f);
+        l->raw = on_bytes_before_info;
+        net_arm(l->conn.loop, &f->hub_timer, l->conn.loop->now + inbound->tls_wait, on_tls_first_timeout, f);
     } else {
         if (!inbound->tls_first)
             leaf_send_first_info(f);
@@ -127,7 +127,7 @@ static bool has_line(struct http_fields head, const char *name, slice value, boo
 }
 
 /* Returns the trimmed text before the separator, and advances `rest` past the separator. */
-static slice cut(slice *rest, uint8_t separator)
+static slice next_list_item(slice *rest, uint8_t separator)
 {
     const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, separator, rest->len);
     slice part = slice_first(*rest, end == NULL ? rest->len : (size_t)(end - rest->ptr));
@@ -160,12 +160,12 @@ static enum deflate deflate_of(struct http_fields head)
     slice value;
     while (http_fields_next(&head, "Sec-WebSocket-Extensions", &value)) {
         while (value.len > 0) {
-            slice extension = cut(&value, ',');
+            slice extension = next_list_item(&value, ',');
             unsigned fresh = 0;
-            if (!same_word(cut(&extension, ';'), SLICE_LIT("permessage-deflate")))
+            if (!same_word(next_list_item(&extension, ';'), SLICE_LIT("permessage-deflate")))
                 continue;
             while (extension.len > 0) {
-                slice word = cut(&extension, ';');
+                slice word = next_list_item(&extension, ';');
                 fresh |= same_word(word, SLICE_LIT("server_no_context_takeover")) ? 1U : 0;
                 fresh |= same_word(word, SLICE_LIT("client_no_context_takeover")) ? 2U : 0;
             }
@@ -194,7 +194,7 @@ static bool begin_frames(struct leaf *f, struct http_fields head, slice rest)
     if (params.compress)
         l->offered_compression = COMPRESSION_OFF; /* WebSocket already compresses the frames. */
     bool ok = websocket_feed(layer, rest);
-    net_conn_look_again(&l->conn);
+    net_conn_read_buffered(&l->conn);
     return ok;
 }
 
@@ -238,7 +238,7 @@ void leaf_upgrade(struct leaf *f)
     codec_out_put(&out, SLICE_LIT("Sec-WebSocket-Key: "));
     codec_out_put(&out, slice_make(f->ws_key, sizeof f->ws_key));
     codec_out_put(&out, SLICE_LIT("\r\nSec-WebSocket-Version: 13\r\n"));
-    codec_out_put(&out, slice_str(leaf_remote_of(f)->ws_compression ? OFFER : ""));
+    codec_out_put(&out, slice_str(leaf_remote_of(f)->ws_compression ? DEFLATE_OFFER_HEADER : ""));
     codec_out_put(&out, SLICE_LIT("Upgrade: websocket\r\n\r\n"));
     send_request(f, &out, on_upgrade);
 }

@@ -102,7 +102,7 @@ static bool is_configured(const struct leaf_remote *r, slice host, uint16_t port
 
 /* Returns the template for a discovered URL. It has the scheme and credentials of the first configured URL
  * with a user, or else of the last URL. */
-static struct fabric_url like_configured(const struct leaf_remote *r)
+static struct fabric_url discovered_url_template(const struct leaf_remote *r)
 {
     size_t i = 0;
     while (i + 1 < r->url_count && r->urls[i].user.len == 0)
@@ -129,7 +129,7 @@ void leaf_store_urls(struct leaf_dial *d, const struct codec_info *info)
     uint8_t *text = (uint8_t *)(urls + adverts->count + configured);
     size_t count = 0;
     for (size_t i = 0; i < adverts->count; i++) {
-        struct fabric_url url = like_configured(r);
+        struct fabric_url url = discovered_url_template(r);
         if (!dial_read_address(adverts->items[i], &url.host, &url.port) ||
             is_configured(r, url.host, url.port))
             continue;
@@ -142,7 +142,7 @@ void leaf_store_urls(struct leaf_dial *d, const struct codec_info *info)
     d->announced_count = count + configured;
 }
 
-static bool same_place(const struct fabric_url *a, const struct fabric_url *b)
+static bool same_host_and_port(const struct fabric_url *a, const struct fabric_url *b)
 {
     return a->port == b->port && slice_eq(a->host, b->host);
 }
@@ -157,7 +157,7 @@ void leaf_take_urls(struct leaf_dial *d)
     if (d->announced == NULL)
         return;
     /* The next attempt avoids the URL that was lost just now, if there is another. */
-    bool lost_first = d->announced_count > 1 && same_place(&d->announced[0], dial_url(dial));
+    bool lost_first = d->announced_count > 1 && same_host_and_port(&d->announced[0], dial_url(dial));
     free(d->found);
     d->found = dial->urls = d->announced;
     dial->url_count = d->announced_count;

@@ -13,7 +13,7 @@
 
 /* ---- events ---- */
 
-static void tell(const struct leaf *f, struct client_info *out)
+static void fill_client_info(const struct leaf *f, struct client_info *out)
 {
     const struct link *l = &f->link;
     const struct account *a = f->principal.account;
@@ -37,16 +37,16 @@ static void tell(const struct leaf *f, struct client_info *out)
     out->start = time_text_local(l->started, out->start_text);
 }
 
-static void tell_requests(const struct origin_client *who, struct client_info *out)
+static void describe_requestor(const struct origin_client *who, struct client_info *out)
 {
     const struct leaf *f = CONTAINER_OF(who, struct leaf, who);
-    tell(f, out);
+    fill_client_info(f, out);
     out->cluster = leaf_nodes_of(f)->options.info.cluster;
 }
 
-void leaf_introduce(struct leaf *f)
+void leaf_init_requestor(struct leaf *f)
 {
-    f->who = (struct origin_client){.cid = f->link.peer.number, .tell = tell_requests};
+    f->who = (struct origin_client){.cid = f->link.peer.number, .tell = describe_requestor};
 }
 
 /* Publishes a system event about the connection. If `account` is NULL, it uses the connection's account, or
@@ -58,7 +58,7 @@ static void report(struct leaf *f, enum client_event_kind news, struct account *
     struct client_info info;
     if (h == NULL || h->report == NULL || l->conn.loop->stopping)
         return;
-    tell(f, &info);
+    fill_client_info(f, &info);
     account = account != NULL ? account : f->principal.account;
     struct client_report r = {.news = news,
                               .account =
@@ -87,7 +87,7 @@ void leaf_report_refusal(struct leaf *f, struct account *service, const char *re
 
 /* ---- closed connections ---- */
 
-void leaf_remember(struct leaf *f)
+void leaf_record_closed(struct leaf *f)
 {
     const struct client_host *h = leaf_nodes_of(f)->options.client_host;
     struct link *l = &f->link;
@@ -140,7 +140,7 @@ static bool make_room(struct views *v)
     return ARRAY_RESERVE(v->list, v->room, v->count + 1, 16);
 }
 
-static void show(struct leaf *f, struct leaf_view *v)
+static void fill_leaf_view(struct leaf *f, struct leaf_view *v)
 {
     struct link *l = &f->link;
     *v = (struct leaf_view){.lid = l->peer.number,
@@ -175,7 +175,7 @@ static void show(struct leaf *f, struct leaf_view *v)
     outbox_unlock(&l->conn.out);
 }
 
-static struct leaf_view *whose(struct views *v, size_t first, const struct sub *sub)
+static struct leaf_view *view_of_sub(struct views *v, size_t first, const struct sub *sub)
 {
     const struct leaf *f = leaf_of_sub(sub);
     for (size_t i = first; f != NULL && i < v->count; i++) {
@@ -192,7 +192,7 @@ static void add_subjects(const struct leaf_account *a, struct views *v, size_t f
     for (struct table_link *at = table_after(&a->leaf_subs, NULL); at != NULL;
          at = table_after(&a->leaf_subs, at)) {
         for (const struct remote_sub *w = CONTAINER_OF(at, struct remote_sub, link); w != NULL; w = w->next) {
-            struct leaf_view *of = whose(v, first, w->sub);
+            struct leaf_view *of = view_of_sub(v, first, w->sub);
             if (of == NULL)
                 continue;
             codec_out_put(&of->subjects, sub_subject(w->sub));
@@ -209,7 +209,7 @@ static bool add_account(struct leaf_account *a, bool subjects, struct views *v)
     for (struct leaf *f = a->leafs; ok && f != NULL; f = f->next) {
         ok = make_room(v);
         if (ok)
-            show(f, &v->list[v->count++]);
+            fill_leaf_view(f, &v->list[v->count++]);
     }
     if (ok && subjects && v->count > first)
         add_subjects(a, v, first);

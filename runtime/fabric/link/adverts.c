@@ -6,7 +6,7 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-struct told_entry {
+struct advert_entry {
     struct table_link link; /* first */
     uint64_t account, number;
     uint32_t subject_len, queue_len, origin_len;
@@ -20,31 +20,31 @@ static uint64_t hash_of(const struct adverts *t, const struct adverts_key *k)
            (k->origin.len == 0 ? 0 : hash_bytes(k->origin, t->table.seed + 1));
 }
 
-static bool is(const struct told_entry *e, const struct adverts_key *k)
+static bool is(const struct advert_entry *e, const struct adverts_key *k)
 {
     return e->account == k->account && slice_eq(slice_make(e->bytes, e->subject_len), k->subject) &&
            slice_eq(slice_make(e->bytes + e->subject_len, e->queue_len), k->queue) &&
            slice_eq(slice_make(e->bytes + e->subject_len + e->queue_len, e->origin_len), k->origin);
 }
 
-static struct told_entry *find(const struct adverts *t, uint64_t hash, const struct adverts_key *k)
+static struct advert_entry *find(const struct adverts *t, uint64_t hash, const struct adverts_key *k)
 {
     struct table_link *link = table_first(&t->table, hash);
-    while (link != NULL && !is(CONTAINER_OF(link, struct told_entry, link), k))
+    while (link != NULL && !is(CONTAINER_OF(link, struct advert_entry, link), k))
         link = table_next(link);
-    return CONTAINER_OF(link, struct told_entry, link);
+    return CONTAINER_OF(link, struct advert_entry, link);
 }
 
 static bool add(struct adverts *t, uint64_t hash, const struct adverts_key *k, uint64_t number)
 {
-    struct told_entry *e = malloc(sizeof *e + k->subject.len + k->queue.len + k->origin.len);
+    struct advert_entry *e = malloc(sizeof *e + k->subject.len + k->queue.len + k->origin.len);
     if (e == NULL)
         return false;
-    *e = (struct told_entry){.account = k->account,
-                             .number = number,
-                             .subject_len = (uint32_t)k->subject.len,
-                             .queue_len = (uint32_t)k->queue.len,
-                             .origin_len = (uint32_t)k->origin.len};
+    *e = (struct advert_entry){.account = k->account,
+                               .number = number,
+                               .subject_len = (uint32_t)k->subject.len,
+                               .queue_len = (uint32_t)k->queue.len,
+                               .origin_len = (uint32_t)k->origin.len};
     memcpy(e->bytes, slice_ptr(k->subject), k->subject.len);
     if (k->queue.len > 0)
         memcpy(e->bytes + k->subject.len, k->queue.ptr, k->queue.len);
@@ -57,7 +57,7 @@ static bool add(struct adverts *t, uint64_t hash, const struct adverts_key *k, u
 bool adverts_set(struct adverts *t, const struct adverts_key *k, uint64_t now, uint64_t *before)
 {
     uint64_t hash = hash_of(t, k);
-    struct told_entry *e = find(t, hash, k);
+    struct advert_entry *e = find(t, hash, k);
     *before = e == NULL ? 0 : e->number;
     if (e == NULL)
         return now == 0 || add(t, hash, k, now);
@@ -71,7 +71,7 @@ bool adverts_set(struct adverts *t, const struct adverts_key *k, uint64_t now, u
 
 uint64_t adverts_get(const struct adverts *t, const struct adverts_key *k)
 {
-    const struct told_entry *e = find(t, hash_of(t, k), k);
+    const struct advert_entry *e = find(t, hash_of(t, k), k);
     return e == NULL ? 0 : e->number;
 }
 
@@ -92,7 +92,7 @@ struct walk {
 static bool visit(void *walk, struct table_link *link)
 {
     const struct walk *w = walk;
-    const struct told_entry *e = CONTAINER_OF(link, struct told_entry, link);
+    const struct advert_entry *e = CONTAINER_OF(link, struct advert_entry, link);
     const struct adverts_key key = {e->account, slice_make(e->bytes, e->subject_len),
                                     slice_make(e->bytes + e->subject_len, e->queue_len),
                                     slice_make(e->bytes + e->subject_len + e->queue_len, e->origin_len)};
@@ -111,7 +111,7 @@ bool adverts_walk(struct adverts *t, uint64_t *cursor, size_t count,
 
 static bool keep_unless_covered(void *pattern, struct table_link *link)
 {
-    struct told_entry *e = CONTAINER_OF(link, struct told_entry, link);
+    struct advert_entry *e = CONTAINER_OF(link, struct advert_entry, link);
     if (!codec_subject_subset(slice_make(e->bytes, e->subject_len), *(const slice *)pattern))
         return true;
     free(e);

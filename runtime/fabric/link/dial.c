@@ -67,7 +67,7 @@ static const struct fabric_url *target_of(const struct dial *d)
 }
 
 /* Formats the cause of a failed attempt in the wording of the Go server. */
-static void explain(const struct dial *d, int err, char text[512])
+static void format_dial_error(const struct dial *d, int err, char text[512])
 {
     const struct fabric_url *u = target_of(d);
     const char *proxy = d->through != NULL ? "failed to connect to proxy: " : "";
@@ -88,7 +88,7 @@ static void explain(const struct dial *d, int err, char text[512])
             err == -ETIMEDOUT ? "" : "connect: ", err == -ETIMEDOUT ? "i/o timeout" : errtext(err, system));
 }
 
-static void tell_error(const struct dial *d, const char *why)
+static void log_dial_error(const struct dial *d, const char *why)
 {
     const struct fabric_url *u = dial_url(d);
     const struct dial_kind *k = d->kind;
@@ -105,7 +105,7 @@ static void tell_error(const struct dial *d, const char *why)
         log_at(k->log, level, "%s%s (attempt %u): %s", k->error, server, d->attempts, why);
 }
 
-static void tell_attempt(const struct dial *d)
+static void log_dial_attempt(const struct dial *d)
 {
     const struct fabric_url *u = dial_url(d);
     const struct dial_kind *k = d->kind;
@@ -128,12 +128,12 @@ static void failed(struct dial *d, int err)
     }
     bool round = !d->kind->rounds || ++d->tried >= d->url_count;
     char text[512];
-    explain(d, err, text);
+    format_dial_error(d, err, text);
     d->why[0] = '\0';
     if (d->kind->failed != NULL)
         d->kind->failed(d, text, round);
     else
-        tell_error(d, text);
+        log_dial_error(d, text);
     if (round || d->over) {
         try_later(d);
     } else {
@@ -158,7 +158,7 @@ static void drop_pipe(struct dial *d)
     d->pipe = NULL;
 }
 
-static void on_late(void *ctx)
+static void on_connect_timeout(void *ctx)
 {
     struct dial *d = ctx;
     drop_pipe(d);
@@ -166,7 +166,7 @@ static void on_late(void *ctx)
 }
 
 /* Called when a connect has completed or failed. After a failure, a read returns the error. */
-static void on_settled(void *ctx)
+static void on_connect_result(void *ctx)
 {
     struct dial *d = ctx;
     struct env_pipe *pipe = d->pipe;
@@ -187,7 +187,7 @@ static void on_settled(void *ctx)
 
 static int start_connecting(struct dial *d)
 {
-    const struct env_pipe_handler handler = {.writable = on_settled};
+    const struct env_pipe_handler handler = {.writable = on_connect_result};
     struct net_loop *l = first_loop(d);
     int rc = env_connect(d->kind->env, &d->addr, &d->pipe);
     if (rc < 0) {
@@ -200,7 +200,7 @@ static int start_connecting(struct dial *d)
         return rc;
     }
     env_pipe_want(d->pipe, ENV_WANT_WRITE);
-    net_arm(l, &d->timer, l->now + (d->timeout > 0 ? d->timeout : d->kind->timeout), on_late, d);
+    net_arm(l, &d->timer, l->now + (d->timeout > 0 ? d->timeout : d->kind->timeout), on_connect_timeout, d);
     return 0;
 }
 
@@ -223,7 +223,7 @@ static int connect_next(struct dial *d)
     d->addr = d->addrs[d->addr_at];
     if (d->kind->connecting != NULL)
         d->kind->connecting(d);
-    tell_attempt(d);
+    log_dial_attempt(d);
     return start_connecting(d);
 }
 

@@ -18,7 +18,7 @@
 
 #define LINGER NS_PER_SECOND
 /* The time that a peer has to respond to a liveness check, in addition to two round trips. */
-#define DOUBT (3 * NS_PER_SECOND)
+#define LIVENESS_TIMEOUT (3 * NS_PER_SECOND)
 
 #define SINK_MIN 8192 /* Payloads of at least this many bytes are read directly into a body. */
 
@@ -41,7 +41,8 @@ static void escape(const char *text, char *to)
 }
 
 /* The budgets are atomic, so a const link may use them. */
-static bool take_line(const struct link *l, const struct log_budget *budget, int64_t burst, int64_t rate)
+static bool take_log_budget(const struct link *l, const struct log_budget *budget, int64_t burst,
+                            int64_t rate)
 {
     return log_budget_take((struct log_budget *)(uintptr_t)budget, env_mono_ns(l->params->env), burst, rate);
 }
@@ -51,12 +52,12 @@ static bool take_line(const struct link *l, const struct log_budget *budget, int
 static bool may_log(const struct link *l, enum log_level level)
 {
     bool is_fault = level == LOG_ERR || level == LOG_WRN;
-    if (is_fault && !take_line(l, &l->log_budget, LOG_CONNECTION_BURST, LOG_CONNECTION_RATE)) {
+    if (is_fault && !take_log_budget(l, &l->log_budget, LOG_CONNECTION_BURST, LOG_CONNECTION_RATE)) {
         log_summary_add(client_loop_of(l->conn.loop)->host, l->ip);
         return false;
     }
     if ((!is_fault && level != LOG_INF) || l->dial != NULL ||
-        take_line(l, &l->params->log_budgets[l->authenticated], LOG_PORT_BURST, LOG_PORT_RATE))
+        take_log_budget(l, &l->params->log_budgets[l->authenticated], LOG_PORT_BURST, LOG_PORT_RATE))
         return true;
     if (is_fault)
         log_summary_add(client_loop_of(l->conn.loop)->host, l->ip);
@@ -341,7 +342,7 @@ void link_count_in(struct link *l, size_t messages, size_t bytes)
     add(&d->peer_in_bytes, bytes);
 }
 
-static slice moved(slice s, const uint8_t *from, const uint8_t *to)
+static slice rebase_slice(slice s, const uint8_t *from, const uint8_t *to)
 {
     return s.len == 0 ? SLICE_EMPTY : slice_make(to + (s.ptr - from), s.len);
 }
@@ -356,11 +357,11 @@ static struct link_pending *keep_line(const struct codec_fabric_msg *m)
     memcpy(p->text, m->line.ptr, m->line.len);
     p->body = NULL;
     p->msg = *m;
-    p->msg.origin = moved(m->origin, m->line.ptr, p->text);
-    p->msg.account = moved(m->account, m->line.ptr, p->text);
-    p->msg.subject = moved(m->subject, m->line.ptr, p->text);
-    p->msg.reply = moved(m->reply, m->line.ptr, p->text);
-    p->msg.queues = moved(m->queues, m->line.ptr, p->text);
+    p->msg.origin = rebase_slice(m->origin, m->line.ptr, p->text);
+    p->msg.account = rebase_slice(m->account, m->line.ptr, p->text);
+    p->msg.subject = rebase_slice(m->subject, m->line.ptr, p->text);
+    p->msg.reply = rebase_slice(m->reply, m->line.ptr, p->text);
+    p->msg.queues = rebase_slice(m->queues, m->line.ptr, p->text);
     return p;
 }
 
@@ -397,7 +398,7 @@ static void begin_pending(struct link *l, const struct codec_fabric_msg *m, slic
     }
 }
 
-static void on_sunk(struct net_conn *conn)
+static void on_body_filled(struct net_conn *conn)
 {
     struct link *l = link_of(conn);
     codec_fabric_payload_taken(&l->parser, codec_fabric_payload_left(&l->parser));
@@ -460,7 +461,7 @@ static void on_ok(struct link *l, slice line)
         return;
     slice words = slice_from(line, sizeof NOTE_PREFIX - 1), verb = link_note_word(&words);
     if (slice_eq_str(verb, "PACE"))
-        link_hear_pace(l, words);
+        link_on_pace_note(l, words);
     else if (l->kind->on_note != NULL)
         l->kind->on_note(l, verb, words);
 }
@@ -555,7 +556,7 @@ static void on_error(struct link *l, const struct codec_fabric_event *e)
 
 /* Returns whether the peer may send the next line, and refuses the login if not. An accepted peer must begin
  * with CONNECT, or with an INFO that negotiates compression. */
-static bool may_speak(struct link *l, slice in)
+static bool check_connect_is_first(struct link *l, slice in)
 {
     if (l->dial != NULL || l->received_connect || in.len == 0 || in.ptr[0] == 'C' || in.ptr[0] == 'c')
         return true;
@@ -568,14 +569,14 @@ static bool may_speak(struct link *l, slice in)
 
 /* Passes the input after the line that started compression to the compression layer. Returns false if it has
  * closed the link. */
-static bool give_to_pack(struct link *l, slice in)
+static bool feed_decompressor(struct link *l, slice in)
 {
     l->input_is_compressed = false;
     if (!s2_layer_feed(l->pack, in)) {
         link_close(l, "Read Error");
         return false;
     }
-    net_conn_look_again(&l->conn);
+    net_conn_read_buffered(&l->conn);
     return true;
 }
 
@@ -646,7 +647,7 @@ static size_t on_bytes(struct net_conn *conn, slice all)
         struct codec_fabric_event e;
         if (delivery_yields(d, conn, in) || (l->rate_limited && !admits_next(l, in)))
             break;
-        if (codec_fabric_at_verb(&l->parser) && (!may_speak(l, in) || is_partial_note(in)))
+        if (codec_fabric_at_verb(&l->parser) && (!check_connect_is_first(l, in) || is_partial_note(in)))
             break;
         if (run_is_due(&tries) && in.len > 0) {
             run_tried(&tries, link_receive_run(l, d, &in));
@@ -670,7 +671,7 @@ static size_t on_bytes(struct net_conn *conn, slice all)
         on_event(l, &e, &in);
         tries.singles += e.kind == CODEC_FABRIC_MSG;
         if (l->input_is_compressed && !conn->closing)
-            return give_to_pack(l, in) ? all.len : 0;
+            return feed_decompressor(l, in) ? all.len : 0;
     }
     return (size_t)(in.ptr - all.ptr);
 }
@@ -788,7 +789,7 @@ static void on_down(struct net_conn *conn, enum net_down why, int err)
 
 /* Handles a missed write deadline. The link stays open if some bytes were written, unless `late_closes` is
  * set. */
-static void on_late(struct net_conn *conn, size_t chunks, size_t bytes, bool wrote)
+static void on_write_deadline(struct net_conn *conn, size_t chunks, size_t bytes, bool wrote)
 {
     (void)chunks;
     (void)bytes;
@@ -823,7 +824,7 @@ void link_renew(struct link *l, struct touched *t)
     outbox_unlock(o);
 }
 
-void link_doubt(struct link *l, struct touched *t)
+void link_request_liveness_check(struct link *l, struct touched *t)
 {
     struct outbox *o = &l->conn.out;
     atomic_store(&l->doubted, true);
@@ -833,7 +834,7 @@ void link_doubt(struct link *l, struct touched *t)
     outbox_unlock(o);
 }
 
-static void end_doubt(void *ctx)
+static void end_liveness_check(void *ctx)
 {
     struct link *l = ctx;
     if (atomic_load_explicit(&l->last, memory_order_relaxed) == l->last_when_doubted)
@@ -845,7 +846,7 @@ static void end_doubt(void *ctx)
 
 /* Sends the PING of a liveness check and arms its timeout. A further request during the check must not
  * postpone that timeout. */
-static void begin_doubt(struct link *l)
+static void begin_liveness_check(struct link *l)
 {
     struct net_loop *loop = l->conn.loop;
     if (l->last_when_doubted != 0 || l->conn.closing || l->conn.parked > 0)
@@ -853,7 +854,8 @@ static void begin_doubt(struct link *l)
     l->last_when_doubted = atomic_load_explicit(&l->last, memory_order_relaxed);
     link_ping(l);
     if (!l->conn.closing)
-        net_arm(loop, &l->ping_timer, loop->now + DOUBT + 2 * atomic_load(&l->rtt), end_doubt, l);
+        net_arm(loop, &l->ping_timer, loop->now + LIVENESS_TIMEOUT + 2 * atomic_load(&l->rtt),
+                end_liveness_check, l);
 }
 
 static void on_attention(struct net_conn *conn)
@@ -870,7 +872,7 @@ static void on_attention(struct net_conn *conn)
     else if (atomic_exchange(&l->renew, false) && l->kind->renewed != NULL)
         l->kind->renewed(l);
     if (atomic_exchange(&l->doubted, false))
-        begin_doubt(l);
+        begin_liveness_check(l);
 }
 
 /* ---- TLS ---- */
@@ -942,7 +944,7 @@ void link_secure(struct link *l, struct net_tls_context *tls, slice first)
         return;
     }
     snprintf(host, sizeof host, "%.*s", LOG_SLICE(dial_url(l->dial)->host));
-    if (l->params->tls_name.len > 0 && net_addr_is(host)) {
+    if (l->params->tls_name.len > 0 && net_addr_is_literal(host)) {
         snprintf(name, sizeof name, "%.*s", LOG_SLICE(l->params->tls_name));
         net_conn_tls_dial_address(&l->conn, tls, first, name, host);
     } else {
@@ -966,11 +968,11 @@ static void on_free(struct net_conn *conn)
 }
 
 static const struct net_conn_handler handler = {.bytes = on_bytes,
-                                                .sunk = on_sunk,
+                                                .sunk = on_body_filled,
                                                 .secured = on_secured,
                                                 .attention = on_attention,
                                                 .down = on_down,
-                                                .late = on_late,
+                                                .late = on_write_deadline,
                                                 .caught_up = on_caught_up,
                                                 .closed = on_closed,
                                                 .free = on_free};

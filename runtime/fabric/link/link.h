@@ -199,7 +199,7 @@ struct link {
      * (link_pace.c). */
     int64_t pauses_earned_at;
     struct heard_paces *heard; /* the paces that the peer has set, or NULL; under the outbox lock */
-    atomic_bool doubted;       /* link_doubt has requested a liveness check. */
+    atomic_bool doubted;       /* link_request_liveness_check has requested a liveness check. */
     int64_t last_when_doubted; /* The value of `last` when the PING of that liveness check was sent. */
 };
 
@@ -240,7 +240,7 @@ void link_refuse_login(struct link *l, slice user);
 void link_replace(struct link *l, struct touched *t, const char *reason);
 /* [any loop] Makes the link's own loop send a PING, and close the link as stale if the peer then sends
  * nothing for a few seconds. */
-void link_doubt(struct link *l, struct touched *t);
+void link_request_liveness_check(struct link *l, struct touched *t);
 /* Starts TLS with the context `tls`, as the server on an accepted link and as the client on a dialled one.
  * `first` holds handshake bytes that were already read. */
 void link_secure(struct link *l, struct net_tls_context *tls, slice first);

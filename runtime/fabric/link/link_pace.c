@@ -31,7 +31,7 @@
 #define PAUSE_RESERVE    NS_PER_SECOND
 enum { TIME_PER_PAUSE = 10 };
 
-enum { HEARD_MAX = 16, TEXT_MAX = 2 * PACING_FILTER_MAX };
+enum { PEER_PACES_MAX = 16, TEXT_MAX = 2 * PACING_FILTER_MAX };
 
 struct heard_pace {
     struct pace pace;
@@ -42,7 +42,7 @@ struct heard_pace {
 };
 
 struct heard_paces {
-    struct heard_pace items[HEARD_MAX];
+    struct heard_pace items[PEER_PACES_MAX];
 };
 
 static slice filter_of(const struct heard_pace *h)
@@ -119,7 +119,7 @@ static int64_t cost_of(slice word)
 static struct heard_pace *place_for(struct heard_paces *all, const struct heard_pace *h)
 {
     struct heard_pace *oldest = all->items;
-    for (struct heard_pace *at = all->items; at < all->items + HEARD_MAX; at++) {
+    for (struct heard_pace *at = all->items; at < all->items + PEER_PACES_MAX; at++) {
         if (at->account == h->account && slice_eq(filter_of(at), filter_of(h)))
             return at;
         oldest = at->until < oldest->until ? at : oldest;
@@ -127,7 +127,7 @@ static struct heard_pace *place_for(struct heard_paces *all, const struct heard_
     return oldest;
 }
 
-void link_hear_pace(struct link *l, slice words)
+void link_on_pace_note(struct link *l, slice words)
 {
     struct heard_pace h = {.until = l->conn.loop->now + LIFETIME + atomic_load(&l->rtt)};
     h.pace.per_message = cost_of(link_note_word(&words));
@@ -150,11 +150,11 @@ void link_hear_pace(struct link *l, slice words)
     outbox_unlock(&l->conn.out);
 }
 
-static void charge_heard(struct link *l, struct delivery *d, const struct codec_fabric_msg *m)
+static void charge_peer_paces(struct link *l, struct delivery *d, const struct codec_fabric_msg *m)
 {
     uint64_t account = hash_bytes(m->account, 0);
     bool any = false;
-    for (const struct heard_pace *h = l->heard->items; h < l->heard->items + HEARD_MAX; h++) {
+    for (const struct heard_pace *h = l->heard->items; h < l->heard->items + PEER_PACES_MAX; h++) {
         if (h->until <= d->loop->now)
             continue;
         any = true;
@@ -178,5 +178,5 @@ void link_charge_pace(struct link *l, struct delivery *d, const struct codec_fab
         pacing_charge(&d->pacing, (struct pace){0, per_kib}, SLICE_EMPTY, 1, m->size);
     }
     if (l->heard != NULL)
-        charge_heard(l, d, m);
+        charge_peer_paces(l, d, m);
 }

@@ -11,7 +11,7 @@ enum { LINK_LARGE_REQUEST = 4096 };
  * `account` is the name in the frame, which may be empty. */
 void link_report_pace(struct link *l, struct delivery *d, slice account, slice subject);
 /* Handles the words of the peer's note PACE. */
-void link_hear_pace(struct link *l, slice words);
+void link_on_pace_note(struct link *l, slice words);
 /* [any loop, under the outbox lock] Adds the cost of a queued frame to d->pacing. */
 void link_charge_pace(struct link *l, struct delivery *d, const struct codec_fabric_msg *m);
 

@@ -30,7 +30,7 @@ static bool is_known_host(const struct peer_login *asked, slice name)
     return i < asked->host_count;
 }
 
-static bool certificate_opens(const struct link *l, const struct peer_login *asked)
+static bool certificate_authenticates(const struct link *l, const struct peer_login *asked)
 {
     slice der = l->conn.tls == NULL ? SLICE_EMPTY : net_tls_peer_der(l->conn.tls);
     struct cert_identity *id = der.len == 0 ? NULL : cert_identity_new(der);
@@ -50,7 +50,7 @@ void peer_check_login(struct peer_check *c, const struct peer_login *asked)
 {
     const struct codec_route_connect *said = &c->connect;
     if (asked->check_hosts || asked->map_user) {
-        c->welcome = certificate_opens(c->link, asked);
+        c->welcome = certificate_authenticates(c->link, asked);
     } else if (asked->user.len == 0) {
         c->welcome = true;
     } else if (accounts_is_bcrypt(asked->password) && asked->password.len < sizeof c->hash) {
@@ -69,7 +69,7 @@ static void work(void *ctx)
     c->welcome = auth_hash_matches(c->hash, c->connect.pass);
 }
 
-static void conclude(struct peer_check *c)
+static void report_auth_result(struct peer_check *c)
 {
     c->link->check = NULL;
     if (!c->welcome)
@@ -87,7 +87,7 @@ static void done(void *ctx)
         free(c);
         return;
     }
-    conclude(c);
+    report_auth_result(c);
     net_conn_resume(&l->conn);
 }
 
@@ -142,5 +142,5 @@ void peer_authenticate(struct link *l, slice json, void (*check_login)(struct li
     if ((waits && login_queue_delay(&clients->logins, c->loop, &c->delay)) || start_job(c))
         net_conn_park(&l->conn);
     else
-        conclude(c);
+        report_auth_result(c);
 }

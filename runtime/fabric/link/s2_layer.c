@@ -72,7 +72,7 @@ bool s2_layer_feed(struct net_layer *layer, slice in)
     return true;
 }
 
-static ssize_t give(struct pack *p, void *buf, size_t len)
+static ssize_t copy_out_decoded(struct pack *p, void *buf, size_t len)
 {
     size_t n = p->data.len < len ? p->data.len : len;
     memcpy(buf, p->data.ptr, n);
@@ -83,7 +83,7 @@ static ssize_t give(struct pack *p, void *buf, size_t len)
 
 /* Decodes the next data chunk into `data` if the chunk is complete. Returns false if the stream is
  * corrupt. */
-static bool unpack(struct pack *p)
+static bool decode_next_chunk(struct pack *p)
 {
     size_t used;
     enum s2_rc rc = s2_reader_next(&p->reader, slice_make(p->raw + p->at, p->len - p->at), &used, &p->data);
@@ -115,9 +115,9 @@ static ssize_t layer_read(struct net_layer *layer, struct net_conn *c, void *buf
     struct pack *p = of(layer);
     for (int i = 0; i < READS; i++) {
         if (p->data.len > 0)
-            return give(p, buf, len);
+            return copy_out_decoded(p, buf, len);
         if (p->at < p->len && !p->starved) {
-            if (!unpack(p))
+            if (!decode_next_chunk(p))
                 return -EPROTO;
             continue;
         }
@@ -165,7 +165,7 @@ static size_t block_of(const struct chunk *list)
     return n < BLOCK ? n : BLOCK;
 }
 
-static struct chunk *pack_some(struct chunk **list, enum s2_mode mode)
+static struct chunk *encode_block(struct chunk **list, enum s2_mode mode)
 {
     size_t len = block_of(*list), bound = s2_stream_bound(mode, len);
     struct s2_table *table = malloc(sizeof *table + len);
@@ -186,7 +186,7 @@ static bool layer_wrap(struct net_layer *layer, struct net_conn *conn, struct ch
     struct chunk *packed = NULL, **end = &packed;
     (void)conn;
     while (*list != NULL) {
-        if ((*end = pack_some(list, mode)) == NULL) {
+        if ((*end = encode_block(list, mode)) == NULL) {
             *end = *list; /* Keep the unencoded chunks in the list, so that they are freed too. */
             *list = packed;
             return false;

@@ -13,7 +13,7 @@
 
 /* Returns the route to the same server that serves the account `after`, unless that route is dedicated to one
  * account. Otherwise returns `r`. */
-static struct route *beside(struct route *r, const struct account *after)
+static struct route *route_serving_account(struct route *r, const struct account *after)
 {
     struct fabric *f = fabric_of(r);
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
@@ -46,11 +46,11 @@ static void pace(struct origin *from, size_t waits, size_t size)
 
 enum list { OWN_IMPORT, OWN_EXPORT, PEER_IMPORT };
 
-static bool passes(const struct delivery *d, struct account *a, struct route *r, enum list which,
-                   const struct codec_permission *list, slice subject)
+static bool check_route_permission(const struct delivery *d, struct account *a, struct route *r,
+                                   enum list which, const struct codec_permission *list, slice subject)
 {
     static const char *const names[] = {"this server's import", "this server's export", "the peer's import"};
-    if (list == NULL || route_passes(list, subject))
+    if (list == NULL || route_permits_message(list, subject))
         return true;
     if (withheld_count(d, a, &r->withheld_logged, which))
         link_log(&r->link, LOG_WRN,
@@ -64,8 +64,9 @@ static bool passes(const struct delivery *d, struct account *a, struct route *r,
 static bool is_exported(const struct delivery *d, struct account *a, struct route *r, slice subject)
 {
     const struct peer_permissions *peer = atomic_load_explicit(&r->peer_permissions, memory_order_acquire);
-    return passes(d, a, r, OWN_EXPORT, route_permissions_of(fabric_of(r))->export, subject) &&
-           (peer == NULL || peer->import.len == 0 || passes(d, a, r, PEER_IMPORT, &peer->in, subject));
+    return check_route_permission(d, a, r, OWN_EXPORT, route_permissions_of(fabric_of(r))->export, subject) &&
+           (peer == NULL || peer->import.len == 0 ||
+            check_route_permission(d, a, r, PEER_IMPORT, &peer->in, subject));
 }
 
 /* Sends one message over the route, and returns whether it was queued. `mark` precedes the queue groups and
@@ -75,7 +76,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
 {
     struct route *r = route_of(link_of_peer(to->peer));
     if (from->after != NULL)
-        r = beside(r, from->after);
+        r = route_serving_account(r, from->after);
     if (!is_exported(d, a, r, whole->subject))
         return false;
     message_share(whole); /* The shared body is created once for all peers. */
@@ -245,7 +246,9 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice p
     struct origin from = {.from = FROM_ROUTE, .self = &l->peer, .cluster = in->origin};
     struct frame_message f;
     struct traced t;
-    if (a == NULL || !passes(d, a, r, OWN_IMPORT, route_permissions_of(fabric_of(r))->import, in->subject) ||
+    if (a == NULL ||
+        !check_route_permission(d, a, r, OWN_IMPORT, route_permissions_of(fabric_of(r))->import,
+                                in->subject) ||
         !frame_read(&f, &from, in, payload, body))
         return;
     frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);

@@ -11,14 +11,14 @@
 
 #define STRINGS(json) (4 * (json).len + 1024) /* room for the strings of a document */
 
-static void keep(char *to, size_t size, slice text)
+static void copy_text(char *to, size_t size, slice text)
 {
     snprintf(to, size, "%.*s", LOG_SLICE(text));
 }
 
 /* ---- sending INFO and CONNECT ---- */
 
-static void put_rights(const struct fabric *f, struct codec_info *info)
+static void put_permissions(const struct fabric *f, struct codec_info *info)
 {
     const struct route_permissions *r = route_permissions_of(f);
     info->has_import = r->import != NULL;
@@ -65,7 +65,7 @@ static void put_info_as(struct route *r, const char *cluster, bool dynamic, bool
     info.ws_connect_urls = own->urls.websocket;
     if (!lame_duck) /* The lame duck INFO is the only one that another loop sends. */
         r->urls_version = own->number;
-    put_rights(fabric_of(r), &info);
+    put_permissions(fabric_of(r), &info);
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
     link_send_lines(&r->link, &out, t);
 }
@@ -114,36 +114,36 @@ static void send_connect(struct route *r)
 
 /* Returns whether this side announces a pool slot. The dialler of a pooled route defers its INFO until it
  * knows the slot. */
-static bool tells_slot(const struct route *r)
+static bool announces_slot(const struct route *r)
 {
     return r->link.dial != NULL && pool_size(fabric_of(r)) > 0 && server_of(r->link.dial)->account.len == 0;
 }
 
 /* Returns whether this side defers its INFO: to announce a slot, or because a dialler that may compress first
  * needs the peer's compression mode. */
-static bool tells_later(const struct route *r)
+static bool defers_info(const struct route *r)
 {
-    return tells_slot(r) || (r->link.dial != NULL && compression_possible(r->link.offered_compression));
+    return announces_slot(r) || (r->link.dial != NULL && compression_possible(r->link.offered_compression));
 }
 
 void route_begin_handshake(struct route *r)
 {
     if (r->link.dial != NULL)
         send_connect(r);
-    if (!tells_later(r))
+    if (!defers_info(r))
         route_send_info(r);
 }
 
 void route_send_deferred_info(struct route *r)
 {
     const struct fabric *f = fabric_of(r);
-    if (tells_later(r))
+    if (defers_info(r))
         put_info_as(r, f->cluster, f->cluster_dynamic, false, &r->link.conn.loop->touched);
 }
 
 /* Starts compression and sends another INFO. The dialler sends it before compression starts, the acceptor
  * after. */
-static void begin_packing(struct route *r)
+static void begin_compression(struct route *r)
 {
     if (r->link.dial != NULL)
         route_send_info(r);
@@ -175,7 +175,7 @@ void route_send_gossip(struct route *to, const struct route *of, uint8_t gossip,
 
 /* Returns whether the peer's cluster name is compatible, and may adopt it. A configured name replaces a
  * generated one. Of two generated names, the higher wins. */
-static bool agree(struct route *r, slice theirs, bool dynamic)
+static bool negotiate_cluster_name(struct route *r, slice theirs, bool dynamic)
 {
     struct fabric *f = fabric_of(r);
     bool ok = true, adopted = false;
@@ -189,7 +189,7 @@ static bool agree(struct route *r, slice theirs, bool dynamic)
              (!dynamic || lower);
         adopted = ok;
         if (ok) {
-            keep(f->cluster, sizeof f->cluster, theirs);
+            copy_text(f->cluster, sizeof f->cluster, theirs);
             f->cluster_dynamic = dynamic;
         }
     }
@@ -199,11 +199,11 @@ static bool agree(struct route *r, slice theirs, bool dynamic)
     return ok;
 }
 
-static bool agree_or_refuse(struct route *r, slice theirs, bool dynamic, bool tell)
+static bool check_cluster_name(struct route *r, slice theirs, bool dynamic, bool tell)
 {
     char ours[ROUTE_NAME];
     bool own_dynamic;
-    if (agree(r, theirs, dynamic))
+    if (negotiate_cluster_name(r, theirs, dynamic))
         return true;
     fabric_cluster(fabric_of(r), ours, &own_dynamic);
     if (tell)
@@ -229,7 +229,7 @@ static void on_result(struct link *l, const struct codec_route_connect *c, bool 
                     LOG_SLICE(c->gateway));
     } else if (slice_eq_str(c->cluster, "_")) {
         link_refuse(l, "Cluster Name Conflict", "Rejecting connection, cluster name \"_\" is reserved");
-    } else if (agree_or_refuse(r, c->cluster, c->cluster_dynamic, true)) {
+    } else if (check_cluster_name(r, c->cluster, c->cluster_dynamic, true)) {
         l->received_connect = true;
         r->headers = c->headers;
         link_authenticated(l);
@@ -244,17 +244,17 @@ void route_on_connect(struct link *l, slice json)
 /* ---- INFO ---- */
 
 /* Updates the dial after its connection turned out to duplicate an existing route. */
-static void give_way(struct known_server *s, slice id)
+static void note_duplicate_route(struct known_server *s, slice id)
 {
     if (s->extra)
         s->dial.over = true;
     else
         /* Other addresses of the host name may lead to servers that are not known yet. */
         dial_skip_address(&s->dial, false);
-    keep(s->id, sizeof s->id, id);
+    copy_text(s->id, sizeof s->id, id);
 }
 
-static void meet(struct route *r, const struct codec_info *info)
+static void on_first_info(struct route *r, const struct codec_info *info)
 {
     const struct fabric_options *o = &fabric_of(r)->options;
     if (slice_eq(info->server_id, o->info.server_id)) {
@@ -264,7 +264,7 @@ static void meet(struct route *r, const struct codec_info *info)
         link_close(&r->link, "Duplicate Route");
         return;
     }
-    if (info->cluster.len > 0 && !agree_or_refuse(r, info->cluster, info->cluster_dynamic, false))
+    if (info->cluster.len > 0 && !check_cluster_name(r, info->cluster, info->cluster_dynamic, false))
         return;
     if (r->link.dial == NULL && slice_eq(info->server_name, o->info.server_name)) {
         link_log(&r->link, LOG_ERR, "Remote server has a duplicate name: \"%.*s\"",
@@ -273,14 +273,14 @@ static void meet(struct route *r, const struct codec_info *info)
         return;
     }
     if (!r->link.agreed && link_negotiate_compression(&r->link, info->compression)) {
-        begin_packing(r); /* The handshake continues with the peer's next INFO. */
+        begin_compression(r); /* The handshake continues with the peer's next INFO. */
         return;
     }
     if (r->link.conn.closing)
         return;
     link_may_ping(&r->link);
-    keep(r->id, sizeof r->id, info->server_id);
-    keep(r->name, sizeof r->name, info->server_name);
+    copy_text(r->id, sizeof r->id, info->server_id);
+    copy_text(r->name, sizeof r->name, info->server_name);
     r->headers = info->headers;
     r->link.peer.traces = info->proto >= LINK_TRACES;
     r->leafs = info->ln || info->lnoc;
@@ -288,16 +288,16 @@ static void meet(struct route *r, const struct codec_info *info)
     r->forgets_leafs = info->ln || info->lnocu;
     r->unnamed_leafs = info->ln;
     if (info->ip.len > 0)
-        keep(r->address, sizeof r->address, info->ip);
+        copy_text(r->address, sizeof r->address, info->ip);
     else
         snprintf(r->address, sizeof r->address, "nats-route://%s:%d/", r->link.ip, (int)info->port);
     r->port = info->port;
     route_store_permissions(r, info);
     r->gossip = info->gossip_mode;
     r->auth_required = info->auth_required;
-    keep(r->gateway_url, sizeof r->gateway_url, info->gateway_url);
+    copy_text(r->gateway_url, sizeof r->gateway_url, info->gateway_url);
     if (info->leafnode_urls.count > 0)
-        keep(r->leaf_url, sizeof r->leaf_url, info->leafnode_urls.items[0]);
+        copy_text(r->leaf_url, sizeof r->leaf_url, info->leafnode_urls.items[0]);
     route_set_urls(r, info);
     r->received_info = true;
     if (!pool_negotiate(r, info))
@@ -306,7 +306,7 @@ static void meet(struct route *r, const struct codec_info *info)
         link_log(&r->link, LOG_DBG, "Detected duplicate remote route \"%s\"", r->id);
         r->duplicate = true;
         if (r->link.dial != NULL)
-            give_way(server_of(r->link.dial), info->server_id);
+            note_duplicate_route(server_of(r->link.dial), info->server_id);
         link_close(&r->link, "Duplicate Route");
         return;
     }
@@ -316,13 +316,13 @@ static void meet(struct route *r, const struct codec_info *info)
     }
     link_authenticated(&r->link);
     route_begin_interest(r);
-    route_follow(r); /* A reload may have happened during the handshake. */
-    if (tells_slot(r) && r->pooled)
+    route_apply_settings(r); /* A reload may have happened during the handshake. */
+    if (announces_slot(r) && r->pooled)
         link_ping(&r->link); /* The PONG triggers the dial of the pool's next route. */
 }
 
 /* Handles an INFO with gossip about a gateway. */
-static void hear_of_cluster(struct route *r, const struct codec_info *info)
+static void on_gateway_gossip(struct route *r, const struct codec_info *info)
 {
     if (fabric_of(r)->gateways == NULL)
         link_log(&r->link, LOG_ERR,
@@ -336,7 +336,7 @@ static void hear_of_cluster(struct route *r, const struct codec_info *info)
 
 /* Handles an INFO that announces a dedicated route for an account after the peer's reload. Drops the
  * account's interest on this route and sends the acknowledgement that the peer waits for. */
-static void hear_of_account(struct route *r, const struct codec_info *info)
+static void on_dedicated_account(struct route *r, const struct codec_info *info)
 {
     struct codec_out out = {.grow = delivery_text_grow};
     const struct codec_info answer = {.route_pool_size = info->route_pool_size,
@@ -348,16 +348,16 @@ static void hear_of_account(struct route *r, const struct codec_info *info)
     link_send_lines(&r->link, &out, &r->link.conn.loop->touched);
 }
 
-static void hear(struct route *r, const struct codec_info *info)
+static void dispatch_info(struct route *r, const struct codec_info *info)
 {
     char id[ROUTE_TEXT];
-    keep(id, sizeof id, info->server_id);
+    copy_text(id, sizeof id, info->server_id);
     if (!r->received_info) {
-        meet(r, info);
+        on_first_info(r, info);
     } else if (info->route_acc_add_reqid.len > 0) {
-        hear_of_account(r, info);
+        on_dedicated_account(r, info);
     } else if (info->gateway.len > 0) {
-        hear_of_cluster(r, info);
+        on_gateway_gossip(r, info);
     } else if (slice_eq_str(info->server_id, r->id)) {
         if (info->ldm) {
             route_forget_urls(r);
@@ -387,6 +387,6 @@ void route_on_info(struct link *l, slice json)
     if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
         link_close(&r->link, "Protocol Violation");
     else
-        hear(r, &info);
+        dispatch_info(r, &info);
     free(strings);
 }

@@ -37,11 +37,11 @@ static void warn_of_shared_subscription(struct route *r, slice queue)
 /* Sends the key's interest if it differs from what was last advertised, or with `again` also if it is
  * unchanged and nonzero. A subject that the import permissions deny counts as no interest. The caller holds
  * the lock of the account's sublist. */
-static void tell(struct route *r, struct touched *t, const struct account *a, const struct adverts_key *key,
-                 uint64_t number, bool again)
+static void advertise_on_route(struct route *r, struct touched *t, const struct account *a,
+                               const struct adverts_key *key, uint64_t number, bool again)
 {
     uint64_t before, now = key->queue.len > 0 || number == 0 ? number : 1;
-    if (!route_may(route_permissions_of(fabric_of(r))->import, key->subject))
+    if (!route_permits_subject(route_permissions_of(fabric_of(r))->import, key->subject))
         now = 0;
     pthread_mutex_lock(&r->lock);
     if (r->advertising && !adverts_set(&r->adverts, key, now, &before))
@@ -53,15 +53,15 @@ static void tell(struct route *r, struct touched *t, const struct account *a, co
     pthread_mutex_unlock(&r->lock);
 }
 
-static void tell_all(const struct account_link *at, const struct epoch_reader *caller,
-                     const struct adverts_key *key, uint64_t number)
+static void advertise_on_routes(const struct account_link *at, const struct epoch_reader *caller,
+                                const struct adverts_key *key, uint64_t number)
 {
     struct notifier t;
     notifier_begin(&t, caller);
     const struct route_set *set = atomic_load_explicit(&at->fabric->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         if (pool_serves(set->routes[i], at))
-            tell(set->routes[i], t.touched, at->account, key, number, false);
+            advertise_on_route(set->routes[i], t.touched, at->account, key, number, false);
     }
     notifier_end(&t);
 }
@@ -72,7 +72,7 @@ void route_interest_changed(void *ctx, struct epoch_reader *caller, slice subjec
     const struct account_link *link = ctx;
     const struct adverts_key key = {link->account->id, subject, queue, SLICE_EMPTY};
     (void)before;
-    tell_all(link, caller, &key, after);
+    advertise_on_routes(link, caller, &key, after);
 }
 
 void route_prefetch_adverts(const struct account_link *at, const slice *subjects, size_t count)
@@ -92,7 +92,7 @@ void route_leaf_interest(struct account_link *at, const struct epoch_reader *cal
                          slice subject, slice queue, uint64_t number)
 {
     const struct adverts_key key = {at->account->id, subject, queue, origin};
-    tell_all(at, caller, &key, number);
+    advertise_on_routes(at, caller, &key, number);
 }
 
 struct present {
@@ -101,22 +101,23 @@ struct present {
     struct account_link *at;
 };
 
-static void tell_leafs(void *ctx, slice origin, slice subject, slice queue, uint64_t number)
+static void replay_origin_interest(void *ctx, slice origin, slice subject, slice queue, uint64_t number)
 {
     const struct present *p = ctx;
     const struct adverts_key key = {p->account->id, subject, queue, origin};
-    tell(p->route, &p->route->link.conn.loop->touched, p->account, &key, number, p->route->readvertises);
+    advertise_on_route(p->route, &p->route->link.conn.loop->touched, p->account, &key, number,
+                       p->route->readvertises);
 }
 
-static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, slice queue, uint64_t before,
-                         uint64_t after)
+static void replay_interest(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
+                            uint64_t before, uint64_t after)
 {
     const struct present *p = ctx;
     (void)caller;
     (void)before;
-    tell_leafs(ctx, SLICE_EMPTY, subject, queue, after);
+    replay_origin_interest(ctx, SLICE_EMPTY, subject, queue, after);
     if (p->at->leafs != NULL)
-        leaf_each_origin(p->at->leafs, subject, queue, tell_leafs, ctx);
+        leaf_each_origin(p->at->leafs, subject, queue, replay_origin_interest, ctx);
 }
 
 /* Advertises one page of one account's interest a turn. The walk follows the fabric's list, which only grows
@@ -133,7 +134,7 @@ static void replay_some(void *ctx)
     struct present p = {r, at->account, at};
     bool removed = accounts_find(accounts_now(r->link.params->accounts), at->account->name) != at->account;
     if (removed || !pool_serves(r, at) ||
-        !sublist_replay_step(at->account->sublist, &r->replay, &l->reader, tell_present, &p)) {
+        !sublist_replay_step(at->account->sublist, &r->replay, &l->reader, replay_interest, &p)) {
         r->replay_at = at->next;
         r->replay = (struct sublist_scan){0};
     }

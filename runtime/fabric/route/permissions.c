@@ -21,21 +21,21 @@ static bool route_denies(const struct codec_permission *p, slice subject)
     return p != NULL && any_matches(&p->deny, subject);
 }
 
-bool route_may(const struct codec_permission *p, slice subject)
+bool route_permits_subject(const struct codec_permission *p, slice subject)
 {
     return p == NULL ||
            ((p->allow.count == 0 || any_matches(&p->allow, subject)) && !route_denies(p, subject));
 }
 
-bool route_passes(const struct codec_permission *p, slice subject)
+bool route_permits_message(const struct codec_permission *p, slice subject)
 {
     if (p == NULL)
         return true;
     slice bare = reply_prefix_strip(subject);
     if (bare.len == subject.len)
-        return route_may(p, subject);
+        return route_permits_subject(p, subject);
     return !route_denies(p, subject) && !route_denies(p, bare) &&
-           (route_may(p, bare) || route_may(p, subject));
+           (route_permits_subject(p, bare) || route_permits_subject(p, subject));
 }
 
 /* ---- this server's permissions ---- */
@@ -130,7 +130,7 @@ static void put(struct codec_out *to, bool has, const struct codec_permission *p
         codec_json_write(&w, &codec_permission_table, p);
 }
 
-static struct peer_permissions *new_said(const struct codec_info *info)
+static struct peer_permissions *new_peer_permissions(const struct codec_info *info)
 {
     struct codec_out import = {0}, export = {0};
     put(&import, info->has_import, &info->may_import);
@@ -156,7 +156,7 @@ static struct peer_permissions *new_said(const struct codec_info *info)
 bool route_store_permissions(struct route *r, const struct codec_info *info)
 {
     struct peer_permissions *old = atomic_load_explicit(&r->peer_permissions, memory_order_relaxed);
-    struct peer_permissions *new = new_said(info);
+    struct peer_permissions *new = new_peer_permissions(info);
     /* Close the route, or the old import list would stay in force. The next connection receives the new
      * list. */
     if (new == NULL) {

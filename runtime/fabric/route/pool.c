@@ -32,15 +32,15 @@ struct pinned_accounts *pool_pinned_new(const slice *accounts, size_t count)
     return own;
 }
 
-bool pool_keeps(const struct route *r)
+bool pool_route_is_pinned(const struct route *r)
 {
     const struct fabric *f = fabric_of(r);
     return r->account[0] != '\0' && pool_size(f) > 0 && pool_is_dedicated(f, slice_str(r->account));
 }
 
-bool pool_wants(const struct route *r)
+bool pool_route_is_current(const struct route *r)
 {
-    return r->pool_number == atomic_load(&fabric_of(r)->pool_number) || pool_keeps(r);
+    return r->pool_number == atomic_load(&fabric_of(r)->pool_number) || pool_route_is_pinned(r);
 }
 
 unsigned pool_slot(const struct fabric *f, slice account)

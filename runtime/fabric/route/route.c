@@ -69,12 +69,12 @@ static void destroy(struct link *l)
     pthread_mutex_destroy(&route_of(l)->lock);
 }
 
-void route_follow(struct route *r)
+void route_apply_settings(struct route *r)
 {
     struct fabric *f = fabric_of(r);
     if (!link_stays_pinned(&r->link))
         return;
-    if (!pool_wants(r)) {
+    if (!pool_route_is_current(r)) {
         link_close(&r->link, "Client Closed");
         return;
     }
@@ -100,7 +100,7 @@ void route_follow(struct route *r)
 static void renewed(struct link *l)
 {
     if (route_of(l)->registered)
-        route_follow(route_of(l));
+        route_apply_settings(route_of(l));
 }
 
 static void on_note(struct link *l, slice verb, slice words)
@@ -132,17 +132,17 @@ static const struct link_kind kind = {.name = "Route",
                                       .end = end,
                                       .free = destroy};
 
-static bool take(struct fabric *f, struct net_loop *l, struct env_pipe *pipe, struct dial *d)
+static bool begin_route(struct fabric *f, struct net_loop *l, struct env_pipe *pipe, struct dial *d)
 {
     return link_begin(&kind, atomic_load(&f->params), f, atomic_fetch_add(&f->next_rid, 1), l, pipe, d);
 }
 
 void route_accept(struct net_loop *l, struct env_pipe *pipe, void *fabric)
 {
-    take(fabric, l, pipe, NULL);
+    begin_route(fabric, l, pipe, NULL);
 }
 
 bool route_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe)
 {
-    return take(d->owner, l, pipe, d);
+    return begin_route(d->owner, l, pipe, d);
 }

@@ -276,9 +276,9 @@ static inline const struct pinned_accounts *pool_pinned(const struct fabric *f)
 /* Returns a copy of the names in one allocation, or NULL on allocation failure. */
 struct pinned_accounts *pool_pinned_new(const slice *accounts, size_t count);
 /* Returns whether the route serves an account that is still pinned. Such a route survives a pool change. */
-bool pool_keeps(const struct route *r);
+bool pool_route_is_pinned(const struct route *r);
 /* Returns whether the route fits the current pool configuration. */
-bool pool_wants(const struct route *r);
+bool pool_route_is_current(const struct route *r);
 /* Returns the pool slot of an account that is not pinned. */
 unsigned pool_slot(const struct fabric *f, slice account);
 /* [any] Returns whether this route carries the account's interest. */
@@ -297,14 +297,14 @@ void pool_on_pong(struct link *l);
 
 /* [its loop] Applies the current pins, pool, compression and permissions, if they changed. May close the
  * route. */
-void route_follow(struct route *r);
+void route_apply_settings(struct route *r);
 
 /* ---- permissions.c: docs/spec/fabric.md 3.11 ---- */
 
 /* Returns whether `p` (may be NULL) allows the subject. Wildcards in it are treated as literal tokens. */
-bool route_may(const struct codec_permission *p, slice subject);
+bool route_permits_subject(const struct codec_permission *p, slice subject);
 /* Returns whether `p` (may be NULL) lets a message cross. The interest in it may be wider than the lists. */
-bool route_passes(const struct codec_permission *p, slice subject);
+bool route_permits_message(const struct codec_permission *p, slice subject);
 /* Returns a copy of the permissions in one allocation, or NULL on allocation failure. */
 struct route_permissions *route_permissions_new(const struct codec_permission *import,
                                                 const struct codec_permission *export);

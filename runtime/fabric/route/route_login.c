@@ -46,7 +46,7 @@ static bool by_certificate(const struct peer_login *asked)
 
 /* Returns whether an authenticated route also satisfies the current login. The caller holds the fabric's
  * lock. */
-static bool is_welcome(const struct fabric *f, const struct route *r)
+static bool satisfies_login(const struct fabric *f, const struct route *r)
 {
     const struct peer_login *asked = &f->login->asked;
     const struct route_credentials *said = r->said;
@@ -60,7 +60,7 @@ bool route_may_stay(struct route *r)
 {
     struct fabric *f = r->link.owner;
     pthread_mutex_lock(&f->lock);
-    bool ok = r->link.dial != NULL || is_welcome(f, r);
+    bool ok = r->link.dial != NULL || satisfies_login(f, r);
     pthread_mutex_unlock(&f->lock);
     return ok;
 }
@@ -109,7 +109,7 @@ bool fabric_set_login(struct fabric *f, const struct peer_login *asked)
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct route *r = set->routes[i];
-        if (r->link.dial == NULL && !is_welcome(f, r))
+        if (r->link.dial == NULL && !satisfies_login(f, r))
             link_replace(&r->link, &f->options.params.loops->loops[0].touched, "Authorization Violation");
     }
     pthread_mutex_unlock(&f->lock);

@@ -40,7 +40,7 @@ static struct sub *make_sub(struct route *r, slice subject, slice queue, slice k
 }
 
 /* Puts a subscription into the sublist, or holds it. Frees it and returns false when neither is possible. */
-static bool place(struct route *r, struct route_account *a, struct sub *sub)
+static bool insert_or_hold_sub(struct route *r, struct route_account *a, struct sub *sub)
 {
     bool placed = a->account != NULL ? sublist_insert(a->account->sublist, reader_of(r), sub) >= 0
                                      : held_add(&r->link, &r->held, &a->held, a->name, sub);
@@ -76,7 +76,7 @@ static bool add_sub(struct route *r, struct route_account *a, struct sub *sub, s
 {
     if (sub == NULL)
         return false;
-    if (!place(r, a, sub))
+    if (!insert_or_hold_sub(r, a, sub))
         return a->account == NULL; /* held_add records what it could not hold. */
     if (known != NULL)
         remove_sub(r, a, known);
@@ -197,7 +197,7 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
         link_log(l, LOG_DBG, "interest in an invalid subject was ignored");
         return;
     }
-    if (gained && !route_may(route_permissions_of(fabric_of(r))->export, in.subject)) {
+    if (gained && !route_permits_subject(route_permissions_of(fabric_of(r))->export, in.subject)) {
         link_log(l, LOG_DBG, "interest in \"%.*s\" was ignored: it is not exported", LOG_SLICE(in.subject));
         return;
     }
@@ -240,7 +240,7 @@ void route_drop_unexported(struct route *r)
         struct route_account *a = r->accounts.items[i].value;
         size_t at = 0;
         for (struct sub *sub; (sub = sid_map_next(&a->subs, &at)) != NULL;) {
-            if (route_may(export, sub_subject(sub)))
+            if (route_permits_subject(export, sub_subject(sub)))
                 continue;
             remove_sub(r, a, sub);
             at--; /* Another subscription may have moved into the freed slot. */

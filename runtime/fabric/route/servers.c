@@ -70,14 +70,14 @@ static void add_server(struct fabric *f, struct known_server *s)
     dial_begin(&s->dial);
 }
 
-static bool same_place(const struct fabric_url *a, const struct fabric_url *b)
+static bool same_host_and_port(const struct fabric_url *a, const struct fabric_url *b)
 {
     return a->port == b->port && slice_eq(a->host, b->host);
 }
 
 static bool same_url(const struct fabric_url *a, const struct fabric_url *b)
 {
-    return same_place(a, b) && slice_eq(a->user, b->user) && slice_eq(a->password, b->password);
+    return same_host_and_port(a, b) && slice_eq(a->user, b->user) && slice_eq(a->password, b->password);
 }
 
 /* ---- configured servers ---- */
@@ -137,7 +137,7 @@ void servers_start(struct fabric *f)
 
 /* Stops the dials whose configured URL is not in `urls` or whose account is no longer pinned, and closes
  * their routes. */
-static void remove_others(struct fabric *f, const struct fabric_url *urls, size_t count)
+static void remove_unconfigured(struct fabric *f, const struct fabric_url *urls, size_t count)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
     for (struct known_server *s = f->servers; s != NULL; s = s->next) {
@@ -158,7 +158,7 @@ static void remove_others(struct fabric *f, const struct fabric_url *urls, size_
 
 void servers_set(struct fabric *f, const struct fabric_url *urls, size_t count)
 {
-    remove_others(f, urls, count);
+    remove_unconfigured(f, urls, count);
     for (size_t i = 0; i < count; i++)
         add_configured(f, &urls[i]);
 }
@@ -187,7 +187,7 @@ static bool dials_already(const struct fabric *f, const struct known_server *new
 {
     struct known_server *s = f->servers;
     while (s != NULL &&
-           (s->dial.over || !same_place(&s->url, &new->url) || !slice_eq(s->account, new->account)))
+           (s->dial.over || !same_host_and_port(&s->url, &new->url) || !slice_eq(s->account, new->account)))
         s = s->next;
     if (s != NULL && s->dial.tries > 0)
         s->dial.tries = s->dial.attempts + new->dial.tries;

@@ -121,7 +121,7 @@ struct js_call *call_new(struct js_api *api, const struct route *route, const st
 
 /* Counts a dropped request. At most once a second, logs a warning and publishes an advisory in the system
  * account. */
-static void lose(struct js_api *api, int64_t now)
+static void count_dropped_request(struct js_api *api, int64_t now)
 {
     char line[96];
     api->lost++;
@@ -141,7 +141,7 @@ void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t 
         return;
     struct js_call *call = has_room(api, r->account, route) ? call_new(api, route, r, now) : NULL;
     if (call == NULL)
-        lose(api, now);
+        count_dropped_request(api, now);
     else if (call_is_ours(call, route->asked))
         route->start(call);
 }
@@ -250,7 +250,7 @@ struct meta_account *call_account(const struct js_call *call)
     return meta_account(call->api->options.meta, call->r.account);
 }
 
-bool call_level(struct js_call *call)
+bool call_check_api_level(struct js_call *call)
 {
     if (!js_api_level_too_high(call->r.hdr))
         return true;
@@ -271,7 +271,7 @@ struct meta_account *call_need_account(struct js_call *call)
 
 struct meta_account *call_admit(struct js_call *call)
 {
-    return call_level(call) ? call_need_account(call) : NULL;
+    return call_check_api_level(call) ? call_need_account(call) : NULL;
 }
 
 struct meta_stream *call_stream(const struct js_call *call)
@@ -490,7 +490,7 @@ void call_reply(struct js_call *call, struct codec_out *out)
 
 /* Returns a description of the limit that causes this error, or NULL if the error is not one that an operator
  * must resolve. */
-static const char *limit_behind(enum js_error error)
+static const char *limit_description(enum js_error error)
 {
     switch (error) {
     case JS_ERR_MAXIMUM_CONSUMERS_LIMIT:
@@ -512,7 +512,7 @@ static const char *limit_behind(enum js_error error)
 
 void call_refuse(struct js_call *call)
 {
-    const char *limit = limit_behind(call->failure.error);
+    const char *limit = limit_description(call->failure.error);
     struct meta_account *account = limit != NULL ? call_account(call) : NULL;
     if (account != NULL) {
         account->limit_refusals++;

@@ -101,10 +101,10 @@ struct js_call *call_new(struct js_api *, const struct route *, const struct js_
 bool call_is_ours(struct js_call *, enum js_request_scope);
 
 /* Returns true if this server has the API level that the client requires. Otherwise it ends the call. */
-bool call_level(struct js_call *);
+bool call_check_api_level(struct js_call *);
 /* Returns the requester's account. If that has no JetStream, it ends the call and returns NULL. */
 struct meta_account *call_need_account(struct js_call *);
-/* Calls call_level and then call_need_account. Returns NULL if the call has ended. */
+/* Calls call_check_api_level and then call_need_account. Returns NULL if the call has ended. */
 struct meta_account *call_admit(struct js_call *);
 
 /* Returns the requester's account, or NULL if it has no JetStream. */

@@ -29,7 +29,7 @@ static const struct codec_json_table step_down_table =
     CODEC_JSON_TABLE("server.JSApiLeaderStepdownRequest", struct step_down_body, step_down_rows);
 
 /* Checks that this server is clustered and admits the call. Returns false if it has ended the call. */
-static bool begin(struct js_call *call)
+static bool admit_clustered(struct js_call *call)
 {
     if (!call->api->options.clustered) {
         call_fail(call, JS_ERR_CLUSTER_REQUIRED);
@@ -40,7 +40,7 @@ static bool begin(struct js_call *call)
 
 static void replace(struct js_call *call, bool wait)
 {
-    if (!begin(call))
+    if (!admit_clustered(call))
         return;
     if (js_body_is_empty(call->r.data)) {
         call_fail(call, JS_ERR_BAD_REQUEST);
@@ -74,19 +74,19 @@ void start_evacuate_peer(struct js_call *call)
 
 void start_cancel_move(struct js_call *call)
 {
-    if (begin(call))
+    if (admit_clustered(call))
         call_run_one(call, JS_CANCEL_MOVE);
 }
 
 void start_begin_again(struct js_call *call)
 {
-    if (begin(call))
+    if (admit_clustered(call))
         call_run_one(call, JS_BEGIN_AGAIN);
 }
 
 void start_step_down(struct js_call *call)
 {
-    if (!begin(call))
+    if (!admit_clustered(call))
         return;
     /* The meta leader answers for an unknown consumer, and may have no replica of the stream to run a task.
      */

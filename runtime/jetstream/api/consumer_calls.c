@@ -138,7 +138,8 @@ static void keep_start(struct consumer_config *c, const struct consumer_config *
 
 /* Sets call->consumer to the configured name, or to a new random name if the client gave none. Returns false
  * on allocation failure. */
-static bool settle_name(struct js_call *call, const struct meta_stream *s, const struct consumer_config *c)
+static bool choose_consumer_name(struct js_call *call, const struct meta_stream *s,
+                                 const struct consumer_config *c)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
     char id[JS_ID_LEN];
@@ -186,15 +187,15 @@ static bool uses_streams_subject(const struct consumer_config *c, const struct s
     return to.len > 0 && slice_eq(to, consumer_settings_of(c).dead_letter);
 }
 
-static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, const struct create_body *b,
-                                struct meta_consumer **c)
+static enum meta_verdict put_consumer_in_catalog(struct js_call *call, struct meta_stream *s,
+                                                 const struct create_body *b, struct meta_consumer **c)
 {
     char name[JS_NAME_MAX + 1 + NAME8];
     struct consumer_config config = b->config;
     adapt_sourcing(call, s, &config, name);
     if ((!uses_streams_subject(&config, &s->config) &&
          !js_screen_allows_create(call->r.client, call->r.account, &config, &call->failure)) ||
-        !check_identity(call, s, &config) || !settle_name(call, s, &config))
+        !check_identity(call, s, &config) || !choose_consumer_name(call, s, &config))
         return META_REFUSED;
     *c = meta_consumer(s, call->consumer);
     if (*c != NULL)
@@ -266,7 +267,7 @@ void start_consumer_create(struct js_call *call)
     struct meta_stream *s = call_need_stream(call);
     if (s == NULL)
         return;
-    call->verdict = decide(call, s, b, &c);
+    call->verdict = put_consumer_in_catalog(call, s, b, &c);
     if (call->verdict == META_REFUSED) {
         call_refuse(call);
     } else if (call->verdict == META_SAME && !call->api->options.clustered) {
@@ -417,7 +418,7 @@ static bool has_group(const struct consumer_config *c, slice group)
 
 void start_consumer_unpin(struct js_call *call)
 {
-    const struct unpin_body *b = call_level(call) ? js_body_read(call, &unpin_table, false) : NULL;
+    const struct unpin_body *b = call_check_api_level(call) ? js_body_read(call, &unpin_table, false) : NULL;
     if (b == NULL)
         return;
     if (b->group.len == 0) {

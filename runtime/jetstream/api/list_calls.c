@@ -41,7 +41,8 @@ static bool read_page(struct js_call *call, const struct codec_json_table *table
 }
 
 /* Counts a matching item in the total, and adds it to the page if it lies within the offset and the limit. */
-static void count_in(struct js_call *call, struct page *p, const struct named *item, size_t limit)
+static void count_and_add_to_page(struct js_call *call, struct page *p, const struct named *item,
+                                  size_t limit)
 {
     uint64_t offset = p->body->offset > 0 ? (uint64_t)p->body->offset : 0;
     if (call->total++ >= offset && p->count < limit)
@@ -63,7 +64,7 @@ static void find_streams(struct js_call *call, struct page *p, const struct meta
     for (size_t i = 0; i < a->streams.count; i++) {
         const struct meta_stream *s = a->streams.items[i].value;
         if (!s->hidden && has_subject(&s->config, p->body->subject))
-            count_in(call, p, &a->streams.items[i], limit);
+            count_and_add_to_page(call, p, &a->streams.items[i], limit);
     }
 }
 
@@ -72,7 +73,7 @@ static void find_consumers(struct js_call *call, struct page *p, const struct me
     for (size_t i = 0; s != NULL && i < s->consumers.count; i++) {
         const struct meta_consumer *c = s->consumers.items[i].value;
         if (!c->config.direct)
-            count_in(call, p, &s->consumers.items[i], limit);
+            count_and_add_to_page(call, p, &s->consumers.items[i], limit);
     }
 }
 
@@ -187,7 +188,8 @@ void start_stream_names(struct js_call *call)
 
 /* Admits the call, parses the paging request and finds the stream, which may be offline. An unknown stream is
  * an error, except with `unless`, which leaves `*s` NULL. Returns false if it has ended the call. */
-static bool consumers_of(struct js_call *call, struct page *p, bool unless, const struct meta_stream **s)
+static bool begin_consumer_page(struct js_call *call, struct page *p, bool unless,
+                                const struct meta_stream **s)
 {
     if (call_admit(call) == NULL || !read_page(call, &consumers_table, p))
         return false;
@@ -202,7 +204,7 @@ void start_consumer_names(struct js_call *call)
 {
     struct page p;
     const struct meta_stream *s;
-    if (!consumers_of(call, &p, false, &s))
+    if (!begin_consumer_page(call, &p, false, &s))
         return;
     find_consumers(call, &p, s, NAMES_LIMIT);
     answer_names(call, &p, "consumers", false);
@@ -255,7 +257,7 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
 
 /* Lists the streams or consumers that have given no info under "missing". If some are offline, call->tail
  * already begins with that array, and its names follow these. */
-static void add_silent(struct js_call *call)
+static void add_missing_names(struct js_call *call)
 {
     struct codec_out tail = js_out();
     struct codec_json_writer w = codec_json_writer_on(&tail);
@@ -281,7 +283,7 @@ static void answer_list(struct js_call *call, const char *list)
 {
     struct codec_out out;
     if (call->silent != NULL && codec_out_ok(&call->tail))
-        add_silent(call);
+        add_missing_names(call);
     bool whole = call->failure.error == JS_OK && codec_out_ok(&call->tail);
     for (size_t i = 0; i < call->task_count; i++)
         whole &= codec_out_ok(&call->texts[i]);
@@ -340,7 +342,7 @@ void start_consumer_list(struct js_call *call)
     struct page p;
     const struct meta_stream *s;
     /* In a cluster, an unknown stream has an empty list. */
-    if (!consumers_of(call, &p, call->api->options.clustered, &s))
+    if (!begin_consumer_page(call, &p, call->api->options.clustered, &s))
         return;
     find_consumers(call, &p, s, LIST_LIMIT);
     run_info_tasks(call, &p, JS_CONSUMER_INFO);

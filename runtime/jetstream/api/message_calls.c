@@ -37,7 +37,7 @@ static const struct codec_json_table get_table =
 
 /* Returns whether the request selects one message: by sequence, by time, or as the last of a subject.
  * `next_by_subj` may stand alone or accompany a sequence or a time. */
-static bool makes_sense(const struct get_body *b)
+static bool is_valid_get(const struct get_body *b)
 {
     bool last = b->last_by_subj.len > 0, next = b->next_by_subj.len > 0;
     int ways = (b->seq > 0) + last + b->has_start_time;
@@ -45,7 +45,7 @@ static bool makes_sense(const struct get_body *b)
 }
 
 /* Admits the call and parses its required body. Returns NULL if it has ended the call. */
-static const void *read_needed(struct js_call *call, const struct codec_json_table *table)
+static const void *read_required_body(struct js_call *call, const struct codec_json_table *table)
 {
     if (call_admit(call) == NULL)
         return NULL;
@@ -57,10 +57,10 @@ static const void *read_needed(struct js_call *call, const struct codec_json_tab
 
 void start_msg_get(struct js_call *call)
 {
-    const struct get_body *b = read_needed(call, &get_table);
+    const struct get_body *b = read_required_body(call, &get_table);
     if (b == NULL)
         return;
-    if (!makes_sense(b)) {
+    if (!is_valid_get(b)) {
         call_fail(call, JS_ERR_BAD_REQUEST);
         return;
     }
@@ -140,7 +140,7 @@ static const struct codec_json_table delete_table =
 
 void start_msg_delete(struct js_call *call)
 {
-    const struct delete_body *b = read_needed(call, &delete_table);
+    const struct delete_body *b = read_required_body(call, &delete_table);
     const struct meta_stream *s = b == NULL ? NULL : call_need_stream(call);
     if (s == NULL)
         return;

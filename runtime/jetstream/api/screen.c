@@ -132,8 +132,8 @@ static slice checked_before(const struct origin *from, const struct message *m)
 
 /* Publishes the request with this server's headers first, where they hide any of the same names. Returns the
  * number of receivers. On allocation failure it publishes nothing. */
-static uint32_t pass_on(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
-                        slice checked, bool needs_midge)
+static uint32_t publish_screened(struct delivery *d, struct origin *from, struct account *a,
+                                 const struct message *m, slice checked, bool needs_midge)
 {
     const uint8_t *lf = m->hdr.len == 0 ? NULL : memchr(m->hdr.ptr, '\n', m->hdr.len);
     slice others = lf == NULL ? SLICE_EMPTY : slice_from(m->hdr, (size_t)(lf - m->hdr.ptr) + 1);
@@ -186,7 +186,7 @@ static bool screen_settings(struct delivery *d, struct origin *from, struct acco
                    publisher_may_use(p, a, &s);
     bool screened = c != NULL || contains(m->hdr, CLIENT_INFO_CHECKED);
     if (screened)
-        *takers = pass_on(d, from, a, m, allowed ? s.dead_letter : REFUSED, c != NULL);
+        *takers = publish_screened(d, from, a, m, allowed ? s.dead_letter : REFUSED, c != NULL);
     return screened;
 }
 
@@ -334,7 +334,7 @@ static uint32_t screen_restore(struct delivery *d, struct origin *from, struct a
     codec_out_put(&list, before.len > 0 ? SLICE_LIT(",") : SLICE_LIT("]"));
     codec_out_put(&list, slice_from(before, 1));
     bool known = written && codec_out_ok(&list) && (before.len == 0 || before.ptr[0] == '[');
-    return pass_on(d, from, a, m, known ? codec_out_slice(&list) : REFUSED, false);
+    return publish_screened(d, from, a, m, known ? codec_out_slice(&list) : REFUSED, false);
 }
 
 bool js_needs_screen(slice subject)

@@ -78,8 +78,8 @@ static bool keep_pinned(struct js_call *call, struct stream_config *next)
     return ok || js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-static enum meta_verdict decide(struct js_call *call, struct meta_account *a, struct stream_document *d,
-                                struct meta_stream **s)
+static enum meta_verdict create_in_catalog(struct js_call *call, struct meta_account *a,
+                                           struct stream_document *d, struct meta_stream **s)
 {
     if (!slice_eq(call->stream, d->config.name))
         js_fail(&call->failure, JS_ERR_STREAM_MISMATCH);
@@ -97,7 +97,7 @@ void start_stream_create(struct js_call *call)
     struct meta_stream *s;
     if (d == NULL)
         return;
-    call->verdict = decide(call, a, d, &s);
+    call->verdict = create_in_catalog(call, a, d, &s);
     if (call->verdict == META_REFUSED) {
         call_refuse(call);
     } else if (call->verdict == META_SAME && !call->api->options.clustered) {
@@ -298,7 +298,7 @@ static const struct codec_json_table purge_table =
     CODEC_JSON_TABLE("server.JSApiStreamPurgeRequest", struct purge_body, purge_rows);
 
 /* Narrows a filter that matches entries of MQTT's queues to the messages of topics that it matches. */
-static slice spare_entries(slice filter)
+static slice exclude_queue_entries(slice filter)
 {
     const slice all = SLICE_LIT(QUEUES_TOPICS ">"), flat = SLICE_LIT(QUEUES_TOPICS "*");
     if (filter.len == 0 || codec_subject_subset(all, filter))
@@ -340,7 +340,7 @@ void start_stream_purge(struct js_call *call)
     }
     task->purge = (struct js_purge_request){b->filter, b->seq, b->keep};
     if (stream_has_queues(&s->config))
-        task->purge.filter = spare_entries(b->filter);
+        task->purge.filter = exclude_queue_entries(b->filter);
     call_run(call);
 }
 

@@ -20,23 +20,23 @@ static const struct codec_json_table evacuate_table =
     CODEC_JSON_TABLE("server.JSApiMetaServerEvacuateRequest", struct server_body, server_rows);
 
 /* Returns whether to handle the request. A server without a cluster drops it without a reply. */
-static bool begin(struct js_call *call)
+static bool admit_if_clustered(struct js_call *call)
 {
     if (call->api->options.clustered)
-        return call_level(call);
+        return call_check_api_level(call);
     call_drop(call);
     return false;
 }
 
 void start_meta_step_down(struct js_call *call)
 {
-    if (begin(call))
+    if (admit_if_clustered(call))
         call_step_down(call);
 }
 
-static void leave(struct js_call *call, bool wait)
+static void start_server_departure(struct js_call *call, bool wait)
 {
-    if (!begin(call))
+    if (!admit_if_clustered(call))
         return;
     if (js_body_is_empty(call->r.data)) {
         call_fail(call, JS_ERR_BAD_REQUEST);
@@ -61,12 +61,12 @@ static void leave(struct js_call *call, bool wait)
 
 void start_server_remove(struct js_call *call)
 {
-    leave(call, false);
+    start_server_departure(call, false);
 }
 
 void start_server_evacuate(struct js_call *call)
 {
-    leave(call, true);
+    start_server_departure(call, true);
 }
 
 /* ---- a stream of another account ---- */
@@ -88,12 +88,12 @@ static const struct codec_json_table move_table =
 
 /* Reads the account from a subject such as $JS.API.ACCOUNT.STREAM.MOVE.<account>.<stream>. Only the system
  * account may name another account. Returns false if it has ended the call. */
-static bool begin_for(struct js_call *call, const char *before, slice *account)
+static bool admit_for_account(struct js_call *call, const char *before, slice *account)
 {
     slice rest = slice_from(call->r.subject, JS_API_PREFIX.len + strlen(before));
     *account = slice_first(rest, rest.len - call->stream.len - 1);
     if (slice_eq(call->r.account, *account) || slice_eq(call->r.account, call->api->options.system_account))
-        return begin(call);
+        return admit_if_clustered(call);
     call_drop(call);
     return false;
 }
@@ -114,7 +114,7 @@ static struct js_task *task_for(struct js_call *call, enum js_task_kind kind, sl
 void start_account_move(struct js_call *call)
 {
     slice account;
-    if (!begin_for(call, "ACCOUNT.STREAM.MOVE.", &account))
+    if (!admit_for_account(call, "ACCOUNT.STREAM.MOVE.", &account))
         return;
     const struct move_body *b = js_body_read(call, &move_table, true);
     struct js_task *task = b == NULL ? NULL : task_for(call, JS_MOVE, account);
@@ -127,7 +127,7 @@ void start_account_move(struct js_call *call)
 void start_account_cancel_move(struct js_call *call)
 {
     slice account;
-    if (begin_for(call, "ACCOUNT.STREAM.CANCEL_MOVE.", &account) &&
+    if (admit_for_account(call, "ACCOUNT.STREAM.CANCEL_MOVE.", &account) &&
         task_for(call, JS_CANCEL_MOVE, account) != NULL)
         call_run(call);
 }

@@ -206,7 +206,7 @@ static struct consumer_assignment *read_consumer(slice json, struct js_failure *
     return a;
 }
 
-static bool fail_to_unpack(struct js_failure *why, enum s2_rc rc)
+static bool fail_to_decompress(struct js_failure *why, enum s2_rc rc)
 {
     return rc == S2_NO_MEMORY ? js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES)
                               : js_fail_text(why, JS_ERR_INVALID_JSON, "%s", s2_rc_text(rc));
@@ -220,7 +220,7 @@ struct consumer_assignment *consumer_assignment_read(enum meta_op op, slice body
         return read_consumer(body, why);
     enum s2_rc rc = s2_stream_decode(body, META_ENTRY_MAX, &json, &len);
     if (rc != S2_OK) {
-        fail_to_unpack(why, rc);
+        fail_to_decompress(why, rc);
         return NULL;
     }
     struct consumer_assignment *a = read_consumer(slice_make(json, len), why);
@@ -439,8 +439,8 @@ bool meta_snapshot_end(struct meta_snapshot *s, uint8_t **block, size_t *len)
 }
 
 /* Calls `take` for each element of the array `json`. A null counts as an empty array. */
-static bool each(slice json, bool (*take)(void *ctx, slice element, struct js_failure *), void *ctx,
-                 struct js_failure *why)
+static bool for_each_element(slice json, bool (*take)(void *ctx, slice element, struct js_failure *),
+                             void *ctx, struct js_failure *why)
 {
     struct codec_json p;
     struct codec_json_token token;
@@ -469,7 +469,7 @@ struct reading {
 
 /* Gives the consumer's assignment its own copy of the stream's name, because the stream's assignment may be
  * freed first. */
-static bool name_stream(struct consumer_assignment *a, slice stream, struct js_failure *why)
+static bool copy_stream_name(struct consumer_assignment *a, slice stream, struct js_failure *why)
 {
     struct consumer_assignment own;
     a->stream_name = stream;
@@ -486,7 +486,7 @@ static bool take_consumer(void *ctx, slice json, struct js_failure *why)
     struct consumer_assignment *a = consumer_assignment_read(META_ASSIGN_CONSUMER, json, why);
     if (a == NULL)
         return false;
-    if (a->stream_name.len == 0 && !name_stream(a, slice_make(r->stream, r->stream_len), why)) {
+    if (a->stream_name.len == 0 && !copy_stream_name(a, slice_make(r->stream, r->stream_len), why)) {
         consumer_assignment_free(a);
         return false;
     }
@@ -495,7 +495,7 @@ static bool take_consumer(void *ctx, slice json, struct js_failure *why)
 
 /* Copies the assignment into new memory without the JSON of its consumers, which may be long. The caller
  * frees the old memory. */
-static bool slim(struct stream_assignment *a, struct js_failure *why)
+static bool drop_consumers_json(struct stream_assignment *a, struct js_failure *why)
 {
     struct stream_assignment own;
     a->consumers = SLICE_EMPTY;
@@ -513,13 +513,14 @@ static bool take_stream(void *ctx, slice json, struct js_failure *why)
         return false;
     void *memory = a->memory;
     slice consumers = a->consumers, name = a->config.name;
-    if (!slim(a, why)) {
+    if (!drop_consumers_json(a, why)) {
         stream_assignment_free(a);
         return false;
     }
     memcpy(r->stream, name.ptr, name.len);
     r->stream_len = name.len;
-    bool ok = r->to->stream(r->to->ctx, a) && (consumers.len == 0 || each(consumers, take_consumer, r, why));
+    bool ok = r->to->stream(r->to->ctx, a) &&
+              (consumers.len == 0 || for_each_element(consumers, take_consumer, r, why));
     free(memory);
     return ok;
 }
@@ -538,7 +539,8 @@ bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *to, stru
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     if (rc == S2_OK)
         rc = s2_block_decode(block, json, len);
-    bool ok = rc == S2_OK ? each(slice_make(json, len), take_stream, &r, why) : fail_to_unpack(why, rc);
+    bool ok = rc == S2_OK ? for_each_element(slice_make(json, len), take_stream, &r, why)
+                          : fail_to_decompress(why, rc);
     free(json);
     return ok;
 }

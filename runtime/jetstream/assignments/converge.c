@@ -46,7 +46,7 @@ static bool same(const struct peer_set *a, const struct peer_set *b)
 }
 
 /* Sets the step. Always returns true, so that callers can return it to say that a step was chosen. */
-static bool take(struct plan *w, enum converge_act act, const char *type, const char *text)
+static bool set_step(struct plan *w, enum converge_act act, const char *type, const char *text)
 {
     w->step->act = act;
     w->step->type = type;
@@ -54,17 +54,17 @@ static bool take(struct plan *w, enum converge_act act, const char *type, const 
     return true;
 }
 
-static bool take_peer(struct plan *w, enum converge_act act, slice peer, const char *text)
+static bool set_peer_step(struct plan *w, enum converge_act act, slice peer, const char *text)
 {
     w->step->peer = peer;
-    return take(w, act, "membership", text);
+    return set_step(w, act, "membership", text);
 }
 
 /* ---- ranking servers ---- */
 
 /* Ranks the leader first, then current members, then those whose server is online, then the other members.
  * Among equals the lag decides. */
-static uint64_t worth(const struct converge_input *s, slice id, bool leader_first)
+static uint64_t rank_of(const struct converge_input *s, slice id, bool leader_first)
 {
     const struct converge_peer *p = find(s->view, id);
     uint64_t behind = p == NULL ? 0 : p->lag < UINT32_MAX ? p->lag : UINT32_MAX;
@@ -82,7 +82,7 @@ static struct peer_set best(const struct converge_input *s, struct peer_set from
     while (out.count < count && from.count > 0) {
         slice top = from.ids[0];
         for (size_t i = 1; i < from.count; i++) {
-            if (worth(s, from.ids[i], true) > worth(s, top, true))
+            if (rank_of(s, from.ids[i], true) > rank_of(s, top, true))
                 top = from.ids[i];
         }
         peer_set_add(&out, top);
@@ -93,11 +93,11 @@ static struct peer_set best(const struct converge_input *s, struct peer_set from
 
 /* Returns the lowest-ranked server, which is removed first. The leader comes last, so that leadership changes
  * at most once. */
-static slice least(const struct converge_input *s, const struct peer_set *from)
+static slice lowest_ranked(const struct converge_input *s, const struct peer_set *from)
 {
     slice low = from->count == 0 ? SLICE_EMPTY : from->ids[0];
     for (size_t i = 1; i < from->count; i++) {
-        if (worth(s, from->ids[i], true) <= worth(s, low, true))
+        if (rank_of(s, from->ids[i], true) <= rank_of(s, low, true))
             low = from->ids[i];
     }
     return low;
@@ -116,7 +116,7 @@ static bool has_data(const struct plan *w, const struct converge_peer *p)
 
 /* Returns the assigned members that have the data. Every member of a consumer's group counts, because it
  * received the state before it was added. */
-static struct peer_set informed(const struct plan *w)
+static struct peer_set members_with_data(const struct plan *w)
 {
     struct peer_set out = {0};
     for (size_t i = 0; i < w->members.count; i++) {
@@ -132,25 +132,25 @@ static struct peer_set informed(const struct plan *w)
 static void report(struct plan *w, const struct peer_set *peers)
 {
     w->step->peers = *peers;
-    w->step->members = informed(w);
+    w->step->members = members_with_data(w);
 }
 
 /* The meta leader records a new leader's term before it takes that leader's reports. The term of an earlier
  * group would make it ignore the assigned one. */
-static bool introduce(struct plan *w)
+static bool plan_term_report(struct plan *w)
 {
     const struct asset_group *g = w->s->group;
     if (!slice_eq_str(g->name, w->s->view->group))
-        return take(w, CONVERGE_WAIT, "meta", "waiting for the assigned group to start");
+        return set_step(w, CONVERGE_WAIT, "meta", "waiting for the assigned group to start");
     if (!g->has_desired || g->desired.id.len == 0)
-        return take(w, CONVERGE_REPORT, "meta", "requesting desired state from meta leader");
+        return set_step(w, CONVERGE_REPORT, "meta", "requesting desired state from meta leader");
     return g->desired.term != w->s->view->term &&
-           take(w, CONVERGE_REPORT, "meta", "recording leadership term with meta leader");
+           set_step(w, CONVERGE_REPORT, "meta", "recording leadership term with meta leader");
 }
 
 /* Returns whether `leaving` may be removed: a quorum of the target servers has the data. With `patient`, a
  * live `leaving` also waits for every live target server. */
-static bool is_safe(const struct plan *w, slice leaving)
+static bool targets_have_data(const struct plan *w, slice leaving)
 {
     size_t ready = 0;
     bool behind = false;
@@ -179,7 +179,8 @@ static bool can_commit_without(const struct plan *w, slice leaving)
 static bool is_needed(const struct plan *w, slice id)
 {
     return !slice_eq(id, w->s->self) && peer_set_has(w->s->meta, id) && find(w->s->view, id)->live &&
-           (without(&w->desired, &w->members).count > 0 || !is_safe(w, id) || !can_commit_without(w, id));
+           (without(&w->desired, &w->members).count > 0 || !targets_have_data(w, id) ||
+            !can_commit_without(w, id));
 }
 
 /* Returns the best other target server that has the data and can take over leadership, or an empty slice. */
@@ -197,7 +198,7 @@ static slice successor(const struct plan *w)
 
 /* Chooses a step that removes a member that has left the assignment or the cluster. An unresponsive member is
  * removed without waiting. Returns whether it chose a step. */
-static bool expel(struct plan *w)
+static bool plan_eviction(struct plan *w)
 {
     struct peer_set gone = {0};
     for (size_t i = 0; i < w->members.count; i++) {
@@ -209,19 +210,19 @@ static bool expel(struct plan *w)
         else
             peer_set_add(&gone, id);
     }
-    slice id = least(w->s, &gone);
+    slice id = lowest_ranked(w->s, &gone);
     if (id.len == 0)
         return false;
     if (!slice_eq(id, w->s->self))
-        return take_peer(w, CONVERGE_REMOVE, id, "removing evicted peer");
+        return set_peer_step(w, CONVERGE_REMOVE, id, "removing evicted peer");
     slice next = successor(w);
     /* Without a successor this server stays the leader and adds the new members. */
     w->lingers |= next.len == 0;
-    return next.len > 0 && take_peer(w, CONVERGE_STEP_DOWN, next, "stepping down, evicted from group");
+    return next.len > 0 && set_peer_step(w, CONVERGE_STEP_DOWN, next, "stepping down, evicted from group");
 }
 
 /* Returns whether the live members would still be a quorum after an unresponsive member is added. */
-static bool can_carry(const struct plan *w)
+static bool has_quorum_with_one_more(const struct plan *w)
 {
     size_t live = 0;
     for (size_t i = 0; i < w->members.count; i++)
@@ -229,7 +230,7 @@ static bool can_carry(const struct plan *w)
     return live >= (w->members.count + 1) / 2 + 1;
 }
 
-static bool let_in(struct plan *w)
+static bool plan_member_addition(struct plan *w)
 {
     struct peer_set new = without(&w->assigned, &w->members);
     slice first = SLICE_EMPTY;
@@ -240,33 +241,33 @@ static bool let_in(struct plan *w)
         if (!peer_set_has(&w->desired, id) && !(w->s->hosts != NULL && peer_set_has(w->s->hosts, id)))
             continue;
         if (p != NULL && p->live && p->caught_up)
-            return take_peer(w, CONVERGE_ADD, id, "adding peer");
+            return set_peer_step(w, CONVERGE_ADD, id, "adding peer");
         /* A server that is up gets time to answer. Added before it has started, it could not tell that it
          * never voted, and would not count until every member has answered it. */
-        bool starting = peer_set_has(w->s->online, id) && !w->s->waited && can_carry(w);
+        bool starting = peer_set_has(w->s->online, id) && !w->s->waited && has_quorum_with_one_more(w);
         learns = learns || (p != NULL && p->live) || starting;
         first = first.len == 0 ? id : first;
     }
     if (first.len == 0)
         return false;
     if (learns)
-        return take(w, CONVERGE_WAIT, "catchup", "waiting for peer to catch up before adding it");
-    if (can_carry(w))
-        return take_peer(w, CONVERGE_ADD, first, "adding peer");
-    return take(w, CONVERGE_WAIT, "quorum", "waiting for quorum to add peer");
+        return set_step(w, CONVERGE_WAIT, "catchup", "waiting for peer to catch up before adding it");
+    if (has_quorum_with_one_more(w))
+        return set_peer_step(w, CONVERGE_ADD, first, "adding peer");
+    return set_step(w, CONVERGE_WAIT, "quorum", "waiting for quorum to add peer");
 }
 
-static bool choose_fewer(struct plan *w)
+static bool plan_scale_down(struct plan *w)
 {
     if (!w->s->group->desired.scale_down)
         return false;
     w->step->scale_down = best(w->s, w->desired, w->s->replicas < 1 ? 1 : w->s->replicas);
-    return take(w, CONVERGE_REPORT, "meta", "selecting peers to scale down to");
+    return set_step(w, CONVERGE_REPORT, "meta", "selecting peers to scale down to");
 }
 
 /* Chooses the step that adds the target servers to the assignment. A consumer can only be assigned to servers
  * of its stream. */
-static bool widen(struct plan *w)
+static bool plan_wider_assignment(struct plan *w)
 {
     struct peer_set more = without(&w->desired, &w->assigned), all = w->assigned;
     if (more.count == 0)
@@ -276,48 +277,48 @@ static bool widen(struct plan *w)
             peer_set_add(&all, more.ids[i]);
     }
     if (all.count == w->assigned.count)
-        return take(w, CONVERGE_WAIT, "blocked", "waiting for stream to migrate first");
+        return set_step(w, CONVERGE_WAIT, "blocked", "waiting for stream to migrate first");
     report(w, &all);
-    return take(w, CONVERGE_REPORT, "meta", "expanding assignment with desired peers");
+    return set_step(w, CONVERGE_REPORT, "meta", "expanding assignment with desired peers");
 }
 
-static bool report_informed(struct plan *w)
+static bool plan_membership_report(struct plan *w)
 {
-    const struct peer_set known = set_of(&w->s->group->desired.members), now = informed(w);
+    const struct peer_set known = set_of(&w->s->group->desired.members), now = members_with_data(w);
     if (known.count == 0 || without(&now, &known).count == 0)
         return false;
     report(w, &w->assigned);
-    return take(w, CONVERGE_REPORT, "meta", "reporting membership to meta leader");
+    return set_step(w, CONVERGE_REPORT, "meta", "reporting membership to meta leader");
 }
 
 /* ---- removing old members ---- */
 
-static bool let_go(struct plan *w)
+static bool plan_member_removal(struct plan *w)
 {
     struct peer_set old = without(&w->members, &w->desired);
     if (old.count == 0 || !same(&w->members, &w->assigned))
         return false;
     if (w->s->straggler.len > 0) {
-        take(w, CONVERGE_BLOCKED, "blocked", "");
+        set_step(w, CONVERGE_BLOCKED, "blocked", "");
         snprintf(w->step->text, sizeof w->step->text, "waiting for consumer '%.*s' to migrate",
                  (int)w->s->straggler.len, (const char *)w->s->straggler.ptr);
         return true;
     }
     if (w->s->hosts != NULL)
         old = without(&old, w->s->hosts);
-    slice id = least(w->s, &old);
+    slice id = lowest_ranked(w->s, &old);
     if (id.len == 0)
-        return take(w, CONVERGE_WAIT, "blocked", "waiting to select a peer to remove");
-    if (!is_safe(w, id))
-        return take(w, CONVERGE_WAIT, "catchup", "waiting for desired peers to catch up");
+        return set_step(w, CONVERGE_WAIT, "blocked", "waiting to select a peer to remove");
+    if (!targets_have_data(w, id))
+        return set_step(w, CONVERGE_WAIT, "catchup", "waiting for desired peers to catch up");
     if (!can_commit_without(w, id))
-        return take(w, CONVERGE_WAIT, "quorum", "waiting for quorum to remove peer");
+        return set_step(w, CONVERGE_WAIT, "quorum", "waiting for quorum to remove peer");
     if (peer_set_has(&w->desired, w->s->self))
-        return take_peer(w, CONVERGE_REMOVE, id, "removing peer");
+        return set_peer_step(w, CONVERGE_REMOVE, id, "removing peer");
     slice next = successor(w); /* A leader that stays in the group removes the other members. */
     if (next.len == 0)
-        return take(w, CONVERGE_WAIT, "membership", "waiting for a desired peer to step down to");
-    return take_peer(w, CONVERGE_STEP_DOWN, next, "stepping down before removing ourselves");
+        return set_step(w, CONVERGE_WAIT, "membership", "waiting for a desired peer to step down to");
+    return set_peer_step(w, CONVERGE_STEP_DOWN, next, "stepping down before removing ourselves");
 }
 
 /* ---- choosing and reporting the step ---- */
@@ -338,23 +339,24 @@ void converge_next(const struct converge_input *s, struct converge_step *step)
         if (s->view->peers[i].member)
             peer_set_add(&w.members, id_of(&s->view->peers[i]));
     }
-    if (introduce(&w))
+    if (plan_term_report(&w))
         return;
     if (s->view->changing) {
-        take(&w, CONVERGE_WAIT, "membership", "waiting for membership change to commit");
+        set_step(&w, CONVERGE_WAIT, "membership", "waiting for membership change to commit");
         return;
     }
-    if (expel(&w) || let_in(&w) || choose_fewer(&w) || widen(&w) || report_informed(&w))
+    if (plan_eviction(&w) || plan_member_addition(&w) || plan_scale_down(&w) || plan_wider_assignment(&w) ||
+        plan_membership_report(&w))
         return;
     if (w.lingers) {
-        take(&w, CONVERGE_WAIT, "catchup", "waiting for desired peers to catch up");
+        set_step(&w, CONVERGE_WAIT, "catchup", "waiting for desired peers to catch up");
         return;
     }
-    if (let_go(&w))
+    if (plan_member_removal(&w))
         return;
     report(&w, &w.members);
     step->match = same(&w.members, &w.assigned);
-    take(&w, CONVERGE_REPORT, "meta", "waiting for peer set to settle");
+    set_step(&w, CONVERGE_REPORT, "meta", "waiting for peer set to settle");
 }
 
 static void write_set(struct codec_json_writer *w, const char *key, const struct peer_set *ids)

@@ -144,7 +144,7 @@ const struct codec_json_strings *group_target(const struct asset_group *g)
     return g->has_desired && !g->desired.scale_down ? &g->desired.peers : &g->peers;
 }
 
-static bool lists(const struct codec_json_strings *ids, slice id)
+static bool list_has_id(const struct codec_json_strings *ids, slice id)
 {
     const struct asset_group g = {.peers = *ids};
     return asset_group_has(&g, id);
@@ -159,19 +159,19 @@ bool group_founder(const struct asset_group *g, slice id)
 {
     const struct codec_json_strings *members =
         g->has_desired && g->desired.members.count > 0 ? &g->desired.members : &g->peers;
-    return group_has_log(g) && members->count == 1 && lists(members, id);
+    return group_has_log(g) && members->count == 1 && list_has_id(members, id);
 }
 
 bool group_lingers(const struct asset_group *g, slice id)
 {
-    return g->has_desired && lists(&g->desired.removed, id) && !lists(&g->peers, id);
+    return g->has_desired && list_has_id(&g->desired.removed, id) && !list_has_id(&g->peers, id);
 }
 
 bool group_learner(const struct asset_group *g, slice id, bool recovered)
 {
     if (!g->has_desired || g->desired.members.count == 0)
         return g->scale_up && !recovered && !slice_eq(id, g->preferred);
-    return !lists(&g->desired.members, id);
+    return !list_has_id(&g->desired.members, id);
 }
 
 bool group_touches(const struct asset_group *g, slice id)

@@ -28,7 +28,7 @@ static const struct codec_json_table delete_table = {"server.consumerAssignmentD
                                                      sizeof(struct notice)};
 
 /* A request with a state is a byte 1, followed by the compressed JSON. */
-static void pack(struct codec_out *out, slice json)
+static void put_compressed_request(struct codec_out *out, slice json)
 {
     struct s2_table *t = malloc(sizeof(*t));
     uint8_t *packed = malloc(s2_stream_bound(S2_FAST, json.len));
@@ -60,7 +60,7 @@ size_t meta_consumer_request_write(struct codec_out *out, const struct asset_str
     if (!codec_out_ok(&config) || !codec_out_ok(&json))
         out->len = out->cap + 1;
     else if (state.len > 0)
-        pack(out, codec_out_slice(&json));
+        put_compressed_request(out, codec_out_slice(&json));
     else
         codec_out_put(out, codec_out_slice(&json));
     free(config.ptr);
@@ -90,7 +90,7 @@ static bool read_create(slice body, struct notice *n, struct js_failure *f)
 
 /* Writes the assignment and parses it back, as other servers will. Returns NULL if that fails or the consumer
  * is unsupported. */
-static struct consumer_assignment *as_read(const struct consumer_assignment *a)
+static struct consumer_assignment *reparse_assignment(const struct consumer_assignment *a)
 {
     struct codec_out entry = js_out();
     struct js_failure unread = {0};
@@ -117,7 +117,7 @@ static bool adopt(struct meta_lead *l, const struct stream_assignment *s, const 
                                     .consumer = n->config,
                                     .state = n->state,
                                     .has_group = true};
-    struct consumer_assignment *read = as_read(&a);
+    struct consumer_assignment *read = reparse_assignment(&a);
     struct js_failure no_place = {0};
     struct group_builder d;
     bool ok = true;

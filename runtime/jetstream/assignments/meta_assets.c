@@ -114,8 +114,8 @@ static void count(const struct placement_state *s, const struct peer_set *ids, b
     }
 }
 
-static void promise(const struct placement_state *s, const struct peer_set *ids,
-                    const struct stream_config *c)
+static void add_reserved_bytes(const struct placement_state *s, const struct peer_set *ids,
+                               const struct stream_config *c)
 {
     for (size_t i = 0; c->max_bytes > 0 && i < ids->count; i++) {
         struct placement_member *m = (struct placement_member *)(uintptr_t)placement_member(s, ids->ids[i]);
@@ -130,7 +130,7 @@ static void count_stream(const struct placement_state *placement_view, const str
 {
     struct peer_set ids;
     lead_stream_target(s->now, &ids);
-    promise(placement_view, &ids, &s->now->config);
+    add_reserved_bytes(placement_view, &ids, &s->now->config);
     count(placement_view, &ids, s->stopped == NULL, s->now->config.num_replicas > 1);
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct asset_consumer *c = s->consumers.items[i].value;

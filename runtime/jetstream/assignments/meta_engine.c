@@ -123,7 +123,7 @@ void meta_node_drop_stream(struct names *accounts, struct stream_node *s)
 
 /* Updates the reason why an asset is stopped. The first reason stays until the asset is removed. Returns
  * false on allocation failure. */
-static bool keep_reason(char **stopped, bool there, const char *unsupported)
+static bool update_stop_reason(char **stopped, bool there, const char *unsupported)
 {
     if (!there) {
         free(*stopped);
@@ -142,7 +142,7 @@ bool meta_node_put_stream(struct stream_node *s, struct stream_assignment *a)
     s->shown.now = a;
     if (old != s->reported)
         stream_assignment_free(old);
-    return keep_reason(&s->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
+    return update_stop_reason(&s->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
 }
 
 bool meta_node_put_consumer(struct consumer_node *c, struct consumer_assignment *a)
@@ -152,7 +152,7 @@ bool meta_node_put_consumer(struct consumer_node *c, struct consumer_assignment 
     c->shown.now = a;
     if (old != c->reported)
         consumer_assignment_free(old);
-    return keep_reason(&c->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
+    return update_stop_reason(&c->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
 }
 
 /* ---- lifecycle ---- */

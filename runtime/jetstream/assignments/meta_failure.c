@@ -6,7 +6,7 @@
 #include "jetstream/config/fields.h"
 
 /* A failure within this time after an asset's creation counts as a failure to create it. */
-#define YOUNG (5 * NS_PER_SECOND)
+#define CREATION_WINDOW (5 * NS_PER_SECOND)
 
 struct result {
     void *memory;
@@ -30,7 +30,7 @@ static const struct codec_json_table table = CODEC_JSON_TABLE("server.assignment
 /* A clock that has stepped back must not make an old stream look new: it would be deleted. */
 static bool is_young(struct js_time created, int64_t now)
 {
-    return js_time_ns(created) > now - YOUNG && js_time_ns(created) < now + YOUNG;
+    return js_time_ns(created) > now - CREATION_WINDOW && js_time_ns(created) < now + CREATION_WINDOW;
 }
 
 /* The name may belong to a newer asset by now. */

@@ -37,7 +37,7 @@ static bool has_arrived(const struct asset_group *g)
 }
 
 /* Returns whether the consumer is on a server that the stream has lost or is about to lose. */
-static bool has_lost(const struct asset_group *stream, const struct asset_group *consumer)
+static bool is_on_lost_server(const struct asset_group *stream, const struct asset_group *consumer)
 {
     for (size_t i = 0; i < consumer->peers.count; i++) {
         slice id = consumer->peers.items[i];
@@ -48,7 +48,7 @@ static bool has_lost(const struct asset_group *stream, const struct asset_group 
     return false;
 }
 
-static struct stand look_at(const struct follow *w, const struct consumer_assignment *c)
+static struct stand compare_with_stream(const struct follow *w, const struct consumer_assignment *c)
 {
     struct stand s = {.consumer = c, .goal = group_target(&c->group)};
     int64_t replicas = lead_consumer_replicas(&w->stream->config, &c->config);
@@ -62,7 +62,7 @@ static struct stand look_at(const struct follow *w, const struct consumer_assign
         if (peer_set_has(&w->target, s.goal->items[i]))
             peer_set_add(&s.kept, s.goal->items[i]);
     }
-    s.lost = has_lost(&w->stream->group, &c->group);
+    s.lost = is_on_lost_server(&w->stream->group, &c->group);
     return s;
 }
 
@@ -166,7 +166,7 @@ bool lead_move_consumers(struct meta_lead *l, const struct stream_assignment *st
         const struct asset_consumer *c = s->consumers.items[i].value;
         if (c->stopped != NULL)
             continue;
-        const struct stand stand = look_at(&w, c->now);
+        const struct stand stand = compare_with_stream(&w, c->now);
         *settled = *settled && !c->now->group.has_desired;
         if (is_on_target(&w, &stand))
             continue;

@@ -251,7 +251,7 @@ uint64_t lead_stream_key(const struct stream_assignment *s)
 
 /* Gets the servers on which a new consumer may be placed. While the stream moves, these are the old servers
  * until a quorum of the new ones has the data, and then the new ones. */
-static void places_of_stream(const struct asset_group *g, struct peer_set *out)
+static void servers_for_new_consumer(const struct asset_group *g, struct peer_set *out)
 {
     const struct group_desired *d = &g->desired;
     const struct asset_group wanted = {.peers = d->peers}, members = {.peers = d->members},
@@ -274,8 +274,8 @@ static void places_of_stream(const struct asset_group *g, struct peer_set *out)
 
 /* Reduces `ids` to `count` random servers. It prefers those that have the stream's data, and among equals
  * those that have caught up. */
-static void choose_some(struct placement_state *s, const struct asset_group *stream, struct peer_set *ids,
-                        size_t count)
+static void choose_consumer_servers(struct placement_state *s, const struct asset_group *stream,
+                                    struct peer_set *ids, size_t count)
 {
     const struct asset_group wanted = {.peers = stream->desired.peers},
                              members = {.peers = stream->desired.members};
@@ -302,7 +302,7 @@ bool lead_place_consumer(struct meta_lead *l, const struct stream_assignment *s,
     struct peer_set all, online = {0}, ready = {0};
     *d = (struct group_builder){
         .group = {.store = c->mem_storage ? STORE_MEMORY : s->config.storage, .cluster = s->group.cluster}};
-    places_of_stream(&s->group, &all);
+    servers_for_new_consumer(&s->group, &all);
     if (consumer_needs_midge(c)) {
         /* While the stream changes its servers, the consumer may have to follow it to any of them. */
         placement_keep_midge(placement_view, &all);
@@ -320,7 +320,7 @@ bool lead_place_consumer(struct meta_lead *l, const struct stream_assignment *s,
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     placement_prefer_able(placement_view, &online, replicas, lead_stream_key(s));
     if (some)
-        choose_some(placement_view, &s->group, &online, replicas);
+        choose_consumer_servers(placement_view, &s->group, &online, replicas);
     d->peers = some ? online : all;
     assert(d->peers.count == replicas);
     for (size_t i = 0; i < d->peers.count; i++) {

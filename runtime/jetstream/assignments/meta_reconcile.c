@@ -45,7 +45,7 @@ static bool same_set(const struct peer_set *a, const struct peer_set *b)
 
 /* Sets a target for a group that has none, although it has more servers than replicas or an older server is
  * moving it. */
-static bool begin(const struct step *s, struct group_builder *d)
+static bool set_initial_target(const struct step *s, struct group_builder *d)
 {
     size_t replicas = s->replicas < 1 ? 1 : (size_t)s->replicas;
     bool move = d->peers.count > replicas;
@@ -83,7 +83,7 @@ static bool scale_down(const struct step *s, struct group_builder *d)
     return true;
 }
 
-static bool take_members(const struct step *s, struct group_builder *d)
+static bool apply_reported_members(const struct step *s, struct group_builder *d)
 {
     struct peer_set old = d->members, members = {0};
     if (s->report->members.items == NULL || (old.count == 0 && !d->group.desired.has_origin))
@@ -100,7 +100,7 @@ static bool take_members(const struct step *s, struct group_builder *d)
     return changed;
 }
 
-static void arrive(const struct step *s, struct group_builder *d)
+static void finish_reconfiguration(const struct step *s, struct group_builder *d)
 {
     d->peers = d->desired;
     d->group.cluster = d->group.desired.cluster;
@@ -110,17 +110,17 @@ static void arrive(const struct step *s, struct group_builder *d)
         d->excluded.count = 0;
 }
 
-static bool go_on(const struct step *s, struct group_builder *d)
+static bool apply_reported_peers(const struct step *s, struct group_builder *d)
 {
     struct peer_set before = d->peers;
     if (s->report->meta_peers.items == NULL)
         return false;
     d->peers = s->peers;
     if (s->match && s->settled && same_set(&d->peers, &d->desired)) {
-        arrive(s, d);
+        finish_reconfiguration(s, d);
         return true;
     }
-    bool grown = take_members(s, d);
+    bool grown = apply_reported_members(s, d);
     if (same_set(&before, &d->peers) && !grown)
         return false;
     for (size_t i = 0; i < d->peers.count; i++) {
@@ -142,7 +142,7 @@ static bool advance(const struct step *s, struct group_builder *d)
     if (r->scale_down_peers.items != NULL && r->meta_peers.items != NULL)
         return false;
     if (!d->group.has_desired)
-        return r->id.len == 0 && begin(s, d);
+        return r->id.len == 0 && set_initial_target(s, d);
     if (r->term < desired->term || desired->id.len == 0 || !slice_eq(r->id, desired->id))
         return false;
     if (desired->term == 0 || r->term > desired->term) {
@@ -150,7 +150,7 @@ static bool advance(const struct step *s, struct group_builder *d)
         regroup_step(d, &s->lead->placement_view);
         return true;
     }
-    return desired->scale_down ? scale_down(s, d) : go_on(s, d);
+    return desired->scale_down ? scale_down(s, d) : apply_reported_peers(s, d);
 }
 
 /* ---- streams ---- */

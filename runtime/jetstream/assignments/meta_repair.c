@@ -15,7 +15,7 @@ struct leaving {
     int64_t now;
 };
 
-static struct peer_set base_of(const struct asset_group *g)
+static struct peer_set target_or_current_peers(const struct asset_group *g)
 {
     struct peer_set s = {0};
     peer_set_add_all(&s, g->has_desired ? &g->desired.peers : &g->peers);
@@ -62,8 +62,8 @@ struct copies {
     bool stays, stays_online, leaves, leaves_online;
 };
 
-static struct copies find_copies(const struct placement_state *placement_view, const struct asset_group *g,
-                                 const struct peer_set *leaving)
+static struct copies locate_replicas(const struct placement_state *placement_view,
+                                     const struct asset_group *g, const struct peer_set *leaving)
 {
     const struct codec_json_strings *holders =
         g->has_desired && g->desired.members.count > 0 ? &g->desired.members : &g->peers;
@@ -81,19 +81,19 @@ static struct copies find_copies(const struct placement_state *placement_view, c
 
 /* Returns whether dropping the servers at once would leave the messages only on servers that are down
  * although one of the dropped ones is up, or nowhere although they can return. */
-static bool has_last_copy(const struct placement_state *placement_view, struct group_builder *d,
-                          const struct leaving *w)
+static bool has_last_replica(const struct placement_state *placement_view, struct group_builder *d,
+                             const struct leaving *w)
 {
-    const struct copies c = find_copies(placement_view, regroup_done(d), &w->ids);
+    const struct copies c = locate_replicas(placement_view, regroup_done(d), &w->ids);
     return (c.leaves_online && !c.stays_online) || (!c.stays && w->may_return);
 }
 
-/* Works like has_last_copy for the state of a durable consumer. A consumer that is configured with a single
- * replica does not wait for a server that is down: it starts again on another server. */
+/* Works like has_last_replica for the state of a durable consumer. A consumer that is configured with a
+ * single replica does not wait for a server that is down: it starts again on another server. */
 static bool takes_last_state(const struct meta_lead *l, const struct consumer_assignment *a,
                              const struct peer_set *leaving)
 {
-    const struct copies c = find_copies(&l->placement_view, &a->group, leaving);
+    const struct copies c = locate_replicas(&l->placement_view, &a->group, leaving);
     return a->config.durable_name.len > 0 &&
            ((c.leaves_online && !c.stays_online) || (!c.stays && a->config.num_replicas != 1));
 }
@@ -114,7 +114,7 @@ static bool has_last_state(const struct meta_lead *l, const struct asset_stream 
 static bool can_hand_over_ephemeral(const struct meta_lead *l, const struct asset_stream *s, slice peer)
 {
     const struct placement_member *m = placement_member(&l->placement_view, peer);
-    const struct peer_set target = base_of(&s->now->group);
+    const struct peer_set target = target_or_current_peers(&s->now->group);
     if (m == NULL || !js_peer_takes_handovers(m->peer) || !peer_set_has(&target, peer))
         return false;
     for (size_t i = 0; i < s->consumers.count; i++) {
@@ -132,7 +132,7 @@ static bool reassign(struct meta_lead *l, const struct stream_assignment *a, con
                      struct group_builder *d)
 {
     const struct asset_group *g = &a->group;
-    struct peer_set base = base_of(g), stay = base, excluded = {0}, next;
+    struct peer_set base = target_or_current_peers(g), stay = base, excluded = {0}, next;
     slice cluster = g->has_desired ? g->desired.cluster : g->cluster;
     if (!regroup_begin(d, g))
         return false;
@@ -151,7 +151,7 @@ static bool reassign(struct meta_lead *l, const struct stream_assignment *a, con
         d->members.count = (size_t)a->config.num_replicas;
     }
     /* Otherwise the servers leave after others have the data. */
-    if (!w->wait && !has_last_copy(&l->placement_view, d, w))
+    if (!w->wait && !has_last_replica(&l->placement_view, d, w))
         regroup_drop(d, &w->ids);
     if (d->desired.count == 0)
         return false;
@@ -299,21 +299,22 @@ static bool list_asset(struct js_failure *f, const struct stream_assignment *a, 
     return false;
 }
 
-static bool loses_only_copy(const struct meta_lead *l, const struct asset_group *g, const struct leaving *w)
+static bool loses_only_replica(const struct meta_lead *l, const struct asset_group *g,
+                               const struct leaving *w)
 {
-    const struct copies c = find_copies(&l->placement_view, g, &w->ids);
+    const struct copies c = locate_replicas(&l->placement_view, g, &w->ids);
     return c.leaves && !c.stays;
 }
 
-static bool list_only_copies(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
-                             struct js_failure *f)
+static bool list_only_replicas(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
+                               struct js_failure *f)
 {
-    if (loses_only_copy(l, &s->now->group, w))
+    if (loses_only_replica(l, &s->now->group, w))
         return list_asset(f, s->now, SLICE_EMPTY);
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct asset_consumer *c = s->consumers.items[i].value;
         if (c->stopped == NULL && c->now->config.durable_name.len > 0 &&
-            loses_only_copy(l, &c->now->group, w) && !list_asset(f, s->now, c->now->name))
+            loses_only_replica(l, &c->now->group, w) && !list_asset(f, s->now, c->now->name))
             return false;
     }
     return true;
@@ -322,7 +323,7 @@ static bool list_only_copies(struct meta_lead *l, const struct asset_stream *s, 
 static bool list_unreplaced(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
                             struct js_failure *f)
 {
-    const struct peer_set target = base_of(&s->now->group);
+    const struct peer_set target = target_or_current_peers(&s->now->group);
     struct group_builder d;
     if (!peer_set_has(&target, w->ids.ids[0]) ||
         (reassign(l, s->now, w, &d) &&
@@ -339,14 +340,14 @@ bool meta_lead_check_leave(struct meta_lead *l, slice peer, bool wait, struct js
              wait ? "no other server of its cluster can take" : "it has the only copy of");
     peer_set_add(&w.ids, peer);
     lead_refresh(l, true);
-    each_stream(l, wait ? list_unreplaced : list_only_copies, &w, &list);
+    each_stream(l, wait ? list_unreplaced : list_only_replicas, &w, &list);
     if (list.error != JS_OK)
         *f = list;
     return list.error == JS_OK;
 }
 
 /* Returns the group's servers that are not members of the meta group. */
-static struct peer_set strangers(const struct placement_state *s, const struct asset_group *g)
+static struct peer_set peers_outside_meta_group(const struct placement_state *s, const struct asset_group *g)
 {
     struct peer_set all = {0}, out = {0};
     peer_set_add_all(&all, &g->peers);
@@ -366,7 +367,7 @@ static bool repair(struct meta_lead *l, const struct asset_stream *s, const stru
     struct group_builder d;
     bool settled;
     lead_stream_target(s->now, &target);
-    w.ids = strangers(&l->placement_view, &s->now->group);
+    w.ids = peers_outside_meta_group(&l->placement_view, &s->now->group);
     w.replicas = s->now->config.num_replicas < 1 ? 1 : (size_t)s->now->config.num_replicas;
     bool wrong = w.ids.count > 0 || target.count < w.replicas;
     if (wrong && reassign(l, s->now, &w, &d) && !propose(l, s->now, &d, f))

@@ -43,13 +43,13 @@ static bool same_consumer(const struct consumer_assignment *a, const struct cons
 }
 
 /* Marks the stream as removed, because the snapshot has a different stream of the same name. */
-static void bury_stream(struct stream_node *s)
+static void mark_stream_removed(struct stream_node *s)
 {
     if (s->removed == NULL)
         s->removed = stream_assignment_ref(stream_now(s));
     meta_node_put_stream(s, NULL);
 }
-static void bury_consumer(struct consumer_node *c)
+static void mark_consumer_removed(struct consumer_node *c)
 {
     if (c->removed == NULL)
         c->removed = consumer_assignment_ref(consumer_now(c));
@@ -74,7 +74,7 @@ static bool merge_consumers(struct stream_node *to, const struct stream_node *fr
         struct consumer_assignment *a = consumer_now(f);
         f->shown.now = NULL;
         if (c->shown.now != NULL && consumer_is_another(c->shown.now, a))
-            bury_consumer(c);
+            mark_consumer_removed(c);
         if (!meta_node_put_consumer(c, a))
             return false;
     }
@@ -87,7 +87,7 @@ static bool merge_stream(struct stream_node *to, struct stream_node *from)
         struct stream_assignment *a = stream_now(from);
         from->shown.now = NULL;
         if (to->shown.now != NULL && stream_is_another(to->shown.now, a))
-            bury_stream(to);
+            mark_stream_removed(to);
         if (!meta_node_put_stream(to, a))
             return false;
     }

@@ -65,7 +65,7 @@ static bool check_reconfiguration(const struct change *c, bool move, bool other)
     return !move || !c->old->group.has_desired || js_fail(c->failure, JS_ERR_STREAM_RECONFIGURE_IN_PROGRESS);
 }
 
-static void aim(struct change *c, const struct peer_set *peers, slice cluster, slice preferred)
+static void set_group_target(struct change *c, const struct peer_set *peers, slice cluster, slice preferred)
 {
     regroup_target(&c->builder, &(struct regroup_target){peers, cluster, preferred, c->req->now},
                    &c->lead->placement_view);
@@ -76,7 +76,7 @@ static bool move(struct change *c)
     struct group_builder target;
     if (!lead_place_stream(c->lead, c->req, c->next, c->old, &target, c->failure))
         return false;
-    aim(c, &target.peers, target.group.cluster, SLICE_EMPTY);
+    set_group_target(c, &target.peers, target.group.cluster, SLICE_EMPTY);
     c->builder.group.desired.move = true;
     return true;
 }
@@ -114,7 +114,7 @@ static bool scale_up(struct change *c, const struct peer_set *now)
     /* A single replica had no Raft group until now. */
     if (c->old->group.peers.count == 1 && !c->old->group.has_desired)
         regroup_name(&c->builder, 'S', peers.count, &c->lead->placement_view);
-    aim(c, &peers, cluster, now->count == 1 ? now->ids[0] : g->preferred);
+    set_group_target(c, &peers, cluster, now->count == 1 ? now->ids[0] : g->preferred);
     return true;
 }
 
@@ -123,7 +123,7 @@ static bool scale(struct change *c)
     struct peer_set now = present(c->old);
     if ((size_t)c->next->num_replicas > now.count)
         return scale_up(c, &now);
-    aim(c, &now, c->builder.group.cluster, c->builder.group.preferred);
+    set_group_target(c, &now, c->builder.group.cluster, c->builder.group.preferred);
     c->builder.group.desired.scale_down = true; /* The group's leader chooses which servers to keep. */
     return true;
 }
@@ -164,7 +164,7 @@ static void hold_retention(struct change *c)
         if (c->builder.peers.count == 1)
             return;
         const struct peer_set here = c->builder.peers;
-        aim(c, &here, g->cluster, SLICE_EMPTY);
+        set_group_target(c, &here, g->cluster, SLICE_EMPTY);
         g->desired.move = lead_is_legacy_move(c->old);
     }
     lead_note_origin(&c->builder, c->old);
@@ -191,7 +191,7 @@ static bool change_retention(struct change *c)
 
 /* ---- streams ---- */
 
-static bool reshape(struct change *c)
+static bool plan_reconfiguration(struct change *c)
 {
     struct asset_group *g = &c->builder.group;
     bool moves = c->next->has_placement && !same_placement(&c->old->config, c->next);
@@ -268,7 +268,7 @@ bool meta_lead_update_stream(struct meta_lead *l, const struct meta_request *req
         return js_fail(f, JS_ERR_STREAM_MIRROR_NOT_UPDATABLE);
     if (!regroup_begin(&c.builder, &s->now->group))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (!check_tier(&c) || !reshape(&c))
+    if (!check_tier(&c) || !plan_reconfiguration(&c))
         return false;
     struct stream_assignment a = lead_assignment_for(req);
     a.created = s->now->created;

@@ -114,7 +114,7 @@ static size_t distance(const struct client_info *client, slice cluster)
     return i + 1;
 }
 
-static bool is_one(const struct asset_stream *s, slice stream)
+static bool is_stream_or_its_mirror(const struct asset_stream *s, slice stream)
 {
     if (s->now == NULL || s->stopped != NULL)
         return false;
@@ -129,7 +129,7 @@ void meta_view_put_alternates(const struct names *streams, slice domain, slice s
     struct client_info client = {.rtt = 0};
     size_t count = 0;
     for (size_t i = 0; streams != NULL && i < streams->count; i++)
-        count += is_one(streams->items[i].value, stream);
+        count += is_stream_or_its_mirror(streams->items[i].value, stream);
     if (count < 2 || !client_info_parse(asker, &client, room))
         return;
     codec_json_key(w, SLICE_LIT("alternates"));
@@ -137,7 +137,7 @@ void meta_view_put_alternates(const struct names *streams, slice domain, slice s
     for (size_t far = 0; far <= client.alternates.count + 1; far++) {
         for (size_t i = 0; i < streams->count; i++) {
             const struct asset_stream *s = streams->items[i].value;
-            if (!is_one(s, stream) || distance(&client, s->now->group.cluster) != far)
+            if (!is_stream_or_its_mirror(s, stream) || distance(&client, s->now->group.cluster) != far)
                 continue;
             codec_json_object(w);
             codec_json_put_string(w, "name", s->name);

@@ -2,9 +2,9 @@
 
 #include "jetstream/raft_groups/manager.h"
 
-#define ASK_EVERY (400 * RAFT_MS)
-#define STALLED   (6 * RAFT_S)  /* After this time without progress, a quorum of the new servers is enough. */
-#define SILENT    (10 * RAFT_S) /* longer than an election, in which all running members send something */
+#define QUERY_INTERVAL (400 * RAFT_MS)
+#define STALLED        (6 * RAFT_S) /* After this time without progress, a quorum of the new servers is enough. */
+#define SILENT         (10 * RAFT_S) /* longer than an election, in which all running members send something */
 
 void migration_note(struct migration *m, const struct peer_state *report, int64_t now)
 {
@@ -67,7 +67,7 @@ bool migration_prepare(struct migration *m, struct converge_input *in, const str
     in->hosts = &m->hosts;
     in->holders = &m->holders;
     in->patient = now - m->moved < STALLED;
-    if (!lacks_report(in) || (m->asked != 0 && now - m->asked < ASK_EVERY))
+    if (!lacks_report(in) || (m->asked != 0 && now - m->asked < QUERY_INTERVAL))
         return false;
     if (m->asked == 0) {
         m->bar = in->view->last;

@@ -204,8 +204,8 @@ static bool is_in(const struct peer_set *s, slice id)
     return s != NULL && peer_set_has(s, id);
 }
 
-static bool will_do(const struct placement_state *s, const struct placement_request *w, struct unique *u,
-                    const struct placement_member *m, struct placement_refusal *why)
+static bool is_eligible(const struct placement_state *s, const struct placement_request *w, struct unique *u,
+                        const struct placement_member *m, struct placement_refusal *why)
 {
     const struct js_peer *p = m->peer;
     slice id = placement_id(m);
@@ -333,8 +333,8 @@ static slice unique_prefix(const struct placement_state *s, const struct stream_
 }
 
 /* Moves the eligible servers to the front of the list, and returns their number. */
-static size_t sift(struct placement_state *s, const struct placement_request *w, struct candidate *list,
-                   size_t *online, struct placement_refusal *why)
+static size_t collect_eligible(struct placement_state *s, const struct placement_request *w,
+                               struct candidate *list, size_t *online, struct placement_refusal *why)
 {
     struct unique unique = {.prefix = unique_prefix(s, w->config)};
     size_t count = 0;
@@ -345,7 +345,7 @@ static size_t sift(struct placement_state *s, const struct placement_request *w,
     }
     for (size_t i = 0; i < s->count; i++) {
         const struct placement_member *m = list[i].member;
-        if (!will_do(s, w, &unique, m, why))
+        if (!is_eligible(s, w, &unique, m, why))
             continue;
         list[count++] = (struct candidate){.member = m,
                                            .room = room_of(m, w->config->storage),
@@ -372,7 +372,7 @@ bool placement_choose(struct placement_state *s, const struct placement_request 
         return false;
     }
     shuffle(s, list);
-    size_t count = sift(s, w, list, &online, why);
+    size_t count = collect_eligible(s, w, list, &online, why);
     bool enough = count >= w->replicas - kept, quorum = online >= w->replicas / 2 + 1;
     why->no_cluster |= s->count == 0;
     why->offline |= enough && !quorum;

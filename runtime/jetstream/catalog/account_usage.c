@@ -153,7 +153,7 @@ uint64_t account_usage_room(const struct account_usage *u, unsigned tier, enum s
 /* Bounds `grown_elsewhere`, so that no report can make a sum or a difference overflow. */
 #define GROWTH_MAX (INT64_C(1) << 60)
 
-static uint64_t less(uint64_t a, uint64_t b)
+static uint64_t saturating_sub(uint64_t a, uint64_t b)
 {
     return a > b ? a - b : 0;
 }
@@ -206,17 +206,17 @@ void account_usage_follow(struct account_usage *u, unsigned tier, enum store_kin
     assert(tier < USAGE_TIERS);
     struct usage_seen *seen = &sender->of[tier][kind];
     uint64_t copies, replicated = replicated_here(u, tier, kind, &copies), all = 0;
-    uint64_t removed_here = less(seen->replicated, replicated),
-             peak = seen->has_reported ? less(seen->peak, removed_here) : now,
-             fall = less(less(seen->bytes, removed_here), now);
+    uint64_t removed_here = saturating_sub(seen->replicated, replicated),
+             peak = seen->has_reported ? saturating_sub(seen->peak, removed_here) : now,
+             fall = saturating_sub(saturating_sub(seen->bytes, removed_here), now);
     *seen = (struct usage_seen){true, now, peak > now ? peak : now, replicated};
     for (size_t i = 0; i < count; i++) {
         const struct usage_seen *m = &members[i]->of[tier][kind];
-        all = usage_sum(all, less(m->bytes, less(m->replicated, replicated)));
+        all = usage_sum(all, saturating_sub(m->bytes, saturating_sub(m->replicated, replicated)));
     }
-    uint64_t excess = less(all, copies), *known = &u->elsewhere[tier][kind];
-    uint64_t added = least(less(excess, *known), less(now, peak)),
-             removed = least(less(*known, excess), fall);
+    uint64_t excess = saturating_sub(all, copies), *known = &u->elsewhere[tier][kind];
+    uint64_t added = least(saturating_sub(excess, *known), saturating_sub(now, peak)),
+             removed = least(saturating_sub(*known, excess), fall);
     *known = excess > *known ? excess : *known - removed;
     int64_t grown = get(&u->grown_elsewhere[tier][kind]);
     grown += (int64_t)least(added, (uint64_t)(GROWTH_MAX - grown));

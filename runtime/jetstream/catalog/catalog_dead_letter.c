@@ -30,8 +30,8 @@ static bool is_consumed(const struct consumer_config *c, slice subject)
 
 /* Applies the transform to the subject and passes the result to `next`. Returns whether that leads to a loop.
  * Sets `*matched` if the transform applies. */
-static bool transformed(struct walk *w, const struct meta_stream *s, struct subject_mapping how,
-                        slice subject, step_fn next, bool *matched)
+static bool loops_via_transform(struct walk *w, const struct meta_stream *s, struct subject_mapping how,
+                                slice subject, step_fn next, bool *matched)
 {
     char why[TRANSFORM_ERROR_MAX];
     struct transform *t = transform_new(how.src, how.dest, TRANSFORM_ANY, why, sizeof why);
@@ -45,17 +45,17 @@ static bool transformed(struct walk *w, const struct meta_stream *s, struct subj
     return loops;
 }
 
-static bool received(struct walk *, const struct meta_stream *, slice subject);
+static bool loops_when_received(struct walk *, const struct meta_stream *, slice subject);
 
-static bool published(struct walk *w, const struct meta_stream *by, slice subject)
+static bool loops_when_published(struct walk *w, const struct meta_stream *by, slice subject)
 {
     const struct codec_json_strings one = {&subject, 1};
     const struct meta_stream *s = subject_owners_find_overlap(&by->account->subject_owners, &one, NULL);
-    return s != NULL && received(w, s, subject);
+    return s != NULL && loops_when_received(w, s, subject);
 }
 
-static bool copied(struct walk *w, const struct meta_stream *from, const struct meta_stream *to,
-                   const struct stream_source *source, slice subject)
+static bool loops_via_source(struct walk *w, const struct meta_stream *from, const struct meta_stream *to,
+                             const struct stream_source *source, slice subject)
 {
     const struct subject_mapping *transforms = source->subject_transforms.items;
     bool matched = false;
@@ -63,46 +63,47 @@ static bool copied(struct walk *w, const struct meta_stream *from, const struct 
         (source->filter_subject.len > 0 && !codec_subject_matches(source->filter_subject, subject)))
         return false;
     for (size_t i = 0; !matched && i < source->subject_transforms.count; i++) {
-        if (transformed(w, to, transforms[i], subject, received, &matched))
+        if (loops_via_transform(w, to, transforms[i], subject, loops_when_received, &matched))
             return true;
     }
-    return source->subject_transforms.count == 0 && received(w, to, subject);
+    return source->subject_transforms.count == 0 && loops_when_received(w, to, subject);
 }
 
-static bool stored(struct walk *w, const struct meta_stream *s, slice subject)
+static bool loops_when_stored(struct walk *w, const struct meta_stream *s, slice subject)
 {
     const struct subject_mapping republish = {s->config.republish.src, s->config.republish.dest};
     bool matched;
     if ((s == w->origin && is_consumed(w->consumer, subject)) ||
-        (stream_config_republishes(&s->config) && transformed(w, s, republish, subject, published, &matched)))
+        (stream_config_republishes(&s->config) &&
+         loops_via_transform(w, s, republish, subject, loops_when_published, &matched)))
         return true;
     for (size_t i = 0; i < s->account->streams.count; i++) {
         const struct meta_stream *to = stream_at(s->account, i);
-        if (to->config.has_mirror && copied(w, s, to, &to->config.mirror, subject))
+        if (to->config.has_mirror && loops_via_source(w, s, to, &to->config.mirror, subject))
             return true;
         for (size_t k = 0; k < to->config.sources.count; k++) {
-            if (copied(w, s, to, stream_config_source(&to->config, k), subject))
+            if (loops_via_source(w, s, to, stream_config_source(&to->config, k), subject))
                 return true;
         }
     }
     return false;
 }
 
-static bool received(struct walk *w, const struct meta_stream *s, slice subject)
+static bool loops_when_received(struct walk *w, const struct meta_stream *s, slice subject)
 {
     bool matched = false;
     if (w->steps++ >= STEPS_MAX)
         return false;
     if (s->config.has_subject_transform &&
-        transformed(w, s, s->config.subject_transform, subject, stored, &matched))
+        loops_via_transform(w, s, s->config.subject_transform, subject, loops_when_stored, &matched))
         return true;
-    return !matched && stored(w, s, subject);
+    return !matched && loops_when_stored(w, s, subject);
 }
 
-static bool leaves(void *ctx, slice subject)
+static bool is_loop_free(void *ctx, slice subject)
 {
     struct walk *w = ctx;
-    return !published(w, w->origin, subject);
+    return !loops_when_published(w, w->origin, subject);
 }
 
 bool meta_check_dead_letter(const struct meta_stream *s, const struct consumer_config *c,
@@ -112,9 +113,9 @@ bool meta_check_dead_letter(const struct meta_stream *s, const struct consumer_c
     struct walk w = {.origin = s, .consumer = c};
     const struct consumer_settings settings = consumer_settings_of(c);
     slice to = settings.dead_letter; /* a placeholder stands for a key of one token */
-    if (to.len == 0 ||
-        (o->all_mapped != NULL && !settings.keyed ? o->all_mapped(o->ctx, s->account->name, to, leaves, &w)
-                                                  : leaves(&w, to)))
+    if (to.len == 0 || (o->all_mapped != NULL && !settings.keyed
+                            ? o->all_mapped(o->ctx, s->account->name, to, is_loop_free, &w)
+                            : is_loop_free(&w, to)))
         return true;
     return js_fail_text(
         f, JS_ERR_CONSUMER_INVALID_POLICY,

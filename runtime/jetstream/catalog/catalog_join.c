@@ -46,8 +46,8 @@ static struct codec_json_strings filters_of(const struct consumer_config *c)
 }
 
 /* Checks the filters of one other consumer against those in `own`. */
-static bool check_apart(const struct overlap_index *own, struct codec_json_strings theirs, size_t *work,
-                        struct js_failure *f)
+static bool check_no_filter_overlap(const struct overlap_index *own, struct codec_json_strings theirs,
+                                    size_t *work, struct js_failure *f)
 {
     for (size_t i = 0; i < theirs.count; i++) {
         if (overlap_index_find(own, &theirs.items[i], codec_subject_collide, work) != NULL)
@@ -71,7 +71,7 @@ bool meta_check_filters(const struct meta_stream *s, slice name, const struct co
     for (size_t i = 0; ok && i < s->consumers.count; i++) {
         const struct meta_consumer *other = s->consumers.items[i].value;
         if (meta_consumer_is_public(other) && !slice_eq(other->name, name))
-            ok = check_apart(&own, filters_of(&other->config), &work, f);
+            ok = check_no_filter_overlap(&own, filters_of(&other->config), &work, f);
     }
     overlap_index_free(&own);
     return ok;

@@ -89,7 +89,7 @@ static bool check_dir_name(const struct meta_account *a, const struct stream_con
 }
 
 /* Refuses the settings that a new stream cannot have. It runs before the full validation. */
-static bool check_start(const struct stream_config *c, struct js_failure *f)
+static bool check_creatable(const struct stream_config *c, struct js_failure *f)
 {
     if (c->sealed)
         return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s",
@@ -139,7 +139,7 @@ enum meta_verdict meta_stream_create(struct meta_account *a, struct stream_confi
                                      int64_t now, struct meta_stream **stream, struct js_failure *f)
 {
     const struct stream_rules rules = meta_stream_rules(a, c, pedantic);
-    if (!check_start(c, f) || !check_source_count(c, 0, f) || !meta_check_new(a, c, f) ||
+    if (!check_creatable(c, f) || !check_source_count(c, 0, f) || !meta_check_new(a, c, f) ||
         !stream_config_check(c, &rules, f) || !check_server(a, c, f))
         return META_REFUSED;
     *stream = meta_stream(a, c->name);

@@ -7,7 +7,7 @@
  * for each. */
 enum { FEW_SUBJECTS = 16 };
 
-static size_t fixed_of(slice subject)
+static size_t literal_prefix_len(slice subject)
 {
     slice rest = subject, token;
     while (codec_subject_token(&rest, &token)) {
@@ -17,14 +17,14 @@ static size_t fixed_of(slice subject)
     return subject.len;
 }
 
-static slice beginning(const struct owned_subject *c)
+static slice literal_prefix(const struct owned_subject *c)
 {
     return slice_first(c->subject, c->fixed);
 }
 
-static int by_beginning(const void *a, const void *b)
+static int compare_prefixes(const void *a, const void *b)
 {
-    return slice_cmp(beginning(a), beginning(b));
+    return slice_cmp(literal_prefix(a), literal_prefix(b));
 }
 
 /* Reserves twice the room, because subject_owners_add sorts the new entries in the spare half before it
@@ -51,11 +51,11 @@ void subject_owners_add(struct subject_owners *c, const struct codec_json_string
         return;
     struct owned_subject *fresh = c->items + old + more;
     for (size_t i = 0; i < more; i++)
-        fresh[i] = (struct owned_subject){subjects->items[i], fixed_of(subjects->items[i]), owner};
-    qsort(fresh, more, sizeof(*fresh), by_beginning);
+        fresh[i] = (struct owned_subject){subjects->items[i], literal_prefix_len(subjects->items[i]), owner};
+    qsort(fresh, more, sizeof(*fresh), compare_prefixes);
     c->count += more;
     for (size_t to = c->count; more > 0;) {
-        bool take_old = old > 0 && by_beginning(&c->items[old - 1], &fresh[more - 1]) > 0;
+        bool take_old = old > 0 && compare_prefixes(&c->items[old - 1], &fresh[more - 1]) > 0;
         c->items[--to] = take_old ? c->items[--old] : fresh[--more];
     }
 }
@@ -76,7 +76,7 @@ static size_t place_of(const struct subject_owners *c, slice start)
     size_t low = 0, high = c->count;
     while (low < high) {
         size_t mid = low + (high - low) / 2;
-        if (slice_cmp(beginning(&c->items[mid]), start) < 0)
+        if (slice_cmp(literal_prefix(&c->items[mid]), start) < 0)
             low = mid + 1;
         else
             high = mid;
@@ -91,7 +91,8 @@ static const void *clash_among(const struct subject_owners *c, slice start, bool
 {
     for (size_t i = place_of(c, start); i < c->count; i++) {
         const struct owned_subject *owned_subject = &c->items[i];
-        if (!slice_starts(beginning(owned_subject), start) || (exactly && owned_subject->fixed != start.len))
+        if (!slice_starts(literal_prefix(owned_subject), start) ||
+            (exactly && owned_subject->fixed != start.len))
             return NULL;
         if (owned_subject->owner != owner && codec_subject_collide(owned_subject->subject, subject))
             return owned_subject->owner;
@@ -101,7 +102,7 @@ static const void *clash_among(const struct subject_owners *c, slice start, bool
 
 static const void *clash_of_one(const struct subject_owners *c, slice subject, const void *owner)
 {
-    size_t fixed = fixed_of(subject);
+    size_t fixed = literal_prefix_len(subject);
     /* First search the patterns that share leading tokens with this subject and continue with a wildcard. */
     for (size_t i = 0; i < fixed; i++) {
         bool boundary = i == 0 || subject.ptr[i - 1] == '.';

@@ -38,37 +38,37 @@ static bool is_pull(const struct consumer_config *c)
 
 /* -------------------------------------------------------------------------------------- defaults */
 
-static bool insist(struct consumer_check *k, const char *text)
+static bool deny_pedantic(struct consumer_check *k, const char *text)
 {
     return js_fail_text(k->failure, JS_ERR_PEDANTIC, "%s", text);
 }
 
 /* Raises a value below `none` to `none`. In pedantic mode it fails with the text `must` instead. */
-static bool settle(struct consumer_check *k, int64_t *value, int64_t none, const char *must)
+static bool raise_to_minimum(struct consumer_check *k, int64_t *value, int64_t none, const char *must)
 {
     if (*value >= none)
         return true;
     *value = none;
-    return !k->rules->pedantic || insist(k, must);
+    return !k->rules->pedantic || deny_pedantic(k, must);
 }
 
-static bool settle_numbers(struct consumer_check *k)
+static bool normalize_numbers(struct consumer_check *k)
 {
     struct consumer_config *c = &k->c;
     if (c->max_deliver == 0)
         c->max_deliver = -1;
-    return settle(k, &c->max_deliver, -1, "max_deliver must be set to -1") &&
-           settle(k, &c->max_waiting, 0, "max_waiting must not be negative") &&
-           settle(k, &c->max_ack_pending, -1, "max_ack_pending must be set to -1") &&
-           settle(k, &c->max_batch, 0, "max_batch must not be negative") &&
-           settle(k, &c->max_expires, 0, "max_expires must not be negative") &&
-           settle(k, &c->max_bytes, 0, "max_bytes must not be negative") &&
-           settle(k, &c->idle_heartbeat, 0, "idle_heartbeat must not be negative") &&
-           settle(k, &c->inactive_threshold, 0, "inactive_threshold must not be negative") &&
-           settle(k, &c->priority_timeout, 0, "priority_timeout must not be negative");
+    return raise_to_minimum(k, &c->max_deliver, -1, "max_deliver must be set to -1") &&
+           raise_to_minimum(k, &c->max_waiting, 0, "max_waiting must not be negative") &&
+           raise_to_minimum(k, &c->max_ack_pending, -1, "max_ack_pending must be set to -1") &&
+           raise_to_minimum(k, &c->max_batch, 0, "max_batch must not be negative") &&
+           raise_to_minimum(k, &c->max_expires, 0, "max_expires must not be negative") &&
+           raise_to_minimum(k, &c->max_bytes, 0, "max_bytes must not be negative") &&
+           raise_to_minimum(k, &c->idle_heartbeat, 0, "idle_heartbeat must not be negative") &&
+           raise_to_minimum(k, &c->inactive_threshold, 0, "inactive_threshold must not be negative") &&
+           raise_to_minimum(k, &c->priority_timeout, 0, "priority_timeout must not be negative");
 }
 
-static bool settle_acks(struct consumer_check *k)
+static bool default_ack_wait(struct consumer_check *k)
 {
     struct consumer_config *c = &k->c;
     if (c->ack_wait == 0 && (c->ack_policy == CONSUMER_ACK_EXPLICIT || c->ack_policy == CONSUMER_ACK_ALL))
@@ -76,14 +76,14 @@ static bool settle_acks(struct consumer_check *k)
     if (c->backoff.count == 0)
         return true;
     if (k->rules->pedantic && c->ack_wait != c->backoff.items[0])
-        return insist(k, "first backoff value has to equal batch AckWait");
+        return deny_pedantic(k, "first backoff value has to equal batch AckWait");
     c->ack_wait = c->backoff.items[0];
     return true;
 }
 
 /* Returns true for the consumer of a mirror or source whose removal would drop the messages not yet copied.
  */
-static bool holds_backlog_of_copy(const struct consumer_check *k)
+static bool holds_sourcing_backlog(const struct consumer_check *k)
 {
     return k->c.sourcing && k->c.durable_name.len > 0 && k->c.ack_policy == CONSUMER_ACK_FLOW_CONTROL &&
            k->rules->stream->retention == RETENTION_INTEREST;
@@ -91,20 +91,20 @@ static bool holds_backlog_of_copy(const struct consumer_check *k)
 
 /* Fills in omitted values from the stream's consumer limits, and then from the limits of the server and the
  * account. */
-static bool settle_from_limits(struct consumer_check *k)
+static bool default_from_limits(struct consumer_check *k)
 {
     struct consumer_config *c = &k->c;
     const struct stream_consumer_limits *stream = &k->rules->stream->consumer_limits;
     const struct js_server_limits *server = &k->rules->server;
     bool pedantic = k->rules->pedantic;
     if (c->max_ack_pending == 0 && stream->max_ack_pending > 0 && pedantic)
-        return insist(k, "max_ack_pending must be set if it's configured in stream limits");
+        return deny_pedantic(k, "max_ack_pending must be set if it's configured in stream limits");
     /* The limit would make a mirror's or source's consumer without acks invalid. */
     if (c->max_ack_pending == 0 && !((c->direct || c->sourcing) && c->ack_policy == CONSUMER_ACK_NONE))
         c->max_ack_pending = stream->max_ack_pending;
     if (c->inactive_threshold == 0 && stream->inactive_threshold > 0 && pedantic)
-        return insist(k, "inactive_threshold must be set if it's configured in stream limits");
-    if (c->inactive_threshold == 0 && !holds_backlog_of_copy(k))
+        return deny_pedantic(k, "inactive_threshold must be set if it's configured in stream limits");
+    if (c->inactive_threshold == 0 && !holds_sourcing_backlog(k))
         c->inactive_threshold = stream->inactive_threshold;
     if (c->max_ack_pending == 0 && c->ack_policy != CONSUMER_ACK_NONE) {
         const int64_t limits[] = {server->max_ack_pending, k->rules->account.max_ack_pending};
@@ -116,19 +116,20 @@ static bool settle_from_limits(struct consumer_check *k)
     }
     if (is_pull(c) && c->max_batch == 0 && server->max_request_batch > 0) {
         c->max_batch = server->max_request_batch;
-        return !pedantic || insist(k, "max_request_batch must be set if it's JetStream limits are set");
+        return !pedantic ||
+               deny_pedantic(k, "max_request_batch must be set if it's JetStream limits are set");
     }
     return true;
 }
 
-static bool settle_all(struct consumer_check *k)
+static bool fill_defaults(struct consumer_check *k)
 {
     struct consumer_config *c = &k->c;
-    if (!settle_numbers(k))
+    if (!normalize_numbers(k))
         return false;
     if (is_pull(c) && c->max_waiting == 0)
         c->max_waiting = MAX_WAITING;
-    if (!settle_acks(k) || !settle_from_limits(k))
+    if (!default_ack_wait(k) || !default_from_limits(k))
         return false;
     if (c->priority_policy == PRIORITY_PINNED_CLIENT && c->priority_timeout == 0)
         c->priority_timeout = PIN_TIMEOUT;
@@ -429,7 +430,7 @@ bool consumer_config_check(struct consumer_config *config, const struct consumer
                            struct js_failure *f)
 {
     static bool (*const steps[])(struct consumer_check *) = {
-        settle_all,     check_name,      check_replicas, check_acks,     check_description,
+        fill_defaults,  check_name,      check_replicas, check_acks,     check_description,
         check_delivery, check_limits,    check_direct,   check_filters,  check_start,
         check_sampling, check_agreement, check_priority, check_settings,
     };

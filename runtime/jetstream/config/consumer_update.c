@@ -15,7 +15,7 @@ static bool same_start_time(const struct consumer_config *a, const struct consum
 }
 
 /* Returns the error text for the first immutable field that the update changes, or NULL. */
-static const char *forbidden(const struct consumer_config *old, const struct consumer_config *next)
+static const char *forbidden_change(const struct consumer_config *old, const struct consumer_config *next)
 {
     if (old->deliver_policy != next->deliver_policy)
         return "deliver policy can not be updated";
@@ -47,7 +47,7 @@ static const char *forbidden(const struct consumer_config *old, const struct con
 bool consumer_config_check_update(const struct consumer_config *old, const struct consumer_config *next,
                                   bool bound, struct js_failure *f)
 {
-    const char *why = forbidden(old, next);
+    const char *why = forbidden_change(old, next);
     if (why == NULL && bound && !slice_eq(old->deliver_subject, next->deliver_subject))
         return js_fail(f, JS_ERR_CONSUMER_NAME_EXIST);
     if (why == NULL && old->max_waiting != next->max_waiting)

@@ -154,7 +154,7 @@ const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_m
 
 /* Returns whether a pinned key that the request omits is kept. An application that pins its own settings
  * knows nothing of a recovery from a tier, so its update must not end that recovery. */
-static bool stays(const struct codec_json_map *request, slice key)
+static bool pinned_key_survives(const struct codec_json_map *request, slice key)
 {
     return !has_key(request, SLICE_LIT(JS_PIN_KEY)) ||
            (slice_eq_str(js_metadata_get(request, JS_PIN_KEY), "true") &&
@@ -171,7 +171,7 @@ bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json
     struct codec_json_pair *kept = calloc(old->count + 1, sizeof *kept);
     for (const struct codec_json_pair *p;
          kept != NULL && (p = js_metadata_next_omitted(map, old, &at)) != NULL;) {
-        if (stays(map, p->key))
+        if (pinned_key_survives(map, p->key))
             kept[count++] = *p;
     }
     if (count > 0)

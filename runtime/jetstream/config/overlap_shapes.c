@@ -75,7 +75,7 @@ static uint64_t hash_tokens(slice subject, uint32_t which)
     return hash;
 }
 
-static int rising(const void *a, const void *b)
+static int compare_hashes(const void *a, const void *b)
 {
     uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
     return (x > y) - (x < y);
@@ -90,12 +90,12 @@ static void mark_suspects(struct sorting *s, size_t a, size_t b)
         if (s->shape_of[i] == b)
             s->hashes[n++] = hash_tokens(s->subjects[i], common);
     }
-    qsort(s->hashes, n, sizeof s->hashes[0], rising);
+    qsort(s->hashes, n, sizeof s->hashes[0], compare_hashes);
     for (size_t i = 0; i < s->count; i++) {
         if (s->shape_of[i] != a)
             continue;
         uint64_t hash = hash_tokens(s->subjects[i], common);
-        const uint64_t *at = bsearch(&hash, s->hashes, n, sizeof hash, rising);
+        const uint64_t *at = bsearch(&hash, s->hashes, n, sizeof hash, compare_hashes);
         s->suspects[i] |= at != NULL && (a != b || (at > s->hashes && at[-1] == hash) ||
                                          (at + 1 < s->hashes + n && at[1] == hash));
     }

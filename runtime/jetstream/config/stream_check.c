@@ -43,7 +43,7 @@ static bool check_replicas(struct stream_check *k)
 
 /* Turns an omitted or negative limit into -1, which means no limit. Pedantic mode refuses a value below
  * -1. */
-static bool settle_limit(struct stream_check *k, int64_t *limit, const char *must)
+static bool normalize_limit(struct stream_check *k, int64_t *limit, const char *must)
 {
     if (*limit < -1 && k->rules->pedantic)
         return refuse_pedantic(k, must);
@@ -58,17 +58,17 @@ static bool check_limits(struct stream_check *k)
     int64_t size = c->max_msg_size;
     if (c->first_seq > STORE_SEQUENCE_MAX + 1)
         return refuse(k, "first sequence is too large");
-    bool ok = settle_limit(k, &c->max_msgs, "max_msgs must be set to -1") &&
-              settle_limit(k, &c->max_msgs_per_subject, "max_msgs_per_subject must be set to -1") &&
-              settle_limit(k, &c->max_bytes, "max_bytes must be set to -1") &&
-              settle_limit(k, &size, "max_msg_size must be set to -1") &&
-              settle_limit(k, &c->max_consumers, "max_consumers must be set to -1");
+    bool ok = normalize_limit(k, &c->max_msgs, "max_msgs must be set to -1") &&
+              normalize_limit(k, &c->max_msgs_per_subject, "max_msgs_per_subject must be set to -1") &&
+              normalize_limit(k, &c->max_bytes, "max_bytes must be set to -1") &&
+              normalize_limit(k, &size, "max_msg_size must be set to -1") &&
+              normalize_limit(k, &c->max_consumers, "max_consumers must be set to -1");
     c->max_msg_size = (int32_t)size;
     return ok;
 }
 
 /* Fills in the default duplicate window, bounded by the server's limit and by max_age. */
-static bool settle_window(struct stream_check *k)
+static bool default_duplicate_window(struct stream_check *k)
 {
     struct stream_config *c = &k->c;
     int64_t most = k->rules->server.duplicate_window;
@@ -96,7 +96,7 @@ static bool check_ages(struct stream_check *k)
         return refuse(k, "max age can not be negative");
     if (c->max_age != 0 && c->max_age < 100 * MILLISECOND)
         return refuse(k, "max age needs to be >= 100ms");
-    if (!settle_window(k))
+    if (!default_duplicate_window(k))
         return false;
     if (c->duplicate_window < 0)
         return refuse(k, "duplicates window can not be negative");
@@ -138,7 +138,7 @@ static bool check_counter(struct stream_check *k)
 
 /* Enables rollups and purges, which delete markers and schedules need because they roll up their subjects.
  * Pedantic mode refuses instead. */
-static bool settle_rollup(struct stream_check *k, const char *must)
+static bool require_rollups(struct stream_check *k, const char *must)
 {
     if (k->c.allow_rollup_hdrs || k->c.sealed)
         return true;
@@ -161,7 +161,7 @@ static bool check_markers(struct stream_check *k)
     if (!c->allow_msg_ttl && k->rules->pedantic)
         return refuse(k, "subject delete marker cannot be set if message TTLs are disabled");
     c->allow_msg_ttl = true;
-    return settle_rollup(k, "subject delete marker cannot be set if roll-ups are disabled");
+    return require_rollups(k, "subject delete marker cannot be set if roll-ups are disabled");
 }
 
 /* Checks the settings that exclude or require one another. */
@@ -181,7 +181,7 @@ static bool check_features(struct stream_check *k)
     if (c->allow_msg_schedules && discards_new(c))
         return refuse(k, "message scheduling cannot use discard new");
     return !c->allow_msg_schedules ||
-           settle_rollup(k, "message scheduling cannot be set if roll-ups are disabled");
+           require_rollups(k, "message scheduling cannot be set if roll-ups are disabled");
 }
 
 static bool check_persistence(struct stream_check *k)

@@ -62,7 +62,7 @@ static bool has_good_consumer(const struct stream_source *s)
 
 /* Returns whether this stream's max_msg_size admits the largest message of the origin. An unknown origin
  * (NULL) passes. */
-static bool has_room(const struct stream_check *k, const struct stream_config *origin)
+static bool fits_origin_messages(const struct stream_check *k, const struct stream_config *origin)
 {
     return origin == NULL || k->c.max_msg_size <= 0 || origin->max_msg_size <= 0 ||
            k->c.max_msg_size >= origin->max_msg_size;
@@ -127,7 +127,7 @@ bool check_mirror(struct stream_check *k)
     if (!js_name_is_valid(c->mirror.name))
         return js_fail(k->failure, JS_ERR_MIRROR_INVALID_STREAM_NAME);
     const struct stream_config *origin = find(k, c->mirror.name);
-    if (!k->rules->restored && !has_room(k, origin))
+    if (!k->rules->restored && !fits_origin_messages(k, origin))
         return js_fail(k->failure, JS_ERR_MIRROR_MAX_MESSAGE_SIZE_TOO_BIG);
     /* A mirror responds to direct gets under its origin's name, so it follows the origin's allow_direct. */
     if (origin != NULL && k->rules->pedantic && c->mirror_direct != origin->allow_direct)
@@ -146,7 +146,7 @@ static slice or_all(slice subject)
 
 /* Returns the source's i-th subject transform. A source without transforms has one, made from its filter,
  * that changes nothing. */
-static struct subject_mapping taken(const struct stream_source *s, size_t i)
+static struct subject_mapping effective_transform(const struct stream_source *s, size_t i)
 {
     if (s->subject_transforms.count == 0)
         return (struct subject_mapping){or_all(s->filter_subject), SLICE_LIT(">")};
@@ -172,7 +172,7 @@ static int cmp_source(const struct stream_source *a, const struct stream_source 
     na = na == 0 ? 1 : na;
     nb = nb == 0 ? 1 : nb;
     for (size_t i = 0; c == 0 && i < na && i < nb; i++) {
-        struct subject_mapping x = taken(a, i), y = taken(b, i);
+        struct subject_mapping x = effective_transform(a, i), y = effective_transform(b, i);
         c = slice_cmp(x.src, y.src);
         c = c != 0 ? c : slice_cmp(x.dest, y.dest);
     }
@@ -198,7 +198,7 @@ static int by_origin(const void *a, const void *b)
 
 /* Returns the first source that duplicates an earlier one, or with `consumers` one that names the same
  * consumer. Returns the array's end if there is none, and NULL on allocation failure. */
-static const struct stream_source *first_double(const struct stream_config *c, bool consumers)
+static const struct stream_source *first_duplicate(const struct stream_config *c, bool consumers)
 {
     const struct stream_source *all = c->sources.items, *first = all + c->sources.count;
     const struct stream_source **sorted = reallocarray(NULL, c->sources.count, sizeof(*sorted));
@@ -242,7 +242,7 @@ bool check_sources(struct stream_check *k)
         return true;
     if (c->allow_msg_schedules)
         return js_fail(k->failure, JS_ERR_SOURCE_WITH_MSG_SCHEDULES);
-    const struct stream_source *same = first_double(c, false), *same_consumer = first_double(c, true);
+    const struct stream_source *same = first_duplicate(c, false), *same_consumer = first_duplicate(c, true);
     if (same == NULL || same_consumer == NULL)
         return js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     for (size_t i = 0; i < c->sources.count; i++) {
@@ -257,7 +257,7 @@ bool check_sources(struct stream_check *k)
             return js_fail(k->failure, JS_ERR_SOURCE_DURABLE_CONSUMER_CFG_INVALID);
         if (s == same_consumer)
             return js_fail(k->failure, JS_ERR_SOURCE_DURABLE_CONSUMER_DUPLICATE_DETECTED);
-        if (!s->has_external && !k->rules->restored && !has_room(k, find(k, s->name)))
+        if (!s->has_external && !k->rules->restored && !fits_origin_messages(k, find(k, s->name)))
             return js_fail(k->failure, JS_ERR_SOURCE_MAX_MESSAGE_SIZE_TOO_BIG);
     }
     return true;
@@ -268,7 +268,7 @@ bool check_sources(struct stream_check *k)
 /* Returns whether the origin's `subject` would capture the messages that the origin delivers under this
  * prefix. Only a subject that ends in ">" can match itself with a prefix added. Clears `*ok` on allocation
  * failure. */
-static bool returns(slice prefix, slice subject, bool *ok)
+static bool captures_own_deliveries(slice prefix, slice subject, bool *ok)
 {
     if (subject.ptr[subject.len - 1] != '>')
         return false;
@@ -290,7 +290,7 @@ static bool check_deliver_prefix(struct stream_check *k, slice prefix, const str
         return true;
     for (size_t i = 0; i < o->subjects.count; i++) {
         bool ok = true;
-        if (returns(prefix, o->subjects.items[i], &ok))
+        if (captures_own_deliveries(prefix, o->subjects.items[i], &ok))
             return js_fail_two(k->failure, JS_ERR_STREAM_EXTERNAL_DEL_PREFIX_OVERLAPS, prefix,
                                o->subjects.items[i]);
         if (!ok)

@@ -16,7 +16,7 @@ static bool may_remove_sealed(const struct stream_config *old, const struct stre
 }
 
 /* Returns the error text for the first forbidden change in an update, or NULL. */
-static const char *forbidden(const struct stream_config *old, const struct stream_config *next)
+static const char *forbidden_change(const struct stream_config *old, const struct stream_config *next)
 {
     if (old->storage != next->storage)
         return "stream configuration update can not change storage type";
@@ -60,7 +60,7 @@ static bool keeps_mirror(const struct stream_config *old, const struct stream_co
 bool stream_config_check_update(const struct stream_config *old, struct stream_config *next,
                                 struct js_failure *f)
 {
-    const char *why = forbidden(old, next);
+    const char *why = forbidden_change(old, next);
     if (why == NULL && !keeps_mirror(old, next))
         return js_fail(f, JS_ERR_STREAM_MIRROR_NOT_UPDATABLE);
     if (why == NULL)

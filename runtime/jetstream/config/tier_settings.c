@@ -81,7 +81,7 @@ static const char *read_key(slice key, slice value, struct tier_settings *s)
 }
 
 /* Returns NULL, or the feature that rules a tier out. */
-static const char *obstacle(const struct stream_config *c)
+static const char *incompatible_feature(const struct stream_config *c)
 {
     if (c->storage != STORE_FILE)
         return "memory storage, because the manifest must outlast a restart";
@@ -116,10 +116,10 @@ bool tier_settings_read(const struct stream_config *c, struct tier_settings *out
     if (s.read_only && s.origin.checkpoint.version == 0)
         return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s",
                             "metadata " TIER_READ_ONLY_KEY " must be set by \"midge tier recover\"");
-    const char *feature = s.on ? obstacle(c) : NULL;
+    const char *feature = s.on ? incompatible_feature(c) : NULL;
     if (feature != NULL)
         return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "a tier cannot be combined with %s", feature);
-    s.is_possible = obstacle(c) == NULL;
+    s.is_possible = incompatible_feature(c) == NULL;
     *out = s;
     return true;
 }

@@ -131,7 +131,7 @@ static bool is_ignored(const struct consumer *c, const struct codec_ack_reply *t
            is_outdated(c, to);
 }
 
-static void refuse_message(struct consumer *c, const struct codec_ack_reply *to, slice rest, int64_t now)
+static void handle_nak(struct consumer *c, const struct codec_ack_reply *to, slice rest, int64_t now)
 {
     int64_t wait = 0;
     if (to->consumer_seq > next_delivery(c) || awaits_ack(c, to->stream_seq) == NULL)
@@ -183,7 +183,7 @@ static void answer_ack(const struct consumer *c, slice reply)
         c->sink->answer(c->ctx, reply, SLICE_EMPTY, SLICE_EMPTY);
 }
 
-static void take_plain(struct consumer *c, const struct codec_ack_reply *to, slice reply, int64_t now)
+static void handle_plain_ack(struct consumer *c, const struct codec_ack_reply *to, slice reply, int64_t now)
 {
     sample(c, to, now);
     bool is_late = c->settings.dead_letter.len > 0 && awaits_ack(c, to->stream_seq) == NULL;
@@ -194,7 +194,7 @@ static void take_plain(struct consumer *c, const struct codec_ack_reply *to, sli
     answer_ack(c, reply);
 }
 
-static bool take_term(struct consumer *c, const struct codec_ack_reply *to, slice reason, int64_t now)
+static bool handle_term(struct consumer *c, const struct codec_ack_reply *to, slice reason, int64_t now)
 {
     if (mark_of(c, to->stream_seq) == CONSUMER_EXHAUSTED)
         return true; /* The message's dead letter is already in flight. */
@@ -217,19 +217,19 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
     }
     switch (ack.kind) {
     case CODEC_ACK_ACK:
-        take_plain(c, &to, r->reply, now);
+        handle_plain_ack(c, &to, r->reply, now);
         return;
     case CODEC_ACK_NEXT: /* The reply subject receives the requested messages instead of a confirmation. */
-        take_plain(c, &to, SLICE_EMPTY, now);
+        handle_plain_ack(c, &to, SLICE_EMPTY, now);
         pull(c, &(struct consumer_request){.reply = r->reply, .data = ack.rest, .late = true}, now);
         return;
     case CODEC_ACK_TERM:
-        if (take_term(c, &to, ack.rest, now))
+        if (handle_term(c, &to, ack.rest, now))
             answer_ack(c, r->reply);
         advise_terminated(c, to.consumer_seq, to.stream_seq, to.delivered, ack.rest, now);
         return;
     case CODEC_ACK_NAK:
-        refuse_message(c, &to, ack.rest, now);
+        handle_nak(c, &to, ack.rest, now);
         break;
     case CODEC_ACK_PROGRESS:
         progress(c, to.stream_seq, now);

@@ -27,7 +27,7 @@ void consumer_pause(struct consumer *c, int64_t until, int64_t now)
 
 /* ---- update ---- */
 
-static bool same_waits(const struct consumer_config *a, const struct consumer_config *b)
+static bool same_ack_timeouts(const struct consumer_config *a, const struct consumer_config *b)
 {
     size_t bytes = a->backoff.count * sizeof a->backoff.items[0];
     return a->ack_wait == b->ack_wait && a->backoff.count == b->backoff.count &&
@@ -133,8 +133,8 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
         apply_max_deliver(c, now);
     if (!slice_eq(c->config.deliver_subject, old.deliver_subject))
         move_to_new_subject(c, now);
-    if (!same_waits(&c->config, &old))
-        expect_all(c, now + 100 * MS);
+    if (!same_ack_timeouts(&c->config, &old))
+        rebuild_ack_timeouts(c, now + 100 * MS);
     if (c->config.rate_limit_bps != old.rate_limit_bps)
         reset_pace(c, now);
     if (c->config.inactive_threshold != old.inactive_threshold)

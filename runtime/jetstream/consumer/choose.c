@@ -45,7 +45,7 @@ void consumer_unpin(struct consumer *c, int64_t now)
 
 enum turn { TURN_YES, TURN_PASS, TURN_NEVER };
 
-static enum turn pin_turn(const struct consumer *c, const struct request *r)
+static enum turn pin_eligibility(const struct consumer *c, const struct request *r)
 {
     if (!r->has_id)
         return is_pinned(c) ? TURN_PASS : TURN_YES;
@@ -62,12 +62,12 @@ static bool overflows(const struct consumer *c, const struct request *r, uint64_
            (r->min_ack_pending > 0 && (uint64_t)r->min_ack_pending <= consumer_state_unacked(state_of(c)));
 }
 
-static enum turn turn_of(const struct consumer *c, const struct request *r, bool first)
+static enum turn request_eligibility(const struct consumer *c, const struct request *r, bool first)
 {
     if (r->blocked)
         return TURN_PASS;
     if (c->config.priority_policy == PRIORITY_PINNED_CLIENT)
-        return pin_turn(c, r);
+        return pin_eligibility(c, r);
     if (c->config.priority_policy == PRIORITY_OVERFLOW)
         return overflows(c, r, num_pending(c) + !first) ? TURN_YES : TURN_PASS;
     return TURN_YES;
@@ -87,7 +87,7 @@ struct request *choose_request(struct consumer *c, size_t size, bool first, int6
     int64_t tries = c->waiting.count;
     for (struct request *r = c->waiting.first, *next; tries > 0 && r != NULL; tries--, r = next) {
         next = r->next;
-        enum turn turn = turn_of(c, r, first);
+        enum turn turn = request_eligibility(c, r, first);
         if (r->expires > 0 && r->expires <= now) {
             waiting_refuse(c, r, "408 Request Timeout");
         } else if (turn == TURN_PASS) {

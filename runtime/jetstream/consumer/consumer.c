@@ -229,7 +229,7 @@ void used(struct consumer *c, int64_t now)
 }
 
 /* Returns the time at which the last ack wait of the pending messages ends, but at most `now`. */
-static int64_t last_wait(const struct consumer *c, int64_t now)
+static int64_t last_ack_deadline(const struct consumer *c, int64_t now)
 {
     const struct seqmap *pending = &state_of(c)->pending;
     int64_t last = 0;
@@ -255,7 +255,7 @@ static void check_inactive(struct consumer *c, int64_t now)
         (void)waiting_sweep(c, false, now);
         if (c->waiting.count > 0)
             from = now;
-        int64_t waited = from + c->inactive_after <= now ? last_wait(c, now) : 0;
+        int64_t waited = from + c->inactive_after <= now ? last_ack_deadline(c, now) : 0;
         from = waited > from ? waited : from;
     }
     bool inactive = from + c->inactive_after <= now;
@@ -367,7 +367,7 @@ static bool may_have_missed_expiry(const struct consumer *c, int64_t now)
     return max_age > 0 && (!keeps_interest(c) || used <= wall_of(c, now) - span(max_age));
 }
 
-static void go_on(struct consumer *c, int64_t now)
+static void resume_from_state(struct consumer *c, int64_t now)
 {
     consumer_adopt_times(c->store, wall_of(c, now));
     c->next = stored_cursor(c);
@@ -391,7 +391,7 @@ static void go_on(struct consumer *c, int64_t now)
         set_timer(c, TIMER_FLOOR, now);
     if (state_of(c)->pending.count > 0) {
         int64_t wait = span(c->config.ack_wait), first = jitter(c, now + 500 * MS, NS_PER_SECOND);
-        expect_all(c, wait < first - now ? now + wait : first);
+        rebuild_ack_timeouts(c, wait < first - now ? now + wait : first);
         set_timer(c, TIMER_FLOOR, now);
     }
 }
@@ -432,7 +432,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->unchecked_from = c->is_new ? UINT64_MAX : 1;
     c->no_redrive_since = wall_of(c, now);
     if (!c->is_new)
-        go_on(c, now);
+        resume_from_state(c, now);
     else if (c->stream->config->retention == RETENTION_WORKQUEUE)
         consumer_store_set_filters(c->store, consumer_config_filter_digest(&c->config));
     if (!consumer_store_is_saved(c->store))

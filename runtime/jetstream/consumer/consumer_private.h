@@ -587,7 +587,7 @@ uint64_t redeliveries_of(const struct consumer *, uint64_t seq);
 /* Schedules the ack timeout of a message that was delivered or whose time has changed. */
 void expect_ack(struct consumer *, uint64_t seq, int64_t sent_at);
 /* Rebuilds all ack timeouts from the state, and schedules the first check for `at`. */
-void expect_all(struct consumer *, int64_t at);
+void rebuild_ack_timeouts(struct consumer *, int64_t at);
 /* Retries a bounded number of messages whose ack has timed out. */
 void check_due(struct consumer *, int64_t now);
 bool may_deliver_again(const struct consumer *, uint64_t deliveries);
@@ -623,7 +623,7 @@ void count_flow(struct consumer *, size_t size, int64_t now);
 void push_heartbeat(struct consumer *, int64_t now);
 /* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update
  * has given the stream interest retention. The consumer then keeps the messages for its successor. */
-bool push_dismiss_copier(struct consumer *);
+bool push_force_reattach(struct consumer *);
 void send_heartbeat(struct consumer *, slice to);
 /* Returns the time, `now` or later, at which replay and the rate limit allow the message. */
 int64_t pace(struct consumer *, const struct store_msg *, size_t size, int64_t now);

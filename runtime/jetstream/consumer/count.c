@@ -17,7 +17,7 @@
 /* Up to this many new messages are counted by reading each of them. */
 #define ONE_BY_ONE 256
 
-static uint64_t last_of(const struct consumer *c)
+static uint64_t stream_last_seq(const struct consumer *c)
 {
     struct store_state st;
     store_state(c->stream->store, &st);
@@ -46,9 +46,9 @@ uint64_t num_pending_at_most(const struct consumer *c)
     struct store_cursor total = {0};
     /* Any message may belong on a list that is still being read. */
     uint64_t first = c->lasts.loading ? c->next : first_uncounted(c);
-    if (!c->counting || last_of(c) < first)
+    if (!c->counting || stream_last_seq(c) < first)
         return num_pending(c);
-    uint64_t most = num_pending(c) + last_of(c) - first + 1;
+    uint64_t most = num_pending(c) + stream_last_seq(c) - first + 1;
     /* The subject index usually has the total at once. */
     bool known = store_pending_piece(c->stream->store, filter_of(c), 0, false, 1, &total) == STORE_OK;
     uint64_t matches = total.count;
@@ -67,7 +67,7 @@ static enum store_rc count_some(struct consumer *c)
         make_ready(c);
     if (rc == STORE_OK) {
         c->ahead += c->cursor.count;
-        c->counted = last_of(c);
+        c->counted = stream_last_seq(c);
     }
     return rc;
 }
@@ -96,14 +96,14 @@ bool count_step(struct consumer *c)
     /* After an allocation failure, count_new tries again. After any other error the count is given up,
      * because each new attempt on a damaged store would stall the deliveries. */
     if (rc != STORE_OK && rc != STORE_NO_MEMORY)
-        c->counted = last_of(c);
+        c->counted = stream_last_seq(c);
     make_ready(c);
     return true;
 }
 
 bool more_to_come(const struct consumer *c)
 {
-    return c->lasts.stale || (c->ahead + c->lasts.left > 0 && c->stream->visible < last_of(c));
+    return c->lasts.stale || (c->ahead + c->lasts.left > 0 && c->stream->visible < stream_last_seq(c));
 }
 
 bool consumer_counting(const struct consumer *c)
@@ -125,7 +125,7 @@ static bool count_by_reading(const struct consumer *c, uint64_t from, uint64_t l
 
 bool count_new(struct consumer *c)
 {
-    uint64_t last = last_of(c), count = 0;
+    uint64_t last = stream_last_seq(c), count = 0;
     if (c->lasts.stale)
         /* If the load fails, find_next reports the failure. */
         (void)lasts_load(c, state_of(c)->lasts_through);
@@ -156,5 +156,6 @@ bool consumer_update_count(struct consumer *c, int64_t now)
     /* `created` may be STORE_TIME_NONE, so it is not subtracted. */
     bool is_new = c->created > wall_of(c, now) - CREATION_NS;
     bool must_wait = (c->seeking && (c->config.direct || is_new)) || (c->lasts.loading && is_new);
-    return (count_new(c) && !consumer_counting(c)) || (!must_wait && tier_store_is_away(c->stream->store));
+    return (count_new(c) && !consumer_counting(c)) ||
+           (!must_wait && tier_store_is_unavailable(c->stream->store));
 }

@@ -197,7 +197,7 @@ bool dead_copy_read(slice hdr, const struct dead_origin *o, struct dead_letter_v
 }
 
 /* Appends the lines that came from the original, and returns whether there are any. */
-static bool put_kept(struct codec_out *out, slice block, bool restore)
+static bool put_inherited_headers(struct codec_out *out, slice block, bool restore)
 {
     bool any = false;
     (void)next_line(&block);
@@ -222,7 +222,7 @@ void dead_copy_redrive_headers(struct codec_out *out, const struct dead_letter_v
     codec_out_put(out, slice_make(seq, (size_t)snprintf(seq, sizeof seq, " %" PRIu64 " > > ", v->seq)));
     codec_out_put(out, v->subject);
     codec_out_put(out, CRLF);
-    (void)put_kept(out, hdr, false);
+    (void)put_inherited_headers(out, hdr, false);
     codec_out_put(out, SLICE_LIT("Nats-Msg-Id: redrive."));
     for (size_t i = 0; i < v->id.len; i++)
         codec_out_byte(out, printable(v->id.ptr[i]));
@@ -260,7 +260,7 @@ void dead_copy_original_headers(struct codec_out *out, slice hdr)
 {
     size_t start = out->len;
     codec_headers_begin(out, 0, SLICE_EMPTY);
-    if (put_kept(out, hdr, true))
+    if (put_inherited_headers(out, hdr, true))
         codec_headers_end(out);
     else if (codec_out_ok(out))
         out->len = start;

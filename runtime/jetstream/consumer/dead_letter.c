@@ -55,7 +55,7 @@ struct dead_letters {
     char error[DEAD_ERROR_MAX];
 };
 
-static bool is_marked(const struct seqmap_entry *e)
+static bool awaits_dead_letter(const struct seqmap_entry *e)
 {
     return e != NULL && consumer_is_dying(e->b);
 }
@@ -119,7 +119,7 @@ static void queue_marked(struct consumer *c)
     d->incomplete = false;
     for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL;
          e = seqmap_after(pending, e->key)) {
-        if (is_marked(e) && !seq_queue_has(&d->failed, e->key) && find_flight(d, e->key) == NULL)
+        if (awaits_dead_letter(e) && !seq_queue_has(&d->failed, e->key) && find_flight(d, e->key) == NULL)
             d->incomplete |= !seq_queue_push(&d->fresh, e->key);
     }
 }
@@ -155,7 +155,7 @@ void dead_letters_restart(struct consumer *c)
     const struct seqmap *pending = &state_of(c)->pending;
     const struct seqmap_entry *e =
         c->config.ack_policy == CONSUMER_ACK_EXPLICIT ? seqmap_after(pending, 0) : NULL;
-    while (e != NULL && !is_marked(e))
+    while (e != NULL && !awaits_dead_letter(e))
         e = seqmap_after(pending, e->key);
     if (c->dead != NULL) {
         if (e == NULL)
@@ -298,7 +298,7 @@ static void hold(struct consumer *c, uint64_t seq, int64_t now)
     make_ready(c);
 }
 
-static void succeed(struct consumer *c, uint64_t seq, int64_t now)
+static void on_dead_letter_stored(struct consumer *c, uint64_t seq, int64_t now)
 {
     struct dead_letters *d = c->dead;
     d->stored++;
@@ -317,11 +317,11 @@ void consumer_dead_letter_reply(struct consumer *c, uint64_t seq, const struct c
 {
     char error[DEAD_ERROR_MAX] = "";
     if (redrive_reply(c, seq, r, now) || c->dead == NULL ||
-        !is_marked(seqmap_get(&state_of(c)->pending, seq)))
+        !awaits_dead_letter(seqmap_get(&state_of(c)->pending, seq)))
         return;
     enum dead_reply reply = dead_copy_read_reply(r->hdr, r->data, error);
     if (reply == DEAD_STORED) {
-        succeed(c, seq, now);
+        on_dead_letter_stored(c, seq, now);
     } else if (reply != DEAD_NOT_A_PUBACK && find_flight(c->dead, seq) != NULL) {
         if (reply == DEAD_TOO_LARGE)
             note_too_large(c->dead, seq, true);
@@ -344,7 +344,7 @@ static const char *why_not_sent(struct consumer *c, uint64_t seq, enum consumer_
 void consumer_dead_letter_not_sent(struct consumer *c, uint64_t seq, enum consumer_verdict v, int64_t now)
 {
     if (redrive_reply(c, seq, NULL, now) || c->dead == NULL ||
-        !is_marked(seqmap_get(&state_of(c)->pending, seq)) || find_flight(c->dead, seq) == NULL)
+        !awaits_dead_letter(seqmap_get(&state_of(c)->pending, seq)) || find_flight(c->dead, seq) == NULL)
         return;
     fail(c, seq, why_not_sent(c, seq, v), now);
     run_at(c, CONSUMER_NOW);
@@ -370,8 +370,8 @@ static void put_subject(struct codec_out *out, const struct consumer *c, slice k
 }
 
 /* Writes the headers of the dead letter, and returns its body. */
-static slice make_copy(struct consumer *c, const struct store_msg *m, int64_t mark, slice key,
-                       struct codec_out *hdr)
+static slice build_dead_letter(struct consumer *c, const struct store_msg *m, int64_t mark, slice key,
+                               struct codec_out *hdr)
 {
     struct dead_letters *d = c->dead;
     struct dead_origin origin = dead_origin_of(c);
@@ -408,7 +408,8 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
     if (dead_copy_hops(m->hdr) >= DEAD_HOPS_MAX)
         return "the message has been a dead letter 16 times, which looks like a loop";
     struct codec_out hdr = js_out(), to = codec_out_on(subject, sizeof subject);
-    slice key = key_text(c, m->subject, m->hdr, text, sizeof text), data = make_copy(c, m, mark, key, &hdr);
+    slice key = key_text(c, m->subject, m->hdr, text, sizeof text),
+          data = build_dead_letter(c, m, mark, key, &hdr);
     put_subject(&to, c, key);
     const struct consumer_message copy = {.how = (c->settings.keyed ? CONSUMER_SEND_UNMAPPED : 0u) |
                                                  (d->overdraw ? CONSUMER_SEND_OVERDRAW : 0u),
@@ -431,7 +432,7 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
 
 /* Handles a marked message after an update has removed midge.dead_letter: the message is treated as it would
  * have been without that setting. */
-static void give_up(struct consumer *c, const struct seqmap_entry *e, int64_t now)
+static void cancel_dead_letter(struct consumer *c, const struct seqmap_entry *e, int64_t now)
 {
     const struct consumer_entry exhausted = {CONSUMER_ENTRY_DELIVERED, e->a, e->key,
                                              redeliveries_of(c, e->key) + 2, stamp_of(c, now)};
@@ -455,16 +456,17 @@ static void give_up(struct consumer *c, const struct seqmap_entry *e, int64_t no
 
 /* Loads a marked message and publishes its dead letter. Returns false if the store is still reading the
  * message, or this replica does not have it yet. */
-static bool send_copy(struct consumer *c, uint64_t seq, int64_t now)
+static bool send_dead_letter(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     struct store_msg m;
-    if (!is_marked(e)) { /* The message is no longer marked, because the stream has lost its last messages. */
+    if (!awaits_dead_letter(
+            e)) { /* The message is no longer marked, because the stream has lost its last messages. */
         dead_letters_forget(c, seq);
         return true;
     }
     if (c->settings.dead_letter.len == 0) {
-        give_up(c, e, now);
+        cancel_dead_letter(c, e, now);
         return true;
     }
     int64_t mark = e->b;
@@ -508,7 +510,7 @@ void dead_letters_run(struct consumer *c, int64_t now, unsigned budget)
     /* A consumer whose creation fails on the disk must leave no dead letter. */
     bool can_send = consumer_store_is_created(c->store);
     for (uint64_t seq; can_send && budget > 0 && (seq = next_to_send(d, now)) > 0; budget--)
-        can_send = send_copy(c, seq, now);
+        can_send = send_dead_letter(c, seq, now);
     if (d->flight_count > 0)
         run_at(c, d->flights[0].deadline);
     /* This timer is a fallback. consumer_fetched resumes the work earlier, unless the stream's replica

@@ -176,7 +176,7 @@ void filter_index_remove(struct filter_index *x, slice pattern, void *owner)
     prune(x, n);
 }
 
-static bool tell(const struct holder *h, bool (*fn)(void *, void *), void *ctx)
+static bool call_for_owners(const struct holder *h, bool (*fn)(void *, void *), void *ctx)
 {
     for (; h != NULL; h = h->next) {
         if (!fn(ctx, h->owner))
@@ -232,7 +232,7 @@ bool filter_index_each(struct filter_index *x, slice subject, bool (*fn)(void *c
     x->now[0] = x->root;
     while (count > 0 && codec_subject_token(&subject, &token)) {
         for (size_t i = 0; i < count; i++) {
-            if (!tell(x->now[i]->below, fn, ctx))
+            if (!call_for_owners(x->now[i]->below, fn, ctx))
                 return false;
         }
         if (!reserve(x, count * 2)) {
@@ -242,7 +242,7 @@ bool filter_index_each(struct filter_index *x, slice subject, bool (*fn)(void *c
         count = step(x, count, token);
     }
     for (size_t i = 0; i < count; i++) {
-        if (!tell(x->now[i]->here, fn, ctx))
+        if (!call_for_owners(x->now[i]->here, fn, ctx))
             return false;
     }
     return true;

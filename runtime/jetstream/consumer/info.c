@@ -88,8 +88,8 @@ static void put_beginning(struct codec_json_writer *w, const struct consumer *c)
     codec_json_put_uint(w, "num_pending", num_pending_at_most(c) + state_of(c)->delivered.consumer);
 }
 
-static void write_members(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now,
-                          bool config, bool begins, bool monitors)
+static void write_info_fields(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now,
+                              bool config, bool begins, bool monitors)
 {
     catch_up(c, now);
     (void)waiting_sweep(c, false, now);
@@ -124,19 +124,19 @@ static void write_members(struct codec_json_writer *w, struct consumer *c, slice
 
 void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)
 {
-    write_members(w, c, cluster, now, true, false, false);
+    write_info_fields(w, c, cluster, now, true, false, false);
     c->is_new = false;
 }
 
 void consumer_create_info_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)
 {
-    write_members(w, c, cluster, now, true, c->is_new, false);
+    write_info_fields(w, c, cluster, now, true, c->is_new, false);
     c->is_new = false;
 }
 
 void consumer_monitor_info_write(struct codec_json_writer *w, struct consumer *c, int64_t now, bool config)
 {
-    write_members(w, c, SLICE_EMPTY, now, config, false, true);
+    write_info_fields(w, c, SLICE_EMPTY, now, config, false, true);
 }
 
 void consumer_follower_info_write(struct codec_json_writer *w, slice stream, slice name, int64_t created,

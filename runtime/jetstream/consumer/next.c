@@ -43,19 +43,19 @@ void consumer_fetched(struct consumer *c)
         set_timer(c, TIMER_DEAD_LETTERS, CONSUMER_NOW);
 }
 
-static enum found not_read(struct consumer *c, enum store_rc rc, int64_t now)
+static enum found wait_after_failed_read(struct consumer *c, enum store_rc rc, int64_t now)
 {
     wait_for_store(c, rc, now);
     return FOUND_WAIT;
 }
 
-static enum found find_again(struct consumer *c, uint64_t seq, struct candidate *m, int64_t now)
+static enum found load_redelivery(struct consumer *c, uint64_t seq, struct candidate *m, int64_t now)
 {
     enum store_rc rc = store_load(c->stream->store, seq, &m->msg);
     if (rc == STORE_OK)
         return FOUND;
     if (rc != STORE_NOT_FOUND && rc != STORE_EOF)
-        return not_read(c, rc, now);
+        return wait_after_failed_read(c, rc, now);
     /* This replica of the stream is catching up. That also happens to a consumer with one replica. */
     if (rc == STORE_EOF)
         return FOUND_NONE;
@@ -106,7 +106,7 @@ static enum found find_last(struct consumer *c, struct candidate *m, int64_t now
         return FOUND_WAIT;
     }
     if (rc != STORE_OK)
-        return not_read(c, rc, now);
+        return wait_after_failed_read(c, rc, now);
     if (c->lasts.loading)
         return FOUND_WAIT;
     uint64_t seq = lasts_next(c);
@@ -120,7 +120,7 @@ static enum found find_last(struct consumer *c, struct candidate *m, int64_t now
     if (rc == STORE_OK)
         return FOUND;
     if (rc != STORE_NOT_FOUND && rc != STORE_EOF)
-        return not_read(c, rc, now);
+        return wait_after_failed_read(c, rc, now);
     lasts_remove(c, seq);
     return FOUND_GONE;
 }
@@ -148,7 +148,7 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
     if (rc == STORE_OK && m->msg.seq <= visible)
         return FOUND;
     if (rc != STORE_OK && rc != STORE_EOF)
-        return not_read(c, rc, now);
+        return wait_after_failed_read(c, rc, now);
     c->next = visible + 1;
     if (rc == STORE_EOF)
         c->ahead = 0;
@@ -189,14 +189,14 @@ enum found find_next(struct consumer *c, struct candidate *m, int64_t now)
     m->waited = false;
     if (seq > 0) {
         m->count = redeliveries_of(c, seq) + 2;
-        return find_again(c, seq, m, now);
+        return load_redelivery(c, seq, m, now);
     }
     if (is_at_ack_limit(c))
         return FOUND_FULL;
     seq = seq_queue_peek(&c->revived);
     if (seq > 0) {
         m->count = redeliveries_of(c, seq) + 1;
-        return find_again(c, seq, m, now);
+        return load_redelivery(c, seq, m, now);
     }
     m->count = 1;
     return is_ordered(c) ? order_find(c, m, now) : find_unseen(c, m, now);

@@ -216,7 +216,7 @@ static enum found park(struct consumer *c, const struct candidate *m, int64_t no
 }
 
 /* Looks at the first message that is not yet pending, and parks it if its key is not free. */
-static enum found read_on(struct consumer *c, struct candidate *m, int64_t now)
+static enum found read_next_or_park(struct consumer *c, struct candidate *m, int64_t now)
 {
     enum found found = find_unseen(c, m, now);
     if (c->order == NULL) /* The index was freed after an allocation failure during the search. */
@@ -238,7 +238,7 @@ enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
         return found;
     uint64_t seq = key_index_first_ready(&c->order->index);
     if (seq == 0)
-        return read_on(c, m, now);
+        return read_next_or_park(c, m, now);
     enum store_rc rc = load_pending(c, seq, &m->msg, now);
     m->waited = true;
     if (rc == STORE_OK || rc == STORE_NOT_FOUND)
@@ -256,7 +256,7 @@ void order_look_ahead(struct consumer *c, int64_t now, unsigned budget)
         struct candidate m = {.count = 1};
         found = build(c, now);
         if (found == FOUND)
-            found = c->settings.order_by == ORDER_BY_NOTHING ? FOUND_NONE : read_on(c, &m, now);
+            found = c->settings.order_by == ORDER_BY_NOTHING ? FOUND_NONE : read_next_or_park(c, &m, now);
     }
     if (found == FOUND_GONE)
         make_ready(c);
@@ -270,8 +270,8 @@ void order_look_ahead(struct consumer *c, int64_t now, unsigned budget)
 /* The number of oldest pending messages that are searched for messages which block a key. */
 #define NAMED_FROM 4096
 
-static void put_holder(struct codec_json_writer *w, struct consumer *c, const struct seqmap_entry *e,
-                       uint64_t first_waiting)
+static void put_blocking_message(struct codec_json_writer *w, struct consumer *c,
+                                 const struct seqmap_entry *e, uint64_t first_waiting)
 {
     struct store_msg m;
     uint8_t text[NAMED_KEY_MAX];
@@ -302,7 +302,7 @@ static void put_blocked(struct codec_json_writer *w, struct consumer *c)
             codec_json_key(w, SLICE_LIT("midge_blocked_keys"));
             codec_json_array(w);
         }
-        put_holder(w, c, e, first_waiting);
+        put_blocking_message(w, c, e, first_waiting);
     }
     if (named > 0)
         codec_json_array_end(w);

@@ -104,8 +104,8 @@ static int64_t batch_of(const struct codec_pull *p)
 /* Returns true if the request is to be queued. A no_wait request is instead deferred while the replica may
  * lag, or refused if no message is available or the waiting requests already claim all of them. It is queued
  * if the count of messages is incomplete. */
-static bool is_there(struct consumer *c, const struct consumer_request *r, const struct codec_pull *p,
-                     int64_t now)
+static bool admit_no_wait(struct consumer *c, const struct consumer_request *r, const struct codec_pull *p,
+                          int64_t now)
 {
     const struct consumer_sink *sink = c->sink;
     if (!p->no_wait || c->counting || c->lasts.stale)
@@ -160,15 +160,15 @@ static struct request *make_request(const struct codec_pull *p, slice reply, int
     return r;
 }
 
-static void take(struct consumer *c, const struct consumer_request *asked, const struct codec_pull *p,
-                 int64_t now)
+static void queue_request(struct consumer *c, const struct consumer_request *asked,
+                          const struct codec_pull *p, int64_t now)
 {
     int64_t most = c->config.max_waiting;
     if (most > 0 && c->waiting.count >= most && now - c->waiting.swept > NS_PER_SECOND) {
         c->waiting.swept = now;
         (void)waiting_sweep(c, false, now);
     }
-    if (!is_there(c, asked, p, now))
+    if (!admit_no_wait(c, asked, p, now))
         return;
     struct request *r = make_request(p, asked->reply, now);
     if (r != NULL && waiting_add(c, r)) {
@@ -199,7 +199,7 @@ void pull(struct consumer *c, const struct consumer_request *r, int64_t now)
         codec_json_error_text(&error, body, text);
         answer(c, reply, "NATS/1.0 400 Bad Request - %s\r\n\r\n", text);
     } else if (within_limits(c, reply, &p) && fits_priority(c, reply, &p, now)) {
-        take(c, r, &p, now);
+        queue_request(c, r, &p, now);
     }
 }
 

@@ -242,7 +242,7 @@ void count_flow(struct consumer *c, size_t size, int64_t now)
     }
 }
 
-static bool number_in(slice hdr, slice name, uint64_t *out)
+static bool read_header_number(slice hdr, slice name, uint64_t *out)
 {
     slice v;
     *out = 0;
@@ -291,8 +291,8 @@ void consumer_flow(struct consumer *c, const struct consumer_request *r, int64_t
     make_ready(c);
     if (c->config.ack_policy != CONSUMER_ACK_FLOW_CONTROL)
         return;
-    (void)number_in(r->hdr, SLICE_LIT("Nats-Last-Consumer"), &dseq);
-    if (number_in(r->hdr, SLICE_LIT("Nats-Last-Stream"), &seq) && seq > 0)
+    (void)read_header_number(r->hdr, SLICE_LIT("Nats-Last-Consumer"), &dseq);
+    if (read_header_number(r->hdr, SLICE_LIT("Nats-Last-Stream"), &seq) && seq > 0)
         acknowledge(c, dseq, seq, now);
 }
 
@@ -318,7 +318,7 @@ static void fill_bucket(struct consumer *c, int64_t now)
     c->rate_at = now;
 }
 
-static int64_t rate_allows(struct consumer *c, size_t size, int64_t now)
+static int64_t rate_limit_ready_at(struct consumer *c, size_t size, int64_t now)
 {
     uint64_t rate = c->config.rate_limit_bps / 8;
     if (c->config.rate_limit_bps == 0)
@@ -342,7 +342,7 @@ int64_t pace(struct consumer *c, const struct store_msg *m, size_t size, int64_t
     }
     if (c->flow.queued && c->flow.open && now < c->flow.asked_at + HEAD_START)
         return c->flow.asked_at + HEAD_START;
-    return rate_allows(c, size, now);
+    return rate_limit_ready_at(c, size, now);
 }
 
 void note_pace(struct consumer *c, const struct store_msg *m, size_t size, int64_t now)
@@ -366,7 +366,7 @@ void reset_pace(struct consumer *c, int64_t now)
 
 /* Mirrors and sources, also the Go server's, request a new consumer when a heartbeat shows a missed delivery.
  */
-bool push_dismiss_copier(struct consumer *c)
+bool push_force_reattach(struct consumer *c)
 {
     if (!c->config.direct || !c->config.sourcing || !keeps_interest(c))
         return false;

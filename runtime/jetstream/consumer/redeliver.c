@@ -24,13 +24,13 @@ int64_t ack_wait_of(const struct consumer *c, uint64_t seq)
     return span(backoff->items[step < backoff->count ? step : backoff->count - 1]);
 }
 
-static void look_at(struct consumer *c, int64_t at)
+static void schedule_ack_check(struct consumer *c, int64_t at)
 {
     if (at < c->timers[TIMER_ACK_WAIT])
         set_timer(c, TIMER_ACK_WAIT, at);
 }
 
-void expect_all(struct consumer *c, int64_t at)
+void rebuild_ack_timeouts(struct consumer *c, int64_t at)
 {
     const struct seqmap *pending = &state_of(c)->pending;
     due_heap_free(&c->due);
@@ -43,7 +43,7 @@ void expect_all(struct consumer *c, int64_t at)
             consumer_log(c, 3, "out of memory: some messages are delivered again only after a restart");
     }
     due_heap_order(&c->due);
-    look_at(c, at);
+    schedule_ack_check(c, at);
 }
 
 void expect_ack(struct consumer *c, uint64_t seq, int64_t sent_at)
@@ -53,9 +53,9 @@ void expect_ack(struct consumer *c, uint64_t seq, int64_t sent_at)
     const struct due d = {sent_at + ack_wait_of(c, seq), seq};
     /* Acks leave stale entries in the heap. It is rebuilt once they are the majority. */
     if (c->due.count > 2 * state_of(c)->pending.count + STEP_SIZE || !due_heap_push(&c->due, d))
-        expect_all(c, d.at + SLACK);
+        rebuild_ack_timeouts(c, d.at + SLACK);
     else
-        look_at(c, d.at + SLACK);
+        schedule_ack_check(c, d.at + SLACK);
 }
 
 void queue_redelivery(struct consumer *c, uint64_t seq)
@@ -170,7 +170,7 @@ void check_due(struct consumer *c, int64_t now)
     }
     first = due_heap_first(&c->due);
     if (first != NULL)
-        look_at(c, first->at <= now ? CONSUMER_NOW : first->at + SLACK);
+        schedule_ack_check(c, first->at <= now ? CONSUMER_NOW : first->at + SLACK);
     else
         due_heap_free(&c->due);
     if (count > 0)

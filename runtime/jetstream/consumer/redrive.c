@@ -199,7 +199,7 @@ static void send_reply(const struct consumer *c, slice to, bool release, const s
     free(out.ptr);
 }
 
-static void let_out(struct consumer *c, uint64_t seq, int64_t now)
+static void make_deliverable(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     if (e == NULL || e->b != CONSUMER_REDRIVING ||
@@ -224,9 +224,9 @@ static void end_request(struct consumer *c, const struct js_failure *failure, bo
     struct redrive *r = c->redrive;
     bool release = r->step == STEP_RELEASE;
     for (uint64_t seq; (seq = seq_queue_peek(&r->ready)) > 0; seq_queue_remove(&r->ready, seq))
-        let_out(c, seq, now);
+        make_deliverable(c, seq, now);
     for (uint64_t seq = 0; !release && failure == NULL && !more && (seq = next_redriving(c, seq)) > 0;)
-        let_out(c, seq, now);
+        make_deliverable(c, seq, now);
     if (r->done > 0)
         consumer_log(c, 1, "has %s %llu dead letters", release ? "released" : "redriven",
                      (unsigned long long)r->done);
@@ -457,7 +457,7 @@ static void store_again(struct consumer *c, const struct dead_letter_view *v, co
 
 /* Makes the message pending again with the mark CONSUMER_REDRIVING. It takes the consumer sequence of the
  * next delivery, like a parked message. Returns false if that has failed, which ends the request. */
-static bool mark_again(struct consumer *c, uint64_t seq, int64_t now)
+static bool mark_redriving(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), seq, 1, CONSUMER_REDRIVING};
     const struct remark since = {.kind = REMARK_REDRIVEN, .key = seq, .a = e.consumer, .b = wall_of(c, now)};
@@ -477,7 +477,7 @@ static void count_redriven(struct consumer *c, int64_t now)
     struct redrive *r = c->redrive;
     r->done++;
     if (r->marked > 0 && !seq_queue_push(&r->ready, r->marked))
-        let_out(c, r->marked, now);
+        make_deliverable(c, r->marked, now);
 }
 
 static bool removes_by_limits(const struct stream_config *s)
@@ -563,7 +563,8 @@ static void redrive_letter(struct consumer *c, const struct dead_letter_view *v,
     } else if (exists && !given_up && (e != NULL || v->seq >= c->next)) {
         keep_or_delete(c, v, now); /* after a reset or a redrive the consumer delivers the message anyway */
     } else if (exists && v->seq <= state_of(c)->delivered.stream && (given_up || !keeps_interest(c))) {
-        if (mark_again(c, v->seq, now)) /* with other retentions, a settled message is about to be removed */
+        if (mark_redriving(c, v->seq,
+                           now)) /* with other retentions, a settled message is about to be removed */
             keep_or_delete(c, v, now);
     } else {
         store_again(c, v, l, now);
@@ -573,7 +574,8 @@ static void redrive_letter(struct consumer *c, const struct dead_letter_view *v,
 /* Deletes the dead letter if its message is finished. Returns false if a redrive has to examine the dead
  * letter instead. The id is compared because the dead-letter stream may have been created again. `v` is NULL
  * if the message is not a dead letter of this consumer. */
-static bool take_spent(struct consumer *c, uint64_t seq, const struct dead_letter_view *v, int64_t now)
+static bool delete_if_finished(struct consumer *c, uint64_t seq, const struct dead_letter_view *v,
+                               int64_t now)
 {
     struct redrive *r = c->redrive;
     const struct seqmap_entry *e = seqmap_get(remarked(c, REMARK_SPENT), seq);
@@ -592,13 +594,13 @@ static bool take_spent(struct consumer *c, uint64_t seq, const struct dead_lette
     return cleanup;
 }
 
-static void take_letter(struct consumer *c, const struct letter *l, int64_t now)
+static void on_dead_letter_read(struct consumer *c, const struct letter *l, int64_t now)
 {
     struct dead_letter_view v;
     struct codec_out original = js_out();
     const struct dead_origin self = dead_origin_of(c);
     bool ours = dead_copy_read(l->hdrs, &self, &v);
-    if (take_spent(c, l->seq, ours ? &v : NULL, now))
+    if (delete_if_finished(c, l->seq, ours ? &v : NULL, now))
         return;
     if (ours)
         seqmap_remove(&c->redriven->unseen, v.seq);
@@ -631,7 +633,7 @@ static void letter_deleted(struct consumer *c, int64_t now)
     pass_letter(c, NULL, now);
 }
 
-static void take_names(struct consumer *c, const struct codec_json_strings *names, int64_t now)
+static void on_stream_names(struct consumer *c, const struct codec_json_strings *names, int64_t now)
 {
     if (names->count == 1 && is_name(names->items[0]))
         codec_out_put(&c->redrive->stream, names->items[0]);
@@ -641,7 +643,7 @@ static void take_names(struct consumer *c, const struct codec_json_strings *name
         fail(c, SLICE_LIT("not exactly one stream has the subject; name the stream and its domain"), now);
 }
 
-static void take_end(struct consumer *c, uint64_t last, int64_t now)
+static void on_last_seq(struct consumer *c, uint64_t last, int64_t now)
 {
     c->redrive->body.end_seq = last;
     get_letter(c, now);
@@ -667,15 +669,15 @@ static void take_reply(struct consumer *c, const struct api_reply *a, int64_t no
     else if (a->has_error)
         fail(c, a->error.description, now);
     else if (r->step == STEP_FIND)
-        take_names(c, &a->streams, now);
+        on_stream_names(c, &a->streams, now);
     else if (r->step == STEP_END && a->has_state)
-        take_end(c, a->state.last_seq, now);
+        on_last_seq(c, a->state.last_seq, now);
     else if (r->step == STEP_STORE)
         delete_letter(c, now);
     else if (r->step == STEP_DELETE)
         letter_deleted(c, now);
     else if (a->has_message && a->message.seq >= r->at && a->message.seq <= STORE_SEQUENCE_MAX)
-        take_letter(c, &a->message, now);
+        on_dead_letter_read(c, &a->message, now);
     else
         fail(c, SLICE_LIT("invalid reply"), now);
 }
@@ -728,7 +730,7 @@ static void redrive_unseen(struct consumer *c, int64_t now)
         seqmap_remove(unseen, seq);
         if (rc != STORE_OK || !has_key(c, m.subject, m.hdr) || !consumer_matches(c, m.subject))
             continue;
-        if (!mark_again(c, seq, now))
+        if (!mark_redriving(c, seq, now))
             return;
         count_redriven(c, now);
     }

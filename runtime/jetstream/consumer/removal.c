@@ -83,7 +83,7 @@ static bool take_first_range(void *ctx, uint64_t first, uint64_t last)
 
 /* Returns STORE_NOT_FOUND if the message is gone, and STORE_OK if it is there. Reads no message. `deleted`
  * keeps the next range of deletes between calls with rising sequences. */
-static enum store_rc look_up(struct store *store, uint64_t seq, struct store_range *deleted)
+static enum store_rc check_message_exists(struct store *store, uint64_t seq, struct store_range *deleted)
 {
     slice subject;
     if (seq > deleted->last) {
@@ -104,7 +104,7 @@ static void forget_in(struct consumer *c, const struct seqmap *map, struct gap g
     struct store_range deleted = {0};
     for (uint64_t seq = gap.first - 1; (e = seqmap_after(map, seq)) != NULL && e->key <= gap.last;) {
         seq = e->key;
-        enum store_rc rc = gap.all ? STORE_NOT_FOUND : look_up(c->stream->store, seq, &deleted);
+        enum store_rc rc = gap.all ? STORE_NOT_FOUND : check_message_exists(c->stream->store, seq, &deleted);
         if (rc == STORE_NOT_FOUND) {
             forget(c, seq, reason, now);
         } else if (rc != STORE_OK) {

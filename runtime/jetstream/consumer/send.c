@@ -15,7 +15,7 @@ static bool may_deliver(const struct consumer *c, int64_t now)
 }
 
 /* For headers_only, replaces the payload by a Nats-Msg-Size header. Returns false on allocation failure. */
-static bool strip(struct store_msg *m, struct header_room *room)
+static bool strip_payload(struct store_msg *m, struct header_room *room)
 {
     uint8_t digits[20];
     slice size = sink_digits(digits, m->data.len);
@@ -54,8 +54,8 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     return SENT;
 }
 
-static enum consumer_verdict hand_over(const struct consumer *c, slice to, slice reply,
-                                       const struct store_msg *m)
+static enum consumer_verdict deliver_to_sink(const struct consumer *c, slice to, slice reply,
+                                             const struct store_msg *m)
 {
     const struct consumer_message out = {
         .to = to, .subject = m->subject, .reply = reply, .hdr = m->hdr, .data = m->data, .seq = m->seq};
@@ -66,7 +66,7 @@ static enum sent push(struct consumer *c, const struct candidate *m, const struc
                       int64_t now)
 {
     slice to = c->config.deliver_subject;
-    enum consumer_verdict v = hand_over(c, to, reply, msg);
+    enum consumer_verdict v = deliver_to_sink(c, to, reply, msg);
     c->blocked = v == CONSUMER_BACKPRESSURE;
     if (v == CONSUMER_NO_INTEREST)
         set_timer(c, TIMER_READY, now + RETRY);
@@ -114,7 +114,7 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
     if (c->config.priority_policy == PRIORITY_PINNED_CLIENT &&
         !add_header(room, &msg->hdr, SLICE_LIT("Nats-Pin-Id"), slice_make(c->pin, is_pinned(c) ? PIN_ID : 0)))
         return retry_later(c, now);
-    enum consumer_verdict v = hand_over(c, r->reply, reply, msg);
+    enum consumer_verdict v = deliver_to_sink(c, r->reply, reply, msg);
     if (v == CONSUMER_BACKPRESSURE) {
         r->blocked = c->blocked = true;
         return SENT_ELSE;
@@ -139,7 +139,7 @@ static void release(struct consumer *c, uint64_t seq)
 static enum sent send_next(struct consumer *c, struct ack_text *text, int64_t now)
 {
     struct candidate m;
-    if (!may_deliver(c, now) || push_dismiss_copier(c))
+    if (!may_deliver(c, now) || push_force_reattach(c))
         return SENT_NONE;
     switch (find_next(c, &m, now)) {
     case FOUND:
@@ -158,7 +158,8 @@ static enum sent send_next(struct consumer *c, struct ack_text *text, int64_t no
     struct store_msg msg = m.msg;
     uint64_t pending = num_pending(c);
     slice reply = ack_subject(c, &m, pending - (m.counted && pending > 0), text);
-    if ((msg.hdr.len > 0 && !restore_headers(c, &msg)) || (c->config.headers_only && !strip(&msg, &room)))
+    if ((msg.hdr.len > 0 && !restore_headers(c, &msg)) ||
+        (c->config.headers_only && !strip_payload(&msg, &room)))
         return retry_later(c, now);
     size_t size = msg.subject.len + reply.len + msg.hdr.len + msg.data.len;
     enum sent sent = SENT_WAIT;

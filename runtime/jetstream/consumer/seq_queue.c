@@ -14,7 +14,7 @@ static uint64_t *at(const struct seq_queue *q, uint64_t place)
     return &q->ring[place & (q->cap - 1)];
 }
 
-static bool stands_at(const struct seq_queue *q, uint64_t place)
+static bool slot_is_live(const struct seq_queue *q, uint64_t place)
 {
     const struct seqmap_entry *e = seqmap_get(&q->places, *at(q, place));
     return e != NULL && e->a == place + 1;
@@ -29,7 +29,7 @@ static bool make_room(struct seq_queue *q)
     if (fresh.ring == NULL)
         return false;
     for (uint64_t place = q->front; place < q->back; place++) {
-        if (stands_at(q, place)) {
+        if (slot_is_live(q, place)) {
             *at(&fresh, fresh.back++) = *at(q, place);
             seqmap_get(&q->places, *at(q, place))->a = fresh.back;
         }
@@ -57,7 +57,7 @@ bool seq_queue_push(struct seq_queue *q, uint64_t seq)
 static __attribute__((noinline)) uint64_t find_front(struct seq_queue *q)
 {
     for (; q->front < q->back; q->front++) {
-        if (stands_at(q, q->front))
+        if (slot_is_live(q, q->front))
             return *at(q, q->front);
     }
     seq_queue_free(q); /* The queue is empty, so its memory is freed. An idle consumer then holds none. */

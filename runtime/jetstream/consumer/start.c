@@ -29,7 +29,8 @@ static enum store_rc last_of_each(struct consumer *c, const struct store_state *
 /* Adjusts *start to the filters. With `last`, sets it to the last message that matches any filter. Otherwise
  * raises it to the first match, if that lies above *start. A filter with matches on both sides of *start
  * leaves it unchanged. */
-static enum store_rc match_at(struct consumer *c, const struct store_state *st, bool last, uint64_t *start)
+static enum store_rc adjust_start_to_filters(struct consumer *c, const struct store_state *st, bool last,
+                                             uint64_t *start)
 {
     const struct store_filter f = filter_of(c);
     uint64_t found = last ? st->first : st->last;
@@ -60,7 +61,7 @@ static enum store_rc start_at_time(struct consumer *c, const struct store_state 
     c->seeking = rc == STORE_AGAIN;
     if (c->seeking) /* A tier has given a lower bound, from which seek_start continues. */
         return STORE_OK;
-    return rc == STORE_OK && has_filter(c) ? match_at(c, st, false, start) : rc;
+    return rc == STORE_OK && has_filter(c) ? adjust_start_to_filters(c, st, false, start) : rc;
 }
 
 bool start_may_be_early(const struct consumer *c)
@@ -118,7 +119,9 @@ static enum store_rc start_of(struct consumer *c, const struct store_state *st, 
         return STORE_OK;
     case DELIVER_LAST:
         *start = st->last;
-        return recovering ? STORE_UNAVAILABLE : has_filter(c) ? match_at(c, st, true, start) : STORE_OK;
+        return recovering      ? STORE_UNAVAILABLE
+               : has_filter(c) ? adjust_start_to_filters(c, st, true, start)
+                               : STORE_OK;
     case DELIVER_LAST_PER_SUBJECT:
         return recovering ? STORE_UNAVAILABLE : last_of_each(c, st, start);
     case DELIVER_BY_START_TIME:

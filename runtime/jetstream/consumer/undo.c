@@ -215,7 +215,7 @@ void undo_removals(struct consumer *c, int64_t now)
         consumer_log(c, 3, "out of memory: messages whose removal has failed may not be redelivered");
     if (!any)
         return;
-    expect_all(c, now);
+    rebuild_ack_timeouts(c, now);
     requeue_early(c);
     c->unchecked_from = 1; /* A tier may not have known whether a message is gone. */
     set_timer(c, TIMER_FLOOR, now);

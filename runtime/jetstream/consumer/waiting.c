@@ -39,7 +39,7 @@ static int64_t earlier(int64_t a, int64_t b)
 }
 
 /* Returns the request's next deadline: its expiry, the end of its wait for acks, or its heartbeat. */
-static int64_t next_look(const struct request *r)
+static int64_t next_deadline(const struct request *r)
 {
     int64_t at = r->expires > 0 ? r->expires : CONSUMER_IDLE;
     if (r->acks_until > 0)
@@ -59,7 +59,7 @@ bool waiting_add(struct consumer *c, struct request *r)
     link_request(c, r);
     c->waiting.count++;
     c->waiting.no_wait += r->no_wait;
-    int64_t at = next_look(r);
+    int64_t at = next_deadline(r);
     if (at < c->timers[TIMER_REQUESTS])
         set_timer(c, TIMER_REQUESTS, at);
     if (c->sink->waits != NULL)
@@ -181,7 +181,7 @@ void waiting_free(struct consumer *c)
 
 /* Ends a request that has expired or, with no_wait, is finished, and sets aside a request without a
  * subscriber. Returns true if the request has left the queue. */
-static bool is_over(struct consumer *c, struct request *r, bool at_end, int64_t now)
+static bool dequeue_if_finished(struct consumer *c, struct request *r, bool at_end, int64_t now)
 {
     if (r->expires > 0 && r->expires <= now) {
         if (r->expires > c->last_use)
@@ -208,14 +208,14 @@ uint64_t waiting_sweep(struct consumer *c, bool at_end, int64_t now)
     int64_t look = check_absent(c, now);
     for (struct request *r = c->waiting.first, *next; r != NULL; r = next) {
         next = r->next;
-        if (is_over(c, r, at_end, now))
+        if (dequeue_if_finished(c, r, at_end, now))
             continue;
         if (r->heartbeat > 0 && r->heartbeat_at <= now) {
             send_heartbeat(c, r->reply);
             r->heartbeat_at = now + r->heartbeat;
         }
         wanted += (uint64_t)r->left;
-        look = earlier(look, next_look(r));
+        look = earlier(look, next_deadline(r));
     }
     if (c->waiting.absent != NULL) /* The loop above may have set this request aside. */
         look = earlier(look, next_absence_check(c->waiting.absent, now));

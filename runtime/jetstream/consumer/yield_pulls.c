@@ -3,7 +3,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/consumer/consumer_private.h"
 
-static void write_rest(struct codec_out *out, const struct request *r, int64_t now)
+static void write_remaining_request(struct codec_out *out, const struct request *r, int64_t now)
 {
     struct codec_json_writer w = codec_json_writer_on(out);
     int64_t expires = r->expires == 0 || (r->no_wait && r->delivered > 0) ? 0 : r->expires - now;
@@ -34,7 +34,7 @@ void consumer_yield_pulls(struct consumer *c, bool (*keep)(void *ctx, slice repl
     while (c->waiting.first != NULL) {
         struct request *r = c->waiting.first;
         struct codec_out body = js_out();
-        write_rest(&body, r, now);
+        write_remaining_request(&body, r, now);
         if (!codec_out_ok(&body) || !keep(ctx, r->reply, codec_out_slice(&body)))
             answer(c, r->reply, CONSUMER_LEADER_LOST_STATUS);
         /* A heartbeat is sent now, because the next engine starts a full interval. */

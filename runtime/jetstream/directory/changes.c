@@ -75,7 +75,7 @@ static enum store_rc list_for_adoption(const struct store_change *c, const struc
 /* ---- the owner ---- */
 
 /* Refuses a new server name while the old name of an earlier rename is still a member. */
-static bool follows_no_rename(struct store_change *c, const struct store_owner *o, const char *server)
+static bool check_no_pending_rename(struct store_change *c, const struct store_owner *o, const char *server)
 {
     char text[JS_NAME_MAX + 1];
     slice old = owner_old_name(c->root, text);
@@ -110,7 +110,7 @@ bool change_names(struct store_change *c, const struct store_names *names)
             c,
             "the cluster has a member \"%s\" already. Are two volumes swapped? Otherwise choose another name",
             names->server);
-    if (!follows_no_rename(c, &o, names->server))
+    if (!check_no_pending_rename(c, &o, names->server))
         return false;
     if (names->server != NULL) {
         o.former_server = o.former_server.len > 0 ? o.former_server : o.server;
@@ -166,7 +166,7 @@ static bool run_passes(struct pass *p, root_each_fn fn)
     return true;
 }
 
-static bool make_only_copy(void *ctx, slice account, slice stream)
+static bool make_unreplicated(void *ctx, slice account, slice stream)
 {
     struct pass *p = ctx;
     struct store_change *c = p->change;
@@ -175,7 +175,7 @@ static bool make_only_copy(void *ctx, slice account, slice stream)
     p->ok = stream.ptr[0] == '.' || read_replicas(c, c->root, &name, &replicas);
     c->streams += replicas > 1;
     if (p->ok && p->writes && replicas > 1)
-        p->ok = check(c, root_make_only_copy(c->root, &name, STORE_TIME_NONE));
+        p->ok = check(c, root_make_unreplicated(c->root, &name, STORE_TIME_NONE));
     return p->ok;
 }
 
@@ -184,7 +184,7 @@ bool change_to_single(struct store_change *c)
     struct pass p = {.change = c};
     const struct asset_name groups = {.account = c->found.owner.system_account};
     char id[SET_ASIDE_ID_MAX];
-    if (!run_passes(&p, make_only_copy))
+    if (!run_passes(&p, make_unreplicated))
         return false;
     if (c->found.owner.member && c->found.has_meta_group &&
         !check(c, set_aside(c->root, &groups, "made_single", c->now, id)))
@@ -231,7 +231,7 @@ static bool move_stream(struct pass *p, slice stream)
         return true;
     return (replicas == 0 ||
             (check(c, root_replay_stream(r, &name)) &&
-             check(c, root_make_only_copy(r, &name, c->found.owner.member ? c->now : STORE_TIME_NONE)))) &&
+             check(c, root_make_unreplicated(r, &name, c->found.owner.member ? c->now : STORE_TIME_NONE)))) &&
            check(c, list_for_adoption(c, r, &name, p->to)) && check(c, reseal_stream(r, &name, p->to)) &&
            check(c, known_streams_remove(r, p->from, stream, NULL)) && check(c, root_move(r, from, to));
 }
@@ -304,7 +304,8 @@ bool change_restore(struct store_change *c, const struct set_aside_item *item)
     /* On a cluster member the stream gets a new creation time, because the meta group's log may hold a delete
      * that names the old one. */
     return (replicas == 0 ||
-            check(c, root_make_only_copy(&inner, &name, c->found.owner.member ? c->now : STORE_TIME_NONE))) &&
+            check(c,
+                  root_make_unreplicated(&inner, &name, c->found.owner.member ? c->now : STORE_TIME_NONE))) &&
            check(c, reseal_item(c->root, item)) &&
            check(c, list_for_adoption(c, &inner, &name, name.account)) &&
            check(c, root_move(c->root, from, to)) && check(c, set_aside_discard(c->root, item));

@@ -147,7 +147,7 @@ void known_streams_find_missing(const struct store_root *r, struct byte_buf *mis
     }
 }
 
-static void report_one(const struct store_root *r, const struct asset_name *a, struct log *log)
+static void report_missing_stream(const struct store_root *r, const struct asset_name *a, struct log *log)
 {
     char dir[DISK_PATH_MAX], entry[DISK_PATH_MAX];
     if (!root_asset_path(r, a, dir) || !path_of(r, a->account, a->stream, entry))
@@ -172,6 +172,6 @@ void known_streams_report(const struct store_root *r, slice missing, struct log 
     for (struct byte_reader in = byte_reader_of(missing); reader_left(&in) > 0;) {
         struct asset_name name = {.account = take_bytes(&in, take_uv(&in))};
         name.stream = take_bytes(&in, take_uv(&in));
-        report_one(r, &name, log);
+        report_missing_stream(r, &name, log);
     }
 }

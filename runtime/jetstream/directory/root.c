@@ -94,7 +94,7 @@ static const char *split(const char *path, char parent[DISK_PATH_MAX])
 
 /* Returns true if this failure to list an account's directory may hide streams. lost+found is exempt, because
  * it belongs to root. */
-static bool hides_names(const char *account, enum store_rc rc)
+static bool failure_may_hide_streams(const char *account, enum store_rc rc)
 {
     return files_trouble(rc) && rc != files_rc(-ENOTDIR) && strcmp(account, "lost+found") != 0;
 }
@@ -112,7 +112,7 @@ static enum store_rc each(const struct store_root *r, const char *child, root_ea
         enum store_rc listed = root_path(r, path, "%s/%s", account, child)
                                    ? files_list_dir(r->disk, path, &names)
                                    : STORE_NOT_FOUND;
-        if (all && hides_names(account, listed))
+        if (all && failure_may_hide_streams(account, listed))
             rc = listed;
         for (size_t j = 0; listed == STORE_OK && more && j < names.count; j++)
             more = !names.is_dir[j] || fn(ctx, slice_str(account), slice_str(names.names[j]));
@@ -256,7 +256,7 @@ static enum store_rc edit(const struct store_root *r, const struct asset_name *a
     return rc;
 }
 
-enum store_rc root_make_only_copy(const struct store_root *r, const struct asset_name *a, int64_t created)
+enum store_rc root_make_unreplicated(const struct store_root *r, const struct asset_name *a, int64_t created)
 {
     char dir[DISK_PATH_MAX], obs[DISK_PATH_MAX];
     struct files_list list = {0};

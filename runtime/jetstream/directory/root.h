@@ -76,7 +76,7 @@ enum store_rc root_load_stream(const struct store_root *, const struct asset_nam
                                struct stream_config *);
 /* Gives a stream and its consumers one replica in their meta.inf. A `created` other than STORE_TIME_NONE
  * replaces the stream's creation time. It can be repeated after a failure. */
-enum store_rc root_make_only_copy(const struct store_root *, const struct asset_name *, int64_t created);
+enum store_rc root_make_unreplicated(const struct store_root *, const struct asset_name *, int64_t created);
 
 /* A stream's store that is open without an event loop. The struct must not move in memory while the store is
  * open. */

@@ -51,7 +51,7 @@ void set_aside_condemn_tier(const struct store_root *r, const struct set_aside_i
     struct store_root own;
     if (set_aside_root(r, i, dir, &own) &&
         root_asset_path(&own, &(struct asset_name){i->account, i->stream, i->consumer}, path))
-        tier_service_condemn(tier, NULL, path, false);
+        tier_service_schedule_deletion(tier, NULL, path, false);
 }
 
 /* Returns the size of the files that can be found below the directory. */

@@ -211,7 +211,7 @@ static void warn_of_put_back(const struct store_run *s, const struct asset_name 
 /* Sets aside a directory that the journal deletes but that was copied back. It must not be served, because a
  * copy of the running server can contain it from before the delete. A Raft group's directory is left to the
  * replay. Returns an error, which ends the start, if the directory cannot be moved at all. */
-static int keep_put_back(void *ctx, slice path)
+static int set_aside_put_back_dir(void *ctx, slice path)
 {
     struct store_run *s = ctx;
     char id[SET_ASIDE_ID_MAX], dir[DISK_PATH_MAX], kept[DISK_PATH_MAX];
@@ -244,7 +244,7 @@ void store_run_options(struct store_run *s, struct storage_options *o)
     o->witness = OWNER_FILE;
     o->holds = ROOT_STAGING "/" ROOT_HELD_EDITS;
     o->set_aside = set_journal_aside;
-    o->keep_directory = keep_put_back;
+    o->keep_directory = set_aside_put_back_dir;
     o->set_aside_ctx = s;
     o->inherited = s->is_dry ? INHERITED_NONE : s->inherited;
     o->synced_ns = s->synced_ns;

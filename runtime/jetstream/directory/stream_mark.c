@@ -114,7 +114,7 @@ static enum store_rc put(struct stream_marks *s, const char *name, bool guards)
     return rc;
 }
 
-static enum store_rc take(struct stream_marks *s, const char *name)
+static enum store_rc remove_mark(struct stream_marks *s, const char *name)
 {
     char path[DISK_PATH_MAX];
     struct mark *m = table_get(&s->all, slice_str(name));
@@ -137,7 +137,7 @@ enum store_rc stream_mark_set(struct stream_marks *s, enum stream_mark kind, sli
     char name[MARK_NAME_MAX];
     name_of(kind, stream, created, name);
     pthread_mutex_lock(&s->lock);
-    enum store_rc rc = on ? put(s, name, kind == MARK_AWAY || kind == MARK_PARTIAL) : take(s, name);
+    enum store_rc rc = on ? put(s, name, kind == MARK_AWAY || kind == MARK_PARTIAL) : remove_mark(s, name);
     pthread_mutex_unlock(&s->lock);
     return rc;
 }

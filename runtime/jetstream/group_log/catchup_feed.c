@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define QUIET     (10 * NS_PER_SECOND) /* A replica that sends no ack for this long counts as gone. */
-#define TICK      (NS_PER_SECOND / 2)
-#define STEP_SIZE 512 /* The most messages that one turn sends. */
+#define ACK_TIMEOUT (10 * NS_PER_SECOND) /* A replica that sends no ack for this long counts as gone. */
+#define TICK        (NS_PER_SECOND / 2)
+#define STEP_SIZE   512 /* The most messages that one turn sends. */
 
 struct catchup_feed {
     const struct catchup_link *link;
@@ -87,7 +87,7 @@ uint64_t catchup_feed_lag(const struct catchup_feed *f)
 
 int64_t catchup_feed_deadline(const struct catchup_feed *f)
 {
-    return f->msgs > 0 ? f->heard + QUIET : f->turned + TICK;
+    return f->msgs > 0 ? f->heard + ACK_TIMEOUT : f->turned + TICK;
 }
 
 bool catchup_feed_serves(const struct catchup_feed *f, const struct catchup_request *r, slice inbox)
@@ -197,7 +197,7 @@ bool catchup_feed_turn(struct catchup_feed *f, uint64_t index, int64_t now, bool
     *more = false;
     while (!*more && f->next <= f->last && !f->failed && !f->body.failed && send_next(f))
         *more = ++i == STEP_SIZE || f->bytes - before >= CATCHUP_STEP_BYTES;
-    if (f->failed || f->body.failed || (f->msgs > 0 && now >= f->heard + QUIET))
+    if (f->failed || f->body.failed || (f->msgs > 0 && now >= f->heard + ACK_TIMEOUT))
         return false;
     if (f->next <= f->last)
         return true;

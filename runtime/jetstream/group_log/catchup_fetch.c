@@ -9,18 +9,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FIRST_WAIT (5 * NS_PER_SECOND)  /* The timeout for the first reply to a request. */
-#define NEXT_WAIT  (10 * NS_PER_SECOND) /* The timeout between two messages. */
-#define AGAIN      (2 * NS_PER_SECOND)
-#define TRIES      3 /* After each series of this many failures, the fetch pauses for REST. */
-#define REST       (10 * NS_PER_SECOND)
+#define FIRST_WAIT       (5 * NS_PER_SECOND)  /* The timeout for the first reply to a request. */
+#define NEXT_WAIT        (10 * NS_PER_SECOND) /* The timeout between two messages. */
+#define RETRY_DELAY      (2 * NS_PER_SECOND)
+#define TRIES            3 /* After each series of this many failures, the fetch pauses for REST. */
+#define LONG_RETRY_DELAY (10 * NS_PER_SECOND)
 /* The delay after a restart of the fetch. A new leader subscribes only after it has applied its first
  * entry. */
-#define SOON (NS_PER_SECOND / 4)
+#define RESTART_DELAY (NS_PER_SECOND / 4)
 
-static void say(const struct catchup_fetch *f, int level, const char *format, ...)
+static void fetch_log(const struct catchup_fetch *f, int level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-static void say(const struct catchup_fetch *f, int level, const char *format, ...)
+static void fetch_log(const struct catchup_fetch *f, int level, const char *format, ...)
 {
     char line[400];
     va_list ap;
@@ -30,7 +30,7 @@ static void say(const struct catchup_fetch *f, int level, const char *format, ..
     f->link->log(f->link->ctx, level, line);
 }
 
-static uint64_t last_of(const struct catchup_fetch *f)
+static uint64_t stream_last_seq(const struct catchup_fetch *f)
 {
     struct store_state st;
     store_state(stream_store(f->stream), &st);
@@ -45,7 +45,7 @@ void catchup_fetch_begin(struct catchup_fetch *f, const struct catchup_link *lin
     memcpy(f->peer, peer, CATCHUP_NAME);
 }
 
-static void hang_up(struct catchup_fetch *f)
+static void unsubscribe_inbox(struct catchup_fetch *f)
 {
     if (f->asked)
         f->link->subscribe(f->link->ctx, slice_str(f->inbox), false);
@@ -56,7 +56,7 @@ void catchup_fetch_end(struct catchup_fetch *f)
 {
     if (f->stream == NULL)
         return;
-    hang_up(f);
+    unsubscribe_inbox(f);
     entry_scratch_free(&f->room);
     *f = (struct catchup_fetch){.at = STORE_TIME_NONE};
 }
@@ -65,7 +65,7 @@ static void send_request(struct catchup_fetch *f, slice sync, int64_t now)
 {
     struct byte_buf body = {0};
     const struct catchup_request r = {.peer = slice_make(f->peer, CATCHUP_NAME),
-                                      .first = last_of(f) + 1,
+                                      .first = stream_last_seq(f) + 1,
                                       .last = f->last,
                                       .ranges = true,
                                       .deletes = true,
@@ -79,7 +79,7 @@ static void send_request(struct catchup_fetch *f, slice sync, int64_t now)
     f->link->send(f->link->ctx, sync, slice_str(f->inbox), buf_view(&body));
     buf_free(&body);
     /* The first request is repeated sooner: a new leader may not have subscribed yet. */
-    f->at = now + (f->tries == 0 ? AGAIN : f->tries % TRIES == 0 ? REST : FIRST_WAIT);
+    f->at = now + (f->tries == 0 ? RETRY_DELAY : f->tries % TRIES == 0 ? LONG_RETRY_DELAY : FIRST_WAIT);
 }
 
 /* Counts and logs a failed attempt. Returns whether the next pause is the long one. */
@@ -87,9 +87,9 @@ static bool note_failure(struct catchup_fetch *f, const char *why)
 {
     f->tries++;
     bool rest = f->tries % TRIES == 0;
-    say(f, 2, "Catchup for stream '%.*s' through %" PRIu64 " stopped at %" PRIu64 ": %s%s",
-        (int)stream_config(f->stream)->name.len, (const char *)stream_config(f->stream)->name.ptr, f->last,
-        last_of(f), why, rest ? "; catchup failed, too many retries" : "");
+    fetch_log(f, 2, "Catchup for stream '%.*s' through %" PRIu64 " stopped at %" PRIu64 ": %s%s",
+              (int)stream_config(f->stream)->name.len, (const char *)stream_config(f->stream)->name.ptr,
+              f->last, stream_last_seq(f), why, rest ? "; catchup failed, too many retries" : "");
     return rest;
 }
 
@@ -108,17 +108,17 @@ void catchup_fetch_restart(struct catchup_fetch *f, int64_t now)
 {
     if (f->stream == NULL)
         return;
-    hang_up(f);
+    unsubscribe_inbox(f);
     f->tries = 0;
-    f->at = now + SOON;
+    f->at = now + RESTART_DELAY;
 }
 
 /* Removes what the feeder no longer has, without moving the last sequence. Returns NULL, or why it failed. */
-static const char *take_deletes(struct catchup_fetch *f, slice state)
+static const char *apply_deletes(struct catchup_fetch *f, slice state)
 {
     struct stream_state_head head;
     slice blocks;
-    uint64_t end = last_of(f) + 1;
+    uint64_t end = stream_last_seq(f) + 1;
     if (entry_read_state(state, &f->room, &head, &blocks) != ENTRY_OK)
         return "bad catchup msg";
     if (head.failed > f->feeder_index)
@@ -132,9 +132,9 @@ static const char *take_deletes(struct catchup_fetch *f, slice state)
 static const char *store(struct catchup_fetch *f, slice body, int64_t now)
 {
     struct entry e;
-    uint64_t last = last_of(f);
+    uint64_t last = stream_last_seq(f);
     if (body.ptr[0] == CATCHUP_DELETES)
-        return take_deletes(f, slice_from(body, 1));
+        return apply_deletes(f, slice_from(body, 1));
     enum entry_rc rc = entry_read(body, &f->room, &e);
     if (rc == ENTRY_NO_MEMORY)
         return "out of memory";
@@ -164,16 +164,18 @@ bool catchup_fetch_message(struct catchup_fetch *f, slice subject, slice reply, 
 {
     if (f->stream == NULL || !f->asked || !slice_eq_str(subject, f->inbox))
         return false;
-    const char *why = body.len > 0 ? store(f, body, now) : last_of(f) < f->last ? "it ended early" : NULL;
+    const char *why = body.len > 0                   ? store(f, body, now)
+                      : stream_last_seq(f) < f->last ? "it ended early"
+                                                     : NULL;
     if (why != NULL) {
         if (reply.len > 0)
             f->link->send(f->link->ctx, reply, SLICE_EMPTY, slice_str(why));
-        hang_up(f);
-        f->at = now + (note_failure(f, why) ? REST : AGAIN);
+        unsubscribe_inbox(f);
+        f->at = now + (note_failure(f, why) ? LONG_RETRY_DELAY : RETRY_DELAY);
         return false;
     }
     if (reply.len > 0)
         f->link->send(f->link->ctx, reply, SLICE_EMPTY, SLICE_EMPTY);
     f->at = now + NEXT_WAIT;
-    return last_of(f) >= f->last; /* The fetch is complete without the leader's end marker. */
+    return stream_last_seq(f) >= f->last; /* The fetch is complete without the leader's end marker. */
 }

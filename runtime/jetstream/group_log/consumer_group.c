@@ -41,7 +41,7 @@ bool consumer_group_has_other_rules(const struct consumer_group *g)
 }
 
 /* Closes the leader's in-memory copy of the state, after the consumer that used it has been freed. */
-static void forget_ahead(struct consumer_group *g)
+static void close_leader_state(struct consumer_group *g)
 {
     g->engine = NULL;
     if (g->ahead != NULL)
@@ -62,13 +62,13 @@ static void follow_wall_clock(struct consumer_group *g)
 void consumer_group_leave(struct consumer_group *g)
 {
     follow_wall_clock(g); /* The state may be saved next, or be used further without the group. */
-    consumer_group_forget(g);
+    consumer_group_drop_uncommitted(g);
     bool served = g->lead.role == GROUP_LEADER;
     if (group_leads(g))
         group_lead_become(&g->lead, GROUP_FOLLOWER);
     if (served)
         g->sink.lead(g->sink.ctx, NULL);
-    forget_ahead(g);
+    close_leader_state(g);
 }
 
 void consumer_group_free(struct consumer_group *g)
@@ -119,7 +119,7 @@ static bool copy_state(struct consumer_store *to, const struct consumer_store *f
     return good;
 }
 
-bool consumer_group_conclude(struct consumer_group *g, int64_t now)
+bool consumer_group_end_log(struct consumer_group *g, int64_t now)
 {
     follow_wall_clock(g);
     if (!group_leads(g) || group_lead_is_lost(&g->lead))
@@ -140,7 +140,7 @@ void consumer_group_confirm_all(struct consumer_group *g, int64_t now)
 
 /* Opens g->ahead, the in-memory copy of the state on which the leader's consumer runs ahead of the log.
  * Returns false on failure. */
-static bool open_ahead(struct consumer_group *g, int64_t now)
+static bool open_leader_state(struct consumer_group *g, int64_t now)
 {
     const struct consumer_store_options o = {.policy = g->options.policy};
     char why[64] = "";
@@ -160,7 +160,7 @@ static slice encode(struct consumer_group *g, struct byte_buf *b, int64_t now)
 
 /* Proposes the whole state as a snapshot entry. The consumer existed before this Raft log, so the followers
  * cannot learn its position otherwise. */
-static void found(struct consumer_group *g, int64_t now)
+static void propose_initial_state(struct consumer_group *g, int64_t now)
 {
     struct byte_buf b = {0};
     const struct raft_entry e = {RAFT_SNAPSHOT, encode(g, &b, now)};
@@ -175,7 +175,7 @@ static void take_lead(struct consumer_group *g, int64_t now)
     group_lead_become(&g->lead, GROUP_ELECTED);
     g->decided = g->committed = 0;
     bool is_new = !consumer_store_has_state(g->options.state);
-    if (!open_ahead(g, now) || !g->sink.lead(g->sink.ctx, g->ahead)) {
+    if (!open_leader_state(g, now) || !g->sink.lead(g->sink.ctx, g->ahead)) {
         consumer_group_leave(g);
         g->lead.won = 0; /* This replica gives up leading in this term. */
         g->sink.step_down(g->sink.ctx);
@@ -185,7 +185,7 @@ static void take_lead(struct consumer_group *g, int64_t now)
     if (is_new)
         consumer_group_skip(g, consumer_store_state(g->ahead)->delivered.stream + 1);
     else if (!g->has_state)
-        found(g, now);
+        propose_initial_state(g, now);
     consumer_group_record_rules(g);
     consumer_group_reject_old_pulls(g);
 }

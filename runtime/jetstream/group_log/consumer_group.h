@@ -131,8 +131,8 @@ extern const struct stream_consumer_ops consumer_group_ops;
 /* Prepares for the end of the Raft log, when the consumer continues with this server as its only replica. A
  * follower applies the queued entries. A leader copies its uncommitted decisions into the durable state.
  * Returns true if it has done that copy. */
-bool consumer_group_conclude(struct consumer_group *, int64_t now);
-/* Emits the held effects of the decisions that consumer_group_conclude has kept, after the owner has made the
+bool consumer_group_end_log(struct consumer_group *, int64_t now);
+/* Emits the held effects of the decisions that consumer_group_end_log has kept, after the owner has made the
  * state durable. consumer_group_leave must follow. */
 void consumer_group_confirm_all(struct consumer_group *, int64_t now);
 /* Returns whether all decisions of the leader's consumer are committed, and their effects sent. */

@@ -57,7 +57,7 @@ static void settle(struct consumer_group *g, uint64_t seq)
     g->sink.settled(g->sink.ctx, seq);
 }
 
-static void take_change(struct consumer_group *g, const struct consumer_entry *e, int64_t now)
+static void apply_change(struct consumer_group *g, const struct consumer_entry *e, int64_t now)
 {
     struct consumer_entry first = *e;
     if (e->kind == CONSUMER_ENTRY_SKIPPED && !consumer_store_has_state(g->options.state)) {
@@ -83,7 +83,7 @@ static void take_change(struct consumer_group *g, const struct consumer_entry *e
 
 /* Records that a pull request has started or stopped waiting at the leader. If this replica becomes the
  * leader, it sends those requests a 409 status. */
-static void take_request(struct consumer_group *g, slice reply, bool waits)
+static void track_pull_request(struct consumer_group *g, slice reply, bool waits)
 {
     struct byte_reader r = byte_reader_of(buf_view(&g->requests));
     while (reader_left(&r) > 0) {
@@ -111,7 +111,7 @@ static uint64_t trailer_of(slice skip_entry, size_t index)
 }
 
 /* Applies the remark that follows the two trailers of a skip entry. Returns false if the entry has none. */
-static bool take_remark(struct consumer_group *g, slice skip_entry)
+static bool apply_remark(struct consumer_group *g, slice skip_entry)
 {
     struct byte_reader in = byte_reader_of(slice_from(skip_entry, 1 + 3 * sizeof(uint64_t)));
     const struct remark r = remark_read(&in);
@@ -120,7 +120,7 @@ static bool take_remark(struct consumer_group *g, slice skip_entry)
     return !in.bad;
 }
 
-static struct consumer_entry move_of(const struct entry *e, slice bytes)
+static struct consumer_entry skip_or_reset_of(const struct entry *e, slice bytes)
 {
     struct consumer_entry move = {.kind = CONSUMER_ENTRY_RESET, .stream = e->at.seq};
     if (e->op == ENTRY_RESET)
@@ -145,7 +145,7 @@ static int64_t local_time(struct consumer_group *g, const struct entry *e, int64
     return ts > wall && ts > g->leader_ahead ? ts - g->leader_ahead : ts;
 }
 
-static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
+static void apply_entry(struct consumer_group *g, slice bytes, int64_t now)
 {
     struct entry e;
     enum entry_rc rc = entry_read(bytes, &g->room, &e);
@@ -158,24 +158,24 @@ static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
     switch (e.op) {
     case ENTRY_DELIVERED:
     case ENTRY_ACKED:
-        take_change(g,
-                    &(struct consumer_entry){
-                        e.op == ENTRY_ACKED ? CONSUMER_ENTRY_ACKED : CONSUMER_ENTRY_DELIVERED,
-                        e.delivery.consumer, e.delivery.stream, e.delivery.count, local_time(g, &e, now)},
-                    now);
+        apply_change(g,
+                     &(struct consumer_entry){
+                         e.op == ENTRY_ACKED ? CONSUMER_ENTRY_ACKED : CONSUMER_ENTRY_DELIVERED,
+                         e.delivery.consumer, e.delivery.stream, e.delivery.count, local_time(g, &e, now)},
+                     now);
         return;
     case ENTRY_SKIP:
     case ENTRY_RESET:
-        if (e.op == ENTRY_SKIP && take_remark(g, bytes))
+        if (e.op == ENTRY_SKIP && apply_remark(g, bytes))
             return;
         if (e.at.seq > 0 && e.at.seq <= STORE_SEQUENCE_MAX) {
-            const struct consumer_entry move = move_of(&e, bytes);
-            take_change(g, &move, now);
+            const struct consumer_entry move = skip_or_reset_of(&e, bytes);
+            apply_change(g, &move, now);
         }
         return;
     case ENTRY_REQUEST:
     case ENTRY_REQUEST_DONE:
-        take_request(g, e.at.reply, e.op == ENTRY_REQUEST);
+        track_pull_request(g, e.at.reply, e.op == ENTRY_REQUEST);
         return;
     default:
         consumer_group_stop(g, "unknown consumer entry op type");
@@ -215,7 +215,7 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
         while (!c->is_state && !g->stopped && committed_entry(c, &e)) {
             bool is_state = e.type == RAFT_SNAPSHOT || e.type == RAFT_OLD_SNAPSHOT;
             if (e.type == RAFT_NORMAL)
-                take_entry(g, e.data, now);
+                apply_entry(g, e.data, now);
             else if (is_state && !group_leads(g))
                 take_state(g, e.data, now);
             g->committed += group_leads(g) && e.type == RAFT_NORMAL &&

@@ -187,7 +187,7 @@ static struct consumer_message message_of(const struct held *h)
 
 /* Emits a held effect. Returns false if a delivery meets backpressure. A message whose subscriber has left is
  * dropped, and is redelivered after its ack wait. */
-static bool tell(struct consumer_group *g, const struct held *h, int64_t now)
+static bool emit_held(struct consumer_group *g, const struct held *h, int64_t now)
 {
     const struct consumer_message m = message_of(h);
     switch (h->kind) {
@@ -231,7 +231,7 @@ void consumer_group_release(struct consumer_group *g, int64_t now)
 {
     g->behind = false;
     while (g->held != NULL && is_due(g, g->held) && !g->behind) {
-        g->behind = !tell(g, g->held, now);
+        g->behind = !emit_held(g, g->held, now);
         if (!g->behind)
             drop_held(g);
     }
@@ -241,7 +241,7 @@ void consumer_group_release(struct consumer_group *g, int64_t now)
     }
 }
 
-void consumer_group_forget(struct consumer_group *g)
+void consumer_group_drop_uncommitted(struct consumer_group *g)
 {
     while (g->held != NULL) {
         if (g->held->kind == HELD_CALL)

@@ -80,7 +80,7 @@ void consumer_group_propose(struct consumer_group *);
 /* Emits the held effects whose entries are committed, in order. */
 void consumer_group_release(struct consumer_group *, int64_t now);
 /* Drops all held effects and unsent proposals, after leadership was lost. */
-void consumer_group_forget(struct consumer_group *);
+void consumer_group_drop_uncommitted(struct consumer_group *);
 /* Sends "409 Leadership Change" to the pull requests that waited at the previous leader. */
 void consumer_group_reject_old_pulls(struct consumer_group *);
 /* Queues an entry that makes the consumer start at `seq`. */

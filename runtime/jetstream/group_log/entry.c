@@ -117,7 +117,7 @@ static void put_document(struct byte_buf *b, enum entry_op op, const struct code
 }
 
 /* Treats a client of JSON null like an absent client. */
-static void forget_null(struct entry_requester *a)
+static void clear_null_client(struct entry_requester *a)
 {
     if (slice_eq_str(a->client, "null"))
         a->client = SLICE_EMPTY;
@@ -180,8 +180,8 @@ static enum entry_rc decompress_entry(slice packed, struct entry_scratch *room, 
     return s2_block_decode(packed, to, len) == S2_OK ? ENTRY_OK : ENTRY_BAD;
 }
 
-static enum entry_rc read_either(enum entry_op op, slice body, struct entry_scratch *room,
-                                 struct entry_message *m)
+static enum entry_rc read_plain_or_compressed(enum entry_op op, slice body, struct entry_scratch *room,
+                                              struct entry_message *m)
 {
     enum entry_rc rc = op == ENTRY_MESSAGE              ? ENTRY_OK
                        : op == ENTRY_MESSAGE_COMPRESSED ? decompress_entry(body, room, &body)
@@ -345,7 +345,7 @@ static enum entry_rc read_batched(struct byte_reader *r, struct entry_scratch *r
     if (!take_batch(r, &e->batch))
         return ENTRY_BAD;
     enum entry_op inner = (enum entry_op)take_u8(r);
-    return read_either(inner, slice_make(r->p, reader_left(r)), room, &e->message);
+    return read_plain_or_compressed(inner, slice_make(r->p, reader_left(r)), room, &e->message);
 }
 
 enum entry_rc entry_read(slice bytes, struct entry_scratch *room, struct entry *e)
@@ -363,17 +363,17 @@ enum entry_rc entry_read(slice bytes, struct entry_scratch *room, struct entry *
     case ENTRY_MESSAGE:
     case ENTRY_MESSAGE_COMPRESSED:
         e->op = ENTRY_MESSAGE;
-        return read_either((enum entry_op)op, body, room, &e->message);
+        return read_plain_or_compressed((enum entry_op)op, body, room, &e->message);
     case ENTRY_BATCH:
     case ENTRY_BATCH_END:
         return read_batched(&r, room, e);
     case ENTRY_PURGE:
         rc = read_document(&purge_table, body, room, &e->purge);
-        forget_null(&e->purge.requester);
+        clear_null_client(&e->purge.requester);
         return rc;
     case ENTRY_REMOVE:
         rc = read_document(&remove_table, body, room, &e->remove);
-        forget_null(&e->remove.requester);
+        clear_null_client(&e->remove.requester);
         return rc;
     case ENTRY_REMOVE_RANGE:
         rc = read_document(&range_table, body, room, &range);

@@ -18,24 +18,24 @@ static const struct codec_json_field state_rows[] = {
     FIELD(struct told_state, last_seq, CODEC_JSON_T_UINT, KEEP),
 };
 static const struct codec_json_table state_table = CODEC_JSON_TABLE("state", struct told_state, state_rows);
-static const struct codec_json_field told_rows[] = {
+static const struct codec_json_field peer_reply_rows[] = {
     FIELD(struct told, peer, CODEC_JSON_T_STRING, KEEP),
     FIELD_FIXED(struct told, state, &state_table),
 };
-static const struct codec_json_table told_table =
-    CODEC_JSON_TABLE("server.peerState", struct told, told_rows);
+static const struct codec_json_table peer_reply_table =
+    CODEC_JSON_TABLE("server.peerState", struct told, peer_reply_rows);
 
 bool peer_state_read(slice body, struct peer_state *out)
 {
     struct told t = {.peer = SLICE_EMPTY};
     struct js_failure unread = {0};
-    if (!js_document_read(&told_table, &t, body, false, &unread))
+    if (!js_document_read(&peer_reply_table, &t, body, false, &unread))
         return false;
     *out = (struct peer_state){
         .named = t.peer.len == sizeof out->peer, .empty = t.state.messages == 0, .last = t.state.last_seq};
     if (out->named)
         memcpy(out->peer, t.peer.ptr, sizeof out->peer);
-    js_document_free(&told_table, &t);
+    js_document_free(&peer_reply_table, &t);
     return true;
 }
 

@@ -32,7 +32,7 @@ static bool is_member(const struct read_view *s, raft_id id)
 }
 
 /* Returns whether a quorum has confirmed that no term after `term` exists. */
-static bool is_alone(const struct read_index *p, const struct read_view *s, uint64_t term)
+static bool quorum_confirms_term(const struct read_index *p, const struct read_view *s, uint64_t term)
 {
     uint32_t count = !s->forgot && is_member(s, s->self);
     if (s->term > term)
@@ -157,7 +157,8 @@ enum read_verdict read_index_turn(struct read_index *p, const struct read_link *
         p->open = true;
         send_request(p, link, s, now);
     }
-    bool sure = s->leads ? is_alone(p, s, s->term) : p->known && is_alone(p, s, p->term);
+    bool sure =
+        s->leads ? quorum_confirms_term(p, s, s->term) : p->known && quorum_confirms_term(p, s, p->term);
     if (sure && (s->leads || read_index_reached(p, s)))
         return end(p, now);
     return now < p->again ? READ_WAIT : handle_tick(p, link, s, now, sure);

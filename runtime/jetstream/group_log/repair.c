@@ -99,7 +99,7 @@ bool repair_is_blocked(const struct repair *r)
     return d.damaged || d.unverified;
 }
 
-bool repair_has_reason(const struct repair *r)
+bool repair_suspects_loss(const struct repair *r)
 {
     return repair_is_blocked(r) || r->lost > 0;
 }
@@ -332,7 +332,7 @@ static void advance(struct repair *r, const struct repair_view *v)
             note_silent(&r->round, v, p->peer);
         /* A precautionary check with a Go leader does not end the round, so the other peers are still
          * queried. */
-        bool is_extra = p->by_catchup && !repair_has_reason(r);
+        bool is_extra = p->by_catchup && !repair_suspects_loss(r);
         r->is_inherited &= !(done && p->by_catchup);
         if (done && p->intact && p->verified && !is_extra)
             end_round(r, v, true);
@@ -341,7 +341,7 @@ static void advance(struct repair *r, const struct repair_view *v)
     }
 }
 
-static void announce(struct repair *r)
+static void on_damage_found(struct repair *r)
 {
     uint64_t missing = store_repair_missing(r->store);
     r->announced = r->wants_deletions = true;
@@ -363,7 +363,7 @@ int64_t repair_turn(struct repair *r, const struct repair_view *v)
     struct store_range range;
     const struct store_damage d = damage_of(r);
     if (d.damaged && !r->announced)
-        announce(r);
+        on_damage_found(r);
     if (r->round.runs && !v->current)
         stop_round(r);
     follow_leader(r, v);

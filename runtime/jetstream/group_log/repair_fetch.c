@@ -16,7 +16,7 @@
 #define FETCH_TIMEOUT     (3 * RAFT_S)
 #define FETCH_TIMEOUT_MAX (120 * RAFT_S) /* Late replies lengthen the timeout up to this limit. */
 /* The pause before repeating a request to a peer that lags or is reading from its disk. */
-#define ASK_AGAIN   (20 * RAFT_MS)
+#define RETRY_DELAY (20 * RAFT_MS)
 #define STORE_BYTES (4u << 20) /* fetched bytes that are worth rewriting a block */
 /* Without a sign of damage, a Go leader is queried for at most this many sequences below the store's
  * first. */
@@ -226,12 +226,12 @@ static void put_catchup_request(struct repair *r, const struct repair_view *v,
  * otherwise fails the pass. The followers of a Go leader remove messages by their own clocks and consumers,
  * so such a leader is queried only on a sign of damage, or once for an inherited store with limits
  * retention. */
-static void fall_back(struct repair *r, const struct repair_view *v)
+static void fall_back_to_catchup(struct repair *r, const struct repair_view *v)
 {
     struct repair_pass *p = &r->pass;
     bool checks_once = r->is_inherited && stream_config(r->stream)->retention == RETENTION_LIMITS;
     bool possible =
-        !p->by_catchup && !p->heard && p->peer == v->leader && (repair_has_reason(r) || checks_once);
+        !p->by_catchup && !p->heard && p->peer == v->leader && (repair_suspects_loss(r) || checks_once);
     if (!possible) {
         p->state = PASS_FAILED;
         return;
@@ -257,7 +257,7 @@ static void send_request(struct repair *r, const struct repair_view *v)
     /* A Go leader would visit each sequence below first_seq, which can take hours. */
     if (whole_blocks && least < first_seq && first_seq <= st.first)
         least = first_seq;
-    if (whole_blocks && !repair_has_reason(r) && least + FRONT_CHECKED < st.first)
+    if (whole_blocks && !repair_suspects_loss(r) && least + FRONT_CHECKED < st.first)
         least = st.first - FRONT_CHECKED;
     size_t count = store_repair_wanted(r->store, p->from > least ? p->from : least, whole_blocks, ranges,
                                        REPAIR_RANGES_MAX);
@@ -279,7 +279,7 @@ static void send_request(struct repair *r, const struct repair_view *v)
     r->sent_at = v->now;
     if (body.failed || !r->sink.send(r->sink.ctx, slice_str(p->by_catchup ? r->sync : subject),
                                      slice_str(inbox), buf_view(&body)))
-        fall_back(r, v);
+        fall_back_to_catchup(r, v);
     buf_free(&body);
 }
 
@@ -315,12 +315,12 @@ void repair_pass_turn(struct repair *r, const struct repair_view *v)
             r->overdue = r->number;
             r->overdue_since = r->sent_at;
         }
-        fall_back(r, v);
+        fall_back_to_catchup(r, v);
     }
     /* The peer's deletions are still being applied here, in steps. */
     if (p->state == PASS_PAUSED && stream_is_removing(r->stream)) {
         p->progress_at = v->now;
-        p->at = v->now + ASK_AGAIN;
+        p->at = v->now + RETRY_DELAY;
     }
     while (p->state == PASS_PAUSED && v->now >= p->at)
         send_request(r, v);
@@ -339,7 +339,7 @@ static void advance_to(struct repair *r, const struct repair_view *v, uint64_t t
         p->progress_at = v->now;
     }
     p->state = PASS_PAUSED;
-    p->at = v->now + (progress ? 0 : ASK_AGAIN);
+    p->at = v->now + (progress ? 0 : RETRY_DELAY);
     if (v->now - p->progress_at > timeout_of(r))
         p->state = PASS_FAILED;
 }
@@ -347,7 +347,7 @@ static void advance_to(struct repair *r, const struct repair_view *v, uint64_t t
 /* Removes the messages that the peer's state lists as deleted. That is safe because the peer has applied at
  * least as much of the log. It precedes the fetch, because a deleted message that damage has brought back
  * could push a restored message over a limit. */
-static void take_deletions(struct repair *r, const struct repair_view *v, slice state)
+static void apply_peer_deletions(struct repair *r, const struct repair_view *v, slice state)
 {
     struct repair_pass *p = &r->pass;
     struct stream_state_head head;
@@ -382,7 +382,7 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
     p->heard = true;
     ack_window_add(&r->window, (int64_t)body.len, v->now);
     if (p->for_deletions && through > 0) {
-        take_deletions(r, v, take_bytes(&in, reader_left(&in)));
+        apply_peer_deletions(r, v, take_bytes(&in, reader_left(&in)));
         return;
     }
     if (through >= p->asked.first) {
@@ -401,7 +401,7 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
 }
 
 /* Handles one message of a catch-up, and acknowledges it. An empty message ends the catch-up. */
-static void take_catchup(struct repair *r, const struct repair_view *v, slice reply, slice body)
+static void on_catchup_message(struct repair *r, const struct repair_view *v, slice reply, slice body)
 {
     struct repair_pass *p = &r->pass;
     p->at = v->now + timeout_of(r);
@@ -431,7 +431,7 @@ void repair_pass_message(struct repair *r, const struct repair_view *v, slice su
     if (r->pass.state != PASS_WAITING || !slice_eq_str(subject, inbox))
         return;
     if (r->pass.by_catchup)
-        take_catchup(r, v, reply, body);
+        on_catchup_message(r, v, reply, body);
     else
         take_reply(r, v, body);
 }

@@ -127,7 +127,7 @@ struct repair {
 /* Returns whether the store has used sequences and holds no message. */
 bool repair_store_is_emptied(const struct repair *);
 /* Returns whether the store itself suggests that messages are missing. */
-bool repair_has_reason(const struct repair *);
+bool repair_suspects_loss(const struct repair *);
 void repair_log(const struct repair *, int level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Appends the store's missing ranges in the form of the wire. */

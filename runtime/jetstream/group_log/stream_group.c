@@ -281,7 +281,7 @@ static bool is_removing(void *ctx)
 /* Returns true if the message fits into a Raft entry. It is encoded as for a proposal, because only its
  * compressed size has to fit. The dummy batch ID reserves room for all that a batch and the leader's decision
  * can add. */
-static bool takes(const struct stream_message *m, struct js_failure *why)
+static bool message_fits_log(const struct stream_message *m, struct js_failure *why)
 {
     static const uint8_t id[512];
     char text[ENTRY_WHY_MAX];
@@ -299,7 +299,7 @@ struct stream_log stream_group_log(struct stream_group *g)
                                .step_down = step_down,
                                .is_removing = is_removing,
                                .propose = on_propose,
-                               .takes = takes,
+                               .takes = message_fits_log,
                                .decides = g->decides,
                                .replays = true,
                                .propose_tier = on_propose_tier};
@@ -334,7 +334,7 @@ const char *stream_group_refusal(const struct stream_group *g)
 }
 
 /* Tells the stream that a proposed message was dropped, so that it will never be applied. */
-static void refuse(struct stream_group *g, slice bytes)
+static void report_dropped_proposal(struct stream_group *g, slice bytes)
 {
     struct entry e;
     if (entry_read(bytes, &g->room, &e) != ENTRY_OK ||
@@ -368,7 +368,7 @@ static void propose_all(struct stream_group *g)
         g->policy.owed = true; /* A policy entry may have been among the dropped proposals. */
         r = byte_reader_of(buf_view(&g->out));
         while (reader_left(&r) > 0)
-            refuse(g, take_bytes(&r, take_u32(&r)));
+            report_dropped_proposal(g, take_bytes(&r, take_u32(&r)));
     }
     free(list);
     g->out_must_sync = false;
@@ -414,7 +414,7 @@ static bool has_contents(const struct stream_group *g)
 
 /* Proposes the stream's state as a snapshot entry, and saves a snapshot. The stream has messages that this
  * log lacks, and the entry makes the followers fetch them. Returns false on allocation failure. */
-static bool found(struct stream_group *g, bool is_synced, int64_t now)
+static bool propose_initial_state(struct stream_group *g, bool is_synced, int64_t now)
 {
     uint8_t *state = NULL;
     size_t len = 0;
@@ -473,7 +473,7 @@ static void take_lead(struct stream_group *g, int64_t now)
     if (!g->decides)
         group_follow_configuration(g);
     group_resume(g);
-    if (beyond_log && !found(g, is_synced, now)) {
+    if (beyond_log && !propose_initial_state(g, is_synced, now)) {
         become_follower(g, now);
         return;
     }

@@ -75,7 +75,7 @@ static void check_epochs(const struct stream_group *g)
 
 /* Returns true if the entry carries no message but a flow control reply (status 100), with which a mirror or
  * source confirms the deliveries of its origin. */
-static bool is_flow(const struct entry_message *m)
+static bool is_flow_control_reply(const struct entry_message *m)
 {
     return m->data.len == 0 && m->reply.len > 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 100 "));
 }
@@ -107,10 +107,12 @@ static bool begin_at(struct stream_group *g, uint64_t lseq, const struct store_s
 
 /* Starts a catch-up and returns true if this follower's store is empty although messages precede this entry.
  * That happens if the stream had messages before it had this log. */
-static bool lacks_all(struct stream_group *g, const struct entry_message *m, uint64_t index, int64_t now)
+static bool fetch_earlier_messages(struct stream_group *g, const struct entry_message *m, uint64_t index,
+                                   int64_t now)
 {
     if (group_leads(g) || group_state(g).last > 0 || m->lseq <= g->failed ||
-        m->lseq - g->failed >= STORE_SEQUENCE_MAX || may_begin_after(g, m->lseq - g->failed) || is_flow(m))
+        m->lseq - g->failed >= STORE_SEQUENCE_MAX || may_begin_after(g, m->lseq - g->failed) ||
+        is_flow_control_reply(m))
         return false;
     if (stream_suspend_policy(g->stream) == STORE_OK)
         group_fetch(g, m->lseq - g->failed, index - 1, now);
@@ -146,7 +148,7 @@ static void store(struct stream_group *g, const struct entry_message *m, const s
 {
     struct store_state st = group_state(g);
     uint64_t before = m->lseq - g->failed;
-    if (is_flow(m)) {
+    if (is_flow_control_reply(m)) {
         if (g->sink.flow != NULL)
             g->sink.flow(g->sink.ctx, m->reply, m->hdr);
         return;
@@ -216,18 +218,18 @@ static void end_batch(struct stream_group *g, int64_t now)
 
 /* Returns true if the entry belongs to a batch that began before the last snapshot, and whose messages the
  * store already has. */
-static bool is_known(struct stream_group *g, const struct entry *e)
+static bool batch_is_stored(struct stream_group *g, const struct entry *e)
 {
     return g->batch.count == 0 && e->batch.seq > 1 && e->message.lseq - g->failed < group_state(g).last;
 }
 
-static void take_batched(struct stream_group *g, const struct entry *e, slice bytes, uint64_t index,
-                         int64_t now)
+static void apply_batch_entry(struct stream_group *g, const struct entry *e, slice bytes, uint64_t index,
+                              int64_t now)
 {
     struct open_batch *b = &g->batch;
     if (e->batch.seq == 1 || (b->count > 0 && !slice_eq(buf_view(&b->id), e->batch.id)))
         drop_batch(g);
-    if (is_known(g, e))
+    if (batch_is_stored(g, e))
         return;
     if (b->count == 0) {
         b->before = index - 1;
@@ -247,7 +249,7 @@ static void take_batched(struct stream_group *g, const struct entry *e, slice by
 
 /* ---- removals ---- */
 
-static void take_range(struct stream_group *g, uint64_t first, uint64_t count, int64_t now)
+static void apply_range(struct stream_group *g, uint64_t first, uint64_t count, int64_t now)
 {
     uint64_t last = group_state(g).last, end = first + count;
     struct stream_entry e = {.kind = STREAM_SKIP, .seq = first > last ? first : last + 1};
@@ -265,7 +267,7 @@ static void take_range(struct stream_group *g, uint64_t first, uint64_t count, i
         group_stop(g, STREAM_GROUP_RESET, "a gap does not follow the last message");
 }
 
-static void take_remove(struct stream_group *g, const struct entry_remove *r, int64_t now)
+static void apply_remove(struct stream_group *g, const struct entry_remove *r, int64_t now)
 {
     struct js_failure why = {0};
     uint64_t gone = 0;
@@ -284,7 +286,7 @@ static void take_remove(struct stream_group *g, const struct entry_remove *r, in
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }
 
-static void take_tier_record(struct stream_group *g, slice record)
+static void apply_tier_record(struct stream_group *g, slice record)
 {
     enum store_rc rc = stream_tier_apply(g->stream, record);
     if (rc == STORE_BAD_STATE && !group_leads(g))
@@ -325,7 +327,7 @@ static void purged(void *ctx, const struct js_failure *why, uint64_t count)
 
 /* Starts the purge of a committed entry. A replayed purge must spare later messages. A purge with `keep`
  * cannot do that and is skipped, which is safe because it had completed before they were stored. */
-static void take_purge(struct stream_group *g, const struct entry_purge *p, slice bytes, int64_t now)
+static void apply_purge(struct stream_group *g, const struct entry_purge *p, slice bytes, int64_t now)
 {
     struct stream_purge_request r = {
         .filter = p->request.filter, .seq = p->request.below, .keep = p->request.keep, .decided = true};
@@ -347,7 +349,7 @@ static void take_purge(struct stream_group *g, const struct entry_purge *p, slic
 /* ---- entries ---- */
 
 /* Returns false if the entry has to be given again: it waits for earlier messages, or needs another turn. */
-static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int64_t now)
+static bool apply_entry(struct stream_group *g, uint64_t index, slice bytes, int64_t now)
 {
     struct entry e;
     assert(!g->stopped && !g->purging && !catchup_fetch_runs(&g->fetch));
@@ -360,7 +362,8 @@ static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int6
         return true;
     }
     bool batched = e.op == ENTRY_BATCH || e.op == ENTRY_BATCH_END;
-    if ((e.op == ENTRY_MESSAGE || (batched && e.batch.seq == 1)) && lacks_all(g, &e.message, index, now))
+    if ((e.op == ENTRY_MESSAGE || (batched && e.batch.seq == 1)) &&
+        fetch_earlier_messages(g, &e.message, index, now))
         return false;
     if (!batched)
         drop_batch(g);
@@ -370,25 +373,25 @@ static bool take_entry(struct stream_group *g, uint64_t index, slice bytes, int6
         return true;
     case ENTRY_BATCH:
     case ENTRY_BATCH_END:
-        take_batched(g, &e, bytes, index, now);
+        apply_batch_entry(g, &e, bytes, index, now);
         return true;
     case ENTRY_REMOVE_RANGE:
-        take_range(g, e.range.first, e.range.count, now);
+        apply_range(g, e.range.first, e.range.count, now);
         return true;
     case ENTRY_REMOVE:
         if (e.remove.policy.len > 0)
             return group_take_policy(g, e.remove.policy);
         if (e.remove.tier.len > 0)
-            take_tier_record(g, e.remove.tier);
+            apply_tier_record(g, e.remove.tier);
         else if (e.remove.fact.len == 0)
-            take_remove(g, &e.remove, now);
+            apply_remove(g, &e.remove, now);
         else if (stream_apply_fact(g->stream, e.remove.fact, g->cursor) != STORE_OK)
             group_stop(g, STREAM_GROUP_BROKEN, "a fact could not be recorded");
         else
             check_epochs(g);
         return true;
     case ENTRY_PURGE:
-        take_purge(g, &e.purge, bytes, now);
+        apply_purge(g, &e.purge, bytes, now);
         return true;
     default:
         group_stop(g, STREAM_GROUP_BROKEN, "unknown stream entry op type");
@@ -469,10 +472,10 @@ static bool awaits_disk(struct stream_group *g, const struct committed *c)
            (lacks_space_for(g, &e) || !stream_keeps_up(g->stream, e.data.len));
 }
 
-static bool take_typed(struct stream_group *g, uint64_t index, const struct raft_entry *e, int64_t now)
+static bool apply_raft_entry(struct stream_group *g, uint64_t index, const struct raft_entry *e, int64_t now)
 {
     if (e->type == RAFT_NORMAL)
-        return take_entry(g, index, e->data, now);
+        return apply_entry(g, index, e->data, now);
     drop_batch(g);
     return (e->type != RAFT_SNAPSHOT && e->type != RAFT_OLD_SNAPSHOT) ||
            take_state(g, index, e->data, true, now);
@@ -501,7 +504,7 @@ static bool has_more_than_removals(const struct committed *c)
 }
 
 /* Applies the snapshot or the entries of one index as far as possible. Returns true if all are applied. */
-static bool take_committed(struct stream_group *g, struct committed *c, int64_t now, size_t *budget)
+static bool apply_index(struct stream_group *g, struct committed *c, int64_t now, size_t *budget)
 {
     struct raft_entry e;
     if (c->is_state) {
@@ -519,7 +522,7 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
     if (c->count == 0) /* An index without entries marks a new leader's term, which interrupts a batch. */
         drop_batch(g);
     while (!is_held(g) && committed_entry(c, &e)) {
-        if (turn_is_overdue() || awaits_disk(g, c) || !take_typed(g, c->index, &e, now))
+        if (turn_is_overdue() || awaits_disk(g, c) || !apply_raft_entry(g, c->index, &e, now))
             return false;
         c->at++;
         group_resume(g);
@@ -540,7 +543,7 @@ bool group_apply(struct stream_group *g, int64_t now)
     uint64_t deadline = turn_deadline();
     while (g->log.first != NULL && budget > 0 && turn_spent() < deadline && !is_held(g)) {
         struct committed *c = g->log.first;
-        if (!take_committed(g, c, now, &budget))
+        if (!apply_index(g, c, now, &budget))
             break;
         assert(!g->purging); /* An index counts as applied only when its effects are complete. */
         g->processed = c->index;

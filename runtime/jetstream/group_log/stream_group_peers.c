@@ -68,7 +68,7 @@ void stream_group_new_leader(struct stream_group *g)
 /* Handles a replica's catch-up request by starting a feed. Normally only the leader replies. If there is no
  * leader, because the replicas with the longest logs lack messages, any replica that has the messages
  * replies. */
-static void take_request(struct stream_group *g, slice inbox, slice body, int64_t now)
+static void on_catchup_request(struct stream_group *g, slice inbox, slice body, int64_t now)
 {
     struct catchup_request r;
     struct entry_scratch room = {0};
@@ -119,7 +119,7 @@ void stream_group_message(struct stream_group *g, slice subject, slice reply, sl
     if (g->stream == NULL || !stream_ready(g->stream))
         return;
     if (slice_eq_str(subject, g->sync)) {
-        take_request(g, reply, body, now);
+        on_catchup_request(g, reply, body, now);
     } else if (catchup_fetch_message(&g->fetch, subject, reply, body, now)) {
         if (g->fetch.feeder_index > g->ahead_through)
             g->ahead_through = g->fetch.feeder_index;

@@ -28,7 +28,7 @@ static bool is_between_entries(const struct stream_group *g)
            !group_is_replaying(g) && g->processed >= g->ahead_through;
 }
 
-static bool plan_next(struct stream_group *g, enum raft_rc rc, int64_t now)
+static bool schedule_next_snapshot(struct stream_group *g, enum raft_rc rc, int64_t now)
 {
     uint64_t spread = 0;
     g->link.random(g->link.ctx, &spread, sizeof spread);
@@ -54,7 +54,7 @@ bool group_save(struct stream_group *g, int64_t now)
         rc = g->sink.snapshot(g->sink.ctx, slice_make(state, g->state_len), true);
     free(state);
     g->has_state |= rc == RAFT_OK;
-    if (!plan_next(g, rc, now))
+    if (!schedule_next_snapshot(g, rc, now))
         return false;
     g->save_soon = g->snapshot_unsynced = g->snapshot_pending = false;
     g->saved_failed = g->failed;
@@ -77,7 +77,7 @@ bool group_draft(struct stream_group *g, int64_t now)
     g->pending_sync_mark = store_sync_later(store);
     g->snapshot_pending = rc == RAFT_OK;
     g->snapshot_unsynced |= rc == RAFT_OK;
-    return plan_next(g, rc, now);
+    return schedule_next_snapshot(g, rc, now);
 }
 
 /* Returns true if a snapshot is due by time or by the log's size. A state with many gaps is large, so the

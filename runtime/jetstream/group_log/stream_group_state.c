@@ -126,7 +126,7 @@ struct restoring {
     bool failed;
 };
 
-static void take_position(void *ctx, slice name, uint64_t seq, slice identity)
+static void restore_source_position(void *ctx, slice name, uint64_t seq, slice identity)
 {
     struct restoring *r = ctx;
     struct byte_reader bytes = byte_reader_of(identity);
@@ -185,7 +185,7 @@ enum store_rc group_restore(struct stream_group *g, slice state, uint64_t last)
         rc = stream_facts_read(g->stream, group_facts_of(state), last);
     if (rc != STORE_OK)
         return rc;
-    each_source(state, take_position, &positions);
+    each_source(state, restore_source_position, &positions);
     if (positions.failed)
         return STORE_NO_MEMORY;
     return stream_history_read(g->stream, slice_make(r.p, reader_left(&r)), last) ? STORE_OK

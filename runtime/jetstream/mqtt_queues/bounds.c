@@ -10,10 +10,10 @@
  * messages. */
 #define GROUP_GRACE (2 * QUEUES_TICK)
 /* The wait until other servers have reported the space that they freed. */
-#define USAGE_DELAY (5 * QUEUES_TICK)
-#define DISK_DELAY  (2 * QUEUES_TICK) /* The wait until the store has deleted its empty files. */
-#define ROUND_PAUSE (2 * QUEUES_MS)
-#define VAIN_PAUSE  (100 * QUEUES_MS)
+#define USAGE_DELAY           (5 * QUEUES_TICK)
+#define DISK_DELAY            (2 * QUEUES_TICK) /* The wait until the store has deleted its empty files. */
+#define ROUND_PAUSE           (2 * QUEUES_MS)
+#define NOTHING_TO_DROP_PAUSE (100 * QUEUES_MS)
 
 enum { SENT_MAX = 1 << 22 }; /* The most sent messages that a ring lists after an unacknowledged one. */
 
@@ -69,7 +69,7 @@ static bool is_offline(const struct queues *t, const struct queue *q)
 
 /* Returns whether the queue drops messages when the store is nearly full, which offline and slow queues do. A
  * reader that lags only briefly is spared, so a burst is refused to its publisher instead of being lost. */
-static bool gives_way(const struct queues *t, const struct queue *q)
+static bool is_offline_or_slow(const struct queues *t, const struct queue *q)
 {
     return is_offline(t, q) ||
            (queue_messages(q) > q->reader.sent && t->now - q->behind_at >= QUEUES_STUCK_AFTER);
@@ -129,7 +129,7 @@ static bool withholds_too_much(const struct queues *t, const struct queue *q)
 
 /* Returns whether an unsent message has expired behind the front of the queue, where trimming does not reach
  * it. */
-static bool hides_expired(const struct queues *t, const struct queue *q)
+static bool has_expired_behind_front(const struct queues *t, const struct queue *q)
 {
     uint32_t sent = q->reader.sent;
     return queue_messages(q) > sent &&
@@ -149,7 +149,7 @@ static enum store_rc pass_delivered(struct queues *t, struct queue *q)
     if (q->rest == 0)
         g->overcounted = 0;
     if (queue_messages(q) == 0 && g->moved_at > g->level_at)
-        queue_note_level(t, g);
+        queue_note_caught_up(t, g);
     if (rc != STORE_OK || g->overcounted <= queue_messages(q) / 4 || exceeded(t, q, 0) == NULL)
         return rc;
     g->overcounted = q->excess = 0;
@@ -165,7 +165,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         q->group != NULL ? pass_delivered(t, q) : queue_drop_withheld(t, q, withholds_too_much);
     if (rc != STORE_OK)
         return rc;
-    if (!gives_way(t, q))
+    if (!is_offline_or_slow(t, q))
         q->excess = 0;
     if (q->group != NULL && t->now - q->behind_at < GROUP_GRACE)
         return STORE_OK;
@@ -180,7 +180,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         const char *reason = expired ? NULL : exceeded(t, q, exempt(t, q));
         if (!expired && reason == NULL)
             return STORE_OK;
-        if (!expired && q->excess == 0 && hides_expired(t, q)) {
+        if (!expired && q->excess == 0 && has_expired_behind_front(t, q)) {
             queue_recount_unsent(t, q);
             return STORE_MORE;
         }
@@ -236,11 +236,11 @@ bool queues_admit(const struct queues *t)
  * droppable, and the others only if the queue is offline or slow. */
 static uint64_t above(const struct queues *t, const struct queue *q, uint64_t level)
 {
-    uint64_t bytes = q->withheld.bytes + (gives_way(t, q) ? queue_bytes(q) : 0);
+    uint64_t bytes = q->withheld.bytes + (is_offline_or_slow(t, q) ? queue_bytes(q) : 0);
     return bytes > level ? bytes - level : 0;
 }
 
-static uint64_t all_above(const struct queues *t, uint64_t level)
+static uint64_t total_droppable_above(const struct queues *t, uint64_t level)
 {
     uint64_t sum = 0;
     EACH_QUEUE(t, q)
@@ -252,7 +252,7 @@ static uint64_t all_above(const struct queues *t, uint64_t level)
 
 /* Returns the droppable bytes of all queues. The result is 0 while a larger queue that is spared holds most
  * of the stream: the others probably share its messages, so dropping them would free nothing. */
-static uint64_t yielding_bytes(const struct queues *t)
+static uint64_t droppable_bytes(const struct queues *t)
 {
     uint64_t sum = 0, largest = 0, largest_spared = 0;
     EACH_QUEUE(t, q)
@@ -260,7 +260,7 @@ static uint64_t yielding_bytes(const struct queues *t)
         uint64_t bytes = above(t, q, 0);
         sum += bytes;
         largest = bytes > largest ? bytes : largest;
-        if (!gives_way(t, q) && queue_bytes(q) > largest_spared)
+        if (!is_offline_or_slow(t, q) && queue_bytes(q) > largest_spared)
             largest_spared = queue_bytes(q);
     }
     return largest_spared > largest && largest_spared > stream_bytes(t) / 2 ? 0 : sum;
@@ -276,7 +276,7 @@ static void start_round(struct queues *t, uint64_t to_free, uint64_t sharing)
         largest += above(t, q, largest);
     }
     uint64_t cut = to_free < largest / 2 ? to_free : (largest + 1) / 2;
-    while (cut > 1 && all_above(t, largest - cut / 2) >= wanted)
+    while (cut > 1 && total_droppable_above(t, largest - cut / 2) >= wanted)
         cut /= 2;
     EACH_QUEUE(t, q)
     {
@@ -441,9 +441,9 @@ void queues_relieve(struct queues *t)
     if (bytes <= target || t->term.count + t->term.groups == 0 ||
         (kept > r->allowance && is_in_margin(t, room, allowance != here, little)))
         return;
-    uint64_t held = yielding_bytes(t);
+    uint64_t held = droppable_bytes(t);
     if (held <= little) {
-        r->next_at = t->now + VAIN_PAUSE;
+        r->next_at = t->now + NOTHING_TO_DROP_PAUSE;
         return;
     }
     if ((config->num_replicas > 1 || room.is_disk) && t->now >= r->measure_at)
@@ -467,5 +467,5 @@ bool queues_make_room(struct queues *t, uint64_t bytes)
     bool relieves = room.free < room.limit / NEARLY_FULL && room.free < stream_bytes(t) && !keeps_all;
     bool is_counted = t->term.indexed >= stream_last_proposed(t->stream);
     return !is_counted || t->term.relief.dropping || t->now < t->term.relief.measure_at ||
-           (relieves && yielding_bytes(t) > negligible(room));
+           (relieves && droppable_bytes(t) > negligible(room));
 }

@@ -27,7 +27,7 @@ struct search {
     bool paused;
 };
 
-static bool is_not_it(void *search, void *filter)
+static bool filter_misses_search(void *search, void *filter)
 {
     const struct search *s = search;
     const struct queue_filter *f = filter;
@@ -38,12 +38,14 @@ static bool holds(struct queues *t, const struct queue *q, uint64_t seq, slice s
 {
     struct search s = {q, seq, subject, paused};
     if (q->filter_count > QUEUE_FEW_FILTERS) {
-        bool failed = false, found = !filter_index_each(t->term.filters, subject, is_not_it, &s, &failed);
+        bool failed = false,
+             found = !filter_index_each(t->term.filters, subject, filter_misses_search, &s, &failed);
         if (!failed)
             return found;
     }
     for (size_t i = 0; i < q->filter_count; i++) {
-        if (codec_subject_matches(q->filters[i].subject, subject) && !is_not_it(&s, &q->filters[i]))
+        if (codec_subject_matches(q->filters[i].subject, subject) &&
+            !filter_misses_search(&s, &q->filters[i]))
             return true;
     }
     return false;
@@ -111,7 +113,7 @@ void queue_remove_filters(struct queues *t, struct queue *q)
 
 /* Returns whether a new filter starts at the position in its spec, and not at the stream's end. A session
  * record may have position 0 until its first save after the SUBSCRIBE, so a resumed filter's 0 is ignored. */
-static bool takes_position(const struct queue *q, const struct queue_filter_spec *f)
+static bool starts_at_spec_position(const struct queue *q, const struct queue_filter_spec *f)
 {
     return f->has_position || (f->resumes && q->deleted && f->position > 0);
 }
@@ -141,7 +143,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
     uint64_t end = stream_last_proposed(t->stream);
     while (queue_filter_next(&r, &f)) {
         const struct queue_filter *old = queue_filter_find(q, &f);
-        uint64_t start = takes_position(q, &f) && f.position < end ? f.position : end;
+        uint64_t start = starts_at_spec_position(q, &f) && f.position < end ? f.position : end;
         slice subject = bytes_keep(&text, SLICE_LIT(QUEUES_TOPICS));
         subject.len += bytes_keep(&text, f.subject).len;
         all[count++] = (struct queue_filter){q,        subject,  old != NULL ? old->position : start,
@@ -194,7 +196,7 @@ bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec 
     while (queue_filter_next(&r, &f)) {
         const struct queue_filter *old = queue_filter_find(q, &f);
         kept += old != NULL;
-        other_messages |= old == NULL && takes_position(q, &f);
+        other_messages |= old == NULL && starts_at_spec_position(q, &f);
         other_rules |= old != NULL && (old->restricted != f.restricted || old->paused != f.paused);
         may_narrow |= old != NULL && f.restricted && (other_text || !old->restricted);
     }

@@ -31,7 +31,7 @@ static slice consumer_of(const struct queue *q)
     return slice_make(q->group->consumer, q->group->consumer_len);
 }
 
-void queue_note_level(const struct queues *t, struct queue_group *g)
+void queue_note_caught_up(const struct queues *t, struct queue_group *g)
 {
     g->level_at = t->now;
     g->level_end = stream_visible(t->stream);
@@ -51,7 +51,7 @@ static void add_group(struct queues *t, slice name, const struct holder_consumer
                                      .deliveries = c->deliveries,
                                      .moved_at = t->now,
                                      .consumer_len = c->name.len};
-    queue_note_level(t, q->group);
+    queue_note_caught_up(t, q->group);
     memcpy(q->group->consumer, c->name.ptr, c->name.len);
     q->deleted = false;
     t->term.groups++;
@@ -102,7 +102,7 @@ static void note_deliveries(const struct queues *t, struct queue *q, const struc
     if (c->delivered != g->delivered) {
         g->moved_at = t->now;
         if (q->filter_count == 0 && c->delivered >= g->level_end)
-            queue_note_level(t, g);
+            queue_note_caught_up(t, g);
         if (c->delivered >= g->newest)
             q->behind_at = t->now;
     }

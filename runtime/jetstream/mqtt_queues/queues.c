@@ -108,7 +108,7 @@ static struct queue *queue_of_entry(const struct queues *t, slice subject)
     return table_get(&t->term.queues, slice_from(subject, sizeof QUEUES_ENTRIES - 1));
 }
 
-static bool lets_go(void *message, void *filter)
+static bool filter_releases_message(void *message, void *filter)
 {
     const struct store_msg *m = message;
     const struct queue_filter *f = filter;
@@ -128,7 +128,7 @@ static bool needs(struct stream_holder *h, uint64_t seq, slice subject)
         t->kept_blindly |= t->has_entries;
         return t->has_entries;
     }
-    return !filter_index_each(t->term.filters, subject, lets_go, &m, &failed) || failed;
+    return !filter_index_each(t->term.filters, subject, filter_releases_message, &m, &failed) || failed;
 }
 
 static bool overrules(struct stream_holder *h, slice consumer, uint64_t seq)

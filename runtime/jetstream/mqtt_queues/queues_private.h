@@ -381,7 +381,7 @@ void queues_find_groups(struct queues *);
 /* Brings a group's queue in line with its consumer, or deletes it if that is gone. */
 void queue_follow_group(struct queues *, struct queue *);
 /* Notes that the group's consumer keeps up, so that its queue stops counting. */
-void queue_note_level(const struct queues *, struct queue_group *);
+void queue_note_caught_up(const struct queues *, struct queue_group *);
 /* Returns whether the consumer is that of a group which has dropped the message. */
 bool queues_group_dropped(const struct queues *, slice consumer, uint64_t seq);
 

@@ -121,7 +121,7 @@ void queues_free_replies(struct queue_replies *list)
 
 /* Notes that the server with this valid inbox is alive, and returns its link, which is created if necessary.
  * Returns NULL if there is no room for another link. */
-static struct queue_link *hear_from(struct queues *t, slice inbox)
+static struct queue_link *touch_link(struct queues *t, slice inbox)
 {
     struct queue_link *l = table_get(&t->term.links, inbox);
     if (l == NULL) {
@@ -244,7 +244,7 @@ static void answer_open(struct queues *t, const struct queue *q, const struct qu
 
 static void open_queue(struct queues *t, const struct queue_spec *spec, slice to, bool creates)
 {
-    struct queue_link *link = spec->inbox.len > 0 ? hear_from(t, spec->inbox) : NULL;
+    struct queue_link *link = spec->inbox.len > 0 ? touch_link(t, spec->inbox) : NULL;
     struct queue *q = link != NULL || spec->inbox.len == 0 ? queue_slot(t, spec->name) : NULL;
     if (q == NULL) {
         refuse(t, to, QUEUE_UNAVAILABLE, "out of memory", 0);
@@ -357,7 +357,7 @@ static void on_info(struct queues *t, const struct stream_message *m)
 
 static void on_ping(struct queues *t, const struct stream_message *m)
 {
-    const struct queue_link *l = queue_inbox_is_valid(m->data) ? hear_from(t, m->data) : NULL;
+    const struct queue_link *l = queue_inbox_is_valid(m->data) ? touch_link(t, m->data) : NULL;
     struct byte_buf b = {0};
     if (l == NULL) {
         refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
@@ -372,7 +372,7 @@ static void on_ping(struct queues *t, const struct stream_message *m)
 
 /* Handles the report that a restore pass has given every session record its queue. The link ID proves that
  * the whole pass was made with this leader. */
-static void on_whole(struct queues *t, const struct stream_message *m)
+static void on_restore_complete(struct queues *t, const struct stream_message *m)
 {
     struct byte_reader r = byte_reader_of(m->data);
     uint64_t id = take_uv(&r);
@@ -396,8 +396,8 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
     static const struct {
         const char *name;
         void (*serve)(struct queues *, const struct stream_message *);
-    } verbs[] = {{"ack", on_ack},   {"open", on_open}, {"delete", on_delete}, {"flush", on_flush},
-                 {"ping", on_ping}, {"info", on_info}, {"whole", on_whole},   {"sweep", on_sweep}};
+    } verbs[] = {{"ack", on_ack},   {"open", on_open}, {"delete", on_delete},          {"flush", on_flush},
+                 {"ping", on_ping}, {"info", on_info}, {"whole", on_restore_complete}, {"sweep", on_sweep}};
     if (t->state != QUEUES_SERVING)
         return false;
     t->now = now;

@@ -29,7 +29,7 @@ static bool is_for_api(slice subject)
 
 /* Returns true if the account imports the JetStream API of another account. This server must then not reply
  * that JetStream is disabled. */
-static bool uses_another(const struct js_account *a)
+static bool imports_jetstream_api(const struct js_account *a)
 {
     const struct share *share = account_share(a->account);
     for (size_t i = 0; share != NULL && i < share->service_count; i++) {
@@ -40,8 +40,8 @@ static bool uses_another(const struct js_account *a)
 }
 
 /* Writes the requester's info for advisories, or nothing for a request of the server itself. */
-static void describe(const struct js_account *a, const struct origin *from, const struct message *m,
-                     struct codec_out *json)
+static void write_client_info(const struct js_account *a, const struct origin *from, const struct message *m,
+                              struct codec_out *json)
 {
     struct client_info info = {.rtt = 0};
     struct codec_json_writer w = codec_json_writer_on(json);
@@ -65,11 +65,11 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
         return DELIVERY_NO;
     struct codec_out json = js_out();
     bool has_none = !atomic_load(&a->has_jetstream);
-    if (has_none && uses_another(a))
+    if (has_none && imports_jetstream_api(a))
         return DELIVERY_NO;
     if (has_none && ledger_used(&a->account->leafnodes) > 0)
         return DELIVERY_YES; /* a server beyond a leaf connection may reply, so this one does not */
-    describe(a, from, m, &json);
+    write_client_info(a, from, m, &json);
     slice shown = m->shown;
     m->shown = codec_out_slice(&json);
     enum delivery_verdict v = internal_sub_ops.take(d, from, a->enqueue_sub, m);
@@ -103,7 +103,7 @@ static bool read_request(struct internal_sub *box, const struct internal_msg *l)
 
 /* ---- the API subscription ---- */
 
-static void leave(struct js_account *a)
+static void unsubscribe_api(struct js_account *a)
 {
     if (a->api_sub != NULL)
         sublist_remove(a->account->sublist, &a->node->api_loop->reader, a->api_sub);
@@ -150,7 +150,7 @@ static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc 
 
 /* Counts one stream as closed or deleted. After the last one, it completes the purge or the disabling of the
  * account, and applies the configuration again. */
-static void one_closed(struct js_account *a, enum store_rc rc)
+static void count_stream_closed(struct js_account *a, enum store_rc rc)
 {
     struct js_node *n = a->node;
     struct js_task *purge = a->purge;
@@ -171,7 +171,7 @@ static void closed(struct js_goal *g)
     struct js_account *a = g->account;
     if (g->want == JS_WANT_REMOVED && g->result == JS_GOAL_ENDED)
         js_api_stream_deleted(a->node->api, a->account->name, g->name, js_node_wall(a->node));
-    one_closed(a, g->rc);
+    count_stream_closed(a, g->rc);
 }
 
 static void close_all(struct js_account *a, bool destroy)
@@ -194,7 +194,7 @@ static void close_all(struct js_account *a, bool destroy)
         }
         names_take(&a->streams, name);
     }
-    one_closed(a, STORE_OK);
+    count_stream_closed(a, STORE_OK);
 }
 
 /* Begins to close the account's streams, each on its own loop. Their files stay. */
@@ -277,13 +277,14 @@ static bool would_share_directory(const struct js_account *a)
 /* Enables, limits or disables JetStream for one account. `account` is NULL if it has left the configuration.
  * Loading and closing take several turns, and call apply_config when they finish. Returns false on allocation
  * failure. */
-static bool follow(struct js_account *a, struct account *account, const struct account_jetstream *js)
+static bool apply_account_settings(struct js_account *a, struct account *account,
+                                   const struct account_jetstream *js)
 {
     bool wanted = account != NULL && js->enabled && !atomic_load(&account->system);
     /* The subscription is removed at once, because the reload ends before the account's streams have
      * closed. */
     if (account != a->account)
-        leave(a);
+        unsubscribe_api(a);
     if (a->state != JS_ACCOUNT_ON && a->state != JS_ACCOUNT_OFF)
         return true;
     if (a->state == JS_ACCOUNT_ON && (!wanted || account != a->account)) {
@@ -352,7 +353,8 @@ static void apply_config(struct js_account *a)
     const struct js_node *n = a->node;
     const struct accounts *t = accounts_now(n->options.accounts);
     struct account *account = js_node_is_off(n) ? NULL : accounts_find(t, a->account->name);
-    if (!n->api_shard->stopped && !follow(a, account, accounts_jetstream_of(t, a->account->name)))
+    if (!n->api_shard->stopped &&
+        !apply_account_settings(a, account, accounts_jetstream_of(t, a->account->name)))
         log_err(n->options.log, "out of memory for JetStream");
 }
 
@@ -365,14 +367,14 @@ bool js_accounts_apply_config(struct js_node *n)
         return true;
     for (struct js_account *a = n->accounts; a != NULL; a = a->next) {
         if (js_node_is_off(n) || accounts_find(t, a->account->name) == NULL)
-            ok = follow(a, NULL, NULL) && ok;
+            ok = apply_account_settings(a, NULL, NULL) && ok;
     }
     for (size_t i = 0; !js_node_is_off(n) && accounts_at(t, i) != NULL; i++) {
         struct account *account = accounts_at(t, i);
         struct js_account *a = js_account_find(n, account->name);
         if (a == NULL)
             a = add(n, account);
-        ok = a != NULL && follow(a, account, accounts_jetstream(t, i)) && ok;
+        ok = a != NULL && apply_account_settings(a, account, accounts_jetstream(t, i)) && ok;
     }
     if (!ok)
         log_err(n->options.log, "out of memory for JetStream");
@@ -384,7 +386,7 @@ bool js_accounts_apply_config(struct js_node *n)
 void js_account_close(struct js_account *a, struct net_loop *l)
 {
     JS_ASSERT_API_LOOP(a->node);
-    leave(a);
+    unsubscribe_api(a);
     internal_sub_close(&a->box, NULL);
     account_unref(a->account, &l->reader);
 }

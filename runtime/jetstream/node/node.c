@@ -329,7 +329,7 @@ static void hand_over(struct net_loop *l, void *ctx)
         js_leaving_begin(n->clustered);
 }
 
-static void all_hand_over(void *ctx)
+static void on_handover_begun(void *ctx)
 {
     atomic_fetch_sub(&((struct js_node *)ctx)->handovers, 1);
 }
@@ -340,9 +340,9 @@ void js_node_lame_duck(struct js_node *n)
     if (n->cluster == NULL)
         return;
     atomic_fetch_add(&n->handovers, 1);
-    if (net_gather(n->options.loops, hand_over, all_hand_over, n) == 0)
+    if (net_gather(n->options.loops, hand_over, on_handover_begun, n) == 0)
         return;
-    all_hand_over(n);
+    on_handover_begun(n);
     log_err(n->options.log, "out of memory: streams are led here until the server stops");
 }
 
@@ -401,7 +401,7 @@ static void end_consumers(struct net_loop *l, void *ctx)
         js_cluster_leave(n->cluster, l->index);
     for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
         for (size_t i = 0; i < h->consumers.hosted.count; i++)
-            hosted_consumer_dismiss(h->consumers.hosted.items[i].value);
+            hosted_consumer_announce_shutdown(h->consumers.hosted.items[i].value);
     }
 }
 

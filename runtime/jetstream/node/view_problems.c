@@ -16,7 +16,7 @@
 
 /* Returns true if the server is offline or unresponsive. A server that hangs keeps its connections, so only
  * the meta leader notices that. */
-static bool is_away(const struct js_node *n, raft_id id)
+static bool is_offline_or_silent(const struct js_node *n, raft_id id)
 {
     const struct js_peer *p = js_peers_find(js_cluster_peers(n->cluster), id);
     const struct raft_group *meta = js_cluster_meta(n->cluster);
@@ -46,7 +46,7 @@ static size_t count_online(const struct js_node *n, const struct raft_status *me
 {
     size_t online = 0;
     for (size_t i = 0; i < meta->peers.count; i++)
-        online += !is_away(n, meta->peers.ids[i]);
+        online += !is_offline_or_silent(n, meta->peers.ids[i]);
     return online;
 }
 
@@ -69,7 +69,7 @@ static void find_offline_members(const struct js_node *n, const struct finding_s
     const struct raft_status meta = meta_status(n);
     char id[9], unknown[16];
     for (size_t i = 0; i < meta.peers.count; i++) {
-        if (!is_away(n, meta.peers.ids[i]))
+        if (!is_offline_or_silent(n, meta.peers.ids[i]))
             continue;
         const struct js_peer *p = js_peers_find(js_cluster_peers(n->cluster), meta.peers.ids[i]);
         slice name = p != NULL ? p->name : js_cluster_former_name(n->cluster, meta.peers.ids[i]);
@@ -266,7 +266,7 @@ static void check_assignment(const struct js_node *n, const struct js_assignment
     size_t online = 0;
     for (size_t i = 0; i < v->peers.count; i++) {
         raft_id id = v->peers.items[i].len == sizeof id ? raft_id_of((const char *)v->peers.items[i].ptr) : 0;
-        online += !is_away(n, id);
+        online += !is_offline_or_silent(n, id);
         is_here = is_here || id == js_cluster_self(n->cluster);
     }
     if (is_here && v->stopped != NULL)

@@ -13,8 +13,8 @@
 #include "jetstream/stream/tiering.h"
 
 /* The streams and consumers that one step checks. A stream's consumers are all checked in the same step. */
-#define ITEMS_PER_STEP 256
-#define WITHHELD_LASTS (60 * NS_PER_SECOND)
+#define ITEMS_PER_STEP     256
+#define WITHHELD_REPORT_NS (60 * NS_PER_SECOND)
 
 /* Returns the reason why the stream is damaged, or cannot write, release messages or fire a schedule, or
  * NULL. */
@@ -163,14 +163,14 @@ static void check_targets(const struct hosted_stream *h, struct finding about,
     struct delivery *d = h->shard->delivery;
     about.subject = config->republish.dest;
     if (config->has_republish && hosted_stream_leads(h) &&
-        ((h->withheld_at != 0 && js_shard_now(h->shard) - h->withheld_at < WITHHELD_LASTS) ||
-         api_guard_leads_there(d, h->account, about.subject)))
+        ((h->withheld_at != 0 && js_shard_now(h->shard) - h->withheld_at < WITHHELD_REPORT_NS) ||
+         api_guard_reaches_api(d, h->account, about.subject)))
         problem_report(sink, PROBLEM_TARGET_IS_API, about, "it republishes to %.*s",
                        LOG_SLICE(about.subject));
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
         about.subject = consumer_config(c->engine)->deliver_subject;
-        if (api_guard_leads_there(d, h->account, about.subject))
+        if (api_guard_reaches_api(d, h->account, about.subject))
             problem_report(sink, PROBLEM_TARGET_IS_API, about, "its consumer %.*s delivers to %.*s",
                            LOG_SLICE(consumer_name(c->engine)), LOG_SLICE(about.subject));
     }

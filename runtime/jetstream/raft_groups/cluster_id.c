@@ -123,7 +123,7 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
                     slice_make(body, size));
 }
 
-static uint64_t outer_members(const struct js_cluster *c)
+static uint64_t member_id_bounds(const struct js_cluster *c)
 {
     uint32_t lowest = UINT32_MAX, highest = 0;
     if (c->meta.group == NULL || c->identity.kept_out || !is_founded(c))
@@ -144,7 +144,7 @@ void js_identity_report(const struct js_cluster *c)
 {
     if (c->options.identified != NULL)
         c->options.identified(c->options.connected_ctx, c->identity.kept_out ? 0 : c->identity.id,
-                              outer_members(c));
+                              member_id_bounds(c));
 }
 
 /* ---- the hellos of other servers ---- */
@@ -286,7 +286,7 @@ static struct census take_census(const struct js_cluster *c, const struct raft_s
 
 /* Stores the cluster ID and announces it. A server that crashes before the write is durable has no ID again,
  * which the rules allow at any time. */
-static void record(struct js_cluster *c, raft_id id)
+static void store_cluster_id(struct js_cluster *c, raft_id id)
 {
     const struct store_root root = root_of(c);
     char text[OWNER_CLUSTER_ID_MAX];
@@ -306,7 +306,7 @@ static void record(struct js_cluster *c, raft_id id)
 
 /* Derives a new cluster ID from the oldest stream's creation time, or from the current time if there is a
  * rival. Returns 0 while the cluster has neither a stream nor a rival. */
-static raft_id derive(const struct js_cluster *c)
+static raft_id derive_cluster_id(const struct js_cluster *c)
 {
     int64_t created = has_rival(c) ? env_wall_ns(c->options.env) : oldest_stream(c);
     uint8_t bytes[8];
@@ -314,7 +314,7 @@ static raft_id derive(const struct js_cluster *c)
     return created == 0 ? 0 : js_peer_id(slice_make(bytes, sizeof bytes));
 }
 
-static void choose(struct js_cluster *c, const struct raft_status *s)
+static void choose_cluster_id(struct js_cluster *c, const struct raft_status *s)
 {
     raft_id id = 0;
     for (uint32_t i = 0; i < s->peers.count; i++) {
@@ -325,9 +325,9 @@ static void choose(struct js_cluster *c, const struct raft_status *s)
             return;
         id = h->id != 0 ? h->id : id;
     }
-    id = id != 0 ? id : derive(c);
+    id = id != 0 ? id : derive_cluster_id(c);
     if (id != 0)
-        record(c, id);
+        store_cluster_id(c, id);
 }
 
 /* ---- yielding ---- */
@@ -406,7 +406,7 @@ static bool log_foreign(const struct js_cluster *c, const struct js_hello *h)
 }
 
 /* Applies rules 5 and 10. */
-static struct census review(struct js_cluster *c)
+static struct census update_kept_out(struct js_cluster *c)
 {
     struct js_identity *d = &c->identity;
     const struct raft_status s = js_group_state(c->meta.group);
@@ -459,7 +459,7 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
     struct js_identity *d = &c->identity;
     if (c->meta.group == NULL || (d->id == 0 && oldest_stream(c) == 0))
         return connected;
-    const struct census seen = review(c);
+    const struct census seen = update_kept_out(c);
     if (d->join_at == 0 || !connected || d->kept_out || (seen.foreign != NULL && !seen.quorum_possible))
         d->join_at = c->api_loop->now + GRACE;
     bool agreed = is_agreed(d, seen);
@@ -499,18 +499,18 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     if (foreign || was_foreign)
         js_peers_linked(c->peers, h.server, !foreign);
     if (d->id == 0 && s.leading)
-        choose(c, &s);
+        choose_cluster_id(c, &s);
     else if (d->id == 0 && h.id != 0 && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
              s.current)
-        record(c, h.id);
+        store_cluster_id(c, h.id);
     bool needed = !foreign && !is_rival(c, &h) && js_volumes_read(c, h.server, volumes, own_place);
     if (needed || body[AT_WANTS_REPLY] != 0)
         send_hello(c, false);
     if (claims_us(c, &h))
         yield_if_all_blank(c, &s, members);
     if (c->volumes.is_clone)
-        (void)review(c);
-    return d->id != 0 && s.leader == 0 && is_agreed(d, review(c));
+        (void)update_kept_out(c);
+    return d->id != 0 && s.leader == 0 && is_agreed(d, update_kept_out(c));
 }
 
 static enum raft_place place_of(slice subject)
@@ -518,7 +518,7 @@ static enum raft_place place_of(slice subject)
     return raft_wire_address(subject, SLICE_LIT("_meta_")).place;
 }
 
-void js_identity_precede(struct js_cluster *c, slice subject)
+void js_identity_send_hello_before(struct js_cluster *c, slice subject)
 {
     enum raft_place to = place_of(subject);
     if ((to == RAFT_TO_VOTE || to == RAFT_TO_APPEND) && (c->identity.id != 0 || is_founded(c)))
@@ -610,9 +610,10 @@ void js_identity_tick(struct js_cluster *c, const struct raft_status *s)
 {
     /* Followers normally receive hellos only from their leader. When a foreign server is present they request
      * them, because they must know their quorum before an election. */
-    bool has_foreign = review(c).foreign != NULL;
+    bool has_foreign = update_kept_out(c).foreign != NULL;
     js_identity_report(c);
-    if (c->identity.id != 0 ? s->leader == 0 || has_foreign : has_rival(c) || (s->leading && derive(c) != 0))
+    if (c->identity.id != 0 ? s->leader == 0 || has_foreign
+                            : has_rival(c) || (s->leading && derive_cluster_id(c) != 0))
         send_hello(c, true);
 }
 

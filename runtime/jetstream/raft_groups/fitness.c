@@ -42,7 +42,7 @@ static int compare_keys(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static bool names_stream(const struct js_report *r, uint64_t stream)
+static bool lists_stream_as_lagging(const struct js_report *r, uint64_t stream)
 {
     return (r->flags & REPORT_ALL_LAG) != 0 ||
            bsearch(&stream, r->lags, r->lag_count, sizeof stream, compare_keys) != NULL;
@@ -53,7 +53,7 @@ bool js_peer_can_serve(const struct js_peer *p, uint64_t stream)
     if (!js_peer_is_available(p) || p->report == NULL)
         return js_peer_is_available(p);
     return (p->report->flags & REPORT_TROUBLE) == 0 &&
-           (stream == JS_NO_STREAM || !names_stream(p->report, stream));
+           (stream == JS_NO_STREAM || !lists_stream_as_lagging(p->report, stream));
 }
 
 bool js_peer_has_failed(const struct js_peer *p)
@@ -184,7 +184,7 @@ static uint32_t take_count(struct byte_reader *in)
 
 /* Stores a server's report in the table of servers, or clears the stored one if the new one is empty. Takes
  * ownership of the report. */
-static void keep(struct js_cluster *c, raft_id sender, struct js_report *r)
+static void store_report(struct js_cluster *c, raft_id sender, struct js_report *r)
 {
     js_balance_read(c, r);
     if (is_empty(r)) {
@@ -214,7 +214,7 @@ void js_fitness_receive(struct js_cluster *c, slice body)
     r->pause_s = pause_s;
     for (; r->lag_count < lags; r->lag_count++)
         r->lags[r->lag_count] = take_u64(&in);
-    keep(c, sender, r);
+    store_report(c, sender, r);
 }
 
 /* ---- the check ---- */
@@ -310,7 +310,7 @@ void js_fitness_check(struct js_cluster *c)
         return;
     }
     publish(c, r);
-    keep(c, c->self, r);
+    store_report(c, c->self, r);
     /* One more review follows the last report, and ends the delays of elections. */
     f->has_reported = !js_fitness_review(c) || !empty;
 }

@@ -17,14 +17,14 @@
  * stores them as a digit in a file of its own, because its peers.idx follows the log. */
 enum hub { UNHEARD, JOINED, APART };
 
-#define NOTE "hub.idx"
-#define MOST 65536 /* The most bytes that are read from peers.idx. */
+#define HUB_FILE       "hub.idx"
+#define PEERS_FILE_MAX 65536 /* The most bytes that are read from peers.idx. */
 
-static void note(const struct js_cluster *c, enum hub what)
+static void write_hub_state(const struct js_cluster *c, enum hub what)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     char path[DISK_PATH_MAX], digit = (char)('0' + what);
-    if (!files_path(path, c->options.dir, NOTE) ||
+    if (!files_path(path, c->options.dir, HUB_FILE) ||
         files_write(c->options.env->disk, path, slice_make(&digit, 1), c->options.dir) != STORE_OK)
         log_wrn(c->options.log, "JetStream could not write \"%s\": it will wait for its hub once more", path);
 }
@@ -42,7 +42,7 @@ static enum hub read_peers(const struct js_cluster *c)
                            : snprintf(path, sizeof path, "%s/%.*s/_js_/_meta_/peers.idx", c->options.dir,
                                       LOG_SLICE(system->name));
     if (n > 0 && (size_t)n < sizeof path &&
-        files_read(c->options.env->disk, path, MOST, &bytes) != STORE_NOT_FOUND)
+        files_read(c->options.env->disk, path, PEERS_FILE_MAX, &bytes) != STORE_NOT_FOUND)
         found =
             codec_raft_decode(CODEC_RAFT_PEER_STATE, buf_view(&bytes), &e) && e.peer_state.extension == JOINED
                 ? JOINED
@@ -58,13 +58,13 @@ void js_hub_open(struct js_cluster *c)
     atomic_store(&c->hub.known, APART);
     if (!c->options.has_hub)
         return;
-    bool noted = files_path(path, c->options.dir, NOTE) &&
+    bool noted = files_path(path, c->options.dir, HUB_FILE) &&
                  files_read(c->options.env->disk, path, 1, &text) == STORE_OK && text.len == 1 &&
                  text.ptr[0] >= '0' + UNHEARD && text.ptr[0] <= '0' + APART;
     enum hub known = noted ? (enum hub)(text.ptr[0] - '0') : read_peers(c);
     buf_free(&text);
     if (!noted)
-        note(c, known);
+        write_hub_state(c, known);
     atomic_store(&c->hub.known, (int)known);
     if (known == UNHEARD)
         log_inf(c->options.log,
@@ -77,7 +77,7 @@ bool js_hub_leads(const struct js_cluster *c)
     return atomic_load(&c->hub.known) != APART;
 }
 
-static void run_free(struct net_task *task, struct net_loop *l)
+static void on_hub_separate(struct net_task *task, struct net_loop *l)
 {
     struct js_cluster *c = CONTAINER_OF(task, struct js_cluster, hub.free);
     (void)l;
@@ -92,7 +92,7 @@ void js_hub_save(struct js_cluster *c)
 {
     if (atomic_load_explicit(&c->hub.unsaved, memory_order_relaxed) &&
         atomic_exchange(&c->hub.unsaved, false))
-        note(c, (enum hub)atomic_load(&c->hub.known));
+        write_hub_state(c, (enum hub)atomic_load(&c->hub.known));
 }
 
 static void run_joined(struct net_task *task, struct net_loop *l)
@@ -108,7 +108,7 @@ bool js_cluster_joins(struct js_cluster *c, bool same_domain)
     if (!same_domain) {
         if (atomic_exchange(&c->hub.known, APART) != APART) {
             atomic_store(&c->hub.unsaved, true);
-            c->hub.free.fn = run_free;
+            c->hub.free.fn = on_hub_separate;
             net_post(c->api_loop, &c->hub.free);
         }
         return false;

@@ -12,10 +12,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOOK_EVERY INT64_C(100000000)
+#define ONLINE_CHECK_NS INT64_C(100000000)
 
-#define SCRUB_BYTES_A_SECOND (8u << 20)   /* The scrub's read rate for the whole server. */
-#define SCRUB_BYTES_MIN      (128u << 10) /* A smaller file costs this many bytes of the scrub budget. */
+#define SCRUB_BYTES_PER_SECOND (8u << 20)   /* The scrub's read rate for the whole server. */
+#define SCRUB_BYTES_MIN        (128u << 10) /* A smaller file costs this many bytes of the scrub budget. */
 
 /* ---- groups ---- */
 
@@ -128,7 +128,7 @@ int64_t js_cluster_reserve_scrub(struct js_cluster *c, unsigned loop, uint64_t b
     int64_t *free_at = &c->wires[loop].scrub_free_at, now = c->options.loops->loops[loop].now;
     uint64_t cost =
         (bytes > SCRUB_BYTES_MIN ? bytes : SCRUB_BYTES_MIN) * c->count; /* the loops share the disk */
-    *free_at = (*free_at > now ? *free_at : now) + (int64_t)(cost * 1000 / SCRUB_BYTES_A_SECOND) * RAFT_MS;
+    *free_at = (*free_at > now ? *free_at : now) + (int64_t)(cost * 1000 / SCRUB_BYTES_PER_SECOND) * RAFT_MS;
     return *free_at;
 }
 
@@ -146,7 +146,7 @@ raft_id js_cluster_self(const struct js_cluster *c)
 
 /* ---- coming online ---- */
 
-static void online_here(struct net_loop *l, void *ctx)
+static void bring_loop_online(struct net_loop *l, void *ctx)
 {
     struct js_cluster *c = ctx;
     js_wire_online(&c->wires[l->index]);
@@ -157,7 +157,7 @@ static void online_here(struct net_loop *l, void *ctx)
 /* Brings the groups online once this server may join its cluster, and otherwise checks again later. Groups
  * neither vote nor campaign before another server is connected, unless this server is a quorum by itself, as
  * after a rescue. */
-static void look(void *ctx)
+static void try_to_come_online(void *ctx)
 {
     struct js_cluster *c = ctx;
     const struct js_cluster_options *o = &c->options;
@@ -167,17 +167,17 @@ static void look(void *ctx)
         log_limited(o->log, LOG_WRN, "Waiting for routing to be established...");
     if (js_identity_may_join(c, connected)) {
         atomic_store(&c->online, true);
-        if (net_gather(o->loops, online_here, NULL, c) == 0)
+        if (net_gather(o->loops, bring_loop_online, NULL, c) == 0)
             return;
         atomic_store(&c->online, false);
     }
-    net_arm(c->api_loop, &c->look, c->api_loop->now + LOOK_EVERY, look, c);
+    net_arm(c->api_loop, &c->look, c->api_loop->now + ONLINE_CHECK_NS, try_to_come_online, c);
 }
 
-void js_cluster_look_now(struct js_cluster *c)
+void js_cluster_check_online_soon(struct js_cluster *c)
 {
     if (!atomic_load(&c->online) && c->options.connected(c->options.connected_ctx))
-        net_arm(c->api_loop, &c->look, c->api_loop->now, look, c);
+        net_arm(c->api_loop, &c->look, c->api_loop->now, try_to_come_online, c);
 }
 
 struct link_task {
@@ -290,7 +290,7 @@ int js_cluster_start(struct js_cluster *c, unsigned expected)
     int rc = js_peers_listen(c->peers, w->account) ? js_identity_open(c) : -ENOMEM;
     if (rc != 0)
         return rc;
-    net_arm(c->api_loop, &c->look, c->api_loop->now + LOOK_EVERY, look, c);
+    net_arm(c->api_loop, &c->look, c->api_loop->now + ONLINE_CHECK_NS, try_to_come_online, c);
     rc = js_meta_open(c, expected);
     if (rc == 0 && c->meta.group != NULL)
         warn_of_early_clock(c);

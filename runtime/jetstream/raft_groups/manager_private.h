@@ -318,7 +318,7 @@ bool js_identity_may_join(struct js_cluster *, bool connected);
  * The second condition keeps a reply from causing the next request. */
 bool js_identity_receive(struct js_cluster *, const struct internal_msg *);
 /* Sends a hello if the meta group's next message, on that subject, needs one. */
-void js_identity_precede(struct js_cluster *, slice subject);
+void js_identity_send_hello_before(struct js_cluster *, slice subject);
 /* Returns whether the meta group may receive the message. */
 bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
 /* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
@@ -387,7 +387,7 @@ struct js_cluster {
 };
 
 /* [API loop] Checks in the next turn whether this server can come online, unless it is online already. */
-void js_cluster_look_now(struct js_cluster *);
+void js_cluster_check_online_soon(struct js_cluster *);
 /* Converts a group's configuration to that of its Raft node. The result points into the argument. */
 struct raft_node_config js_group_node_config(const struct js_group_config *);
 /* [that loop] Completes the configuration with the server's settings, and writes the group's directory

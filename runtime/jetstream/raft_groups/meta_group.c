@@ -17,7 +17,7 @@
 #define ADVISORY   "io.nats.jetstream.advisory.v1.domain_leader_elected"
 #define CAMPAIGNS  5u
 /* The smallest initial size of the meta group. A group of one server would never learn of the others. */
-#define LEAST_BOOT 2u
+#define BOOT_SIZE_MIN 2u
 
 /* ---- changes of leader ---- */
 
@@ -185,7 +185,7 @@ static void on_refused(void *ctx, slice data, enum raft_rc why)
 
 /* Lowers the expected size of a new group to the number of servers with JetStream. A new group expects as
  * many servers as the configuration names routes, and some of those may have no JetStream. */
-static void expect_fewer(struct js_cluster *c, const struct raft_status *s)
+static void lower_boot_size(struct js_cluster *c, const struct raft_status *s)
 {
     const struct js_peers *all = js_cluster_peers(c);
     size_t with = 0;
@@ -229,14 +229,14 @@ static bool hears_no_connected_server(const struct js_cluster *c)
     return js_cluster_peers(c)->count == 1 && c->options.connected(c->options.connected_ctx);
 }
 
-static void watch(void *ctx)
+static void run_periodic_checks(void *ctx)
 {
     struct js_cluster *c = ctx;
     struct js_meta_group *m = &c->meta;
     struct raft_status s;
     js_group_status(m->group, &s);
     if (s.leader == 0 && !s.had_leader)
-        expect_fewer(c, &s);
+        lower_boot_size(c, &s);
     if (s.snapshot_index != m->saved) {
         m->saved = s.snapshot_index;
         m->saved_at = env_wall_ns(c->options.env);
@@ -249,7 +249,7 @@ static void watch(void *ctx)
     js_identity_tick(c, &s);
     js_clocks_check(c);
     js_fitness_check(c);
-    net_arm(c->api_loop, &m->watch, c->api_loop->now + NS_PER_SECOND, watch, c);
+    net_arm(c->api_loop, &m->watch, c->api_loop->now + NS_PER_SECOND, run_periodic_checks, c);
 }
 
 void js_meta_online(struct js_cluster *c)
@@ -293,7 +293,7 @@ int js_meta_open(struct js_cluster *c, unsigned expected)
         .block_size = RAFT_LOG_BLOCK_META,
         .keep_commit = true,
         .raft = {.observer = js_hub_leads(c)},
-        .boot = {.size = expected > LEAST_BOOT ? expected : LEAST_BOOT, .count = 1, .ids = &c->self},
+        .boot = {.size = expected > BOOT_SIZE_MIN ? expected : BOOT_SIZE_MIN, .count = 1, .ids = &c->self},
     };
     assert(m->group == NULL);
     log_inf(c->options.log, "Starting JetStream cluster");
@@ -309,7 +309,7 @@ int js_meta_open(struct js_cluster *c, unsigned expected)
     js_group_status(m->group, &s);
     m->saved = s.snapshot_index;
     m->saved_at = STORE_TIME_NONE;
-    net_arm(c->api_loop, &m->watch, c->api_loop->now + NS_PER_SECOND, watch, c);
+    net_arm(c->api_loop, &m->watch, c->api_loop->now + NS_PER_SECOND, run_periodic_checks, c);
     return 0;
 }
 
@@ -378,7 +378,8 @@ const char *js_cluster_health_error(const struct js_cluster *c, char text[JS_HEA
 
 /* Writes the fields about pending work. The request counts are always 0, because midge does not queue
  * requests here. `snapshot` shows the part of the log that no snapshot covers yet. */
-static void put_waiting(const struct js_cluster *c, const struct raft_status *s, struct codec_json_writer *w)
+static void put_pending_fields(const struct js_cluster *c, const struct raft_status *s,
+                               struct codec_json_writer *w)
 {
     static const char *const none[] = {"pending", "pending_requests", "pending_infos"};
     for (size_t i = 0; i < sizeof none / sizeof none[0]; i++)
@@ -421,5 +422,5 @@ void js_cluster_put_meta(const struct js_cluster *c, struct codec_json_writer *w
     codec_json_put_uint(w, "quorum_needed", s.quorum);
     if (s.rescued)
         codec_json_put_bool(w, "rescue", true);
-    put_waiting(c, &s, w);
+    put_pending_fields(c, &s, w);
 }

@@ -40,7 +40,7 @@ bool js_cluster_quorum_agrees_on_time(const struct js_cluster *c, const struct r
     return agreeing >= s.quorum;
 }
 
-static bool counts(const struct js_cluster *c, const struct js_peer *p)
+static bool has_usable_clock(const struct js_cluster *c, const struct js_peer *p)
 {
     return p->id != c->self && p->online && p->jetstream && p->has_clock;
 }
@@ -59,7 +59,7 @@ struct hand_over {
     raft_id ids[CLOCKS_MAX];
 };
 
-static void hand_over_here(struct net_loop *l, void *ctx)
+static void hand_over_on_loop(struct net_loop *l, void *ctx)
 {
     const struct hand_over *h = ctx;
     if (!l->stopping)
@@ -75,10 +75,10 @@ static void hand_over(struct js_cluster *c, int64_t median)
         return;
     *h = (struct hand_over){.cluster = c, .to.ids = h->ids};
     for (size_t i = 0; i < all->count && h->to.count < CLOCKS_MAX; i++) {
-        if (counts(c, &all->list[i]) && agree(all->list[i].clock, median))
+        if (has_usable_clock(c, &all->list[i]) && agree(all->list[i].clock, median))
             h->ids[h->to.count++] = all->list[i].id;
     }
-    if (net_gather(c->options.loops, hand_over_here, free, h) != 0)
+    if (net_gather(c->options.loops, hand_over_on_loop, free, h) != 0)
         free(h);
 }
 
@@ -125,7 +125,7 @@ static void choose_time(struct js_cluster *c, const struct tally *t, int64_t med
     for (size_t i = 0; i < t->count; i++)
         near += agree(t->clocks[i], median);
     for (const struct js_peer *p = all->list; p < all->list + all->count; p++) {
-        bool news = counts(c, p) && agree(p->own_clock, t->own);
+        bool news = has_usable_clock(c, p) && agree(p->own_clock, t->own);
         any_news |= news;
         news_of_median |= news && agree(p->clock, median);
     }

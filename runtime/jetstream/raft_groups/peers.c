@@ -15,7 +15,7 @@ enum {
     LETTERS_MAX = 16384,
     PEERS_MAX = 4096, /* The most servers that the table holds. */
 };
-#define LETTERS_BYTES ((size_t)64 << 20)
+#define QUEUED_BYTES_MAX ((size_t)64 << 20)
 
 enum tag { TAG_STATS, TAG_GONE, TAG_DUCK, TAG_FITNESS, TAGS };
 
@@ -91,14 +91,14 @@ static void free_retired(struct epoch_node *n)
     free(n);
 }
 
-static void free_told(struct epoch_node *n)
+static void free_retired_event(struct epoch_node *n)
 {
     peer_event_free(CONTAINER_OF(n, struct peer_event, dead));
 }
 
 /* Publishes a new version of the table for other loops. Returns false on allocation failure, and they then
  * keep seeing the previous version. */
-static bool show(struct peer_table *b)
+static bool publish_table(struct peer_table *b)
 {
     struct epoch_reader *r = &b->cluster->api_loop->reader;
     struct shown *s = malloc(sizeof *s + b->count * sizeof s->list[0]);
@@ -183,7 +183,8 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     }
     struct known before = *k;
     *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->api_loop->now};
-    if (!show(b)) { /* The previous event must stay, because the published table still points into it. */
+    if (!publish_table(
+            b)) { /* The previous event must stay, because the published table still points into it. */
         *k = before;
         b->count -= before.peer.id == 0;
         peer_event_free(told);
@@ -196,7 +197,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
                 "docs/older-servers.md",
                 LOG_SLICE(peer.name));
     if (before.told != NULL)
-        epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_told);
+        epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_retired_event);
     if (other_traffic)
         js_traffic_recheck(b->cluster);
     if (news) {
@@ -220,7 +221,7 @@ void js_peers_set_report(struct peer_table *b, raft_id id, struct js_report *rep
     }
     struct js_report *old = report_of(k);
     k->peer.report = report;
-    if (report != old && !show(b)) { /* The next report, or its expiry, tries again. */
+    if (report != old && !publish_table(b)) { /* The next report, or its expiry, tries again. */
         k->peer.report = old;
         free(report);
     } else if (old != NULL) {
@@ -233,7 +234,7 @@ static void set_offline(struct peer_table *b, struct known *k)
     if (k == NULL || !k->peer.online || k->peer.id == b->cluster->self)
         return;
     k->peer.online = false;
-    if (show(b))
+    if (publish_table(b))
         notify_meta(b);
     else
         k->peer.online = true; /* The periodic check of silent servers marks it offline later. */
@@ -249,14 +250,14 @@ void js_peers_linked(struct peer_table *b, raft_id id, bool there)
         k->peer.lame_duck &= !k->ended;
         k->ended = false;
         k->heard = b->cluster->api_loop->now;
-        if (show(b))
+        if (publish_table(b))
             notify_meta(b);
         else
             k->peer.online = false; /* The server's next STATSZ marks it online. */
     }
 }
 
-static void on_gone(struct peer_table *b, const struct internal_msg *l)
+static void on_shutdown_or_lame_duck(struct peer_table *b, const struct internal_msg *l)
 {
     struct peer_event *told = peer_event_read(l->data, true);
     if (told == NULL)
@@ -264,7 +265,7 @@ static void on_gone(struct peer_table *b, const struct internal_msg *l)
     struct known *k = find(b, js_peer_id(told->doc.server.name));
     if (k != NULL && l->tag == TAG_DUCK) {
         k->peer.lame_duck = true;
-        if (show(b)) /* After a failure the next STATSZ publishes the change. */
+        if (publish_table(b)) /* After a failure the next STATSZ publishes the change. */
             notify_meta(b);
     } else if (k != NULL) {
         k->ended |= slice_eq(k->peer.server_id, told->doc.server.id);
@@ -281,7 +282,7 @@ raft_id js_cluster_mark_peer(struct js_cluster *c, slice server_id, enum js_peer
         if (!slice_eq(p->server_id, server_id))
             continue;
         *(mark == JS_MARK_LEAVING ? &p->lame_duck : &p->evacuated) = true;
-        (void)show(b); /* After a failure the next STATSZ publishes the change. */
+        (void)publish_table(b); /* After a failure the next STATSZ publishes the change. */
         return p->id;
     }
     return 0;
@@ -293,7 +294,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     if (l->tag == TAG_STATS)
         on_stats(b, l);
     else if (l->tag != TAG_FITNESS)
-        on_gone(b, l);
+        on_shutdown_or_lame_duck(b, l);
     else if (l->from != FROM_CLIENT)
         js_fitness_receive(b->cluster, l->data);
     return true;
@@ -356,7 +357,7 @@ struct peer_table *js_peers_new(struct js_cluster *c)
     if (b == NULL)
         return NULL;
     b->cluster = c;
-    if (add_self(b) && show(b))
+    if (add_self(b) && publish_table(b))
         return b;
     js_peers_free(b);
     return NULL;
@@ -367,12 +368,12 @@ bool js_peers_listen(struct peer_table *b, struct account *system)
     struct net_loop *api_loop = b->cluster->api_loop;
     b->account = account_ref(system);
     internal_sub_init(&b->box, delivery_on(b->cluster->options.delivery, api_loop), LETTERS_MAX,
-                      LETTERS_BYTES, on_internal_msg);
+                      QUEUED_BYTES_MAX, on_internal_msg);
     net_arm(api_loop, &b->check, api_loop->now + CHECK_EVERY, check, b);
     return listen_to_servers(b);
 }
 
-static void box_gone(struct internal_sub *box)
+static void on_queue_closed(struct internal_sub *box)
 {
     (void)box; /* The queue is part of the table, which js_peers_free frees. */
 }
@@ -386,7 +387,7 @@ void js_peers_close(struct peer_table *b)
         if (b->subs[i] != NULL)
             internal_sub_unsubscribe(&b->box, b->account, b->subs[i]);
     }
-    internal_sub_close(&b->box, box_gone);
+    internal_sub_close(&b->box, on_queue_closed);
     account_unref(b->account, &b->cluster->api_loop->reader);
     b->account = NULL;
 }

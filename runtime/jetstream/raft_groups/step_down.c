@@ -16,7 +16,7 @@ static bool has_tag(const struct js_peer *p, slice tag)
     return false;
 }
 
-static bool will_do(const struct js_peer *p, const struct stream_placement *to)
+static bool matches_placement(const struct js_peer *p, const struct stream_placement *to)
 {
     if (!js_peer_is_available(p) || (to->cluster.len > 0 && !slice_eq(p->cluster, to->cluster)))
         return false;
@@ -40,7 +40,7 @@ static bool choose(const struct js_cluster *c, const struct raft_group *g, const
             break;
         const struct js_peer *p = js_peers_find(peers, s->peers.ids[i]);
         bool named = p != NULL && name.len > 0 && slice_eq(p->name, name);
-        if (named || (p != NULL && name.len == 0 && p->id != self && will_do(p, &r->to)))
+        if (named || (p != NULL && name.len == 0 && p->id != self && matches_placement(p, &r->to)))
             *next = p->id;
     }
     if (!r->has_target || (*next != 0 && *next != self))

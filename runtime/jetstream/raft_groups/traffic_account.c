@@ -50,7 +50,7 @@ uint64_t js_traffic_stream(const struct js_wire *w, const struct raft_group *g)
 
 /* Returns whether all members support Raft traffic in the stream's account. A member that is not known yet
  * counts as supporting it. */
-static bool all_can(const struct js_cluster *c, const struct raft_group *g)
+static bool all_support_account_traffic(const struct js_cluster *c, const struct raft_group *g)
 {
     const struct js_peers *known = js_cluster_peers(c);
     struct raft_status s;
@@ -68,13 +68,14 @@ static struct account *carrier(const struct js_wire *w, const struct traffic *s)
     const struct accounts *t = accounts_now(w->cluster->options.accounts);
     slice owner = slice_make(s->owner, s->len);
     const struct account_jetstream *js = t == NULL ? NULL : accounts_jetstream_of(t, owner);
-    bool own = js != NULL && js->enabled && js->owner_traffic && all_can(w->cluster, s->group);
+    bool own =
+        js != NULL && js->enabled && js->owner_traffic && all_support_account_traffic(w->cluster, s->group);
     return own ? accounts_find(t, owner) : w->account;
 }
 
 /* Moves the group's traffic to another account if the choice has changed. The group subscribes with new
  * inboxes, so that no message in flight in the old account is taken for a reply. */
-static void reconsider(struct js_wire *w, struct traffic *s)
+static void update_traffic_account(struct js_wire *w, struct traffic *s)
 {
     struct account *to = carrier(w, s), *from = s->account;
     if (to == from || (to = account_ref(to)) == NULL)
@@ -90,7 +91,7 @@ void js_traffic_attach(struct js_wire *w, struct traffic *s, struct raft_group *
     s->group = g;
     s->account = account_ref(w->account);
     table_add(&w->traffics, &s->link, table_hash_u64(&w->traffics, (uintptr_t)g));
-    reconsider(w, s);
+    update_traffic_account(w, s);
 }
 
 void js_traffic_detach(struct js_wire *w, const struct raft_group *g)
@@ -109,17 +110,17 @@ void js_cluster_reloaded(struct js_cluster *c, unsigned loop)
     if (!w->open)
         return;
     for (struct table_link *l = table_after(&w->traffics, NULL); l != NULL; l = table_after(&w->traffics, l))
-        reconsider(w, CONTAINER_OF(l, struct traffic, link));
+        update_traffic_account(w, CONTAINER_OF(l, struct traffic, link));
 }
 
-static void look_here(struct net_loop *l, void *ctx)
+static void recheck_on_loop(struct net_loop *l, void *ctx)
 {
     js_cluster_reloaded(ctx, l->index);
 }
 
 void js_traffic_recheck(struct js_cluster *c)
 {
-    if (net_gather(c->options.loops, look_here, NULL, c) != 0)
+    if (net_gather(c->options.loops, recheck_on_loop, NULL, c) != 0)
         log_err(c->options.log, "out of memory: raft traffic stays in its current accounts");
 }
 

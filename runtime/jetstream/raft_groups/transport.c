@@ -15,8 +15,8 @@
 
 /* The most messages in a loop's queue. Further ones are dropped, which Raft tolerates like a network's
  * loss. */
-#define LETTERS_MAX   ((size_t)1 << 20)
-#define LETTERS_BYTES ((size_t)512 << 20)
+#define QUEUED_MSGS_MAX  ((size_t)1 << 20)
+#define QUEUED_BYTES_MAX ((size_t)512 << 20)
 
 #define BACKLOG_MIN 64 /* With more queued messages than this, the loop may count as lagging. */
 
@@ -29,9 +29,9 @@
 static size_t queue_bytes(const struct net_loop *l)
 {
     const struct memory_budget *b = l->env->memory;
-    uint64_t share = b != NULL ? (uint64_t)b->limit / 4 / l->group->count : LETTERS_BYTES;
+    uint64_t share = b != NULL ? (uint64_t)b->limit / 4 / l->group->count : QUEUED_BYTES_MAX;
     size_t least = RAFT_APPEND_MAX + RAFT_CATCHUP_WINDOW;
-    return share < least ? least : share < LETTERS_BYTES ? (size_t)share : LETTERS_BYTES;
+    return share < least ? least : share < QUEUED_BYTES_MAX ? (size_t)share : QUEUED_BYTES_MAX;
 }
 
 struct group_sub {
@@ -51,7 +51,7 @@ static size_t bucket_of(const struct raft_group *g)
 
 /* ---- subscriptions ---- */
 
-static uint32_t take_unused(struct js_wire *w)
+static uint32_t allocate_slot(struct js_wire *w)
 {
     if (w->free == NONE) {
         uint32_t count = w->count == 0 ? 16 : 2 * w->count;
@@ -70,7 +70,7 @@ static uint32_t take_unused(struct js_wire *w)
     return i;
 }
 
-static void put_back(struct js_wire *w, uint32_t i)
+static void release_slot(struct js_wire *w, uint32_t i)
 {
     w->subs[i] = (struct group_sub){.next = w->free};
     w->free = i;
@@ -78,7 +78,7 @@ static void put_back(struct js_wire *w, uint32_t i)
 
 static void add(struct js_wire *w, struct raft_group *g, slice subject)
 {
-    uint32_t i = take_unused(w);
+    uint32_t i = allocate_slot(w);
     struct account *a = i == NONE ? NULL : account_ref(js_wire_account(w, g));
     struct sub *sub = a == NULL ? NULL : internal_sub_subscribe(&w->box, a, subject, SLICE_EMPTY, i);
     if (sub != NULL) {
@@ -92,7 +92,7 @@ static void add(struct js_wire *w, struct raft_group *g, slice subject)
     raft_node_fail(raft_group_node(g), -ENOMEM);
     account_unref(a, &w->delivery->loop->reader);
     if (i != NONE)
-        put_back(w, i);
+        release_slot(w, i);
 }
 
 /* Ends the group's subscription to `subject`, or all its subscriptions if that is empty. */
@@ -109,7 +109,7 @@ static void drop(struct js_wire *w, const struct raft_group *g, slice subject)
         *at = e->next;
         internal_sub_unsubscribe(&w->box, e->account, e->sub);
         account_unref(e->account, &w->delivery->loop->reader);
-        put_back(w, i);
+        release_slot(w, i);
     }
 }
 
@@ -151,7 +151,7 @@ static void wire_send(void *ctx, struct raft_group *g, slice subject, slice repl
 {
     struct js_wire *w = ctx;
     if (is_meta(w, g))
-        js_identity_precede(w->cluster, subject);
+        js_identity_send_hello_before(w->cluster, subject);
     struct body *buffer = body.len >= SHARED_MIN ? raft_node_buffer(raft_group_node(g)) : NULL;
     publish(w, js_wire_account(w, g), subject, reply, body, buffer);
 }
@@ -191,7 +191,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     if (w->delivery->loop == w->cluster->api_loop)
         js_hub_save(w->cluster);
     if (l->tag == JS_HELLO_TAG && js_identity_receive(w->cluster, l))
-        js_cluster_look_now(w->cluster);
+        js_cluster_check_online_soon(w->cluster);
     if (e != NULL && e->sub != NULL && slice_eq(sub_subject(e->sub), l->subject) &&
         (!is_meta(w, e->group) || js_identity_admits(w->cluster, l)))
         raft_node_shared_message(raft_group_node(e->group), raft_group_now(e->group), l->subject, l->reply,
@@ -240,12 +240,12 @@ bool js_wire_open(struct js_wire *w, struct js_cluster *c, unsigned loop)
     if (system == NULL)
         return false;
     w->account = account_ref(system);
-    internal_sub_init(&w->box, w->delivery, LETTERS_MAX, queue_bytes(w->delivery->loop), on_internal_msg);
+    internal_sub_init(&w->box, w->delivery, QUEUED_MSGS_MAX, queue_bytes(w->delivery->loop), on_internal_msg);
     w->open = true;
     return true;
 }
 
-static void box_gone(struct internal_sub *box)
+static void on_queue_closed(struct internal_sub *box)
 {
     (void)box; /* The queue is part of the transport, which js_cluster_free frees. */
 }
@@ -255,7 +255,7 @@ void js_wire_close(struct js_wire *w)
     if (!w->open)
         return;
     w->open = false;
-    internal_sub_close(&w->box, box_gone);
+    internal_sub_close(&w->box, on_queue_closed);
     account_unref(w->account, &w->delivery->loop->reader);
 }
 

@@ -171,7 +171,7 @@ bool handover_retire(const struct upstream *in, const struct stream_config *conf
     return add_predecessor(s, p, ok);
 }
 
-static void locate(const struct sourcing *s, struct predecessor *p)
+static void load_predecessor_position(const struct sourcing *s, struct predecessor *p)
 {
     const struct fact *f =
         facts_get(stream_facts(s->options.stream), FACT_ATTACHMENT, codec_out_slice(&p->name));
@@ -222,7 +222,7 @@ bool handovers_recover(struct sourcing *s)
         if (deletes_a_source_consumer(a.delete_subject) &&
             (a.stream.len == 0 || slice_eq(a.stream, stream_config(s->options.stream)->name)))
             codec_out_put(&p->deletes[0], a.delete_subject);
-        locate(s, p);
+        load_predecessor_position(s, p);
         bool ok = (p->has_position || p->unattached) && codec_out_ok(&p->deletes[0]);
         if (!add_predecessor(s, p, ok) && !ok)
             return false;
@@ -275,7 +275,7 @@ static void put_finished(struct byte_buf *out, const struct finished *f)
     buf_sv(out, f->copied.latest);
 }
 
-static bool is_to_list(const struct sourcing *s, const struct predecessor *p)
+static bool belongs_in_finished_list(const struct sourcing *s, const struct predecessor *p)
 {
     return p->durable && p->has_position && p->seq > p->start &&
            names_get(&s->by_name, codec_out_slice(&p->name)) == NULL;
@@ -293,7 +293,7 @@ static bool record_finished(const struct sourcing *s, const struct handover *h)
         return former_erase(s, origin);
     for (const struct predecessor *p = h->first; p != NULL && count < FINISHED_MAX; p = p->next) {
         f = finished_of(p);
-        if (is_to_list(s, p) && value.len + f.name.len <= FINISHED_BYTES) {
+        if (belongs_in_finished_list(s, p) && value.len + f.name.len <= FINISHED_BYTES) {
             put_finished(&value, &f);
             count++;
         }
@@ -427,7 +427,7 @@ void handovers_locate(struct sourcing *s)
     for (size_t i = 0; i < s->handovers.count; i++) {
         const struct handover *h = s->handovers.items[i].value;
         for (struct predecessor *p = h->first; p != NULL; p = p->next)
-            locate(s, p);
+            load_predecessor_position(s, p);
     }
 }
 

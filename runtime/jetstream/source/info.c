@@ -90,7 +90,7 @@ static void write_upstream(struct codec_json_writer *w, const struct upstream *i
     codec_json_object_end(w);
 }
 
-static bool has(const struct sourcing *s, bool mirror)
+static bool has_upstream_of_kind(const struct sourcing *s, bool mirror)
 {
     for (size_t i = 0; i < s->count; i++) {
         if (s->slots[i] != NULL && upstream_is_mirror(s->slots[i]) == mirror)
@@ -114,7 +114,7 @@ void sourcing_mirror_write(struct sourcing *s, struct codec_json_writer *w, int6
 
 void sourcing_sources_write(struct sourcing *s, struct codec_json_writer *w, int64_t now)
 {
-    if (!has(s, false))
+    if (!has_upstream_of_kind(s, false))
         return;
     codec_json_array(w);
     write_all(s, w, false, now);

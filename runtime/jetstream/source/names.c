@@ -15,7 +15,7 @@ static void put_hash(struct codec_out *out, slice of)
 }
 
 /* Appends the source filters of all transforms, or their `destinations`, separated by form feeds. */
-static void put_sides(struct codec_out *out, const struct stream_source *c, bool destinations)
+static void put_transform_subjects(struct codec_out *out, const struct stream_source *c, bool destinations)
 {
     const struct subject_mapping *m = c->subject_transforms.items;
     for (size_t i = 0; i < c->subject_transforms.count; i++) {
@@ -40,12 +40,12 @@ void source_name(const struct stream_source *c, struct codec_out *out)
     }
     codec_out_byte(out, ' ');
     if (transforms)
-        put_sides(out, c, false);
+        put_transform_subjects(out, c, false);
     else
         codec_out_put(out, c->filter_subject.len > 0 ? c->filter_subject : ALL);
     codec_out_byte(out, ' ');
     if (transforms)
-        put_sides(out, c, true);
+        put_transform_subjects(out, c, true);
     else
         codec_out_put(out, ALL);
 }
@@ -108,7 +108,7 @@ bool source_consumer_name(const struct sourcing *s, const struct stream_config *
 }
 
 /* Appends the text, and collapses consecutive dots, because an API prefix may end in a dot. */
-static void put_joined(struct codec_out *out, slice text)
+static void put_collapsing_dots(struct codec_out *out, slice text)
 {
     for (size_t i = 0; i < text.len; i++) {
         if (text.ptr[i] != '.' || out->len == 0 || !codec_out_ok(out) || out->ptr[out->len - 1] != '.')
@@ -119,8 +119,8 @@ static void put_joined(struct codec_out *out, slice text)
 void source_api_subject(const struct stream_source *c, slice subject, struct codec_out *out)
 {
     if (c->has_external && c->external.api.len > 0) {
-        put_joined(out, c->external.api);
-        put_joined(out, slice_from(subject, sizeof "$JS.API" - 1));
+        put_collapsing_dots(out, c->external.api);
+        put_collapsing_dots(out, slice_from(subject, sizeof "$JS.API" - 1));
     } else {
         codec_out_put(out, subject);
     }

@@ -12,14 +12,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NEAR        10   /* A mirror counts as nearly current with fewer pending messages than this. */
-#define FAR         1000 /* A nearly current mirror stops counting as such at this many pending messages. */
-#define STALLS_TOLD 3    /* The consecutive heartbeats that report a stall before it is logged as an error. */
+#define NEAR 10   /* A mirror counts as nearly current with fewer pending messages than this. */
+#define FAR  1000 /* A nearly current mirror stops counting as such at this many pending messages. */
+#define STALLS_BEFORE_WARNING \
+    3 /* The consecutive heartbeats that report a stall before it is logged as an error. */
 
 /* ---- headers ---- */
 
 /* Returns the headers without those that were addressed to the origin. */
-static slice without_foreign(struct sourcing *s, enum copy_kind kind, slice hdr)
+static slice without_origin_headers(struct sourcing *s, enum copy_kind kind, slice hdr)
 {
     struct codec_out *out = &s->hdr[0];
     out->len = 0;
@@ -116,7 +117,7 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     warn_of_dead_letter(in, l->hdr);
     loop_check_source(s->options.stream, l->hdr, now);
     enum copy_kind kind = mirror ? COPY_MIRROR : COPY_SOURCE;
-    slice hdr = without_foreign(s, kind, l->hdr);
+    slice hdr = without_origin_headers(s, kind, l->hdr);
     struct origin_times times = {0};
     if (!mirror) {
         hdr = with_time(s, with_source(in, hdr, r->stream_seq, l->subject),
@@ -152,7 +153,7 @@ static const char *limit_of(const struct js_failure *why)
     return NULL;
 }
 
-static void refused(struct upstream *in, const struct js_failure *why, int64_t now)
+static void on_store_refused(struct upstream *in, const struct js_failure *why, int64_t now)
 {
     const struct sourcing *s = in->all;
     slice stream = s->config->name;
@@ -246,7 +247,7 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
     case STREAM_BROKEN:
         in->lag = r->pending + 1;
         in->has_backlog = true;
-        refused(in, &why, now);
+        on_store_refused(in, &why, now);
         return true;
     }
     upstream_note_gap(in, r->stream_seq);
@@ -332,7 +333,7 @@ static void on_flow_request(struct upstream *in, slice reply)
 /* Handles a heartbeat which says that the origin still waits for a flow control reply. Another reply reopens
  * its window. If that does not help after a few heartbeats, a warning is logged, because an import is then
  * probably missing. */
-static void stalled(struct upstream *in, slice reply)
+static void on_stalled_heartbeat(struct upstream *in, slice reply)
 {
     const struct sourcing *s = in->all;
     slice stream = s->config->name;
@@ -348,7 +349,7 @@ static void stalled(struct upstream *in, slice reply)
         if (!codec_out_ok(&in->stalled))
             in->stalled.len = 0;
     }
-    if (++in->stalls == STALLS_TOLD) {
+    if (++in->stalls == STALLS_BEFORE_WARNING) {
         js_fail(&in->error, JS_ERR_SOURCE_CONSUMER_FLOW_CONTROL_STALLED);
         source_log(s, 2,
                    "JetStream stream '%.*s > %.*s' %s '%.*s' is stalled on flow control, replies are not "
@@ -370,7 +371,7 @@ static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
         !slice_eq(value, slice_make(last, (size_t)n)))
         upstream_renew(in, now); /* A delivery is missing, or the consumer has restarted. */
     else if (codec_headers_get(hdr, SLICE_LIT("Nats-Consumer-Stalled"), &value) && value.len > 0)
-        stalled(in, value);
+        on_stalled_heartbeat(in, value);
     else if (in->check.step == CHECK_DONE || verify_idle(in, now)) { /* The origin has nothing to send. */
         clear_stall(in);
         in->full = NULL;

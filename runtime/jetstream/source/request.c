@@ -179,8 +179,8 @@ static void put_headers(const struct upstream *in, struct codec_out *hdr)
 
 /* Appends the subject "PREFIX<stream>[.<consumer>[.<filter>]]", with the origin's external API prefix if it
  * has one. Returns false on allocation failure. */
-static bool name_request(const struct upstream *in, const char *prefix, slice consumer, slice filter,
-                         struct codec_out *to)
+static bool put_request_subject(const struct upstream *in, const char *prefix, slice consumer, slice filter,
+                                struct codec_out *to)
 {
     struct codec_out plain = js_out();
     codec_out_put(&plain, slice_str(prefix));
@@ -224,7 +224,8 @@ static void put_scope(const struct sourcing *s, slice request, slice consumer, s
 
 /* Appends a new reply subject for the request. `consumer` may be empty if the request's subject ends with
  * it. */
-static void name_reply(const struct sourcing *s, slice request, slice consumer, struct codec_out *reply)
+static void put_reply_subject(const struct sourcing *s, slice request, slice consumer,
+                              struct codec_out *reply)
 {
     codec_out_put(reply, SLICE_LIT("$JSC.R."));
     if (s->options.scoped_replies)
@@ -239,7 +240,7 @@ static bool listen_for_answer(struct upstream *in, slice request, struct codec_o
     /* The name's random suffix is left out, because permissions cannot name it. */
     if (in->level == LEVEL_PLAIN)
         consumer.len = (size_t)((const uint8_t *)memrchr(consumer.ptr, '_', consumer.len) - consumer.ptr);
-    name_reply(in->all, request, consumer, reply);
+    put_reply_subject(in->all, request, consumer, reply);
     if (!codec_out_ok(reply))
         return false;
     upstream_unsubscribe(in, &in->answers);
@@ -288,10 +289,11 @@ static void send_request(struct upstream *in, int64_t now)
     struct codec_out reply = js_out(), to = js_out(), hdr = js_out(), body = js_out();
     bool durable = in->config->has_consumer;
     slice filter = SLICE_EMPTY;
-    bool ok = durable ? name_request(in, API_RESET, text_of(&in->consumer), SLICE_EMPTY, &to)
-                      : write_request(in, &body, &filter) &&
-                            name_request(in, API_CREATE,
-                                         filter.len > 0 ? text_of(&in->consumer) : SLICE_EMPTY, filter, &to);
+    bool ok =
+        durable ? put_request_subject(in, API_RESET, text_of(&in->consumer), SLICE_EMPTY, &to)
+                : write_request(in, &body, &filter) &&
+                      put_request_subject(in, API_CREATE,
+                                          filter.len > 0 ? text_of(&in->consumer) : SLICE_EMPTY, filter, &to);
     if (!durable || !upstream_is_mirror(in))
         put_headers(in, &hdr);
     ok = ok && codec_out_ok(&hdr) && listen_for_answer(in, text_of(&to), &reply);
@@ -383,7 +385,7 @@ bool upstream_delete_subject(const struct upstream *in, const struct stream_conf
     struct codec_out name = js_out();
     bool ok = !in->config->has_consumer && !in->rival.yields &&
               source_consumer_name(in->all, config, in->config, shares_origin, &name) &&
-              name_request(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
+              put_request_subject(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
     free(name.ptr);
     return ok;
 }
@@ -392,7 +394,7 @@ void *source_request(const struct sourcing *s, slice subject, uint32_t tag)
 {
     const struct sourcing_sink *sink = &s->options.sink;
     struct codec_out reply = js_out();
-    name_reply(s, subject, SLICE_EMPTY, &reply);
+    put_reply_subject(s, subject, SLICE_EMPTY, &reply);
     void *sub =
         codec_out_ok(&reply) && tag != 0 ? sink->subscribe(sink->ctx, codec_out_slice(&reply), tag) : NULL;
     if (codec_out_ok(&reply))
@@ -517,12 +519,12 @@ static void watch_rival(struct upstream *in, int64_t now)
     struct codec_out to = js_out();
     upstream_retry(in, true, now);
     in->answer_tag = upstream_tag(in);
-    if (!in->rival.yields && name_request(in, API_INFO, text_of(&in->consumer), SLICE_EMPTY, &to))
+    if (!in->rival.yields && put_request_subject(in, API_INFO, text_of(&in->consumer), SLICE_EMPTY, &to))
         in->answers = source_request(in->all, text_of(&to), in->answer_tag);
     free(to.ptr);
 }
 
-static void refused(struct upstream *in, const struct answer *a, int64_t now)
+static void on_request_refused(struct upstream *in, const struct answer *a, int64_t now)
 {
     const struct sourcing *s = in->all;
     enum js_error e = (enum js_error)a->error.err_code;
@@ -671,7 +673,7 @@ static bool has_foreign_subjects(const struct upstream *in, const struct answer 
            !codec_subject_is_destination(a->name);
 }
 
-static void run(struct upstream *in, const struct answer *a, int64_t now)
+static void attach_to_consumer(struct upstream *in, const struct answer *a, int64_t now)
 {
     if (has_foreign_subjects(in, a)) {
         fail(in, setup_error(in), "the origin's reply has a wrong deliver subject or consumer name", now);
@@ -796,7 +798,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
     }
     upstream_set_absent(in, a.has_error && means_absence((enum js_error)a.error.err_code));
     if (a.has_error || !a.has_config) {
-        refused(in, &a, now);
+        on_request_refused(in, &a, now);
     } else if (in->config->has_consumer && !slice_eq_str(a.config.ack_policy, "flow_control")) {
         js_fail(&in->error, upstream_is_mirror(in) ? JS_ERR_MIRROR_CONSUMER_REQUIRES_ACK_FC
                                                    : JS_ERR_SOURCE_CONSUMER_REQUIRES_ACK_FC);
@@ -810,7 +812,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         if (in->check.step == CHECK_PROBE)
             take_probe(in, &a, now);
         else if (accept_consumer(in, &a, now))
-            run(in, &a, now);
+            attach_to_consumer(in, &a, now);
     }
     js_document_free(&answer_table, &a);
 }

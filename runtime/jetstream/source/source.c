@@ -183,7 +183,7 @@ static struct upstream *find(const struct sourcing *s, slice name)
 
 /* Sets *slot to an unused slot, and adds one if necessary. Returns false on allocation failure, or if there
  * are SLOTS_MAX slots. */
-static bool free_slot(struct sourcing *s, size_t *slot)
+static bool find_free_slot(struct sourcing *s, size_t *slot)
 {
     while (s->first_free < s->count && s->slots[s->first_free] != NULL)
         s->first_free++;
@@ -202,7 +202,7 @@ static bool free_slot(struct sourcing *s, size_t *slot)
 static struct upstream *add(struct sourcing *s, const struct stream_source *c, slice name)
 {
     size_t slot;
-    struct upstream *in = free_slot(s, &slot) ? make_upstream(s, c, name, slot) : NULL;
+    struct upstream *in = find_free_slot(s, &slot) ? make_upstream(s, c, name, slot) : NULL;
     if (in != NULL && names_put(&s->by_name, codec_out_slice(&in->name), in))
         return s->slots[slot] = in;
     free_upstream(in);
@@ -217,7 +217,7 @@ static bool same_start(const struct stream_source *a, const struct stream_source
 
 /* Marks the upstream of a configured mirror or source as wanted, after creating it if necessary. Of two equal
  * sources only the first counts. Returns false on allocation failure. */
-static bool want(struct sourcing *s, const struct stream_source *c, bool mirror, int64_t now)
+static bool keep_or_add_upstream(struct sourcing *s, const struct stream_source *c, bool mirror, int64_t now)
 {
     struct codec_out name = js_out();
     if (!mirror)
@@ -239,11 +239,11 @@ static bool want(struct sourcing *s, const struct stream_source *c, bool mirror,
     return ok && in != NULL;
 }
 
-static bool want_all(struct sourcing *s, const struct stream_config *c, int64_t now)
+static bool keep_or_add_upstreams(struct sourcing *s, const struct stream_config *c, int64_t now)
 {
-    bool ok = !c->has_mirror || want(s, &c->mirror, true, now);
+    bool ok = !c->has_mirror || keep_or_add_upstream(s, &c->mirror, true, now);
     for (size_t i = 0; ok && i < c->sources.count; i++)
-        ok = want(s, stream_config_source(c, i), false, now);
+        ok = keep_or_add_upstream(s, stream_config_source(c, i), false, now);
     return ok;
 }
 
@@ -386,7 +386,7 @@ bool sourcing_update(struct sourcing *s, int64_t now)
         if (s->slots[i] != NULL)
             s->slots[i]->wanted = false;
     }
-    bool ok = want_all(s, config, now);
+    bool ok = keep_or_add_upstreams(s, config, now);
     bool changed = ok && drop_unwanted(s, old);
     ok = ok && find_shared_origins(s, now) && (old != NULL || handovers_recover(s));
     for (size_t i = 0; !ok && i < s->count; i++)
@@ -555,7 +555,7 @@ static void check_silence(struct upstream *in, int64_t now)
     }
 }
 
-static void look_after(struct upstream *in, int64_t now)
+static void run_upstream(struct upstream *in, int64_t now)
 {
     upstream_record(in);
     upstream_confirm(in);
@@ -615,7 +615,7 @@ void sourcing_run(struct sourcing *s, int64_t now)
         if (in->state == UPSTREAM_SEALED) /* A rollback of the meta group has undone the seal. */
             request_at(in, now);
         if (in->state != UPSTREAM_WAITING || (in->at > now && !in->unrecorded) || asks++ < REQUESTS_PER_TURN)
-            look_after(in, now);
+            run_upstream(in, now);
         if (next == STORE_TIME_NONE || in->at < next)
             next = in->at;
     }

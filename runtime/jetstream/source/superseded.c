@@ -61,7 +61,7 @@ void superseded_recover(struct upstream *in, const struct attachment *a)
     free(sibling.ptr);
 }
 
-static void forget(struct upstream *in)
+static void clear_superseded(struct upstream *in)
 {
     upstream_unsubscribe(in, &in->answers);
     in->superseded.len = 0;
@@ -79,11 +79,11 @@ void superseded_delete(struct upstream *in)
     in->answer_tag = upstream_tag(in);
     in->answers = source_request(in->all, subject, in->answer_tag);
     if (!in->acknowledges) /* A consumer without acks expires by itself, so the reply is not needed. */
-        forget(in);
+        clear_superseded(in);
 }
 
 void superseded_on_reply(struct upstream *in, const struct sourcing_msg *m)
 {
     if (source_reply_is_final(m->data))
-        forget(in);
+        clear_superseded(in);
 }

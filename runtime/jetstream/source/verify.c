@@ -120,7 +120,7 @@ void upstream_note_gap(struct upstream *in, uint64_t seq)
 /* Fills in `last` of a mirror from its store, which has the origin's timestamps, and returns the result of
  * loading the message. If the last sequence was skipped because of a filter, the origin's message there may
  * be newer than all stored ones. */
-static enum store_rc recall_mirrored(struct upstream *in, int64_t now)
+static enum store_rc load_last_mirrored(struct upstream *in, int64_t now)
 {
     struct stream *stream = in->all->options.stream;
     struct store_state st;
@@ -165,7 +165,7 @@ static int64_t number_of(slice text)
 }
 
 /* Notes the message if it is the last copy from a source that is being placed. */
-static void recognize(struct sourcing *s, const struct store_msg *m)
+static void note_if_sought_message(struct sourcing *s, const struct store_msg *m)
 {
     struct source_header h;
     if (!source_header_read(msg_header(m->hdr, SLICE_LIT("Nats-Stream-Source")), &h))
@@ -201,7 +201,7 @@ enum store_rc source_search_step(struct sourcing *s, int64_t now)
     struct copy_search *q = &s->search;
     struct upstream *mirror = names_get(&s->by_name, SLICE_EMPTY);
     struct store_msg m;
-    if (is_sought(mirror) && recall_mirrored(mirror, now) == STORE_AGAIN) {
+    if (is_sought(mirror) && load_last_mirrored(mirror, now) == STORE_AGAIN) {
         mirror->last.seq = 0;
         return STORE_AGAIN;
     }
@@ -216,7 +216,7 @@ enum store_rc source_search_step(struct sourcing *s, int64_t now)
         q->gap |= m.seq != q->at;
         q->latest = q->gap ? q->latest : m.ts;
         q->at = m.seq - 1;
-        recognize(s, &m);
+        note_if_sought_message(s, &m);
     }
     for (size_t i = 0; i < s->count; i++) {
         struct upstream *in = s->slots[i];
@@ -255,7 +255,7 @@ static bool can_spend_start(const struct upstream *in)
 void verify_begin(struct upstream *in, int64_t now)
 {
     if (upstream_is_mirror(in) && in->seq > 0 && in->last.seq != in->seq)
-        (void)recall_mirrored(in, now); /* If the message cannot be loaded, the probe alone decides. */
+        (void)load_last_mirrored(in, now); /* If the message cannot be loaded, the probe alone decides. */
     bool known = in->seq > 0 && in->seq >= upstream_start_seq(in) && in->last.seq == in->seq &&
                  in->last.latest != STORE_TIME_NONE && !upstream_is_resumed(in);
     in->check = (struct origin_check){.step = !known                     ? CHECK_DONE

@@ -35,7 +35,7 @@ static bool has_skipping_worker(const struct consumer_registry *m)
 }
 
 /* Returns whether the consumers that a FACT_AWAITED describes are back. */
-static bool are_back(const struct stream *s, const struct fact *f)
+static bool awaited_consumers_are_back(const struct stream *s, const struct fact *f)
 {
     struct byte_reader r = byte_reader_of(f->value);
     struct store_state st;
@@ -53,7 +53,7 @@ void absent_note_workers(struct stream *s)
     enum fact_kind kind = queue ? FACT_WORKERS : FACT_AWAITED;
     const struct fact *f = facts_get(&s->facts, kind, SLICE_EMPTY);
     bool same = (f != NULL ? fact_number(f) : 0) == m->workers;
-    bool outdated = queue ? m->copiers > 0 && !same : f != NULL && are_back(s, f);
+    bool outdated = queue ? m->copiers > 0 && !same : f != NULL && awaited_consumers_are_back(s, f);
     if (!s->leads || !outdated) {
         m->proposed_workers = 0;
     } else if (m->proposed_workers != m->workers + 1 &&
@@ -79,7 +79,7 @@ void absent_write_awaited(const struct stream *s, struct byte_buf *facts)
     if (s->config.retention != RETENTION_INTEREST || workers == 0)
         return;
     /* A restore must not take the present consumers for the awaited ones (forget_restored). */
-    if (f != NULL && workers == s->consumer_registry.workers && !are_back(s, f))
+    if (f != NULL && workers == s->consumer_registry.workers && !awaited_consumers_are_back(s, f))
         workers++;
     size_t n = put_uv(room, workers);
     n += put_uv(room + n, stream_last(s));
@@ -93,7 +93,7 @@ bool absent_awaited_may_need(const struct stream *s, uint64_t seq)
         return false;
     struct byte_reader r = byte_reader_of(f->value);
     (void)take_uv(&r);
-    return seq <= take_uv(&r) && !are_back(s, f);
+    return seq <= take_uv(&r) && !awaited_consumers_are_back(s, f);
 }
 
 /* Erases the FACT_AWAITED if the backup has brought the awaited consumers with it. They have their positions,
@@ -101,7 +101,7 @@ bool absent_awaited_may_need(const struct stream *s, uint64_t seq)
 static bool forget_restored(struct stream *s)
 {
     const struct fact *f = facts_get(&s->facts, FACT_AWAITED, SLICE_EMPTY);
-    return f == NULL || fact_number(f) != s->consumer_registry.workers || are_back(s, f) ||
+    return f == NULL || fact_number(f) != s->consumer_registry.workers || awaited_consumers_are_back(s, f) ||
            history_set(s, &(struct fact){FACT_AWAITED, SLICE_EMPTY, SLICE_EMPTY, stream_last(s)});
 }
 

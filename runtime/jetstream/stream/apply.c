@@ -90,7 +90,7 @@ static bool reserve_id(struct stream *s, const struct incoming *d)
 }
 
 /* Adds the ID of a stored message to the duplicate window. Follows reserve_id. */
-static void accepted(struct stream *s, const struct incoming *d, uint64_t seq)
+static void record_msg_id(struct stream *s, const struct incoming *d, uint64_t seq)
 {
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     s->last_id_lost = !out_set(&s->last_id, id);
@@ -174,14 +174,14 @@ static enum verdict reserve(struct stream *s, struct incoming *d)
     return VERDICT_PASS;
 }
 
-static void give_back(struct stream *s)
+static void release_reserved_quota(struct stream *s)
 {
     if (s->reserved != 0)
         s->options.quota.changed(s->options.quota.ctx, -s->reserved);
     s->reserved = 0;
 }
 
-static enum stream_applied refused(struct stream *s, const struct incoming *d)
+static enum stream_applied reply_refusal(struct stream *s, const struct incoming *d)
 {
     republished_note_refusal(d);
     if (!is_replicated(s) || !fast_applied(d, 0))
@@ -197,9 +197,9 @@ static bool is_limit(enum store_rc rc)
            rc == STORE_TOO_LARGE;
 }
 
-static enum stream_applied not_stored(struct stream *s, const struct incoming *d, enum store_rc rc)
+static enum stream_applied handle_store_error(struct stream *s, const struct incoming *d, enum store_rc rc)
 {
-    give_back(s);
+    release_reserved_quota(s);
     js_fail_text(d->why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(rc));
     if (d->entry->why != NULL)
         *d->entry->why = *d->why;
@@ -208,7 +208,7 @@ static enum stream_applied not_stored(struct stream *s, const struct incoming *d
                    (const char *)s->config.name.ptr, store_rc_text(rc));
     /* The other replicas store a committed message, so a refusal would be false. */
     if (is_limit(rc) || !is_replicated(s))
-        refused(s, d);
+        reply_refusal(s, d);
     /* With messages in flight, owed_settle replies when the leadership ends. */
     else if (s->leads && s->inflight.msgs == 0)
         stream_reply_unavailable(s, &d->entry->message, true);
@@ -219,7 +219,7 @@ static enum stream_applied not_stored(struct stream *s, const struct incoming *d
 static enum stream_applied refused_by_rule(struct stream *s, const struct incoming *d)
 {
     bool own = is_replicated(s) && strcmp(d->why->text, store_rc_text(STORE_NO_MEMORY)) == 0;
-    return own ? not_stored(s, d, STORE_NO_MEMORY) : refused(s, d);
+    return own ? handle_store_error(s, d, STORE_NO_MEMORY) : reply_refusal(s, d);
 }
 
 /* Returns how many messages the limits may remove during this append without a loss. That is all of them,
@@ -257,10 +257,10 @@ static void warn_of_eviction(const struct incoming *d, const struct store_state 
                             d->subject, d->now);
 }
 
-static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_t now, uint64_t *seq)
+static enum stream_applied append_incoming(struct stream *s, struct incoming *d, int64_t now, uint64_t *seq)
 {
     if (reserve(s, d) != VERDICT_PASS || rule_ttl(d) != VERDICT_PASS) {
-        give_back(s);
+        release_reserved_quota(s);
         return refused_by_rule(s, d);
     }
     struct store_append a = {
@@ -282,11 +282,11 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     enum store_rc rc = history_begin(d) ? store_append(s->store, &a, d->ts, seq) : STORE_NO_MEMORY;
     if (rc != STORE_OK) {
         history_abort(d);
-        return not_stored(s, d, rc);
+        return handle_store_error(s, d, rc);
     }
     if (harmless != UINT64_MAX)
         warn_of_eviction(d, &before, harmless);
-    accepted(s, d, *seq);
+    record_msg_id(s, d, *seq);
     expiry_stored(s, d->ttl, sooner(d->ts, stream_wall(s, now)));
     if (s->tier != NULL && is_replicated(s))
         registry_assume_stored(&s->consumer_registry, *seq - 1);
@@ -294,7 +294,7 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, now);
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)
-        return not_stored(s, d, rc);
+        return handle_store_error(s, d, rc);
     /* True within an unfinished batch of an unreplicated stream. */
     bool is_revocable = d->entry->more && d->entry->as_stored;
     if (copied && !loop_ends_republish(s, &d->entry->message, now))
@@ -306,21 +306,21 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
 
 /* Handles a message in which no consumer is interested: it uses up a sequence but is not stored
  * (docs/spec/jetstream-semantics.md 1.5). */
-static enum stream_applied skip_it(struct stream *s, struct incoming *d, uint64_t *seq)
+static enum stream_applied skip_incoming(struct stream *s, struct incoming *d, uint64_t *seq)
 {
     enum store_rc rc = history_begin(d) ? store_pass_over(s->store, d->ts) : STORE_NO_MEMORY;
     if (rc != STORE_OK) {
         history_abort(d);
-        return not_stored(s, d, rc);
+        return handle_store_error(s, d, rc);
     }
     *seq = stream_last(s);
-    accepted(s, d, *seq);
+    record_msg_id(s, d, *seq);
     /* The schedule has fired even though its message is not stored. */
     if (header_found(&d->headers, HEADER_SCHEDULER))
         schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, d->now);
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)
-        return not_stored(s, d, rc);
+        return handle_store_error(s, d, rc);
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;
 }
@@ -363,7 +363,7 @@ static enum stream_applied validate_and_store(struct incoming *d, int64_t now, u
         d->no_interest = lacks_interest(d);
         if (d->entry->trace_only)
             return STREAM_REFUSED; /* A trace-only message is validated but not stored. */
-        return d->no_interest ? skip_it(s, d, seq) : store_it(s, d, now, seq);
+        return d->no_interest ? skip_incoming(s, d, seq) : append_incoming(s, d, now, seq);
     case VERDICT_DUPLICATE:
         *seq = d->duplicate_of;
         reply_puback(d, *seq, true);
@@ -389,9 +389,9 @@ static enum stream_applied apply_store(struct stream *s, const struct stream_ent
     why.error = JS_OK; /* `why` is about a kilobyte large, so it is not zeroed for each message. */
     why.text[0] = 0;
     if (!incoming_begin(&d) || !reserve_id(s, &d))
-        return not_stored(s, &d, STORE_NO_MEMORY);
+        return handle_store_error(s, &d, STORE_NO_MEMORY);
     if (e->copied)
-        return store_it(s, &d, now, seq);
+        return append_incoming(s, &d, now, seq);
     if (is_replicated(s)) {
         inflight_resolved(&d);
         policy_expire_before(s, d.ts);
@@ -439,7 +439,7 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
                                                                                       : STREAM_DUPLICATE;
     if (!history_begin(&d))
         return STREAM_BROKEN;
-    accepted(s, &d, seq);
+    record_msg_id(s, &d, seq);
     d.total = counter_total(&d);
     (void)fast_applied(&d, seq);
     if (!finish && s->tier != NULL)
@@ -452,7 +452,7 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
     return roll_up(s, &d, seq) == STORE_OK ? STREAM_APPLIED : STREAM_BROKEN;
 }
 
-static enum stream_applied changed(enum store_rc rc)
+static enum stream_applied applied_from_store_rc(enum store_rc rc)
 {
     bool refused_alike = is_limit(rc) || rc == STORE_NOT_FOUND || rc == STORE_EOF;
     return rc == STORE_OK ? STREAM_APPLIED : refused_alike ? STREAM_REFUSED : STREAM_BROKEN;
@@ -483,20 +483,21 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
     bool is_free = s->removal == NULL || e->kind == STREAM_REMOVE || stream_finish_removal(s) == STORE_OK;
     if (!(stream_roll_back(s, now) && is_free) && e->kind != STREAM_REMOVE) {
         struct js_failure why = {0};
-        return not_stored(s, &(struct incoming){.s = s, .entry = e, .why = &why}, STORE_WRITE_FAILED);
+        return handle_store_error(s, &(struct incoming){.s = s, .entry = e, .why = &why}, STORE_WRITE_FAILED);
     }
     switch (e->kind) {
     case STREAM_STORE:
         return apply_store(s, e, now, seq);
     case STREAM_SKIP:
         s->history.deferrable = 0; /* Recovery does not search beyond a long gap. */
-        return changed(history_log_prepare(s) ? store_skip(s->store, e->seq, e->count, stream_wall(s, now))
-                                              : STORE_NO_MEMORY);
+        return applied_from_store_rc(history_log_prepare(s)
+                                         ? store_skip(s->store, e->seq, e->count, stream_wall(s, now))
+                                         : STORE_NO_MEMORY);
     case STREAM_FACT:
-        return changed(stream_apply_fact(s, e->message.data, stream_last(s)));
+        return applied_from_store_rc(stream_apply_fact(s, e->message.data, stream_last(s)));
     case STREAM_REMOVE:
     case STREAM_PURGE:
-        return changed(apply_removal(s, e, seq));
+        return applied_from_store_rc(apply_removal(s, e, seq));
     }
     return STREAM_REFUSED;
 }

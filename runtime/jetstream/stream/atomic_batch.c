@@ -202,7 +202,7 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
 
 /* Returns `hdr` with the commit header set, for the last message of a batch that was ended by "eob". Returns
  * an empty slice on allocation failure. */
-static slice marked(struct stream *s, slice hdr)
+static slice with_commit_header(struct stream *s, slice hdr)
 {
     struct codec_out *out = &s->copy_hdr;
     out->len = 0;
@@ -220,7 +220,7 @@ static bool store_or_propose(struct stream *s, const struct stream_entry *e, int
 
 /* Rolls back the part of a batch that follows sequence `last`. Replicas drop a batch without its end, and a
  * new leader no longer counts its messages as in flight. */
-static void abandon_part(struct stream *s, uint64_t last, int64_t now)
+static void roll_back_partial_batch(struct stream *s, uint64_t last, int64_t now)
 {
     if (!is_replicated(s)) {
         recover_from_partial_write(s, last, STORE_WRITE_FAILED, now);
@@ -251,7 +251,7 @@ static bool store_all(struct incoming *d, const struct atomic_batch *b, const st
                                  .ts = d->ts,
                                  .message = {.subject = m.subject,
                                              .reply = last ? reply : SLICE_EMPTY,
-                                             .hdr = last && eob ? marked(s, m.hdr) : m.hdr,
+                                             .hdr = last && eob ? with_commit_header(s, m.hdr) : m.hdr,
                                              .data = m.data},
                                  .batch = slice_make(b->id, b->id_len),
                                  .count = b->count,
@@ -262,7 +262,7 @@ static bool store_all(struct incoming *d, const struct atomic_batch *b, const st
         bool refused = d->why->error != JS_OK;
         if (!refused)
             refuse_no_memory(d);
-        abandon_part(s, st.last, d->now);
+        roll_back_partial_batch(s, st.last, d->now);
         if (!last || !refused)
             reply_error(s, reply, d->why, 0);
         return false;
@@ -373,7 +373,7 @@ static enum verdict commit(struct incoming *d, struct atomic_batch *b, bool eob,
 
 /* Charges the message to the quota. The message that ends the batch is not charged, because the commit checks
  * the quota for the whole batch. */
-static enum verdict make_room(struct incoming *d, struct atomic_batch *b, bool ends)
+static enum verdict charge_message(struct incoming *d, struct atomic_batch *b, bool ends)
 {
     assert(b != NULL);
     enum js_error error =
@@ -383,7 +383,7 @@ static enum verdict make_room(struct incoming *d, struct atomic_batch *b, bool e
 
 /* Frees the messages of a batch that exceeds a quota. The batch itself stays until the error can be sent to a
  * reply subject. */
-static void end_if_short(struct incoming *d)
+static void abandon_if_over_quota(struct incoming *d)
 {
     struct stream *s = d->s;
     struct atomic_batch **at = find(s, header_value(&d->headers, HEADER_BATCH_ID)), *b = *at;
@@ -409,9 +409,9 @@ bool atomic_publish(struct incoming *d)
     if (v == VERDICT_PASS)
         v = find_or_open(d, seq, eob, &at);
     if (v == VERDICT_PASS)
-        v = make_room(d, *at, ends);
+        v = charge_message(d, *at, ends);
     if (v != VERDICT_PASS) {
-        end_if_short(d);
+        abandon_if_over_quota(d);
         trace_outcome(d);
         reply_error(s, reply, d->why, 0);
         return true;

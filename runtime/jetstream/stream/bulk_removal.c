@@ -182,7 +182,7 @@ enum store_rc stream_trim(struct stream *s, uint64_t first, slice blocks)
                : begin(s, (struct request){.below = below, .blocks = blocks}, turn_allows(LONG_STEP_BUDGET));
 }
 
-static bool has_many(struct stream *s, slice subject)
+static bool is_large_rollup(struct stream *s, slice subject)
 {
     struct store_state st;
     store_state(s->store, &st);
@@ -196,7 +196,7 @@ static bool has_many(struct stream *s, slice subject)
 static enum store_rc purge_older(struct stream *s, slice subject, uint64_t seq)
 {
     uint64_t purged;
-    if (s->tier == NULL && has_many(s, subject))
+    if (s->tier == NULL && is_large_rollup(s, subject))
         return begin(s, (struct request){.filter = subject, .below = seq}, turn_allows(LONG_STEP_BUDGET));
     TURN_EXEMPT(); /* ROLLUP_AT_ONCE_MAX bounds the work, except in a tiered stream (see trim_under_tier). */
     return store_purge(s->store, subject, seq, 0, &purged);
@@ -269,7 +269,8 @@ enum store_rc bulk_removal_end_batch(struct stream *s)
     while (rc == STORE_OK && !s->rewound && reader_left(&r) > 0) {
         const slice rest = slice_make(r.p, reader_left(&r));
         const struct replacement e = take_replacement(&r);
-        bool is_long = e.below > 0 && s->tier == NULL && (has_many(s, e.filter) || turn_spent() > deadline);
+        bool is_long =
+            e.below > 0 && s->tier == NULL && (is_large_rollup(s, e.filter) || turn_spent() > deadline);
         s->on_request++;
         if (e.below > 0)
             rc = is_long ? make_room(s, &e) : store_purge(s->store, e.filter, e.below, 0, &purged);

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 /* Bytes of queued removals, beyond which consumers recount their pending messages. */
-#define GONE_MAX (1u << 20)
+#define QUEUED_REMOVALS_MAX (1u << 20)
 
 bool registry_init(struct consumer_registry *m, uint64_t seed)
 {
@@ -67,7 +67,7 @@ static bool add_filters(struct consumer_registry *m, const struct consumer_confi
 }
 
 /* Returns the index of the name in the sorted list, or the index at which it would be inserted. */
-static size_t place_of(const struct consumer_registry *m, slice name)
+static size_t index_of_name(const struct consumer_registry *m, slice name)
 {
     size_t low = 0, high = m->count;
     while (low < high) {
@@ -82,7 +82,7 @@ static size_t place_of(const struct consumer_registry *m, slice name)
 
 /* Records the messages that are stored but not visible yet as possible matches of a new or updated
  * consumer. */
-static void note_hidden(struct stream *s, struct stream_consumer *who)
+static void note_invisible_messages(struct stream *s, struct stream_consumer *who)
 {
     struct store_state st;
     store_state(s->store, &st);
@@ -183,7 +183,7 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
                                     .filter_digest = consumer_config_filter_digest(config),
                                     .ops = ops,
                                     .consumer = consumer};
-    size_t at = place_of(m, name_of(config));
+    size_t at = index_of_name(m, name_of(config));
     memmove(&m->list[at + 1], &m->list[at], (m->count - at) * sizeof(struct stream_consumer *));
     m->list[at] = who;
     if (m->unopened[0] != '\0' && slice_eq_str(name_of(config), m->unopened)) {
@@ -196,7 +196,7 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
     list_dead_letters(m, who, true);
     s->view.report_removals = report_removals;
     s->view.owner = s;
-    note_hidden(s, who);
+    note_invisible_messages(s, who);
     /* cppcheck-suppress memleak; m holds the list */
     return who;
 }
@@ -215,7 +215,7 @@ bool stream_consumer_update(struct stream *s, struct stream_consumer *who,
     else
         who->config = config;
     list_dead_letters(m, who, true);
-    note_hidden(s, who);
+    note_invisible_messages(s, who);
     count_consumer(m, who->config, true);
     absent_note_consumer(s, who->config, false);
     uint64_t digest = consumer_config_filter_digest(who->config);
@@ -264,7 +264,7 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
 
 const struct stream_consumer *registry_find(const struct consumer_registry *m, slice name)
 {
-    size_t at = place_of(m, name);
+    size_t at = index_of_name(m, name);
     return at < m->count && slice_eq(name_of(m->list[at]->config), name) ? m->list[at] : NULL;
 }
 
@@ -277,7 +277,7 @@ void *stream_consumer_find(const struct stream *s, slice name)
 bool stream_consumer_from(const struct stream *s, slice name, size_t skip, struct holder_consumer *out)
 {
     const struct consumer_registry *m = &s->consumer_registry;
-    size_t at = place_of(m, name) + skip;
+    size_t at = index_of_name(m, name) + skip;
     if (at >= m->count)
         return false;
     const struct stream_consumer *c = m->list[at];
@@ -408,7 +408,7 @@ void registry_removed(struct consumer_registry *m, uint64_t seq, slice subject, 
     m->some_requested |= !evicted && m->count > 0;
     if (m->count == 0 || m->many_gone)
         return;
-    m->many_gone = seq == 0 || m->gone.len > GONE_MAX;
+    m->many_gone = seq == 0 || m->gone.len > QUEUED_REMOVALS_MAX;
     buf_u64(&m->gone, seq);
     buf_u8(&m->gone, evicted);
     buf_u32(&m->gone, (uint32_t)subject.len);

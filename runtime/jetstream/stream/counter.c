@@ -9,7 +9,7 @@
 
 /* ---- validation ---- */
 
-static bool expects_something(const struct headers *h)
+static bool has_conflicting_header(const struct headers *h)
 {
     static const enum header others[] = {HEADER_ROLLUP,
                                          HEADER_EXPECTED_STREAM,
@@ -38,7 +38,7 @@ enum verdict rule_increment(struct incoming *d)
         return refuse(d, JS_ERR_MESSAGE_INCR_DISABLED);
     if (d->data.len > 0)
         return refuse(d, JS_ERR_MESSAGE_INCR_PAYLOAD);
-    return expects_something(&d->headers) ? refuse(d, JS_ERR_MESSAGE_INCR_INVALID) : VERDICT_PASS;
+    return has_conflicting_header(&d->headers) ? refuse(d, JS_ERR_MESSAGE_INCR_INVALID) : VERDICT_PASS;
 }
 
 /* ---- totals of other streams that flow into this one ---- */
@@ -185,7 +185,7 @@ static bool read_total(slice json, struct arena *a, struct decimal *out)
 
 /* Sets the increment of a sourced message: the growth of its total since the last message from the same
  * stream and subject. */
-static enum verdict count_source(struct incoming *d, struct origins *o, struct codec_out *incr)
+static enum verdict derive_source_increment(struct incoming *d, struct origins *o, struct codec_out *incr)
 {
     struct decimal total, before = {0};
     slice source = header_value(&d->headers, HEADER_STREAM_SOURCE), subject = field(source, 4);
@@ -241,7 +241,7 @@ static enum verdict count(struct incoming *d, const struct store_msg *last, stru
     if (!read_origins(o, header_value(&h, HEADER_COUNTER_SOURCES)))
         return refuse(d, JS_ERR_MESSAGE_COUNTER_BROKEN);
     if (header_value(&d->headers, HEADER_STREAM_SOURCE).len > 0)
-        v = count_source(d, o, &grown);
+        v = derive_source_increment(d, o, &grown);
     if (v == VERDICT_PASS && o->count > 0) {
         write_origins(o, &json);
         if (!codec_out_ok(&json) || !incoming_set_header(d, HEADER_COUNTER_SOURCES, codec_out_slice(&json)))

@@ -119,7 +119,7 @@ static const char *stale_line(const struct direct_get *g)
 
 /* Sends one reply of the get. `safe` means that no crash can undo what it reports. An unsafe reply, and every
  * reply after it, is queued. */
-static void send(struct stream *s, struct direct_get *g, slice hdr, slice data, bool safe)
+static void send_reply(struct stream *s, struct direct_get *g, slice hdr, slice data, bool safe)
 {
     const struct stream_message m = {.subject = reply_of(g), .hdr = hdr, .data = data};
     g->queued |= !safe;
@@ -135,7 +135,7 @@ static bool send_with_backpressure(struct stream *s, struct direct_get *g, slice
     const struct stream_message m = {.subject = reply_of(g), .hdr = hdr, .data = data};
     bool waits = g->request.batch > 0 && g->request.multi_last.count == 0 && g->refusals < OFFERS_MAX;
     if (!waits || !safe || g->queued || s->options.sink.offer == NULL) {
-        send(s, g, hdr, data, safe);
+        send_reply(s, g, hdr, data, safe);
         return true;
     }
     bool taken = s->options.sink.offer(s->options.sink.ctx, &m);
@@ -144,7 +144,7 @@ static bool send_with_backpressure(struct stream *s, struct direct_get *g, slice
 }
 
 /* Returns true if no crash can give a match to a request that has none. */
-static bool lacks_for_good(struct stream *s, const struct request *r)
+static bool absence_is_durable(struct stream *s, const struct request *r)
 {
     const slice *subject = r->last_by_subj.len > 0 ? &r->last_by_subj : &r->next_by_subj;
     if (r->multi_last.count > 0)
@@ -161,8 +161,8 @@ static void send_status(struct stream *s, struct direct_get *g, const char *stat
 {
     char hdr[160];
     int n = snprintf(hdr, sizeof(hdr), "NATS/1.0 %s\r\n%s\r\n", status, stale_line(g));
-    bool safe = reply_mark(s) == 0 || (s->tier == NULL && lacks_for_good(s, &g->request));
-    send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, safe);
+    bool safe = reply_mark(s) == 0 || (s->tier == NULL && absence_is_durable(s, &g->request));
+    send_reply(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, safe);
 }
 
 /* Returns false if the message has to be sent again later. */
@@ -193,7 +193,7 @@ static bool send_message(struct stream *s, struct direct_get *g, const struct st
     return true;
 }
 
-static bool is_full(const struct stream *s, const struct direct_get *g)
+static bool response_is_full(const struct stream *s, const struct direct_get *g)
 {
     int64_t max = g->request.max_bytes > 0     ? g->request.max_bytes
                   : s->options.max_pending > 0 ? s->options.max_pending
@@ -210,7 +210,7 @@ static void send_end(struct stream *s, struct direct_get *g, uint64_t up_to)
                      "NATS/1.0 204 EOB\r\nNats-Num-Pending: %" PRIu64 "\r\nNats-Last-Sequence: %" PRIu64
                      "\r\n%s%s\r\n",
                      g->pending, g->last, more, stale_line(g));
-    send(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, true);
+    send_reply(s, g, slice_make(hdr, (size_t)n), SLICE_EMPTY, true);
 }
 
 /* ---- the last message of each of several subjects ---- */
@@ -225,7 +225,7 @@ static bool on_multi(void *ctx, const struct store_msg *m, uint64_t remaining)
     struct multi *x = ctx;
     x->g->pending = remaining;
     send_message(x->s, x->g, m, true);
-    return !is_full(x->s, x->g);
+    return !response_is_full(x->s, x->g);
 }
 
 static bool only_count(void *ctx, const struct store_msg *m, uint64_t remaining)
@@ -360,7 +360,7 @@ static enum store_rc send_step(struct stream *s, struct direct_get *g)
             g->pending = pending;
             return STORE_MORE;
         }
-        if (g->request.batch <= 0 || is_full(s, g))
+        if (g->request.batch <= 0 || response_is_full(s, g))
             return STORE_OK;
     }
     return STORE_MORE;

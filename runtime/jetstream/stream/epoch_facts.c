@@ -33,7 +33,7 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
     (void)stream_record(s, FACT_EPOCH, slice_make(&oldest, 1), slice_make(value, n));
 }
 
-void stream_epochs_take(struct stream *s, const struct fact *f)
+void stream_epochs_apply_fact(struct stream *s, const struct fact *f)
 {
     struct stream_epochs *all = &s->view.epochs;
     const struct consumer_registry *m = &s->consumer_registry;
@@ -56,6 +56,6 @@ void stream_epochs_read(struct stream *s, slice facts)
     while (!r.bad && reader_left(&r) > 0) {
         const struct fact f = fact_read(&r);
         if (!r.bad)
-            stream_epochs_take(s, &f);
+            stream_epochs_apply_fact(s, &f);
     }
 }

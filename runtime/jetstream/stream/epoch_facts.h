@@ -15,7 +15,7 @@ void stream_epochs_reset(struct stream *, slice group);
  * first message, with a log index of that term. If the proposal fails, the next leader makes it. */
 void stream_epochs_begin(struct stream *, uint64_t term, uint64_t index);
 /* Updates the epochs from a fact, and ignores facts of other kinds. A new epoch wakes the consumers. */
-void stream_epochs_take(struct stream *, const struct fact *);
+void stream_epochs_apply_fact(struct stream *, const struct fact *);
 /* Updates the epochs from the encoded facts that stream_facts_write has produced. */
 void stream_epochs_read(struct stream *, slice facts);
 

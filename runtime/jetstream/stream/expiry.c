@@ -9,9 +9,9 @@
 #include <midge/headers.h>
 #include <midge/subject.h>
 
-#define MARKER_MAX   160 /* bytes of headers */
-#define EXPIRE_COST  10  /* The cost of expiring one message, in the units of a budget. */
-#define EXPIRE_APART (250 * (NS_PER_SECOND / 1000))
+#define MARKER_MAX       160 /* bytes of headers */
+#define EXPIRE_COST      10  /* The cost of expiring one message, in the units of a budget. */
+#define EXPIRE_MIN_DELAY (250 * (NS_PER_SECOND / 1000))
 
 /* Returns true if the headers are those of a delete marker or a KV purge, which needs no further marker. */
 static bool is_marker(slice hdr)
@@ -149,5 +149,5 @@ void expiry_stored(struct stream *s, int64_t ttl_s, int64_t ts)
     if (limits->allow_ttl && ttl_s > 0)
         due = sooner(due, msg_expires(ts, ttl_s));
     if (due != STORE_TIME_NONE)
-        s->expire_at = sooner(s->expire_at, due < ts + EXPIRE_APART ? ts + EXPIRE_APART : due);
+        s->expire_at = sooner(s->expire_at, due < ts + EXPIRE_MIN_DELAY ? ts + EXPIRE_MIN_DELAY : due);
 }

@@ -190,7 +190,7 @@ static bool acknowledge(const struct incoming *d, struct fast_batch *b)
 }
 
 /* Advances `landed` over duplicates and refused messages, once no message of the batch is in flight. */
-static void settle(struct fast_batch *b)
+static void advance_landed(struct fast_batch *b)
 {
     if (b->coming == 0)
         b->landed = b->last;
@@ -198,7 +198,7 @@ static void settle(struct fast_batch *b)
 
 /* Sends the final PubAck and frees the batch if it is ending and has no message in flight. Returns true if it
  * was freed. */
-static bool end_when_landed(const struct incoming *d, struct fast_batch **at)
+static bool end_if_none_in_flight(const struct incoming *d, struct fast_batch **at)
 {
     if (!(*at)->ends || (*at)->coming > 0)
         return false;
@@ -210,7 +210,7 @@ static bool end_when_landed(const struct incoming *d, struct fast_batch **at)
 static bool finish(const struct incoming *d, struct fast_batch **at)
 {
     (*at)->ends = true;
-    return end_when_landed(d, at);
+    return end_if_none_in_flight(d, at);
 }
 
 /* Ends a batch that has lost messages with an error, because any further ack would cover them. Returns
@@ -238,17 +238,17 @@ static void stored(const struct incoming *d, const struct fast_position *p, stru
     b->stored = seq;
     b->mark = reply_mark(d->s);
     b->landed = p->seq;
-    settle(b);
+    advance_landed(b);
     /* On allocation failure, only the progress report of a new leader is lost. */
     (void)out_set(&b->reply, d->entry->message.reply);
-    if (!end_when_landed(d, at))
+    if (!end_if_none_in_flight(d, at))
         acknowledge(d, b);
 }
 
 static void refused(const struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     struct fast_batch *b = *at;
-    settle(b);
+    advance_landed(b);
     if (!p->gap_ok && b->last == 1) {
         reply_error(d->s, d->entry->message.reply, d->why, d->reveals_state ? reply_mark(d->s) : 0);
         drop(d->s, at);
@@ -259,16 +259,16 @@ static void refused(const struct incoming *d, const struct fast_position *p, str
         b->last -= b->last == p->seq;
         b->ends = true;
     }
-    end_when_landed(d, at);
+    end_if_none_in_flight(d, at);
 }
 
 /* Handles a duplicate. `of` is the sequence of the original, or 0 if the original is still in flight. */
-static void repeated(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
-                     uint64_t of)
+static void handle_duplicate(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
+                             uint64_t of)
 {
     struct fast_batch *b = *at;
     b->mark = reply_mark(d->s);
-    settle(b);
+    advance_landed(b);
     if (b->coming == 0 && (of > 0 || d->s->inflight.msgs == 0))
         acknowledge(d, b);
     if (p->op != FAST_COMMIT)
@@ -308,8 +308,8 @@ static bool propose(struct incoming *d)
 
 /* Tracks the progress of a batch without sending acks, for a message that another replica has admitted as the
  * leader. */
-static void follow(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
-                   uint64_t seq)
+static void track_as_follower(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
+                              uint64_t seq)
 {
     if (p->op == FAST_COMMIT) {
         if (*at != NULL)
@@ -335,7 +335,7 @@ bool fast_applied(const struct incoming *d, uint64_t seq)
     if (seq == 0 && (*at == NULL || !d->s->leads))
         return false;
     if (*at == NULL || !d->s->leads) {
-        follow(d, &p, at, seq);
+        track_as_follower(d, &p, at, seq);
         return true;
     }
     (*at)->coming -= (*at)->coming > 0;
@@ -382,7 +382,7 @@ static void ping(const struct incoming *d, const struct fast_position *p, struct
         send_gap(d, b->last + 1, p->seq + 1);
         if (b->gap_ok) {
             b->last = p->seq;
-            settle(b);
+            advance_landed(b);
             if (acknowledge(d, b))
                 return;
         } else if (finish(d, at)) {
@@ -412,7 +412,7 @@ static void store_one(struct incoming *d, const struct fast_position *p, struct 
     if (end_if_failed(d, at))
         return;
     if (v == VERDICT_DUPLICATE) {
-        repeated(d, p, at, d->duplicate_of);
+        handle_duplicate(d, p, at, d->duplicate_of);
         return;
     }
     if (v != VERDICT_PASS) {
@@ -448,7 +448,7 @@ static void store_one(struct incoming *d, const struct fast_position *p, struct 
 
 /* Accepts a message that is next in its batch, or that follows a gap which the publisher allows. Any other
  * message ends the batch. */
-static void take(struct incoming *d, const struct fast_position *p, struct fast_batch **at)
+static void accept_message(struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     struct fast_batch *b = *at;
     if (b->ends)
@@ -531,6 +531,6 @@ bool fast_publish(struct incoming *d, const struct fast_position *p)
     if (p->op == FAST_PING)
         ping(d, p, at);
     else
-        take(d, p, at);
+        accept_message(d, p, at);
     return true;
 }

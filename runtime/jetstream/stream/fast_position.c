@@ -4,7 +4,7 @@
 
 #include <midge/headers.h>
 
-#define FLOW_LEAST 10 /* Messages between two acks if the publisher gives no valid number. */
+#define FLOW_DEFAULT 10 /* Messages between two acks if the publisher gives no valid number. */
 
 /* Moves the last token of `*rest` to `*token`. Returns false if no other token precedes it. */
 static bool take_last(slice *rest, slice *token)
@@ -31,7 +31,7 @@ static bool read_number(slice text, uint64_t *out)
 }
 
 /* Parses a reply subject of the form PREFIX.id.flow.gap.seq.op.$FI. Returns false if it is malformed. */
-static bool read_place(slice reply, struct fast_position *p)
+static bool parse_position(slice reply, struct fast_position *p)
 {
     slice op, seq, gap, flow;
     uint64_t n;
@@ -44,7 +44,7 @@ static bool read_place(slice reply, struct fast_position *p)
         return false;
     p->op = (enum fast_operation)n;
     p->gap_ok = slice_eq_str(gap, "ok");
-    p->flow = read_number(flow, &n) && n > 0 ? (uint16_t)(n > UINT16_MAX ? UINT16_MAX : n) : FLOW_LEAST;
+    p->flow = read_number(flow, &n) && n > 0 ? (uint16_t)(n > UINT16_MAX ? UINT16_MAX : n) : FLOW_DEFAULT;
     if ((p->op == FAST_START && p->seq != 1) || ((p->op == FAST_APPEND || p->op == FAST_END) && p->seq == 1))
         return false;
     return p->gap_ok || slice_eq_str(gap, "fail");
@@ -68,7 +68,7 @@ static bool is_fast(slice reply)
 
 /* Returns the publisher's original reply subject from Nats-Request-Info, or the message's own if that header
  * is absent or malformed. */
-static slice said_reply(const struct stream_message *m, char text[FAST_REPLY_MAX])
+static slice original_reply_subject(const struct stream_message *m, char text[FAST_REPLY_MAX])
 {
     struct request_info info = {0};
     struct codec_json_error error;
@@ -84,10 +84,10 @@ static slice said_reply(const struct stream_message *m, char text[FAST_REPLY_MAX
 bool fast_position_read(const struct stream_message *m, char text[FAST_REPLY_MAX], struct fast_position *p)
 {
     bool imported = slice_starts(m->reply, SLICE_LIT("_R_.")) && !is_fast(m->reply);
-    slice reply = imported ? said_reply(m, text) : m->reply;
+    slice reply = imported ? original_reply_subject(m, text) : m->reply;
     if (!is_fast(reply))
         return false;
     *p = (struct fast_position){0};
-    p->good = read_place(reply, p);
+    p->good = parse_position(reply, p);
     return true;
 }

@@ -26,7 +26,7 @@ static size_t line_end(slice block, size_t at)
     return block.len;
 }
 
-static void note(struct headers *h, slice line)
+static void record_known_header(struct headers *h, slice line)
 {
     for (unsigned i = 0; i < HEADER_COUNT; i++) {
         size_t n = names[i].len;
@@ -52,7 +52,7 @@ void headers_read(struct headers *h, slice block)
         size_t end = line_end(block, at);
         slice line = slice_make(block.ptr + at, end - at);
         if (slice_starts(line, SLICE_LIT("Nats-")) || slice_starts(line, SLICE_LIT("KV-")))
-            note(h, line);
+            record_known_header(h, line);
         at = end;
     }
 }

@@ -12,7 +12,7 @@
 #define IDS_FILE_MAX  2000000
 /* Bytes of messages from which a checkpoint file is worth writing, because recovery would otherwise read
  * them. */
-#define WORTH_A_FILE (UINT64_C(1) << 20)
+#define IDS_FILE_STREAM_BYTES_MIN (UINT64_C(1) << 20)
 
 /* ---- changes ---- */
 
@@ -142,7 +142,7 @@ enum store_rc stream_apply_fact(struct stream *s, slice data, uint64_t as_of)
         return STORE_BAD_STATE;
     if (!history_set(s, &f))
         return STORE_NO_MEMORY;
-    stream_epochs_take(s, &f);
+    stream_epochs_apply_fact(s, &f);
     history_log_flush(s);
     return STORE_OK;
 }
@@ -349,7 +349,8 @@ static bool needs_ids_file(const struct stream *s, int64_t now)
     store_state(s->store, &st);
     if (s->ids.count > 0)
         return s->ids.count <= IDS_FILE_MAX;
-    return st.bytes >= WORTH_A_FILE && id_window(s) > 0 && st.last_ts > ids_expired_at(s, st.last_ts, now);
+    return st.bytes >= IDS_FILE_STREAM_BYTES_MIN && id_window(s) > 0 &&
+           st.last_ts > ids_expired_at(s, st.last_ts, now);
 }
 
 bool stream_checkpoint_write(const struct stream *s, enum checkpoint_file file, int64_t now,

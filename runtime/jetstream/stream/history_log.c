@@ -239,7 +239,7 @@ bool history_log_after_failure(struct stream *s)
 
 /* Returns true if notes may be written without a message. That is not so after a store failure: notes would
  * make every commit need the journal, even the commits that free a full disk. */
-static bool may_write_unasked(struct stream *s)
+static bool may_write_without_message(struct stream *s)
 {
     struct store_status status;
     store_status(s->history.store, &status);
@@ -248,7 +248,7 @@ static bool may_write_unasked(struct stream *s)
 
 void history_log_flush(struct stream *s)
 {
-    if (history_log_is_used(s) && may_write_unasked(s))
+    if (history_log_is_used(s) && may_write_without_message(s))
         store_notes_flush(s->history.store);
 }
 
@@ -263,13 +263,14 @@ void history_log_turn(struct stream *s)
     bool with_ids = st.state != NOTES_OPEN ||
                     st.bytes + st.previous_bytes > limit + LOG_BYTES_BY_ID * (uint64_t)s->ids.count;
     bool due = with_ids || (st.bytes > limit && msg_ids_oldest(&s->ids) > s->history.file_after);
-    if (due && may_write_unasked(s) && store_has_room(s->history.store, 1) && write_checkpoint(s, with_ids))
+    if (due && may_write_without_message(s) && store_has_room(s->history.store, 1) &&
+        write_checkpoint(s, with_ids))
         store_notes_flush(s->history.store);
 }
 
 void history_log_close(struct stream *s)
 {
-    if (!is_open(s) || stream_last(s) == s->history.closed_at || !may_write_unasked(s))
+    if (!is_open(s) || stream_last(s) == s->history.closed_at || !may_write_without_message(s))
         return;
     struct byte_buf *note = begin_note(s);
     buf_u8(note, NOTE_CLOSED);
@@ -407,12 +408,12 @@ enum store_rc history_log_read(struct stream *s, uint64_t last, int64_t now)
 
 /* ---- deferred notes that a crash has lost ---- */
 
-static bool end_found(struct stream *s, uint64_t seq)
+static bool end_recovered_note(struct stream *s, uint64_t seq)
 {
     return status_of(s).state != NOTES_OPEN || end_note(s, seq);
 }
 
-static bool find_id(struct stream *s, const struct store_msg *m)
+static bool recover_id_note(struct stream *s, const struct store_msg *m)
 {
     const slice id = msg_header(m->hdr, header_name(HEADER_MSG_ID));
     if (id.len == 0 || !keeps_id(s, m->hdr))
@@ -422,17 +423,17 @@ static bool find_id(struct stream *s, const struct store_msg *m)
     put_message(s, m->seq, m->ts);
     buf_u8(&s->history.note, NOTE_ID);
     put_key(s, key);
-    return msg_ids_add_key(&s->ids, key, m->seq, m->ts) && end_found(s, m->seq);
+    return msg_ids_add_key(&s->ids, key, m->seq, m->ts) && end_recovered_note(s, m->seq);
 }
 
-static bool find_last_id(struct stream *s, const struct store_msg *m)
+static bool recover_last_id_note(struct stream *s, const struct store_msg *m)
 {
     const struct fact f = {FACT_LAST_ID, SLICE_EMPTY, msg_header(m->hdr, header_name(HEADER_MSG_ID)), m->seq};
     if (f.value.len == 0 || f.value.len > LAST_ID_MAX || s->config.has_mirror)
         return true;
     buf_u8(begin_note(s), NOTE_FOUND);
     fact_write(&s->history.note, &f);
-    return facts_set(&s->facts, &f) && end_found(s, m->seq);
+    return facts_set(&s->facts, &f) && end_recovered_note(s, m->seq);
 }
 
 enum store_rc history_log_find_deferred(struct stream *s, int64_t now)
@@ -447,7 +448,7 @@ enum store_rc history_log_find_deferred(struct stream *s, int64_t now)
     uint64_t seq = s->ids_through < st.first ? st.first : s->ids_through + 1;
     for (uint64_t read = 0; st.last_ts > expired && seq <= st.last && read < DEFERRED_MAX; seq++) {
         enum store_rc rc = store_load_now(s->history.store, seq, &m);
-        if (rc == STORE_OK && m.ts > expired && !find_id(s, &m))
+        if (rc == STORE_OK && m.ts > expired && !recover_id_note(s, &m))
             rc = STORE_NO_MEMORY;
         if (store_error_is_transient(rc))
             return rc;
@@ -458,7 +459,7 @@ enum store_rc history_log_find_deferred(struct stream *s, int64_t now)
     if (st.last == s->history.closed_at || (known != NULL && known->as_of == st.last))
         return STORE_OK;
     enum store_rc rc = store_load_now(s->history.store, st.last, &m);
-    if (rc == STORE_OK && !find_last_id(s, &m))
+    if (rc == STORE_OK && !recover_last_id_note(s, &m))
         rc = STORE_NO_MEMORY;
     return store_error_is_transient(rc) ? rc : STORE_OK;
 }

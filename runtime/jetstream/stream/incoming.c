@@ -12,7 +12,7 @@ static struct codec_out *other_buffer(struct incoming *d)
     return out;
 }
 
-static bool take(struct incoming *d, struct codec_out *out)
+static bool use_rewritten_headers(struct incoming *d, struct codec_out *out)
 {
     if (!codec_out_ok(out))
         return false;
@@ -25,20 +25,20 @@ bool incoming_set_header(struct incoming *d, enum header name, slice value)
 {
     struct codec_out *out = other_buffer(d);
     codec_headers_set_unchecked(out, d->hdr, header_name(name), value);
-    return take(d, out);
+    return use_rewritten_headers(d, out);
 }
 
 bool incoming_remove_header(struct incoming *d, enum header name)
 {
     struct codec_out *out = other_buffer(d);
     codec_headers_remove(out, d->hdr, header_name(name));
-    if (!take(d, out))
+    if (!use_rewritten_headers(d, out))
         return false;
     if (!header_found(&d->headers, name))
         return true;
     out = other_buffer(d); /* The publisher has sent the header more than once. */
     codec_headers_strip(out, d->hdr, header_name(name));
-    return take(d, out);
+    return use_rewritten_headers(d, out);
 }
 
 /* Removes a status from the first line of the headers, and drops a header block that has nothing else.
@@ -57,7 +57,7 @@ static bool drop_status(struct incoming *d)
     struct codec_out *out = other_buffer(d);
     codec_out_put(out, SLICE_LIT("NATS/1.0"));
     codec_out_put(out, slice_from(d->hdr, first - 2));
-    return take(d, out);
+    return use_rewritten_headers(d, out);
 }
 
 bool incoming_begin(struct incoming *d)

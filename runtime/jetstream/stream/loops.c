@@ -8,14 +8,14 @@
 
 /* How often a message may return to a stream before that counts as a loop. A single return need not be one:
  * streams of other accounts can have the same name, and a path can pass one stream on several subjects. */
-#define ROUNDS_MAX 8
-#define WARN_APART INT64_C(60000000000)
+#define ROUNDS_MAX       8
+#define WARN_INTERVAL_NS INT64_C(60000000000)
 
 static void warn(struct stream *s, const char *what, int64_t now)
 {
     if (now < s->warn_again)
         return;
-    s->warn_again = now + WARN_APART;
+    s->warn_again = now + WARN_INTERVAL_NS;
     stream_log(s, 2, "JetStream stream '%.*s > %.*s' %s. Copies in a loop count toward its limits",
                LOG_SLICE(s->account), LOG_SLICE(s->config.name), what);
 }

@@ -2,14 +2,14 @@
 
 #include "jetstream/stream/stream_private.h"
 
-#define LOG_APART INT64_C(60000000000)
+#define LOG_INTERVAL_NS INT64_C(60000000000)
 
 bool misses_add(struct stream *s, enum miss kind, uint64_t count, int64_t now)
 {
     s->misses.counts[kind] += count;
     if (now < s->misses.log_at[kind])
         return false;
-    s->misses.log_at[kind] = now + LOG_APART;
+    s->misses.log_at[kind] = now + LOG_INTERVAL_NS;
     return true;
 }
 

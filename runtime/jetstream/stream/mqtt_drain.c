@@ -13,7 +13,7 @@ static uint64_t bytes_with_proposals(const struct stream *s)
 
 /* Returns true if the stored message `seq` has at least `size` bytes. Returns false while the message is not
  * cached; the client's next attempt finds it loaded. */
-static bool is_at_least(struct stream *s, uint64_t seq, uint64_t size)
+static bool stored_size_is_at_least(struct stream *s, uint64_t seq, uint64_t size)
 {
     struct store_msg m;
     return store_load(s->store, seq, &m) == STORE_OK &&
@@ -30,7 +30,7 @@ static bool admits_replacement(const struct incoming *d, uint64_t size)
     uint64_t bytes = bytes_with_proposals(s);
     if (s->drain_ceiling == 0)
         s->drain_ceiling = bytes + STREAM_OVERDRAFT;
-    return bytes + size <= s->drain_ceiling || is_at_least(s, old.last, size);
+    return bytes + size <= s->drain_ceiling || stored_size_is_at_least(s, old.last, size);
 }
 
 bool mqtt_drain_admits(const struct incoming *d)

@@ -124,7 +124,7 @@ static void forget(struct msg_ids *t, struct msg_id_ring *r, struct msg_id *m)
 
 /* Moves up to `most` entries from the end of the old ring to the front of the new one, and drops the
  * replaced ones among them. Frees the old ring when it is empty. */
-static void move_some(struct msg_ids *t, size_t most)
+static void move_from_old_ring(struct msg_ids *t, size_t most)
 {
     struct msg_id_ring *r = &t->ring;
     for (; most > 0 && t->old.used > 0; most--) {
@@ -170,7 +170,7 @@ static bool make_room(struct msg_ids *t)
 {
     if (!msg_ids_reserve(t))
         return false;
-    move_some(t, MSG_IDS_MOVE_STEP);
+    move_from_old_ring(t, MSG_IDS_MOVE_STEP);
     assert(t->ring.used < t->ring.cap);
     return true;
 }
@@ -214,7 +214,7 @@ bool msg_ids_add(struct msg_ids *t, slice id, uint64_t seq, int64_t ts)
     return msg_ids_add_key(t, msg_ids_key(t, id), seq, ts);
 }
 
-static bool is_old(const struct msg_id *m, int64_t now, int64_t window)
+static bool is_expired(const struct msg_id *m, int64_t now, int64_t window)
 {
     return now - m->ts >= window;
 }
@@ -233,7 +233,7 @@ uint64_t msg_ids_find(const struct msg_ids *t, slice id, int64_t now, int64_t wi
     const struct msg_id key = key_of(t, id), *m = find_in(&t->ring, &key);
     if (m == NULL)
         m = find_in(&t->old, &key);
-    return m == NULL || is_old(m, now, window) ? 0 : m->seq;
+    return m == NULL || is_expired(m, now, window) ? 0 : m->seq;
 }
 
 void msg_ids_expire(struct msg_ids *t, int64_t now, int64_t window, size_t max, int64_t *due)
@@ -241,7 +241,7 @@ void msg_ids_expire(struct msg_ids *t, int64_t now, int64_t window, size_t max, 
     for (size_t n = 0; n < max && used(t) > 0; n++) {
         struct msg_id_ring *r = t->old.used > 0 ? &t->old : &t->ring;
         struct msg_id *m = entry_at(r, 0);
-        if (m->seq != 0 && !is_old(m, now, window))
+        if (m->seq != 0 && !is_expired(m, now, window))
             break;
         forget(t, r, m);
         r->begin = (r->begin + 1) & (r->cap - 1);
@@ -249,7 +249,7 @@ void msg_ids_expire(struct msg_ids *t, int64_t now, int64_t window, size_t max, 
     }
     if (t->old.cap == 0 && t->ring.cap >= 4 * RING_MIN && t->ring.used < t->ring.cap / 8)
         (void)start_resize(t, t->ring.cap / 4); /* On allocation failure the ring keeps its size. */
-    move_some(t, max);
+    move_from_old_ring(t, max);
     if (used(t) == 0 || __builtin_add_overflow(nth_entry(t, 0)->ts, window, due))
         *due = INT64_MIN; /* no id will expire */
 }
@@ -334,7 +334,7 @@ uint64_t msg_ids_file_through(slice bytes)
     return bytes.len >= HEAD ? get_u64(bytes.ptr + 1 + sizeof(uint64_t)) : 0;
 }
 
-static bool is_whole(slice bytes)
+static bool file_is_intact(slice bytes)
 {
     const struct hash_key key = hash_key_of(file_name);
     uint8_t sum[STORE_SUM_SIZE];
@@ -348,7 +348,7 @@ enum store_rc msg_ids_read(struct msg_ids *t, slice bytes, uint64_t *through)
 {
     struct msg_ids read = {0};
     struct msg_id m = {0};
-    if (!is_whole(bytes))
+    if (!file_is_intact(bytes))
         return STORE_BAD_STATE;
     struct byte_reader r = byte_reader_of(slice_first(slice_from(bytes, 1), bytes.len - 1 - STORE_SUM_SIZE));
     uint64_t count = take_u64(&r);

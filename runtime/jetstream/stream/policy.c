@@ -71,7 +71,7 @@ void policy_start(struct stream *s)
     s->policy.suspended = s->options.log.replays;
 }
 
-static enum store_rc give_to_store(struct stream *s, const struct store_limits *limits, size_t budget)
+static enum store_rc set_store_limits(struct stream *s, const struct store_limits *limits, size_t budget)
 {
     /* Without a policy entry, the Raft log has no position at which it could wait for further steps. */
     TURN_EXEMPT();
@@ -85,7 +85,7 @@ static enum store_rc give_to_store(struct stream *s, const struct store_limits *
 }
 
 /* Schedules an expiry pass, and starts the sweep for interest retention if one was postponed. */
-static void review_messages(struct stream *s)
+static void schedule_expiry_and_sweep(struct stream *s)
 {
     struct policy_state *p = &s->policy;
     s->expire_at = STREAM_NOW;
@@ -103,7 +103,7 @@ const struct stream_policy *stream_ordered_policy(const struct stream *s)
 
 /* Returns true if the leader proposes a marker or a removal for each expired message. That is the case with
  * subject delete markers. */
-static bool leader_names_each(const struct stream *s)
+static bool leader_proposes_each_expiry(const struct stream *s)
 {
     return s->policy.current.limits.marker_ttl_ns > 0;
 }
@@ -117,13 +117,13 @@ enum store_rc stream_set_policy(struct stream *s, const struct stream_policy *fr
     p->ordered = from_log != NULL;
     if (p->suspended || (same && same_mode))
         return STORE_OK;
-    review_messages(s);
+    schedule_expiry_and_sweep(s);
     /* The same entry's calls of stream_expire_at remove the remaining messages before the next entry is
      * applied. */
-    bool in_steps = from_log != NULL && s->tier == NULL && !leader_names_each(s);
+    bool in_steps = from_log != NULL && s->tier == NULL && !leader_proposes_each_expiry(s);
     return same ? STORE_OK
-                : give_to_store(s, &next.limits,
-                                in_steps ? turn_allows(LONG_STEP_BUDGET) / REMOVAL_COST : STORE_AT_ONCE);
+                : set_store_limits(s, &next.limits,
+                                   in_steps ? turn_allows(LONG_STEP_BUDGET) / REMOVAL_COST : STORE_AT_ONCE);
 }
 
 enum store_rc stream_suspend_policy(struct stream *s)
@@ -132,7 +132,7 @@ enum store_rc stream_suspend_policy(struct stream *s)
     if (s->policy.suspended)
         return STORE_OK;
     s->policy.suspended = true;
-    return give_to_store(s, &none, STORE_AT_ONCE);
+    return set_store_limits(s, &none, STORE_AT_ONCE);
 }
 
 /* A crash may have come between an append and the removals that it causes, so `restored` makes the store
@@ -144,8 +144,8 @@ enum store_rc stream_resume_policy(struct stream *s)
         return STORE_OK;
     s->policy.suspended = false;
     limits.restored = true;
-    review_messages(s);
-    return give_to_store(s, &limits, STORE_AT_ONCE);
+    schedule_expiry_and_sweep(s);
+    return set_store_limits(s, &limits, STORE_AT_ONCE);
 }
 
 static bool continue_change(struct stream *s, size_t budget)
@@ -228,7 +228,7 @@ bool policy_expires_by_clock(struct stream *s)
 {
     struct policy_state *p = &s->policy;
     struct store_state st;
-    if (!p->suspended && (leader_names_each(s) ? s->leads : !p->ordered))
+    if (!p->suspended && (leader_proposes_each_expiry(s) ? s->leads : !p->ordered))
         return true;
     store_state(s->store, &st);
     p->expiry_due |= s->leads && !p->suspended && st.msgs > 0 &&
@@ -254,7 +254,7 @@ uint64_t stream_age_bound(struct stream *s, const struct stream_policy *policy, 
 
 enum store_rc stream_expire_at(struct stream *s, int64_t time, struct store_age_range *range)
 {
-    if (s->policy.suspended || leader_names_each(s))
+    if (s->policy.suspended || leader_proposes_each_expiry(s))
         return STORE_OK;
     enum store_rc rc = store_expire_range(s->store, time, range, EXPIRE_STEP, &s->expire_at);
     return rc == STORE_OK && s->expire_at != STORE_TIME_NONE && s->expire_at <= time ? STORE_MORE : rc;

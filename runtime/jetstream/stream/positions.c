@@ -158,7 +158,7 @@ bool positions_open(struct stream *s, slice file, uint64_t last)
            (s->history.through >= last || facts_get(&s->facts, f.kind, f.name) != NULL || history_set(s, &f));
 }
 
-bool positions_doubt(struct stream *s)
+bool positions_mark_unsearched(struct stream *s)
 {
     return s->config.sources.count == 0 ||
            history_set(s, &(struct fact){.kind = FACT_UNSEARCHED, .value = SLICE_LIT("\1")});

@@ -82,7 +82,7 @@ bool propose_message(const struct incoming *d, const struct stream_entry *e)
     return false;
 }
 
-static enum stream_applied take_message(struct incoming *d)
+static enum stream_applied admit_and_propose_ingested(struct incoming *d)
 {
     static const enum stream_applied came[] = {[VERDICT_PASS] = STREAM_APPLIED,
                                                [VERDICT_REFUSED] = STREAM_REFUSED,
@@ -106,11 +106,11 @@ static enum stream_applied take_message(struct incoming *d)
 bool stream_keeps_up(struct stream *s, uint64_t bytes)
 {
     bool had_failed = s->rewound;
-    return !holds_changes(s) && !s->sync.holds_writers && store_keeps_up(s->store, bytes) &&
+    return !stream_defers_changes(s) && !s->sync.holds_writers && store_keeps_up(s->store, bytes) &&
            s->rewound == had_failed;
 }
 
-static bool disk_takes(struct stream *s, const struct stream_message *m)
+static bool can_write_now(struct stream *s, const struct stream_message *m)
 {
     return stream_keeps_up(s, message_size(s->config.storage, m->subject, m->hdr, m->data));
 }
@@ -135,7 +135,7 @@ enum stream_applied stream_ingest(struct stream *s, const struct stream_entry *e
     if (s->options.log.propose == NULL)
         return stream_apply(s, e, now, NULL);
     if (e->kind == STREAM_STORE)
-        return incoming_begin(&d) ? take_message(&d) : STREAM_LATER;
+        return incoming_begin(&d) ? admit_and_propose_ingested(&d) : STREAM_LATER;
     return s->options.log.propose(s->options.log.ctx, e) ? STREAM_APPLIED : STREAM_LATER;
 }
 
@@ -153,7 +153,7 @@ uint64_t stream_proposal_mark(const struct stream *s)
 
 bool stream_has_committed(const struct stream *s, uint64_t mark)
 {
-    return !s->dropped_a_copy && (s->landed >= mark || s->inflight.msgs == 0);
+    return !s->dropped_sourced_entry && (s->landed >= mark || s->inflight.msgs == 0);
 }
 
 static void leave_inflight(struct incoming *d)
@@ -174,7 +174,7 @@ void stream_proposal_dropped(struct stream *s, const struct stream_entry *e)
     struct incoming d = {.s = s, .entry = e};
     registry_interrupted(&s->consumer_registry);
     registry_forget_leaving(&s->consumer_registry, 0);
-    s->dropped_a_copy |= e->sourced;
+    s->dropped_sourced_entry |= e->sourced;
     if (e->kind != STREAM_STORE || !incoming_begin(&d))
         return;
     leave_inflight(&d);
@@ -197,7 +197,7 @@ static void change_role(struct stream *s, bool leads, int64_t now)
         tier_step_down(s->tier);
     inflight_free(&s->inflight);
     registry_forget_leaving(&s->consumer_registry, 0);
-    s->dropped_a_copy = false;
+    s->dropped_sourced_entry = false;
     fast_batches_lead(s, now);
     s->expire_at = stream_wall(s, now);
     if (leads)
@@ -296,7 +296,7 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     if (s->policy.change.running) /* An append would have to finish enforcing the new limits in one call. */
         return false;
     const struct stream_message *m = &p->message;
-    if (!disk_takes(s, m))
+    if (!can_write_now(s, m))
         return false;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .ts = stream_wall(s, now),
@@ -355,7 +355,7 @@ bool stream_redrive(struct stream *s, const struct stream_message *m, int64_t no
                                    .message = *m};
     struct js_failure why = {0};
     struct incoming d = {.s = s, .entry = &e, .now = now, .ts = e.ts, .why = &why};
-    if (s->policy.change.running || !disk_takes(s, m))
+    if (s->policy.change.running || !can_write_now(s, m))
         return false;
     if (s->rewound)
         store_load_again(store_local(s->store));

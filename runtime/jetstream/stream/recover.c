@@ -58,7 +58,7 @@ static uint64_t number_in_open_batch(const struct headers *h)
 /* Returns true if a schedule may have made this message. The Go server and midge up to 0.3.0 copy the
  * schedule's batch headers, and append Nats-Scheduler and Nats-Schedule-Next. A client cancels a schedule
  * with the same two headers. */
-static bool looks_fired(const struct headers *h)
+static bool may_come_from_schedule(const struct headers *h)
 {
     slice schedule = header_value(h, HEADER_SCHEDULER), next = header_value(h, HEADER_SCHEDULE_NEXT);
     return schedule.len > 0 && next.len > 0 && header_value(h, HEADER_BATCH_ID).ptr < schedule.ptr &&
@@ -110,7 +110,7 @@ static enum store_rc find_unfinished_batch(struct stream *s, uint64_t last, uint
         headers_read(&h, m.hdr);
         if (number_in_open_batch(&h) != n || !slice_eq(header_value(&h, HEADER_BATCH_ID), id))
             return STORE_OK;
-        from_client |= m.ts == ts && !looks_fired(&h);
+        from_client |= m.ts == ts && !may_come_from_schedule(&h);
         if (!from_client && all_pending &&
             (rc = check_pending(s, &h, last - length, &all_pending)) != STORE_OK)
             return rc;

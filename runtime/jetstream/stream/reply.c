@@ -127,7 +127,7 @@ struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FA
 }
 
 /* Reports an error in place of a queued reply whose write has failed. A republished message is dropped. */
-static void emit_undone(struct stream *s, const struct reply_item *it)
+static void emit_write_failure(struct stream *s, const struct reply_item *it)
 {
     struct js_failure f = {0};
     js_fail_text(&f, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(it->failed));
@@ -157,13 +157,13 @@ void reply_send_due(struct stream *s)
             if (it.failed == STORE_OK)
                 it.done(it.ctx, NULL, it.count);
             else
-                emit_undone(s, &it);
+                emit_write_failure(s, &it);
             continue;
         }
         if (it.failed == STORE_OK)
             emit(s, &it);
         else
-            emit_undone(s, &it);
+            emit_write_failure(s, &it);
         reply_queue_drop_first(&s->waiting);
     }
 }
@@ -177,6 +177,6 @@ void stream_when_durable(struct stream *s, stream_done_fn done, void *ctx, uint6
         done(ctx, NULL, count);
     } else if (!reply_queue_put(&s->waiting, &it)) {
         it.failed = STORE_NO_MEMORY;
-        emit_undone(s, &it);
+        emit_write_failure(s, &it);
     }
 }

@@ -9,7 +9,7 @@
 #include <midge/headers.h>
 #include <midge/subject.h>
 
-#define WARN_APART 60000000000LL
+#define WARN_INTERVAL_NS 60000000000LL
 
 bool mappings_make(struct mappings *m, const struct stream_config *c)
 {
@@ -36,7 +36,7 @@ void mappings_free(struct mappings *m)
 
 /* Returns the random value for a transform of the next message. In a replicated stream it derives from the
  * sequence, so all replicas get the same value. */
-static uint64_t chance_of(struct stream *s)
+static uint64_t transform_random_value(struct stream *s)
 {
     struct store_state st = {0};
     if (!is_replicated(s))
@@ -52,7 +52,7 @@ static slice map(struct stream *s, const struct transform *t, slice subject, str
     if (t == NULL || !transform_matches(t, subject))
         return subject;
     out->len = 0;
-    transform_apply(t, subject, chance_of(s), out);
+    transform_apply(t, subject, transform_random_value(s), out);
     return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
 }
 
@@ -75,7 +75,7 @@ bool republish_to(struct stream *s, slice subject, int64_t now, slice *to)
         stream_log(s, 2, "Stream '%.*s' suppressing republish with invalid subject '%.*s'",
                    (int)s->config.name.len, (const char *)s->config.name.ptr, (int)to->len,
                    (const char *)to->ptr);
-    s->warn_again = now >= s->warn_again ? now + WARN_APART : s->warn_again;
+    s->warn_again = now >= s->warn_again ? now + WARN_INTERVAL_NS : s->warn_again;
     return false;
 }
 

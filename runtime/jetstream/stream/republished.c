@@ -50,7 +50,7 @@ static bool was_republished_there_before(slice hdr, size_t appended)
 }
 
 /* Returns true if `text` equals `word`, or begins with `word` followed by a space or a colon. */
-static bool leads_with(slice text, slice word)
+static bool starts_with_word(slice text, slice word)
 {
     return slice_starts(text, word) &&
            (text.len == word.len || text.ptr[word.len] == ' ' || text.ptr[word.len] == ':');
@@ -63,11 +63,11 @@ static bool returns_to_origin(const struct stream_config *c, const struct stream
     slice source;
     if (!codec_headers_get(m->hdr, header_name(HEADER_STREAM_SOURCE), &source))
         return false;
-    if (leads_with(source, c->name))
+    if (starts_with_word(source, c->name))
         return true;
     for (int i = 0; i < FIELDS_BEFORE_SUBJECT; i++)
         take_through(&source, ' ');
-    return leads_with(source, m->subject);
+    return starts_with_word(source, m->subject);
 }
 
 bool republished_strip(const struct stream_config *c, const struct stream_message *m, struct codec_out *out)

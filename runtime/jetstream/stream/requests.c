@@ -51,7 +51,7 @@ static struct stream_purged purge_result(struct stream *s, slice filter)
 
 /* Returns what a purge has removed. If purge_result would have to walk a large subject index, the range is
  * derived from the request instead. */
-static struct stream_purged result_of(struct stream *s, const struct purge *p, enum store_rc rc)
+static struct stream_purged purged_range(struct stream *s, const struct purge *p, enum store_rc rc)
 {
     const slice filter = slice_make(p->filter, p->filter_len);
     const struct store_filter f = {.subjects = &filter, .count = 1};
@@ -79,7 +79,7 @@ static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64
 {
     struct js_failure why = {0};
     if (s->consumer_registry.count > 0 || s->consumer_registry.holder != NULL) {
-        const struct stream_purged gone = result_of(s, p, rc);
+        const struct stream_purged gone = purged_range(s, p, rc);
         bool listed = rc == STORE_OK && !p->unlisted && p->list.count == p->cursor.count;
         registry_report_purge(s, (struct purge_report){gone, listed ? &p->list : NULL}, now);
     }
@@ -95,7 +95,7 @@ static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64
 bool purge_step(struct stream *s, size_t budget, int64_t now)
 {
     struct purge *p = s->purges;
-    if (p == NULL || holds_changes(s))
+    if (p == NULL || stream_defers_changes(s))
         return false;
     stream_report_removals(s, now); /* Queued removals would make the list of purged messages unusable. */
     if (p->cursor.work == NULL) {
@@ -128,8 +128,8 @@ void purges_free(struct stream *s)
 
 /* Returns true if the stream allows the request. Sets `why` and returns false if the stream is sealed or
  * `denied` is set. */
-static bool may(const struct stream *s, bool denied, enum js_error error, const char *text,
-                struct js_failure *why)
+static bool request_is_allowed(const struct stream *s, bool denied, enum js_error error, const char *text,
+                               struct js_failure *why)
 {
     if (s->config.sealed)
         return js_fail(why, JS_ERR_STREAM_SEALED);
@@ -142,8 +142,8 @@ void stream_purge(struct stream *s, const struct stream_purge_request *r, stream
     struct js_failure why = {0};
     struct purge *p = malloc(sizeof(*p) + r->filter.len), **end = &s->purges;
     stream_roll_back(s, now);
-    bool allowed = r->decided || may(s, s->config.deny_purge, JS_ERR_STREAM_PURGE_FAILED,
-                                     "stream purge not permitted", &why);
+    bool allowed = r->decided || request_is_allowed(s, s->config.deny_purge, JS_ERR_STREAM_PURGE_FAILED,
+                                                    "stream purge not permitted", &why);
     if (allowed && p == NULL)
         js_fail_text(&why, JS_ERR_STREAM_PURGE_FAILED, "%s", store_rc_text(STORE_NO_MEMORY));
     if (!allowed || p == NULL) {
@@ -184,7 +184,8 @@ void stream_remove(struct stream *s, uint64_t seq, bool erase, stream_done_fn do
     bool removed = false;
     stream_roll_back(s, now);
     s->on_request++;
-    if (may(s, s->config.deny_delete, JS_ERR_STREAM_MSG_DELETE_FAILED, "message delete not permitted", &why))
+    if (request_is_allowed(s, s->config.deny_delete, JS_ERR_STREAM_MSG_DELETE_FAILED,
+                           "message delete not permitted", &why))
         (void)remove_one(s, seq, erase, &why, &removed);
     s->on_request--;
     if (removed)
@@ -194,7 +195,7 @@ void stream_remove(struct stream *s, uint64_t seq, bool erase, stream_done_fn do
 }
 
 /* Returns true if no crash can give a match to a request that has none. */
-static bool lacks_for_good(struct stream *s, const struct stream_get_request *r)
+static bool absence_is_durable(struct stream *s, const struct stream_get_request *r)
 {
     const slice *subject = r->last_by_subj.len > 0 ? &r->last_by_subj : &r->next_by_subj;
     uint64_t first = r->start_time != STORE_TIME_NONE || r->last_by_subj.len > 0 ? 0 : r->seq;
@@ -221,7 +222,7 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
         rc = store_load(s->store, from, m);
     store_progress(s->store, &p);
     *safe = p.written == p.durable || (rc == STORE_OK && m->seq <= p.durable_seq) ||
-            ((rc == STORE_NOT_FOUND || rc == STORE_EOF) && s->tier == NULL && lacks_for_good(s, r));
+            ((rc == STORE_NOT_FOUND || rc == STORE_EOF) && s->tier == NULL && absence_is_durable(s, r));
     return tiering_result(s, rc);
 }
 
@@ -229,7 +230,7 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
 
 /* Returns true if the new configuration can be saved before the update is applied. A tier rules that out: it
  * must be attached, and save its own state, in the same step in which the configuration is saved. */
-static bool saves_ahead(const struct stream *s, const struct stream_config *next)
+static bool can_save_config_first(const struct stream *s, const struct stream_config *next)
 {
     return s->ready && s->config.storage == STORE_FILE && s->tier == NULL && !stream_wants_tier(next) &&
            (!is_replicated(s) || next->num_replicas == 1);
@@ -239,9 +240,9 @@ bool stream_try_update(struct stream *s, const struct stream_config *next, slice
                        void *ctx, int64_t now)
 {
     struct js_failure why = {0};
-    bool ahead = saves_ahead(s, next);
+    bool ahead = can_save_config_first(s, next);
     stream_roll_back(s, now);
-    if (!is_replicated(s) && holds_changes(s))
+    if (!is_replicated(s) && stream_defers_changes(s))
         return false;
     enum store_rc rc = ahead ? store_save_meta(s->store, meta) : STORE_OK;
     if (rc == STORE_OK) {

@@ -61,7 +61,7 @@ static bool began_after(const struct stream_consumer *m, uint64_t seq)
 
 /* Returns true if a worker cannot have skipped the message at its start. Without a mirror or source, an ack
  * shows that the message was delivered to a worker. */
-static bool takes(const struct stream_consumer *m, const struct need *n)
+static bool cannot_have_skipped(const struct stream_consumer *m, const struct need *n)
 {
     return m->config->deliver_policy == DELIVER_ALL ||
            (n->consumed && n->stream->consumer_registry.copiers == 0);
@@ -77,7 +77,7 @@ static bool does_not_need(void *ctx, void *who)
         return true;
     n->matched = true;
     n->matched_worker |= !consumer_is_copier(m->config);
-    n->taken |= !consumer_is_copier(m->config) && takes(m, n);
+    n->taken |= !consumer_is_copier(m->config) && cannot_have_skipped(m, n);
     if (n->holder != NULL && n->holder->overrules(n->holder, m->config->durable_name, n->seq))
         return true;
     if (m->ops->state != NULL &&
@@ -132,7 +132,7 @@ static void note_release(struct consumer_registry *m, uint64_t seq, enum store_r
 
 /* Records a proposed removal. It precedes every later publish in the log, so those publishes may count on the
  * freed room (admit.c). The message is read only if the stream is near a limit that depends on its size. */
-static void note_leaving(struct stream *s, uint64_t seq)
+static void note_proposed_removal(struct stream *s, uint64_t seq)
 {
     struct consumer_registry *r = &s->consumer_registry;
     struct store_msg m = {0};
@@ -166,7 +166,7 @@ uint64_t retention_leaving_on(const struct stream *s, slice subject)
 /* Removes a message that no consumer needs. The leader of a replicated stream proposes the removal. A Go
  * leader proposes none when a message loses its last consumer, so its followers remove the message
  * themselves. */
-static enum store_rc let_go(struct stream *s, uint64_t seq)
+static enum store_rc release_message(struct stream *s, uint64_t seq)
 {
     const struct stream_entry e = {.kind = STREAM_REMOVE, .seq = seq};
     bool removed;
@@ -175,7 +175,7 @@ static enum store_rc let_go(struct stream *s, uint64_t seq)
     if (is_replicated(s) && s->leads) {
         if (!s->options.log.propose(s->options.log.ctx, &e))
             return STORE_WRITE_FAILED;
-        note_leaving(s, seq);
+        note_proposed_removal(s, seq);
         return STORE_OK;
     }
     s->on_request++;
@@ -219,7 +219,8 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
     if (rc == STORE_OK && schedule_may_be_needed(s, m.subject, seq))
         rc = store_load(s->store, seq, &m);
     if (rc == STORE_OK)
-        return schedule_is_needed(s, m.hdr) || is_needed(s, seq, m.subject, true) ? STORE_OK : let_go(s, seq);
+        return schedule_is_needed(s, m.hdr) || is_needed(s, seq, m.subject, true) ? STORE_OK
+                                                                                  : release_message(s, seq);
     /* A failed write may bring the message back, and a failed read may succeed later. */
     bool may_return = rc == STORE_NOT_FOUND || store_rc_is_io(rc);
     if (may_return || rc == STORE_EOF)
@@ -229,7 +230,7 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
 
-static bool is_provable(const struct stream *s, uint64_t seq)
+static bool positions_show_ack(const struct stream *s, uint64_t seq)
 {
     bool provable = true;
     for (size_t i = 0; provable && i < s->consumer_registry.count; i++)
@@ -240,7 +241,7 @@ static bool is_provable(const struct stream *s, uint64_t seq)
 /* On a follower of a work queue, records an acknowledged message that no sweep could find (position_counts),
  * because the leader may fail before it has proposed the removal. The check runs at once, because the
  * consumers may change. */
-static void follow_ack(struct stream *s, uint64_t seq)
+static void note_ack_as_follower(struct stream *s, uint64_t seq)
 {
     struct consumer_registry *m = &s->consumer_registry;
     slice subject;
@@ -261,7 +262,8 @@ static void follow_ack(struct stream *s, uint64_t seq)
 
 void stream_settled(struct stream *s, uint64_t seq)
 {
-    bool follows = !s->leads && s->config.retention == RETENTION_WORKQUEUE && seq > 0 && !is_provable(s, seq);
+    bool follows =
+        !s->leads && s->config.retention == RETENTION_WORKQUEUE && seq > 0 && !positions_show_ack(s, seq);
     if (s->config.retention == RETENTION_LIMITS || (!s->leads && !follows)) /* A new leader sweeps. */
         return;
     if (seq == 0)
@@ -278,7 +280,7 @@ void stream_settled(struct stream *s, uint64_t seq)
 
 /* Returns true if an ack has arrived before this replica has stored its message. The sequence is recorded,
  * and a sweep checks it once it is stored. */
-static bool is_early(struct stream *s, uint64_t seq)
+static bool defer_early_ack(struct stream *s, uint64_t seq)
 {
     struct consumer_registry *m = &s->consumer_registry;
     struct store_state st;
@@ -307,11 +309,11 @@ void stream_settled_by(struct stream *s, const struct consumer_config *c, uint64
 {
     if (s->config.retention != RETENTION_WORKQUEUE || seq == 0 || !may_read_again(c, seq))
         stream_settled(s, seq);
-    else if (s->leads && !is_early(s, seq))
+    else if (s->leads && !defer_early_ack(s, seq))
         retention_sweep(s, seq);
 }
 
-static void look_at_early(struct stream *s)
+static void sweep_early_acks(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
     struct store_state st;
@@ -334,10 +336,10 @@ static bool settle(struct stream *s)
     for (size_t i = 0; i < SETTLE_STEP && !reading && reader_left(&r) > 0; i++) {
         uint64_t seq = take_u64(&r);
         if (!s->leads && s->config.retention == RETENTION_WORKQUEUE) {
-            follow_ack(s, seq);
+            note_ack_as_follower(s, seq);
             continue;
         }
-        enum store_rc rc = is_early(s, seq) ? STORE_OK : remove_settled(s, seq);
+        enum store_rc rc = defer_early_ack(s, seq) ? STORE_OK : remove_settled(s, seq);
         reading = rc == STORE_AGAIN;
         if (reading)
             buf_u64(&s->consumer_registry.settled, seq);
@@ -379,7 +381,7 @@ static bool sweep(struct stream *s)
             go[gone++] = msg[i].seq;
     }
     for (size_t i = 0; i < gone; i++)
-        (void)let_go(s, go[i]); /* The next sweep finds a message that cannot be removed now. */
+        (void)release_message(s, go[i]); /* The next sweep finds a message that cannot be removed now. */
     if (store_rc_is_io(rc))
         note_release(m, m->sweep_from, rc);
     bool over = (rc != STORE_OK && rc != STORE_AGAIN) || next > m->sweep_to;
@@ -439,6 +441,6 @@ bool retention_step(struct stream *s)
     if (s->config.retention == RETENTION_INTEREST)
         absent_note_assignments(s);
     bool more = settle(s);
-    look_at_early(s);
+    sweep_early_acks(s);
     return sweep(s) || more;
 }

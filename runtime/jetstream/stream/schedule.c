@@ -36,7 +36,7 @@ static int64_t rounded(int64_t ns)
     return (ns + half) / NS_PER_SECOND * NS_PER_SECOND;
 }
 
-static bool day_fits(const struct cron *c, const struct tm *t)
+static bool day_matches(const struct cron *c, const struct tm *t)
 {
     bool day = (c->day >> t->tm_mday & 1) != 0, weekday = (c->weekday >> t->tm_wday & 1) != 0;
     if ((c->month >> (t->tm_mon + 1) & 1) == 0)
@@ -102,7 +102,7 @@ static bool next_match(const struct cron *c, const struct schedule_zone *z, int6
         time_t midnight = (time_t)day;
         if (gmtime_r(&midnight, &t) == NULL)
             return false;
-        int64_t second = day_fits(c, &t) ? second_of_day(c, from + offset - day) : -1;
+        int64_t second = day_matches(c, &t) ? second_of_day(c, from + offset - day) : -1;
         int64_t to = day + (second < 0 ? DAY : second) - offset;
         if (ahead(z, to) != offset) {
             from = next_transition(z, from, to);

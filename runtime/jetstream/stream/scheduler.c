@@ -12,13 +12,14 @@
 
 #define NS_PER_S (1000 * NS_PER_MS)
 /* The pause before the next check, after all due schedules have fired. */
-#define APART      (250 * NS_PER_MS)
-#define TRY_AGAIN  NS_PER_S        /* The delay before a retry after a failure of the store or the log. */
-#define REFUSED    (5 * NS_PER_S)  /* The delay before a schedule whose message was refused fires again. */
-#define UNREADABLE (60 * NS_PER_S) /* The delay before an unreadable schedule is read again. */
-#define WARN_APART (60 * NS_PER_S)
-#define FIRE_COST  40   /* The cost of firing one schedule, in the units of a budget. */
-#define SCAN_STEP  4096 /* messages that one turn reads */
+#define CHECK_INTERVAL_NS (250 * NS_PER_MS)
+#define FAILURE_RETRY_NS  NS_PER_S /* The delay before a retry after a failure of the store or the log. */
+#define REFUSAL_RETRY_NS \
+    (5 * NS_PER_S) /* The delay before a schedule whose message was refused fires again. */
+#define UNREADABLE_RETRY_NS (60 * NS_PER_S) /* The delay before an unreadable schedule is read again. */
+#define WARN_INTERVAL_NS    (60 * NS_PER_S)
+#define FIRE_COST           40   /* The cost of firing one schedule, in the units of a budget. */
+#define SCAN_STEP           4096 /* messages that one turn reads */
 /* A leader pauses while so many messages are proposed and not yet applied. */
 #define PROPOSED_MAX   8192
 #define PROPOSED_PAUSE (5 * NS_PER_MS)
@@ -56,7 +57,7 @@ static enum js_error read_schedule(const struct stream *s, const struct headers 
 
 /* ---- rules ---- */
 
-static bool of_stream(const struct stream *s, slice subject)
+static bool stream_covers_subject(const struct stream *s, slice subject)
 {
     for (size_t i = 0; i < s->config.subjects.count; i++) {
         if (codec_subject_collide(s->config.subjects.items[i], subject))
@@ -81,9 +82,10 @@ static enum js_error check_schedule(const struct incoming *d)
     if (source.len > 0 &&
         (slice_eq(source, target) || slice_eq(source, d->subject) || !codec_subject_is_destination(source)))
         return JS_ERR_MESSAGE_SCHEDULES_SOURCE_INVALID;
-    if (!of_stream(d->s, target))
+    if (!stream_covers_subject(d->s, target))
         return JS_ERR_MESSAGE_SCHEDULES_TARGET_INVALID;
-    return source.len > 0 && !of_stream(d->s, source) ? JS_ERR_MESSAGE_SCHEDULES_SOURCE_INVALID : JS_OK;
+    return source.len > 0 && !stream_covers_subject(d->s, source) ? JS_ERR_MESSAGE_SCHEDULES_SOURCE_INVALID
+                                                                  : JS_OK;
 }
 
 /* Returns true if max_age would remove the schedule before `due`. */
@@ -116,7 +118,7 @@ enum verdict rule_schedule(struct incoming *d)
                            "schedule would be removed by max_age before it is due; set Nats-TTL: never");
     if (expires_unfired(d, INT64_MAX) && d->now >= d->s->warn_of_age_at &&
         !slice_starts(header_value(&d->headers, HEADER_SCHEDULE), SLICE_LIT("@at "))) {
-        d->s->warn_of_age_at = d->now + WARN_APART;
+        d->s->warn_of_age_at = d->now + WARN_INTERVAL_NS;
         stream_log(d->s, 2, "JetStream schedule '%.*s' of stream '%.*s' ends at max_age; set Nats-TTL: never",
                    (int)d->subject.len, (const char *)d->subject.ptr, (int)d->s->config.name.len,
                    (const char *)d->s->config.name.ptr);
@@ -127,7 +129,7 @@ enum verdict rule_schedule(struct incoming *d)
 }
 
 /* Returns true if the subject holds a message that is not a schedule. */
-static bool is_no_schedule(const struct incoming *d, slice subject)
+static bool holds_other_message(const struct incoming *d, slice subject)
 {
     uint64_t seq;
     int64_t next;
@@ -157,7 +159,8 @@ enum verdict rule_scheduler(struct incoming *d)
         return refuse(d, JS_ERR_MESSAGE_SCHEDULES_SCHEDULER_INVALID);
     if (!d->s->config.allow_msg_schedules)
         return refuse(d, JS_ERR_MESSAGE_SCHEDULES_DISABLED);
-    return is_no_schedule(d, subject) ? refuse(d, JS_ERR_MESSAGE_SCHEDULES_SCHEDULER_INVALID) : VERDICT_PASS;
+    return holds_other_message(d, subject) ? refuse(d, JS_ERR_MESSAGE_SCHEDULES_SCHEDULER_INVALID)
+                                           : VERDICT_PASS;
 }
 
 /* ---- the table ---- */
@@ -171,7 +174,7 @@ static void warn_kept(struct stream *s, slice subject, const char *what, const c
 {
     if (now < s->warn_again)
         return;
-    s->warn_again = now + WARN_APART;
+    s->warn_again = now + WARN_INTERVAL_NS;
     stream_log(s, 2, "JetStream schedule '%.*s' of stream '%.*s > %.*s' %s, and is kept: %s",
                (int)subject.len, (const char *)subject.ptr, (int)s->account.len, (const char *)s->account.ptr,
                (int)s->config.name.len, (const char *)s->config.name.ptr, what, why);
@@ -186,7 +189,7 @@ static int64_t keep_unreadable(struct stream *s, const struct store_msg *m, enum
     buf_free(&s->unreadable_subject);
     buf_slice(&s->unreadable_subject, m->subject);
     s->unreadable_seq = m->seq;
-    return (stream_wall(s, now) + UNREADABLE) / NS_PER_S * NS_PER_S + 1;
+    return (stream_wall(s, now) + UNREADABLE_RETRY_NS) / NS_PER_S * NS_PER_S + 1;
 }
 
 static void read_message(void *ctx, const struct store_msg *m, struct schedule_message *out)
@@ -240,7 +243,7 @@ bool schedule_may_be_needed(const struct stream *s, slice subject, uint64_t seq)
  * keep storing schedules would otherwise postpone it for ever. */
 void schedules_plan(struct stream *s, int64_t now)
 {
-    int64_t due, planned = s->schedule_at, earliest = stream_wall(s, now) + APART;
+    int64_t due, planned = s->schedule_at, earliest = stream_wall(s, now) + CHECK_INTERVAL_NS;
     s->schedule_at = STORE_TIME_NONE;
     if (s->schedules == NULL || s->schedules_scan || !schedule_table_due(s->schedules, &due))
         return;
@@ -257,12 +260,12 @@ void schedules_stored(struct stream *s, const struct store_msg *m, int64_t now)
         return;
     read_message(&r, m, &said);
     if (schedule_table_stored(s->schedules, &said) != STORE_OK)
-        s->schedules_scan = s->schedules_void = true; /* schedules_fire builds the table again. */
+        s->schedules_scan = s->schedules_invalid = true; /* schedules_fire builds the table again. */
     schedules_plan(s, now);
 }
 
 /* Makes a schedule of the table due at `at`, and clears its in-flight state. STORE_TIME_NONE removes it. */
-static void put_back(struct stream *s, slice subject, uint64_t seq, int64_t at)
+static void reschedule(struct stream *s, slice subject, uint64_t seq, int64_t at)
 {
     const struct schedule_message m = {
         .seq = seq, .subject = subject, .next = at, .move_to = STORE_TIME_NONE};
@@ -287,7 +290,7 @@ void schedules_follow(struct stream *s, const struct fact *f, bool exact)
     if (s->schedules != NULL && !s->schedules_scan &&
         schedule_table_find(s->schedules, f->name, &seq, &known) && seq <= f->as_of &&
         (exact || next == STORE_TIME_NONE || next > known))
-        put_back(s, f->name, seq, next);
+        reschedule(s, f->name, seq, next);
 }
 
 static bool note_next(struct incoming *d, slice subject, int64_t next)
@@ -369,11 +372,11 @@ bool schedules_write(const struct stream *s, struct byte_buf *out)
 static bool begin_scan(struct stream *s)
 {
     struct store_state st;
-    if (s->schedules_void) {
+    if (s->schedules_invalid) {
         schedule_table_free(s->schedules);
         s->schedules = NULL;
     }
-    s->schedules_void = s->schedules_stale = false;
+    s->schedules_invalid = s->schedules_stale = false;
     if (s->schedules == NULL)
         s->schedules = schedule_table_new(s->options.hash_seed);
     s->schedules_scan = s->schedules != NULL;
@@ -395,7 +398,7 @@ enum store_rc schedules_recover(struct stream *s, int64_t now)
     struct reading r = {s, now};
     if (!s->config.allow_msg_schedules)
         return STORE_OK;
-    if ((!s->schedules_scan || s->schedules_void || s->schedules == NULL) && !begin_scan(s))
+    if ((!s->schedules_scan || s->schedules_invalid || s->schedules == NULL) && !begin_scan(s))
         return STORE_NO_MEMORY;
     enum store_rc rc = schedule_table_piece(s->schedules, s->store, SCAN_STEP, read_message, &r);
     s->schedules_scan = rc == STORE_MORE || rc == STORE_AGAIN;
@@ -457,7 +460,7 @@ static void write_headers(struct codec_out *out, const struct store_msg *schedul
 
 /* Copies the message into `buf`, so that it outlives further store calls. Returns false on allocation
  * failure. */
-static bool keep(struct codec_out *buf, struct store_msg *m)
+static bool copy_to_buffer(struct codec_out *buf, struct store_msg *m)
 {
     buf->len = 0;
     codec_out_put(buf, m->subject);
@@ -497,7 +500,8 @@ static enum store_rc make_message(struct stream *s, const struct store_msg *sche
     enum stream_applied came = stream_ingest(s, &e, now);
     if (came == STREAM_REFUSED) { /* A limit or the quota has refused the message, and may have room later. */
         warn_kept(s, schedule->subject, "could not fire", why.text, now);
-        put_back(s, schedule->subject, schedule->seq, (stream_wall(s, now) + REFUSED) / NS_PER_S * NS_PER_S);
+        reschedule(s, schedule->subject, schedule->seq,
+                   (stream_wall(s, now) + REFUSAL_RETRY_NS) / NS_PER_S * NS_PER_S);
     }
     return came == STREAM_LATER || came == STREAM_BROKEN ? STORE_WRITE_FAILED : STORE_OK;
 }
@@ -511,7 +515,7 @@ static enum store_rc fire(struct stream *s, uint64_t seq, int64_t due, int64_t n
     enum store_rc rc = store_load(s->store, seq, &schedule);
     if (rc != STORE_OK)
         return rc;
-    if (!keep(&s->firing, &schedule))
+    if (!copy_to_buffer(&s->firing, &schedule))
         return STORE_NO_MEMORY;
     headers_read(&h, schedule.hdr);
     slice pattern = header_value(&h, HEADER_SCHEDULE);
@@ -524,7 +528,7 @@ static enum store_rc fire(struct stream *s, uint64_t seq, int64_t due, int64_t n
     bool was_unreadable = header_found(&h, HEADER_SCHEDULE_ZONE) && due % NS_PER_S != 0;
     if (error == JS_OK && !was_unreadable)
         return make_message(s, &schedule, &h, once ? STORE_TIME_NONE : next, now);
-    put_back(s, schedule.subject, seq, error == JS_OK ? next : keep_unreadable(s, &schedule, error, now));
+    reschedule(s, schedule.subject, seq, error == JS_OK ? next : keep_unreadable(s, &schedule, error, now));
     return STORE_OK;
 }
 
@@ -548,14 +552,14 @@ static enum store_rc fire_next(struct stream *s, int64_t now)
      * write, and move or purge the schedule that replaces this one. */
     bool replaced = inflight_find(&s->inflight, subject) != NULL;
     if (replaced)
-        put_back(s, subject, seq, (wall / NS_PER_S + 1) * NS_PER_S);
+        reschedule(s, subject, seq, (wall / NS_PER_S + 1) * NS_PER_S);
     enum store_rc rc = replaced ? STORE_OK : fire(s, seq, due, now);
     if (rc == STORE_OK || rc == STORE_NOT_FOUND || rc == STORE_EOF)
         return STORE_OK;
     /* In a replicated stream, or after STORE_AGAIN, nothing was stored. So the table is unchanged, and
      * `subject` is still valid. */
     if (is_replicated(s) || rc == STORE_AGAIN)
-        put_back(s, subject, seq, due);
+        reschedule(s, subject, seq, due);
     else if (s->schedules != NULL)
         schedule_table_reset(s->schedules); /* No other schedule is in flight. */
     return rc;
@@ -568,7 +572,7 @@ static bool fire_step(struct stream *s, size_t budget, int64_t now)
     for (size_t i = 0; i < budget / FIRE_COST && rc == STORE_OK && !s->rewound; i++)
         rc = fire_next(s, now);
     s->schedule_at =
-        rc == STORE_EOF ? STORE_TIME_NONE : stream_wall(s, now) + (rc == STORE_OK ? 0 : TRY_AGAIN);
+        rc == STORE_EOF ? STORE_TIME_NONE : stream_wall(s, now) + (rc == STORE_OK ? 0 : FAILURE_RETRY_NS);
     if (rc == STORE_EOF)
         schedules_plan(s, now);
     if (rc == STORE_AGAIN)

@@ -15,13 +15,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NS_PER_MS       1000000LL
-#define NS_PER_S        (1000 * NS_PER_MS)
-#define FORGET_STEP     1000 /* Expired message IDs that one turn removes. */
-#define FORGET_APART    (50 * NS_PER_MS)
-#define MAINTAIN_MAX    (60 * NS_PER_S)
-#define TURN_STEPS      4 /* Steps of long work in one turn. */
-#define NO_WAKE_REQUEST INT64_MAX
+#define NS_PER_MS             1000000LL
+#define NS_PER_S              (1000 * NS_PER_MS)
+#define ID_EXPIRY_STEP        1000 /* Expired message IDs that one turn removes. */
+#define ID_EXPIRY_INTERVAL_NS (50 * NS_PER_MS)
+#define MAINTAIN_MAX          (60 * NS_PER_S)
+#define TURN_STEPS            4 /* Steps of long work in one turn. */
+#define NO_WAKE_REQUEST       INT64_MAX
 
 void stream_log(struct stream *s, int level, const char *fmt, ...)
 {
@@ -80,7 +80,7 @@ static void on_progress(void *ctx, struct store_progress p, enum store_rc rc)
         fast_batches_fail(s, p.durable + 1, rc);
         if (s->view.lost_from == 0)
             s->view.lost_from = p.durable + 1;
-        s->rewound = s->schedules_void = s->consumer_registry.owes_sweep = true;
+        s->rewound = s->schedules_invalid = s->consumer_registry.owes_sweep = true;
         registry_interrupted(&s->consumer_registry);
     }
     if (!s->in_turn)
@@ -222,7 +222,7 @@ static void buffers_of(struct stream *s, struct codec_out *out[BUFFERS])
     memcpy(out, all, sizeof(all));
 }
 
-static void assert_connected(const struct stream_options *o)
+static void assert_required_callbacks(const struct stream_options *o)
 {
     (void)o;
     assert(o->sink.answer != NULL && o->sink.republish != NULL && o->sink.batch_abandoned != NULL);
@@ -235,7 +235,7 @@ static void assert_connected(const struct stream_options *o)
 
 struct stream *stream_new(const struct stream_options *o)
 {
-    assert_connected(o);
+    assert_required_callbacks(o);
     struct stream *s = calloc(1, sizeof(*s));
     if (s == NULL)
         return NULL;
@@ -431,7 +431,7 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 {
     TURN_EXEMPT(); /* Messages that the log contradicts must not be served for another turn. */
     enum store_rc rc = store_truncate(s->store, last, stream_wall(s, now));
-    s->rewound = s->schedules_void = true;
+    s->rewound = s->schedules_invalid = true;
     if (!s->leads) /* The acknowledged sequences may be used again. */
         buf_free(&s->consumer_registry.unproven);
     if (rc != STORE_OK || !stream_roll_back(s, now))
@@ -440,24 +440,24 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
     return STORE_OK;
 }
 
-static void forget_ids(struct stream *s, int64_t wall)
+static void expire_msg_ids(struct stream *s, int64_t wall)
 {
     size_t lasting = lasting_ids(s), excess = s->ids.count > lasting ? s->ids.count - lasting : 0;
     if (excess == 0) /* A rollback may have removed the ID for which `forget_at` was set. */
         s->forget_at = STORE_TIME_NONE;
     if (excess == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > wall))
         return;
-    msg_ids_expire(&s->ids, wall, id_window(s), lasting > 0 && excess < FORGET_STEP ? excess : FORGET_STEP,
-                   &s->forget_at);
+    msg_ids_expire(&s->ids, wall, id_window(s),
+                   lasting > 0 && excess < ID_EXPIRY_STEP ? excess : ID_EXPIRY_STEP, &s->forget_at);
     /* Ids that are still overdue go in the next turn, so that expiry keeps up with any rate of publishes. */
-    if (s->forget_at > wall && s->forget_at < wall + FORGET_APART)
-        s->forget_at = wall + FORGET_APART;
+    if (s->forget_at > wall && s->forget_at < wall + ID_EXPIRY_INTERVAL_NS)
+        s->forget_at = wall + ID_EXPIRY_INTERVAL_NS;
 }
 
 /* Returns true if the store need not be committed in every turn. No reply of a replica waits for the store,
  * and the Raft log restores what a crash loses. The store therefore writes when much has accumulated, or at
  * the next maintenance. An fsync for each change would delay the log's next fsync. */
-static bool may_gather(const struct stream *s)
+static bool may_defer_commit(const struct stream *s)
 {
     return is_replicated(s) && !s->log_may_end;
 }
@@ -585,7 +585,7 @@ void stream_turn(struct stream *s, int64_t now)
     stream_roll_back(s, now);
     bool more = !s->ready && recover_step(s, now);
     notify_fetched(s);
-    forget_ids(s, stream_wall(s, now));
+    expire_msg_ids(s, stream_wall(s, now));
     atomic_batches_expire(s, now);
     fast_batches_expire(s, now);
     more |= run_long_work(s, now);
@@ -593,7 +593,7 @@ void stream_turn(struct stream *s, int64_t now)
     int64_t tier_at = s->tier != NULL ? tiering_turn(s, now) : STORE_TIME_NONE;
     uint64_t tier_saw = s->tier != NULL ? stream_visible(s) : 0;
     history_turn(s);
-    if (!may_gather(s))
+    if (!may_defer_commit(s))
         store_commit(s->store); /* on_progress reports a failure. */
     stream_roll_back(s, now);
     more |= s->tier != NULL && stream_visible(s) > tier_saw; /* A tier evicts only for visible messages. */

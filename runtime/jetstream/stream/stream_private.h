@@ -124,7 +124,7 @@ struct stream {
     bool rewound;                          /* a write has failed, and stream_roll_back has yet to succeed */
     struct schedule_table *schedules;      /* NULL: the stream has none */
     bool schedules_stale;                  /* a bulk removal may have removed schedules */
-    bool schedules_void;                   /* the table is invalid and must be rebuilt from all messages */
+    bool schedules_invalid;                /* the table is invalid and must be rebuilt from all messages */
     bool schedules_scan;                   /* the table is being rebuilt */
     /* When schedules are checked next. This is wall-clock time, like expire_at and forget_at. */
     int64_t schedule_at;
@@ -142,7 +142,7 @@ struct stream {
     struct reply_queue owed;     /* see owed.h */
     struct inflight inflight;    /* proposed and not yet applied */
     uint64_t landed;             /* counts the messages that have left `inflight` by being applied */
-    bool dropped_a_copy;         /* The log has dropped a sourced message under this leader. */
+    bool dropped_sourced_entry;  /* The log has dropped a sourced message under this leader. */
     struct atomic_batch *atomic; /* the open atomic batches */
     size_t atomic_open;
     size_t staged_bytes;
@@ -409,7 +409,7 @@ static inline bool is_replicated(const struct stream *s)
 
 /* Returns true while a bulk removal or a change of limits is running in steps. Other changes should wait,
  * because they would have to complete that work in one call. */
-static inline bool holds_changes(const struct stream *s)
+static inline bool stream_defers_changes(const struct stream *s)
 {
     return s->removal != NULL || s->policy.change.running;
 }
@@ -505,7 +505,7 @@ bool out_set(struct codec_out *, slice bytes);
 struct store_hooks stream_own_hooks(struct stream *);
 
 /* In positions.c: notes that the facts do not cover the messages. Returns false on allocation failure. */
-bool positions_doubt(struct stream *);
+bool positions_mark_unsearched(struct stream *);
 
 /* ---- tiering.c ---- */
 

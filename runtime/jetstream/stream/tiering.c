@@ -58,7 +58,7 @@ static bool take_facts(void *ctx, slice facts)
             facts_get(&s->facts, f.kind, f.name) == NULL && !history_set(s, &f))
             return false;
     }
-    return stream_knows_positions(s) || positions_doubt(s);
+    return stream_knows_positions(s) || positions_mark_unsearched(s);
 }
 
 /* ---- opening ---- */
@@ -76,7 +76,7 @@ static struct tier_host host_of(const struct stream *s)
     return (struct tier_host){s->tiering.service, s->tiering.loop, s->tiering.dir};
 }
 
-static enum store_rc wrap(struct stream *s, struct store **store)
+static enum store_rc open_tier_over_store(struct stream *s, struct store **store)
 {
     const struct tier_options o = {.host = host_of(s),
                                    .local = *store,
@@ -105,7 +105,8 @@ enum store_rc stream_tier_open(struct stream *s, struct tier_service *service, s
         return STORE_OK;
     s->tiering = (struct stream_tiering){.service = service, .loop = loop->el, .dir = dir};
     const struct tier_host host = host_of(s);
-    enum store_rc rc = stream_wants_tier(&s->config) || tier_is_stored(&host) ? wrap(s, store) : STORE_OK;
+    enum store_rc rc =
+        stream_wants_tier(&s->config) || tier_is_stored(&host) ? open_tier_over_store(s, store) : STORE_OK;
     if (rc != STORE_OK)
         (void)store_close(*store, stream_wall(s, loop->now));
     return rc;
@@ -116,7 +117,7 @@ static enum store_rc attach(struct stream *s)
 {
     enum store_rc rc = s->tier != NULL              ? STORE_OK
                        : s->tiering.service == NULL ? STORE_NOT_SUPPORTED
-                                                    : wrap(s, &s->store);
+                                                    : open_tier_over_store(s, &s->store);
     s->view.store = s->store;
     return rc;
 }
@@ -168,8 +169,8 @@ enum store_rc tiering_result(const struct stream *s, enum store_rc rc)
     return rc == STORE_AGAIN && s->tier != NULL && tier_is_stalled(s->tier) ? STORE_UNAVAILABLE : rc;
 }
 
-static bool is_prepared(struct stream *s, enum store_rc rc, enum js_error error, stream_done_fn again,
-                        void *ctx)
+static bool handle_prepare_result(struct stream *s, enum store_rc rc, enum js_error error,
+                                  stream_done_fn again, void *ctx)
 {
     struct js_failure why = {0};
     rc = tiering_result(s, rc);
@@ -185,14 +186,14 @@ static bool is_prepared(struct stream *s, enum store_rc rc, enum js_error error,
 bool stream_prepare_purge(struct stream *s, slice filter, uint64_t *below, uint64_t *keep,
                           stream_done_fn again, void *ctx)
 {
-    return s->tier == NULL || is_prepared(s, tier_prepare_purge(s->tier, filter, below, keep),
-                                          JS_ERR_STREAM_PURGE_FAILED, again, ctx);
+    return s->tier == NULL || handle_prepare_result(s, tier_prepare_purge(s->tier, filter, below, keep),
+                                                    JS_ERR_STREAM_PURGE_FAILED, again, ctx);
 }
 
 bool stream_prepare_remove(struct stream *s, uint64_t seq, stream_done_fn again, void *ctx)
 {
-    return s->tier == NULL ||
-           is_prepared(s, tier_prepare_remove(s->tier, seq), JS_ERR_STREAM_MSG_DELETE_FAILED, again, ctx);
+    return s->tier == NULL || handle_prepare_result(s, tier_prepare_remove(s->tier, seq),
+                                                    JS_ERR_STREAM_MSG_DELETE_FAILED, again, ctx);
 }
 
 /* ---- replicas ---- */

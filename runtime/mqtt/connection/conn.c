@@ -38,7 +38,7 @@ static void on_error(struct client *c, const struct codec_mqtt_event *ev, slice 
     mqtt_fail_for(c, (uint8_t)reason, "%s", text);
 }
 
-static void leave(struct client *c, const struct codec_mqtt_reason *r)
+static void on_disconnect_packet(struct client *c, const struct codec_mqtt_reason *r)
 {
     const struct mqtt *m = mqtt_of(c);
     struct codec_mqtt_property expiry;
@@ -107,7 +107,7 @@ static void on_packet(struct client *c, const struct codec_mqtt_event *ev)
         send_pong(c);
         break;
     case CODEC_MQTT_DISCONNECT:
-        leave(c, &ev->reason);
+        on_disconnect_packet(c, &ev->reason);
         break;
     case CODEC_MQTT_AUTH:
         mqtt_on_auth(c, &ev->reason);
@@ -201,7 +201,7 @@ static void on_keep_alive(void *ctx)
 
 /* ---- callbacks of struct client ---- */
 
-static void on_let_in(struct client *c)
+static void on_authenticated(struct client *c)
 {
     struct mqtt *m = mqtt_of(c);
     if (m->session != NULL) {
@@ -271,7 +271,7 @@ static void last_words(struct client *c, enum close_reason why)
     mqtt_send(c, packet, codec_mqtt_encode(&ev, packet, sizeof packet));
 }
 
-static void on_leaving(struct client *c, enum close_reason why)
+static void on_closing(struct client *c, enum close_reason why)
 {
     struct mqtt *m = mqtt_of(c);
     mqtt_drop_acks(c);
@@ -295,7 +295,7 @@ static void on_reauthorized(struct client *c)
     mqtt_filters_resume(s);
     if (s->closed)
         return;
-    bool arms = mqtt_will_arms(c);
+    bool arms = mqtt_will_belongs_in_record(c);
     if (arms == s->arms_will && !(arms && has_new_login))
         return;
     s->arms_will = arms;
@@ -316,13 +316,13 @@ static void on_free(struct client *c)
 }
 
 static const struct client_speech speech = {.bytes = on_bytes,
-                                            .let_in = on_let_in,
+                                            .let_in = on_authenticated,
                                             .refused = on_refused,
                                             .reauthorized = on_reauthorized,
                                             .removed = mqtt_free_will,
                                             .is_paced = mqtt_is_paced,
                                             .last_words = last_words,
-                                            .leaving = on_leaving,
+                                            .leaving = on_closing,
                                             .free = on_free};
 
 static struct client *new_client(struct mqtt_host *h)

@@ -25,7 +25,7 @@ static slice copy(uint8_t **at, slice text)
 }
 
 /* Allocates an exchange with a copy of the options, or returns NULL. `who` is a public key or a JWT. */
-static struct mqtt_auth_exchange *new_proof(const struct codec_connect *said, slice who)
+static struct mqtt_auth_exchange *new_exchange(const struct codec_connect *said, slice who)
 {
     struct mqtt_auth_exchange *p = malloc(sizeof *p + said->name.len + who.len);
     if (p == NULL)
@@ -59,13 +59,13 @@ static void send_auth(struct client *c, uint8_t reason, slice text)
 }
 
 /* Sends the nonce, which the client must sign with the key or JWT that the properties name. */
-static void ask(struct client *c, slice properties, const struct codec_connect *said)
+static void send_challenge(struct client *c, slice properties, const struct codec_connect *said)
 {
     struct mqtt *m = mqtt_of(c);
     struct codec_mqtt_property who;
     if (!mqtt_property_find(properties, CODEC_MQTT_AUTH_DATA, &who))
         who.text = SLICE_EMPTY;
-    m->exchange = new_proof(said, who.text);
+    m->exchange = new_exchange(said, who.text);
     if (m->exchange == NULL)
         mqtt_fail(c, "out of memory");
     else
@@ -83,20 +83,20 @@ bool mqtt_auth_begin(struct client *c, const struct codec_mqtt_connect *p, const
         mqtt_fail(c, "this authentication method is not configured");
         return true;
     }
-    ask(c, p->properties, said);
+    send_challenge(c, p->properties, said);
     return true;
 }
 
 /* Starts a reauthentication with the options of the previous login. Returns false if the packet is no valid
  * request for one. */
-static bool begin_again(struct client *c, const struct codec_mqtt_reason *p)
+static bool begin_reauthentication(struct client *c, const struct codec_mqtt_reason *p)
 {
     const struct mqtt *m = mqtt_of(c);
     if (p->reason != MQTT_REAUTHENTICATE || !m->enhanced_auth || m->session == NULL || m->exchange != NULL)
         return false;
     const struct codec_connect said = client_options_so_far(c);
     client_make_nonce(c);
-    ask(c, p->properties, &said);
+    send_challenge(c, p->properties, &said);
     return true;
 }
 
@@ -106,7 +106,7 @@ void mqtt_on_auth(struct client *c, const struct codec_mqtt_reason *p)
     struct codec_mqtt_property method, data;
     bool ours = mqtt_property_find(p->properties, CODEC_MQTT_AUTH_METHOD, &method) &&
                 slice_eq_str(method.text, MQTT_AUTH_METHOD);
-    if (ours && begin_again(c, p))
+    if (ours && begin_reauthentication(c, p))
         return;
     if (m->exchange == NULL || p->reason != MQTT_CONTINUE_AUTH || !ours) {
         if (!m->greeted)

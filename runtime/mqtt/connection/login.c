@@ -20,7 +20,7 @@ static void refuse_now(struct client *c, enum mqtt_reason reason, const char *wh
 }
 
 /* Copies the will of a CONNECT to the connection. Returns false if it has refused the client. */
-static bool take_will(struct client *c, const struct codec_mqtt_connect *p)
+static bool accept_will(struct client *c, const struct codec_mqtt_connect *p)
 {
     struct mqtt *m = mqtt_of(c);
     if (!p->has_will)
@@ -47,7 +47,7 @@ static bool take_will(struct client *c, const struct codec_mqtt_connect *p)
 }
 
 /* Reads the session expiry and the client's limits from the MQTT 5 properties of a CONNECT. */
-static void take_properties(struct mqtt *m, const struct codec_mqtt_connect *p)
+static void read_connect_properties(struct mqtt *m, const struct codec_mqtt_connect *p)
 {
     struct codec_mqtt_property q;
     m->ends = p->clean_start;
@@ -70,7 +70,7 @@ void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p)
     char token[MQTT_TOKEN + 1];
     slice id = p->client_id;
     m->clean = p->clean_start;
-    take_properties(m, p);
+    read_connect_properties(m, p);
     m->keep_alive = p->keep_alive * (NS_PER_SECOND + NS_PER_SECOND / 2);
     m->bridge = (p->level & CODEC_MQTT_BRIDGE) != 0;
     if (id.len == 0 && !p->clean_start && p->level != 5) {
@@ -82,7 +82,7 @@ void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p)
         mqtt_token(m->host, token);
         id = slice_str(token);
     }
-    if (!take_will(c, p))
+    if (!accept_will(c, p))
         return;
     struct codec_connect said;
     codec_connect_defaults(&said);
@@ -99,7 +99,7 @@ void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p)
 /* ---- the session: open the account, claim the client id, load the record, end an old session, save the
  * record, convert it, open the queue or check the consumers, send CONNACK ---- */
 
-static void give_up(struct mqtt_session *s, uint8_t reason, const char *why)
+static void refuse_login(struct mqtt_session *s, uint8_t reason, const char *why)
 {
     if (s->closed)
         return;
@@ -113,7 +113,7 @@ static void refuse_record(struct mqtt_session *s, uint8_t reason, const char *wh
     mqtt_quoted(id, "", slice_str(s->id));
     snprintf(text, sizeof text, "%s for account \"%.*s\", session %s", why,
              LOG_SLICE(s->account->account->name), id);
-    give_up(s, reason, text);
+    refuse_login(s, reason, text);
 }
 
 /* A filter that is not allowed any more is logged, and stays in the record with its messages. */
@@ -133,11 +133,11 @@ static void resume_filters(struct mqtt_session *s)
     }
 }
 
-static void greet(struct mqtt_session *s)
+static void complete_login(struct mqtt_session *s)
 {
     struct client *c = s->client;
     if (s->queue.last_id != 0 && mqtt_retained_loading(s->account->retained, s->loop->now)) {
-        mqtt_session_after(s, RETAINED_POLL, greet); /* the queue may need retained messages */
+        mqtt_session_after(s, RETAINED_POLL, complete_login); /* the queue may need retained messages */
         return;
     }
     if (s->abandoned) {
@@ -189,7 +189,7 @@ static void check_consumers(struct mqtt_session *s)
         mqtt_filters_authorize(s);
         mqtt_each_feed(s, mqtt_feed_sync);
     }
-    mqtt_session_then(s, greet);
+    mqtt_session_then(s, complete_login);
 }
 
 static void retry_login(struct mqtt_session *s, mqtt_step *from)
@@ -215,7 +215,7 @@ static void save_record(struct mqtt_session *s)
 {
     const struct mqtt *m = mqtt_of(s->client);
     int64_t now = mqtt_wall_ns(m->host);
-    s->arms_will = mqtt_will_arms(s->client);
+    s->arms_will = mqtt_will_belongs_in_record(s->client);
     s->lifecycle = (struct mqtt_lifecycle){
         .has_will = s->arms_will,
         .clean = m->ends,
@@ -232,7 +232,7 @@ static void save_record(struct mqtt_session *s)
     mqtt_session_then(s, convert);
 }
 
-static bool is_over(const struct mqtt_session *s)
+static bool must_discard_session(const struct mqtt_session *s)
 {
     bool knows_time = mqtt_clock_check(s->account->host);
     int64_t now = mqtt_wall_ns(s->account->host);
@@ -241,12 +241,12 @@ static bool is_over(const struct mqtt_session *s)
             now - mqtt_disconnect_time(&s->lifecycle, s->account->host, now) >= mqtt_session_expiry(s));
 }
 
-static void take_record(struct mqtt_session *s)
+static void resume_or_discard_session(struct mqtt_session *s)
 {
     if (s->present && !s->requested_handover && mqtt_may_be_open_elsewhere(s)) {
         s->requested_handover = s->took_over = true;
         mqtt_session_request_handover(s);
-        mqtt_session_then(s, take_record);
+        mqtt_session_then(s, resume_or_discard_session);
         return;
     }
     if (s->handed_over) {
@@ -258,7 +258,7 @@ static void take_record(struct mqtt_session *s)
     /* The Go server and earlier versions left staged QoS 2 messages of sessions that have no record any more.
      */
     s->has_staged = s->present || s->account->had_staged;
-    if (!s->present || is_over(s)) {
+    if (!s->present || must_discard_session(s)) {
         mqtt_session_empty(s);
         s->present = false;
     }
@@ -298,7 +298,7 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 static void load_record(struct mqtt_session *s)
 {
     mqtt_session_load(s, on_record, NULL);
-    mqtt_session_then(s, take_record);
+    mqtt_session_then(s, resume_or_discard_session);
 }
 
 static void claim(struct mqtt_session *s);
@@ -346,7 +346,7 @@ static void check_account(struct mqtt_session *s)
     else if (error[0] == '\0')
         open_account(s);
     else
-        give_up(s, MQTT_UNAVAILABLE, error);
+        refuse_login(s, MQTT_UNAVAILABLE, error);
 }
 
 static void on_account(void *ctx)

@@ -13,7 +13,7 @@ static struct net_loop *loop_of(const struct mqtt_host *h)
 
 /* Logs a forward step of the wall clock. The monotonic clock is read before and after the wall clock, so that
  * a pause in between is not mistaken for a step. */
-static void look_for_step(struct mqtt_host *h, bool is_first)
+static void detect_clock_step(struct mqtt_host *h, bool is_first)
 {
     struct mqtt_clock *c = &h->clock;
     int64_t before = env_mono_ns(h->clients->env), wall = env_wall_ns(h->clients->env);
@@ -52,7 +52,7 @@ static void on_tick(void *ctx)
     if (h->clock.late_from != 0 && loop_of(h)->now > h->clock.late_from)
         h->clock.late_at = loop_of(h)->now;
     await_tick(h);
-    look_for_step(h, false);
+    detect_clock_step(h, false);
     mqtt_clock_check(h);
 }
 
@@ -60,7 +60,7 @@ void mqtt_clock_start(struct mqtt_host *h)
 {
     if (h->clock.timer.slot != 0)
         return;
-    look_for_step(h, true);
+    detect_clock_step(h, true);
     await_tick(h);
 }
 
@@ -70,7 +70,7 @@ void mqtt_clock_stop(struct mqtt_host *h)
     net_disarm(loop_of(h), &h->clock.timer);
 }
 
-bool mqtt_has_stood_still(const struct mqtt_host *h, int64_t since, int64_t now)
+bool mqtt_process_was_paused(const struct mqtt_host *h, int64_t since, int64_t now)
 {
     /* The tick writes `late_from` after `late_at`, so they are read in the opposite order. */
     int64_t late_from = h->clock.late_from;

@@ -17,6 +17,6 @@ void mqtt_clock_stop(struct mqtt_host *h);
 /* [any] Returns whether the process has been paused between `since` and `now`, which are monotonic. It
  * notices every pause of MQTT_HANDOVER_TIMEOUT, and some shorter ones. A server that is alone notices
  * none. */
-bool mqtt_has_stood_still(const struct mqtt_host *h, int64_t since, int64_t now);
+bool mqtt_process_was_paused(const struct mqtt_host *h, int64_t since, int64_t now);
 
 #endif

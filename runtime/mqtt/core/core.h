@@ -46,11 +46,11 @@ enum { MQTT_JS_NO_STREAM = 10059, MQTT_JS_PENDING_LIMIT = 10121 };
 /* What has become of a request. Only response.c interprets error codes and texts. */
 enum mqtt_outcome {
     MQTT_DONE,
-    MQTT_ABSENT,   /* There is no such message, consumer or queue. */
-    MQTT_CONFLICT, /* Another write came first. */
-    MQTT_FULL,     /* A limit or the disk leaves no room. */
-    MQTT_PASSING,  /* There was no reply, or a transient error. The request may have taken effect. */
-    MQTT_REFUSED,  /* Any other error. */
+    MQTT_ABSENT,    /* There is no such message, consumer or queue. */
+    MQTT_CONFLICT,  /* Another write came first. */
+    MQTT_FULL,      /* A limit or the disk leaves no room. */
+    MQTT_TRANSIENT, /* There was no reply, or a transient error. The request may have taken effect. */
+    MQTT_REFUSED,   /* Any other error. */
 };
 
 /* The flags of struct sub for DELIVERY_MQTT, besides CLIENT_SUB_FILTERED. */
@@ -97,7 +97,7 @@ struct mqtt_request {
 };
 
 /* The retry timeout for a request that has a retry of its own, or that a client would not wait for. */
-#define MQTT_BRIEFLY             (5 * NS_PER_SECOND)
+#define MQTT_SHORT_RETRY_TIMEOUT (5 * NS_PER_SECOND)
 #define MQTT_LOGIN_RETRY_TIMEOUT (15 * NS_PER_SECOND)
 #define MQTT_NO_RESPONDERS       "no responders"
 

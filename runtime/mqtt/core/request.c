@@ -19,15 +19,15 @@
  * records of each loop, and WRITES_OPEN_MAX to the messages of all loops together. */
 enum { API_OPEN_MAX = 256, WRITES_OPEN_MAX = 8192, BYTES_PER_WEIGHT = 8192, CONSUMER_WEIGHT = 16 };
 
-#define SILENCE_PER_WEIGHT (NS_PER_SECOND / 20)
+#define TIMEOUT_PER_WEIGHT (NS_PER_SECOND / 20)
 #define REFUSAL_PAUSE      (NS_PER_SECOND / 100)
-#define REFUSAL_DOUBT      NS_PER_SECOND
+#define REFUSAL_DEFERRAL   NS_PER_SECOND
 #define REPLY_MAX          ((uint64_t)128 << 20)
 
 enum {
     WRITES = 1, /* The request uses MQTT_LANE_WRITES. */
     HEAVY = 2,  /* The request has the weight CONSUMER_WEIGHT. */
-    SLOW = 4,   /* The request is not repeated for lack of a reply before MQTT_BRIEFLY. */
+    SLOW = 4,   /* The request is not repeated for lack of a reply before MQTT_SHORT_RETRY_TIMEOUT. */
     /* A late attempt would undo later requests, so only the reply to the last attempt counts. */
     LAST_COUNTS = 8,
     /* The request's stream is known to exist, although a server that has just started denies that. */
@@ -137,13 +137,13 @@ static void wake_after(struct mqtt_pending_request *call, int64_t delay)
 }
 
 /* Returns for how long a reply is awaited. Within a single server only an allocation failure loses one. */
-static int64_t silence_of(const struct mqtt_pending_request *call)
+static int64_t reply_timeout_of(const struct mqtt_pending_request *call)
 {
     if (!is_repeated_here(call))
         return call->retry_timeout;
-    return (call->traits & SLOW || call->attempts > 1 || call->account->host->alone ? MQTT_BRIEFLY
+    return (call->traits & SLOW || call->attempts > 1 || call->account->host->alone ? MQTT_SHORT_RETRY_TIMEOUT
                                                                                     : 2 * NS_PER_SECOND) +
-           (int64_t)call->weight * SILENCE_PER_WEIGHT;
+           (int64_t)call->weight * TIMEOUT_PER_WEIGHT;
 }
 
 static void pause_after_failure(struct mqtt_pending_request *call)
@@ -159,10 +159,10 @@ static void attempt(struct mqtt_pending_request *call, struct message *m)
     if (call->unheard)
         pause_after_failure(call);
     else if (call->retry_timeout > 0)
-        wake_after(call, silence_of(call));
+        wake_after(call, reply_timeout_of(call));
 }
 
-static void attempt_copy(struct mqtt_pending_request *call)
+static void attempt_from_saved(struct mqtt_pending_request *call)
 {
     if (call->attempts > 0 && (call->traits & LAST_COUNTS)) {
         struct codec_out id = codec_out_on(call->bytes + call->reply.len - MQTT_TOKEN + 2, 16);
@@ -207,7 +207,7 @@ static void admit_waiting(struct mqtt_lane *lane)
         leave_lane(call);
         lane->open += call->weight;
         call->asked = env_mono_ns(call->loop->env);
-        attempt_copy(call);
+        attempt_from_saved(call);
     }
 }
 
@@ -267,7 +267,7 @@ static void time_out(struct mqtt_pending_request *call)
 static void on_timer(void *ctx)
 {
     struct mqtt_pending_request *call = ctx;
-    const struct mqtt_js_response unheard = {.outcome = MQTT_PASSING,
+    const struct mqtt_js_response unheard = {.outcome = MQTT_TRANSIENT,
                                              .error = {.description = SLICE_LIT(MQTT_NO_RESPONDERS)}};
     if (mqtt_admission_progress(call) > call->asked)
         call->asked = mqtt_admission_progress(call);
@@ -278,7 +278,7 @@ static void on_timer(void *ctx)
     else if (call->waits)
         wake_after(call, call->retry_timeout);
     else
-        attempt_copy(call);
+        attempt_from_saved(call);
 }
 
 /* The table is searched from its start each time, because a callback may cancel other requests. */
@@ -337,7 +337,7 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
     enum { ERROR_WITHIN = 128 }; /* bytes; only the type of a response comes before its error */
     struct mqtt_js_response answer;
     int64_t lasted = call->loop->now - call->asked;
-    if ((call->traits & PREFERS_LEADER) && call->retry_timeout <= MQTT_BRIEFLY &&
+    if ((call->traits & PREFERS_LEADER) && call->retry_timeout <= MQTT_SHORT_RETRY_TIMEOUT &&
         mqtt_info_is_leaderless(r->data))
         return true;
     if (!is_repeated_here(call) ||
@@ -345,9 +345,9 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
         return false;
     mqtt_parse_response(r, &answer);
     bool no_stream = answer.error.err_code == MQTT_JS_NO_STREAM;
-    bool retries = no_stream
-                       ? (call->traits & NEEDS_STREAM) && !call->account->host->alone && lasted < MQTT_BRIEFLY
-                       : mqtt_is_worth_retrying(call->account, &answer, lasted, &call->full_until);
+    bool retries = no_stream ? (call->traits & NEEDS_STREAM) && !call->account->host->alone &&
+                                   lasted < MQTT_SHORT_RETRY_TIMEOUT
+                             : mqtt_is_worth_retrying(call->account, &answer, lasted, &call->full_until);
     free(answer.memory);
     if (no_stream && !retries)
         mqtt_account_recheck(call->account);
@@ -370,7 +370,7 @@ static bool defers_refusal(struct mqtt_pending_request *call, const struct mqtt_
         return is_refusal;
     buf_slice(&call->error, r->data);
     return call->error.len > 0 &&
-           net_arm(call->loop, &call->timer, call->loop->now + REFUSAL_DOUBT, on_timer, call);
+           net_arm(call->loop, &call->timer, call->loop->now + REFUSAL_DEFERRAL, on_timer, call);
 }
 
 /* Returns whether the reply is complete. After a lost part the request is repeated. */
@@ -381,24 +381,24 @@ static bool add_part(struct mqtt_pending_request *call, const struct came *k)
     if (k->offset == call->parts.len && k->offset + k->len <= k->total && k->total <= REPLY_MAX)
         buf_bytes(&call->parts, k->data, k->len);
     if (is_repeated_here(call))
-        wake_after(call, silence_of(call) + (int64_t)(k->len / BYTES_PER_WEIGHT) * SILENCE_PER_WEIGHT);
+        wake_after(call, reply_timeout_of(call) + (int64_t)(k->len / BYTES_PER_WEIGHT) * TIMEOUT_PER_WEIGHT);
     return call->parts.len == k->total;
 }
 
 /* Returns true for a reply that is no PubAck. Any subscriber of a message on a public subject may reply to
  * it. */
-static bool is_from_bystander(const struct mqtt_pending_request *call, const struct came *k)
+static bool is_from_other_subscriber(const struct mqtt_pending_request *call, const struct came *k)
 {
     slice data = slice_make(k->data, k->len);
     return is_kind(call, "CP") && !slice_starts(data, SLICE_LIT("{\"stream\":")) &&
            !slice_starts(data, SLICE_LIT("{\"error\":{\"code\":"));
 }
 
-static void take_reply(struct mqtt_pending_request *call, const struct came *k)
+static void handle_reply(struct mqtt_pending_request *call, const struct came *k)
 {
     if (is_kind(call, "ML") || is_kind(call, "SL")) /* Only the account's own streams reply to these. */
         call->account->store_is_remote = k->over_leaf;
-    if (call->waits || is_from_bystander(call, k) || is_from_other_store(call, k) ||
+    if (call->waits || is_from_other_subscriber(call, k) || is_from_other_store(call, k) ||
         (k->total > 0 && !add_part(call, k)))
         return;
     const struct mqtt_reply r = {.data = k->total > 0 ? buf_view(&call->parts) : slice_make(k->data, k->len),
@@ -414,13 +414,13 @@ static void take_reply(struct mqtt_pending_request *call, const struct came *k)
     pause_after_failure(call);
 }
 
-static void on_came(struct net_task *task, struct net_loop *l)
+static void on_posted_reply(struct net_task *task, struct net_loop *l)
 {
     struct came *k = CONTAINER_OF(task, struct came, task);
     struct mqtt_pending_request *call =
         table_get(&k->host->calls[l->index].open, slice_make(&k->id, sizeof k->id));
     if (call != NULL)
-        take_reply(call, k);
+        handle_reply(call, k);
     free(k);
 }
 
@@ -450,7 +450,7 @@ enum delivery_verdict mqtt_take_reply(struct mqtt_account *a, struct origin *fro
     struct came *k = malloc(sizeof *k + m->data.len);
     if (k == NULL)
         return DELIVERY_NO;
-    *k = (struct came){.task = {.fn = on_came}, .host = a->host, .id = id, .len = m->data.len};
+    *k = (struct came){.task = {.fn = on_posted_reply}, .host = a->host, .id = id, .len = m->data.len};
     k->over_leaf = from->from == FROM_LEAF || from->from == FROM_SPOKE || from->cluster.len > 0;
     if (slice_starts(m->hdr, SLICE_LIT(MQTT_PART_HEAD)) &&
         read_hex(slice_first(slice_from(m->hdr, sizeof MQTT_PART_HEAD - 1), 16), &part)) {
@@ -465,7 +465,7 @@ enum delivery_verdict mqtt_take_reply(struct mqtt_account *a, struct origin *fro
 
 /* Describes the requestor to services of other accounts. In a cluster, the JetStream API is such a
  * service. */
-static void tell(const struct origin_client *who, struct client_info *out)
+static void describe_requestor(const struct origin_client *who, struct client_info *out)
 {
     const struct mqtt_account *a = CONTAINER_OF(who, struct mqtt_account, who);
     struct codec_info server = {0};
@@ -494,7 +494,8 @@ bool mqtt_requests_open(struct mqtt_account *a, struct epoch_reader *r)
     char subject[MQTT_NAME];
     struct client_host *clients = a->host->clients;
     a->since = env_wall_ns(clients->env);
-    a->who = (struct origin_client){.cid = atomic_fetch_add(&clients->next_cid, 1), .tell = tell};
+    a->who =
+        (struct origin_client){.cid = atomic_fetch_add(&clients->next_cid, 1), .tell = describe_requestor};
     int n = snprintf(subject, sizeof subject, "$MQTT.JSA.%s.>", a->host->node);
     a->reply_sub = mqtt_subscribe(a, r, slice_make(subject, (size_t)n), &a->replies);
     return a->reply_sub != NULL;
@@ -530,7 +531,7 @@ static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct messa
 
 /* Returns the subject for a JetStream API request, with the configured domain if there is one. The caller
  * frees the result if it is not `subject` itself. It is empty on allocation failure. */
-static slice addressed(const struct mqtt_account *a, slice subject)
+static slice subject_in_domain(const struct mqtt_account *a, slice subject)
 {
     static const char api[] = "$JS.API.";
     if (a->domain[0] == '\0' || !slice_starts(subject, slice_str(api)))
@@ -545,7 +546,7 @@ static slice addressed(const struct mqtt_account *a, slice subject)
 
 static void send_unawaited(struct mqtt_account *a, struct net_loop *l, struct message *m, bool calls_api)
 {
-    slice given = m->subject, subject = addressed(a, given);
+    slice given = m->subject, subject = subject_in_domain(a, given);
     m->subject = subject;
     if (subject.len > 0 && !a->host->calls[l->index].stopped)
         publish(a, l, m, calls_api);
@@ -571,7 +572,7 @@ slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME])
 
 /* Writes the header block that identifies the requestor, for a request without headers of its own. As in the
  * Go server, the block ends with an extra empty line. */
-static slice who_asks(const struct mqtt_account *a, struct codec_out *out)
+static slice client_info_header(const struct mqtt_account *a, struct codec_out *out)
 {
     struct client_host *clients = a->host->clients;
     struct codec_info server = {0};
@@ -683,11 +684,11 @@ bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct 
     struct codec_out on_stack = codec_out_on(room, sizeof room), hdr = {.grow = delivery_text_grow};
     if (list->stopped)
         return false;
-    slice subject = addressed(a, q->subject);
+    slice subject = subject_in_domain(a, q->subject);
     uint64_t id = again != NULL ? again->id : ++list->last_id;
     struct message m = {.subject = subject,
                         .reply = reply_subject(a->host, q, l->index, id, &on_stack),
-                        .hdr = q->hdr.len > 0 || q->kind[0] == 'Q' ? q->hdr : who_asks(a, &hdr),
+                        .hdr = q->hdr.len > 0 || q->kind[0] == 'Q' ? q->hdr : client_info_header(a, &hdr),
                         .data = q->body};
     bool sent = subject.len > 0 && codec_out_ok(&hdr);
     if (sent && again == NULL)

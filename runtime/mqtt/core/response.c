@@ -93,9 +93,9 @@ static enum mqtt_outcome outcome_of(const struct mqtt_js_error *e)
         const char *text;
     } rows[] = {
         {10002, MQTT_FULL, ""},                   /* the account's limit */
-        {10004, MQTT_PASSING, ""},                /* incomplete results */
-        {10008, MQTT_PASSING, ""},                /* temporarily unavailable */
-        {10009, MQTT_PASSING, ""},                /* not the leader */
+        {10004, MQTT_TRANSIENT, ""},              /* incomplete results */
+        {10008, MQTT_TRANSIENT, ""},              /* temporarily unavailable */
+        {10009, MQTT_TRANSIENT, ""},              /* not the leader */
         {10014, MQTT_ABSENT, ""},                 /* no such consumer or queue */
         {10023, MQTT_FULL, ""},                   /* the server's limit */
         {10037, MQTT_ABSENT, ""},                 /* no such message */
@@ -103,20 +103,20 @@ static enum mqtt_outcome outcome_of(const struct mqtt_js_error *e)
         {10057, MQTT_ABSENT, "no message found"}, /* a deletion has failed */
         {10057, MQTT_ABSENT, "stream store EOF"},
         {10057, MQTT_REFUSED, "not permitted"},
-        {10057, MQTT_PASSING, ""},
+        {10057, MQTT_TRANSIENT, ""},
         {10071, MQTT_CONFLICT, ""},                                      /* wrong last sequence */
         {10077, MQTT_CONFLICT, "maximum messages per subject exceeded"}, /* a write has failed */
         {10077, MQTT_FULL, " exceeded"},
         {10077, MQTT_FULL, "no space left"},
         {10077, MQTT_REFUSED, "too large"},
-        {10077, MQTT_PASSING, ""},
+        {10077, MQTT_TRANSIENT, ""},
         {10110, MQTT_REFUSED, "not permitted"}, /* a purge has failed */
-        {10110, MQTT_PASSING, ""},
-        {10118, MQTT_PASSING, ""}, /* the stream is offline */
-        {10119, MQTT_PASSING, ""}, /* the consumer is offline */
-        {10158, MQTT_PASSING, ""}, /* a write with this message ID is in flight */
-        {10164, MQTT_PASSING, ""}, /* a write to this subject is in flight */
-        {10167, MQTT_PASSING, ""}, /* too many requests */
+        {10110, MQTT_TRANSIENT, ""},
+        {10118, MQTT_TRANSIENT, ""}, /* the stream is offline */
+        {10119, MQTT_TRANSIENT, ""}, /* the consumer is offline */
+        {10158, MQTT_TRANSIENT, ""}, /* a write with this message ID is in flight */
+        {10164, MQTT_TRANSIENT, ""}, /* a write to this subject is in flight */
+        {10167, MQTT_TRANSIENT, ""}, /* too many requests */
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (rows[i].code == e->err_code &&
@@ -133,9 +133,10 @@ bool mqtt_is_worth_retrying(const struct mqtt_account *a, const struct mqtt_js_r
     if (answer->outcome == MQTT_FULL && *full_until == 0)
         *full_until = lasted + FULL_GRACE;
     if (!a->host->alone)
-        return answer->outcome == MQTT_PASSING || (answer->outcome == MQTT_FULL && lasted < *full_until);
-    return answer->outcome == MQTT_PASSING &&
-           (lasted < MQTT_BRIEFLY || !slice_eq_str(answer->error.description, MQTT_NO_RESPONDERS));
+        return answer->outcome == MQTT_TRANSIENT || (answer->outcome == MQTT_FULL && lasted < *full_until);
+    return answer->outcome == MQTT_TRANSIENT &&
+           (lasted < MQTT_SHORT_RETRY_TIMEOUT ||
+            !slice_eq_str(answer->error.description, MQTT_NO_RESPONDERS));
 }
 
 static bool fail(struct mqtt_js_response *a, const char *why)
@@ -180,7 +181,7 @@ bool mqtt_parse_response(const struct mqtt_reply *r, struct mqtt_js_response *a)
     if (r->failed != NULL) {
         a->memory = strdup(r->failed);
         fail(a, a->memory != NULL ? a->memory : "out of memory");
-        a->outcome = MQTT_PASSING;
+        a->outcome = MQTT_TRANSIENT;
         return false;
     }
     /* An element of `positions` can take two bytes as JSON and eight in memory, and arrays grow by

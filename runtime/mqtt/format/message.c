@@ -80,7 +80,7 @@ static const struct codec_json_table old_table =
 
 /* Parses a retained message in the old JSON form and returns its flags, or -1. Replaces `*payload` by the
  * decoded payload, which lies in `*memory`. The caller frees `*memory`. */
-static int64_t read_old(slice *payload, void **memory)
+static int64_t read_legacy_retained(slice *payload, void **memory)
 {
     struct old_retained old = {.flags = -1};
     size_t room = payload->len + 1024;
@@ -100,7 +100,7 @@ static int flags_of(slice hdrs, slice *payload, void **memory)
     slice value;
     int64_t flags = -1;
     if (!codec_headers_get(hdrs, SLICE_LIT("Nmqtt-RFlags"), &value)) {
-        flags = read_old(payload, memory);
+        flags = read_legacy_retained(payload, memory);
     } else if (value.len == 1) {
         uint8_t b = value.ptr[0];
         flags = b >= '0' && b <= '9' ? b - '0' : b >= 'a' && b <= 'e' ? b - 'a' + 10 : -1;

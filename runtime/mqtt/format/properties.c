@@ -238,7 +238,7 @@ bool mqtt_has_expired(slice hdr, int64_t now_ms)
 }
 
 /* `name` is what follows "Nmqtt-". */
-static void write_own(struct writer *w, slice name, slice value)
+static void write_nmqtt_property(struct writer *w, slice name, slice value)
 {
     if (slice_eq_str(name, "Property")) {
         write_escaped_pair(w, value);
@@ -260,7 +260,7 @@ static void write_own(struct writer *w, slice name, slice value)
 }
 
 /* Returns true for a header that the server adds to a message in order to store it. */
-static bool is_of_the_write(slice name)
+static bool is_storage_header(slice name)
 {
     return slice_eq_str(name, "Nats-Msg-Id") || slice_eq_str(name, "Nats-Request-Info") ||
            slice_eq_str(name, "Nats-Expected-Last-Subject-Sequence");
@@ -279,8 +279,8 @@ void mqtt_properties_write(slice hdr, slice reply, bool stored, int64_t now_ms, 
         if (e.kind != CODEC_HEADERS_FIELD)
             continue;
         if (slice_starts(e.name, SLICE_LIT(OWN)))
-            write_own(&w, slice_from(e.name, sizeof OWN - 1), e.value);
-        else if (!stored || !is_of_the_write(e.name))
+            write_nmqtt_property(&w, slice_from(e.name, sizeof OWN - 1), e.value);
+        else if (!stored || !is_storage_header(e.name))
             write_pair(&w, e.name, e.value);
     }
 }

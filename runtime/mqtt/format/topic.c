@@ -64,7 +64,7 @@ slice mqtt_parent_of(slice subject)
     return slice_first(subject, subject.len - 2);
 }
 
-bool mqtt_is_reserved(slice subject)
+bool mqtt_starts_with_wildcard(slice subject)
 {
     return subject.len > 0 && ((subject.len == 1 && (subject.ptr[0] == '>' || subject.ptr[0] == '*')) ||
                                (subject.len > 1 && subject.ptr[0] == '*' && subject.ptr[1] == '.'));

@@ -26,7 +26,7 @@ slice mqtt_parent_of(slice subject);
 
 /* Returns whether the filter begins with a wildcard. Such a filter does not match topics that begin with "$".
  */
-bool mqtt_is_reserved(slice subject);
+bool mqtt_starts_with_wildcard(slice subject);
 
 /* Returns whether the subject belongs to JetStream, whose API reaches every stored message. */
 static inline bool mqtt_is_jetstream(slice subject)

@@ -68,7 +68,7 @@ bool mqtt_may_use_targets(struct client *c, const struct mqtt_publication *p)
 }
 
 /* Returns `prefix` followed by the subject, which the caller frees, or NULL on allocation failure. */
-static char *under(const char *prefix, slice subject, size_t *len)
+static char *prefixed_subject(const char *prefix, slice subject, size_t *len)
 {
     size_t before = strlen(prefix);
     char *text = malloc(before + subject.len + 1);
@@ -167,7 +167,7 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
     struct codec_out hdr = {.grow = delivery_text_grow};
     char flags[16];
     size_t len, topic_len = mqtt_topic_of(subject, NULL);
-    char *to = under("$MQTT.rmsgs.", subject, &len);
+    char *to = prefixed_subject("$MQTT.rmsgs.", subject, &len);
     uint8_t *topic = malloc(topic_len + 1);
     if (to != NULL && topic != NULL) {
         mqtt_topic_of(subject, topic);
@@ -203,7 +203,7 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
 
 /* ---- live subscribers ---- */
 
-static void tell_all(const struct mqtt_publisher *s, struct message *m)
+static void deliver_to_subscribers(const struct mqtt_publisher *s, struct message *m)
 {
     struct message_sizes sizes;
     message_sizes(m, &sizes);
@@ -217,12 +217,12 @@ static bool may_be_reply(const struct mqtt_publisher *s, slice topic)
 {
     struct delivery *d = delivery_on(s->account->host->clients->delivery, s->loop);
     return !permissions_reserved_reply(topic) && !mqtt_is_jetstream(topic) &&
-           !api_guard_leads_there(d, s->account->account, topic);
+           !api_guard_reaches_api(d, s->account->account, topic);
 }
 
 /* Returns true if the client stays connected when a capturing stream is full. Only the PUBACK of MQTT 5 can
  * report that. Any other client learns of it by a disconnect, unless ack_when_stream_full is set. */
-static bool stays_when_full(const struct mqtt_ack *a)
+static bool stays_connected_when_full(const struct mqtt_ack *a)
 {
     return (a->type == CODEC_MQTT_PUBACK && mqtt_is_v5(a->client)) ||
            mqtt_settings_now(mqtt_of(a->client)->account->host).ack_when_stream_full;
@@ -242,7 +242,7 @@ static void on_captured(void *ctx, const struct mqtt_reply *reply)
             "%s - The stream that captures an MQTT topic has not stored a message: %s (stream '%.*s')",
             a->client->label, mqtt_error_text(&answer.error, why), LOG_SLICE(answer.stream));
         bool is_full = answer.outcome == MQTT_FULL;
-        if (answer.outcome == MQTT_PASSING || (is_full && !stays_when_full(a)))
+        if (answer.outcome == MQTT_TRANSIENT || (is_full && !stays_connected_when_full(a)))
             mqtt_ack_fail(a, &answer);
         else if (a->type == CODEC_MQTT_PUBACK)
             a->reason = is_full ? MQTT_QUOTA : MQTT_UNSPECIFIED;
@@ -288,18 +288,18 @@ static void publish_live(const struct mqtt_publisher *s, struct message *m, stru
     if (capture.is_public)
         m->reply = expect_ack(&capture.hook);
     s->from->capture = a != NULL && !capture.is_public ? &capture.hook : NULL;
-    tell_all(s, m);
+    deliver_to_subscribers(s, m);
     s->from->capture = NULL;
     if (capture.failed)
         fail_for_memory(s, a);
 }
 
 /* Retains and publishes a Sparkplug birth message under its certificate subject. */
-static void certify(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice subject,
-                    struct mqtt_ack *a)
+static void publish_birth_certificate(const struct mqtt_publisher *s, const struct mqtt_publication *p,
+                                      slice subject, struct mqtt_ack *a)
 {
     size_t len;
-    char *to = under(SPARKPLUG_CERTIFICATES, subject, &len);
+    char *to = prefixed_subject(SPARKPLUG_CERTIFICATES, subject, &len);
     if (to == NULL) {
         fail_for_memory(s, a);
         return;
@@ -307,7 +307,7 @@ static void certify(const struct mqtt_publisher *s, const struct mqtt_publicatio
     struct message m = {.subject = slice_make(to, len), .data = p->payload};
     retain(s, p, m.subject, a);
     if (p->payload.len > 0)
-        tell_all(s, &m);
+        deliver_to_subscribers(s, &m);
     free(to);
 }
 
@@ -334,7 +334,7 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     struct codec_out hdr;
     size_t len;
     /* The subject is copied, because the next publish overwrites a mapped subject. */
-    char *to = under("$MQTT.msgs.", p.subject, &len);
+    char *to = prefixed_subject("$MQTT.msgs.", p.subject, &len);
     if (to == NULL) {
         fail_for_memory(s, a);
         return;
@@ -346,7 +346,7 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     const struct sparkplug kind = sparkplug_of(p.subject);
     if (kind.birth && !kind.certificate) {
         if (!p.retain)
-            certify(s, &p, p.subject, a);
+            publish_birth_certificate(s, &p, p.subject, a);
     } else if (p.retain) {
         retain(s, &p, p.subject, a);
     }

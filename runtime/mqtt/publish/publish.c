@@ -110,7 +110,7 @@ void mqtt_ack_settle(struct mqtt_ack *a)
 
 /* Sends a JetStream request for which the acknowledgement waits. The caller must hold a wait of its own.
  * Returns false after closing the connection. */
-static bool ask(struct mqtt_ack *a, const struct mqtt_request *q, mqtt_reply_fn *fn)
+static bool send_request_for_ack(struct mqtt_ack *a, const struct mqtt_request *q, mqtt_reply_fn *fn)
 {
     struct client *c = a->client;
     bool sent = q->body.len > 0 && mqtt_send_request(mqtt_of(c)->account, c->conn.loop, q, fn, a);
@@ -129,7 +129,7 @@ static bool load_staged(struct mqtt_ack *a, slice subject, mqtt_reply_fn *fn)
                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"),
                                    .body =
                                        subject.len > 0 ? mqtt_last_msg_body(subject, &body) : SLICE_EMPTY};
-    bool sent = ask(a, &q, fn);
+    bool sent = send_request_for_ack(a, &q, fn);
     free(body.ptr);
     return sent;
 }
@@ -237,7 +237,7 @@ static void write_staged(struct mqtt_ack *a);
 /* Handles the staged message that occupies a packet id. Usually the PUBLISH is a retransmission of it. But a
  * device that has lost its state reuses the id for a new message, and will never release the old one. If no
  * message is found, the conflicting write was still in flight. */
-static void on_rival(void *ctx, const struct mqtt_reply *r)
+static void on_conflicting_staged(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     struct mqtt_js_response answer;
@@ -259,7 +259,7 @@ static void on_staged(void *ctx, const struct mqtt_message *m, const struct mqtt
 {
     struct mqtt_ack *a = ctx;
     if (answer->outcome == MQTT_CONFLICT && !a->dropped && ++a->conflicts < CONFLICTS_MAX)
-        load_staged(a, m->subject, on_rival);
+        load_staged(a, m->subject, on_conflicting_staged);
     else if (answer->outcome == MQTT_CONFLICT && !a->dropped)
         mqtt_ack_fail(a, &MQTT_FAILURE("the packet id stays in use"));
     else if (answer->has_error)
@@ -392,7 +392,7 @@ static void delete_staged(struct mqtt_ack *a)
                                    .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_qos2in"),
                                    .body = mqtt_delete_body(a->staged, body)};
     a->staged = 0;
-    ask(a, &q, on_deleted);
+    send_request_for_ack(a, &q, on_deleted);
 }
 
 static unsigned hex_digit(uint8_t c)
@@ -507,7 +507,7 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
 
 /* Returns whether the message with its NATS headers fits max_payload, and otherwise closes the connection. An
  * MQTT 5 client is held only to the packet size that CONNACK has announced. */
-static bool fits(struct client *c, const struct codec_mqtt_publish *p, slice said, slice subject)
+static bool check_max_payload(struct client *c, const struct codec_mqtt_publish *p, slice said, slice subject)
 {
     uint64_t names = said.ptr == subject.ptr ? subject.len : subject.len + 15 + said.len;
     uint64_t total = p->payload.len + (p->qos < 2 ? (uint64_t)HDR_SIZE : 42 + names);
@@ -549,21 +549,21 @@ static slice topic_of(struct client *c, const struct codec_mqtt_publish *p)
 
 /* Acknowledges a message that a weighted subject mapping has dropped. The publisher does not notice the
  * loss. */
-static void lose(struct client *c, const struct codec_mqtt_publish *p)
+static void ack_dropped_message(struct client *c, const struct codec_mqtt_publish *p)
 {
     enum codec_mqtt_type answer = p->qos == 1 ? CODEC_MQTT_PUBACK : CODEC_MQTT_PUBREC;
     if (p->qos > 0 && add_ack(c, answer, p->packet_id) != NULL)
         send_acks(c);
 }
 
-static void take_publish(struct client *c, const struct codec_mqtt_publish *p, slice said)
+static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p, slice said)
 {
     slice subject = client_map_subject(c, said);
     if (subject.len == 0) {
-        lose(c, p);
+        ack_dropped_message(c, p);
         return;
     }
-    if (!fits(c, p, said, subject))
+    if (!check_max_payload(c, p, said, subject))
         return;
     struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
     if (p->properties.len > 0)
@@ -608,7 +608,7 @@ void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p)
     else if (subject.len == 0)
         mqtt_fail_for(c, MQTT_BAD_TOPIC, "character not supported for MQTT topics");
     else
-        take_publish(c, p, subject);
+        map_and_publish(c, p, subject);
     if (out != room)
         free(out);
 }

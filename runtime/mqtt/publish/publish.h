@@ -64,9 +64,9 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
 void mqtt_will_settle(struct mqtt_session *s);
 /* Returns whether the client has a will to store in its session record, so that it is published even after a
  * server crash. */
-bool mqtt_will_arms(struct client *c);
+bool mqtt_will_belongs_in_record(struct client *c);
 /* Returns whether a server that shuts down can leave the will to other servers, in its session's record. */
-bool mqtt_will_can_outlast(struct mqtt_host *h, const struct mqtt_will *w);
+bool mqtt_will_survives_shutdown(struct mqtt_host *h, const struct mqtt_will *w);
 /* Discards the client's will, if it has one. */
 void mqtt_free_will(struct client *c);
 /* Gives the will of a closing connection to its session if its user may publish it, and publishes it unless

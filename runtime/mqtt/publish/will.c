@@ -191,7 +191,7 @@ bool mqtt_will_fits_link(const struct mqtt_host *h, const struct mqtt_will *w)
     return fits;
 }
 
-bool mqtt_will_can_outlast(struct mqtt_host *h, const struct mqtt_will *w)
+bool mqtt_will_survives_shutdown(struct mqtt_host *h, const struct mqtt_will *w)
 {
     return mqtt_will_is_storable(h, w) && mqtt_settings_now(h).replicas > 1;
 }
@@ -210,7 +210,7 @@ static bool may_use_targets(struct client *c, const struct mqtt_will *w)
     return allowed;
 }
 
-bool mqtt_will_arms(struct client *c)
+bool mqtt_will_belongs_in_record(struct client *c)
 {
     const struct mqtt_will *w = mqtt_of(c)->will;
     return w != NULL && mqtt_will_is_storable(mqtt_of(c)->host, w) &&
@@ -262,7 +262,7 @@ static void publish_after_flush(struct mqtt_session *s)
 {
     char subject[MQTT_NAME];
     const struct mqtt_request flush = {.kind = "QF",
-                                       .retry_timeout = MQTT_BRIEFLY,
+                                       .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT,
                                        .subject = mqtt_link_subject(s->account, "flush", subject)};
     mqtt_session_request(s, &flush, on_flushed, NULL);
 }
@@ -277,7 +277,7 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
         rate_gate_charge(c->principal.rate, (uint32_t)(w->payload.len + w->properties.len),
                          c->conn.loop->now);
     const struct mqtt_publisher publisher = mqtt_publisher_of(c);
-    bool outlasts = s->arms_will && mqtt_will_can_outlast(m->host, w);
+    bool outlasts = s->arms_will && mqtt_will_survives_shutdown(m->host, w);
     if (s->lifecycle.clean || (why == CLOSE_SHUTDOWN && !outlasts))
         w->delay = 0;
     bool overtakes =

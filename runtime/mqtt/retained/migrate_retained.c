@@ -51,10 +51,11 @@ static const struct codec_json_field old_fields[] = {
 static const struct codec_json_table old_table =
     CODEC_JSON_TABLE("server.mqttRetainedMsg", struct old_message, old_fields);
 
-static void ask(struct mqtt_move *g, const char *kind, const char *subject, slice body, mqtt_reply_fn *answer)
+static void send_api_request(struct mqtt_move *g, const char *kind, const char *subject, slice body,
+                             mqtt_reply_fn *answer)
 {
     const struct mqtt_request q = {
-        .kind = kind, .retry_timeout = MQTT_BRIEFLY, .subject = slice_str(subject), .body = body};
+        .kind = kind, .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT, .subject = slice_str(subject), .body = body};
     const struct mqtt_reply none = {.failed = "out of memory"};
     if (!mqtt_send_request(g->account, g->loop, &q, answer, g))
         answer(g, &none);
@@ -75,7 +76,7 @@ static void end(struct mqtt_move *g, const struct mqtt_js_error *e)
 
 /* ---- one message after the other ---- */
 
-static void next(struct mqtt_move *g);
+static void load_next_old_message(struct mqtt_move *g);
 static void end_round(struct mqtt_move *g);
 
 static void on_deleted(void *ctx, const struct mqtt_reply *r)
@@ -84,17 +85,18 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
     struct mqtt_js_response answer;
     mqtt_parse_response(r, &answer);
     if (mqtt_response_has(&answer, answer.success))
-        next(g);
+        load_next_old_message(g);
     else
         end(g, &answer.error);
     free(answer.memory);
 }
 
-static void drop(struct mqtt_move *g)
+static void delete_old_message(struct mqtt_move *g)
 {
     char body[64];
     int n = snprintf(body, sizeof body, "{\"seq\":%llu,\"no_erase\":true}", (unsigned long long)g->seq);
-    ask(g, "MD", "$JS.API.STREAM.MSG.DELETE.$MQTT_rmsgs", slice_make(body, (size_t)n), on_deleted);
+    send_api_request(g, "MD", "$JS.API.STREAM.MSG.DELETE.$MQTT_rmsgs", slice_make(body, (size_t)n),
+                     on_deleted);
 }
 
 static void on_stored(void *ctx, const struct mqtt_reply *r)
@@ -104,7 +106,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
     mqtt_parse_response(r, &answer);
     if (mqtt_response_has(&answer, answer.seq > 0)) {
         g->moved++;
-        drop(g);
+        delete_old_message(g);
     } else {
         end(g, &answer.error);
     }
@@ -155,15 +157,15 @@ static void on_message(void *ctx, const struct mqtt_reply *r)
     if (!store(g, answer.message.data)) {
         log_wrn(log, "    Unable to unmarshal retained message with sequence %llu, skipping",
                 (unsigned long long)g->seq);
-        drop(g);
+        delete_old_message(g);
     }
     free(answer.memory);
 }
 
-static void next(struct mqtt_move *g)
+static void load_next_old_message(struct mqtt_move *g)
 {
-    ask(g, "ML", "$JS.API.STREAM.MSG.GET.$MQTT_rmsgs", SLICE_LIT("{\"next_by_subj\":\"" OLD_SUBJECT "\"}"),
-        on_message);
+    send_api_request(g, "ML", "$JS.API.STREAM.MSG.GET.$MQTT_rmsgs",
+                     SLICE_LIT("{\"next_by_subj\":\"" OLD_SUBJECT "\"}"), on_message);
 }
 
 /* ---- the stream ---- */
@@ -210,7 +212,7 @@ static void on_updated(void *ctx, const struct mqtt_reply *r)
     struct mqtt_js_response answer;
     mqtt_parse_response(r, &answer);
     if (mqtt_response_has(&answer, answer.has_config))
-        next(g);
+        load_next_old_message(g);
     else
         end(g, &answer.error);
     free(answer.memory);
@@ -221,7 +223,7 @@ static void update(struct mqtt_move *g, bool one_each)
     struct codec_out body = {.grow = delivery_text_grow};
     const struct mqtt_reply none = {.failed = "configuration cannot be read"};
     if (write_config(g, one_each, &body))
-        ask(g, "SU", "$JS.API.STREAM.UPDATE.$MQTT_rmsgs", codec_out_slice(&body), on_updated);
+        send_api_request(g, "SU", "$JS.API.STREAM.UPDATE.$MQTT_rmsgs", codec_out_slice(&body), on_updated);
     else
         on_updated(g, &none);
     free(body.ptr);
@@ -247,7 +249,7 @@ static void end_round(struct mqtt_move *g)
 
 /* Returns true if the STREAM.INFO response shows the new layout. Otherwise sets `*config` to a copy of the
  * configuration, which the caller frees, or to NULL on failure. */
-static bool is_new(slice info, char **config)
+static bool has_new_layout(slice info, char **config)
 {
     size_t room = 2 * info.len + 1024;
     void *memory = malloc(room);
@@ -269,7 +271,7 @@ void mqtt_migrate_retained(struct mqtt_account *a, struct net_loop *l, slice inf
                            void (*done)(struct mqtt_account *, const char *error))
 {
     char *config;
-    if (is_new(info, &config)) {
+    if (has_new_layout(info, &config)) {
         done(a, NULL);
         return;
     }

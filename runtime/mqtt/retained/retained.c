@@ -94,7 +94,7 @@ static bool has_room(const struct mqtt_retained *r, const struct mqtt_message *m
 }
 
 /* Drops the payload of a stored message when the cache is full. Takes the reference. */
-static struct mqtt_message *within_cache(const struct mqtt_retained *r, struct mqtt_message *m)
+static struct mqtt_message *drop_payload_if_full(const struct mqtt_retained *r, struct mqtt_message *m)
 {
     struct mqtt_message *small =
         m == NULL || has_room(r, m) ? NULL : mqtt_message_new(m->subject, m->hdr, SLICE_EMPTY, m->qos);
@@ -125,7 +125,7 @@ static void apply(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq, st
         slice_eq(n->message->payload, m->payload))
         mqtt_message_drop(m);
     else
-        set_message(r, n, within_cache(r, m));
+        set_message(r, n, drop_payload_if_full(r, m));
     n->seq = seq;
     n->generation = r->generation;
     n->in_use = false;
@@ -282,7 +282,7 @@ struct eviction {
     unsigned *left;
 };
 
-static bool is_unused_copy(const void *eviction, const struct mqtt_node *n)
+static bool is_unused_foreign_value(const void *eviction, const struct mqtt_node *n)
 {
     const struct eviction *e = eviction;
     bool goes = *e->left > 0 && n->message->seen != e->seen && n->seq <= e->through &&
@@ -297,7 +297,7 @@ size_t mqtt_retained_evict(struct mqtt_account *a, struct net_loop *l, uint32_t 
     struct mqtt_retained *r = a->retained;
     struct mqtt_matches removed;
     pthread_mutex_lock(&r->lock);
-    remove_if(r, is_unused_copy, &(struct eviction){a->sync, seen, through, &left}, &removed);
+    remove_if(r, is_unused_foreign_value, &(struct eviction){a->sync, seen, through, &left}, &removed);
     pthread_mutex_unlock(&r->lock);
     for (size_t i = 0; i < removed.count; i++)
         delete_seq(a, l, removed.items[i]->seq);
@@ -534,8 +534,8 @@ static enum delivery_verdict take_placeholder(struct mqtt_retained *r, const str
     return DELIVERY_YES;
 }
 
-static enum delivery_verdict take(struct delivery_service *s, struct delivery *d, struct origin *from,
-                                  struct message *m)
+static enum delivery_verdict on_consumer_delivery(struct delivery_service *s, struct delivery *d,
+                                                  struct origin *from, struct message *m)
 {
     struct mqtt_retained *r = CONTAINER_OF(s, struct mqtt_retained, service);
     struct codec_ack_reply ack;
@@ -587,7 +587,7 @@ static void end_request(const struct load *load, bool ok, const struct mqtt_js_r
     char error[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
     pthread_mutex_lock(&r->lock);
     r->creating = false;
-    r->refused = !ok && answer->outcome != MQTT_PASSING;
+    r->refused = !ok && answer->outcome != MQTT_TRANSIENT;
     r->progress_at = load->loop->now;
     if (!ok) {
         r->loading = false;
@@ -656,7 +656,8 @@ void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l, uint64_t end
              "\"inactive_threshold\":300000000000,\"num_replicas\":0},\"action\":\"\"}",
              token, token);
     const struct mqtt_request q = {.kind = "CC",
-                                   .retry_timeout = done != NULL ? MQTT_LOGIN_RETRY_TIMEOUT : MQTT_BRIEFLY,
+                                   .retry_timeout =
+                                       done != NULL ? MQTT_LOGIN_RETRY_TIMEOUT : MQTT_SHORT_RETRY_TIMEOUT,
                                    .subject = SLICE_LIT("$JS.API.CONSUMER.CREATE." STREAM),
                                    .body = slice_str(body)};
     struct load *load = malloc(sizeof *load);
@@ -693,7 +694,7 @@ uint64_t mqtt_retained_ticket(struct mqtt_retained *r, int64_t now)
 
 /* Returns true if the stream's info shows that the index must be reloaded. The message counts are comparable
  * only while the index has seen everything that the stream has. The lock is held. */
-static bool disagrees(struct mqtt_retained *r, const struct mqtt_js_response *info)
+static bool index_differs_from_stream(struct mqtt_retained *r, const struct mqtt_js_response *info)
 {
     uint64_t last = info->state.last_seq;
     bool level = last == r->last_seq || (last == r->reloaded_for && r->last_seq < last);
@@ -720,10 +721,10 @@ static void on_info(void *ctx, const struct mqtt_reply *reply)
     r->check_end = info.state.last_seq;
     if (ok && !r->loading) {
         /* Across a gateway, an outdated replica's reply can take the place of the leader's every time. */
-        r->suspect = disagrees(r, &info) || mqtt_info_is_leaderless(reply->data);
+        r->suspect = index_differs_from_stream(r, &info) || mqtt_info_is_leaderless(reply->data);
         r->refused &= now - r->progress_at < CHECK_INTERVAL;
         r->progress_at = r->refused ? r->progress_at : now;
-    } else if (!ok && info.outcome != MQTT_PASSING) {
+    } else if (!ok && info.outcome != MQTT_TRANSIENT) {
         r->checked = r->checks;
     }
     pthread_mutex_unlock(&r->lock);
@@ -732,7 +733,7 @@ static void on_info(void *ctx, const struct mqtt_reply *reply)
 
 /* Ends the check if the index has passed it. Returns whether the consumer has to be replaced. The lock is
  * held. */
-static bool follow_check(struct mqtt_retained *r, int64_t now)
+static bool advance_check(struct mqtt_retained *r, int64_t now)
 {
     bool is_level = r->account->host->alone || r->last_seq >= r->check_end || r->reloaded_for >= r->check_end;
     if (r->check != CHECK_FOLLOWING || r->creating)
@@ -749,11 +750,12 @@ static bool follow_check(struct mqtt_retained *r, int64_t now)
 
 bool mqtt_retained_is_current(struct mqtt_account *a, struct net_loop *l, uint64_t ticket)
 {
-    const struct mqtt_request q = {
-        .kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO." STREAM), .retry_timeout = MQTT_BRIEFLY};
+    const struct mqtt_request q = {.kind = "SL",
+                                   .subject = SLICE_LIT("$JS.API.STREAM.INFO." STREAM),
+                                   .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT};
     struct mqtt_retained *r = a->retained;
     pthread_mutex_lock(&r->lock);
-    bool reloads = follow_check(r, l->now), passed = r->checked >= ticket,
+    bool reloads = advance_check(r, l->now), passed = r->checked >= ticket,
          asks = !passed && r->check == CHECK_NONE;
     uint64_t end = r->check_end;
     if (asks) {
@@ -841,7 +843,7 @@ struct mqtt_retained *mqtt_retained_new(struct mqtt_account *a)
         free(r);
         return NULL;
     }
-    r->service.take = take;
+    r->service.take = on_consumer_delivery;
     r->account = a;
     r->root->children.seed = a->host->seed;
     snprintf(r->consumer, sizeof r->consumer, STREAM "_%s", a->host->node);

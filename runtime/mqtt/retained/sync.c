@@ -194,7 +194,7 @@ static void find_link(struct sync_peer *p)
 }
 
 /* Returns false after freeing a peer that has been away for too long. */
-static bool survey_peer(void *ctx, struct table_link *item)
+static bool refresh_peer(void *ctx, struct table_link *item)
 {
     struct sync_peer *p = CONTAINER_OF(item, struct sync_peer, item.link);
     (void)ctx;
@@ -207,7 +207,7 @@ static bool survey_peer(void *ctx, struct table_link *item)
 
 /* Updates the peers and their links, and sends them "news" if there is any. A leaf node finds its hubs by
  * HUB_MARK. A hub learns of its leaf nodes from their pulls. */
-static void survey(struct mqtt_sync *y)
+static void refresh_peers(struct mqtt_sync *y)
 {
     char node[MQTT_HASH + 1];
     const struct sublist_result *r = match(y, HUB_MARK);
@@ -215,7 +215,7 @@ static void survey(struct mqtt_sync *y)
         if (link_of(r->plain[i], node) != NULL)
             peer_of(y, node);
     }
-    table_sweep(&y->peers, survey_peer, y);
+    table_sweep(&y->peers, refresh_peer, y);
     if (!atomic_exchange(&y->has_news, false))
         return;
     for (const struct sync_peer *p = table_item_after(&y->peers, NULL); p != NULL;
@@ -240,7 +240,7 @@ bool mqtt_sync_needs_markers(const struct mqtt_sync *y)
 /* ---- wants ---- */
 
 /* Returns the want's serial, or 0 on allocation failure. The lock is held. */
-static uint64_t want(struct mqtt_sync *y, struct net_loop *l, slice filter)
+static uint64_t add_or_renew_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
 {
     struct byte_buf subject = {0};
     buf_slice(&subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
@@ -260,8 +260,8 @@ uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
     if (y == NULL || !y->is_edge)
         return 0;
     pthread_mutex_lock(&y->lock);
-    uint64_t parent = mqtt_parent_of(filter).len > 0 ? want(y, l, mqtt_parent_of(filter)) : 0,
-             own = want(y, l, filter);
+    uint64_t parent = mqtt_parent_of(filter).len > 0 ? add_or_renew_want(y, l, mqtt_parent_of(filter)) : 0,
+             own = add_or_renew_want(y, l, filter);
     pthread_mutex_unlock(&y->lock);
     uint64_t ticket = own > parent ? own : parent;
     if (!mqtt_sync_has_fetched(y, ticket))
@@ -279,7 +279,7 @@ static void want_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
     struct mqtt_want *w = subject.failed ? NULL : table_get(&y->wants, buf_view(&subject));
     if (w != NULL)
         w->used_at = l->now;
-    else if (y->wants.count >= OWN_WANTS_MAX || want(y, l, topic) == 0)
+    else if (y->wants.count >= OWN_WANTS_MAX || add_or_renew_want(y, l, topic) == 0)
         y->has_own_wants = false;
     buf_free(&subject);
 }
@@ -340,7 +340,7 @@ static bool adopt_wants(struct mqtt_sync *y)
                                   SLICE_LIT(MQTT_RETAINED_PREFIX ">"), note_want, &a);
     for (struct byte_reader r = byte_reader_of(buf_view(&a.filters));
          !a.filters.failed && reader_left(&r) > 0;)
-        want(y, y->loop, take_bytes(&r, take_uv(&r)));
+        add_or_renew_want(y, y->loop, take_bytes(&r, take_uv(&r)));
     buf_free(&a.filters);
     return !more;
 }
@@ -386,7 +386,7 @@ static bool renew_own_wants(struct mqtt_sync *y)
 }
 
 /* Deletes the values of other domains that no want matches. The lock is held. */
-static void evict_copies(struct mqtt_sync *y)
+static void evict_foreign_values(struct mqtt_sync *y)
 {
     struct mqtt_matches used = {.count = 0};
     uint32_t mark = ++y->last_id;
@@ -440,7 +440,7 @@ static void end_renewal(struct mqtt_sync *y)
     mqtt_matches_free(&y->renewal.values);
     mqtt_wants_expire(&y->wants, y->account->account, &y->loop->reader, y->renewal.before);
     if (y->renewal.is_full)
-        evict_copies(y);
+        evict_foreign_values(y);
     y->renewed_at = y->loop->now;
     y->renewal.part = RENEWAL_NONE;
 }
@@ -546,7 +546,7 @@ static void turn(void *ctx)
     if (l->now >= y->survey_at) {
         y->survey_at = l->now + (y->is_hub ? NS_PER_SECOND : NS_PER_SECOND / 4);
         if (listen_to_peers(y))
-            survey(y);
+            refresh_peers(y);
     }
     for (struct sync_peer *p = table_item_after(&y->peers, NULL); p != NULL;
          p = table_item_after(&y->peers, &p->item)) {
@@ -649,8 +649,8 @@ static void run_write(struct net_task *task, struct net_loop *l)
 }
 
 /* [any loop] */
-static enum delivery_verdict take(struct delivery_service *s, struct delivery *d, struct origin *from,
-                                  struct message *m)
+static enum delivery_verdict on_peer_message(struct delivery_service *s, struct delivery *d,
+                                             struct origin *from, struct message *m)
 {
     struct mqtt_sync *y = CONTAINER_OF(s, struct mqtt_sync, service);
     const struct delivery_peer *link = from->self;
@@ -688,7 +688,7 @@ bool mqtt_sync_new(struct mqtt_account *a)
     struct mqtt_sync *y = a->sync = calloc(1, sizeof *y);
     if (y == NULL)
         return false;
-    y->service.take = take;
+    y->service.take = on_peer_message;
     y->kick.fn = run_kick;
     y->account = a;
     y->self.sync = y;

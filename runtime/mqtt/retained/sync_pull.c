@@ -15,7 +15,7 @@
 #define COPY_SETTLED  (5 * NS_PER_SECOND)
 #define DEFENCE_PAUSE (NS_PER_SECOND / 2)
 
-enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1, DEFENCE_LOOKS = 60, DEFENDED_MAX = 8192 };
+enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1, DEFENCE_CHECKS_MAX = 60, DEFENDED_MAX = 8192 };
 
 /* ---- storing ---- */
 
@@ -53,7 +53,7 @@ static bool write_import(struct import *i, uint64_t replaced)
 static void end_import(struct import *i, enum mqtt_outcome outcome)
 {
     struct sync_peer *p = i->peer;
-    p->pull.failed |= outcome == MQTT_PASSING || outcome == MQTT_FULL;
+    p->pull.failed |= outcome == MQTT_TRANSIENT || outcome == MQTT_FULL;
     if (outcome == MQTT_FULL)
         p->sync->full_at = p->sync->loop->now;
     if (--p->pull.writes == 0 && !p->sync->stopped)
@@ -99,7 +99,7 @@ static struct mqtt_message *find_successor(const struct import *i)
 
 /* Stores `m` in $MQTT_msgs on the import's topic, for the sessions of this domain. It gets QoS 1, because
  * they may also have received the publisher's original. */
-static bool write_copy(struct import *i, const struct mqtt_message *m, mqtt_reply_fn *done)
+static bool write_for_sessions(struct import *i, const struct mqtt_message *m, mqtt_reply_fn *done)
 {
     struct byte_buf subject = {0}, hdr = {0};
     buf_slice(&subject, SLICE_LIT(QUEUES_TOPICS));
@@ -127,7 +127,7 @@ static void on_queued(void *ctx, const struct mqtt_reply *r)
     struct import *i = ctx;
     enum mqtt_outcome outcome = outcome_of(i, r);
     struct mqtt_message *next = outcome == MQTT_DONE ? find_successor(i) : NULL;
-    if (next == NULL || next->partial || !write_copy(i, next, on_successor_queued))
+    if (next == NULL || next->partial || !write_for_sessions(i, next, on_successor_queued))
         end_import(i, outcome);
     mqtt_message_drop(next);
 }
@@ -137,7 +137,7 @@ static void queue_import(struct import *i)
     struct mqtt_message *next = find_successor(i);
     if (next != NULL)
         end_import(i, MQTT_DONE);
-    else if (!write_copy(i, i->message, on_queued))
+    else if (!write_for_sessions(i, i->message, on_queued))
         on_queued(i, &(struct mqtt_reply){.failed = "out of memory, or server shutdown"});
     mqtt_message_drop(next);
 }
@@ -155,7 +155,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
     bool again = outcome == MQTT_CONFLICT && i->follows_marker;
     i->follows_marker = false;
     if (!again || !write_import(i, 0))
-        end_import(i, again ? MQTT_PASSING : outcome);
+        end_import(i, again ? MQTT_TRANSIENT : outcome);
 }
 
 bool sync_is_removal(const struct mqtt_message *m)
@@ -198,7 +198,7 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
     m->time = time;
     p->pull.writes++;
     if (!write_import(i, old != NULL ? old->seq : 0))
-        end_import(i, MQTT_PASSING);
+        end_import(i, MQTT_TRANSIENT);
 }
 
 static void warn_of_conflict(const struct mqtt_sync *y, slice subject, const char *outcome)
@@ -284,13 +284,14 @@ static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
     return failed || is_beaten;
 }
 
-static void look_again(void *ctx, const struct mqtt_reply *unused)
+static void recheck_defended_value(void *ctx, const struct mqtt_reply *unused)
 {
     struct defence *d = ctx;
     struct mqtt_sync *y = d->sync;
     (void)unused;
     if (!y->stopped && (d->looks++ == 0 || defend(y, d->message))) {
-        if (d->looks <= DEFENCE_LOOKS && mqtt_pause(y->account, y->loop, DEFENCE_PAUSE, look_again, d, NULL))
+        if (d->looks <= DEFENCE_CHECKS_MAX &&
+            mqtt_pause(y->account, y->loop, DEFENCE_PAUSE, recheck_defended_value, d, NULL))
             return;
         warn_of_conflict(y, d->message->subject, MAY_DIFFER);
     }
@@ -300,7 +301,7 @@ static void look_again(void *ctx, const struct mqtt_reply *unused)
 static void run_defence(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    look_again(CONTAINER_OF(task, struct defence, task), NULL);
+    recheck_defended_value(CONTAINER_OF(task, struct defence, task), NULL);
 }
 
 /* Queues `m` for `defend`, and takes the reference. Returns false, and leaves the reference with the caller,
@@ -413,7 +414,7 @@ static uint64_t put_wants(struct sync_peer *p, uint64_t after, uint64_t last, st
 }
 
 /* Sends a pull request. New wants go first, because a SUBSCRIBE waits for them. */
-static void ask(struct sync_peer *p)
+static void send_pull(struct sync_peer *p)
 {
     struct mqtt_sync *y = p->sync;
     struct byte_buf body = {0};
@@ -506,6 +507,6 @@ bool sync_pull_advance(struct sync_peer *p)
         p->pull.ticket = mqtt_retained_ticket(y->account->retained, now);
     }
     if (p->pull.state == PULL_PREPARING && mqtt_retained_is_current(y->account, y->loop, p->pull.ticket))
-        ask(p);
+        send_pull(p);
     return p->pull.state == PULL_PREPARING;
 }

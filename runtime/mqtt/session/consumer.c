@@ -61,8 +61,8 @@ void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_
     codec_json_object_end(w);
 }
 
-static void ask(struct mqtt_feed *f, const char *kind, const char *verb, slice body,
-                mqtt_session_reply_fn *fn)
+static void send_consumer_request(struct mqtt_feed *f, const char *kind, const char *verb, slice body,
+                                  mqtt_session_reply_fn *fn)
 {
     char subject[3 * MQTT_NAME];
     snprintf(subject, sizeof subject, "$JS.API.CONSUMER.%s.%s.%s", verb, stream_of(f), f->consumer->durable);
@@ -85,7 +85,7 @@ static void fail(struct mqtt_feed *f, const struct mqtt_js_response *answer)
         log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt consumer"),
                         "%s - Unable to resume JetStream consumer \"%s\", will retry: %s",
                         s->client != NULL ? s->client->label : "MQTT", f->consumer->durable, why);
-    mqtt_feed_requested(f, false);
+    mqtt_feed_request_ended(f, false);
 }
 
 /* Returns whether the response to a deletion says that the consumer is gone, and logs it otherwise. */
@@ -104,7 +104,7 @@ static bool warn_unless_deleted(const struct mqtt_feed *f, const struct mqtt_js_
 
 /* ---- creating, checking and rewinding ---- */
 
-static void take_info(struct mqtt_feed *f, const struct mqtt_js_response *info)
+static void apply_consumer_info(struct mqtt_feed *f, const struct mqtt_js_response *info)
 {
     const struct mqtt_session *s = f->session;
     if (f->state == MQTT_FEED_CREATE && info->delivered.consumer_seq == 0 && info->num_ack_pending == 0 &&
@@ -142,9 +142,9 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
         fail(f, answer);
         return;
     } else if (f->state != MQTT_FEED_DELETE) {
-        take_info(f, answer);
+        apply_consumer_info(f, answer);
     }
-    mqtt_feed_requested(f, true);
+    mqtt_feed_request_ended(f, true);
 }
 
 static void on_orphan_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -154,7 +154,7 @@ static void on_orphan_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_
     s->abandoned = true;
     if (s->client != NULL && !s->closed)
         mqtt_fail_for(s->client, MQTT_TAKEN_OVER, "the session was taken over");
-    mqtt_feed_requested(f, true);
+    mqtt_feed_request_ended(f, true);
 }
 
 /* Deletes a consumer that was created late if the session record no longer names it. A consumer enters the
@@ -166,9 +166,9 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     (void)s;
     if (answer->has_message ? memmem(slice_ptr(record), record.len, slice_ptr(name), name.len) == NULL
                             : answer->outcome == MQTT_ABSENT)
-        ask(f, "CD", "DELETE", SLICE_EMPTY, on_orphan_deleted);
+        send_consumer_request(f, "CD", "DELETE", SLICE_EMPTY, on_orphan_deleted);
     else
-        mqtt_feed_requested(f, true);
+        mqtt_feed_request_ended(f, true);
 }
 
 /* Another server may have taken the session over and deleted the consumer before a late creation took effect.
@@ -182,7 +182,7 @@ static void on_created(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
         on_info(s, f, answer);
         return;
     }
-    take_info(f, answer);
+    apply_consumer_info(f, answer);
     mqtt_session_load(s, on_record, f);
 }
 
@@ -196,7 +196,8 @@ static void create(struct mqtt_feed *f)
     mqtt_feed_write_config(f, false, &w);
     codec_json_put_string(&w, "action", SLICE_EMPTY);
     codec_json_object_end(&w);
-    ask(f, "CC", "DURABLE.CREATE", codec_out_ok(&body) ? codec_out_slice(&body) : SLICE_EMPTY, on_created);
+    send_consumer_request(f, "CC", "DURABLE.CREATE",
+                          codec_out_ok(&body) ? codec_out_slice(&body) : SLICE_EMPTY, on_created);
     free(body.ptr);
 }
 
@@ -209,7 +210,7 @@ static void on_rewound(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
     if (answer->has_error)
         fail(f, answer);
     else
-        mqtt_feed_requested(f, true);
+        mqtt_feed_request_ended(f, true);
 }
 
 /* ---- deleting ---- */
@@ -218,7 +219,7 @@ static void end_delete(struct mqtt_feed *f, const struct mqtt_js_response *answe
 {
     f->session->abandoned |= !warn_unless_deleted(f, answer);
     f->state = MQTT_FEED_DELETED;
-    mqtt_feed_requested(f, true);
+    mqtt_feed_request_ended(f, true);
 }
 
 static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -235,8 +236,8 @@ static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 enum group_verb { GROUP_WRITE, GROUP_FIND, GROUP_PURGE };
 
 /* Sends a request about the group's MEMBER or NOTICE messages of a session, which may be "*". */
-static void ask_group(struct mqtt_feed *f, enum group_verb verb, const char *kind, const char *session,
-                      mqtt_session_reply_fn *fn)
+static void send_group_request(struct mqtt_feed *f, enum group_verb verb, const char *kind,
+                               const char *session, mqtt_session_reply_fn *fn)
 {
     char last[2 * MQTT_NAME], subject[MQTT_RECORD_SUBJECT], body[MQTT_RECORD_GET];
     snprintf(last, sizeof last, "$share.%s%s.%s", f->consumer->durable, kind, session);
@@ -259,12 +260,12 @@ static void ask_group(struct mqtt_feed *f, enum group_verb verb, const char *kin
 
 static void on_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer);
 
-static void look_again(void *ctx, const struct mqtt_reply *unused)
+static void poll_deletion_notice(void *ctx, const struct mqtt_reply *unused)
 {
     struct mqtt_feed *f = ctx;
     struct mqtt_session *s = f->session;
     (void)unused;
-    ask_group(f, GROUP_FIND, NOTICE, "*", on_notice);
+    send_group_request(f, GROUP_FIND, NOTICE, "*", on_notice);
     mqtt_session_settle(s);
 }
 
@@ -277,12 +278,13 @@ static void on_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     if (answer->has_error && answer->outcome != MQTT_ABSENT)
         fail(f, answer);
     else if (f->state != MQTT_FEED_CREATE || s->closed)
-        mqtt_feed_requested(f, true);
+        mqtt_feed_request_ended(f, true);
     else if (!answer->has_message)
         create(f);
     else if (++f->polls >= POLLS_MAX)
-        ask_group(f, GROUP_PURGE, NOTICE, "*", on_notice);
-    else if (mqtt_pause(s->account, s->loop, MQTT_BRIEFLY / POLLS_MAX, look_again, f, NULL))
+        send_group_request(f, GROUP_PURGE, NOTICE, "*", on_notice);
+    else if (mqtt_pause(s->account, s->loop, MQTT_SHORT_RETRY_TIMEOUT / POLLS_MAX, poll_deletion_notice, f,
+                        NULL))
         mqtt_session_hold(s);
     else
         fail(f, &MQTT_NO_MEMORY);
@@ -292,7 +294,7 @@ static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 {
     (void)s;
     if (mqtt_response_has(answer, answer->seq > 0))
-        ask_group(ctx, GROUP_FIND, NOTICE, "*", on_notice);
+        send_group_request(ctx, GROUP_FIND, NOTICE, "*", on_notice);
     else
         fail(ctx, answer);
 }
@@ -300,7 +302,7 @@ static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 static void join(struct mqtt_feed *f)
 {
     f->polls = 0;
-    ask_group(f, GROUP_WRITE, MEMBER, f->session->hash, on_joined);
+    send_group_request(f, GROUP_WRITE, MEMBER, f->session->hash, on_joined);
 }
 
 /* Removes this session's notice. That is also needed if another member was found, because an earlier attempt
@@ -310,32 +312,32 @@ static void withdraw_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_re
     if (answer->has_error && answer->outcome != MQTT_ABSENT)
         end_delete(ctx, answer);
     else
-        ask_group(ctx, GROUP_PURGE, NOTICE, s->hash, on_deleted);
+        send_group_request(ctx, GROUP_PURGE, NOTICE, s->hash, on_deleted);
 }
 
-static void on_second_look(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_second_member_check(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     if (answer->outcome == MQTT_ABSENT)
-        ask(ctx, "CD", "DELETE", SLICE_EMPTY, withdraw_notice);
+        send_consumer_request(ctx, "CD", "DELETE", SLICE_EMPTY, withdraw_notice);
     else
         withdraw_notice(s, ctx, answer);
 }
 
 /* The deletion continues if a full store has refused the notice: that store accepts no new member either, and
  * the deletion makes room. */
-static void on_noticed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_notice_written(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     (void)s;
     if (answer->has_error && answer->outcome != MQTT_FULL)
         end_delete(ctx, answer);
     else
-        ask_group(ctx, GROUP_FIND, MEMBER, "*", on_second_look);
+        send_group_request(ctx, GROUP_FIND, MEMBER, "*", on_second_member_check);
 }
 
-static void on_first_look(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_first_member_check(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     if (answer->outcome == MQTT_ABSENT)
-        ask_group(ctx, GROUP_WRITE, NOTICE, s->hash, on_noticed);
+        send_group_request(ctx, GROUP_WRITE, NOTICE, s->hash, on_notice_written);
     else
         withdraw_notice(s, ctx, answer);
 }
@@ -346,21 +348,21 @@ static void on_left(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
     if (answer->has_error)
         end_delete(ctx, answer);
     else
-        ask_group(ctx, GROUP_FIND, MEMBER, "*", on_first_look);
+        send_group_request(ctx, GROUP_FIND, MEMBER, "*", on_first_member_check);
 }
 
 void mqtt_consumer_request(struct mqtt_feed *f)
 {
     if (f->state == MQTT_FEED_CHECK) {
-        ask(f, "CI", "INFO", SLICE_EMPTY, on_info);
+        send_consumer_request(f, "CI", "INFO", SLICE_EMPTY, on_info);
     } else if (f->state == MQTT_FEED_REWIND) {
         f->next_delivery = 1;
-        ask(f, "CR", "RESET", SLICE_EMPTY, on_rewound);
+        send_consumer_request(f, "CR", "RESET", SLICE_EMPTY, on_rewound);
     } else if (f->state == MQTT_FEED_CREATE) {
         (f->shared ? join : create)(f);
     } else if (f->shared) {
-        ask_group(f, GROUP_PURGE, MEMBER, f->session->hash, on_left);
+        send_group_request(f, GROUP_PURGE, MEMBER, f->session->hash, on_left);
     } else {
-        ask(f, "CD", "DELETE", SLICE_EMPTY, on_deleted);
+        send_consumer_request(f, "CD", "DELETE", SLICE_EMPTY, on_deleted);
     }
 }

@@ -162,7 +162,7 @@ static void return_to_queue(struct mqtt_session *s)
 
 /* Chooses the next step of the conversion. A Go server keeps open PUBRELs only in their consumer, so such a
  * session is not converted until its client has completed them. */
-static void decide(struct mqtt_session *s)
+static void choose_conversion_step(struct mqtt_session *s)
 {
     enum mqtt_form form = mqtt_session_form(s);
     bool queue_is_gone = s->queued && s->reader->state == MQTT_FEED_FAILED;
@@ -197,7 +197,7 @@ static void begin(struct mqtt_session *s)
         return;
     }
     mqtt_each_feed(s, sync_unless_shared);
-    mqtt_session_then(s, decide);
+    mqtt_session_then(s, choose_conversion_step);
 }
 
 bool mqtt_session_prepare(struct mqtt_session *s)

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#define LOOKS_APART NS_PER_SECOND
+#define CHECK_INTERVAL_NS NS_PER_SECOND
 
 enum { BITS = 8192, HASHES = 3 };
 
@@ -56,7 +56,7 @@ static bool has_crossed(struct mqtt_session *s, const struct mqtt_filter *f, con
 {
     return m->seq > f->crossed_after && m->seq <= f->crossed_through &&
            (m->qos == 0 || !mqtt_filter_is_stored(f)) &&
-           !(mqtt_is_reserved(f->subject) && m->subject.ptr[0] == '$') &&
+           !(mqtt_starts_with_wildcard(f->subject) && m->subject.ptr[0] == '$') &&
            !mqtt_retained_is_from_here(s->account->host, m->hdr) && !has_had_live(s->client, m->subject);
 }
 
@@ -76,7 +76,7 @@ static bool send_crossed(struct mqtt_session *s, struct mqtt_filter *f)
     return ok;
 }
 
-static void look(void *ctx)
+static void check_crossed_values(void *ctx)
 {
     struct mqtt_session *s = ctx;
     bool ok = true, goes_on = false;
@@ -95,8 +95,8 @@ static void look(void *ctx)
     if (!goes_on)
         mqtt_crossing_end(s);
     else
-        ok =
-            ok && net_arm(s->loop, &mqtt_of(s->client)->crossing->timer, s->loop->now + LOOKS_APART, look, s);
+        ok = ok && net_arm(s->loop, &mqtt_of(s->client)->crossing->timer, s->loop->now + CHECK_INTERVAL_NS,
+                           check_crossed_values, s);
     if (!ok)
         mqtt_fail(s->client, "out of memory");
 }
@@ -112,7 +112,8 @@ void mqtt_crossing_watch(struct mqtt_session *s, struct mqtt_filter *f)
     if (is_running)
         return;
     struct mqtt_crossing *x = calloc(1, sizeof *x);
-    if (x == NULL || !net_arm(s->loop, &x->timer, s->loop->now + LOOKS_APART, look, s)) {
+    if (x == NULL ||
+        !net_arm(s->loop, &x->timer, s->loop->now + CHECK_INTERVAL_NS, check_crossed_values, s)) {
         free(x);
         mqtt_fail(s->client, "out of memory");
         return;

@@ -76,7 +76,7 @@ static void measure(struct head *h, const struct mqtt_out *p, bool v5)
 }
 
 /* Computes the head of a PUBLISH. Returns false if the packet exceeds the client's maximum packet size. */
-static bool plan(struct client *to, const struct mqtt_out *p, struct head *h)
+static bool prepare_head(struct client *to, const struct mqtt_out *p, struct head *h)
 {
     uint32_t most = mqtt_of(to)->max_packet;
     uint8_t room[4];
@@ -121,7 +121,7 @@ static bool put_publish(struct client *to, const struct mqtt_out *p, struct body
 {
     struct outbox *o = &to->conn.out;
     struct head h;
-    if (!plan(to, p, &h))
+    if (!prepare_head(to, p, &h))
         return false;
     if (shared != NULL && p->payload.len < SHARE_MIN)
         shared = NULL;
@@ -240,7 +240,7 @@ void mqtt_note_declined(struct client *member)
 
 /* ---- live messages on the filter's own subscription: QoS 0 ---- */
 
-static bool is_for(const struct sub *sub, const struct origin *from, const struct message *m)
+static bool sub_wants_live_message(const struct sub *sub, const struct origin *from, const struct message *m)
 {
     slice subject = message_shown(m);
     if (from->from == FROM_INTERNAL && begins(m->reply, "$JS.ACK."))
@@ -254,8 +254,8 @@ static bool is_for(const struct sub *sub, const struct origin *from, const struc
 
 /* A message is sent once, even if several filters match. Returns whether this subscription is the one that
  * sends it, and adds the options of all matching filters to `p`. The outbox's lock is held. */
-static bool speaks_for_all(struct mqtt_session *s, const struct sub *sub, bool own, bool has_copy,
-                           struct mqtt_out *p, struct codec_out *ids)
+static bool sends_for_all_filters(struct mqtt_session *s, const struct sub *sub, bool own, bool has_copy,
+                                  struct mqtt_out *p, struct codec_out *ids)
 {
     struct mqtt_match all = {.count = 0};
     if (s->matcher.count > 1)
@@ -276,7 +276,7 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
 {
     struct client *to = (struct client *)sub->target;
     struct outbox *o = &to->conn.out;
-    if (!is_for(sub, from, m) || mqtt_has_expired(m->hdr, now_ms(to)))
+    if (!sub_wants_live_message(sub, from, m) || mqtt_has_expired(m->hdr, now_ms(to)))
         return DELIVERY_NO;
     if ((sub->flags & MQTT_SUB_STORED) && !retained && mqtt_published_qos(m->hdr) > 0)
         mqtt_warn(d->host, mqtt_of(to)->account->account, MQTT_WARN_ARRIVAL, message_shown(m));
@@ -299,8 +299,8 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     if (mqtt_of(to)->crossing != NULL && sub_queue(sub).len == 0)
         mqtt_crossing_note_live(mqtt_of(to)->crossing, p.subject);
     open = open && (s == NULL || retained ||
-                    speaks_for_all(s, sub, from->self == (const void *)sub->target, mqtt_copy_exists(from, m),
-                                   &p, &ids));
+                    sends_for_all_filters(s, sub, from->self == (const void *)sub->target,
+                                          mqtt_copy_exists(from, m), &p, &ids));
     bool waits = open && s != NULL && atomic_load(&s->order.ahead) > 0;
     bool sent = waits || (open && mqtt_put_publish(to, &p, shared, &d->loop->touched));
     if (sent) {

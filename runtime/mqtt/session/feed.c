@@ -190,7 +190,7 @@ static void start_requests(struct mqtt_session *s)
         if (needs_request(f))
             (f->kind == MQTT_FEED_QUEUE ? mqtt_reader_request : mqtt_consumer_request)(f);
         else
-            mqtt_feed_requested(f, true);
+            mqtt_feed_request_ended(f, true);
     }
     s->starting_requests = false;
 }
@@ -228,7 +228,7 @@ void mqtt_feed_retry(struct mqtt_feed *f, int64_t delay)
         mqtt_fail(s->client, "out of memory");
 }
 
-void mqtt_feed_requested(struct mqtt_feed *f, bool ok)
+void mqtt_feed_request_ended(struct mqtt_feed *f, bool ok)
 {
     struct mqtt_session *s = f->session;
     s->open_requests--;
@@ -331,7 +331,7 @@ static void skip(struct mqtt_feed *f, struct mqtt_entry *e, uint64_t delivered)
     mqtt_session_wake(s);
 }
 
-static void arrive(struct mqtt_feed *f, const struct arrival *a)
+static void handle_arrival(struct mqtt_feed *f, const struct arrival *a)
 {
     struct mqtt_session *s = f->session;
     struct mqtt_entry *e = a->entry;
@@ -360,7 +360,7 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
     (void)l;
-    arrive(a->feed, a);
+    handle_arrival(a->feed, a);
     drop(a->feed);
     free(a);
 }
@@ -386,8 +386,8 @@ static struct mqtt_entry *new_entry(struct mqtt_feed *f, const struct message *m
 }
 
 /* [any loop] */
-static enum delivery_verdict take(struct delivery_service *service, struct delivery *d, struct origin *from,
-                                  struct message *m)
+static enum delivery_verdict on_consumer_delivery(struct delivery_service *service, struct delivery *d,
+                                                  struct origin *from, struct message *m)
 {
     struct mqtt_feed *f = CONTAINER_OF(service, struct mqtt_listener, service)->feed;
     struct codec_ack_reply ack = {.delivered = 0};
@@ -420,7 +420,7 @@ void mqtt_feed_listen(struct mqtt_feed *f)
         return;
     struct mqtt_listener *l = malloc(sizeof *l);
     if (l != NULL) {
-        *l = (struct mqtt_listener){.service = {.take = take}, .feed = f};
+        *l = (struct mqtt_listener){.service = {.take = on_consumer_delivery}, .feed = f};
         l->sub = mqtt_subscribe(s->account, &s->loop->reader, slice_str(f->consumer->deliver), &l->service);
     }
     if (l == NULL || l->sub == NULL) {

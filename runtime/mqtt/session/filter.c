@@ -55,7 +55,7 @@ bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options)
 {
     slice subject = key, group = mqtt_take_group(&subject);
     uint8_t flags = (uint8_t)((stored || group.len > 0 ? MQTT_SUB_STORED : 0) |
-                              (mqtt_is_reserved(subject) ? MQTT_SUB_RESERVED : 0));
+                              (mqtt_starts_with_wildcard(subject) ? MQTT_SUB_RESERVED : 0));
     if (c->conn.closing)
         return false;
     if (mqtt_is_jetstream(subject) && !client_is_granted_by_name(c, false, subject)) {

@@ -125,7 +125,7 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
                                           .ticket = a->delivery.ticket,
                                           .leaves = true});
     } else {
-        mqtt_reader_take(a->session, &a->delivery);
+        mqtt_reader_on_delivery(a->session, &a->delivery);
         atomic_fetch_sub(&a->session->order.ahead, 1);
         mqtt_session_drop(a->session);
     }
@@ -164,8 +164,8 @@ static struct mqtt_session *find_session(struct mqtt_account *a, slice hash)
 
 /* [any loop] Posts a delivery to its session's loop. A dropped delivery leaves a gap, which the session
  * repairs. */
-static enum delivery_verdict take(struct delivery_service *service, struct delivery *d, struct origin *from,
-                                  struct message *m)
+static enum delivery_verdict on_queue_delivery(struct delivery_service *service, struct delivery *d,
+                                               struct origin *from, struct message *m)
 {
     struct mqtt_account *account = CONTAINER_OF(service, struct mqtt_account, link.service);
     struct codec_ack_reply ack;
@@ -206,7 +206,7 @@ bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r)
         return true;
     mqtt_token(a->host, token);
     snprintf(a->link.inbox, sizeof a->link.inbox, QUEUES_INBOX "%s", token);
-    a->link.service.take = take;
+    a->link.service.take = on_queue_delivery;
     a->link.sub = mqtt_subscribe(a, r, slice_str(a->link.inbox), &a->link.service);
     return a->link.sub != NULL;
 }

@@ -96,7 +96,7 @@ static bool on_match(void *search, void *filter)
     struct search *s = search;
     struct mqtt_filter *f = filter;
     slice parent = mqtt_parent_of(f->subject);
-    if (s->subject.ptr[0] != '$' || !mqtt_is_reserved(f->subject))
+    if (s->subject.ptr[0] != '$' || !mqtt_starts_with_wildcard(f->subject))
         s->consider(s, f, parent.len > 0 && codec_subject_matches(parent, s->subject));
     return true;
 }

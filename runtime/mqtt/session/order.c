@@ -45,7 +45,7 @@ void mqtt_order_update(struct mqtt_session *s)
     o->behind = behind;
 }
 
-static void end_first(struct mqtt_session *s)
+static void send_first_held(struct mqtt_session *s)
 {
     struct mqtt_live *m = s->order.first;
     struct client *c = s->client;
@@ -73,7 +73,7 @@ int64_t mqtt_order_send(struct mqtt_session *s)
     while (o->first != NULL &&
            ((mqtt_order_is_next(s) && s->queue.publishes.unsent == NULL) || o->bytes > HELD_BYTES_MAX ||
             s->loop->now - o->progress_at >= STALL_TIMEOUT || s->closed))
-        end_first(s);
+        send_first_held(s);
     return o->first == NULL ? 0 : o->progress_at + STALL_TIMEOUT;
 }
 

@@ -50,7 +50,7 @@ static bool is_older(struct mqtt_entry *const *a, struct mqtt_entry *const *b)
 
 HEAP_FUNCTIONS(mqtt_heap, is_older, HEAP_UNPLACED)
 
-static void count_behind(struct mqtt_feed *f)
+static void update_lagging_count(struct mqtt_feed *f)
 {
     bool behind = f->backlog && f->waiting == 0;
     f->session->queue.behind += (uint32_t)behind - (uint32_t)f->behind;
@@ -60,7 +60,7 @@ static void count_behind(struct mqtt_feed *f)
 void mqtt_queue_set_backlog(struct mqtt_feed *f, bool backlog)
 {
     f->backlog = backlog;
-    count_behind(f);
+    update_lagging_count(f);
 }
 
 static struct mqtt_entries *list_of(struct mqtt_queue *q, const struct mqtt_entry *e)
@@ -79,7 +79,7 @@ static struct mqtt_entries *list_of(struct mqtt_queue *q, const struct mqtt_entr
 }
 
 /* Takes the entry out of its list, or off the top of the heap, which moves its feed's cursor. */
-static void take_out(struct mqtt_queue *q, struct mqtt_entry *e)
+static void remove_from_list_or_heap(struct mqtt_queue *q, struct mqtt_entry *e)
 {
     if (e->state != MQTT_ENTRY_WAITING || e->retained) {
         if (e->state == MQTT_ENTRY_WAITING)
@@ -91,12 +91,12 @@ static void take_out(struct mqtt_queue *q, struct mqtt_entry *e)
     mqtt_heap_pop(&q->heap);
     e->source.feed->cursor = e->source.seq;
     e->source.feed->waiting--;
-    count_behind(e->source.feed);
+    update_lagging_count(e->source.feed);
 }
 
 static void move(struct mqtt_session *s, struct mqtt_entry *e, enum mqtt_entry_state state)
 {
-    take_out(&s->queue, e);
+    remove_from_list_or_heap(&s->queue, e);
     e->state = (uint8_t)state;
     e->change = ++s->changes;
     append(list_of(&s->queue, e), e);
@@ -176,7 +176,7 @@ static void destroy(struct mqtt_session *s, struct mqtt_entry *e)
 }
 
 /* Sends `body` to the entry's ack subject, if it has one. An empty body acknowledges the message. */
-static void tell_consumer(struct mqtt_session *s, const struct mqtt_entry *e, slice body)
+static void send_to_ack_subject(struct mqtt_session *s, const struct mqtt_entry *e, slice body)
 {
     if (e->ack != NULL)
         mqtt_publish_internal(s->account, s->loop, slice_str(e->ack), SLICE_EMPTY, body);
@@ -184,7 +184,7 @@ static void tell_consumer(struct mqtt_session *s, const struct mqtt_entry *e, sl
 
 static void acknowledge(struct mqtt_session *s, struct mqtt_entry *e)
 {
-    tell_consumer(s, e, SLICE_EMPTY);
+    send_to_ack_subject(s, e, SLICE_EMPTY);
     free(e->ack);
     e->ack = NULL;
 }
@@ -268,7 +268,7 @@ void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e)
         s->queue.outdated = s->changes;
         plan_checkpoint(s);
     }
-    take_out(&s->queue, e);
+    remove_from_list_or_heap(&s->queue, e);
     acknowledge(s, e);
     destroy(s, e);
     mqtt_session_wake(s);
@@ -299,11 +299,11 @@ void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e)
 }
 
 /* Lets the consumer deliver the message again after `delay` ns, unless it is acknowledged before. */
-static void return_after(struct mqtt_session *s, const struct mqtt_entry *e, uint64_t delay)
+static void nak_with_delay(struct mqtt_session *s, const struct mqtt_entry *e, uint64_t delay)
 {
     char body[64];
     snprintf(body, sizeof body, "-NAK {\"delay\":%llu}", (unsigned long long)delay);
-    tell_consumer(s, e, slice_str(body));
+    send_to_ack_subject(s, e, slice_str(body));
 }
 
 /* The consumer may choose the same member again. So the message is redelivered after a pause that doubles
@@ -321,8 +321,8 @@ void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e)
     uint64_t random, pause = (uint64_t)NS_PER_SECOND / 1000
                              << (ack.delivered < DOUBLINGS_MAX ? ack.delivered : DOUBLINGS_MAX);
     env_random(s->loop->env, &random, sizeof random);
-    return_after(s, e, pause / 2 + random % (pause / 2));
-    take_out(&s->queue, e);
+    nak_with_delay(s, e, pause / 2 + random % (pause / 2));
+    remove_from_list_or_heap(&s->queue, e);
     destroy(s, e);
     mqtt_session_wake(s);
 }
@@ -440,8 +440,8 @@ static void accept_pubrel(struct mqtt_session *s, struct mqtt_entry *e, uint64_t
     mqtt_entry_free(s, e);
 }
 
-static void accept_again(struct mqtt_session *s, struct mqtt_entry *known, struct mqtt_entry *e,
-                         uint64_t delivered)
+static void accept_redelivery(struct mqtt_session *s, struct mqtt_entry *known, struct mqtt_entry *e,
+                              uint64_t delivered)
 {
     take_ack_subject(known, e);
     if (e->message == NULL)
@@ -465,7 +465,7 @@ static void on_hold_timer(void *ctx)
         const struct mqtt_entry *e = CONTAINER_OF(item, struct mqtt_entry, by_source);
         if (!mqtt_entry_is_shared(e))
             continue;
-        tell_consumer(s, e, SLICE_LIT("+WPI"));
+        send_to_ack_subject(s, e, SLICE_LIT("+WPI"));
         wait = e->source.feed->consumer->ack_wait;
     }
     if (wait > 0)
@@ -491,7 +491,7 @@ static void accept_new(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
     e->dup = f->shared ? delivered > 1 : e->source.seq <= f->maybe_sent;
     f->accepted = e->source.seq;
     f->waiting++;
-    count_behind(f);
+    update_lagging_count(f);
     if (f->shared && q->hold_timer.slot == 0)
         net_arm(s->loop, &q->hold_timer, s->loop->now + f->consumer->ack_wait / 2, on_hold_timer, s);
 }
@@ -507,7 +507,7 @@ void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
         accept_new(s, e, delivered);
     } else {
         if (known != NULL)
-            accept_again(s, CONTAINER_OF(known, struct mqtt_entry, by_source), e, delivered);
+            accept_redelivery(s, CONTAINER_OF(known, struct mqtt_entry, by_source), e, delivered);
         acknowledge(s, e); /* A delivery without an entry has been completed already. */
         mqtt_entry_free(s, e);
     }
@@ -571,7 +571,7 @@ void mqtt_queue_drop_waiting(struct mqtt_feed *f)
             continue;
         }
         if (f->shared)
-            tell_consumer(s, e, SLICE_LIT("-NAK"));
+            send_to_ack_subject(s, e, SLICE_LIT("-NAK"));
         destroy(s, e);
     }
     f->waiting = 0;
@@ -580,8 +580,8 @@ void mqtt_queue_drop_waiting(struct mqtt_feed *f)
 }
 
 /* Calls `fn` for the entries of a list that come from the feed. `fn` may remove the entry from the list. */
-static void each_of(struct mqtt_entries *list, struct mqtt_feed *f,
-                    void (*fn)(struct mqtt_session *, struct mqtt_entry *))
+static void each_entry_of_feed(struct mqtt_entries *list, struct mqtt_feed *f,
+                               void (*fn)(struct mqtt_session *, struct mqtt_entry *))
 {
     for (struct mqtt_entry *e = list->first, *next; e != NULL; e = next) {
         next = e->next;
@@ -590,10 +590,10 @@ static void each_of(struct mqtt_entries *list, struct mqtt_feed *f,
     }
 }
 
-static void give_back(struct mqtt_session *s, struct mqtt_entry *e)
+static void nak_and_destroy(struct mqtt_session *s, struct mqtt_entry *e)
 {
-    tell_consumer(s, e, SLICE_LIT("-NAK"));
-    take_out(&s->queue, e);
+    send_to_ack_subject(s, e, SLICE_LIT("-NAK"));
+    remove_from_list_or_heap(&s->queue, e);
     destroy(s, e);
 }
 
@@ -615,9 +615,9 @@ void mqtt_queue_suspend(struct mqtt_feed *f)
     struct mqtt_queue *q = &f->session->queue;
     mqtt_queue_drop_waiting(f);
     if (f->suspended)
-        each_of(&q->publishes, f, f->shared ? give_back : park);
+        each_entry_of_feed(&q->publishes, f, f->shared ? nak_and_destroy : park);
     else
-        each_of(&q->parked, f, unpark);
+        each_entry_of_feed(&q->parked, f, unpark);
     mqtt_session_wake(f->session);
 }
 
@@ -640,13 +640,13 @@ static void orphan(struct mqtt_session *s, struct mqtt_entry *e)
     bool shared = mqtt_entry_is_shared(e);
     if (e->state == MQTT_ENTRY_PARKED ||
         (!shared && e->qos == 1 && s->client != NULL && !mqtt_is_v5(s->client))) {
-        take_out(&s->queue, e);
+        remove_from_list_or_heap(&s->queue, e);
         destroy(s, e);
         return;
     }
     /* Otherwise the consumer would redeliver the message to another member as soon as this one has left. */
     if (shared)
-        return_after(s, e, (uint64_t)e->source.feed->consumer->ack_wait);
+        nak_with_delay(s, e, (uint64_t)e->source.feed->consumer->ack_wait);
     clear_source(&s->queue, e);
     e->filter = NULL;
     if (!shared) {
@@ -658,8 +658,8 @@ static void orphan(struct mqtt_session *s, struct mqtt_entry *e)
 void mqtt_queue_forget_feed(struct mqtt_feed *f)
 {
     mqtt_queue_drop_waiting(f);
-    each_of(&f->session->queue.publishes, f, orphan);
-    each_of(&f->session->queue.parked, f, orphan);
+    each_entry_of_feed(&f->session->queue.publishes, f, orphan);
+    each_entry_of_feed(&f->session->queue.parked, f, orphan);
 }
 
 void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f)
@@ -668,7 +668,7 @@ void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f)
          e = next) {
         next = e->next;
         if (e->filter == f)
-            give_back(s, e);
+            nak_and_destroy(s, e);
     }
 }
 
@@ -691,7 +691,7 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
 
 void mqtt_queue_lose_stream(struct mqtt_session *s)
 {
-    each_of(&s->queue.publishes, s->reader, mqtt_entry_give_up);
+    each_entry_of_feed(&s->queue.publishes, s->reader, mqtt_entry_give_up);
 }
 
 void mqtt_queue_close(struct mqtt_session *s)
@@ -699,14 +699,14 @@ void mqtt_queue_close(struct mqtt_session *s)
     mqtt_reader_leave(s);
     mqtt_order_send(s);
     for (struct mqtt_feed *f = s->shared; f != NULL; f = f->next) {
-        each_of(&s->queue.publishes, f, give_back);
+        each_entry_of_feed(&s->queue.publishes, f, nak_and_destroy);
         mqtt_queue_drop_waiting(f);
     }
     for (struct mqtt_entry *e = s->queue.publishes.first, *next; e != NULL; e = next) {
         next = e->next;
         /* The entry is from a shared subscription that the session has left. */
         if (e->source.feed == NULL && e->ack != NULL)
-            give_back(s, e);
+            nak_and_destroy(s, e);
     }
 }
 

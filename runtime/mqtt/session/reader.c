@@ -20,12 +20,13 @@
 
 enum { READ_AHEAD = 64 }; /* Messages that are fetched beyond the client's window. */
 
-static void ask(struct mqtt_feed *f, const char *verb, const struct byte_buf *body, mqtt_session_reply_fn *fn)
+static void send_queue_request(struct mqtt_feed *f, const char *verb, const struct byte_buf *body,
+                               mqtt_session_reply_fn *fn)
 {
     char subject[MQTT_NAME];
     struct mqtt_request q = {.kind = "QR", .body = buf_view(body)};
     if (f->state != MQTT_FEED_DELETE) /* The feed repeats `open` itself, with its present filters. */
-        q.retry_timeout = MQTT_BRIEFLY;
+        q.retry_timeout = MQTT_SHORT_RETRY_TIMEOUT;
     if (!body->failed) /* A request without a subject fails. */
         q.subject = mqtt_link_subject(f->session->account, verb, subject);
     mqtt_session_request(f->session, &q, fn, f);
@@ -95,7 +96,7 @@ static void send_ack(struct mqtt_session *s, uint64_t floor, bool leaves)
 }
 
 /* Returns whether the session could more than double what the queue may still send. */
-static bool runs_low(uint64_t received, uint64_t granted, uint64_t possible)
+static bool credit_is_low(uint64_t received, uint64_t granted, uint64_t possible)
 {
     return possible - received > 2 * (granted > received ? granted - received : 0);
 }
@@ -107,8 +108,8 @@ void mqtt_reader_acknowledge(struct mqtt_session *s)
         return;
     uint64_t floor = floor_of(s);
     const struct queue_credit credit = credit_of(s);
-    if (floor > r->floor || runs_low(r->received.messages, r->granted.messages, credit.messages) ||
-        runs_low(r->received.bytes, r->granted.bytes, credit.bytes))
+    if (floor > r->floor || credit_is_low(r->received.messages, r->granted.messages, credit.messages) ||
+        credit_is_low(r->received.bytes, r->granted.bytes, credit.bytes))
         send_ack(s, floor, false);
 }
 
@@ -289,7 +290,7 @@ static void set_ticket(struct mqtt_session *s, const struct mqtt_js_response *an
 static void on_refused(struct mqtt_session *s, const struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
-    if (answer->outcome == MQTT_PASSING)
+    if (answer->outcome == MQTT_TRANSIENT)
         s->account->link.in_doubt = true;
     if (s->closed)
         return;
@@ -324,7 +325,7 @@ static void on_opened(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         s->reading.newest = 0;
         s->reading.backlog = answer->newest;
     }
-    mqtt_feed_requested(f, ok);
+    mqtt_feed_request_ended(f, ok);
 }
 
 /* Lowers the floor below the reader's messages in the list. */
@@ -379,7 +380,7 @@ static void open_queue(struct mqtt_session *s)
     mqtt_reader_write_spec(s, spec, &body);
     s->reading.rules = rules_hash(s);
     s->reading.outdated = false;
-    ask(s->reader, "open", &body, on_opened);
+    send_queue_request(s->reader, "open", &body, on_opened);
     buf_free(&body);
 }
 
@@ -406,7 +407,7 @@ void mqtt_reader_end_lowered(struct mqtt_session *s)
         return;
     mqtt_reader_leave(s);
     mqtt_reader_write_spec(s, (struct queue_spec){.fence = fence_of(s)}, &body);
-    ask(s->reader, "open", &body, on_lowered_ended);
+    send_queue_request(s->reader, "open", &body, on_lowered_ended);
     buf_free(&body);
 }
 
@@ -415,7 +416,7 @@ void mqtt_reader_end_lowered(struct mqtt_session *s)
 static void end_delete(struct mqtt_feed *f)
 {
     f->state = MQTT_FEED_DELETED;
-    mqtt_feed_requested(f, true);
+    mqtt_feed_request_ended(f, true);
 }
 
 /* A queue with a higher fence belongs to a later session. */
@@ -438,7 +439,7 @@ static void delete_queue(struct mqtt_feed *f)
     struct byte_buf body = {0};
     buf_slice(&body, slice_str(f->session->hash));
     buf_uv(&body, fence_of(f->session));
-    ask(f, "delete", &body, on_deleted);
+    send_queue_request(f, "delete", &body, on_deleted);
     buf_free(&body);
 }
 
@@ -448,7 +449,7 @@ static void on_stream_info(struct mqtt_session *s, void *ctx, struct mqtt_js_res
     struct mqtt_feed *f = ctx;
     bool known = mqtt_link_learn(s->account, answer);
     if (mqtt_link_is_known(s->account)) {
-        mqtt_feed_requested(f, true);
+        mqtt_feed_request_ended(f, true);
     } else if (f->state == MQTT_FEED_DELETE) {
         s->abandoned |= !known;
         end_delete(f);
@@ -456,7 +457,7 @@ static void on_stream_info(struct mqtt_session *s, void *ctx, struct mqtt_js_res
         f->state = known ? MQTT_FEED_FAILED : f->state;
         if (known && s->active)
             mqtt_fail_for(s->client, MQTT_BUSY, "the stream of MQTT messages no longer serves queues");
-        mqtt_feed_requested(f, false);
+        mqtt_feed_request_ended(f, false);
     }
 }
 
@@ -484,7 +485,7 @@ static void accept_message(struct mqtt_session *s, uint64_t seq, struct mqtt_mes
     mqtt_queue_accept(s, e, 1);
 }
 
-void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d)
+void mqtt_reader_on_delivery(struct mqtt_session *s, const struct mqtt_delivery *d)
 {
     struct mqtt_reading *r = &s->reading;
     bool probe = d->seq == 0;

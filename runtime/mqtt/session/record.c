@@ -156,7 +156,8 @@ static void write_flight(const struct mqtt_entries *list, struct codec_json_writ
     }
 }
 
-static void put_rest(const struct mqtt_filter *f, slice from, uint64_t seq, struct codec_json_writer *w)
+static void put_resume_point(const struct mqtt_filter *f, slice from, uint64_t seq,
+                             struct codec_json_writer *w)
 {
     codec_json_object(w);
     codec_json_put_int(w, "filter", f->index);
@@ -179,12 +180,12 @@ static void write_retained(struct mqtt_session *s, struct codec_json_writer *w)
     codec_json_array(w);
     for (const struct mqtt_entry *e = s->queue.retained.first; e != NULL; last = e->filter, e = e->next) {
         if (e->filter != last && e->filter->qos > 0)
-            put_rest(e->filter, e->message->subject, e->filter->retained_seq, w);
+            put_resume_point(e->filter, e->message->subject, e->filter->retained_seq, w);
     }
     MQTT_EACH_FILTER(s, f)
     {
         if (f->retained_from != NULL)
-            put_rest(f, slice_str(f->retained_from), f->retained_seq, w);
+            put_resume_point(f, slice_str(f->retained_from), f->retained_seq, w);
     }
     codec_json_array_end(w);
 }
@@ -201,7 +202,7 @@ static void write_inherited(struct mqtt_session *s, struct codec_json_writer *w)
             codec_json_array(w);
         }
         any = true;
-        put_rest(f, slice_str(f->inherited), f->own_from, w);
+        put_resume_point(f, slice_str(f->inherited), f->own_from, w);
     }
     if (any)
         codec_json_array_end(w);
@@ -551,7 +552,7 @@ static bool read_entry(struct record *r, size_t at, size_t *topics)
     return mqtt_queue_restore(r->session, &e, retained ? r->delivery.topics.items[(*topics)++] : SLICE_EMPTY);
 }
 
-static bool read_rests(const struct record *r, const struct codec_json_array *list, bool are_retained)
+static bool read_resume_points(const struct record *r, const struct codec_json_array *list, bool are_retained)
 {
     for (size_t i = 0; i < list->count; i++) {
         const struct rest *rest = (const struct rest *)list->items + i;
@@ -594,7 +595,8 @@ static bool read_delivery(struct record *r)
         if (!read_entry(r, i, &topics))
             return false;
     }
-    return read_access(r) && read_rests(r, &d->retained, true) && read_rests(r, &d->inherited, false);
+    return read_access(r) && read_resume_points(r, &d->retained, true) &&
+           read_resume_points(r, &d->inherited, false);
 }
 
 static bool read_will(const struct record *r)

@@ -38,11 +38,12 @@ static bool needs_queue(const struct mqtt_lifecycle *lifecycle)
 /* ---- one queue ---- */
 
 /* Frees the body. Returns false if the request was not sent. */
-static bool ask_leader(struct pass *p, const char *verb, struct byte_buf *body, mqtt_reply_fn *fn, void *ctx)
+static bool send_leader_request(struct pass *p, const char *verb, struct byte_buf *body, mqtt_reply_fn *fn,
+                                void *ctx)
 {
     char subject[MQTT_NAME];
     const struct mqtt_request q = {.kind = "QR",
-                                   .retry_timeout = MQTT_BRIEFLY,
+                                   .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT,
                                    .subject = mqtt_link_subject(p->account, verb, subject),
                                    .body = buf_view(body)};
     bool sent = !body->failed && q.subject.len > 0 && mqtt_send_request(p->account, p->loop, &q, fn, ctx);
@@ -86,7 +87,7 @@ static void on_record_again(void *ctx, const struct mqtt_reply *reply)
     }
     buf_slice(&body, slice_str(c->hash));
     buf_uv(&body, 0);
-    if (!ask_leader(c->pass, "delete", &body, on_deleted, c))
+    if (!send_leader_request(c->pass, "delete", &body, on_deleted, c))
         end_check(c, false);
 }
 
@@ -114,7 +115,7 @@ static bool start_check(struct pass *p, struct mqtt_session *s)
     *c = (struct check){.pass = p, .session = s->lifecycle.created};
     memcpy(c->hash, s->hash, sizeof c->hash);
     mqtt_reader_write_spec(s, (struct queue_spec){.may_create = true}, &body);
-    if (!ask_leader(p, "open", &body, on_opened, c)) {
+    if (!send_leader_request(p, "open", &body, on_opened, c)) {
         free(c);
         return false;
     }
@@ -126,7 +127,7 @@ static bool start_check(struct pass *p, struct mqtt_session *s)
 
 /* Returns true if a position is beyond the stream's end. It then stems from a deleted stream, unless the
  * session has read further since the pass began. */
-static bool is_past(const struct mqtt_session *s, uint64_t stream_end)
+static bool has_position_past_end(const struct mqtt_session *s, uint64_t stream_end)
 {
     MQTT_EACH_FILTER(s, f)
     {
@@ -180,7 +181,7 @@ static bool rewind_session(struct pass *p, struct mqtt_session *s, uint64_t seq)
     return true;
 }
 
-static void consider(struct pass *p, struct mqtt_js_response *answer)
+static void restore_queue_of_record(struct pass *p, struct mqtt_js_response *answer)
 {
     struct mqtt_lifecycle lifecycle;
     char *id = mqtt_record_lifecycle(answer, &lifecycle);
@@ -192,7 +193,7 @@ static void consider(struct pass *p, struct mqtt_js_response *answer)
         return;
     }
     bool is_read = mqtt_record_read(s, answer->message.data) == NULL;
-    if (is_read && !is_past(s, p->stream_end))
+    if (is_read && !has_position_past_end(s, p->stream_end))
         p->failed |= !start_check(p, s);
     else if (is_read && rewind_session(p, s, answer->message.seq))
         return;
@@ -207,7 +208,7 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
     if (mqtt_parse_response(reply, &answer) && answer.message.seq > p->scanned) {
         p->scanned = answer.message.seq;
         p->reads_left--;
-        consider(p, &answer);
+        restore_queue_of_record(p, &answer);
     } else {
         p->reads_left = 0;
         p->failed |= answer.outcome != MQTT_ABSENT;
@@ -239,12 +240,12 @@ static void on_reported(void *ctx, const struct mqtt_reply *reply)
     end_pass(p);
 }
 
-static void report(struct pass *p)
+static void report_pass_complete(struct pass *p)
 {
     struct byte_buf body = {0};
     buf_uv(&body, p->link);
     buf_slice(&body, slice_str(p->account->link.inbox));
-    if (!ask_leader(p, "whole", &body, on_reported, p)) {
+    if (!send_leader_request(p, "whole", &body, on_reported, p)) {
         p->failed = true;
         end_pass(p);
     }
@@ -257,7 +258,7 @@ static void advance(struct pass *p)
         p->failed = !p->reading;
     }
     if (!p->reading && p->checks == 0)
-        (p->failed ? end_pass : report)(p);
+        (p->failed ? end_pass : report_pass_complete)(p);
 }
 
 /* Connected sessions may save their records faster than the pass reads them, and they repair their own
@@ -286,7 +287,7 @@ bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struc
         *p =
             (struct pass){.account = a, .loop = l, .done = done, .link = pong->link, .stream_end = pong->seq};
         if (has_no_records)
-            report(p);
+            report_pass_complete(p);
         if (has_no_records || mqtt_send_request(a, l, &q, on_stream_info, p))
             return true;
     }

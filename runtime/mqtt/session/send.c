@@ -56,7 +56,7 @@ static bool is_superseded(const struct mqtt_message *m, uint64_t subscribed_at)
 
 static bool is_retained_for(struct mqtt_session *s, const struct mqtt_filter *f, const struct mqtt_message *m)
 {
-    if (mqtt_is_reserved(f->subject) && m->subject.ptr[0] == '$')
+    if (mqtt_starts_with_wildcard(f->subject) && m->subject.ptr[0] == '$')
         return false;
     if (m->qos < 2 || f->qos < 2 || !mqtt_settings_now(s->account->host).reject_qos2_publish)
         return true;
@@ -187,7 +187,8 @@ static slice group_of(const struct mqtt_entry *e)
 }
 
 /* Returns false when the message cannot be sent to this client at all. */
-static bool put(struct mqtt_session *s, const struct mqtt_entry *e, const struct mqtt_message *m, bool dup)
+static bool put_entry(struct mqtt_session *s, const struct mqtt_entry *e, const struct mqtt_message *m,
+                      bool dup)
 {
     struct client *c = s->client;
     struct codec_out ids = {.grow = delivery_text_grow};
@@ -221,7 +222,7 @@ void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struc
         return;
     e->sent_at = s->loop->now;
     e->dup = true;
-    if (!put(s, e, m, true))
+    if (!put_entry(s, e, m, true))
         mqtt_entry_decline(s, e);
 }
 
@@ -249,7 +250,7 @@ static bool send_next(struct mqtt_session *s)
         return false;
     if (needs_load(e))
         return load(s, e);
-    if (put(s, e, e->message, e->dup)) {
+    if (put_entry(s, e, e->message, e->dup)) {
         mqtt_entries_sent(list, s->loop->now);
         s->order.progress_at = s->loop->now;
         drop_payload(s, e);
@@ -318,7 +319,7 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e)
     if ((e->filter->options & MQTT_NO_LOCAL) &&
         codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) && slice_eq_str(publisher, s->hash))
         return false;
-    return m->qos > 0 && !(mqtt_is_reserved(e->filter->subject) && m->subject.ptr[0] == '$');
+    return m->qos > 0 && !(mqtt_starts_with_wildcard(e->filter->subject) && m->subject.ptr[0] == '$');
 }
 
 /* Returns true if stored messages must be sent before the retained ones. The backlog of a filter that is
@@ -368,7 +369,7 @@ static bool admit_next(struct mqtt_session *s)
     e->options = e->filter->options;
     if (e->qos == 0 && q->publishes.unsent == NULL) {
         s->order.progress_at = s->loop->now;
-        if (put(s, e, e->message, false))
+        if (put_entry(s, e, e->message, false))
             mqtt_entry_finish(s, e);
         else
             mqtt_entry_decline(s, e);

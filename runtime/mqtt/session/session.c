@@ -111,7 +111,7 @@ void mqtt_session_finish(struct mqtt_session *s)
 
 /* ---- steps ---- */
 
-static void run(struct net_task *task, struct net_loop *l)
+static void run_steps_and_queue(struct net_task *task, struct net_loop *l)
 {
     struct mqtt_session *s = CONTAINER_OF(task, struct mqtt_session, task);
     (void)l;
@@ -132,7 +132,7 @@ void mqtt_session_wake(struct mqtt_session *s)
     if (s->scheduled)
         return;
     s->scheduled = true;
-    s->task.fn = run;
+    s->task.fn = run_steps_and_queue;
     net_soon(s->loop, &mqtt_session_ref(s)->task);
 }
 
@@ -263,7 +263,7 @@ enum mqtt_outcome mqtt_session_ownership(const struct mqtt_session *s, struct mq
     struct mqtt_lifecycle now = {.clean = false};
     free(mqtt_record_lifecycle(answer, &now));
     if (answer->has_error)
-        return answer->outcome == MQTT_ABSENT ? MQTT_CONFLICT : MQTT_PASSING;
+        return answer->outcome == MQTT_ABSENT ? MQTT_CONFLICT : MQTT_TRANSIENT;
     return strcmp(now.origin, s->account->host->node) == 0 ? MQTT_DONE : MQTT_CONFLICT;
 }
 
@@ -394,7 +394,7 @@ static void end_close(struct mqtt_session *s)
 }
 
 /* A will leaves the record only now that its writes have ended. */
-static void end_record(struct mqtt_session *s)
+static void save_or_delete_record(struct mqtt_session *s)
 {
     char body[MQTT_NAME];
     bool owned = s->bound && !s->abandoned;
@@ -419,7 +419,7 @@ static void begin_close(struct mqtt_session *s)
     else if (s->lifecycle.left == 0)
         s->lifecycle.left = mqtt_wall_ns(s->account->host);
     mqtt_writes_await(s);
-    set_next(s, end_record);
+    set_next(s, save_or_delete_record);
 }
 
 void mqtt_session_close(struct mqtt_session *s)

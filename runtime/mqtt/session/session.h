@@ -119,11 +119,11 @@ void mqtt_feeds_pull(struct mqtt_session *s, uint32_t room);
 /* Writes the consumer's configuration as a JSON object. `brief` leaves out the policies, limits and
  * filter. */
 void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_json_writer *w);
-/* consumer.c: sends the request that the feed's state needs, and calls mqtt_feed_requested with its
+/* consumer.c: sends the request that the feed's state needs, and calls mqtt_feed_request_ended with its
  * outcome. */
 void mqtt_consumer_request(struct mqtt_feed *f);
 /* Ends the feed's request, and starts the next one or a retry. This may free the feed. */
-void mqtt_feed_requested(struct mqtt_feed *f, bool ok);
+void mqtt_feed_request_ended(struct mqtt_feed *f, bool ok);
 
 /* ---- filters: filter.c ---- */
 
@@ -291,7 +291,7 @@ bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject);
 void mqtt_reader_reopen(struct mqtt_session *s);
 /* Writes the body of `open`: the spec with the session's identity and filters. */
 void mqtt_reader_write_spec(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body);
-void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d);
+void mqtt_reader_on_delivery(struct mqtt_session *s, const struct mqtt_delivery *d);
 /* Reports progress and new credit to the queue, if either has changed enough. */
 void mqtt_reader_acknowledge(struct mqtt_session *s);
 /* Reports that the session is offline. */
@@ -624,7 +624,7 @@ bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64
 struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
                                     char room[MQTT_RECORD_GET]);
 /* Checks the response to mqtt_record_get for a bound session. Returns MQTT_DONE if no other server has
- * written or deleted the record, MQTT_CONFLICT if one has, and MQTT_PASSING if the response does not show
+ * written or deleted the record, MQTT_CONFLICT if one has, and MQTT_TRANSIENT if the response does not show
  * either. */
 enum mqtt_outcome mqtt_session_ownership(const struct mqtt_session *s, struct mqtt_js_response *answer);
 /* subscribe.c: frees s->batch, if there is one. */
@@ -720,9 +720,9 @@ int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struc
 
 /* ---- the link to the queues: link.c. Any loop, unless one is named. ---- */
 
-#define MQTT_LINK_LOOKUP                                  \
-    ((struct mqtt_request){.kind = "SL",                  \
-                           .retry_timeout = MQTT_BRIEFLY, \
+#define MQTT_LINK_LOOKUP                                              \
+    ((struct mqtt_request){.kind = "SL",                              \
+                           .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT, \
                            .subject = SLICE_LIT("$JS.API.STREAM.INFO." QUEUES_STREAM)})
 
 /* [loop of `r`] Subscribes to the deliveries, unless that is done. Returns false on allocation failure. */
@@ -767,7 +767,7 @@ bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish
 bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p);
 /* Ends the wait of mqtt_wait_for_stored permanently, and handles the packets that it has held back. That may
  * close the connection. */
-void mqtt_hurry(struct client *c);
+void mqtt_end_wait_for_stored(struct client *c);
 /* Handles UNSUBSCRIBE. It joins the session's batch. */
 void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p);
 /* Returns whether the packet that begins with this byte may be read before the batch has been answered. */

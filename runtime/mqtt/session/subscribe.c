@@ -140,7 +140,7 @@ static void send_codes(struct client *c, const struct packet *b, enum codec_mqtt
 }
 
 /* Sends what is queued before the next packet is read, so that retained messages follow their SUBACK. */
-static void end(struct mqtt_session *s)
+static void end_batch(struct mqtt_session *s)
 {
     bool has_parked = s->batch->has_parked;
     mqtt_batch_free(s);
@@ -151,7 +151,7 @@ static void end(struct mqtt_session *s)
 }
 
 /* Returns false, after closing the connection, when a consumer could not be deleted. */
-static bool is_intact(struct mqtt_session *s)
+static bool check_not_abandoned(struct mqtt_session *s)
 {
     if (s->abandoned)
         mqtt_fail(s->client, "unable to delete a consumer of the session");
@@ -226,7 +226,7 @@ static void answer_subscribe(struct mqtt_session *s)
         mqtt_of(s->client)->awaits_retained = false;
         for (const struct packet *p = s->batch->first; p != NULL && !s->closed; p = p->next)
             answer_packet(s, p);
-        end(s);
+        end_batch(s);
     } else if (waited(s) < s->account->host->api_timeout ||
                mqtt_retained_loading(s->account->retained, s->loop->now)) {
         mqtt_session_after(s, mqtt_backoff(waited(s)), answer_subscribe);
@@ -270,9 +270,9 @@ static void save_if_needed(struct mqtt_session *s, mqtt_step *next)
     mqtt_session_then(s, next);
 }
 
-static void save_failures(struct mqtt_session *s)
+static void save_after_refusals(struct mqtt_session *s)
 {
-    if (is_intact(s))
+    if (check_not_abandoned(s))
         save_if_needed(s, find_retained);
 }
 
@@ -311,7 +311,7 @@ static void check_consumers(struct mqtt_session *s)
         mqtt_feed_delete(s->pubrel);
         b->must_save = true;
     }
-    mqtt_session_then(s, save_failures);
+    mqtt_session_then(s, save_after_refusals);
 }
 
 static void create_consumers(struct mqtt_session *s)
@@ -331,7 +331,7 @@ static void create_consumers(struct mqtt_session *s)
 
 static void save_filters(struct mqtt_session *s)
 {
-    if (is_intact(s))
+    if (check_not_abandoned(s))
         save_if_needed(s, create_consumers);
 }
 
@@ -433,12 +433,12 @@ static void answer_unsubscribe(struct mqtt_session *s)
         else
             mqtt_send_id(s->client, CODEC_MQTT_UNSUBACK, p->id, MQTT_OK);
     }
-    end(s);
+    end_batch(s);
 }
 
 static void save_removals(struct mqtt_session *s)
 {
-    if (is_intact(s))
+    if (check_not_abandoned(s))
         save_if_needed(s, answer_unsubscribe);
 }
 

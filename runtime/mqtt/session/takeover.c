@@ -26,7 +26,7 @@ static void evict(struct mqtt_session *s, bool remote)
     char id[MQTT_FAULT_MAX];
     s->is_wanted = true;
     if (c != NULL && !s->closed && !s->abandoned)
-        mqtt_hurry(c);
+        mqtt_end_wait_for_stored(c);
     if (c == NULL || s->closed)
         return;
     /* A rate limit may be holding back the old connection's last messages and its DISCONNECT. The new
@@ -216,8 +216,8 @@ static bool is_our_domain(const struct mqtt_account *a, slice domain)
 }
 
 /* [any loop] Handles the PubAck of a session record, on $MQTT.JSA.<node>.SP.<hash>.<token>. */
-static enum delivery_verdict take_ack(struct delivery_service *s, struct delivery *d, struct origin *from,
-                                      struct message *m)
+static enum delivery_verdict on_remote_record_ack(struct delivery_service *s, struct delivery *d,
+                                                  struct origin *from, struct message *m)
 {
     struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, takeover);
     const struct mqtt_reply reply = {.data = m->data};
@@ -239,7 +239,7 @@ static enum delivery_verdict take_ack(struct delivery_service *s, struct deliver
 
 bool mqtt_takeover_open(struct mqtt_account *a, struct epoch_reader *r)
 {
-    a->takeover.take = take_ack;
+    a->takeover.take = on_remote_record_ack;
     return mqtt_subscribe(a, r, SLICE_LIT(PREFIX "*.SP.*.*"), &a->takeover) != NULL;
 }
 

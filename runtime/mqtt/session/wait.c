@@ -90,7 +90,7 @@ static void end_wait(struct client *c)
 static int64_t retry_wait(const struct mqtt *m)
 {
     int64_t stall = m->session != NULL ? mqtt_writes_stall(m->session) : 0;
-    return stall < MQTT_BRIEFLY ? stall : 0;
+    return stall < MQTT_SHORT_RETRY_TIMEOUT ? stall : 0;
 }
 
 /* Ends a wait for stored messages, which must be repaid by as much time without waiting. A retry or a very
@@ -127,7 +127,7 @@ static bool is_releasing(const struct mqtt *m)
     return a != NULL;
 }
 
-void mqtt_hurry(struct client *c)
+void mqtt_end_wait_for_stored(struct client *c)
 {
     mqtt_of(c)->hurried = true;
     end_wait(c);
@@ -145,7 +145,7 @@ bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p)
         (p->topic.len > 0 && !has_subscriber(c, p->topic, may_have_queue)))
         return false;
     const struct mqtt_request flush = {.kind = "QF",
-                                       .retry_timeout = MQTT_BRIEFLY,
+                                       .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT,
                                        .subject = mqtt_link_subject(m->account, "flush", subject)};
     /* A released QoS 2 message is loaded before it is stored, so a flush would come too early. */
     m->flushing =

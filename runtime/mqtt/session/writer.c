@@ -18,12 +18,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SILENCE            (2 * NS_PER_SECOND)
-#define SILENCE_PER_BYTE   6000 /* ns */
-#define REFUSAL_PAUSE      (NS_PER_SECOND / 100)
-#define WILL_RETRY_TIMEOUT (120 * NS_PER_SECOND)
-#define BYTES_MAX          ((size_t)16 << 20)
-#define STALLED_MAX        ((size_t)256 << 10)
+#define SILENCE                (2 * NS_PER_SECOND)
+#define REPLY_TIMEOUT_PER_BYTE 6000 /* ns */
+#define REFUSAL_PAUSE          (NS_PER_SECOND / 100)
+#define WILL_RETRY_TIMEOUT     (120 * NS_PER_SECOND)
+#define BYTES_MAX              ((size_t)16 << 20)
+#define STALLED_MAX            ((size_t)256 << 10)
 
 struct write {
     struct write *next;
@@ -79,7 +79,7 @@ static int64_t retry_timeout_of(const struct write *x)
 static bool may_be_stale(const struct mqtt_session *s, unsigned flags)
 {
     return s->claimed && !(flags & MQTT_WRITE_WILL) &&
-           mqtt_has_stood_still(s->account->host, s->owned_at, s->loop->now);
+           mqtt_process_was_paused(s->account->host, s->owned_at, s->loop->now);
 }
 
 static bool send_write(struct write *x)
@@ -109,7 +109,7 @@ static void warn_of_late_value(const struct write *x)
 }
 
 /* Cancels the requests of all writes after the first, so that they are sent again. */
-static void go_back(struct mqtt_writer *w)
+static void cancel_later_writes(struct mqtt_writer *w)
 {
     for (struct write *x = w->first->next; x != NULL; x = x->next) {
         mqtt_cancel(&x->call);
@@ -146,7 +146,7 @@ static void end_first(struct mqtt_writer *w, const struct mqtt_js_response *answ
 static bool resume(struct mqtt_writer *w)
 {
     struct mqtt_session *s = w->session;
-    go_back(w);
+    cancel_later_writes(w);
     w->stalled = may_be_stale(s, w->first->flags);
     if (w->stalled)
         return w->pause != NULL || mqtt_pause(s->account, s->loop, REFUSAL_PAUSE, retry, w, &w->pause);
@@ -159,7 +159,7 @@ static bool resume(struct mqtt_writer *w)
  * too, up to the next will. */
 static void fail_first(struct mqtt_writer *w, const struct mqtt_js_response *failure)
 {
-    bool spreads = (w->first->flags & MQTT_WRITE_ACKED) || failure->outcome == MQTT_PASSING;
+    bool spreads = (w->first->flags & MQTT_WRITE_ACKED) || failure->outcome == MQTT_TRANSIENT;
     w->stalled = true;
     do
         end_first(w, failure);
@@ -186,7 +186,7 @@ static void advance(struct mqtt_writer *w)
     free(w);
 }
 
-static void give_up(struct mqtt_writer *w, const struct mqtt_js_response *failure)
+static void fail_and_advance(struct mqtt_writer *w, const struct mqtt_js_response *failure)
 {
     fail_first(w, failure);
     advance(w);
@@ -198,9 +198,9 @@ static void repeat_first(struct mqtt_writer *w)
 {
     w->stalled = true;
     w->tried_at = now_of(w);
-    go_back(w);
+    cancel_later_writes(w);
     if (!send_write(w->first))
-        give_up(w, &MQTT_FAILURE(w->session->loop->stopping ? "server shutdown" : "out of memory"));
+        fail_and_advance(w, &MQTT_FAILURE(w->session->loop->stopping ? "server shutdown" : "out of memory"));
 }
 
 static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *failure);
@@ -214,8 +214,8 @@ static void on_record(void *ctx, const struct mqtt_reply *r)
     if (ownership == MQTT_DONE) {
         w->session->owned_at = w->asked_at;
         repeat_first(w);
-    } else if (ownership == MQTT_PASSING) {
-        answer.outcome = MQTT_PASSING;
+    } else if (ownership == MQTT_TRANSIENT) {
+        answer.outcome = MQTT_TRANSIENT;
         retry_later(w, &answer);
     } else {
         w->stalled = true;
@@ -241,7 +241,7 @@ static void retry(void *ctx, const struct mqtt_reply *unused)
     if (s->account->host->alone || !s->claimed) /* The relay has no record. */
         repeat_first(w);
     else if (!mqtt_send_request(s->account, s->loop, &q, on_record, w))
-        give_up(w, &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));
+        fail_and_advance(w, &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));
 }
 
 static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *failure)
@@ -258,7 +258,7 @@ static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *fa
     if (s->is_wanted || lasted >= retry_timeout_of(w->first) ||
         !(waits_for_room || mqtt_is_worth_retrying(s->account, failure, lasted, &w->first->full_until)) ||
         !mqtt_pause(s->account, s->loop, pause, retry, w, &w->pause))
-        give_up(w, failure);
+        fail_and_advance(w, failure);
 }
 
 static void on_reply(void *ctx, const struct mqtt_reply *r)
@@ -281,11 +281,11 @@ static void on_reply(void *ctx, const struct mqtt_reply *r)
 
 /* Returns true if the reply to the first write is overdue. A leader that does not track the order of writes
  * would store a repeat twice, so it gets more time. */
-static bool is_silent(const struct mqtt_writer *w)
+static bool reply_is_overdue(const struct mqtt_writer *w)
 {
     const struct mqtt_account *a = w->session->account;
-    int64_t most = (a->link.store != 0 && !a->host->alone ? SILENCE : MQTT_BRIEFLY) +
-                   (int64_t)size_of(w->first) * SILENCE_PER_BYTE;
+    int64_t most = (a->link.store != 0 && !a->host->alone ? SILENCE : MQTT_SHORT_RETRY_TIMEOUT) +
+                   (int64_t)size_of(w->first) * REPLY_TIMEOUT_PER_BYTE;
     return now_of(w) - w->tried_at >= most;
 }
 
@@ -301,11 +301,11 @@ static void on_timer(void *ctx)
     (void)arm_timer(w); /* A timer that has just fired needs no allocation. */
     if (mqtt_admission_progress(w->first->call) > w->progress_at)
         w->progress_at = w->tried_at = mqtt_admission_progress(w->first->call);
-    if (w->pause != NULL || (!is_silent(w) && now_of(w) - w->progress_at < retry_timeout_of(w->first)))
+    if (w->pause != NULL || (!reply_is_overdue(w) && now_of(w) - w->progress_at < retry_timeout_of(w->first)))
         return;
     snprintf(text, sizeof text, "no JetStream ack within %s",
              client_duration(retry_timeout_of(w->first), after));
-    retry_later(w, &(struct mqtt_js_response){.outcome = MQTT_PASSING,
+    retry_later(w, &(struct mqtt_js_response){.outcome = MQTT_TRANSIENT,
                                               .has_error = true,
                                               .error = {.description = slice_str(text)}});
 }

@@ -38,7 +38,7 @@ static const struct stream_spec specs[] = {
 
 /* ---- waiting logins ---- */
 
-static void ask_next(struct mqtt_account *a);
+static void request_next_stream(struct mqtt_account *a);
 
 /* Ends an attempt to open the account, and wakes the waiting logins. A failed passive attempt records no
  * error, so that logins which have joined it make their own attempt. */
@@ -171,7 +171,7 @@ static void on_retained_stream(struct mqtt_account *a, const char *error)
     if (error != NULL)
         end_building(a, error);
     else
-        ask_next(a);
+        request_next_stream(a);
 }
 
 static void on_stream(void *ctx, const struct mqtt_reply *r)
@@ -185,7 +185,7 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
     bool missing = !ok && !b->creating && !b->is_passive && code == MQTT_JS_NO_STREAM;
     if (b->creating && lower_replicas(a, code)) {
         free(answer.memory);
-        ask_next(a);
+        request_next_stream(a);
         return;
     }
     if (b->at == 0 && !missing && (ok || !b->is_passive))
@@ -217,11 +217,11 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
     if (!missing)
         b->at++;
     if (sessions_are_new)
-        mqtt_migrate_sessions(a, b->loop, ask_next);
+        mqtt_migrate_sessions(a, b->loop, request_next_stream);
     else if (retained_are_old)
         mqtt_migrate_retained(a, b->loop, r->data, on_retained_stream);
     else
-        ask_next(a);
+        request_next_stream(a);
 }
 
 static void load_retained(struct mqtt_account *a)
@@ -249,7 +249,7 @@ static void restore_queues(struct mqtt_account *a)
         load_retained(a);
 }
 
-static void ask_next(struct mqtt_account *a)
+static void request_next_stream(struct mqtt_account *a)
 {
     const struct mqtt_building *b = &a->building;
     char subject[2 * MQTT_NAME], body[MQTT_RECORD_GET + 512];
@@ -260,11 +260,11 @@ static void ask_next(struct mqtt_account *a)
     const struct stream_spec *s = &specs[b->at];
     int n =
         snprintf(subject, sizeof subject, "$JS.API.STREAM.%s.%s", b->creating ? "CREATE" : "INFO", s->name);
-    const struct mqtt_request q = {.kind = b->creating ? "SC" : "SL",
-                                   .retry_timeout = b->is_passive ? MQTT_BRIEFLY : MQTT_LOGIN_RETRY_TIMEOUT,
-                                   .subject = slice_make(subject, (size_t)n),
-                                   .body =
-                                       b->creating ? stream_config(a, s, body, sizeof body) : SLICE_EMPTY};
+    const struct mqtt_request q = {
+        .kind = b->creating ? "SC" : "SL",
+        .retry_timeout = b->is_passive ? MQTT_SHORT_RETRY_TIMEOUT : MQTT_LOGIN_RETRY_TIMEOUT,
+        .subject = slice_make(subject, (size_t)n),
+        .body = b->creating ? stream_config(a, s, body, sizeof body) : SLICE_EMPTY};
     if (!mqtt_send_request(a, b->loop, &q, on_stream, a))
         end_building(a, "out of memory");
 }
@@ -287,7 +287,7 @@ static bool open_account(struct mqtt_account *a, struct net_loop *l, struct mqtt
     a->building = (struct mqtt_building){
         .loop = l, .replicas = mqtt_settings_now(a->host).replicas, .is_passive = w == NULL};
     if (mqtt_link_open(a, &l->reader))
-        ask_next(a);
+        request_next_stream(a);
     else
         end_building(a, "out of memory");
     return false;

@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PREFIX "$MQTT_sess_"
-#define LATER  (5 * NS_PER_SECOND)
+#define PREFIX      "$MQTT_sess_"
+#define RETRY_DELAY (5 * NS_PER_SECOND)
 
 #define ERR_NO_MESSAGE 10037
 
@@ -33,22 +33,24 @@ static const struct codec_json_field record_fields[] = {
 static const struct codec_json_table record_table =
     CODEC_JSON_TABLE("server.mqttPersistedSession", struct record, record_fields);
 
-static void ask_names(struct mqtt_migration *g);
-static void next(struct mqtt_migration *g);
+static void request_stream_names(struct mqtt_migration *g);
+static void migrate_next_stream(struct mqtt_migration *g);
 
 static const char *current(const struct mqtt_migration *g)
 {
     return (const char *)g->names.ptr + g->at;
 }
 
-static void ask(struct mqtt_migration *g, const char *kind, const char *call, slice body,
-                mqtt_reply_fn *answer)
+static void send_api_request(struct mqtt_migration *g, const char *kind, const char *call, slice body,
+                             mqtt_reply_fn *answer)
 {
     char subject[2 * MQTT_NAME + 300];
     const struct mqtt_reply none = {.failed = "out of memory"};
     int n = snprintf(subject, sizeof subject, "$JS.API.%s.%.255s", call, current(g));
-    const struct mqtt_request q = {
-        .kind = kind, .retry_timeout = MQTT_BRIEFLY, .subject = slice_make(subject, (size_t)n), .body = body};
+    const struct mqtt_request q = {.kind = kind,
+                                   .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT,
+                                   .subject = slice_make(subject, (size_t)n),
+                                   .body = body};
     if (!mqtt_send_request(g->account, g->loop, &q, answer, g))
         answer(g, &none);
 }
@@ -57,7 +59,7 @@ static void skip(struct mqtt_migration *g, bool failed)
 {
     g->failed = g->failed || failed;
     g->at += strlen(current(g)) + 1;
-    next(g);
+    migrate_next_stream(g);
 }
 
 static void on_deleted(void *ctx, const struct mqtt_reply *r)
@@ -77,7 +79,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
     bool ok = mqtt_parse_response(r, &answer) ? answer.seq > 0 : answer.outcome == MQTT_CONFLICT;
     free(answer.memory);
     if (ok)
-        ask(g, "SD", "STREAM.DELETE", SLICE_EMPTY, on_deleted);
+        send_api_request(g, "SD", "STREAM.DELETE", SLICE_EMPTY, on_deleted);
     else
         skip(g, true);
 }
@@ -131,9 +133,9 @@ void mqtt_migration_free(struct mqtt_account *a)
     a->migration = NULL;
 }
 
-static void again(void *ctx)
+static void on_retry_timer(void *ctx)
 {
-    ask_names(ctx);
+    request_stream_names(ctx);
 }
 
 /* Ends a round, and schedules another if a move has failed. Logins continue after the first round, whatever
@@ -150,13 +152,13 @@ static void end_round(struct mqtt_migration *g)
         log_inf(log, "Transfer of %zu MQTT session streams done!", g->moved);
     if (g->failed)
         log_wrn(log, "Failed to transfer all MQTT session streams, will try again in 5s");
-    if (!g->failed || !net_arm(g->loop, &g->timer, g->loop->now + LATER, again, g))
+    if (!g->failed || !net_arm(g->loop, &g->timer, g->loop->now + RETRY_DELAY, on_retry_timer, g))
         mqtt_migration_free(a);
     if (done != NULL)
         done(a);
 }
 
-static void next(struct mqtt_migration *g)
+static void migrate_next_stream(struct mqtt_migration *g)
 {
     char moving[MQTT_FAULT_MAX];
     struct codec_out body = {.grow = delivery_text_grow};
@@ -166,7 +168,7 @@ static void next(struct mqtt_migration *g)
     }
     mqtt_quoted(moving, "  Transferring stream ", slice_str(current(g)));
     log_inf(g->account->host->clients->log, "%s to \"$MQTT_sess\"", moving);
-    ask(g, "ML", "STREAM.MSG.GET", mqtt_last_msg_body(slice_str(current(g)), &body), on_record);
+    send_api_request(g, "ML", "STREAM.MSG.GET", mqtt_last_msg_body(slice_str(current(g)), &body), on_record);
     free(body.ptr);
 }
 
@@ -191,10 +193,10 @@ static void on_names(void *ctx, const struct mqtt_reply *r)
     }
     if (g->count > 0)
         log_inf(g->account->host->clients->log, "Transferring %zu MQTT session streams...", g->count);
-    next(g);
+    migrate_next_stream(g);
 }
 
-static void ask_names(struct mqtt_migration *g)
+static void request_stream_names(struct mqtt_migration *g)
 {
     const struct mqtt_request q = {.kind = "SN", .subject = SLICE_LIT("$JS.API.STREAM.NAMES")};
     const struct mqtt_reply none = {.failed = "out of memory"};
@@ -212,5 +214,5 @@ void mqtt_migrate_sessions(struct mqtt_account *a, struct net_loop *l, void (*do
     *g =
         (struct mqtt_migration){.account = a, .loop = l, .done = done, .names = {.grow = delivery_text_grow}};
     a->migration = g;
-    ask_names(g);
+    request_stream_names(g);
 }

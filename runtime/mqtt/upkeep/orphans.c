@@ -30,8 +30,8 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     free(answer.memory);
 }
 
-static bool ask(struct sweep *s, struct mqtt_request q,
-                bool (*step)(struct sweep *, const struct mqtt_js_response *))
+static bool send_sweep_request(struct sweep *s, struct mqtt_request q,
+                               bool (*step)(struct sweep *, const struct mqtt_js_response *))
 {
     s->step = step;
     return mqtt_send_request(s->account, s->loop, &q, on_reply, s);
@@ -46,7 +46,8 @@ static bool next_entry(struct sweep *s, const struct mqtt_js_response *answer)
              (unsigned long long)s->seq + 1);
     const struct mqtt_request q = {
         .kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET." QUEUES_STREAM), .body = slice_str(body)};
-    return (answer->outcome == MQTT_DONE || answer->outcome == MQTT_CONFLICT) && ask(s, q, on_entry);
+    return (answer->outcome == MQTT_DONE || answer->outcome == MQTT_CONFLICT) &&
+           send_sweep_request(s, q, on_entry);
 }
 
 static bool on_record(struct sweep *s, const struct mqtt_js_response *answer)
@@ -59,7 +60,7 @@ static bool on_record(struct sweep *s, const struct mqtt_js_response *answer)
     const struct mqtt_request q = {.kind = "QR",
                                    .subject = mqtt_link_subject(s->account, "sweep", subject),
                                    .body = slice_make(body, MQTT_HASH + put_uv(body + MQTT_HASH, s->fence))};
-    return ask(s, q, next_entry);
+    return send_sweep_request(s, q, next_entry);
 }
 
 static bool on_entry(struct sweep *s, const struct mqtt_js_response *answer)
@@ -72,7 +73,7 @@ static bool on_entry(struct sweep *s, const struct mqtt_js_response *answer)
     if (!queue_name_is_valid(name) || answer->message.data.len == 0)
         return next_entry(s, answer);
     memcpy(s->hash, slice_ptr(name), MQTT_HASH);
-    return ask(s, mqtt_record_get(s->account, s->hash, room), on_record);
+    return send_sweep_request(s, mqtt_record_get(s->account, s->hash, room), on_record);
 }
 
 static bool on_messages(struct sweep *s, const struct mqtt_js_response *answer)
@@ -84,7 +85,7 @@ static bool on_messages(struct sweep *s, const struct mqtt_js_response *answer)
 static bool on_sessions(struct sweep *s, const struct mqtt_js_response *answer)
 {
     s->fence = answer->state.last_seq;
-    return answer->has_state && ask(s, MQTT_LINK_LOOKUP, on_messages);
+    return answer->has_state && send_sweep_request(s, MQTT_LINK_LOOKUP, on_messages);
 }
 
 void mqtt_sweep_orphans(struct mqtt_account *a, struct net_loop *l)
@@ -93,9 +94,9 @@ void mqtt_sweep_orphans(struct mqtt_account *a, struct net_loop *l)
     if (s == NULL)
         return;
     *s = (struct sweep){.account = a, .loop = l};
-    a->sweeping =
-        ask(s, (struct mqtt_request){.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")},
-            on_sessions);
+    a->sweeping = send_sweep_request(
+        s, (struct mqtt_request){.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")},
+        on_sessions);
     if (!a->sweeping)
         free(s);
 }

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TICK        (2 * NS_PER_SECOND)
-#define RETRY       (2 * NS_PER_SECOND)
-#define AFTER_DOUBT NS_PER_SECOND
+#define TICK          (2 * NS_PER_SECOND)
+#define RETRY         (2 * NS_PER_SECOND)
+#define RECHECK_DELAY NS_PER_SECOND
 /* A server that has replied to no probe for this long counts as dead. */
 #define PEER_DEAD   (20 * NS_PER_SECOND)
 #define PEER_FORGET (86400 * NS_PER_SECOND)
@@ -94,7 +94,7 @@ static struct mqtt_will *take_will(struct mqtt_reaper *r, struct will_note *n)
     return will;
 }
 
-static bool is_ours(const struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
+static bool was_written_here(const struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
 {
     return r->account->host->alone || strcmp(lifecycle->origin, r->account->host->node) == 0;
 }
@@ -106,7 +106,7 @@ static bool note_applies(const struct watch *w, const struct mqtt_lifecycle *lif
     const struct will_note *n = &w->note;
     return lifecycle->connected == n->connected &&
            (!n->is_stored ||
-            (lifecycle->has_will && (lifecycle->will_due != 0 || is_ours(w->reaper, lifecycle))));
+            (lifecycle->has_will && (lifecycle->will_due != 0 || was_written_here(w->reaper, lifecycle))));
 }
 
 static int64_t note_due_in(const struct watch *w)
@@ -115,7 +115,7 @@ static int64_t note_due_in(const struct watch *w)
     struct mqtt_host *h = w->reaper->account->host;
     if (n->connected == 0)
         return NEVER;
-    if (n->will == NULL || (atomic_load(&h->ending) && !mqtt_will_can_outlast(h, n->will)))
+    if (n->will == NULL || (atomic_load(&h->ending) && !mqtt_will_survives_shutdown(h, n->will)))
         return 0;
     return n->due - w->reaper->loop->now;
 }
@@ -172,7 +172,7 @@ static struct peer *peer_of(struct mqtt_reaper *r, const char *node)
 /* Returns in how many ns the session counts as abandoned by the server that wrote its record, or NEVER. */
 static int64_t orphaned_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
 {
-    if (is_ours(r, lifecycle))
+    if (was_written_here(r, lifecycle))
         return lifecycle->has_will ? r->started_at + WILL_GRACE - r->loop->now : 0;
     const struct peer *p =
         lifecycle->created == 0 ? NULL : peer_of(r, lifecycle->origin); /* Go servers answer no probe */
@@ -194,7 +194,7 @@ static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecy
     int64_t expiry = mqtt_expiry_in_force(h, lifecycle->expiry);
     /* The server that wrote the record may be one that cannot use a queue. */
     bool converts = !mqtt_form_is_wanted(r->account, lifecycle->form) &&
-                    (h->uses_consumers || (is_ours(r, lifecycle) && r->uses_queues));
+                    (h->uses_consumers || (was_written_here(r, lifecycle) && r->uses_queues));
     if (lifecycle->has_will && lifecycle->will_due == 0)
         return orphaned_in(r, lifecycle);
     if (lifecycle->left == 0)
@@ -326,7 +326,7 @@ struct range {
 };
 
 static void scan(struct range range);
-static void find_end(struct mqtt_reaper *r);
+static void request_last_record(struct mqtt_reaper *r);
 
 /* Makes the next scan cover all records after this sequence. */
 static void scan_again(struct mqtt_reaper *r, uint64_t after)
@@ -335,7 +335,7 @@ static void scan_again(struct mqtt_reaper *r, uint64_t after)
     r->changed = true;
 }
 
-static void consider(struct mqtt_reaper *r, struct mqtt_js_response *answer)
+static void watch_scanned_record(struct mqtt_reaper *r, struct mqtt_js_response *answer)
 {
     const struct mqtt_js_message *record = &answer->message;
     struct mqtt_lifecycle lifecycle;
@@ -365,13 +365,13 @@ static void on_scanned(void *ctx, const struct mqtt_reply *reply)
             scan_again(r, range.after);
     } else if (seq <= range.last) {
         uint64_t middle = r->scanning + 1 < RANGES_MAX ? seq + (range.last - seq) / 2 : seq;
-        consider(r, &answer);
+        watch_scanned_record(r, &answer);
         scan((struct range){r, seq, middle});
         scan((struct range){r, middle, range.last});
     }
     free(answer.memory);
     if (r->scanning == 0 && !r->changed)
-        find_end(r); /* A record that was saved meanwhile has moved beyond the end. */
+        request_last_record(r); /* A record that was saved meanwhile has moved beyond the end. */
 }
 
 static void scan(struct range range)
@@ -397,7 +397,7 @@ static void on_last_record(void *ctx, const struct mqtt_reply *reply)
     if (mqtt_parse_response(reply, &answer) && answer.message.seq > r->scanned) {
         const struct range rest = {r, r->scanned, answer.message.seq - 1};
         r->scanned = answer.message.seq;
-        consider(r, &answer);
+        watch_scanned_record(r, &answer);
         scan(rest);
     }
     if (answer.has_error && answer.outcome != MQTT_ABSENT && !mqtt_stream_is_gone(r->account, &answer))
@@ -405,7 +405,7 @@ static void on_last_record(void *ctx, const struct mqtt_reply *reply)
     free(answer.memory);
 }
 
-static void find_end(struct mqtt_reaper *r)
+static void request_last_record(struct mqtt_reaper *r)
 {
     char room[MQTT_RECORD_GET];
     const struct mqtt_request q = mqtt_record_get(r->account, "*", room);
@@ -420,7 +420,7 @@ static void find_end(struct mqtt_reaper *r)
 static void start_scan(struct mqtt_reaper *r)
 {
     if (r->scanning == 0 && (atomic_exchange(&r->changed, false) || r->rescan))
-        find_end(r);
+        request_last_record(r);
 }
 
 /* ---- other servers ---- */
@@ -596,7 +596,7 @@ static void keep_will(struct mqtt_session *s)
                            .will = {life->connected, s->will, s->loop->now + delay, life->has_will}};
     if (s->will == NULL && !(s->abandoned && life->has_will))
         return;
-    if (!s->abandoned && life->has_will && mqtt_will_can_outlast(s->account->host, s->will))
+    if (!s->abandoned && life->has_will && mqtt_will_survives_shutdown(s->account->host, s->will))
         watch_record(r, s->hash, delay);
     else if (post_note(r, slice_str(s->hash), &n))
         s->will = NULL;
@@ -611,7 +611,7 @@ void mqtt_reaper_inherit(struct mqtt_session *s)
     bool in_doubt = s->abandoned ? s->lifecycle.clean || expiry > 0 || s->client == NULL
                                  : !s->bound && s->client != NULL && s->claimed;
     if (in_doubt || (s->active && !mqtt_form_is_wanted(s->account, mqtt_session_form(s))))
-        watch_record(reaper, s->hash, AFTER_DOUBT);
+        watch_record(reaper, s->hash, RECHECK_DELAY);
     else if (s->bound && !s->lifecycle.clean && expiry > 0)
         watch_record(reaper, s->hash, s->lifecycle.left + expiry - now);
     if (s->bound || s->holds_note)

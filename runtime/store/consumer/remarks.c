@@ -80,7 +80,7 @@ void remarks_end(struct remarks *t, uint64_t first, uint64_t last, const struct 
 }
 
 /* Advances *r, which starts zeroed, to the next remark. Returns false after the last. */
-static bool next(const struct remarks *t, struct remark *r)
+static bool next_remark(const struct remarks *t, struct remark *r)
 {
     for (; t->by_kind != NULL && r->kind < REMARK_KINDS; r->kind++, r->key = 0) {
         const struct seqmap_entry *e = seqmap_after(&t->by_kind[r->kind], r->key);
@@ -94,7 +94,7 @@ static bool next(const struct remarks *t, struct remark *r)
 
 bool remarks_copy(struct remarks *to, const struct remarks *from)
 {
-    for (struct remark r = {0}; next(from, &r);) {
+    for (struct remark r = {0}; next_remark(from, &r);) {
         if (remarks_set(to, &r) != STORE_OK)
             return false;
     }
@@ -103,7 +103,7 @@ bool remarks_copy(struct remarks *to, const struct remarks *from)
 
 void remarks_free(struct remarks *t)
 {
-    for (struct remark r = {0}; next(t, &r);)
+    for (struct remark r = {0}; next_remark(t, &r);)
         remove_one(t, r.kind, r.key);
     for (size_t kind = 0; t->by_kind != NULL && kind < REMARK_KINDS; kind++)
         seqmap_free(&t->by_kind[kind]);
@@ -133,7 +133,7 @@ struct remark remark_read(struct byte_reader *in)
 
 void remarks_write(const struct remarks *t, struct byte_buf *out)
 {
-    for (struct remark r = {0}; next(t, &r);)
+    for (struct remark r = {0}; next_remark(t, &r);)
         remark_write(out, &r);
 }
 

@@ -249,7 +249,7 @@ static enum store_rc read_log(const struct crypt_key *key, slice log, slice copy
 }
 
 /* Replaces `s` by the log's state if that has made more progress. */
-static enum store_rc take_further_log(const struct crypt_key *key, slice log, slice copy,
+static enum store_rc use_log_if_ahead(const struct crypt_key *key, slice log, slice copy,
                                       struct consumer_state *s, struct state_found *found)
 {
     struct state_found other = {.log = found->log};
@@ -265,8 +265,8 @@ static enum store_rc take_further_log(const struct crypt_key *key, slice log, sl
     return rc == STORE_BAD_STATE ? STORE_OK : rc;
 }
 
-static enum store_rc choose(const struct crypt_key *key, slice file, slice log, bool is_copy,
-                            struct consumer_state *s, struct state_found *found)
+static enum store_rc load_from_file_or_log(const struct crypt_key *key, slice file, slice log, bool is_copy,
+                                           struct consumer_state *s, struct state_found *found)
 {
     slice first = SLICE_EMPTY;
     bool has_log = next_record(&found->log, log, &first) && first.len > STATE_LOG_SALT;
@@ -282,7 +282,7 @@ static enum store_rc choose(const struct crypt_key *key, slice file, slice log, 
         rc = decode(key, file, s, found->why);
         found->exists = rc == STORE_OK;
         if (rc == STORE_OK && is_copy && has_log)
-            rc = take_further_log(key, log, copy, s, found);
+            rc = use_log_if_ahead(key, log, copy, s, found);
         if (rc != STORE_BAD_STATE || strcmp(found->why, CONSUMER_STATE_CORRUPT) != 0) {
             found->log = (struct state_log){0};
             return rc;
@@ -346,7 +346,7 @@ static enum store_rc load(struct disk *d, const char *dir, const struct crypt_ke
         rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
     }
     if (rc == STORE_OK && has[DAT])
-        rc = choose(key, buf_view(&bytes[DAT]), buf_view(&bytes[LOG]), is_copy, s, found);
+        rc = load_from_file_or_log(key, buf_view(&bytes[DAT]), buf_view(&bytes[LOG]), is_copy, s, found);
     found->version = found->log.size > 0    ? found->log.sum
                      : has[DAT] || has[LOG] ? hash_chained(has[DAT], buf_view(&bytes[DAT]))
                                             : STATE_VERSION_NONE;

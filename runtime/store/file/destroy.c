@@ -10,7 +10,7 @@
 
 /* Renames the store's directory to a name with a leading dot, which every start removes. A new stream of the
  * same name then finds nothing of this one. Returns false if the directory could not be renamed. */
-static bool hide_folder(struct file_store *fs)
+static bool hide_directory(struct file_store *fs)
 {
     char hidden[DISK_PATH_MAX], above[DISK_PATH_MAX];
     const char *slash = strrchr(fs->dir, '/');
@@ -39,7 +39,7 @@ static bool hide_folder(struct file_store *fs)
 
 /* Closes the store, hides its directory and durably removes its meta.inf. Without that file a stream does not
  * come back, whatever else a crash leaves of it. */
-static enum store_rc end_for_good(struct file_store *fs)
+static enum store_rc make_deletion_durable(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
     fs_abandon_meta(fs);
@@ -48,7 +48,7 @@ static enum store_rc end_for_good(struct file_store *fs)
     (void)storage_settle_edits(fs->host.port, fs->dir);
     fs_report(fs, -(int64_t)fs->msg_count, -(int64_t)fs->byte_count, 0, SLICE_EMPTY);
     fs->closed = true;
-    fs->hidden = hide_folder(fs);
+    fs->hidden = hide_directory(fs);
     files_path(path, fs->dir, "meta.inf");
     int rc = disk_unlink(fs->host.disk, path);
     return files_rc(rc == 0 || rc == -ENOENT ? disk_sync_dir(fs->host.disk, fs->dir) : rc);
@@ -157,7 +157,7 @@ enum store_rc fs_destroy(struct store *s, size_t budget, struct store_cursor *c)
         struct removal_job *r = is_quick ? prepare_removal(fs) : NULL;
         if (r != NULL)
             return remove_by_journal(fs, r);
-        enum store_rc rc = end_for_good(fs);
+        enum store_rc rc = make_deletion_durable(fs);
         if (rc != STORE_OK) {
             fs_free(fs);
             return rc;

@@ -75,7 +75,7 @@ static enum store_rc care_for(struct file_store *fs, struct block *b, int64_t no
     bool foreign = b->plain_file || b->rekey;
     if (fs->compress) /* The summary says that the block is compressed, which index.db does not. */
         (void)block_open_summary(b);
-    if (!is_last(b) && b->durable < b->raw && block_jobs_take_all(fs))
+    if (!is_last(b) && b->durable < b->raw && block_jobs_cover_small_blocks(fs))
         return fs_commit(&fs->base); /* Its completion asks for another round. */
     enum store_rc rc = b->msgs == 0 && !is_last(b) ? care_for_empty(fs, b, worked) : STORE_OK;
     if (rc != STORE_OK || *worked || is_last(b))
@@ -148,7 +148,7 @@ static void reconsider_tombstones(struct file_store *fs)
 {
     for (size_t i = 0; fs->reclaimed && i < fs->block_count; i++) {
         fs->blocks[i]->tomb_bytes = 0;
-        fs_may_need_care(fs->blocks[i]);
+        block_schedule_maintenance(fs->blocks[i]);
     }
     fs->reclaimed = false;
 }
@@ -244,7 +244,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     enum store_rc recorded = rc == STORE_OK ? fs_record_removals(fs) : STORE_OK;
     if (rc == STORE_OK && recorded == STORE_OK)
         recorded = fs_settle_meta(fs);
-    notes_catch_up(fs, now);
+    notes_flush_deferred(fs, now);
     if (rc == STORE_OK)
         rc = sync_by_timer(fs, now);
     if (rc == STORE_OK && fs->written == fs->idle_mark && now - fs->idle_since >= IDLE_CLOSE)

@@ -57,7 +57,7 @@ static struct block *block_of_scrub(const struct scrub *s)
     return b != NULL && b->index == s->number ? b : NULL;
 }
 
-static bool has_all(const struct scrub *s, const struct block *b)
+static bool found_all_live_messages(const struct scrub *s, const struct block *b)
 {
     uint64_t first, last;
     for (uint64_t from = b->first; block_live_run(b, from, &first, &last) && first <= s->through;
@@ -68,7 +68,7 @@ static bool has_all(const struct scrub *s, const struct block *b)
     return true;
 }
 
-static void confirm(const struct scrub *s)
+static void recheck_block(const struct scrub *s)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     struct file_store *fs = s->fs;
@@ -100,8 +100,8 @@ static void on_checked(void *ctx)
     if (s->fs != NULL) {
         const struct block *b = block_of_scrub(s);
         s->fs->repair.scrub = NULL;
-        if (b != NULL && s->rc != STORE_NO_MEMORY && (s->rc != STORE_OK || !has_all(s, b)))
-            confirm(s);
+        if (b != NULL && s->rc != STORE_NO_MEMORY && (s->rc != STORE_OK || !found_all_live_messages(s, b)))
+            recheck_block(s);
     }
     scrub_free(s);
 }

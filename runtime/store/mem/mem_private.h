@@ -7,7 +7,7 @@
  * Every message knows its neighbours on the same subject, so the ends in the subject index are always exact
  * and a subject's messages can be walked without looking at others.
  *
- * Tests: tests/unit/store/ */
+ * Tests: test_mem_store, test_store_model */
 #ifndef STORE_MEM_PRIVATE_H
 #define STORE_MEM_PRIVATE_H
 

@@ -28,7 +28,7 @@ static struct mem_msg *take_out(struct mem_store *ms, uint64_t seq)
     struct mem_msg *m = pages_get(&ms->pages, seq);
     unlink_subject(ms, m, seq);
     (void)pages_take(&ms->pages, seq);
-    work_gone(ms->works, mem_subject(m), seq);
+    work_on_removed(ms->works, mem_subject(m), seq);
     ms->msgs--;
     ms->bytes -= mem_size(m);
     seqmap_remove(&ms->handed_up, seq);

@@ -78,7 +78,7 @@ static enum store_rc mem_append(struct store *s, const struct store_append *a, i
     ms->last_ts = a->ts;
     ms->last_ts_set = true;
     *out = seq;
-    work_came(ms->works, a->subject);
+    work_on_stored(ms->works, a->subject);
     mem_report(ms, 1, (int64_t)size, seq, a->subject);
     if (a->more)
         return STORE_OK;

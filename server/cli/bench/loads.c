@@ -34,7 +34,7 @@ bool load_needs_jetstream(enum load load)
     return load >= LOAD_JS_SYNC && load != LOAD_SERVE;
 }
 
-static uint64_t number(const char *flag, int64_t otherwise, int64_t most)
+static uint64_t bounded_flag_number(const char *flag, int64_t otherwise, int64_t most)
 {
     int64_t n = flag_number(flag, otherwise);
     if (flag_given(flag) && (n < 1 || n > most))
@@ -119,7 +119,8 @@ static void prepare_pulls(struct traffic *t, enum load load)
 {
     bool counted = flag_given("msgs");
     uint64_t needed = counted ? t->count * record_size(t) : record_size(t);
-    uint64_t bytes = number("maxbytes", needed > STREAM_BYTES ? (int64_t)needed : STREAM_BYTES, INT64_MAX);
+    uint64_t bytes =
+        bounded_flag_number("maxbytes", needed > STREAM_BYTES ? (int64_t)needed : STREAM_BYTES, INT64_MAX);
     const char *acks = load == LOAD_ORDERED ? "none" : flag_given("acks") ? flag_text("acks") : "explicit";
     const char *name = own_name("consumer", name_is_token);
     if (needed > bytes)
@@ -128,7 +129,7 @@ static void prepare_pulls(struct traffic *t, enum load load)
     t->count = fill(*t, counted ? t->count : bytes / record_size(t), t->duration);
     t->kind = TRAFFIC_PULL;
     t->acks = acks[0] == 'n' ? ACKS_NONE : acks[0] == 'a' ? ACKS_ALL : ACKS_EXPLICIT;
-    t->batch = number("batch", BATCH, INT32_MAX);
+    t->batch = bounded_flag_number("batch", BATCH, INT32_MAX);
     t->window = t->batch * (load == LOAD_FETCH ? 1 : 2);
     t->keys = t->number_count = 0;
     t->rate = 0;
@@ -148,12 +149,14 @@ static void prepare_bucket(struct traffic *t, enum load load)
 {
     const char *name = own_name("bucket", bucket_name_is_valid);
     slice keys = cli_format("$KV.%s", name);
-    uint64_t bytes = number("maxbytes", STREAM_BYTES, INT64_MAX);
-    uint64_t fitting = bytes / 2 / record_size(t) / number("history", 1, 64) + 1,
+    uint64_t bytes = bounded_flag_number("maxbytes", STREAM_BYTES, INT64_MAX);
+    uint64_t fitting = bytes / 2 / record_size(t) / bounded_flag_number("history", 1, 64) + 1,
              usual = load == LOAD_KV_GET ? KEYS_TO_GET : KEYS;
     usual = usual < fitting ? usual : fitting;
     t->random_keys = flag_number("randomize", 0) != 0;
-    t->keys = t->random_keys ? number("randomize", 0, NUMBER_MAX) : usual < t->count ? usual : t->count;
+    t->keys = t->random_keys     ? bounded_flag_number("randomize", 0, NUMBER_MAX)
+              : usual < t->count ? usual
+                                 : t->count;
     t->subject = strcmp(settings_get()->api_prefix, "$JS.API") == 0 ? keys : api_subject(keys);
     t->kind = TRAFFIC_STORE;
     create_stream(json_set(bucket_config(BUCKET_KV, name), "max_msgs_per_subject",
@@ -223,19 +226,20 @@ static void set_headers(struct traffic *t)
 static struct traffic common_traffic(enum load load, int64_t duration)
 {
     bool outside = operand(0) != NULL && (load == LOAD_PUB || load == LOAD_SUB);
-    struct traffic t = {.title = load_titles[load], .senders = (size_t)number("clients", 1, CLIENTS_MAX)};
+    struct traffic t = {.title = load_titles[load],
+                        .senders = (size_t)bounded_flag_number("clients", 1, CLIENTS_MAX)};
     t.subject = operand(0) != NULL ? connection_subject(operand(0), load == LOAD_SUB || load == LOAD_SERVE)
                                    : cli_format("midge.bench.%.*s", CLI_S(cli_random_text(ID_LEN)));
     set_headers(&t);
     t.payload = payload_of(t.headers);
-    t.keys = flag_on("multisubject") ? number("multisubjectmax", KEYS, NUMBER_MAX) : 0;
+    t.keys = flag_on("multisubject") ? bounded_flag_number("multisubjectmax", KEYS, NUMBER_MAX) : 0;
     t.random_keys = flag_on("multisubjectrandomize");
     t.duration = flag_number("duration", 0);
-    t.count = number("msgs", outside && t.duration == 0 ? MESSAGES : INT64_MAX, NUMBER_MAX);
+    t.count = bounded_flag_number("msgs", outside && t.duration == 0 ? MESSAGES : INT64_MAX, NUMBER_MAX);
     if (t.count == INT64_MAX && t.duration == 0 && load != LOAD_SERVE)
         t.duration = duration;
     if (flag_number("throughput", 0) != 0)
-        t.rate = (double)number("throughput", 0, NUMBER_MAX);
+        t.rate = (double)bounded_flag_number("throughput", 0, NUMBER_MAX);
     else if (flag_number("sleep", 0) > 0)
         t.rate = (double)(load == LOAD_SUB ? 1 : t.senders) * (double)NS_PER_SECOND /
                  (double)flag_number("sleep", 0);
@@ -247,7 +251,7 @@ struct measurement load_run(enum load load, int64_t duration)
     struct traffic t = common_traffic(load, duration);
     uint64_t size = t.headers.len + t.payload.len;
     if (load != LOAD_PUB && load != LOAD_SUB)
-        t.window = number("batch", load == LOAD_JS_ASYNC ? BATCH : 1, INT32_MAX);
+        t.window = bounded_flag_number("batch", load == LOAD_JS_ASYNC ? BATCH : 1, INT32_MAX);
     if (load == LOAD_JS_SYNC)
         t.window = 1;
     switch (load) {
@@ -267,7 +271,7 @@ struct measurement load_run(enum load load, int64_t duration)
     case LOAD_JS_SYNC:
     case LOAD_JS_ASYNC:
         t.kind = TRAFFIC_STORE;
-        create_plain_stream(&t, number("maxbytes", STREAM_BYTES, INT64_MAX));
+        create_plain_stream(&t, bounded_flag_number("maxbytes", STREAM_BYTES, INT64_MAX));
         break;
     case LOAD_CONSUME:
     case LOAD_FETCH:

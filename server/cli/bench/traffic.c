@@ -81,7 +81,7 @@ static void respond(struct wire *w, const struct codec_server_msg *m)
         wire_frame(&w->out, m->reply, SLICE_EMPTY, 0, SLICE_EMPTY);
 }
 
-static void take_pulled(struct wire *w, const struct codec_server_msg *m)
+static void on_pulled_message(struct wire *w, const struct codec_server_msg *m)
 {
     struct client *c = (struct client *)w;
     if (m->reply.len == 0) { /* a status, or the reply to an ack */
@@ -155,7 +155,7 @@ static void number_frames(const struct client *c, uint8_t *frames, uint64_t coun
 }
 
 /* Returns how many messages the sender could send now, if they were due. */
-static uint64_t room_of(const struct client *c)
+static uint64_t sendable_count(const struct client *c)
 {
     uint64_t free = run.window - (c->sent - c->confirmed), left = c->quota - c->sent;
     if (c->next_burst - c->first_burst == BURSTS || c->wire.out.len >= BURST_BYTES)
@@ -167,7 +167,7 @@ static uint64_t room_of(const struct client *c)
 
 static void send_burst(struct client *c)
 {
-    uint64_t n = room_of(c);
+    uint64_t n = sendable_count(c);
     char request[32];
     if (c->pace.rate > 0)
         n = smaller(n, pace_count(c->pace, seconds(), c->quota) - c->sent);
@@ -191,13 +191,13 @@ static void send_burst(struct client *c)
 /* ---- the loop ---- */
 
 /* Writes, waits for at most `ns`, and reads. */
-static void exchange(int64_t ns, bool sending)
+static void poll_clients(int64_t ns, bool sending)
 {
     for (size_t i = 0; i < run.count; i++) {
         struct client *c = &run.clients[i];
         wire_write(&c->wire);
         run.fds[i] = (struct pollfd){c->wire.socket.fd, c->wire.out.len > 0 ? POLLIN | POLLOUT : POLLIN, 0};
-        if (sending && i < run.t->senders && room_of(c) > 0) {
+        if (sending && i < run.t->senders && sendable_count(c) > 0) {
             double due = c->pace.rate > 0 ? (pace_due(c->pace, c->sent) - seconds()) * 1e9 : 0;
             ns = due <= 0 ? 0 : due < (double)ns ? (int64_t)due : ns;
         }
@@ -221,7 +221,7 @@ static void prepare_sender(struct client *c, size_t index)
     if (has_replies) {
         c->inbox = cli_format("%s.%.*s", connection_inbox_prefix(), CLI_S(cli_random_text(ID_LEN)));
         c->wire.on_message = t->kind == TRAFFIC_STORE  ? check_ack
-                             : t->kind == TRAFFIC_PULL ? take_pulled
+                             : t->kind == TRAFFIC_PULL ? on_pulled_message
                                                        : check_status;
         wire_subscribe(&c->wire, c->inbox, SLICE_EMPTY);
     }
@@ -258,7 +258,7 @@ static void open_clients(void)
     }
     for (size_t i = 0; i < run.count; run.clients[i++].wire.pongs = 0) {
         for (int64_t deadline = connection_deadline(); run.clients[i].wire.pongs == 0;
-             exchange(TICK, false)) {
+             poll_clients(TICK, false)) {
             if (cli_now() > deadline)
                 cli_fail(CLI_NO_REPLY, "the server has not confirmed a subscription within the timeout");
         }
@@ -282,7 +282,7 @@ static void show_progress(uint64_t done)
 }
 
 /* Returns the number of confirmed messages. */
-static uint64_t drive(void)
+static uint64_t send_until_done(void)
 {
     const struct traffic *t = run.t;
     uint64_t before = 0;
@@ -307,7 +307,7 @@ static uint64_t drive(void)
             show_progress(done);
             shown = run.now;
         }
-        exchange(TICK, !over);
+        poll_clients(TICK, !over);
     }
 }
 
@@ -326,10 +326,10 @@ struct measurement traffic_run(const struct traffic *t)
     if (t->senders == 0)
         cli_note("subscribed to %.*s; the clock starts at the first message", CLI_S(t->subject));
     while (t->senders == 0 && received() == 0)
-        exchange(TICK, false);
+        poll_clients(TICK, false);
     int64_t processor = processor_time();
     run.start = run.now = cli_now();
-    struct measurement m = {.messages = drive() * (t->kind == TRAFFIC_FAN_OUT ? t->receivers : 1)};
+    struct measurement m = {.messages = send_until_done() * (t->kind == TRAFFIC_FAN_OUT ? t->receivers : 1)};
     m.processor = processor_time() - processor;
     m.elapsed = (t->senders > 0 ? run.now : cli_now()) - run.start;
     m.bytes =

@@ -77,7 +77,7 @@ void wire_write(struct wire *w)
 }
 
 /* Consumes the leading messages whose MSG line equals the last one's, without parsing them. */
-static void take_alike(struct wire *w, slice *in)
+static void consume_same_line_messages(struct wire *w, slice *in)
 {
     const size_t line_len = w->line_len, size = line_len + w->last.size + 2;
     slice rest = *in;
@@ -110,7 +110,7 @@ static slice take_events(struct wire *w, slice in)
     struct codec_server_event e;
     codec_server_init(&parser);
     for (;;) {
-        take_alike(w, &in);
+        consume_same_line_messages(w, &in);
         slice start = in;
         enum codec_rc rc = codec_server_next(&parser, &in, &e);
         bool is_message = rc == CODEC_EVENT && (e.kind == CODEC_SERVER_MSG || e.kind == CODEC_SERVER_HMSG);

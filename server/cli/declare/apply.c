@@ -22,7 +22,7 @@ static struct {
     size_t created, updated, unchanged;
 } count;
 
-static bool only_shows(void)
+static bool is_dry_run(void)
 {
     return flag_on("dry-run") || flag_on("check");
 }
@@ -132,15 +132,15 @@ static void send_config(const struct item *item)
 
 static void take_step(const struct item *item)
 {
-    if (item->partial && only_shows())
+    if (item->partial && is_dry_run())
         return;
     if (!item_is_changed(item)) {
         count.unchanged++;
         return;
     }
-    if (!only_shows())
+    if (!is_dry_run())
         send_config(item);
-    print_step(item, !only_shows());
+    print_step(item, !is_dry_run());
     *(item->info.len == 0 ? &count.created : &count.updated) += !item->partial;
     cli_add_to_failure("the steps above were made, and a repeat continues after them");
 }
@@ -221,7 +221,7 @@ void run_apply(void)
         end = declared_read(end, operand(i));
     struct item *steps = declared_plan(declared);
     cli_add_to_failure(NULL);
-    if (!only_shows())
+    if (!is_dry_run())
         confirm_risks(steps);
     for_each(steps, take_step);
     cli_add_to_failure(NULL);
@@ -229,7 +229,7 @@ void run_apply(void)
         undeclared += list_undeclared(step->omitted);
     undeclared += flag_on("check") ? list_undeclared(declared_omitted()) : 0;
     if (!flag_on("json"))
-        output_line(only_shows() ? "%zu to create, %zu to update, %zu unchanged%s"
+        output_line(is_dry_run() ? "%zu to create, %zu to update, %zu unchanged%s"
                                  : "%zu created, %zu updated, %zu unchanged%s",
                     count.created, count.updated, count.unchanged,
                     undeclared > 0 ? cli_str(cli_format(", %zu not in the file", undeclared)) : "");

@@ -88,8 +88,8 @@ static slice comparable(const struct config_kind *kind, slice config)
 struct config_changes config_compare(const struct config_kind *kind, slice before, slice after)
 {
     struct js_failure unused;
-    struct config_changes c = {config_settled(kind, before, &unused), config_settled(kind, after, &unused),
-                               SLICE_LIT("[]"), 0};
+    struct config_changes c = {config_with_defaults(kind, before, &unused),
+                               config_with_defaults(kind, after, &unused), SLICE_LIT("[]"), 0};
     if (c.before.len == 0 || c.after.len == 0) {
         c.before = before;
         c.after = after;
@@ -128,9 +128,9 @@ void config_check_update(const struct config_kind *kind, const struct config_cha
 {
     struct js_failure why = {0};
     /* A newer server may accept a configuration that this command cannot validate. */
-    if (config_settled(kind, c->before, &why).len == 0)
+    if (config_with_defaults(kind, c->before, &why).len == 0)
         return;
-    slice after = config_settled(kind, c->after, &why);
-    if (after.len == 0 || !config_may_become(kind, c->before, after, &why))
+    slice after = config_with_defaults(kind, c->after, &why);
+    if (after.len == 0 || !config_allows_update(kind, c->before, after, &why))
         cli_fail(CLI_FAILED, "%.*s: %s", CLI_S(title), why.text);
 }

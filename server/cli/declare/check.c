@@ -47,8 +47,9 @@ slice item_wanted(const struct item *item, slice declared)
 static bool is_possible(const struct item *item, const struct config_kind *kind, slice wanted,
                         struct js_failure *f)
 {
-    slice after = config_settled(kind, wanted, f);
-    return after.len > 0 && (item->info.len == 0 || config_may_become(kind, item->changes.before, after, f));
+    slice after = config_with_defaults(kind, wanted, f);
+    return after.len > 0 &&
+           (item->info.len == 0 || config_allows_update(kind, item->changes.before, after, f));
 }
 
 /* Prints the fields that the file omits and that differ from their defaults on the server. A manual change to

@@ -30,8 +30,8 @@ bool config_field_is_size(const struct codec_json_field *f)
     return names_have("max_bytes max_msg_size", slice_str(f->name));
 }
 
-static bool settle_stream(const struct config_kind *kind, slice json, struct codec_json_writer *w,
-                          struct js_failure *f)
+static bool write_stream_with_defaults(const struct config_kind *kind, slice json,
+                                       struct codec_json_writer *w, struct js_failure *f)
 {
     const struct stream_rules rules = {.account = JS_ACCOUNT_UNLIMITED, .find = kind->find};
     struct stream_config c;
@@ -44,8 +44,8 @@ static bool settle_stream(const struct config_kind *kind, slice json, struct cod
     return ok;
 }
 
-static bool settle_consumer(const struct config_kind *kind, slice json, struct codec_json_writer *w,
-                            struct js_failure *f)
+static bool write_consumer_with_defaults(const struct config_kind *kind, slice json,
+                                         struct codec_json_writer *w, struct js_failure *f)
 {
     struct stream_config stream;
     struct consumer_config c = {.memory = NULL};
@@ -60,12 +60,12 @@ static bool settle_consumer(const struct config_kind *kind, slice json, struct c
     return ok;
 }
 
-slice config_settled(const struct config_kind *kind, slice json, struct js_failure *f)
+slice config_with_defaults(const struct config_kind *kind, slice json, struct js_failure *f)
 {
     struct codec_out out = cli_buffer();
     struct codec_json_writer w = codec_json_writer_on(&out);
     w.keep_html = true;
-    if (!(kind->is_consumer ? settle_consumer : settle_stream)(kind, json, &w, f))
+    if (!(kind->is_consumer ? write_consumer_with_defaults : write_stream_with_defaults)(kind, json, &w, f))
         return SLICE_EMPTY;
     /* Unknown members are kept, because a newer server may know them. */
     struct json_list unknown = json_list_new();
@@ -77,7 +77,7 @@ slice config_settled(const struct config_kind *kind, slice json, struct js_failu
                              : codec_out_slice(&out);
 }
 
-static bool stream_may_become(slice before, slice after, struct js_failure *f)
+static bool stream_allows_update(slice before, slice after, struct js_failure *f)
 {
     struct stream_config old, next = {.memory = NULL};
     bool ok = stream_config_read(before, false, &old, f) && stream_config_read(after, false, &next, f);
@@ -89,10 +89,10 @@ static bool stream_may_become(slice before, slice after, struct js_failure *f)
     return ok;
 }
 
-bool config_may_become(const struct config_kind *kind, slice before, slice after, struct js_failure *f)
+bool config_allows_update(const struct config_kind *kind, slice before, slice after, struct js_failure *f)
 {
     if (!kind->is_consumer)
-        return stream_may_become(before, after, f);
+        return stream_allows_update(before, after, f);
     struct consumer_config old, next = {.memory = NULL};
     bool ok = consumer_config_read(before, false, &old, f) && consumer_config_read(after, false, &next, f) &&
               consumer_config_check_update(&old, &next, false, f);

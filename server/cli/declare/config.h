@@ -24,9 +24,10 @@ bool config_field_is_duration(const struct codec_json_field *);
 bool config_field_is_size(const struct codec_json_field *);
 
 /* Returns the configuration with its defaults, or an empty slice and the reason why it is not valid. */
-slice config_settled(const struct config_kind *, slice json, struct js_failure *);
-/* Returns whether a server allows this update. Both configurations must be results of config_settled. */
-bool config_may_become(const struct config_kind *, slice before, slice after, struct js_failure *);
+slice config_with_defaults(const struct config_kind *, slice json, struct js_failure *);
+/* Returns whether a server allows this update. Both configurations must be results of config_with_defaults.
+ */
+bool config_allows_update(const struct config_kind *, slice before, slice after, struct js_failure *);
 /* Returns the configuration with sizes and durations as texts, and without the metadata that a server
  * adds. */
 slice config_readable(const struct codec_json_table *, slice json);

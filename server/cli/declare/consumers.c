@@ -16,7 +16,7 @@ static int64_t limit_of(const struct item *stream, const char *field)
 /* Plans and checks the change of one consumer. With each update a consumer inherits the stream's
  * consumer_limits for the fields that it lacks. The inherited values are set explicitly, so that they show as
  * changes. */
-static void check_one(struct item *c, const struct item *stream)
+static void check_consumer(struct item *c, const struct item *stream)
 {
     const struct config_kind kind = {.is_consumer = true, .stream = stream->changes.after},
                              own = {.is_consumer = true,
@@ -114,7 +114,7 @@ void declared_check_consumers(struct item *stream)
     struct owned_subjects filters = {.index.count = 0};
     bool is_queue = stream->planned.retention == RETENTION_WORKQUEUE;
     for (struct item *c = stream->consumers; c != NULL; c = c->next) {
-        check_one(c, stream);
+        check_consumer(c, stream);
         created = c->info.len == 0 ? c : created;
     }
     for (int side = 0; side < 2 && is_queue; side++) {

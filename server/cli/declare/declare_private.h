@@ -77,7 +77,7 @@ void item_check(const struct item *, const struct config_kind *);
 /* Plans and checks the stream's consumers. The stream itself must have been checked. */
 void declared_check_consumers(struct item *stream);
 /* A subject_owner_test that accepts every other item whose step is not ordered yet. */
-bool item_still_holds(const void *other, const void *item);
+bool item_is_other_and_unordered(const void *other, const void *item);
 /* Appends the steps for a stream and its consumers to a list, and returns its new end. */
 struct item **declared_steps(struct item **end, struct item *stream);
 

@@ -9,7 +9,8 @@
 
 const struct flag export_flags[] = {FLAG_JSON, FLAGS_END};
 
-static bool yields(const struct item *item, const struct config_kind *kind, slice declared, slice config)
+static bool declared_fields_give_config(const struct item *item, const struct config_kind *kind,
+                                        slice declared, slice config)
 {
     struct arena *outer = cli_scope_begin();
     bool same = config_compare(kind, item_new_config(item, declared), config).count == 0;
@@ -41,10 +42,10 @@ static slice block_of(const struct item *item, const struct config_kind *kind, s
 {
     struct js_failure unused;
     config = without_state(item, kind, config);
-    slice settled = config_settled(kind, config, &unused), block = SLICE_LIT("{}");
+    slice settled = config_with_defaults(kind, config, &unused), block = SLICE_LIT("{}");
     slice all = json_set(json_set(settled.len > 0 ? settled : config, "name", SLICE_EMPTY), "durable_name",
                          SLICE_EMPTY);
-    slice defaults = config_settled(kind, item_new_config(item, SLICE_EMPTY), &unused),
+    slice defaults = config_with_defaults(kind, item_new_config(item, SLICE_EMPTY), &unused),
           declared = SLICE_LIT("{}");
     if (!kind->is_consumer && json_get(all, "subjects").len == 0)
         all = json_set(all, "subjects", SLICE_LIT("[]"));
@@ -52,11 +53,11 @@ static slice block_of(const struct item *item, const struct config_kind *kind, s
         if (!slice_eq(w.value, json_get_key(defaults, w.key)))
             declared = json_set_key(declared, w.key, w.value);
     }
-    if (!yields(item, kind, declared, config))
+    if (!declared_fields_give_config(item, kind, declared, config))
         declared = all;
     for (struct json_walk w = json_walk_of(declared); json_next(&w);) {
         slice fewer = json_set_key(declared, w.key, SLICE_EMPTY);
-        declared = yields(item, kind, fewer, config) ? fewer : declared;
+        declared = declared_fields_give_config(item, kind, fewer, config) ? fewer : declared;
     }
     for (struct json_walk w = json_walk_of(config_readable(config_table(kind), declared)); json_next(&w);)
         block = json_set_key(block, item_key_of(item->kind, w.key), w.value);

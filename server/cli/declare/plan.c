@@ -132,20 +132,20 @@ static void note_mistakes(const struct item *s)
 }
 
 /* Returns whether another stream must give up a subject before this one can take it. */
-static bool awaits_holder(const struct item *s)
+static bool awaits_subject_release(const struct item *s)
 {
     return item_is_changed(s) && owned_subjects_find(&held_subjects, json_get(s->changes.after, "subjects"),
-                                                     item_still_holds, s, NULL) != NULL;
+                                                     item_is_other_and_unordered, s, NULL) != NULL;
 }
 
-static struct item *in_order(struct item *waiting)
+static struct item *order_streams(struct item *waiting)
 {
     struct item *first = NULL, **end = &first;
     /* Streams may source each other in a cycle, which is broken when a pass makes no progress. */
     for (bool stuck = false; waiting != NULL;) {
         struct item **before = end;
         for (struct item **at = &waiting, *s; (s = *at) != NULL;) {
-            if ((awaits_origin(s) && !(stuck && end == before)) || awaits_holder(s)) {
+            if ((awaits_origin(s) && !(stuck && end == before)) || awaits_subject_release(s)) {
                 at = &s->next;
                 continue;
             }
@@ -198,7 +198,7 @@ struct item *declared_plan(struct item *declared)
         check_subjects(s);
         s->risks = risks_of_planned_stream(&s->changes, s->info, planned_filters);
     }
-    struct item *ordered = in_order(declared), *steps = NULL, **end = &steps;
+    struct item *ordered = order_streams(declared), *steps = NULL, **end = &steps;
     for (struct item *s = ordered; s != NULL; s = s->next)
         end = declared_steps(end, s);
     for (const struct item *s = ordered; s != NULL; s = s->next)

@@ -12,8 +12,8 @@
 
 enum { EFFECT_MAX = 512, PROBES_MAX = 16 };
 
-__attribute__((format(printf, 3, 4))) static void add(struct risks *r, enum risk_kind kind, const char *fmt,
-                                                      ...)
+__attribute__((format(printf, 3, 4))) static void add_risk(struct risks *r, enum risk_kind kind,
+                                                           const char *fmt, ...)
 {
     static const char *const names[] = {"removes", "moves", "seals", "repeats", "final"};
     static const char *const headlines[] = {"may remove messages", "takes messages out of a queue",
@@ -55,7 +55,7 @@ static bool is_harmless(const struct config_changes *c, int64_t used, int64_t li
     return has_word(c->after, "discard", "new") && used <= limit / 2;
 }
 
-static void judge_limits(struct risks *r, const struct config_changes *c, slice info)
+static void add_limit_risks(struct risks *r, const struct config_changes *c, slice info)
 {
     long long messages = json_get_int(info, "state.messages"), bytes = json_get_int(info, "state.bytes"),
               most = json_get_int(c->after, "max_msgs"), most_bytes = json_get_int(c->after, "max_bytes"),
@@ -64,55 +64,59 @@ static void judge_limits(struct risks *r, const struct config_changes *c, slice 
     int64_t age = json_get_int(c->after, "max_age"), first = json_get_time(info, "state.first_ts"),
             now = json_get_time(info, "ts");
     if (is_lowered(c, "max_msgs") && !is_harmless(c, messages, most))
-        add(r, RISK_REMOVES,
-            "max_msgs removes %lld of its %lld messages now, and it never keeps more than %lld",
-            messages > most ? messages - most : 0, messages, most);
+        add_risk(r, RISK_REMOVES,
+                 "max_msgs removes %lld of its %lld messages now, and it never keeps more than %lld",
+                 messages > most ? messages - most : 0, messages, most);
     if (is_lowered(c, "max_bytes") && !is_harmless(c, bytes, most_bytes))
-        add(r, RISK_REMOVES, "max_bytes removes %.*s of its %.*s now, and it never keeps more than %.*s",
-            CLI_S(output_size(bytes > most_bytes ? bytes - most_bytes : 0)), CLI_S(output_size(bytes)),
-            CLI_S(output_size(most_bytes)));
+        add_risk(r, RISK_REMOVES, "max_bytes removes %.*s of its %.*s now, and it never keeps more than %.*s",
+                 CLI_S(output_size(bytes > most_bytes ? bytes - most_bytes : 0)), CLI_S(output_size(bytes)),
+                 CLI_S(output_size(most_bytes)));
     if (is_lowered(c, "max_age"))
-        add(r, RISK_REMOVES, "max_age removes each message at the age of %.*s; it has %lld messages%s",
+        add_risk(
+            r, RISK_REMOVES, "max_age removes each message at the age of %.*s; it has %lld messages%s",
             CLI_S(output_duration(age)), messages,
             messages > 0 && now > first
                 ? cli_str(cli_format(", and the oldest is %.*s old",
                                      CLI_S(output_duration((now - first) / NS_PER_SECOND * NS_PER_SECOND))))
                 : "");
     if (is_lowered(c, "max_msgs_per_subject"))
-        add(r, RISK_REMOVES,
+        add_risk(
+            r, RISK_REMOVES,
             "max_msgs_per_subject keeps only the last %lld of each subject, and removes at least %lld of its "
             "%lld messages now",
             each, subjects > 0 && each <= messages / subjects ? messages - each * subjects : 0, messages);
     if (has_word(c->after, "retention", "interest") && !has_word(c->before, "retention", "interest"))
-        add(r, RISK_REMOVES,
-            "interest retention removes those of its %lld messages that no consumer still needs", messages);
+        add_risk(r, RISK_REMOVES,
+                 "interest retention removes those of its %lld messages that no consumer still needs",
+                 messages);
     if (json_get_int(c->after, "first_seq") > json_get_int(c->before, "first_seq"))
-        add(r, RISK_REMOVES, "the Go server removes the messages before a raised first_seq");
+        add_risk(r, RISK_REMOVES, "the Go server removes the messages before a raised first_seq");
     if ((has_word(c->before, "discard", "new") && !has_word(c->after, "discard", "new") &&
          (most > 0 || most_bytes > 0)) ||
         (json_get_bool(c->before, "discard_new_per_subject") &&
          !json_get_bool(c->after, "discard_new_per_subject") && each > 0))
-        add(r, RISK_REMOVES,
+        add_risk(
+            r, RISK_REMOVES,
             "at a limit it removes the oldest messages instead of refusing new ones; it has %lld messages",
             messages);
 }
 
-static void judge_final_settings(struct risks *r, const struct config_changes *c)
+static void add_irreversible_risks(struct risks *r, const struct config_changes *c)
 {
     static const char *const switches[] = {"deny_delete", "deny_purge", "allow_msg_ttl",
                                            "allow_msg_schedules"};
     long long copies = json_get_int(c->before, "num_replicas"), left = json_get_int(c->after, "num_replicas");
     if (is_turned_on(c, "sealed"))
-        add(r, RISK_SEALS, "a sealed stream never takes or removes a message again");
+        add_risk(r, RISK_SEALS, "a sealed stream never takes or removes a message again");
     for (size_t i = is_turned_on(c, "sealed") ? 2 : 0; i < sizeof switches / sizeof switches[0]; i++) {
         if (is_turned_on(c, switches[i]))
-            add(r, RISK_FINAL, "%s cannot be turned off again", switches[i]);
+            add_risk(r, RISK_FINAL, "%s cannot be turned off again", switches[i]);
     }
     if (json_get_int(c->after, "first_seq") < json_get_int(c->before, "first_seq"))
-        add(r, RISK_FINAL, "first_seq cannot be raised again");
+        add_risk(r, RISK_FINAL, "first_seq cannot be raised again");
     left = left > 0 ? left : 1;
     if (left < copies)
-        add(r, RISK_FINAL, "%lld of its %lld replicas are deleted", copies - left, copies);
+        add_risk(r, RISK_FINAL, "%lld of its %lld replicas are deleted", copies - left, copies);
 }
 
 /* ---- mirrors and sources ---- */
@@ -162,7 +166,7 @@ static struct json_index index_of(slice sources, slice (*key_of)(slice))
 
 /* Sends an API request about the source's origin. Returns the reply, or an empty slice if there is none or
  * the user lacks the permission. */
-static slice ask_origin(slice source, const char *verb)
+static slice request_about_origin(slice source, const char *verb)
 {
     slice api = json_get_text(source, "external.api"),
           suffix = cli_format("%s.%.*s", verb, CLI_S(json_get_text(source, "name")));
@@ -205,7 +209,8 @@ static long long count_unclaimed(slice source, slice origin, risks_planned_filte
         planned != NULL && json_get_text(source, "external.api").len == 0 ? planned(name) : SLICE_EMPTY;
     if (filters.len > 0)
         return count_unmatched(name, left, filters);
-    slice consumers = left > 0 ? json_get(ask_origin(source, "CONSUMER.LIST"), "consumers") : SLICE_EMPTY;
+    slice consumers =
+        left > 0 ? json_get(request_about_origin(source, "CONSUMER.LIST"), "consumers") : SLICE_EMPTY;
     for (struct json_walk w = json_walk_of(consumers); left > 0 && json_next(&w);) {
         int64_t claimed =
             api_sum(json_get_int(w.value, "num_pending"), json_get_int(w.value, "num_ack_pending"));
@@ -215,7 +220,7 @@ static long long count_unclaimed(slice source, slice origin, risks_planned_filte
 }
 
 /* Returns whether the stream may hold messages that the source will deliver. */
-static bool holds_copies(slice info, slice source, slice origin)
+static bool may_hold_sourced_messages(slice info, slice source, slice origin)
 {
     slice patterns = patterns_of(source, true), subjects = json_get(origin, "config.subjects");
     if (slice_eq_str(patterns, "[\">\"]") && json_item_count(subjects) > 0 &&
@@ -252,10 +257,10 @@ struct load {
     int64_t messages, bytes;
 };
 
-static void judge_new_source(struct risks *r, const struct config_changes *c, slice info, slice source,
-                             bool replaces, struct load *load, risks_planned_filters planned)
+static void add_new_source_risks(struct risks *r, const struct config_changes *c, slice info, slice source,
+                                 bool replaces, struct load *load, risks_planned_filters planned)
 {
-    slice origin = ask_origin(source, "STREAM.INFO"), name = json_get_text(source, "name");
+    slice origin = request_about_origin(source, "STREAM.INFO"), name = json_get_text(source, "name");
     bool known = origin.len > 0 && api_error(origin) == 0;
     long long held = json_get_int(info, "state.messages"), offered = json_get_int(origin, "state.messages");
     if (known ? offered == 0 : !replaces || api_error(origin) == API_STREAM_NOT_FOUND)
@@ -269,30 +274,30 @@ static void judge_new_source(struct risks *r, const struct config_changes *c, sl
     bool drops = full || trims_subjects(c->after) || json_get_int(c->after, "max_age") > 0 ||
                  has_word(c->after, "retention", "interest");
     if (unclaimed > 0)
-        add(r, drops ? RISK_REMOVES : RISK_MOVES,
-            "it takes up to %lld messages out of %.*s, where no consumer waits for them%s", unclaimed,
-            CLI_S(name), drops ? ", and may not keep them all" : "");
+        add_risk(r, drops ? RISK_REMOVES : RISK_MOVES,
+                 "it takes up to %lld messages out of %.*s, where no consumer waits for them%s", unclaimed,
+                 CLI_S(name), drops ? ", and may not keep them all" : "");
     /* A stream that has removed copied messages would copy them again, and deliver them to its consumers a
      * second time. */
-    bool again = held > 0 ? holds_copies(info, source, origin) : false;
+    bool again = held > 0 ? may_hold_sourced_messages(info, source, origin) : false;
     again = again || (replaces && json_get_int(info, "state.last_seq") > held);
     if (again)
-        add(r, RISK_REPEATS, "it may copy %.*s of %.*s a second time", CLI_S(amount), CLI_S(name));
+        add_risk(r, RISK_REPEATS, "it may copy %.*s of %.*s a second time", CLI_S(amount), CLI_S(name));
     if (held > 0 && (full || (again && trims_subjects(c->after))))
-        add(r, RISK_REMOVES, "%.*s of %.*s may push some of its %lld messages out at its limits",
-            CLI_S(amount), CLI_S(name), held);
+        add_risk(r, RISK_REMOVES, "%.*s of %.*s may push some of its %lld messages out at its limits",
+                 CLI_S(amount), CLI_S(name), held);
 }
 
 /* Adds the risk of a removed source that still lags, because the origin may remove the messages that were not
  * copied. `state` is the source's entry in the info. A mirror's promotion and a seal lose nothing that an
  * origin with limits would not remove anyway. */
-static void judge_ended_source(struct risks *r, slice state, bool is_dropped)
+static void add_ended_source_risks(struct risks *r, slice state, bool is_dropped)
 {
     long long lag = json_get_int(state, "lag");
     bool fails = json_get(state, "error").len > 0;
-    if ((lag > 0 || fails) && (is_dropped || is_queue(ask_origin(state, "STREAM.INFO"))))
-        add(r, RISK_REMOVES, "it has not copied %s%lld messages of %.*s, which that stream may remove",
-            fails ? "at least " : "", lag, CLI_S(json_get_text(state, "name")));
+    if ((lag > 0 || fails) && (is_dropped || is_queue(request_about_origin(state, "STREAM.INFO"))))
+        add_risk(r, RISK_REMOVES, "it has not copied %s%lld messages of %.*s, which that stream may remove",
+                 fails ? "at least " : "", lag, CLI_S(json_get_text(state, "name")));
 }
 
 static bool is_raised(const struct config_changes *c, const char *limit)
@@ -303,21 +308,21 @@ static bool is_raised(const struct config_changes *c, const char *limit)
 
 /* Adds the risk of a raised limit: a source that has waited for room continues, and its messages replace
  * older ones of their subjects. */
-static void judge_backlog(struct risks *r, const struct config_changes *c, slice info)
+static void add_backlog_risks(struct risks *r, const struct config_changes *c, slice info)
 {
     int64_t lag = 0;
     for (struct json_walk w = json_walk_of(origins_of(info)); json_next(&w);)
         lag = api_sum(lag, json_get_int(w.value, "lag"));
     if (lag > 0 && has_word(c->before, "discard", "new") && trims_subjects(c->after) &&
         (is_raised(c, "max_msgs") || is_raised(c, "max_bytes")))
-        add(r, RISK_REMOVES,
-            "it now has room for %lld messages of its origins, which may push older ones out at "
-            "max_msgs_per_subject",
-            (long long)lag);
+        add_risk(r, RISK_REMOVES,
+                 "it now has room for %lld messages of its origins, which may push older ones out at "
+                 "max_msgs_per_subject",
+                 (long long)lag);
 }
 
-static void judge_origins(struct risks *r, const struct config_changes *c, slice info,
-                          risks_planned_filters planned)
+static void add_origin_risks(struct risks *r, const struct config_changes *c, slice info,
+                             risks_planned_filters planned)
 {
     slice before = info.len > 0 ? origins_of(c->before) : SLICE_EMPTY, after = origins_of(c->after);
     const struct json_index had = index_of(before, source_key), had_origin = index_of(before, origin_key),
@@ -328,8 +333,8 @@ static void judge_origins(struct risks *r, const struct config_changes *c, slice
     for (struct json_walk w = json_walk_of(after); json_next(&w) && !json_get_bool(c->after, "sealed");) {
         if (json_index_get(&had, source_key(w.value)).len == 0 ||
             (was_mirror && json_get(c->after, "mirror").len == 0))
-            judge_new_source(r, c, info, w.value, json_index_get(&had_origin, origin_key(w.value)).len > 0,
-                             &load, planned);
+            add_new_source_risks(r, c, info, w.value,
+                                 json_index_get(&had_origin, origin_key(w.value)).len > 0, &load, planned);
     }
     for (struct json_walk w = json_walk_of(before); json_next(&w);) {
         if (json_index_get(&has, source_key(w.value)).len == 0 || is_turned_on(c, "sealed"))
@@ -338,12 +343,13 @@ static void judge_origins(struct risks *r, const struct config_changes *c, slice
     const struct json_index ends = index_of(json_list_end(&ended), origin_key);
     for (struct json_walk w = json_walk_of(origins_of(info)); json_next(&w);) {
         if (json_index_get(&ends, origin_key(w.value)).len > 0)
-            judge_ended_source(r, w.value,
-                               !was_mirror && json_index_get(&has_origin, origin_key(w.value)).len == 0);
+            add_ended_source_risks(r, w.value,
+                                   !was_mirror && json_index_get(&has_origin, origin_key(w.value)).len == 0);
     }
     if (was_mirror && json_get(c->after, "mirror").len == 0)
-        add(r, RISK_FINAL, "it can never be a mirror of %.*s again, and lags by %lld messages",
-            CLI_S(json_get_text(info, "config.mirror.name")), (long long)json_get_int(info, "mirror.lag"));
+        add_risk(r, RISK_FINAL, "it can never be a mirror of %.*s again, and lags by %lld messages",
+                 CLI_S(json_get_text(info, "config.mirror.name")),
+                 (long long)json_get_int(info, "mirror.lag"));
 }
 
 struct risks risks_of_stream(const struct config_changes *c, slice info)
@@ -358,11 +364,11 @@ struct risks risks_of_planned_stream(const struct config_changes *c, slice info,
     if (info.len > 0 && c->count == 0)
         return r;
     if (info.len > 0)
-        judge_limits(&r, c, info);
-    judge_origins(&r, c, info, planned);
-    judge_backlog(&r, c, info);
+        add_limit_risks(&r, c, info);
+    add_origin_risks(&r, c, info, planned);
+    add_backlog_risks(&r, c, info);
     if (info.len > 0)
-        judge_final_settings(&r, c);
+        add_irreversible_risks(&r, c);
     return r;
 }
 
@@ -378,12 +384,13 @@ struct risks risks_of_consumer(const struct config_changes *c, slice info, slice
 {
     struct risks r = {.effects = json_list_new()};
     if (is_lowered(c, "inactive_threshold")) {
-        add(&r, RISK_REMOVES, "the server deletes it with its position after %.*s without a client",
-            CLI_S(output_duration(json_get_int(c->after, "inactive_threshold"))));
+        add_risk(&r, RISK_REMOVES, "the server deletes it with its position after %.*s without a client",
+                 CLI_S(output_duration(json_get_int(c->after, "inactive_threshold"))));
         r.headline = "lets the server delete it when it is idle";
     }
     if (slice_eq_str(retention, "interest") && risks_filter_narrows(c))
-        add(&r, RISK_REMOVES, "the stream removes up to %lld messages that only its old filter needs",
+        add_risk(
+            &r, RISK_REMOVES, "the stream removes up to %lld messages that only its old filter needs",
             (long long)api_sum(json_get_int(info, "num_pending"), json_get_int(info, "num_ack_pending")));
     return r;
 }

@@ -29,7 +29,7 @@ static struct item **append_partial(struct item **end, const struct item *item, 
 
 /* Returns the stream's new configuration without the changes that must wait until its consumers are
  * updated. */
-static slice permissive(const struct item *s)
+static slice config_before_consumers(const struct item *s)
 {
     static const char *const limits[] = {"consumer_limits.max_ack_pending",
                                          "consumer_limits.inactive_threshold", "num_replicas"};
@@ -45,7 +45,7 @@ static slice permissive(const struct item *s)
 }
 
 /* Returns the consumer's new configuration with its old filters too. No filter may contain another. */
-static slice widened(const struct item *c)
+static slice config_with_old_filters_too(const struct item *c)
 {
     slice next = subjects_filters_of(c->wanted),
           kept = subjects_outside(subjects_filters_of(json_get(c->info, "config")), next);
@@ -66,27 +66,27 @@ static struct item **order_by_interest(struct item **end, const struct item *s)
 {
     size_t narrowing = 0;
     for (struct item *c = s->consumers; c != NULL; c = c->next) {
-        if (c->info.len == 0 || c->changes.count == 0 || widened(c).len == 0)
+        if (c->info.len == 0 || c->changes.count == 0 || config_with_old_filters_too(c).len == 0)
             end = append(end, c);
         else
             narrowing++;
     }
     for (struct item *c = s->consumers; c != NULL && narrowing > 1; c = c->next)
-        end = c->ordered ? end : append_partial(end, c, widened(c));
+        end = c->ordered ? end : append_partial(end, c, config_with_old_filters_too(c));
     for (struct item *c = s->consumers; c != NULL; c = c->next)
         end = c->ordered ? end : append(end, c);
     return end;
 }
 
-bool item_still_holds(const void *other, const void *item)
+bool item_is_other_and_unordered(const void *other, const void *item)
 {
     return other != item && !((const struct item *)other)->ordered;
 }
 
 static bool awaits_filter(const struct item *c, struct owned_subjects *held)
 {
-    return item_is_changed(c) &&
-           owned_subjects_find(held, subjects_filters_of(c->wanted), item_still_holds, c, NULL) != NULL;
+    return item_is_changed(c) && owned_subjects_find(held, subjects_filters_of(c->wanted),
+                                                     item_is_other_and_unordered, c, NULL) != NULL;
 }
 
 /* Appends the steps for the consumers of a work queue, where one consumer must give up a subject before
@@ -119,9 +119,10 @@ struct item **declared_steps(struct item **end, struct item *s)
     for (const struct item *c = s->consumers; c != NULL; c = c->next)
         consumers_change = consumers_change || item_is_changed(c);
     bool waits =
-        consumers_change && s->info.len > 0 && !slice_eq(permissive(s), s->wanted) &&
-        config_compare(&(struct config_kind){.is_consumer = false}, permissive(s), s->wanted).count > 0;
-    end = waits ? append_partial(end, s, permissive(s)) : append(end, s);
+        consumers_change && s->info.len > 0 && !slice_eq(config_before_consumers(s), s->wanted) &&
+        config_compare(&(struct config_kind){.is_consumer = false}, config_before_consumers(s), s->wanted)
+                .count > 0;
+    end = waits ? append_partial(end, s, config_before_consumers(s)) : append(end, s);
     if (s->planned.retention == RETENTION_WORKQUEUE) {
         end = order_in_work_queue(end, s);
     } else if (s->present.retention == RETENTION_INTEREST) {

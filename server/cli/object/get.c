@@ -109,7 +109,7 @@ static bool same_digest(slice ours, slice theirs)
 static slice resolve(const char **bucket, slice name)
 {
     for (int links = 0; links < LINKS_MAX; links++) {
-        slice record = object_need(*bucket, name), link = json_get(record, "options.link");
+        slice record = object_find_or_fail(*bucket, name), link = json_get(record, "options.link");
         const char *other = cli_str(json_get_text(link, "bucket"));
         if (link.len == 0)
             return record;
@@ -130,7 +130,7 @@ void run_object_get(void)
     download.size = json_get_int(record, "size");
     open_target(path);
     object_digest_begin();
-    connection_keep(); /* The server closes the connection while a pipe blocks the output. */
+    connection_enable_reconnect(); /* The server closes the connection while a pipe blocks the output. */
     if (download.size > 0)
         reader_run(&(struct reader_options){
             .stream = bucket_stream(BUCKET_OBJECTS, bucket),

@@ -120,7 +120,7 @@ static void run_info(void)
         bucket_print_info(BUCKET_OBJECTS);
         return;
     }
-    slice record = object_need(bucket_operand(), slice_str(operand(1))),
+    slice record = object_find_or_fail(bucket_operand(), slice_str(operand(1))),
           link = json_get(record, "options.link");
     if (flag_on("json")) {
         json_print(record);
@@ -150,7 +150,7 @@ static void run_del(void)
         bucket_delete(BUCKET_OBJECTS);
         return;
     }
-    slice name = slice_str(operand(1)), record = object_need(bucket_operand(), name);
+    slice name = slice_str(operand(1)), record = object_find_or_fail(bucket_operand(), name);
     question_confirm("delete the object %s > %s", operand(0), operand(1));
     slice marker = json_set(json_set(record, "deleted", SLICE_LIT("true")), "digest", SLICE_EMPTY);
     marker = json_set(json_set(marker, "size", SLICE_LIT("0")), "chunks", SLICE_LIT("0"));
@@ -191,7 +191,7 @@ static void run_watch(void)
     o.follows = true;
     o.each = print_change;
     o.ctx = &left;
-    connection_keep();
+    connection_enable_reconnect();
     reader_run(&o);
 }
 

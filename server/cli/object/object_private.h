@@ -21,7 +21,7 @@ slice object_chunk_subject(const char *bucket, slice record);
  * deleted. */
 slice object_find(const char *bucket, slice name);
 /* Like object_find, but fails if the object is absent or deleted. */
-slice object_need(const char *bucket, slice name);
+slice object_find_or_fail(const char *bucket, slice name);
 /* Removes the chunks that a record names. */
 void object_purge(const char *bucket, slice record);
 

@@ -28,7 +28,7 @@ static slice in_latin1(slice name)
     return codec_out_slice(&out);
 }
 
-static slice last_on(const char *bucket, slice subject)
+static slice last_message_on_subject(const char *bucket, slice subject)
 {
     slice reply = api_try(cli_format("STREAM.MSG.GET.%s", bucket_stream(BUCKET_OBJECTS, bucket)),
                           json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(subject)));
@@ -46,8 +46,10 @@ slice object_record_subject(const char *bucket, slice name)
           other = cli_format("$O.%s.M.%.*s", bucket, CLI_S(base64_url(latin1)));
     if (latin1.len == 0 || latin1.len == name.len)
         return usual;
-    return json_get_int(last_on(bucket, other), "seq") > json_get_int(last_on(bucket, usual), "seq") ? other
-                                                                                                     : usual;
+    return json_get_int(last_message_on_subject(bucket, other), "seq") >
+                   json_get_int(last_message_on_subject(bucket, usual), "seq")
+               ? other
+               : usual;
 }
 
 slice object_chunk_subject(const char *bucket, slice record)
@@ -61,14 +63,14 @@ slice object_chunk_subject(const char *bucket, slice record)
 
 slice object_find(const char *bucket, slice name)
 {
-    slice message = last_on(bucket, object_record_subject(bucket, name)),
+    slice message = last_message_on_subject(bucket, object_record_subject(bucket, name)),
           record = json_get_bytes(message, "data");
     return message.len == 0 || json_get_bool(record, "deleted")
                ? SLICE_EMPTY
                : json_set(record, "mtime", json_get(message, "time"));
 }
 
-slice object_need(const char *bucket, slice name)
+slice object_find_or_fail(const char *bucket, slice name)
 {
     slice record = object_find(bucket, name);
     if (record.len == 0)

@@ -24,7 +24,7 @@ enum store_rc __wrap_run_marks_find_leftovers(const struct store_root *r, const 
 }
 
 __typeof__(journal_find_misfits) __real_journal_find_misfits, __wrap_journal_find_misfits;
-int __wrap_journal_find_misfits(const struct fit_question *q, bool *counts, struct misfits *out)
+int __wrap_journal_find_misfits(const struct fit_request *q, bool *counts, struct misfits *out)
 {
     *out = (struct misfits){0};
     return bug == NO_BUG ? __real_journal_find_misfits(q, counts, out) : 0;

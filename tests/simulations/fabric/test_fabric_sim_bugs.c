@@ -34,12 +34,12 @@ void __wrap_gateway_remote_changed(struct account_link *at, struct epoch_reader 
         __real_gateway_remote_changed(at, caller, sub, came, local);
 }
 
-bool __real_peers_may(const struct origin *from, const struct delivery_peer *to, slice subject);
-bool __wrap_peers_may(const struct origin *from, const struct delivery_peer *to, slice subject);
-bool __wrap_peers_may(const struct origin *from, const struct delivery_peer *to, slice subject)
+bool __real_peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject);
+bool __wrap_peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject);
+bool __wrap_peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject)
 {
     return (bug == LEAF_ECHOES && from->from == FROM_LEAF && from->self == to) ||
-           __real_peers_may(from, to, subject);
+           __real_peers_may_forward(from, to, subject);
 }
 
 static enum fabric_shape shape;

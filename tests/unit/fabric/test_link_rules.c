@@ -74,8 +74,10 @@ static void a_route_judges_a_gateway_reply_with_and_without_its_prefix(void)
     const slice reply = SLICE_LIT("_GR_.aaaaaa.bbbbbb.inbox");
     slice entries[] = {SLICE_LIT("inbox"), SLICE_LIT("_GR_.>"), SLICE_LIT("other")};
     for (size_t i = 0; i < 3; i++) {
-        CU_ASSERT_EQUAL(route_passes(&(struct codec_permission){.allow = {&entries[i], 1}}, reply), i < 2);
-        CU_ASSERT_EQUAL(route_passes(&(struct codec_permission){.deny = {&entries[i], 1}}, reply), i == 2);
+        CU_ASSERT_EQUAL(route_permits_message(&(struct codec_permission){.allow = {&entries[i], 1}}, reply),
+                        i < 2);
+        CU_ASSERT_EQUAL(route_permits_message(&(struct codec_permission){.deny = {&entries[i], 1}}, reply),
+                        i == 2);
     }
 }
 

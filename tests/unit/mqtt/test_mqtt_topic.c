@@ -107,9 +107,10 @@ static void test_kinds(void)
     CU_ASSERT_TRUE(slice_eq_str(mqtt_parent_of(SLICE_LIT("foo.>")), "foo"));
     CU_ASSERT_EQUAL(mqtt_parent_of(SLICE_LIT(">")).len, 0);
     CU_ASSERT_EQUAL(mqtt_parent_of(SLICE_LIT("foo")).len, 0);
-    CU_ASSERT_TRUE(mqtt_is_reserved(SLICE_LIT(">")) && mqtt_is_reserved(SLICE_LIT("*")) &&
-                   mqtt_is_reserved(SLICE_LIT("*.a")));
-    CU_ASSERT_FALSE(mqtt_is_reserved(SLICE_LIT("$SYS.>")) || mqtt_is_reserved(SLICE_LIT("a.*")));
+    CU_ASSERT_TRUE(mqtt_starts_with_wildcard(SLICE_LIT(">")) && mqtt_starts_with_wildcard(SLICE_LIT("*")) &&
+                   mqtt_starts_with_wildcard(SLICE_LIT("*.a")));
+    CU_ASSERT_FALSE(mqtt_starts_with_wildcard(SLICE_LIT("$SYS.>")) ||
+                    mqtt_starts_with_wildcard(SLICE_LIT("a.*")));
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(test_topics), UNIT_TEST(test_escapes),

@@ -15,9 +15,9 @@
 /* The longest wait for the receiver to subscribe to the deliver subject. */
 #define INTEREST_WAIT_NS (2 * NS_PER_SECOND)
 /* The interval between checks for the receiver's subscription before the transfer starts. */
-#define FIRST_LOOK_NS (10 * NS_PER_MS)
+#define SUBSCRIBER_POLL_NS (10 * NS_PER_MS)
 /* The interval between checks that the receiver is still subscribed and sends acks. */
-#define LOOK_NS (100 * NS_PER_MS)
+#define RECEIVER_CHECK_NS (100 * NS_PER_MS)
 
 /* A backup that follows its stream encodes this far ahead of its receiver, in order to overtake the
  * publishers. */
@@ -146,7 +146,7 @@ static void fetched(void *ctx, const struct js_failure *failure, uint64_t count)
 
 /* A read skips a damaged record, and the store lists it as lost. Fails the backup and returns false if the
  * store has a loss on record that the operator has not accepted, or if a checked message is on that list. */
-static bool passes_check(struct js_snapshot *s)
+static bool verify_no_damage(struct js_snapshot *s)
 {
     struct store *store = stream_store(s->stream->engine);
     struct store_lost *lost = NULL;
@@ -189,7 +189,7 @@ static uint64_t rollback_mark(const struct stream *s)
 }
 
 /* Returns why the backup is no state that the stream has had, or NULL. */
-static const char *inconsistency(const struct js_snapshot *s)
+static const char *why_backup_is_inconsistent(const struct js_snapshot *s)
 {
     const struct stream_config *a = &s->config, *b = stream_config(s->stream->engine);
     if (rollback_mark(s->stream->engine) != s->losses)
@@ -223,9 +223,9 @@ static bool write_more(struct js_snapshot *s)
     /* The check comes before the end mark is sent, so a failed backup cannot be restored. */
     const char *why = rc == STORE_TOO_MANY    ? "the stream changes faster than its backup is read"
                       : rc == STORE_TOO_LARGE ? backup_why(s->backup)
-                                              : inconsistency(s);
+                                              : why_backup_is_inconsistent(s);
     if (rc == STORE_OK && why == NULL) {
-        if (!passes_check(s))
+        if (!verify_no_damage(s))
             return false;
         if (!s->whole)
             return true;
@@ -321,7 +321,7 @@ static bool has_receiver(const struct js_snapshot *s)
 }
 
 /* Fails the backup and returns true if the leader of one of the consumers has not reported its state. */
-static bool misses_state(struct js_snapshot *s)
+static bool fail_if_consumer_state_unknown(struct js_snapshot *s)
 {
     char why[WHY_MAX];
     const struct js_saved_consumer *k = s->consumers;
@@ -342,21 +342,22 @@ static void look(void *ctx)
     if (!s->going)
         s->exact = has_exact_subscriber(s);
     if (!s->going && !s->exact && waited < INTEREST_WAIT_NS) {
-        net_arm(l, &s->look, l->now + FIRST_LOOK_NS, look, s);
+        net_arm(l, &s->look, l->now + SUBSCRIBER_POLL_NS, look, s);
     } else if (!s->going) {
-        if (misses_state(s))
+        if (fail_if_consumer_state_unknown(s))
             return;
         s->going = true;
         s->heard = l->now;
         queue_run(s);
-        net_arm(l, &s->look, l->now + LOOK_NS, look, s);
+        net_arm(l, &s->look, l->now + RECEIVER_CHECK_NS, look, s);
     } else if (s->slots == 0 && !s->fetching && !has_receiver(s)) {
         end(s, "408 No Interest", "no interest");
     } else if (waited >= ACK_WAIT_NS && s->slots == 0 && !s->fetching) {
         end(s, "408 No Flow Response", "no flow response");
     } else {
         int64_t left = ACK_WAIT_NS - waited;
-        net_arm(l, &s->look, l->now + (left > 0 && left < LOOK_NS ? left : LOOK_NS), look, s);
+        net_arm(l, &s->look, l->now + (left > 0 && left < RECEIVER_CHECK_NS ? left : RECEIVER_CHECK_NS), look,
+                s);
     }
 }
 

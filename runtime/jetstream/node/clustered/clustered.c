@@ -97,7 +97,7 @@ static struct js_disk_state disk_state(void *clustered)
                                   js_quota_is_reached(n, STORE_FILE) || js_quota_is_reached(n, STORE_MEMORY)};
 }
 
-static void review(struct net_loop *l, void *clustered)
+static void review_groups(struct net_loop *l, void *clustered)
 {
     struct js_clustered *c = clustered;
     struct js_shard *s = &c->node->shards[l->index];
@@ -145,7 +145,7 @@ bool js_clustered_open(struct js_node *n)
         .meta_ctx = n->clustered,
         .time_is_known = follow_time,
         .disk_state = disk_state,
-        .review = review,
+        .review = review_groups,
     };
     n->cluster = js_cluster_new(&co);
     if (n->cluster == NULL)

@@ -176,8 +176,8 @@ static bool has_asset(const struct meta_engine *table, const struct asset_name *
 }
 
 /* Notes what a request must wait for if no other server may be able to serve it now. */
-static void note_needs(struct js_clustered *c, struct api_view view, enum js_request_scope asked,
-                       const struct asset_name *name)
+static void note_what_request_awaits(struct js_clustered *c, struct api_view view,
+                                     enum js_request_scope asked, const struct asset_name *name)
 {
     const struct raft_status meta = js_group_state(js_cluster_meta(c->node->cluster));
     struct js_failure unused = {0};
@@ -238,7 +238,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         return JS_REFUSE_LATER; /* The creation is not committed, so its servers may not know of it. */
     }
     if (d == JS_HANDLE_ELSEWHERE)
-        note_needs(c, scene, asked, &name);
+        note_what_request_awaits(c, scene, asked, &name);
     return d;
 }
 
@@ -255,7 +255,7 @@ static void tick(void *ctx)
 
 /* Returns true for the system account's own API requests that every server must consider. Its other requests
  * are handled only by the server to which the client is connected. */
-static bool is_for_all(slice subject)
+static bool is_for_every_server(slice subject)
 {
     slice rest = slice_from(subject, sizeof("$JS.API.") - 1);
     return slice_eq_str(rest, "INFO") || slice_starts(rest, SLICE_LIT("ACCOUNT.")) ||
@@ -274,7 +274,7 @@ static bool has_leafs(const struct js_clustered *c, slice account)
 static bool was_served(struct js_clustered *c, const struct internal_msg *m, enum request_stage stage)
 {
     slice stream;
-    if (!is_for_all(m->subject) || !js_api_is_change(m->subject, true, &stream))
+    if (!is_for_every_server(m->subject) || !js_api_is_change(m->subject, true, &stream))
         return false;
     bool late = stage == REQUEST_RECEIVED && served_is_late(&c->api->served, m, c->node->api_loop->now);
     if (c->lead != NULL && late)
@@ -306,7 +306,7 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
             return;
         }
         r.account = client_info_owner(&info);
-    } else if (!is_for_all(l->subject) && l->from != FROM_CLIENT && l->from != FROM_LEAF) {
+    } else if (!is_for_every_server(l->subject) && l->from != FROM_CLIENT && l->from != FROM_LEAF) {
         return;
     }
     if (!js_cluster_admits_request(c->node->cluster, info.server, info.cluster, l) ||

@@ -46,7 +46,8 @@ static void run(void *ctx)
 
 /* Queries the consumer's leader for its state, unless the consumer's only replica is on this server. Returns
  * false on allocation failure. */
-static bool ask(struct clustered_query *b, const struct asset_stream *s, const struct asset_consumer *k)
+static bool query_consumer_state(struct clustered_query *b, const struct asset_stream *s,
+                                 const struct asset_consumer *k)
 {
     struct js_clustered *c = b->clustered;
     if (k->now == NULL) /* A catch-up has staged its removal. */
@@ -70,7 +71,7 @@ void js_clustered_backup(struct js_clustered *c, struct js_task *t)
     struct clustered_query *b = js_clustered_query_new(c, t, run);
     bool ok = b != NULL;
     for (size_t i = 0; ok && s != NULL && i < s->consumers.count; i++)
-        ok = ask(b, s, s->consumers.items[i].value);
+        ok = query_consumer_state(b, s, s->consumers.items[i].value);
     if (!ok && b != NULL)
         js_task_end(c->node, js_clustered_query_free(b), JS_ERR_INSUFFICIENT_RESOURCES);
     else if (ok && b->missing == 0)

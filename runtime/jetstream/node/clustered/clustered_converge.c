@@ -18,9 +18,9 @@
 #include "jetstream/node/control/task_queue.h"
 #include "jetstream/stream/sync.h"
 
-#define SOON  (NS_PER_SECOND / 20)
-#define LATER (NS_PER_SECOND / 2)
-#define RETRY (5 * NS_PER_SECOND) /* The pause before repeating a report that has changed nothing. */
+#define STEP_DELAY_MIN (NS_PER_SECOND / 20)
+#define STEP_DELAY_MAX (NS_PER_SECOND / 2)
+#define RETRY          (5 * NS_PER_SECOND) /* The pause before repeating a report that has changed nothing. */
 /* This many consecutive steps that only waited take about five seconds. */
 #define LONG_WAIT   12u
 #define STATE_QUERY "{\"state\":true}"
@@ -92,7 +92,7 @@ static void add_peer(struct converging *g, const struct raft_status *s, const st
     v->count++;
 }
 
-static void look(struct converging *g, struct raft_group *group)
+static void inspect_group(struct converging *g, struct raft_group *group)
 {
     struct raft_peer_status p;
     raft_id self = js_cluster_self(g->stream->shard->node->cluster);
@@ -153,7 +153,7 @@ static void run_step(struct net_task *task, struct net_loop *l)
     if (group != NULL && acts)
         act(g, group);
     else if (group != NULL)
-        look(g, group);
+        inspect_group(g, group);
     g->post.fn = step_done;
     net_post(h->shard->node->api_loop, &g->post);
 }
@@ -162,7 +162,7 @@ static void run_step(struct net_task *task, struct net_loop *l)
 
 static void begin(void *ctx);
 
-static void again(struct converging *g, int64_t wait)
+static void schedule_step(struct converging *g, int64_t wait)
 {
     struct net_loop *l = g->clustered->node->api_loop;
     net_arm(l, &g->timer, l->now + wait, begin, g);
@@ -201,11 +201,11 @@ bool js_converge_receive(struct js_clustered *c, slice what, slice body)
     return true;
 }
 
-static void go_there(struct converging *g, int what)
+static void post_step_to_stream(struct converging *g, int what)
 {
     g->stream = js_node_hosted(g->clustered->node, g->account, g->name);
     if (g->stream == NULL) {
-        again(g, report_absence(g) ? RETRY : LATER);
+        schedule_step(g, report_absence(g) ? RETRY : STEP_DELAY_MAX);
         return;
     }
     g->act = what;
@@ -218,7 +218,7 @@ static void begin(void *ctx)
 {
     struct converging *g = ctx;
     if (!g->away)
-        go_there(g, CONVERGE_WAIT);
+        post_step_to_stream(g, CONVERGE_WAIT);
 }
 
 /* ---- the peers' last sequences ---- */
@@ -266,7 +266,7 @@ bool js_converge_on_reply(struct js_clustered *c, slice token, slice body)
         return g != NULL;
     migration_note(&g->migration, &told, c->node->api_loop->now);
     if (!g->away)
-        again(g, SOON);
+        schedule_step(g, STEP_DELAY_MIN);
     return true;
 }
 
@@ -298,15 +298,15 @@ static void take_step(struct converging *g, const struct converge_input *s, cons
     case CONVERGE_REPORT:
     case CONVERGE_BLOCKED:
         report(g, s, step); /* The report is repeated, because a change of the meta leader can lose it. */
-        again(g, g->reports < 4 ? (LATER / 2) << g->reports++ : RETRY);
+        schedule_step(g, g->reports < 4 ? (STEP_DELAY_MAX / 2) << g->reports++ : RETRY);
         return;
     case CONVERGE_ADD:
     case CONVERGE_REMOVE:
     case CONVERGE_STEP_DOWN:
-        go_there(g, (int)step->act);
+        post_step_to_stream(g, (int)step->act);
         return;
     case CONVERGE_WAIT: /* A heartbeat makes the other replicas report their progress. */
-        go_there(g, CONVERGE_HEARTBEAT);
+        post_step_to_stream(g, CONVERGE_HEARTBEAT);
         return;
     }
 }
@@ -325,7 +325,7 @@ static void evict(struct converging *g, const struct asset_group *group, const s
     g->peer_count = migration_evictions(&g->migration, &g->view, group, js_cluster_peers(n->cluster), meta,
                                         n->api_loop->now, g->peers);
     if (g->peer_count == 0) {
-        again(g, g->absent && report_absence(g) ? RETRY : LATER);
+        schedule_step(g, g->absent && report_absence(g) ? RETRY : STEP_DELAY_MAX);
         return;
     }
     /* A new replica knows no leader at first, also while the remaining replicas are a quorum. */
@@ -334,7 +334,7 @@ static void evict(struct converging *g, const struct asset_group *group, const s
             n->options.log, LOG_WRN, group->name,
             "JetStream cluster '%.*s > %.*s' has no quorum, and goes on without its removed replicas",
             LOG_SLICE(g->account), LOG_SLICE(g->name));
-    go_there(g, CONVERGE_EVICT);
+    post_step_to_stream(g, CONVERGE_EVICT);
 }
 
 static size_t replicas_of(const struct stream_assignment *s, const struct consumer_assignment *a)
@@ -373,7 +373,7 @@ static void reassign(struct converging *g, const struct asset_group *group)
     struct js_clustered *c = g->clustered;
     if (++g->waits < 2 * LONG_WAIT || c->staging || c->failed || !js_clustered_has_all_commits(c) ||
         !slice_eq_str(group->name, g->view.group)) {
-        again(g, LATER);
+        schedule_step(g, STEP_DELAY_MAX);
         return;
     }
     g->waits = g->peer_count = 0;
@@ -389,7 +389,7 @@ static void reassign(struct converging *g, const struct asset_group *group)
                     "JetStream cluster '%.*s > %.*s' has no leader, and its group %s has other members than "
                     "its assignment, as after a restore of volume snapshots",
                     LOG_SLICE(g->account), LOG_SLICE(g->name), g->view.group);
-    go_there(g, CONVERGE_REASSIGN);
+    post_step_to_stream(g, CONVERGE_REASSIGN);
 }
 
 static void decide(struct converging *g, const struct asset_stream *s, const struct consumer_assignment *a)
@@ -452,12 +452,13 @@ static void step_done(struct net_task *task, struct net_loop *l)
         s == NULL || g->consumer.len == 0 ? NULL : meta_engine_consumer(s, g->consumer);
     if (s == NULL || (g->consumer.len > 0 && a == NULL))
         return; /* The asset was removed, and the change that ends this migration has not arrived yet. */
-    int64_t wait = g->waits < LONG_WAIT && g->pace << g->waits < LATER ? g->pace << g->waits : LATER;
+    int64_t wait =
+        g->waits < LONG_WAIT && g->pace << g->waits < STEP_DELAY_MAX ? g->pace << g->waits : STEP_DELAY_MAX;
     if (g->act == CONVERGE_WAIT && g->view.term == 0 && (g->led || !g->view.leaderless))
         g->waits = 0; /* reassign counts only the time without a leader. */
     g->led = g->act == CONVERGE_WAIT ? g->view.term != 0 : g->led;
     if (g->act != CONVERGE_WAIT)
-        again(g, wait);
+        schedule_step(g, wait);
     else
         decide(g, s, a);
 }
@@ -495,14 +496,14 @@ static bool add(struct js_clustered *c, slice account, slice stream, slice consu
         return false;
     uint8_t *to = g->bytes;
     g->clustered = c;
-    g->pace = SOON;
+    g->pace = STEP_DELAY_MIN;
     g->account = bytes_keep(&to, account);
     g->name = bytes_keep(&to, stream);
     g->consumer = bytes_keep(&to, consumer);
     js_shard_token(c->node->api_shard, g->token, CLUSTERED_TOKEN);
     g->next = c->converging;
     c->converging = g;
-    again(g, SOON);
+    schedule_step(g, STEP_DELAY_MIN);
     return true;
 }
 
@@ -533,18 +534,19 @@ bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
     if (*at != NULL) {
         (*at)->reports = 0;
         /* Ephemeral consumers migrate faster, because a stopping server waits for them. */
-        (*at)->pace = m->consumer != NULL && m->consumer->config.durable_name.len == 0 ? SOON / 5 : SOON;
+        (*at)->pace = m->consumer != NULL && m->consumer->config.durable_name.len == 0 ? STEP_DELAY_MIN / 5
+                                                                                       : STEP_DELAY_MIN;
     }
     if (needed && *at == NULL)
         ok = add(c, m->account, s->config.name, consumer);
     else if (needed && !(*at)->away)
-        again(*at, (*at)->pace);
+        schedule_step(*at, (*at)->pace);
     else if (!needed && *at != NULL)
         end(c, at);
     at =
         m->consumer != NULL ? find(c, m->account, s->config.name, SLICE_EMPTY) : &(struct converging *){NULL};
     if (*at != NULL && !(*at)->away) /* The stream's migration may be waiting for this consumer. */
-        again(*at, SOON);
+        schedule_step(*at, STEP_DELAY_MIN);
     return ok;
 }
 

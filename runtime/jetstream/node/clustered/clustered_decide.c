@@ -87,8 +87,8 @@ static bool decide(struct js_clustered *c, const struct js_task *t, const struct
 
 /* Rewrites an operator's move or cancel request for another account as that account's own request, because
  * the stream's servers reply to it in that form. */
-static void ask_for(const struct js_task *t, struct client_info *client, struct meta_request *ask,
-                    struct codec_out *subject)
+static void rewrite_for_account(const struct js_task *t, struct client_info *client, struct meta_request *ask,
+                                struct codec_out *subject)
 {
     client->account = t->account;
     client->service = SLICE_EMPTY;
@@ -127,7 +127,7 @@ static bool is_offline(struct js_clustered *c, const struct js_task *t)
     return g != NULL;
 }
 
-static void request_index(struct js_clustered *c, struct js_task *t)
+static void propose_change(struct js_clustered *c, struct js_task *t)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     /* A request of the system account has no client info, so this cluster is the default. */
@@ -149,7 +149,7 @@ static void request_index(struct js_clustered *c, struct js_task *t)
         return;
     }
     if (t->kind == JS_MOVE || !slice_eq(client_info_owner(&client), t->account))
-        ask_for(t, &client, &ask, &subject);
+        rewrite_for_account(t, &client, &ask, &subject);
     bool ok = js_holder_allows(c, t, &why) && decide(c, t, &ask, &why);
     free(subject.ptr);
     /* The API has already removed the asset from the catalog, which must be restored. */
@@ -209,7 +209,7 @@ static void begin_again(struct js_clustered *c, struct js_task *t)
 /* Returns true if this server can run the task itself. Otherwise the asset's server is queried. List requests
  * always query for an asset with several replicas, to get the leader's info. Sets *lingers if the asset may
  * run elsewhere although this server has it. */
-static bool is_here(struct js_clustered *c, const struct js_task *t, bool *lingers)
+static bool can_run_here(struct js_clustered *c, const struct js_task *t, bool *lingers)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
     const struct asset_consumer *a = s == NULL ? NULL : names_get(&s->consumers, t->consumer);
@@ -228,7 +228,7 @@ static bool is_here(struct js_clustered *c, const struct js_task *t, bool *linge
 static void run_or_query(struct js_clustered *c, struct js_task *t)
 {
     struct js_task_extras with = {.restore = NULL};
-    if (is_here(c, t, &with.lingers) || t->kind == JS_STEP_DOWN)
+    if (can_run_here(c, t, &with.lingers) || t->kind == JS_STEP_DOWN)
         js_clustered_start_task(c, t, &with);
     else if ((t->kind == JS_STREAM_INFO || t->kind == JS_CONSUMER_INFO) &&
              !slice_starts(t->subject, SLICE_LIT("$JS.API.STREAM.INFO.")))
@@ -254,7 +254,7 @@ void js_clustered_task(void *node, struct js_task *t)
                 js_clustered_start_task(c, t, &(struct js_task_extras){.restore = NULL});
             return;
         }
-        request_index(c, t);
+        propose_change(c, t);
         return;
     case JS_STREAM_CREATE:
     case JS_STREAM_UPDATE:
@@ -265,7 +265,7 @@ void js_clustered_task(void *node, struct js_task *t)
     case JS_CANCEL_MOVE:
     case JS_MOVE:
     case JS_STREAM_RESTORE:
-        request_index(c, t);
+        propose_change(c, t);
         return;
     case JS_ACCOUNT_PURGE:
         purge_account(c, t);

@@ -170,7 +170,7 @@ static bool is_replaced(const struct asset_group *g, slice self)
 
 /* Returns true if this server's replica is surplus during a migration. A move appends its new servers to the
  * peers, so the first num_replicas peers are the original ones. */
-static bool is_extra(const struct stream_assignment *s, slice self)
+static bool is_surplus_replica(const struct stream_assignment *s, slice self)
 {
     for (size_t i = 0; i < s->group.peers.count && (int64_t)i < s->config.num_replicas; i++) {
         if (slice_eq(s->group.peers.items[i], self))
@@ -204,7 +204,7 @@ static bool describe_stream(const struct js_clustered *c, struct js_goal *g, con
         r->unrestored = copy_lacks_backup(&evidence);
         if (s->group.scale_up && !s->group.has_desired && s->group.preferred.len == sizeof(raft_id))
             r->founder = raft_id_of((const char *)s->group.preferred.ptr);
-        r->extra = is_extra(s, slice_str(c->self));
+        r->extra = is_surplus_replica(s, slice_str(c->self));
         r->migrating = s->group.has_desired;
         r->creates = r->group.fresh && m->old_stream == NULL && g->client != NULL;
     }
@@ -243,7 +243,8 @@ static bool may_replay_reset(const struct js_clustered *c, const struct meta_cha
            !applies_live_entry(c);
 }
 
-static bool describe(const struct js_clustered *c, struct js_goal *g, const struct meta_change *m, bool again)
+static bool describe_goal(const struct js_clustered *c, struct js_goal *g, const struct meta_change *m,
+                          bool again)
 {
     const struct consumer_assignment *k = m->consumer;
     bool runs = m->effect == META_RUN, fresh = !again && !(k != NULL ? k->recovered : m->stream->recovered);
@@ -399,7 +400,7 @@ static bool post_goal(struct js_clustered *c, const struct meta_change *m, enum 
     if (g == NULL)
         return false;
     g->why = why;
-    if (!describe(c, g, m, again)) {
+    if (!describe_goal(c, g, m, again)) {
         js_goal_free(g);
         return false;
     }

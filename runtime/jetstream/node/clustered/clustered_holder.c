@@ -86,7 +86,7 @@ static bool may_be_away(const struct js_clustered *c, const struct stream_assign
     return js_stored_find_mark(c, s, MARK_AWAY) != COPY_NO;
 }
 
-static bool is_named(const struct js_clustered *c, const struct stream_assignment *s)
+static bool is_recorded_holder(const struct js_clustered *c, const struct stream_assignment *s)
 {
     return slice_starts(s->group.holder, slice_str(c->self));
 }
@@ -95,7 +95,7 @@ enum copy_holder js_holder_of(const struct js_clustered *c, const struct stream_
 {
     if (!has_only_copy(c, s))
         return COPY_SHARED;
-    if (!is_named(c, s))
+    if (!is_recorded_holder(c, s))
         return COPY_HOLDER_UNRECORDED;
     if (s->group.holder.len != GROUP_HOLDER_LEN)
         return COPY_HOLDER_THIS_SERVER;
@@ -114,7 +114,7 @@ static bool needs_claim(const struct js_clustered *c, const struct stream_assign
 {
     return !group_has_log(&s->group) && strlen(c->holder->id) == GROUP_HOLDER_LEN &&
            !slice_eq_str(s->group.holder, c->holder->id) &&
-           (is_named(c, s) || (js_holder_accepts_loss(c, s) && may_be_away(c, s)));
+           (is_recorded_holder(c, s) || (js_holder_accepts_loss(c, s) && may_be_away(c, s)));
 }
 
 static void claim(struct js_clustered *c, const struct asset_stream *s)
@@ -182,7 +182,7 @@ bool js_holder_has_left_group(const struct js_clustered *c, const struct stream_
 
 /* Returns true if a rollback of the meta group assigns a stream to this server again, which it had moved away
  * or deleted in the lost history. */
-static bool has_given_it_up(const struct js_clustered *c, const struct meta_change *m)
+static bool returns_after_rollback(const struct js_clustered *c, const struct meta_change *m)
 {
     const struct js_node *n = c->node;
     return c->rebuilt != NULL && m->stream->config.storage == STORE_FILE &&
@@ -203,7 +203,7 @@ void js_holder_note(struct js_clustered *c, const struct meta_change *m)
 {
     if (m->consumer != NULL || m->effect != META_RUN || c->ended)
         return;
-    if (has_given_it_up(c, m))
+    if (returns_after_rollback(c, m))
         mark(c, m->stream, MARK_AWAY);
     if (!has_only_copy(c, m->stream))
         return;
@@ -212,7 +212,7 @@ void js_holder_note(struct js_clustered *c, const struct meta_change *m)
     else if (has_skipped_its_fetch(c, m))
         mark(c, m->stream, MARK_PARTIAL);
     if (js_stored_is_current(c) && c->holder->timer.slot == 0 &&
-        (is_named(c, m->stream) || may_be_away(c, m->stream)))
+        (is_recorded_holder(c, m->stream) || may_be_away(c, m->stream)))
         js_node_arm(c->node, &c->holder->timer, SOON, js_holder_report, c);
 }
 

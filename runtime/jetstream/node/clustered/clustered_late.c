@@ -8,8 +8,8 @@
 
 #include <inttypes.h>
 
-#define AGAIN   (250 * NS_PER_MS)
-#define TIMEOUT (4 * NS_PER_SECOND) /* clients usually wait five seconds */
+#define QUERY_REPEAT (250 * NS_PER_MS)
+#define TIMEOUT      (4 * NS_PER_SECOND) /* clients usually wait five seconds */
 /* The prefix makes these tokens longer than the inbox's other tokens. */
 #define TOKEN_PREFIX "pending-"
 
@@ -75,7 +75,7 @@ static bool is_fresh(const struct late_origin *o, const struct internal_msg *m, 
     return o->sent_after >= led_since && m->came >= o->fresh_from;
 }
 
-static void ask_more(struct late_origin *o)
+static void send_more_queries(struct late_origin *o)
 {
     struct js_clustered *c = o->clustered;
     for (; o->unasked != NULL && o->asked < QUERIES_AT_ONCE; o->unasked = next_of(o->unasked), o->asked++) {
@@ -111,7 +111,7 @@ static void release(struct late_origin *o)
             js_clustered_request(c, &r->held.msg, REQUEST_CONFIRMED);
         held_drop_first(&o->requests);
     }
-    ask_more(o);
+    send_more_queries(o);
     if (first_of(o) != NULL)
         return;
     assert(o->asked == 0 && o->unasked == NULL);
@@ -135,16 +135,16 @@ static void on_timer(void *ctx)
     int64_t now = n->api_loop->now;
     if (now - o->heard_at < TIMEOUT) {
         /* The origin may have restarted with another server ID, which its STATSZ event reveals. */
-        if (now - o->heard_at >= AGAIN && o->statsz_at < o->heard_at) {
+        if (now - o->heard_at >= QUERY_REPEAT && o->statsz_at < o->heard_at) {
             o->statsz_at = now;
             js_clustered_publish(o->clustered, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY,
                                  SLICE_EMPTY);
         }
         for (const struct late_request *r = first_of(o); r != o->unasked; r = next_of(r)) {
-            if (r->verdict == UNKNOWN && now - o->heard_at >= AGAIN)
+            if (r->verdict == UNKNOWN && now - o->heard_at >= QUERY_REPEAT)
                 send_query(r);
         }
-        net_arm(n->api_loop, &o->timer, now + AGAIN, on_timer, o);
+        net_arm(n->api_loop, &o->timer, now + QUERY_REPEAT, on_timer, o);
         return;
     }
     const struct js_peer *p = js_node_peer(n, o->id);
@@ -167,11 +167,11 @@ static bool enqueue(struct late_origin *o, const struct internal_msg *m, enum ve
     r->verdict = verdict;
     if (r == first_of(o)) {
         o->heard_at = l->now;
-        net_arm(l, &o->timer, l->now + AGAIN, on_timer, o);
+        net_arm(l, &o->timer, l->now + QUERY_REPEAT, on_timer, o);
     }
     if (o->unasked == NULL)
         o->unasked = r;
-    ask_more(o);
+    send_more_queries(o);
     return true;
 }
 

@@ -57,7 +57,7 @@ static void save_table(struct js_clustered *c, enum save_mode mode)
 }
 
 /* Returns whether the log has passed the configured size for a snapshot. */
-static bool is_long(const struct js_clustered *c)
+static bool log_needs_snapshot(const struct js_clustered *c)
 {
     int64_t entries = atomic_load(&c->node->meta_entries), bytes = atomic_load(&c->node->meta_bytes);
     const struct raft_group *g = js_cluster_meta(c->node->cluster);
@@ -71,7 +71,7 @@ static bool is_long(const struct js_clustered *c)
 static void save(void *ctx)
 {
     struct js_clustered *c = ctx;
-    if (c->log->entries > 0 && is_long(c))
+    if (c->log->entries > 0 && log_needs_snapshot(c))
         save_table(c, SAVE_IN_BACKGROUND);
     else
         js_node_arm(c->node, &c->log->snapshot, SNAPSHOT_EACH, save, c);
@@ -79,7 +79,7 @@ static void save(void *ctx)
 
 /* ---- the leader's view ---- */
 
-static void look(void *ctx, struct placement_state *out)
+static void fill_placement_state(void *ctx, struct placement_state *out)
 {
     struct js_clustered *c = ctx;
     struct raft_group *g = js_cluster_meta(c->node->cluster);
@@ -111,7 +111,7 @@ static bool propose(void *ctx, slice entry)
 
 /* Records the online servers on which streams may be placed, and adds to `joined` those that the previous
  * call did not record. */
-static void meet(struct js_clustered *c, struct peer_set *joined)
+static void find_joined_servers(struct js_clustered *c, struct peer_set *joined)
 {
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
     raft_id now[PEER_SET_MAX] = {0};
@@ -139,7 +139,7 @@ void js_clustered_use_new_servers(struct js_clustered *c)
     struct js_failure why = {0};
     if (c->lead == NULL)
         return;
-    meet(c, &joined);
+    find_joined_servers(c, &joined);
     if (joined.count > 0 && (!meta_lead_rename_clusters(c->lead, &why) ||
                              !meta_lead_repair(c->lead, &joined, js_node_wall(c->node), &why)))
         log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
@@ -154,7 +154,7 @@ static void lead(struct js_clustered *c)
 {
     const struct meta_lead_options o = {.table = c->table,
                                         .ctx = c,
-                                        .look = look,
+                                        .look = fill_placement_state,
                                         .propose = propose,
                                         .failed = lead_failed,
                                         .follow = {c, js_clustered_update_view, NULL}};
@@ -169,8 +169,8 @@ static void lead(struct js_clustered *c)
         log_err(c->node->options.log, "out of memory to lead the JetStream cluster");
     if (c->lead == NULL)
         js_clustered_out_of_memory(c);
-    meet(c, &(struct peer_set){0});
-    if (is_long(c))
+    find_joined_servers(c, &(struct peer_set){0});
+    if (log_needs_snapshot(c))
         save_table(c, SAVE_NOW);
     if (c->lead != NULL)
         leader_wait_serve(&c->api->for_lead);
@@ -229,7 +229,7 @@ static void run_note(struct net_task *t, struct net_loop *l)
 
 /* Queues a Raft note for a later turn. Returns false on allocation failure; `recover` then makes up for every
  * lost note except RAFT_NOTE_REMOVED. */
-static bool later(struct js_clustered *c, enum raft_note note, raft_id peer)
+static bool queue_note(struct js_clustered *c, enum raft_note note, raft_id peer)
 {
     struct queued_note *n = malloc(sizeof(*n));
     if (n == NULL) {
@@ -279,9 +279,9 @@ static void recover(void *ctx)
     if (!c->failed)
         log_inf(c->node->options.log, "JetStream cluster has caught up with its meta entries");
     publish_index(c);
-    later(c, RAFT_NOTE_NOT_LEADER, 0);
-    later(c, RAFT_NOTE_MEMBERS, 0);
-    later(c, RAFT_NOTE_LEADER, 0);
+    queue_note(c, RAFT_NOTE_NOT_LEADER, 0);
+    queue_note(c, RAFT_NOTE_MEMBERS, 0);
+    queue_note(c, RAFT_NOTE_LEADER, 0);
 }
 
 /* Gives up the meta leadership after a failure. Becomes an observer if the table is damaged, and otherwise
@@ -343,8 +343,8 @@ static void caught_up(struct js_clustered *c)
     c->settled = true;
     c->staging = false;
     publish_index(c);
-    later(c, RAFT_NOTE_CAUGHT_UP, 0);
-    later(c, RAFT_NOTE_LEADER, 0); /* This server may have been elected during the catch-up. */
+    queue_note(c, RAFT_NOTE_CAUGHT_UP, 0);
+    queue_note(c, RAFT_NOTE_LEADER, 0); /* This server may have been elected during the catch-up. */
 }
 
 /* Once the log has been fetched again, replaces the table with the rebuilt table in one step, as a snapshot
@@ -399,7 +399,7 @@ static struct meta_engine *log_table(const struct js_clustered *c)
 static bool apply_entry(struct js_clustered *c, const struct raft_entry *e, struct js_failure *why)
 {
     if (e->type == RAFT_REMOVE_PEER && e->data.len == 8)
-        return later(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)e->data.ptr));
+        return queue_note(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)e->data.ptr));
     if (e->type != RAFT_NORMAL || js_marks_take_barrier(c, e->data))
         return true;
     const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
@@ -465,7 +465,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     switch (note->note) {
     case RAFT_NOTE_LEADER:
         c->log->leaderless = 0;
-        later(c, RAFT_NOTE_LEADER, 0);
+        queue_note(c, RAFT_NOTE_LEADER, 0);
         break;
     case RAFT_NOTE_NOT_LEADER:
         if (note->peer != 0) {
@@ -473,7 +473,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
             leader_wait_drop(&c->api->for_lead);
         }
         follow(c);
-        later(c, RAFT_NOTE_NOT_LEADER, 0);
+        queue_note(c, RAFT_NOTE_NOT_LEADER, 0);
         break;
     case RAFT_NOTE_LEADER_LOST:
         if (c->log->leaderless == 0)
@@ -493,7 +493,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
             caught_up(c);
         break;
     case RAFT_NOTE_MEMBERS:
-        later(c, RAFT_NOTE_MEMBERS, 0);
+        queue_note(c, RAFT_NOTE_MEMBERS, 0);
         break;
     default:
         break;
@@ -511,7 +511,7 @@ static void on_refused(void *ctx, slice data, enum raft_rc why)
         return;
     follow(c);
     /* Rebuilds the leader's state if this server still leads, or leads again. */
-    later(c, RAFT_NOTE_LEADER, 0);
+    queue_note(c, RAFT_NOTE_LEADER, 0);
 }
 
 static int64_t oldest_stream(void *ctx)

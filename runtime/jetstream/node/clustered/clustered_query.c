@@ -36,7 +36,7 @@ struct js_task *js_clustered_query_free(struct clustered_query *q)
     return t;
 }
 
-static void give_up(void *ctx)
+static void on_query_timeout(void *ctx)
 {
     const struct js_node *n = ((struct clustered_query *)ctx)->clustered->node;
     js_task_end(n, js_clustered_query_free(ctx), JS_ERR_CLUSTER_INCOMPLETE);
@@ -60,7 +60,7 @@ void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], co
 /* ---- assets whose servers are all offline ---- */
 
 /* Completes the task with what the table knows. Returns false if a server of the asset is online. */
-static bool answer_gone(struct js_clustered *c, struct js_task *t)
+static bool reply_if_all_offline(struct js_clustered *c, struct js_task *t)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
     const struct consumer_assignment *a =
@@ -100,8 +100,8 @@ static void send_info_query(void *ctx)
     const struct js_task *t = q->task;
     int64_t wait = q->waited > 0 ? q->waited : TIMEOUT / 16;
     q->waited += wait;
-    js_node_arm(q->clustered->node, &q->pending.timer, wait, q->waited < TIMEOUT ? send_info_query : give_up,
-                q);
+    js_node_arm(q->clustered->node, &q->pending.timer, wait,
+                q->waited < TIMEOUT ? send_info_query : on_query_timeout, q);
     js_clustered_send_query(
         q->clustered, q->token,
         &(struct asset_name){t->account, t->stream, t->kind == JS_CONSUMER_INFO ? t->consumer : SLICE_EMPTY},
@@ -111,7 +111,8 @@ static void send_info_query(void *ctx)
 void js_clustered_query(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
-    struct clustered_query *q = answer_gone(c, t) ? NULL : js_clustered_query_new(c, t, give_up);
+    struct clustered_query *q =
+        reply_if_all_offline(c, t) ? NULL : js_clustered_query_new(c, t, on_query_timeout);
     if (q != NULL)
         send_info_query(q);
 }

@@ -57,13 +57,13 @@ static const struct asset_stream *assignment_of(const struct js_account *a, slic
 }
 
 /* Returns whether the table may be ahead of the goals, so that it may describe another stream of the name. */
-static bool is_unreported(const struct js_clustered *c)
+static bool table_may_be_ahead_of_goals(const struct js_clustered *c)
 {
     return c->staging || c->failed;
 }
 
 /* Posts the goals of the stream and its consumers again. */
-static void want_again(struct js_clustered *c, const struct asset_stream *s)
+static void repost_goals(struct js_clustered *c, const struct asset_stream *s)
 {
     struct meta_change m = {.effect = META_RUN, .account = s->account, .stream = s->now};
     bool ok = js_clustered_want(c, &m, true);
@@ -83,12 +83,13 @@ static void want_again(struct js_clustered *c, const struct asset_stream *s)
 static bool restart(struct js_account *a, const struct asset_stream *s, enum js_want want,
                     enum js_removal_reason why)
 {
-    struct js_goal *g = is_unreported(a->node->clustered) ? NULL : js_goal_new(want, s->name, SLICE_EMPTY);
+    struct js_goal *g =
+        table_may_be_ahead_of_goals(a->node->clustered) ? NULL : js_goal_new(want, s->name, SLICE_EMPTY);
     if (g == NULL)
         return false;
     g->why = why;
     (void)js_goal_post(g, a); /* It cannot fail for a hosted stream. */
-    want_again(a->node->clustered, s);
+    repost_goals(a->node->clustered, s);
     return true;
 }
 
@@ -110,7 +111,7 @@ static void reset(struct js_account *a, slice stream, const struct js_args *why)
 
 /* Handles the result of `probe`: restarts the replica if `writable->number` is not 0, and otherwise schedules
  * another attempt. The Raft log holds whatever the store has not saved. */
-static void probed(struct js_account *a, slice name, const struct js_args *writable)
+static void on_probe_result(struct js_account *a, slice name, const struct js_args *writable)
 {
     const struct asset_stream *s = assignment_of(a, name, writable->identity);
     if (s == NULL)
@@ -135,7 +136,7 @@ static void probe(struct hosted_stream *h, const struct js_args *none)
     writable = writable && replica_may_reopen(h);
     if (store != NULL)
         hosted_stream_wake(h);
-    js_call_api(h->js_account, h->name, probed, (struct js_args){.number = writable, .identity = h});
+    js_call_api(h->js_account, h->name, on_probe_result, (struct js_args){.number = writable, .identity = h});
 }
 
 /* ---- the schedule ---- */
@@ -146,7 +147,7 @@ static bool has_to_wait(const struct js_clustered *c, const struct asset_stream 
     return copy_judge(&e).action == COPY_WAIT;
 }
 
-static void on_time(void *ctx)
+static void on_reopen_timer(void *ctx)
 {
     struct clustered_reopen *r = ctx;
     struct js_clustered *c = r->account->node->clustered;
@@ -161,14 +162,14 @@ static void on_time(void *ctx)
     }
     r->due = r->closes = false;
     r->reset.identity = NULL;
-    js_node_arm(c->node, &r->timer, FORGET, on_time, r);
+    js_node_arm(c->node, &r->timer, FORGET, on_reopen_timer, r);
     if (postponed.identity != NULL)
         reset(r->account, name, &postponed);
-    else if (is_unreported(c) || (!closes && has_to_wait(c, s)) ||
+    else if (table_may_be_ahead_of_goals(c) || (!closes && has_to_wait(c, s)) ||
              (closes && !js_call_stream(h->shard, h, probe, (struct js_args){.in_order = true})))
         schedule(r->account, name, closes, false);
     else if (!closes)
-        want_again(c, s);
+        repost_goals(c, s);
 }
 
 static struct clustered_reopen *schedule(struct js_account *a, slice stream, bool closes, bool failed_again)
@@ -188,7 +189,7 @@ static struct clustered_reopen *schedule(struct js_account *a, slice stream, boo
         r->delay = 2 * r->delay < DELAY_MOST ? 2 * r->delay : DELAY_MOST;
     }
     if (!r->due)
-        js_node_arm(c->node, &r->timer, r->delay, on_time, r);
+        js_node_arm(c->node, &r->timer, r->delay, on_reopen_timer, r);
     r->due = true;
     r->closes |= closes;
     return r;

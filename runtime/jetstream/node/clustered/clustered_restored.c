@@ -9,7 +9,7 @@
 #include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/recovery/recovery.h"
 
-#define AGAIN NS_PER_SECOND
+#define RESEND_INTERVAL NS_PER_SECOND
 #define ASSIGNMENT_ROOM                                                                \
     ((size_t)64 << 10) /* bytes for the group and the client that the meta leader adds \
                         */
@@ -47,7 +47,7 @@ static bool awaits_any(const struct js_clustered *c, const struct stream_assignm
 }
 
 /* Ends a restore's marks if the table has all its consumers, and runs a stream that has waited for that. */
-static void settle(struct js_account *a, slice none, const struct js_args *stream)
+static void finish_restore_if_complete(struct js_account *a, slice none, const struct js_args *stream)
 {
     struct js_clustered *c = a->node->clustered;
     const struct asset_stream *s =
@@ -70,16 +70,17 @@ static void settle(struct js_account *a, slice none, const struct js_args *strea
         js_stored_review_later(c);
 }
 
-static void settle_soon(struct js_clustered *c, slice account, slice stream, int64_t created)
+static void queue_restore_check(struct js_clustered *c, slice account, slice stream, int64_t created)
 {
     struct js_account *a = js_account_find(c->node, account);
-    if (a != NULL && !js_call_api(a, "", settle, (struct js_args){.name = stream, .number = created}))
+    if (a != NULL &&
+        !js_call_api(a, "", finish_restore_if_complete, (struct js_args){.name = stream, .number = created}))
         js_clustered_lost_goal(c);
 }
 
 static void finish(struct js_clustered *c, struct clustered_restored_consumer **at)
 {
-    settle_soon(c, (*at)->account, (*at)->stream, (*at)->created);
+    queue_restore_check(c, (*at)->account, (*at)->stream, (*at)->created);
     drop(at);
 }
 
@@ -109,14 +110,14 @@ static bool send_requests(struct js_clustered *c, struct clustered_restored_cons
         js_clustered_delete_consumer(c, b->account, b->stream, b->consumer, b->refused);
     if (missing && c->node->api_loop->now >= b->resend_at) {
         /* The meta leader needs seconds for a large state, and repeats must not pile up there. */
-        b->resend_at = c->node->api_loop->now + (int64_t)(b->request.len / (2 << 20)) * AGAIN;
+        b->resend_at = c->node->api_loop->now + (int64_t)(b->request.len / (2 << 20)) * RESEND_INTERVAL;
         js_clustered_publish(c, SLICE_LIT(CLUSTERED_CREATE_CONSUMER), SLICE_EMPTY,
                              codec_out_slice(&b->request));
     }
     return refused || missing;
 }
 
-static void ask(void *ctx)
+static void send_all_requests(void *ctx)
 {
     struct js_clustered *c = ctx;
     for (struct clustered_restored_consumer **at = &c->restored->consumers; *at != NULL;) {
@@ -127,7 +128,7 @@ static void ask(void *ctx)
     }
     net_disarm(c->node->api_loop, &c->restored->timer);
     if (c->restored->consumers != NULL)
-        js_node_arm(c->node, &c->restored->timer, AGAIN, ask, c);
+        js_node_arm(c->node, &c->restored->timer, RESEND_INTERVAL, send_all_requests, c);
 }
 
 /* Returns the link to the entry, or the end of the list. */
@@ -197,13 +198,13 @@ bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_c
     /* Only a client's request has a subject. The assignment of a restored consumer has none. */
     if (!removed && (refused || (restoring && !k->recovered) || (awaited && k->subject.len > 0))) {
         refuse(c, m->account, m->stream, k);
-        ask(c);
+        send_all_requests(c);
         return true;
     }
     /* This server never ran the refused consumer, and any files of that name belong to the backup's
      * consumer. */
     if (refused) {
-        ask(c);
+        send_all_requests(c);
         return true;
     }
     if (*at != NULL)
@@ -224,8 +225,8 @@ static bool has_older_member(const struct js_clustered *c)
 
 /* Keeps the request for a consumer. Returns false on allocation failure. Sets *why if the meta leader would
  * refuse the request for its size. */
-static bool remember(struct js_clustered *c, const struct asset_stream *s, const struct found_consumer *k,
-                     struct js_failure *why)
+static bool prepare_consumer_request(struct js_clustered *c, const struct asset_stream *s,
+                                     const struct found_consumer *k, struct js_failure *why)
 {
     struct js_failure excess = {0};
     struct clustered_restored_consumer **at = entry(c, s->account, s->now, k->name);
@@ -288,7 +289,7 @@ static bool announce(struct js_clustered *c, struct js_account *a, slice name,
     if (s == NULL || s->now == NULL)
         return true; /* The stream is being removed. */
     for (const struct found_consumer *f = consumers; f != NULL; f = f->next) {
-        if (!remember(c, s, f, why) || why->error != JS_OK) {
+        if (!prepare_consumer_request(c, s, f, why) || why->error != JS_OK) {
             drop_all_of(c, s);
             return false;
         }
@@ -299,8 +300,8 @@ static bool announce(struct js_clustered *c, struct js_account *a, slice name,
         return false;
     meta_engine_note_restored(c->table, s->account, name);
     settle_early_consumers(c, s);
-    settle_soon(c, s->account, name, js_time_ns(s->now->created));
-    ask(c);
+    queue_restore_check(c, s->account, name, js_time_ns(s->now->created));
+    send_all_requests(c);
     return true;
 }
 
@@ -355,7 +356,8 @@ void js_clustered_resume_restore(struct js_clustered *c, const struct asset_stre
     struct found_consumer *all = stored_read_consumers(stored, s->name);
     for (struct found_consumer *f = all; f != NULL && !failed && !unreadable; f = f->next) {
         if (!f->config.direct && meta_engine_consumer(s, f->name) == NULL)
-            failed = !js_load_restored_again(a, &s->now->config, f) || !remember(c, s, f, &excess);
+            failed =
+                !js_load_restored_again(a, &s->now->config, f) || !prepare_consumer_request(c, s, f, &excess);
     }
     stored_free_consumers(all);
     if (excess.error != JS_OK) /* The request is repeated, because the other members may yet be upgraded. */
@@ -369,8 +371,8 @@ void js_clustered_resume_restore(struct js_clustered *c, const struct asset_stre
         js_stored_review_later(c);
         return;
     }
-    settle_soon(c, s->account, s->name, js_time_ns(s->now->created));
-    ask(c);
+    queue_restore_check(c, s->account, s->name, js_time_ns(s->now->created));
+    send_all_requests(c);
 }
 
 void js_clustered_restore_failed(struct js_account *a, slice stream, int64_t created)
@@ -388,7 +390,7 @@ void js_clustered_restore_failed(struct js_account *a, slice stream, int64_t cre
         codec_out_put(&b->request, s->now->group.name);
     else
         js_clustered_lost_goal(c);
-    js_node_arm(c->node, &c->restored->timer, AGAIN, ask, c);
+    js_node_arm(c->node, &c->restored->timer, RESEND_INTERVAL, send_all_requests, c);
 }
 
 /* ---- assignments that wait for their name ---- */

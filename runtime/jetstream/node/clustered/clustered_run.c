@@ -47,7 +47,7 @@ static bool is_requested(const struct meta_change *m)
 
 /* Starts a restore. Clients do not see the stream before it is complete. Returns false on allocation failure.
  */
-static bool take_backup(struct js_clustered *c, const struct meta_change *change)
+static bool start_restore(struct js_clustered *c, const struct meta_change *change)
 {
     const struct stream_assignment *s = change->stream;
     struct meta_stream *m = js_node_listed(c->node, change->account, s->config.name);
@@ -175,7 +175,7 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
     case COPY_RUN:
         return js_clustered_want(c, m, again);
     case COPY_WAIT: /* Whatever ends the wait runs the assignment again. */
-        return v.reason == COPY_AWAITS_BACKUP ? take_backup(c, m) : v.reason != COPY_AWAITS_MARKS;
+        return v.reason == COPY_AWAITS_BACKUP ? start_restore(c, m) : v.reason != COPY_AWAITS_MARKS;
     case COPY_OFFLINE:
         if (e.state == COPY_OPEN && !close_outdated(c, m))
             return false;
@@ -211,7 +211,7 @@ bool js_clustered_lingers(const struct js_clustered *c, const struct meta_change
 
 /* Returns whether a lingering asset is new to this process and has files here, as after a restart. It must
  * then run again, because the new peers may need its data. */
-static bool comes_back(const struct js_clustered *c, const struct meta_change *m)
+static bool must_resume_after_restart(const struct js_clustered *c, const struct meta_change *m)
 {
     struct js_account *a = js_account_find(c->node, m->account);
     slice stream = m->stream->config.name, consumer = m->consumer != NULL ? m->consumer->name : SLICE_EMPTY;
@@ -284,7 +284,7 @@ static bool run_change(struct js_clustered *c, const struct meta_change *m, bool
     }
     struct meta_change run = *m;
     bool lingers = js_clustered_lingers(c, m);
-    if (lingers && comes_back(c, m))
+    if (lingers && must_resume_after_restart(c, m))
         run.effect = META_RUN;
     if (!js_converge_on_change(c, m) || ((!lingers || run.effect == META_RUN) && !run_asset(c, &run, again)))
         return false;

@@ -12,8 +12,8 @@
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
 
-#define AGAIN       (250 * NS_PER_MS)
-#define AFTER_ERROR NS_PER_SECOND
+#define RETRY_INTERVAL (250 * NS_PER_MS)
+#define AFTER_ERROR    NS_PER_SECOND
 
 struct clustered_stored {
     bool current;
@@ -284,7 +284,7 @@ static void step(void *ctx)
     }
     /* The timer repeats requests and announcements that may have been lost. */
     if (waits && d->timer.slot == 0)
-        net_arm(l, &d->timer, l->now + AGAIN, step, c);
+        net_arm(l, &d->timer, l->now + RETRY_INTERVAL, step, c);
 }
 
 void js_stored_wake(struct js_clustered *c)

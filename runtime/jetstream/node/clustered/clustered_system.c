@@ -40,7 +40,7 @@ static void evacuate(struct js_clustered *c, struct js_task *t, raft_id id)
     answer(c, t, &why);
 }
 
-static bool keeps_copies(struct js_clustered *c, raft_id id, bool wait, struct js_failure *why)
+static bool removal_keeps_replicas(struct js_clustered *c, raft_id id, bool wait, struct js_failure *why)
 {
     char text[9];
     raft_id_text(id, text);
@@ -53,7 +53,7 @@ void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
     raft_id id = find(c, &t->replace);
-    bool loses_copies = id != 0 && !keeps_copies(c, id, t->replace.wait, &why);
+    bool loses_copies = id != 0 && !removal_keeps_replicas(c, id, t->replace.wait, &why);
     bool by_default =
         c->node->options.keeps_last_copies && !t->replace.gives_up_copies && !t->replace.keep_copies;
     if (loses_copies && by_default && c->lead != NULL)

@@ -218,7 +218,7 @@ static bool was_handed_over(const struct js_clustered *c, const struct found_str
            (s->config.num_replicas > 1 && js_clustered_runs_here(c, &old->group));
 }
 
-static bool keeps_other_messages(const struct stream_config *a, const struct stream_config *b)
+static bool retention_rules_differ(const struct stream_config *a, const struct stream_config *b)
 {
     return a->max_msgs != b->max_msgs || a->max_bytes != b->max_bytes || a->max_age != b->max_age ||
            a->max_msgs_per_subject != b->max_msgs_per_subject || a->retention != b->retention ||
@@ -230,7 +230,7 @@ static bool keeps_other_messages(const struct stream_config *a, const struct str
 /* Returns whether the stored consumers differ from those in the table. A consumer that the table lacks counts
  * only for an interest stream, which would drop that consumer's messages. A replicated consumer compares its
  * rules with those in its own log (config_watch.c). */
-static enum copy_fact has_other_consumers(const struct js_clustered *c, const struct found_stream *s)
+static enum copy_fact stored_consumers_differ(const struct js_clustered *c, const struct found_stream *s)
 {
     struct js_account *a = js_account_find(c->node, s->copy->name.account);
     bool found = false, unreadable = false;
@@ -257,9 +257,9 @@ static enum copy_fact differs_from_table(const struct js_clustered *c, const str
 {
     const struct stream_assignment *a = s->known->now;
     if (is_stream(s->copy->old, s) ||
-        (!group_has_log(&a->group) && keeps_other_messages(&s->config, &a->config)))
+        (!group_has_log(&a->group) && retention_rules_differ(&s->config, &a->config)))
         return COPY_YES;
-    return has_other_consumers(c, s);
+    return stored_consumers_differ(c, s);
 }
 
 static void add_stored(const struct js_clustered *c, const struct found_stream *s, struct copy_evidence *e)

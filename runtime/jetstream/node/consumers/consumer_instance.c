@@ -59,8 +59,8 @@ static enum store_rc open_store(struct consumer_store_options *o, const struct c
 
 /* Logs a state file that could not be used. Without any state an R1 consumer starts at the stream's first
  * message, because choosing its start again could skip messages. */
-static enum store_rc fall_back(struct consumer_instance *c, struct hosted_stream *s, slice name,
-                               const char *fault)
+static enum store_rc handle_bad_state_file(struct consumer_instance *c, struct hosted_stream *s, slice name,
+                                           const char *fault)
 {
     const struct consumer_state *state = consumer_store_state(c->state);
     bool has_position = state->delivered.stream > 0;
@@ -77,7 +77,7 @@ static enum store_rc fall_back(struct consumer_instance *c, struct hosted_stream
 
 /* Copies a consumer's state from the backup into `to`, and deletes that consumer's files. Returns the first
  * error of either store. */
-static enum store_rc refill(struct hosted_stream *h, slice name, struct consumer_store *to)
+static enum store_rc load_state_from_backup(struct hosted_stream *h, slice name, struct consumer_store *to)
 {
     JS_ASSERT_OWNER(h->shard);
     char dir[DISK_PATH_MAX], why[64];
@@ -119,11 +119,11 @@ bool consumer_instance_open(struct consumer_instance *c, struct hosted_stream *s
     if (rc == STORE_OK)
         rc = hosted_states_restore(s, name, created, c->state);
     if (rc == STORE_OK && reason[0] != '\0')
-        rc = fall_back(c, s, name, reason);
+        rc = handle_bad_state_file(c, s, name, reason);
     if (rc == STORE_OK && c->logged) /* No engine flushes this store, and a new one needs its directory. */
         rc = consumer_store_flush(c->state, js_shard_wall(s->shard), NULL);
     if (rc == STORE_OK && o.host == NULL && s->restored != NULL)
-        rc = refill(s, name, c->state);
+        rc = load_state_from_backup(s, name, c->state);
     if (rc != STORE_OK && o.host != NULL && stored_has_consumer(&s->shard->node->root, s->dir, name))
         stream_note_unopened(s->engine, name);
     if (rc != STORE_OK)
@@ -155,7 +155,7 @@ bool consumer_instance_set_initial_state(struct consumer_instance *c, const stru
 
 /* Returns a clone of the configuration for the stream engine, which needs one that does not change while it
  * is in use. Returns NULL on allocation failure. */
-static struct consumer_config *lend(const struct consumer_config *config)
+static struct consumer_config *clone_config(const struct consumer_config *config)
 {
     struct consumer_config *copy = calloc(1, sizeof *copy);
     if (copy != NULL && consumer_config_copy(copy, config))
@@ -164,7 +164,7 @@ static struct consumer_config *lend(const struct consumer_config *config)
     return NULL;
 }
 
-static void take_back(struct consumer_config *lent)
+static void free_cloned_config(struct consumer_config *lent)
 {
     if (lent != NULL)
         consumer_config_free(lent);
@@ -176,7 +176,7 @@ bool consumer_instance_join(struct consumer_instance *c, struct hosted_stream *s
                             void *who, struct js_failure *why)
 {
     JS_ASSERT_OWNER(s->shard);
-    c->lent = lend(config);
+    c->lent = clone_config(config);
     if (c->lent != NULL)
         c->member = stream_consumer_join(s->engine, c->lent, ops, who);
     return c->member != NULL || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -199,9 +199,9 @@ bool consumer_instance_update(struct consumer_instance *c, struct hosted_stream 
                               const struct consumer_config *config, struct js_failure *why)
 {
     JS_ASSERT_OWNER(s->shard);
-    struct consumer_config *lent = lend(config);
+    struct consumer_config *lent = clone_config(config);
     bool known = lent != NULL && stream_consumer_update(s->engine, c->member, lent);
-    take_back(known ? c->lent : lent);
+    free_cloned_config(known ? c->lent : lent);
     if (known)
         c->lent = lent;
     return known || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -219,7 +219,7 @@ void consumer_instance_leave(struct consumer_instance *c, struct hosted_stream *
     JS_ASSERT_OWNER(s->shard);
     if (c->member != NULL)
         stream_consumer_leave(s->engine, c->member, deleted);
-    take_back(c->lent);
+    free_cloned_config(c->lent);
     c->member = NULL;
     c->lent = NULL;
 }

@@ -24,7 +24,7 @@ static void set_state(struct consumer_replica *r, enum consumer_replica_state ne
     r->state = next;
 }
 
-static void complain(const struct consumer_replica *r, const char *why)
+static void log_replica_error(const struct consumer_replica *r, const char *why)
 {
     log_about(r->member.node->options.log, LOG_ERR, hosted_names(r->member.stream, slice_str(r->name)),
               "JetStream cluster consumer '%.*s > %s > %s': %s", LOG_SLICE(r->member.stream->account->name),
@@ -62,7 +62,7 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
         &(struct consumer_origin){.replica = r, .state = state, .suspended = r->suspended}, &why);
     r->suspended = NULL;
     if (c == NULL) {
-        complain(r, why.text);
+        log_replica_error(r, why.text);
         return false;
     }
     r->member.since = js_shard_wall(r->shard);
@@ -131,10 +131,10 @@ static enum raft_rc on_snapshot(void *ctx, slice state, bool force)
     return force ? js_group_snapshot(g, state, true) : raft_node_snapshot_soon(raft_group_node(g), state);
 }
 
-static void on_trouble(void *ctx, const char *why)
+static void on_replica_failure(void *ctx, const char *why)
 {
     struct consumer_replica *r = ctx;
-    complain(r, why);
+    log_replica_error(r, why);
     group_member_give_up(&r->member);
 }
 
@@ -211,7 +211,7 @@ static void on_note(void *ctx, const struct raft_effect *note)
     if (note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_LEADER_LOST)
         group_member_check_peers(&r->member);
     if (note->note == RAFT_NOTE_DIVERGED) {
-        complain(r, "its state is fetched again: " JS_ROLLBACK_TEXT);
+        log_replica_error(r, "its state is fetched again: " JS_ROLLBACK_TEXT);
         consumer_group_state(r->engine, 0, SLICE_EMPTY);
         raft_node_discard(raft_group_node(r->member.group), NULL);
     }
@@ -299,7 +299,7 @@ static struct consumer_group_options options_of(struct consumer_replica *r)
                  .applied = group_member_applied,
                  .snapshot = on_snapshot,
                  .step_down = group_member_step_down,
-                 .trouble = on_trouble,
+                 .trouble = on_replica_failure,
                  .wake = consumer_replica_wake,
                  .lead = on_lead,
                  .settled = on_settled,
@@ -333,7 +333,7 @@ static void free_parts(struct consumer_replica *r, bool destroy)
         consumer_group_free(r->engine);
     enum store_rc rc = consumer_instance_close(&r->instance, destroy, js_shard_wall(r->shard));
     if (rc != STORE_OK)
-        complain(r, store_rc_text(rc));
+        log_replica_error(r, store_rc_text(rc));
     leader_wait_drop(&r->member.unled);
     close_suspended(r);
     js_waiters_drop(&r->clients);
@@ -423,7 +423,7 @@ void consumer_replica_update(struct consumer_replica *r, const struct consumer_c
     JS_ASSERT_OWNER(r->shard);
     struct js_failure why = {0};
     if (!change(r, config, &why))
-        on_trouble(r, why.text);
+        on_replica_failure(r, why.text);
 }
 
 static void free_replica(void *ctx, enum store_rc rc)
@@ -470,12 +470,12 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     memcpy(name, r->name, sizeof name);
     r->goes_alone = true;
-    group_member_take_rest(&r->member);
-    bool concluded = consumer_group_conclude(r->engine, js_shard_now(h->shard));
+    group_member_apply_log_tail(&r->member);
+    bool concluded = consumer_group_end_log(r->engine, js_shard_now(h->shard));
     bool in_order = !concluded && consumer_store_sync_in_order(r->instance.state, js_shard_wall(h->shard));
     enum store_rc rc = consumer_instance_drop_log(&r->instance, !in_order, js_shard_wall(h->shard));
     if (rc != STORE_OK) /* The consumer continues from the state in memory, and writes it again later. */
-        complain(r, store_rc_text(rc));
+        log_replica_error(r, store_rc_text(rc));
     else if (concluded)
         consumer_group_confirm_all(r->engine, js_shard_now(h->shard));
     consumer_group_leave(r->engine);

@@ -11,7 +11,7 @@ bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
     static const struct origin from = {.from = FROM_INTERNAL};
     struct account *a = c->stream->account;
     struct delivery *d = c->stream->shard->delivery;
-    if (import_is_abandoned(d, a, subject) || api_guard_leads_there(d, a, subject))
+    if (import_is_abandoned(d, a, subject) || api_guard_reaches_api(d, a, subject))
         return false;
     return sublist_has_interest(a->sublist, subject, d->scratch) ||
            reply_map_find(d, &from, a, subject).len > 0;

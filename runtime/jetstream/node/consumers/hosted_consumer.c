@@ -19,11 +19,11 @@
 #include <inttypes.h>
 
 /* The most messages that one consumer delivers before the others get their turn. */
-#define A_TURN        256
-#define RETRY_NS      (2 * NS_PER_MS) /* The delay before a delivery that met backpressure is retried. */
-#define DELIVERY_COST 8               /* The cost of one delivery, in the units of turn_work.h. */
-#define WAITING_MSGS  ((size_t)1 << 20)
-#define WAITING_BYTES ((size_t)256 << 20)
+#define DELIVERIES_PER_TURN 256
+#define RETRY_NS            (2 * NS_PER_MS) /* The delay before a delivery that met backpressure is retried. */
+#define DELIVERY_COST       8               /* The cost of one delivery, in the units of turn_work.h. */
+#define WAITING_MSGS        ((size_t)1 << 20)
+#define WAITING_BYTES       ((size_t)256 << 20)
 
 /* The tags of a consumer's subscriptions. It subscribes to both forms of the ack and flow control subjects,
  * whichever form it sends. */
@@ -182,7 +182,7 @@ static void call_waiters_if_counted(struct hosted_consumer *c)
 /* Runs when the local replica has all messages that were acknowledged before a waiter arrived, and ends that
  * waiter's wait for the read index. `m` has the consumer's name as its subject, and the waiter's number as
  * its data. */
-static void count_late(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+static void on_count_read_index(struct hosted_stream *h, const struct stream_message *m, int64_t now)
 {
     struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
     (void)now;
@@ -200,7 +200,7 @@ void hosted_consumer_when_counted(struct hosted_consumer *c, struct consumer_wai
     uint8_t number[8];
     put_u64(number, ++c->asked);
     const struct stream_message m = {.subject = consumer_name(c->engine), .data = slice_make(number, 8)};
-    bool defers = replica_defer_read(c->stream, &m, count_late);
+    bool defers = replica_defer_read(c->stream, &m, on_count_read_index);
     *w = (struct consumer_waiter){.next = c->waiters, .number = defers ? c->asked : 0, .fn = w->fn};
     c->waiters = w;
     call_waiters_if_counted(c);
@@ -208,7 +208,7 @@ void hosted_consumer_when_counted(struct hosted_consumer *c, struct consumer_wai
 
 static void run_engine(struct net_task *task, struct net_loop *l)
 {
-    unsigned budget = (unsigned)turn_budget((size_t)A_TURN * DELIVERY_COST) / DELIVERY_COST;
+    unsigned budget = (unsigned)turn_budget((size_t)DELIVERIES_PER_TURN * DELIVERY_COST) / DELIVERY_COST;
     struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, run);
     (void)l;
     c->run_queued = false;
@@ -312,7 +312,7 @@ void hosted_consumer_yield_pulls(struct hosted_consumer *c)
         held_drop_first(&c->early.queue);
 }
 
-static void pull_late(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+static void serve_deferred_pull(struct hosted_stream *h, const struct stream_message *m, int64_t now)
 {
     struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
     struct consumer_replica *r = consumer_replica_find(h, m->subject);
@@ -335,7 +335,7 @@ static bool postpone(void *ctx, const struct consumer_request *r)
     struct hosted_consumer *c = ctx;
     const struct stream_message m = {
         .subject = consumer_name(c->engine), .reply = r->reply, .hdr = r->hdr, .data = r->data};
-    return replica_defer_read(c->stream, &m, pull_late);
+    return replica_defer_read(c->stream, &m, serve_deferred_pull);
 }
 
 static void log_line(void *ctx, int level, const char *line)
@@ -547,7 +547,7 @@ static bool subscribe_all(struct hosted_consumer *c, slice name, const struct co
 
 /* ---- push consumers: interest in the deliver subject ---- */
 
-static void note_listener(struct hosted_consumer *c)
+static void report_push_interest(struct hosted_consumer *c)
 {
     if (c->watch != NULL)
         consumer_bound(c->engine, atomic_load(&c->bound), now_of(c));
@@ -558,7 +558,7 @@ static void heard(struct net_task *task, struct net_loop *l)
     struct hosted_consumer *c = CONTAINER_OF(task, struct hosted_consumer, heard);
     (void)l;
     atomic_store(&c->heard_posted, false);
-    note_listener(c);
+    report_push_interest(c);
     if (c->early.queue.first != NULL)
         early_pulls_release(c);
 }
@@ -580,7 +580,7 @@ static void on_interest(void *ctx, bool there)
 }
 
 /* Starts to watch the interest in a push consumer's deliver subject. Returns false on allocation failure. The
- * caller calls `note_listener` once the engine has this configuration. */
+ * caller calls `report_push_interest` once the engine has this configuration. */
 static bool watch(struct hosted_consumer *c, const struct consumer_config *config)
 {
     bool there = false;
@@ -644,7 +644,7 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
     set_state(c, is_new && await_stream(c) ? HOSTED_CONSUMER_AWAITING_STREAM : HOSTED_CONSUMER_RUNNING);
     bool ok = join(c, config, why) && ((subscribe_all(c, name, config) && watch(c, config)) ||
                                        js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
-    note_listener(c);
+    report_push_interest(c);
     return ok;
 }
 
@@ -793,7 +793,7 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
     else
         undo_update(c);
     consumer_config_free(&next);
-    note_listener(c);
+    report_push_interest(c);
     return ok;
 }
 
@@ -820,7 +820,7 @@ static void stop_engine(struct hosted_consumer *c, enum consumer_end why)
 
 /* Sends a heartbeat that shows a missed delivery. The mirror or source then requests a new consumer from the
  * stream's next leader. */
-void hosted_consumer_turn_copier_away(struct hosted_consumer *c)
+void hosted_consumer_redirect_mirror_or_source(struct hosted_consumer *c)
 {
     const struct consumer_config *config = consumer_config(c->engine);
     char hdr[96];
@@ -831,10 +831,10 @@ void hosted_consumer_turn_copier_away(struct hosted_consumer *c)
     answer(c, config->deliver_subject, SLICE_EMPTY, slice_str(hdr));
 }
 
-void hosted_consumer_dismiss(struct hosted_consumer *c)
+void hosted_consumer_announce_shutdown(struct hosted_consumer *c)
 {
     consumer_end(c->engine, CONSUMER_SHUTDOWN);
-    hosted_consumer_turn_copier_away(c);
+    hosted_consumer_redirect_mirror_or_source(c);
 }
 
 void hosted_consumer_suspend(struct hosted_consumer *c, struct consumer_instance *to)

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-static bool is_copy(const struct consumer_message *m)
+static bool is_dead_letter(const struct consumer_message *m)
 {
     return (m->how & ~(unsigned)(CONSUMER_SEND_UNMAPPED | CONSUMER_SEND_OVERDRAW)) == CONSUMER_SEND_COPY;
 }
@@ -25,7 +25,7 @@ static enum consumer_verdict send_now(struct hosted_consumer *c, const struct co
         /* The API replies in the system account, so a request must not overtake that account's interest. */
         .after = m->how == CONSUMER_SEND_REQUEST ? NULL : h->account};
     struct delivery_host *host = h->shard->delivery->host;
-    if (is_copy(m) && out.to.len > 0 && !host->allows_dead_letter(host, h->account->name, out.to))
+    if (is_dead_letter(m) && out.to.len > 0 && !host->allows_dead_letter(host, h->account->name, out.to))
         return CONSUMER_FORBIDDEN;
     bool taken = out.to.len > 0 && ((m->how & CONSUMER_SEND_CHECK) != 0
                                         ? js_reply_has_interest(c, out.to)
@@ -46,11 +46,11 @@ struct held_step {
 static void send_step(void *ctx, enum store_rc rc)
 {
     struct held_step *s = ctx;
-    bool sends = rc == STORE_OK || (is_copy(&s->message) && store_rc_is_io(rc));
+    bool sends = rc == STORE_OK || (is_dead_letter(&s->message) && store_rc_is_io(rc));
     struct hosted_consumer *c = sends ? hosted_consumer_find(s->stream, s->consumer) : NULL;
     enum consumer_verdict v =
         c != NULL ? send_now(c, &s->message, (const char *)s->reply.ptr) : CONSUMER_TAKEN;
-    if (v != CONSUMER_TAKEN && is_copy(&s->message))
+    if (v != CONSUMER_TAKEN && is_dead_letter(&s->message))
         consumer_dead_letter_not_sent(c->engine, s->message.seq, v, js_shard_now(s->stream->shard));
     free(s);
 }
@@ -77,7 +77,7 @@ enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const s
     s->message.to = bytes_keep(&at, m->to);
     s->message.hdr = bytes_keep(&at, m->hdr);
     s->message.data = bytes_keep(&at, m->data);
-    if (!is_copy(m))
+    if (!is_dead_letter(m))
         consumer_store_require_sync(c->instance.state);
     js_when_saved(c->stream, name, send_step, s);
     return CONSUMER_TAKEN;

@@ -15,7 +15,7 @@ void hosted_warn_unrecovered(const struct hosted_stream *h, slice consumer, cons
 
 /* Rewinds a consumer that is ahead of its stream, because the stream has lost its last messages. The messages
  * that will reuse those sequences are new to the consumer. */
-static void follow_stream(const struct hosted_stream *h, struct consumer *c)
+static void rewind_if_ahead_of_stream(const struct hosted_stream *h, struct consumer *c)
 {
     const struct store_state st = hosted_store_state(h);
     const struct consumer_state *s = consumer_store_state(consumer_state_store(c));
@@ -27,7 +27,7 @@ static void follow_stream(const struct hosted_stream *h, struct consumer *c)
 /* Keeps the messages of a restored work queue from being removed just because the consumer has passed them. A
  * backup does not say which messages a consumer has skipped without an ack, after a new filter or a reset. So
  * only an ack may remove a message that the backup still holds. */
-static void keep_passed_jobs(const struct hosted_stream *h, struct consumer *c)
+static void protect_skipped_messages(const struct hosted_stream *h, struct consumer *c)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct consumer_store *store = consumer_state_store(c);
@@ -63,9 +63,9 @@ bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, st
             hosted_warn_unrecovered(h, c->name, why->text);
         }
         if (opened != NULL && opened->engine != NULL)
-            follow_stream(h, opened->engine);
+            rewind_if_ahead_of_stream(h, opened->engine);
         if (opened != NULL && opened->engine != NULL && h->restored != NULL)
-            keep_passed_jobs(h, opened->engine);
+            protect_skipped_messages(h, opened->engine);
         if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL &&
             !found_consumer_note_state(c, consumer_state_store(opened->engine)))
             return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);

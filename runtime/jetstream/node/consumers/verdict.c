@@ -19,7 +19,7 @@ struct verdict {
 
 /* Writes one finding into the info if it counts as a problem, and notes a stuck message. Findings are made
  * afresh for each info, so a problem disappears as soon as its cause is gone. */
-static void take(void *ctx, const struct finding *f)
+static void write_finding(void *ctx, const struct finding *f)
 {
     struct verdict *v = ctx;
     const struct problem_row *row = &problem_table[f->problem];
@@ -54,7 +54,8 @@ void hosted_consumer_put_verdict(const struct hosted_consumer *c, struct codec_j
     struct verdict v = {.options = &h->shard->node->options, .w = w, .wall = js_shard_wall(h->shard)};
     if (v.options->recall_finding == NULL)
         return;
-    consumer_find_problems(c->engine, js_shard_now(h->shard), about, &(struct finding_sink){take, &v});
+    consumer_find_problems(c->engine, js_shard_now(h->shard), about,
+                           &(struct finding_sink){write_finding, &v});
     if (v.has_problem)
         codec_json_array_end(w);
     if (v.stuck_seq == 0)

@@ -53,7 +53,7 @@ void js_goals_add_client(struct hosted_stream *h, struct js_waiter *client)
 }
 
 /* Returns the goal to the API loop, which may free it at once. */
-static void reach(struct js_goal *g, enum js_goal_result result)
+static void finish_goal(struct js_goal *g, enum js_goal_result result)
 {
     struct hosted_stream *h = g->stream;
     struct js_waiter *client = result == JS_GOAL_OPENED || result == JS_GOAL_UPDATED ? g->client : NULL;
@@ -74,7 +74,7 @@ static void reach(struct js_goal *g, enum js_goal_result result)
 static void fail(struct js_goal *g, enum js_goal_result result, enum js_error error)
 {
     js_fail(&g->failure, error);
-    reach(g, result);
+    finish_goal(g, result);
 }
 
 /* Returns true if the shard has stopped, which ends the goal. */
@@ -120,9 +120,9 @@ static void end_removal(void *ctx)
     if (g->rc != STORE_OK)
         js_fail_text(&g->failure, g->consumer.len > 0 ? JS_ERR_CONSUMER_STORE_FAILED : JS_ERR_STREAM_DELETE,
                      "%s", store_rc_text(g->rc));
-    reach(g, g->rc == STORE_OK       ? JS_GOAL_ENDED
-             : g->rc == STORE_CLOSED ? JS_GOAL_INTERRUPTED
-                                     : JS_GOAL_FAILED);
+    finish_goal(g, g->rc == STORE_OK       ? JS_GOAL_ENDED
+                   : g->rc == STORE_CLOSED ? JS_GOAL_INTERRUPTED
+                                           : JS_GOAL_FAILED);
 }
 
 static void removal_awaited(void *ctx)
@@ -186,7 +186,7 @@ static void stream_opened(struct js_goal *g, enum js_goal_result result)
         hosted_stream_run(g->stream);
         hosted_stream_wake(g->stream);
     }
-    reach(g, result);
+    finish_goal(g, result);
 }
 
 static void open_stream(struct js_goal *g)
@@ -223,7 +223,7 @@ static bool regroup_stream(const struct js_goal *g)
         js_replicas_reset(h);
         return true;
     }
-    group_member_take_rest(replica_member(h));
+    group_member_apply_log_tail(replica_member(h));
     bool leaves = h->replica != NULL;
     if (leaves && !replica_release(h))
         return false;
@@ -250,14 +250,14 @@ static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t
      * messages has failed, and the engine repeats that. */
     if (failure != NULL && !stream_config_equal(stream_config(h->engine), g->config)) {
         g->failure = *failure;
-        reach(g, JS_GOAL_FAILED);
+        finish_goal(g, JS_GOAL_FAILED);
         return;
     }
     h->lacks_memory |= !hosted_source_update(h, js_shard_now(h->shard)); /* The update is stored by now. */
     hosted_stream_resubscribe(h);
     for (struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next)
         consumer_replica_stream_updated(r);
-    reach(g, JS_GOAL_UPDATED);
+    finish_goal(g, JS_GOAL_UPDATED);
 }
 
 static void continue_update(struct net_task *task, struct net_loop *l);
@@ -374,7 +374,7 @@ static void retry_regroup(struct net_task *task, struct net_loop *l)
     if (!hosted_stream_is_open(h))
         fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
     else if (h->control->wanted != g)
-        reach(g, JS_GOAL_UPDATED);
+        finish_goal(g, JS_GOAL_UPDATED);
     else if (!hosted_stream_defer(h, task) && change_stream(g))
         hosted_stream_wake(h);
 }
@@ -443,7 +443,7 @@ static void when_saved(struct js_goal *g, void (*next)(struct net_task *, struct
 static void fail_to_save(struct js_goal *g, enum js_goal_result result)
 {
     js_fail_text(&g->failure, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(g->rc));
-    reach(g, result);
+    finish_goal(g, result);
 }
 
 static void consumer_created_durably(struct net_task *task, struct net_loop *l)
@@ -454,7 +454,7 @@ static void consumer_created_durably(struct net_task *task, struct net_loop *l)
         return;
     const struct hosted_consumer *c = hosted_consumer_find(g->stream, g->consumer);
     if (g->rc == STORE_OK || c == NULL || c->replica != NULL || consumer_created(c->engine) != g->created) {
-        reach(g, JS_GOAL_OPENED); /* A later goal may have dealt with the consumer. */
+        finish_goal(g, JS_GOAL_OPENED); /* A later goal may have dealt with the consumer. */
         return;
     }
     (void)remove_asset(g, JS_REMOVAL_REQUESTED); /* remove_asset logs a failure. */
@@ -477,37 +477,37 @@ static void update_saved_consumer(struct net_task *task, struct net_loop *l)
         (void)hosted_consumer_save_config(c, consumer_config(c->engine), &g->failure);
         fail_to_save(g, JS_GOAL_FAILED);
     } else {
-        reach(g,
-              hosted_consumer_update(c, g->consumer_config, &g->failure) ? JS_GOAL_UPDATED : JS_GOAL_FAILED);
+        finish_goal(g, hosted_consumer_update(c, g->consumer_config, &g->failure) ? JS_GOAL_UPDATED
+                                                                                  : JS_GOAL_FAILED);
     }
     hosted_stream_wake(h);
     hosted_stream_resume(h);
 }
 
-static void update_alone(struct js_goal *g, struct hosted_consumer *c)
+static void update_r1_consumer(struct js_goal *g, struct hosted_consumer *c)
 {
     hosted_group_set(&c->group, g->group);
     if (consumer_config_equal(consumer_config(c->engine), g->consumer_config) &&
         consumer_store_is_created(c->instance.state)) {
-        reach(g, JS_GOAL_UPDATED);
+        finish_goal(g, JS_GOAL_UPDATED);
     } else if (hosted_consumer_save_config(c, g->consumer_config, &g->failure)) {
         hosted_stream_pause(g->stream);
         when_saved(g, update_saved_consumer);
     } else {
-        reach(g, JS_GOAL_FAILED);
+        finish_goal(g, JS_GOAL_FAILED);
     }
 }
 
 /* Opens or creates an R1 consumer. The reply waits for the files of a durable consumer, but not for those of
  * an ephemeral one. */
-static void open_alone(struct js_goal *g)
+static void open_r1_consumer(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     struct hosted_consumer *c =
         hosted_consumer_start(h, g->consumer, g->consumer_config, g->created,
                               &(struct consumer_origin){.initial = g->state}, &g->failure);
     if (c == NULL) {
-        reach(g, JS_GOAL_NOT_OPENED);
+        finish_goal(g, JS_GOAL_NOT_OPENED);
         return;
     }
     hosted_states_forget(h, g->consumer);
@@ -519,7 +519,7 @@ static void open_alone(struct js_goal *g)
     if (g->consumer_config->durable_name.len > 0 && !consumer_store_is_created(c->instance.state))
         when_saved(g, consumer_created_durably);
     else
-        reach(g, JS_GOAL_OPENED);
+        finish_goal(g, JS_GOAL_OPENED);
 }
 
 static void reconcile_consumer(struct js_goal *g)
@@ -534,7 +534,7 @@ static void reconcile_consumer(struct js_goal *g)
     if (!hosted_stream_is_open(h)) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
     } else if (offered && g->want == JS_WANT_RUNNING && g->replica == NULL && g->client == NULL) {
-        reach(g, JS_GOAL_UPDATED); /* This server's table may be outdated. */
+        finish_goal(g, JS_GOAL_UPDATED); /* This server's table may be outdated. */
     } else if (c == NULL && r == NULL && g->want != JS_WANT_RUNNING &&
                !(offered && g->want == JS_WANT_REMOVED)) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
@@ -550,11 +550,11 @@ static void reconcile_consumer(struct js_goal *g)
         js_preload_offer(g->preload);
         regroup_consumer(g);
         if (g->replica != NULL)
-            reach(g, run_replicated(g));
+            finish_goal(g, run_replicated(g));
         else if (hosted_consumer_find(h, g->consumer) != NULL) /* The regrouping may have started it. */
-            update_alone(g, hosted_consumer_find(h, g->consumer));
+            update_r1_consumer(g, hosted_consumer_find(h, g->consumer));
         else
-            open_alone(g);
+            open_r1_consumer(g);
     }
 }
 
@@ -568,7 +568,7 @@ static struct js_preload *preload_of(struct js_goal *g)
 }
 
 /* Returns true if the goal is in the stream's queue, and runs again when its wait has ended. */
-static bool is_queued(struct js_goal *g)
+static bool queue_if_blocked(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     return hosted_stream_defer(h, &g->post) || (g->reopens && hosted_stream_await_groups(h, &g->post)) ||
@@ -582,7 +582,7 @@ void js_goal_reconcile(struct net_task *task, struct net_loop *l)
     (void)l;
     if (fail_if_stopped(g))
         return;
-    if (is_queued(g)) {
+    if (queue_if_blocked(g)) {
         if (opens_consumer(g) && g->replica == NULL) /* Its pulls and acks wait, too. */
             hosted_consumer_prepare(h, g->consumer, g->consumer_config);
         return;

@@ -89,7 +89,7 @@ void js_refill_step(struct hosted_stream *h)
     hosted_stream_resume(h);
 }
 
-static void read_more(void *ctx)
+static void on_backup_readable(void *ctx)
 {
     hosted_stream_wake(ctx);
 }
@@ -103,7 +103,7 @@ static enum store_rc open_source(struct hosted_stream *h, const struct stream_co
 {
     const struct js_node_options *node = &h->shard->node->options;
     struct file_store_options o = {.host = &h->shard->host,
-                                   .hooks = {.ctx = h, .ready = read_more, .log = log_line},
+                                   .hooks = {.ctx = h, .ready = on_backup_readable, .log = log_line},
                                    .loop = h->shard->loop->el,
                                    .dir = h->restored,
                                    .name = slice_str(h->name),

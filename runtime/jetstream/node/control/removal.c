@@ -27,7 +27,7 @@ static void log_set_aside(const struct js_node *n, const struct js_removal *r, c
 
 /* Sets the directory aside. If that fails, as on a full disk, it renames the directory to a name that no
  * asset can have, so that the next stream of that name does not open these files. */
-static enum store_rc keep(struct js_node *n, const struct js_removal *r, const char *path)
+static enum store_rc set_directory_aside(struct js_node *n, const struct js_removal *r, const char *path)
 {
     char id[SET_ASIDE_ID_MAX], beside[DISK_PATH_MAX];
     int64_t now = js_node_wall(n);
@@ -131,7 +131,7 @@ static enum store_rc empty_diverged(struct js_node *n, const struct js_removal *
         set_aside_messages(&n->root, &r->name, js_removal_word(r->why), &st, js_node_wall(n), id);
     js_set_aside_changed(n);
     if (rc != STORE_OK)
-        return keep(n, r, path);
+        return set_directory_aside(n, r, path);
     log_wrn(n->options.log,
             "JetStream stream '%.*s > %.*s' has diverged. Its messages are set aside as %s until %s",
             ROOT_TEXT(r->name.account), ROOT_TEXT(r->name.stream), id,
@@ -148,7 +148,7 @@ enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
         return delete_consumer(n, r);
     struct tier *tier = r->hosted != NULL ? stream_tier(r->hosted->engine) : NULL;
     if (r->why == JS_REMOVAL_DELETED && path_of(n, r, path))
-        tier_service_condemn(n->options.tier, tier, path, r->name.stream.len == 0);
+        tier_service_schedule_deletion(n->options.tier, tier, path, r->name.stream.len == 0);
     if (r->hosted != NULL) {
         bool has_store = hosted_stream_is_open(r->hosted);
         bool in_memory = has_store && stream_config(r->hosted->engine)->storage != STORE_FILE;
@@ -170,7 +170,7 @@ enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
         return r->hosted != NULL ? STORE_OK : STORE_NOT_FOUND;
     if (n->clustered == NULL && r->name.consumer.len == 0)
         (void)known_streams_remove(&n->root, r->name.account, r->name.stream, n->options.log);
-    enum store_rc rc = !deletes                                     ? keep(n, r, path)
+    enum store_rc rc = !deletes                                     ? set_directory_aside(n, r, path)
                        : r->group.len > 0 || r->name.stream.len > 0 ? root_delete(&n->root, path)
                                                                     : delete_account(n, r->name.account);
     if (rc == STORE_OK && deletes)

@@ -38,13 +38,13 @@ static void review(struct group_member *m, const struct js_lag *lag, uint32_t le
 /* Sends the mirrors and sources that read from this replica to the leader, if the replica is suspended or its
  * log has failed. Such a replica gets no more messages, so its heartbeats would tell them that nothing is
  * missing while the other replicas advance. */
-static void check_copiers(struct hosted_stream *h)
+static void redirect_mirrors_and_sources(struct hosted_stream *h)
 {
     if (replica_group(h) == NULL ||
         (js_group_state(replica_group(h)).role != RAFT_CLOSED && !replica_damage_of(h->replica).rests))
         return;
     for (size_t i = 0; i < h->consumers.hosted.count; i++)
-        hosted_consumer_turn_copier_away(h->consumers.hosted.items[i].value);
+        hosted_consumer_redirect_mirror_or_source(h->consumers.hosted.items[i].value);
 }
 
 void group_members_review(struct js_shard *s)
@@ -55,7 +55,7 @@ void group_members_review(struct js_shard *s)
         const struct js_lag *lag = h->replica != NULL ? replica_check_lag(h->replica) : NULL;
         if (h->replica != NULL) {
             review(replica_member(h), lag, leads);
-            check_copiers(h);
+            redirect_mirrors_and_sources(h);
             if (replica_is_broken(h->replica) || replica_lacks_tier(h->replica) || h->role.leaves_gets)
                 hosted_stream_wake(h); /* Whether it serves direct gets depends on the other members. */
         }

@@ -2,7 +2,7 @@
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
-#define LOOK_EVERY (10 * NS_PER_SECOND)
+#define CHECK_INTERVAL (10 * NS_PER_SECOND)
 
 struct js_set_aside {
     struct net_task relist; /* must be first */
@@ -65,7 +65,7 @@ static void discard_replaced(struct js_set_aside *w)
     }
 }
 
-static void look(void *ctx)
+static void check_items(void *ctx)
 {
     struct js_set_aside *w = ctx;
     struct net_loop *l = w->node->api_loop;
@@ -76,7 +76,7 @@ static void look(void *ctx)
     if (w->list.count == 0)
         return;
     js_event_raise(w->node, JS_EVENT_ITEMS_REMAIN);
-    net_arm(l, &w->timer, l->now + LOOK_EVERY, look, w);
+    net_arm(l, &w->timer, l->now + CHECK_INTERVAL, check_items, w);
 }
 
 static void run_relist(struct net_task *task, struct net_loop *l)
@@ -87,7 +87,7 @@ static void run_relist(struct net_task *task, struct net_loop *l)
     if (w->node->api_shard->stopped)
         return;
     list_items(w);
-    look(w);
+    check_items(w);
 }
 
 bool js_set_aside_open(struct js_node *n)
@@ -106,7 +106,7 @@ bool js_set_aside_open(struct js_node *n)
 void js_set_aside_start(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
-    look(n->set_aside);
+    check_items(n->set_aside);
 }
 
 void js_set_aside_stop(struct js_node *n)

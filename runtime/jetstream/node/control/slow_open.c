@@ -27,7 +27,7 @@ static void log_line(void *ctx, int level, const char *line)
     js_log_line(f->shard, level, log_stream(f->options.keys.info, f->options.name), line);
 }
 
-static void let_go(struct js_store_opening *f)
+static void free_opening(struct js_store_opening *f)
 {
     if (f->store != NULL)
         store_close(f->store, js_shard_wall(f->shard));
@@ -64,7 +64,7 @@ static void finish(void *ctx)
     void (*fn)(void *) = f->fn;
     void *to = f->ctx;
     if (f->shard->stopped) {
-        let_go(f);
+        free_opening(f);
         fn(to);
         return;
     }
@@ -92,7 +92,7 @@ static struct js_store_opening *prepare(struct hosted_stream *h, const struct st
     f->host.cache = store_cache_new(CACHE);
     if (f->host.port == NULL || f->host.cache == NULL || !codec_out_ok(&f->names) ||
         !codec_out_ok(&f->meta)) {
-        let_go(f);
+        free_opening(f);
         return NULL;
     }
     slice names = slice_from(codec_out_slice(&f->names), dir);
@@ -164,6 +164,6 @@ enum store_rc hosted_stream_take_store(struct hosted_stream *h, const struct sto
         file_store_move(f->store, &h->shard->host, hooks, h->shard->loop->el);
     f->store = NULL;
     h->control->opened_store = NULL;
-    let_go(f);
+    free_opening(f);
     return rc;
 }

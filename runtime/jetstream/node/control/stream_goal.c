@@ -22,7 +22,7 @@ static void end(struct js_goal *g, enum js_goal_result result)
 
 /* Sets aside the files that an earlier stream of the same name has left in the directory. Returns false and
  * sets g->failure on an error. */
-static bool clear_remains(struct js_goal *g)
+static bool set_aside_predecessor_files(struct js_goal *g)
 {
     const struct js_removal remains = {JS_REMOVAL_NAME_TAKEN,
                                        .name = {g->stream->account->name, g->name, SLICE_EMPTY}};
@@ -47,7 +47,7 @@ static bool subscribe(struct js_goal *g)
     }
     h->restored = g->restored;
     if (!hosted_stream_prepare(h, g->config, g->created, &g->failure) ||
-        (h->control->has_remains && !clear_remains(g)))
+        (h->control->has_remains && !set_aside_predecessor_files(g)))
         return false;
     for (const struct found_consumer *c = g->consumers; c != NULL; c = c->next)
         hosted_consumer_prepare(h, c->name, &c->config);

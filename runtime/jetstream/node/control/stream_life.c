@@ -188,7 +188,7 @@ static void free_hosted(struct epoch_node *n)
     free(h);
 }
 
-static void run_last(struct net_task *task, struct net_loop *l)
+static void free_released_stream(struct net_task *task, struct net_loop *l)
 {
     struct hosted_stream *h = CONTAINER_OF(task, struct stream_control, last)->stream;
     if (h->turn_queued) {
@@ -214,13 +214,13 @@ void hosted_stream_unpin(struct hosted_stream *h)
 {
     assert(h->control->pins > 0);
     if (--h->control->pins == 0 && h->control->awaits_unpin)
-        run_last(&h->control->last, h->shard->loop);
+        free_released_stream(&h->control->last, h->shard->loop);
 }
 
-static void box_gone(struct internal_sub *box)
+static void on_queue_closed(struct internal_sub *box)
 {
     struct hosted_stream *h = (struct hosted_stream *)box;
-    h->control->last.fn = run_last;
+    h->control->last.fn = free_released_stream;
     net_post(box->mail.owner, &h->control->last);
 }
 
@@ -294,5 +294,5 @@ void hosted_stream_release(struct hosted_stream *h)
     }
     assert(h->control->predecessor == NULL);
     hosted_stream_set_state(h, HOSTED_STREAM_RELEASED);
-    internal_sub_close(&h->box, box_gone);
+    internal_sub_close(&h->box, on_queue_closed);
 }

@@ -196,7 +196,7 @@ static enum handover_verdict hand_over_traced(struct handover *handover, const s
 
 /* Offers a message to an active handover, and returns the handover's verdict. A trace-only message is always
  * served here: it must not be stored, and a held clone would not show that. */
-static enum handover_verdict ask_handover(struct hosted_stream *h, const struct internal_msg *l)
+static enum handover_verdict offer_to_handover(struct hosted_stream *h, const struct internal_msg *l)
 {
     if (h->replica == NULL || l->tag == HOSTED_TAG_DIRECT ||
         !handover_is_active(&replica_member(h)->handover) ||
@@ -209,7 +209,7 @@ static enum handover_verdict ask_handover(struct hosted_stream *h, const struct 
 bool hosted_stream_on_message(struct internal_sub *box, const struct internal_msg *l)
 {
     struct hosted_stream *h = (struct hosted_stream *)box;
-    enum handover_verdict verdict = h->engine == NULL ? HANDOVER_TAKEN : ask_handover(h, l);
+    enum handover_verdict verdict = h->engine == NULL ? HANDOVER_TAKEN : offer_to_handover(h, l);
     if (verdict == HANDOVER_FULL || (verdict == HANDOVER_SERVE && !hosted_stream_serve(h, l)))
         return false;
     if (verdict == HANDOVER_TAKEN && l->traced != NULL)

@@ -61,7 +61,7 @@ static void when_done(void *ctx, const struct js_failure *failure, uint64_t coun
 
 /* Returns whether the client sent an info request. Info tasks also serve lists and the replies to other
  * requests. */
-static bool asks_for_info(const struct js_waiter *w)
+static bool is_info_request(const struct js_waiter *w)
 {
     return slice_starts(w->task->subject, SLICE_LIT("$JS.API.STREAM.INFO.")) ||
            slice_starts(w->task->subject, SLICE_LIT("$JS.API.CONSUMER.INFO."));
@@ -129,14 +129,14 @@ static void finish_in_log(struct js_waiter *w, bool proposed)
 }
 
 static void get_message(struct js_waiter *w);
-static void carry_out(struct js_waiter *w);
+static void dispatch_task(struct js_waiter *w);
 
 /* Repeats a request after the store has read from the disk or the tier. */
-static void try_again(void *ctx, const struct js_failure *failure, uint64_t count)
+static void retry_after_read(void *ctx, const struct js_failure *failure, uint64_t count)
 {
     struct js_waiter *w = ctx;
     if (failure == NULL)
-        (w->task->kind == JS_MSG_GET ? get_message : carry_out)(w);
+        (w->task->kind == JS_MSG_GET ? get_message : dispatch_task)(w);
     else
         when_done(w, failure, count);
 }
@@ -144,7 +144,7 @@ static void try_again(void *ctx, const struct js_failure *failure, uint64_t coun
 static void purge_stream(struct js_waiter *w)
 {
     struct js_purge_request *r = &w->task->purge;
-    if (!stream_prepare_purge(w->stream->engine, r->filter, &r->seq, &r->keep, try_again, w))
+    if (!stream_prepare_purge(w->stream->engine, r->filter, &r->seq, &r->keep, retry_after_read, w))
         return;
     if (w->stream->replica != NULL) {
         finish_in_log(w, replica_purge(w->stream, w->task, &w->failure));
@@ -169,7 +169,7 @@ static void get_message(struct js_waiter *w)
     w->stale |= freshness == GET_STALE;
     enum store_rc rc = stream_get(w->stream->engine, &get, &m, &safe);
     if (rc == STORE_AGAIN) {
-        stream_when_ready(w->stream->engine, try_again, w);
+        stream_when_ready(w->stream->engine, retry_after_read, w);
         return;
     }
     if (rc == STORE_OK)
@@ -214,7 +214,7 @@ static void delete_message(struct js_waiter *w)
 {
     if (w->task->remove.erase)
         js_plain_note_erase(w->stream);
-    if (!stream_prepare_remove(w->stream->engine, w->task->remove.seq, try_again, w))
+    if (!stream_prepare_remove(w->stream->engine, w->task->remove.seq, retry_after_read, w))
         return;
     if (w->stream->replica != NULL) {
         finish_in_log(w, replica_remove(w->stream, w->task, &w->failure));
@@ -254,10 +254,10 @@ static void on_consumer_counted(struct consumer_waiter *waiter, struct hosted_co
         js_task_post(w, w->stream);
         return;
     }
-    if (c != NULL && asks_for_info(w) && !accept_info(w, replica_has_leader(w->stream->replica)))
+    if (c != NULL && is_info_request(w) && !accept_info(w, replica_has_leader(w->stream->replica)))
         return;
     if (c != NULL)
-        (void)hosted_consumer_describe(c, !asks_for_info(w), &w->object); /* finish checks the buffer. */
+        (void)hosted_consumer_describe(c, !is_info_request(w), &w->object); /* finish checks the buffer. */
     /* If the consumer has moved, this server sends no reply, as if the request had come a moment later. "Not
      * found" would be wrong. */
     w->elsewhere = waiter->moved;
@@ -292,7 +292,7 @@ static void answer_consumer_info(struct js_waiter *w, struct hosted_consumer *c)
 }
 
 /* Serves an info, a refusal, an unpin or a step-down. */
-static void ask_consumer(struct js_waiter *w)
+static void run_consumer_task(struct js_waiter *w)
 {
     struct hosted_consumer *c = hosted_consumer_find(w->stream, w->task->consumer);
     struct consumer_replica *r = consumer_replica_find(w->stream, w->task->consumer);
@@ -326,7 +326,7 @@ static void describe(struct js_waiter *w)
     if (w->task->consumer.len == 0 || w->task->kind == JS_CONSUMER_PAUSE)
         finish(w);
     else
-        ask_consumer(w);
+        run_consumer_task(w);
 }
 
 void js_task_describe(struct js_waiter *w, struct hosted_stream *h)
@@ -344,7 +344,7 @@ static void answer_info(struct js_waiter *w)
     if (w->task->kind == JS_STREAM_INFO)
         list_stream(w);
     else
-        ask_consumer(w);
+        run_consumer_task(w);
 }
 
 static void on_leader_checked(struct leader_waiter *waiter, enum leader_verdict verdict)
@@ -368,7 +368,7 @@ static void on_leader_checked(struct leader_waiter *waiter, enum leader_verdict 
 static void check_leader_for_info(struct js_waiter *w)
 {
     struct hosted_stream *h = w->stream;
-    bool of_stream = w->task->kind == JS_STREAM_INFO, asks = asks_for_info(w);
+    bool of_stream = w->task->kind == JS_STREAM_INFO, asks = is_info_request(w);
     const struct hosted_consumer *c = of_stream ? NULL : hosted_consumer_find(h, w->task->consumer);
     w->checked.fn = on_leader_checked;
     if (asks && c != NULL && c->replica != NULL)
@@ -391,7 +391,7 @@ static bool check_store(struct js_waiter *w)
            js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
 }
 
-static void carry_out(struct js_waiter *w)
+static void dispatch_task(struct js_waiter *w)
 {
     if (!check_store(w)) {
         finish_as(w, false);
@@ -411,7 +411,7 @@ static void carry_out(struct js_waiter *w)
         return;
     case JS_STEP_DOWN:
         if (w->task->consumer.len > 0)
-            ask_consumer(w);
+            run_consumer_task(w);
         else
             step_down(w);
         return;
@@ -423,7 +423,7 @@ static void carry_out(struct js_waiter *w)
         return;
     case JS_CONSUMER_UNPIN:
     case JS_CONSUMER_REFUSE:
-        ask_consumer(w);
+        run_consumer_task(w);
         return;
     case JS_STREAM_CREATE:
     case JS_STREAM_UPDATE:
@@ -460,7 +460,7 @@ static bool is_for_leader(const struct js_waiter *w)
     enum js_task_kind kind = w->task->kind;
     if (w->copied || w->task->call == NULL || js_task_configures(w->task))
         return false;
-    return (kind != JS_STREAM_INFO && kind != JS_CONSUMER_INFO) || asks_for_info(w) ||
+    return (kind != JS_STREAM_INFO && kind != JS_CONSUMER_INFO) || is_info_request(w) ||
            slice_starts(w->task->subject, SLICE_LIT("$JSC."));
 }
 
@@ -483,7 +483,7 @@ static void run_task(struct net_task *t, struct net_loop *l)
         finish(w);
     } else {
         DLIST_PUSH(&w->stream->control->running, w, next, link);
-        carry_out(w);
+        dispatch_task(w);
         if (hosted_stream_is_open(h))
             hosted_stream_wake(h);
     }
@@ -494,7 +494,7 @@ bool js_task_look_ahead(struct net_task *t)
     return t->fn == run_task && only_reads((struct js_waiter *)t);
 }
 
-static void aim(struct js_waiter *w, struct hosted_stream *h)
+static void bind_to_stream(struct js_waiter *w, struct hosted_stream *h)
 {
     w->stream = h;
     w->shard = h->shard;
@@ -503,12 +503,12 @@ static void aim(struct js_waiter *w, struct hosted_stream *h)
 
 void js_task_post(struct js_waiter *w, struct hosted_stream *h)
 {
-    aim(w, h);
+    bind_to_stream(w, h);
     net_post(h->shard->loop, &w->post);
 }
 
 void js_task_await_consumer(struct js_waiter *w, struct consumer_replica *r)
 {
-    aim(w, r->member.stream);
+    bind_to_stream(w, r->member.stream);
     js_waiters_add(&r->clients, w);
 }

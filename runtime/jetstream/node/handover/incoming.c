@@ -59,7 +59,7 @@ static struct twin *find_twin(const struct handover *h, const struct internal_ms
 }
 
 /* Finds or adds the entry for a request. Returns NULL if there is no room. */
-static struct twin *open_twin(struct handover *h, const struct internal_msg *m)
+static struct twin *find_or_add_twin(struct handover *h, const struct internal_msg *m)
 {
     struct twin *t = find_twin(h, m);
     if (t == NULL && h->in.twins.count < TWINS_MAX && (t = calloc(1, sizeof *t)) != NULL)
@@ -159,7 +159,8 @@ enum handover_verdict handover_take(struct handover *h, const struct internal_ms
         return drop_if_relayed(h, m) || drop_if_in_backlog(h, m) ? HANDOVER_TAKEN : hold_if(h, leaves(h), m);
     if (held_add(&h->in.own, &h->in.own_budget, HELD_HANDOVER, sizeof(struct held_request), m) == NULL)
         return HANDOVER_FULL;
-    struct twin *t = h->in.state != HANDOVER_NONE && m->number == 0 ? open_twin(h, m) : find_twin(h, m);
+    struct twin *t =
+        h->in.state != HANDOVER_NONE && m->number == 0 ? find_or_add_twin(h, m) : find_twin(h, m);
     if (t != NULL)
         t->arrived++;
     handover_wake(h);
@@ -172,7 +173,8 @@ enum handover_verdict handover_take_api(struct handover *h, const struct interna
     struct twin *t = find_twin(h, m);
     if (t != NULL && t->dropped++ == 0)
         return HANDOVER_TAKEN;
-    if (!holds && h->ops->serves(h->ctx) && handover_now(h) < h->in.api_until && open_twin(h, m) == NULL)
+    if (!holds && h->ops->serves(h->ctx) && handover_now(h) < h->in.api_until &&
+        find_or_add_twin(h, m) == NULL)
         return HANDOVER_FULL;
     handover_wake(h);
     return hold_if(h, holds, m);
@@ -192,7 +194,7 @@ static bool take_relayed(struct handover *h, const struct internal_msg *m)
     assert(h->in.state >= HANDOVER_ACCEPTED);
     bool may_have_twin = m->tag != HANDOVER_API_TAG &&
                          (h->in.state != HANDOVER_ACCEPTED || h->ops->broadcast || m->number != 0);
-    struct twin *t = m->tag != HANDOVER_API_TAG ? open_twin(h, m) : NULL;
+    struct twin *t = m->tag != HANDOVER_API_TAG ? find_or_add_twin(h, m) : NULL;
     if (may_have_twin && t == NULL && (h->name.len > 0 || h->ops->broadcast))
         return true;
     if (!incoming_add(h, m))

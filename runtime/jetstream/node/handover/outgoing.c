@@ -119,7 +119,7 @@ static void offer_when_ready(struct handover *h)
         offer(h, &s);
 }
 
-static void want(struct handover *h, raft_id preferred)
+static void request_handover(struct handover *h, raft_id preferred)
 {
     if (h->out.state >= HANDOVER_ELECTION)
         finish(h);
@@ -137,7 +137,7 @@ bool handover_begin(struct handover *h, raft_id preferred)
     const struct raft_group *g = h->ops->group(h->ctx);
     if (g == NULL || js_group_state(g).role != RAFT_LEADER)
         return false;
-    want(h, preferred);
+    request_handover(h, preferred);
     return true;
 }
 
@@ -147,7 +147,7 @@ void handover_leave(struct handover *h, bool chosen)
     if (g == NULL || js_group_state(g).peers.count <= 1 || handover_begin(h, 0))
         return;
     if (chosen && js_group_state(g).pindex == 0)
-        want(h, 0);
+        request_handover(h, 0);
     else
         js_group_event(g, (struct raft_event){.type = RAFT_EV_STOP});
 }

@@ -7,8 +7,8 @@
 
 #define FILE_MAX (UINT64_C(1) << 32)
 /* The interval between checkpoints. It grows by a second for each MiB written. */
-#define SAVE_INTERVAL  (120 * NS_PER_SECOND)
-#define BYTES_A_SECOND (1u << 20)
+#define SAVE_INTERVAL          (120 * NS_PER_SECOND)
+#define BYTES_PER_EXTRA_SECOND (1u << 20)
 
 static const char *const file_names[CHECKPOINT_FILES] = {[CHECKPOINT_IDS] = "ids.db",
                                                          [CHECKPOINT_SCHEDULES] = "msgs/sched.db",
@@ -102,7 +102,7 @@ static bool save(struct hosted_stream *h, enum checkpoint_file file)
         warn(h, "write", path, files_rc(storage_put_later(h->shard->host.port, path, buf_view(&bytes))));
     else if (file == CHECKPOINT_IDS)
         remove_file(h, file);
-    h->checkpoint.due += (int64_t)(bytes.len / BYTES_A_SECOND) * NS_PER_SECOND;
+    h->checkpoint.due += (int64_t)(bytes.len / BYTES_PER_EXTRA_SECOND) * NS_PER_SECOND;
     buf_free(&bytes);
     return true;
 }

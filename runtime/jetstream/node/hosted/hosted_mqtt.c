@@ -66,7 +66,7 @@ static bool deliver(void *ctx, slice inbox, const struct stream_message *m)
     return js_shard_send(h->shard, h->account, &out) != DELIVERY_NOT_NOW;
 }
 
-static struct queues_room nearer(struct queues_room a, struct queues_room b)
+static struct queues_room tighter_limit(struct queues_room a, struct queues_room b)
 {
     return a.limit > 0 && (b.limit == 0 || a.free < b.free) ? a : b;
 }
@@ -83,16 +83,16 @@ static struct queues_room room_on_disk(const struct hosted_stream *h)
     return (struct queues_room){.limit = limit, .free = left < limit ? left : limit, .is_disk = true};
 }
 
-static uint64_t without(uint64_t bytes, int64_t part)
+static uint64_t saturating_subtract(uint64_t bytes, int64_t part)
 {
     return part <= 0 ? bytes : bytes > (uint64_t)part ? bytes - (uint64_t)part : 0;
 }
 
 /* Returns the bytes of the account's other streams on other servers. */
-static uint64_t own_elsewhere(const struct hosted_stream *h)
+static uint64_t other_streams_remote_bytes(const struct hosted_stream *h)
 {
-    return without((uint64_t)atomic_load(&h->js_account->usage.remote[USAGE_ALL][STORE_FILE]),
-                   (stream_config(h->engine)->num_replicas - 1) * h->quota.bytes);
+    return saturating_subtract((uint64_t)atomic_load(&h->js_account->usage.remote[USAGE_ALL][STORE_FILE]),
+                               (stream_config(h->engine)->num_replicas - 1) * h->quota.bytes);
 }
 
 static struct usage_growth growth_of(const struct hosted_stream *h)
@@ -119,14 +119,14 @@ static struct queues_room with_usage(const struct hosted_stream *h, struct queue
     const struct usage_growth growth = growth_of(h);
     if (room.quota != 0) {
         room.quota = growth.quota;
-        room.own =
-            without(account_usage_toward_limit(u, usage_tier(c->num_replicas), c->storage), h->quota.bytes);
+        room.own = saturating_subtract(account_usage_toward_limit(u, usage_tier(c->num_replicas), c->storage),
+                                       h->quota.bytes);
         room.growth = growth.in_quota;
     } else {
         uint64_t all = used > 0 ? (uint64_t)used : 0, own = account_usage_local(u, USAGE_ALL, c->storage);
         /* The account's usage can exceed the server's, because it includes tiered storage. */
         own = own < all ? own : all;
-        room.own = without(own, h->quota.bytes);
+        room.own = saturating_subtract(own, h->quota.bytes);
         room.foreign = all - own;
         room.growth = growth.here;
     }
@@ -150,7 +150,7 @@ static struct queues_room room(void *ctx)
                        account = {.quota = 1 /* with_usage replaces this with the actual quota. */};
     account.free =
         account_usage_room(&h->js_account->usage, usage_tier(c->num_replicas), c->storage, &account.limit);
-    const struct queues_room quota = nearer(account, server), disk = memory ? quota : room_on_disk(h);
+    const struct queues_room quota = tighter_limit(account, server), disk = memory ? quota : room_on_disk(h);
     /* The queues use the limit of which the smaller fraction is free. */
     bool disk_is_nearer =
         disk.limit > 0 && (double)disk.free * (double)quota.limit <= (double)quota.free * (double)disk.limit;
@@ -228,13 +228,14 @@ static struct queues_share smallest_share(void *ctx, uint64_t at_least)
     const struct account_usage *u = &h->js_account->usage;
     if (h->replica == NULL || c->storage == STORE_MEMORY)
         return (struct queues_share){0, 0};
-    uint64_t own_here = without(account_usage_local(u, USAGE_ALL, STORE_FILE), h->quota.bytes);
+    uint64_t own_here = saturating_subtract(account_usage_local(u, USAGE_ALL, STORE_FILE), h->quota.bytes);
     const struct queues_share here =
         share_of(n->max_storage, n->storage - tier_service_cached(n->options.tier), h->quota.bytes);
     struct queues_share least =
         smaller((struct queues_share){0, 0}, unless_crowded(n, here, own_here), at_least);
     for (size_t i = 0; i < SHARES_MAX; i++)
-        least = smaller(least, unless_crowded(n, h->queues->shares[i].share, own_elsewhere(h)), at_least);
+        least = smaller(least, unless_crowded(n, h->queues->shares[i].share, other_streams_remote_bytes(h)),
+                        at_least);
     return least;
 }
 
@@ -301,7 +302,7 @@ static void warn(void *ctx, const char *line)
 
 /* On an edge server, registers or renews interest in a subject, so that the hub sends its messages. After an
  * allocation failure the next renewal registers it. */
-static void want(void *ctx, slice subject)
+static void register_hub_interest(void *ctx, slice subject)
 {
     struct hosted_stream *h = ctx;
     struct mqtt_want *w = h->shard->node->options.mqtt_edge
@@ -313,20 +314,20 @@ static void want(void *ctx, slice subject)
 
 /* Registers interest in a session's filter, and in the retained values for it, which the session also needs
  * while its client is offline. */
-static void want_filter(void *ctx, slice subject)
+static void register_filter_interest(void *ctx, slice subject)
 {
     struct byte_buf retained = {0};
     if (!((const struct hosted_stream *)ctx)->shard->node->options.mqtt_edge)
         return;
-    want(ctx, subject);
+    register_hub_interest(ctx, subject);
     buf_slice(&retained, SLICE_LIT("$MQTT.rmsgs."));
     buf_slice(&retained, slice_from(subject, sizeof QUEUES_TOPICS - 1));
     if (!retained.failed)
-        want(ctx, buf_view(&retained));
+        register_hub_interest(ctx, buf_view(&retained));
     buf_free(&retained);
 }
 
-static void renew_wants(struct hosted_stream *h, int64_t now)
+static void renew_hub_interest(struct hosted_stream *h, int64_t now)
 {
     const slice all = SLICE_LIT(QUEUES_TOPICS ">");
     struct hosted_queues *q = h->queues;
@@ -335,16 +336,16 @@ static void renew_wants(struct hosted_stream *h, int64_t now)
         return;
     q->renew_at = now + NS_PER_SECOND;
     for (q->consumers = 0; stream_consumer_from(h->engine, SLICE_EMPTY, q->consumers, &c); q->consumers++)
-        want(h, slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS)) ? c.filter : all);
+        register_hub_interest(h, slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS)) ? c.filter : all);
     if (!queues_report_filters(q->engine) || stream_config(h->engine)->retention != RETENTION_INTEREST)
-        want(h, all);
+        register_hub_interest(h, all);
     mqtt_wants_expire(&q->wants, h->account, &h->shard->loop->reader, q->renew_at);
 }
 
 /* ---- the stream's calls ---- */
 
 /* Returns a number that the replicas of this stream share, and streams that get the same messages do not. */
-static uint32_t store_of(const struct hosted_stream *h)
+static uint32_t queue_store_id(const struct hosted_stream *h)
 {
     const struct js_node *n = h->shard->node;
     uint64_t server = n->cluster == NULL ? hash_bytes(n->options.server, 0) : 0;
@@ -353,15 +354,23 @@ static uint32_t store_of(const struct hosted_stream *h)
 
 bool hosted_queues_open(struct hosted_stream *h)
 {
-    const struct queues_sink sink = {
-        h, reply, deliver, room, smallest_share, is_supported, older_server, want_filter, count_drop, warn};
+    const struct queues_sink sink = {h,
+                                     reply,
+                                     deliver,
+                                     room,
+                                     smallest_share,
+                                     is_supported,
+                                     older_server,
+                                     register_filter_interest,
+                                     count_drop,
+                                     warn};
     uint64_t seed;
     if (!stream_has_queues(stream_config(h->engine)))
         return true;
     env_random(h->shard->loop->env, &seed, sizeof seed);
     struct hosted_queues *q = calloc(1, sizeof *q);
-    if (q == NULL || (q->engine = queues_new(h->engine, h->shard->node->options.domain, store_of(h), seed,
-                                             &sink)) == NULL) {
+    if (q == NULL || (q->engine = queues_new(h->engine, h->shard->node->options.domain, queue_store_id(h),
+                                             seed, &sink)) == NULL) {
         free(q);
         return false;
     }
@@ -413,7 +422,7 @@ static bool is_foreign_record(const struct hosted_stream *h, slice subject)
 }
 
 /* Returns whether an edge server would add a topic to its copies of other domains' retained values. */
-static bool is_new_copy(const struct hosted_stream *h, const struct stream_message *m)
+static bool is_new_foreign_retained_topic(const struct hosted_stream *h, const struct stream_message *m)
 {
     struct store_subject_state found;
     char own[8];
@@ -438,7 +447,7 @@ static bool takes_reserve(struct hosted_stream *h, const struct stream_message *
     /* Retained values of other domains must leave this site a fifth of its store, or half of what other
      * streams have left. */
     if (left.limit > 0 && left.free < left.limit / 5 + size &&
-        left.free < (uint64_t)h->quota.bytes + 2 * size && is_new_copy(h, m)) {
+        left.free < (uint64_t)h->quota.bytes + 2 * size && is_new_foreign_retained_topic(h, m)) {
         log_limited_key(
             h->shard->node->options.log, LOG_WRN, SLICE_LIT("mqtt copies"),
             "MQTT account \"%.*s\": the store has no room for more retained topics of other domains",
@@ -483,7 +492,7 @@ void hosted_queues_turn(struct hosted_stream *h, int64_t now)
     int64_t due =
         waits ? now + START_POLL : queues_turn(h->queues->engine, hosted_stream_leads(h), limits, now);
     if (n->options.mqtt_edge) {
-        renew_wants(h, now);
+        renew_hub_interest(h, now);
         due = due == STORE_TIME_NONE ? h->queues->renew_at : due;
     }
     if (due == STREAM_NOW)

@@ -15,7 +15,7 @@
 #define ORIGIN        "origin.db" /* written by releases up to 0.3.0 */
 #define IDENTITY_MAX  64
 /* The longest that a reply waits for the origins to settle, in ns. */
-#define ASKED_MAX NS_PER_SECOND
+#define SETTLE_TIMEOUT NS_PER_SECOND
 /* A stream younger than this counts as just created rather than restarted. */
 #define YOUNG (5 * NS_PER_SECOND)
 
@@ -49,7 +49,7 @@ static bool send_message(void *ctx, const struct stream_message *m)
     return js_shard_send(s->stream->shard, s->stream->account, &out) == DELIVERY_YES;
 }
 
-static bool has_room(struct hosted_source *s)
+static bool reserve_subscription_slot(struct hosted_source *s)
 {
     return ARRAY_RESERVE(s->subs, s->sub_cap, s->sub_count + 1, 4);
 }
@@ -58,7 +58,7 @@ static void *subscribe(void *ctx, slice subject, uint32_t tag)
 {
     struct hosted_source *s = ctx;
     struct account *a = s->stream->account;
-    if (!has_room(s))
+    if (!reserve_subscription_slot(s))
         return NULL;
     struct sub *sub = internal_sub_subscribe(&s->box, a, subject, SLICE_EMPTY, tag);
     if (sub != NULL && !internal_sub_follow(&s->box, a, sub)) {
@@ -117,7 +117,7 @@ static void log_line(void *ctx, int level, const char *line)
 
 /* ---- incoming messages ---- */
 
-static enum get_freshness when_stale(const struct hosted_stream *h)
+static enum get_freshness stale_get_policy(const struct hosted_stream *h)
 {
     return atomic_load(&h->shard->node->no_stale_reads) ? GET_REFUSED : GET_STALE;
 }
@@ -126,7 +126,7 @@ static enum get_freshness when_stale(const struct hosted_stream *h)
  * to keep working while the origin is unreachable. */
 enum get_freshness hosted_source_freshness(const struct hosted_stream *h)
 {
-    return sourcing_has_stopped(h->engine)  ? when_stale(h)
+    return sourcing_has_stopped(h->engine)  ? stale_get_policy(h)
            : sourcing_is_cut_off(h->engine) ? GET_STALE
                                             : GET_CURRENT;
 }
@@ -138,7 +138,7 @@ static enum mirror_service service_of(const struct hosted_source *s)
     const struct stream_config *c = stream_config(s->stream->engine);
     enum mirror_service service =
         c->mirror_direct && c->has_mirror ? sourcing_mirror_service(s->engine) : MIRROR_SERVES_NONE;
-    bool refuses = service == MIRROR_SERVES_STALE && when_stale(s->stream) == GET_REFUSED;
+    bool refuses = service == MIRROR_SERVES_STALE && stale_get_policy(s->stream) == GET_REFUSED;
     return refuses || sourcing_has_stopped(s->stream->engine) ? MIRROR_SERVES_NONE : service;
 }
 
@@ -150,7 +150,7 @@ static void direct_get(struct hosted_source *s, const struct internal_msg *l, in
     const struct stream_message m = {
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
     enum get_freshness freshness =
-        service_of(s) == MIRROR_SERVES_CURRENT ? GET_CURRENT : when_stale(s->stream);
+        service_of(s) == MIRROR_SERVES_CURRENT ? GET_CURRENT : stale_get_policy(s->stream);
     stream_direct_get_as(s->stream->engine, &m, subject.len > 0 ? &subject : NULL, freshness, now);
 }
 
@@ -226,7 +226,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
 
 /* Returns the stream's hosted source, or NULL. On a leader it first starts the source if necessary, because
  * an update may just have given the stream its first one. */
-static struct hosted_source *started(struct hosted_stream *h)
+static struct hosted_source *ensure_source_started(struct hosted_stream *h)
 {
     if (h->source == NULL && hosted_stream_leads(h))
         hosted_source_turn(h, js_shard_now(h->shard));
@@ -236,11 +236,12 @@ static struct hosted_source *started(struct hosted_stream *h)
 bool hosted_source_is_settled(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct hosted_source *s = started(h);
+    struct hosted_source *s = ensure_source_started(h);
     struct net_loop *l = h->shard->loop;
-    if (s == NULL || s->engine == NULL || sourcing_settled(s->engine) || l->now - s->configured >= ASKED_MAX)
+    if (s == NULL || s->engine == NULL || sourcing_settled(s->engine) ||
+        l->now - s->configured >= SETTLE_TIMEOUT)
         return true;
-    net_arm(l, &s->poll, s->configured + ASKED_MAX, on_time, s);
+    net_arm(l, &s->poll, s->configured + SETTLE_TIMEOUT, on_time, s);
     return false;
 }
 

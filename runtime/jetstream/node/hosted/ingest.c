@@ -122,7 +122,7 @@ static void count(struct hosted_stream *h, struct delivery *d, size_t msgs, size
     memory_budget_follow(budget_of(h), MEMORY_QUEUES, (int64_t)before, (int64_t)(before + size));
 }
 
-static void uncount(struct hosted_stream *h, size_t size)
+static void subtract_from_queue_size(struct hosted_stream *h, size_t size)
 {
     atomic_fetch_sub_explicit(&h->ingest.waiting, 1, memory_order_relaxed);
     size_t before = atomic_fetch_sub_explicit(&h->ingest.waiting_bytes, size, memory_order_relaxed);
@@ -167,7 +167,7 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
     bool too_much = bytes + size > o->max_buffered_size || pressure_on(h, bytes) == MEMORY_EXHAUSTED;
     count(h, d, 1, size);
     if (too_many || too_much || !post(h, d, from, m)) {
-        uncount(h, size);
+        subtract_from_queue_size(h, size);
         refuse(h, d, m, too_many);
     }
     m->reply = reply;
@@ -199,7 +199,7 @@ static void take_run(struct delivery_service *ingress, struct delivery *d, struc
     count(h, d, run.count, size);
     for (size_t i = internal_sub_ops.take_run(d, from, h->ingest.enqueue_sub, run); i < run.count; i++) {
         const struct message m = message_of_run(run, i);
-        uncount(h, size_of(&m));
+        subtract_from_queue_size(h, size_of(&m));
         refuse(h, d, &m, false);
     }
 }
@@ -221,7 +221,7 @@ bool js_ingest_awaits_commits(const struct hosted_stream *h)
 void js_ingest_dequeued(struct hosted_stream *h, const struct internal_msg *l)
 {
     atomic_store_explicit(&h->ingest.moved_at, h->shard->loop->now, memory_order_relaxed);
-    uncount(h, l->subject.len + l->reply.len + l->hdr.len + l->data.len);
+    subtract_from_queue_size(h, l->subject.len + l->reply.len + l->hdr.len + l->data.len);
 }
 
 /* ---- message traces ---- */

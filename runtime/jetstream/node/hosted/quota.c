@@ -43,7 +43,7 @@ static int64_t mqtt_overdraft(const struct hosted_stream *h, int64_t limit, int6
 
 /* Returns whether the session records, with `bytes` more, are within their overdraft by themselves. They then
  * pass however far the other streams are above the limit, as they can be after it was lowered. */
-static bool has_few_records(const struct hosted_stream *h, int64_t bytes, int64_t overdraft)
+static bool sessions_fit_overdraft(const struct hosted_stream *h, int64_t bytes, int64_t overdraft)
 {
     return h->quota.bytes + bytes < overdraft && strcmp(h->name, "$MQTT_sess") == 0;
 }
@@ -86,7 +86,7 @@ static bool server_has_room(void *ctx, bool replaces)
     if (is_within(n, memory, used, limit))
         return (!memory || in_margin || fits_in_memory(h, 0)) && hosted_queues_admit(h);
     int64_t overdraft = mqtt_overdraft(h, limit, SERVER_OVERDRAFT);
-    if (used - limit < overdraft || has_few_records(h, 0, overdraft))
+    if (used - limit < overdraft || sessions_fit_overdraft(h, 0, overdraft))
         return true;
     if (may_log(h, &n->limit_logged))
         log_err(n->options.log, "JetStream %s resource limits exceeded for server (%s is %lld bytes)",
@@ -137,7 +137,7 @@ static enum js_error check_overdraft(struct hosted_stream *h, int64_t bytes)
     (void)account_usage_room(u, follow_tier(h), kind, &limit);
     int64_t most = limit / 10 < STREAM_OVERDRAFT ? (int64_t)limit / 10 : STREAM_OVERDRAFT;
     int64_t overdraft = mqtt_overdraft(h, (int64_t)limit, most);
-    if (has_few_records(h, bytes, overdraft))
+    if (sessions_fit_overdraft(h, bytes, overdraft))
         return JS_OK;
     return account_usage_check_overdraft(u, follow_tier(h), kind, (uint64_t)bytes, (uint64_t)overdraft);
 }

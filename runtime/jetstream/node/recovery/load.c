@@ -12,7 +12,7 @@
 
 #include <midge/duration.h>
 
-#define STREAMS_A_TURN 16
+#define STREAMS_PER_TURN 16
 
 struct js_loader {
     struct net_task post; /* Must be the first member. */
@@ -219,7 +219,7 @@ static void run_open(struct net_task *task, struct net_loop *l)
 
 /* Adds a consumer from this server's own store to the catalog, without validation. Returns false on
  * allocation failure. */
-static bool take_known(struct meta_stream *m, const struct found_consumer *c)
+static bool catalog_stored_consumer(struct meta_stream *m, const struct found_consumer *c)
 {
     struct consumer_config known;
     if (consumer_config_copy(&known, &c->config) &&
@@ -241,7 +241,7 @@ static void fit_replicas(struct consumer_config *c, const struct stream_config *
 /* Changes the deliver subject of a restored consumer that feeds a mirror or source, which may still listen on
  * the old subject. The mirror or source then has to attach again, and only then does it verify the restored
  * stream and learn its identity. */
-static void detach_copier(struct consumer_config *c)
+static void detach_mirror_or_source(struct consumer_config *c)
 {
     bool is_generated =
         slice_starts(c->name, SLICE_LIT("JS_MIRROR_")) || slice_starts(c->name, SLICE_LIT("JS_SRC_"));
@@ -251,7 +251,8 @@ static void detach_copier(struct consumer_config *c)
 
 /* Validates a consumer of a backup, which is untrusted, and adds it to the catalog. Returns false with the
  * failure. */
-static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_name, struct js_failure *why)
+static bool catalog_restored_consumer(struct meta_stream *m, struct found_consumer *c, slice dir_name,
+                                      struct js_failure *why)
 {
     struct consumer_config known;
     struct meta_consumer *made;
@@ -259,7 +260,7 @@ static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_
     bool ok = (slice_eq(c->name, dir_name) && dir_name.len <= sizeof c->own_name) ||
               js_fail(&f, JS_ERR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT);
     fit_replicas(&c->config, &m->config);
-    detach_copier(&c->config);
+    detach_mirror_or_source(&c->config);
     if (ok && !consumer_config_copy(&known, &c->config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     if (ok && (made = meta_consumer_restore(m, c->name, &known, c->created, &f)) == NULL) {
@@ -313,9 +314,9 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
             snprintf(l->unsupported, sizeof l->unsupported, "%.*s", LOG_SLICE(c->name));
         }
         if (why == NULL)
-            l->no_memory |= !take_known(m, c);
+            l->no_memory |= !catalog_stored_consumer(m, c);
         else
-            take_new(m, c, slice_str(list.names[i]), why);
+            catalog_restored_consumer(m, c, slice_str(list.names[i]), why);
     }
     files_free_list(&list);
     return all;
@@ -363,7 +364,7 @@ bool js_load_restored_again(const struct js_account *a, const struct stream_conf
 {
     JS_ASSERT_API_LOOP(a->node);
     fit_replicas(&c->config, stream);
-    detach_copier(&c->config);
+    detach_mirror_or_source(&c->config);
     return read_restored_state(a, stream, c);
 }
 
@@ -555,7 +556,7 @@ static void run_load(struct net_task *task, struct net_loop *loop)
     struct js_account *a = l->account;
     if (l->node->api_shard->stopped)
         return;
-    for (size_t i = 0; (i < STREAMS_A_TURN || l->node->has_clients) && l->next < l->streams.count; i++) {
+    for (size_t i = 0; (i < STREAMS_PER_TURN || l->node->has_clients) && l->next < l->streams.count; i++) {
         size_t at = l->next++;
         const char *name = l->streams.names[at];
         if (l->streams.is_dir[at] && name[0] == '.')
@@ -584,7 +585,7 @@ static void remove_leftovers(const struct js_account *a)
 }
 
 /* Counts as unrecovered the streams that the journal could not create, which have no directory to list. */
-static void mark_held(struct js_account *a)
+static void mark_journal_held_streams(struct js_account *a)
 {
     char dir[DISK_PATH_MAX];
     const struct storage_hold *h;
@@ -621,7 +622,7 @@ bool js_load_begin(struct js_account *a, void (*done)(struct js_account *))
         if (l->streams.is_dir[i] && l->streams.names[i][0] != '.')
             mark_unrecovered(a, l->streams.names[i]);
     }
-    mark_held(a);
+    mark_journal_held_streams(a);
     if (n->has_clients) /* A reload or a login waits for this task and the tasks that it posts. */
         run_load(&l->post, n->api_loop);
     else

@@ -31,7 +31,7 @@ static bool has_journal(const struct js_node *n)
     return has;
 }
 
-static int move_in(const struct js_node *n, slice account)
+static int move_account_in(const struct js_node *n, slice account)
 {
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX], streams[DISK_PATH_MAX];
     struct disk *d = n->options.env->disk;
@@ -80,7 +80,7 @@ static int move_accounts_in(const struct js_node *n)
     if (t == NULL || !is_empty(n->options.env->disk, n->dir))
         return 0;
     for (size_t i = 0; rc == 0 && accounts_at(t, i) != NULL; i++)
-        rc = move_in(n, accounts_at(t, i)->name);
+        rc = move_account_in(n, accounts_at(t, i)->name);
     return rc;
 }
 

@@ -120,7 +120,7 @@ static void find_positions(struct hosted_stream *h, const struct stream_group *g
         hosted_stream_wake(h);
 }
 
-bool config_watch_knows_more(struct config_watch *w, const struct stream_group *g)
+bool config_watch_interest_changed(struct config_watch *w, const struct stream_group *g)
 {
     uint64_t before = w->interest_index;
     w->interest_index = stream_group_interest_index(g);

@@ -147,7 +147,7 @@ bool group_member_stays(struct group_member *m, const struct replica_config *wan
     return true;
 }
 
-void group_member_take_rest(const struct group_member *m)
+void group_member_apply_log_tail(const struct group_member *m)
 {
     if (m == NULL || m->group == NULL || js_group_state(m->group).leading)
         return;
@@ -289,7 +289,7 @@ struct permission {
     slice account; /* stored after the struct */
 };
 
-static void each_loop(struct net_loop *l, void *ctx)
+static void apply_permission_on_loop(struct net_loop *l, void *ctx)
 {
     const struct permission *p = ctx;
     for (struct hosted_stream *h = p->node->shards[l->index].streams; h != NULL; h = h->next) {
@@ -310,7 +310,7 @@ void js_node_allow_leadership(struct js_node *n, slice account, bool on)
         *p = (struct permission){.node = n, .on = on, .account = {(uint8_t *)(p + 1), account.len}};
         memcpy(p + 1, account.ptr, account.len);
     }
-    if (p != NULL && net_gather(n->options.loops, each_loop, free, p) == 0)
+    if (p != NULL && net_gather(n->options.loops, apply_permission_on_loop, free, p) == 0)
         return;
     free(p);
     log_err(n->options.log, "out of memory: leadership of the streams of account %.*s is unchanged",

@@ -77,7 +77,7 @@ static inline struct raft_group *replica_group(const struct hosted_stream *h)
 bool group_member_stays(struct group_member *, const struct replica_config *wanted);
 /* Queues the rest of the log to be applied, for a follower that is about to continue as R1. After a restart
  * it does not know that its last entries are committed. The member may be NULL. */
-void group_member_take_rest(const struct group_member *);
+void group_member_apply_log_tail(const struct group_member *);
 /* Starts a migration if this server leads other members than the assigned ones, as after a rollback. */
 void group_member_check_peers(const struct group_member *);
 

@@ -103,7 +103,7 @@ static bool is_in_memory(const struct hosted_stream *h)
     return h->replica->member.config.memory;
 }
 
-static void on_trouble(void *ctx, enum stream_group_trouble trouble, const char *why)
+static void on_replica_failure(void *ctx, enum stream_group_trouble trouble, const char *why)
 {
     struct replica *r = ctx;
     struct hosted_stream *h = r->member.stream;
@@ -272,7 +272,7 @@ bool replica_turn(struct hosted_stream *h, int64_t now)
     if (replica_follow_founder(r) || !replica_link_retry(r))
         at = earlier(at, now + RETRY_NS);
     js_shard_arm(h->shard, &r->timer, earlier(earlier(at, rest_at), reads_at(&r->reads)), on_wake, r);
-    return stream_ready(h->engine) && config_watch_knows_more(&r->watch, r->engine);
+    return stream_ready(h->engine) && config_watch_interest_changed(&r->watch, r->engine);
 }
 
 void replica_updated(struct replica *r, uint64_t meta_index)
@@ -368,7 +368,7 @@ static bool make_engine(struct replica *r, slice sync)
                                               .purged = replica_on_purged,
                                               .removed = replica_on_removed,
                                               .flow = on_flow,
-                                              .trouble = on_trouble,
+                                              .trouble = on_replica_failure,
                                               .has_leader = has_leader,
                                               .may_lead = replica_may_lead,
                                               .check_epochs = replica_check_epochs,
@@ -523,13 +523,13 @@ static void free_replica(struct epoch_node *n)
     free(CONTAINER_OF(n, struct replica, dead));
 }
 
-static void box_gone(struct internal_sub *box)
+static void on_queue_closed(struct internal_sub *box)
 {
     struct replica *r = CONTAINER_OF(box, struct replica, box);
     epoch_retire(&box->mail.owner->reader, &r->dead, free_replica);
 }
 
-static void group_gone(void *ctx, enum store_rc rc)
+static void on_group_closed(void *ctx, enum store_rc rc)
 {
     struct js_shard *s = ctx;
     js_shard_group_closed(s);
@@ -575,7 +575,7 @@ void replica_close(struct hosted_stream *h, bool destroy)
     stream_group_free(r->engine);
     r->engine = NULL;
     if (r->member.group != NULL)
-        raft_group_close(r->member.group, destroy, group_gone, h->shard);
+        raft_group_close(r->member.group, destroy, on_group_closed, h->shard);
     r->member.group = h->role.raft = NULL;
     while (r->subs.count > 0)
         replica_link_subscribe(r, r->subs.items[0].name, false);
@@ -584,5 +584,5 @@ void replica_close(struct hosted_stream *h, bool destroy)
     account_unref(r->system, &h->shard->loop->reader);
     h->replica = NULL;
     h->role.leaves_gets = false;
-    internal_sub_close(&r->box, box_gone);
+    internal_sub_close(&r->box, on_queue_closed);
 }

@@ -214,9 +214,10 @@ void replica_rest_close(struct replica *);
 
 struct config_watch {
     struct js_mark_watcher watcher;
-    uint64_t informed_mark;  /* hosted_tasks.mark when the group was last informed; 0: never */
-    uint64_t tracked_mark;   /* hosted_tasks.mark when the tracking of the sources was last updated. */
-    uint64_t interest_index; /* stream_group_interest_index at the last call of config_watch_knows_more. */
+    uint64_t informed_mark; /* hosted_tasks.mark when the group was last informed; 0: never */
+    uint64_t tracked_mark;  /* hosted_tasks.mark when the tracking of the sources was last updated. */
+    uint64_t
+        interest_index; /* stream_group_interest_index at the last call of config_watch_interest_changed. */
     struct config_wait wait;
     /* The term whose leader has written no policy, and since when (monotonic) this follower is current in it.
      */
@@ -231,7 +232,7 @@ void config_watch_before(struct config_watch *, struct hosted_stream *, struct s
 int64_t config_watch_after(struct config_watch *, struct hosted_stream *, struct stream_group *,
                            struct raft_group *, int64_t now);
 /* Returns whether the stream's leader has learned of more consumers since the last call. */
-bool config_watch_knows_more(struct config_watch *, const struct stream_group *);
+bool config_watch_interest_changed(struct config_watch *, const struct stream_group *);
 /* Returns a static text for the health check if an elected replica lacks the configuration, or else NULL. */
 const char *config_watch_health_error(const struct stream_group *);
 

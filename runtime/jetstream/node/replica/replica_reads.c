@@ -112,7 +112,7 @@ static void request_terms(void *ctx, bool new_inbox)
 
 /* ---- replies ---- */
 
-static struct read_view look(const struct replica_reads *r, struct raft_status *s)
+static struct read_view make_read_view(const struct replica_reads *r, struct raft_status *s)
 {
     struct stream_group_status g;
     js_group_status(r->member->group, s);
@@ -136,7 +136,7 @@ static void send_read_index(struct replica_reads *r, slice reply)
 {
     struct raft_status s;
     struct stream_group_status g;
-    const struct read_view now = look(r, &s);
+    const struct read_view now = make_read_view(r, &s);
     uint8_t body[ANSWER_LEN];
     if (!now.leads || reply.len == 0)
         return;
@@ -160,7 +160,7 @@ static void on_reply(struct replica_reads *r, slice subject, slice body)
         memcpy(&from, body.ptr, sizeof from);
         read_index_on_leader_reply(&r->point, number, from, get_u64(body.ptr + 8), get_u64(body.ptr + 16));
     } else if (peer_state_read(body, &told) && told.named) {
-        const struct read_view now = look(r, &s);
+        const struct read_view now = make_read_view(r, &s);
         /* No entry moves an unused replica to a Go leader's first_seq, so a read must not wait for it. */
         bool unused =
             now.last == 0 && told.empty && told.last + 1 == stream_config(r->stream->engine)->first_seq;
@@ -187,7 +187,7 @@ void reads_receive(struct replica_reads *r, const struct internal_msg *l)
 
 /* ---- turns ---- */
 
-static void step_back(struct replica_reads *r, bool on)
+static void set_leaves_gets(struct replica_reads *r, bool on)
 {
     if (r->stream->role.leaves_gets == on)
         return;
@@ -230,9 +230,9 @@ static bool serve_without_leader(void *ctx, struct held_request *held)
     return true;
 }
 
-static void pass_on(struct replica_reads *r)
+static void pass_gets_to_peers(struct replica_reads *r)
 {
-    step_back(r, true);
+    set_leaves_gets(r, true);
     held_release(&r->asked, pass_to_peer, r);
     held_release(&r->later, pass_to_peer, r);
     if (r->asked.first == NULL)
@@ -241,18 +241,18 @@ static void pass_on(struct replica_reads *r)
 
 /* Subscribes to direct gets again once a replica that lagged has caught up, or when the group has no leader,
  * because this replica may be the only one left. */
-static void come_back(struct replica_reads *r)
+static void resume_gets_if_current(struct replica_reads *r)
 {
     struct raft_status s;
-    const struct read_view scene = look(r, &s);
+    const struct read_view scene = make_read_view(r, &s);
     r->point.leaderless = r->point.leaderless && scene.leader == 0;
     if (scene.leads || scene.leader == 0 || read_index_reached(&r->point, &scene))
-        step_back(r, false);
+        set_leaves_gets(r, false);
 }
 
 /* Returns whether this replica should leave reads to its peers, because it is damaged, lacks its tier or
  * cannot write. A replica that cannot write learns of no leader, and its store may return errors. */
-static bool leaves_reads(const struct replica_reads *r)
+static bool is_unfit_for_reads(const struct replica_reads *r)
 {
     if (replica_lacks_tier(r->stream->replica) && !replica_leads(r->stream->replica) &&
         js_group_prefers_peer(r->member->node->cluster, r->member->group))
@@ -270,14 +270,14 @@ static bool may_answer(struct replica_reads *r, int64_t now)
         r->asked = r->later;
         r->later = (struct held_queue){0};
     }
-    const struct read_view scene = look(r, &s);
-    if (leaves_reads(r)) {
-        pass_on(r);
+    const struct read_view scene = make_read_view(r, &s);
+    if (is_unfit_for_reads(r)) {
+        pass_gets_to_peers(r);
         return false;
     }
     enum read_verdict v = read_index_turn(&r->point, &link, &scene, now);
     if (v == READ_LATE)
-        pass_on(r);
+        pass_gets_to_peers(r);
     if (v == READ_STALE) {
         r->served = 0;
         held_release(&r->asked, serve_without_leader, r);
@@ -296,15 +296,15 @@ void reads_turn(struct replica_reads *r, int64_t now)
             return;
         }
     }
-    if (leaves_reads(r))
-        step_back(r, true);
+    if (is_unfit_for_reads(r))
+        set_leaves_gets(r, true);
     else if (r->stream->role.leaves_gets || r->point.leaderless)
-        come_back(r);
+        resume_gets_if_current(r);
 }
 
 int64_t reads_at(const struct replica_reads *r)
 {
-    return r->held.count > 0 && !leaves_reads(r) ? read_index_deadline(&r->point) : STORE_TIME_NONE;
+    return r->held.count > 0 && !is_unfit_for_reads(r) ? read_index_deadline(&r->point) : STORE_TIME_NONE;
 }
 
 /* ---- lifecycle ---- */

@@ -134,7 +134,7 @@ static uint32_t offline_members(const struct replica_repair *r, const struct raf
 /* Returns the replica's state for the repair engine. A restart or a catch-up can leave the store ahead of the
  * log, but not ahead of an index that the leader has committed since. That index becomes `current_at`, and
  * peers that have applied it can be compared with this store. */
-static struct repair_view look(struct replica_repair *r)
+static struct repair_view make_repair_view(struct replica_repair *r)
 {
     struct stream_group_status g;
     const struct raft_status s = js_group_state(r->reads->member->group);
@@ -203,7 +203,7 @@ bool replica_repair_before(struct replica_repair *r)
 /* Returns whether no member can serve this replica's catch-up. Without a leader, any intact replica that has
  * the messages serves one; a damaged replica serves none. The leader is checked against the members, because
  * a replica that is catching up does not campaign, and so remembers a leader that has left the group. */
-static bool nobody_can_serve(const struct replica_repair *r, const struct repair_view *v)
+static bool no_peer_serves_catchup(const struct replica_repair *r, const struct repair_view *v)
 {
     struct repair_status s;
     bool has_leader = false;
@@ -233,7 +233,7 @@ static void end_stuck_catchup(struct replica_repair *r, const struct repair_view
     if (r->stuck_since == 0 || st.last != r->stuck_at) {
         r->stuck_since = v->now;
         r->stuck_at = st.last;
-    } else if (v->now - r->stuck_since >= CATCHUP_STUCK && nobody_can_serve(r, v)) {
+    } else if (v->now - r->stuck_since >= CATCHUP_STUCK && no_peer_serves_catchup(r, v)) {
         stream_group_abandon_catchup(r->reads->engine, v->now);
     }
 }
@@ -245,7 +245,7 @@ static void on_time(void *ctx)
     hosted_stream_wake(stream_of(r));
 }
 
-static void publish_copy(struct hosted_stream *h, bool whole)
+static void publish_intact_range(struct hosted_stream *h, bool whole)
 {
     const struct store_state st = hosted_store_state(h);
     atomic_store_explicit(&h->role.whole_since, st.msgs > 0 ? st.first_ts : 0, memory_order_relaxed);
@@ -258,7 +258,7 @@ void replica_repair_after(struct replica_repair *r)
     if (r->engine == NULL || !stream_ready(stream_of(r)->engine))
         return;
     bool held = repair_holds_log(r->engine);
-    const struct repair_view v = look(r);
+    const struct repair_view v = make_repair_view(r);
     replica_room_turn(r, &v);
     end_stuck_catchup(r, &v);
     bool awaited = repair_awaited(r->engine) != 0;
@@ -272,8 +272,8 @@ void replica_repair_after(struct replica_repair *r)
     set_guard(r);
     store_repair_status(store_of(r), &d);
     r->reads->damaged = d.damaged;
-    publish_copy(stream_of(r),
-                 v.current && !d.damaged && !d.unverified && store_loss_of(store_of(r)).span.first == 0);
+    publish_intact_range(stream_of(r), v.current && !d.damaged && !d.unverified &&
+                                           store_loss_of(store_of(r)).span.first == 0);
     if (held && !repair_holds_log(r->engine))
         hosted_stream_wake(stream_of(r));
     if (at == r->timer_at)
@@ -288,7 +288,7 @@ void replica_repair_receive(struct replica_repair *r, const struct internal_msg 
 {
     if (r->engine == NULL || !stream_ready(stream_of(r)->engine))
         return;
-    const struct repair_view v = look(r);
+    const struct repair_view v = make_repair_view(r);
     bool full = false;
     raft_id notifier = repair_notice_from(r->engine, l->subject, l->data, &full);
     if (notifier != 0)

@@ -33,7 +33,7 @@ void replica_on_removed(void *ctx, const struct entry_remove *e, const struct js
     answer(ctx, JS_MSG_DELETE, &e->requester, why, 0);
 }
 
-static struct entry_requester asker_of(const struct js_task *t)
+static struct entry_requester requester_of(const struct js_task *t)
 {
     return (struct entry_requester){
         .client = t->client, .stream = t->stream, .subject = t->subject, .reply = t->reply};
@@ -50,7 +50,7 @@ bool replica_purge(struct hosted_stream *h, const struct js_task *t, struct js_f
 {
     JS_ASSERT_OWNER(h->shard);
     const struct entry_purge p = {
-        .requester = asker_of(t),
+        .requester = requester_of(t),
         .has_request = t->purge.seq > 0 || t->purge.keep > 0 || t->purge.filter.len > 0,
         .request = {.below = t->purge.seq, .keep = t->purge.keep, .filter = t->purge.filter}};
     return stream_group_purge(h->replica->engine, &p) || refuse(h->replica, JS_ERR_STREAM_PURGE_FAILED, why);
@@ -60,7 +60,7 @@ bool replica_remove(struct hosted_stream *h, const struct js_task *t, struct js_
 {
     JS_ASSERT_OWNER(h->shard);
     const struct entry_remove e = {
-        .requester = asker_of(t), .seq = t->remove.seq, .no_erase = !t->remove.erase};
+        .requester = requester_of(t), .seq = t->remove.seq, .no_erase = !t->remove.erase};
     return stream_group_remove(h->replica->engine, &e) ||
            refuse(h->replica, JS_ERR_STREAM_MSG_DELETE_FAILED, why);
 }

@@ -15,10 +15,10 @@
 #include "store/format/bytes.h"
 #include "store/room.h"
 
-#define ASK_EVERY    NS_PER_SECOND
-#define ADVICE_HOLDS (3 * NS_PER_SECOND)
+#define ASK_EVERY       NS_PER_SECOND
+#define ADVICE_LIFETIME (3 * NS_PER_SECOND)
 /* The time that a replica needs, after a rest, to request the entries that it has missed. */
-#define RETURN_TAKES (2 * RAFT_HEARTBEAT)
+#define RESUME_DELAY (2 * RAFT_HEARTBEAT)
 /* The bytes by which a replica without room may still grow. Servers with equal limits fill up a few messages
  * apart, and a stream of constant size varies a little. */
 #define GROWTH_TOLERATED (UINT64_C(64) << 10)
@@ -102,7 +102,7 @@ void replica_rest_advise(struct replica *r, const struct internal_msg *l)
     keep_request(&r->rest, (struct rest_request){.member = member,
                                                  .allowance = get_u64(l->data.ptr + 8),
                                                  .at_limit = (flags & AT_LIMIT) != 0,
-                                                 .until = now + ADVICE_HOLDS});
+                                                 .until = now + ADVICE_LIFETIME});
     const uint8_t advice = find_shortage(r, member, now) == NULL ? REST_FITS
                            : can_spare(r, member, now)           ? REST_SPARE
                                                                  : REST_NEEDED;
@@ -124,7 +124,7 @@ void replica_rest_receive(struct replica *r, const struct internal_msg *l)
     if (r->member.group == NULL || l->data.len != 1 || l->data.ptr[0] > REST_SPARE)
         return;
     rest->advice = (enum rest_advice)l->data.ptr[0];
-    rest->advice_until = js_shard_now(r->member.stream->shard) + ADVICE_HOLDS;
+    rest->advice_until = js_shard_now(r->member.stream->shard) + ADVICE_LIFETIME;
     /* After REST_FITS the rest continues until it expires, which gives the leader time for its snapshot. */
     if (rest->advice != REST_FITS)
         rest->rests_until = rest->advice == REST_SPARE ? rest->advice_until : 0;
@@ -143,7 +143,7 @@ static uint8_t shortages_of(const struct hosted_stream *h)
 
 /* Sends the leader a request to rest, once a second. It sends one at once when the flags or the leader have
  * changed, because a second of writes can exceed the headroom. */
-static void ask(struct replica *r, uint8_t flags, int64_t now)
+static void send_rest_request(struct replica *r, uint8_t flags, int64_t now)
 {
     struct replica_rest *rest = &r->rest;
     uint64_t bytes = hosted_store_state(r->member.stream).bytes;
@@ -181,7 +181,7 @@ static void ask(struct replica *r, uint8_t flags, int64_t now)
 static bool may_fetch(const struct replica_rest *rest, int64_t now)
 {
     /* The leader's snapshot first has to replace the old log, whose messages may be removed by now. */
-    if (rest->rests || (rest->flags != 0 && now < rest->rests_until + RETURN_TAKES))
+    if (rest->rests || (rest->flags != 0 && now < rest->rests_until + RESUME_DELAY))
         return false;
     if (now >= rest->advice_until)
         return (rest->flags & DISK_EXHAUSTED) == 0;
@@ -215,7 +215,7 @@ int64_t replica_rest_turn(struct replica *r, int64_t now)
                   LOG_SLICE(h->account->name), h->name);
     uint8_t shortages = leads || !stream_ready(h->engine) ? 0 : shortages_of(h);
     if (shortages != 0) {
-        ask(r, shortages, now);
+        send_rest_request(r, shortages, now);
     } else if (rest->flags != 0) {
         js_unsubscribe(&r->box, r->system, &rest->replies, 1);
         rest->flags = 0;

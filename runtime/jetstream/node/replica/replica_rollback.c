@@ -10,7 +10,7 @@ void replica_yield_to_rollback(struct replica *r)
 
 /* Returns whether a replica that was at this log position has followed a history that a later leader has
  * lost. */
-static bool is_lost(const struct replica *r, struct stream_epoch place)
+static bool is_in_lost_history(const struct replica *r, struct stream_epoch place)
 {
     const struct stream_epochs *all = stream_epochs(r->member.stream->engine);
     const struct stream_epoch *next = place.term > 0 ? epochs_after(all, place.term) : NULL;
@@ -25,7 +25,8 @@ void replica_check_epochs(void *ctx)
 {
     struct replica *r = ctx;
     const struct stream_epoch applied = {.term = r->noted.term, .index = r->noted.index};
-    if (js_group_state(r->member.group).role != RAFT_LEADER && (is_lost(r, r->opened) || is_lost(r, applied)))
+    if (js_group_state(r->member.group).role != RAFT_LEADER &&
+        (is_in_lost_history(r, r->opened) || is_in_lost_history(r, applied)))
         replica_yield_to_rollback(r);
 }
 

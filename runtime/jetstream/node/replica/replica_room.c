@@ -6,8 +6,8 @@
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/backpressure.h"
 
-#define NOTICE_EVERY NS_PER_SECOND
-#define NOTICE_HOLDS (3 * NS_PER_SECOND)
+#define NOTICE_EVERY    NS_PER_SECOND
+#define NOTICE_LIFETIME (3 * NS_PER_SECOND)
 
 static void on_time(void *ctx)
 {
@@ -56,8 +56,8 @@ void replica_room_notified(struct replica_repair *r, raft_id member, bool full, 
             slot = i;
     }
     room->notices[slot].member = member;
-    room->notices[slot].until = full ? now + NOTICE_HOLDS : 0;
-    room->until = now + NOTICE_HOLDS;
+    room->notices[slot].until = full ? now + NOTICE_LIFETIME : 0;
+    room->until = now + NOTICE_LIFETIME;
     /* The log is compacted, because the full member has to store it before it can help to commit a purge. */
     if (full)
         stream_group_compact_soon(r->reads->engine, false);

@@ -18,8 +18,8 @@
 #define WAITING_MSGS  4096
 #define WAITING_BYTES ((size_t)128 << 20)
 /* The most bytes that are gathered for one job. Further chunks wait in the restore's queue. */
-#define GATHERED ((size_t)16 << 20)
-#define CACHE    ((size_t)16 << 20)
+#define JOB_BYTES_MAX ((size_t)16 << 20)
+#define CACHE         ((size_t)16 << 20)
 
 /* Received chunks, and the reply subjects on which they are acknowledged once they are stored. */
 struct chunks {
@@ -113,7 +113,7 @@ static void close_unpacker(struct unpacker *s)
 
 /* Rewrites the unpacked stream's meta.inf. An old backup brings its own metadata: its creation time is kept,
  * unless a cluster has assigned the stream, and its configuration is replaced with that of the request. */
-static enum store_rc settle_meta(struct unpacker *s)
+static enum store_rc rewrite_meta(struct unpacker *s)
 {
     const struct restore_options *o = &s->options;
     const struct hash_key key = hash_key_of(o->store.name);
@@ -149,7 +149,7 @@ static enum store_rc settle_meta(struct unpacker *s)
 /* Completes a stream that restore_finish has moved into its place. */
 static enum store_rc complete(struct js_restore *r)
 {
-    enum store_rc rc = settle_meta(&r->unpacker);
+    enum store_rc rc = rewrite_meta(&r->unpacker);
     if (rc != STORE_OK || !r->unpacker.assigned)
         return rc;
     rc = stream_mark_set(r->node->stream_marks, MARK_RECEIVING, slice_str(r->name), r->start, false);
@@ -182,7 +182,7 @@ static void work(void *ctx)
         close_unpacker(s);
 }
 
-static void clean(void *ctx)
+static void remove_temporary_files(void *ctx)
 {
     struct js_restore *r = ctx;
     close_unpacker(&r->unpacker);
@@ -213,7 +213,7 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
 /* ---- the end ---- */
 
 /* Frees the restore, after its files were removed and its last job has ended. */
-static void cleaned(void *ctx)
+static void free_restore(void *ctx)
 {
     struct js_restore *r = ctx;
     buf_free(&r->waiting.data);
@@ -250,7 +250,7 @@ static void release(struct js_restore *r)
     report(r, JS_RESTORE_RELEASED, NULL, &r->failure);
     js_unsubscribe(&r->box, r->account->account, &r->sub, 1);
     net_disarm(r->node->api_loop, &r->stall);
-    run_job(r, clean, cleaned);
+    run_job(r, remove_temporary_files, free_restore);
 }
 
 static void end(struct js_restore *r, slice state)
@@ -291,7 +291,7 @@ static void end(struct js_restore *r, slice state)
 
 /* Fails the restore with the reason `what`, and ends it unless a job is still running. With `silent` the
  * client gets no reply. */
-static void give_up(struct js_restore *r, const char *what, bool silent)
+static void abort_restore(struct js_restore *r, const char *what, bool silent)
 {
     js_fail_text(&r->failure, JS_ERR_STREAM_RESTORE, "restore for stream '%.*s > %s' %s",
                  LOG_SLICE(r->account->account->name), r->name, what);
@@ -303,10 +303,10 @@ static void give_up(struct js_restore *r, const char *what, bool silent)
 
 static void on_stall(void *ctx)
 {
-    give_up(ctx, "is stalled", true);
+    abort_restore(ctx, "is stalled", true);
 }
 
-static void watch(struct js_restore *r)
+static void arm_stall_timer(struct js_restore *r)
 {
     struct net_loop *l = r->node->api_loop;
     net_arm(l, &r->stall, l->now + STALL_NS, on_stall, r);
@@ -341,7 +341,7 @@ void js_restore_cancel(struct js_node *n, slice account, slice stream)
     if (r == NULL || r->cancelled)
         return;
     r->cancelled = true;
-    give_up(r, "was cancelled, because the stream was deleted", true);
+    abort_restore(r, "was cancelled, because the stream was deleted", true);
 }
 
 /* Restoring a consumer creates it, so the same rules hold for its midge.* settings. */
@@ -438,8 +438,8 @@ static void job_done(void *ctx)
     struct js_restore *r = ctx;
     r->busy = false;
     if (r->stopped) {
-        clean(r);
-        cleaned(r);
+        remove_temporary_files(r);
+        free_restore(r);
         return;
     }
     note_failure(r);
@@ -457,7 +457,7 @@ static void job_done(void *ctx)
     else if (r->waiting.replies.len > 0 || r->complete)
         begin_job(r);
     else
-        watch(r);
+        arm_stall_timer(r);
 }
 
 static void begin_job(struct js_restore *r)
@@ -479,10 +479,10 @@ static bool read_chunk(struct internal_sub *box, const struct internal_msg *l)
     struct js_restore *r = (struct js_restore *)box;
     if (r->over || r->complete || r->sub == NULL)
         return true;
-    if (r->busy && r->waiting.data.len >= GATHERED)
+    if (r->busy && r->waiting.data.len >= JOB_BYTES_MAX)
         return false;
     if (l->reply.len == 0) {
-        give_up(r, "requires reply subject for each chunk", false);
+        abort_restore(r, "requires reply subject for each chunk", false);
         return true;
     }
     if (l->data.len == 0) {
@@ -497,7 +497,7 @@ static bool read_chunk(struct internal_sub *box, const struct internal_msg *l)
     }
     if (r->waiting.data.failed || r->waiting.replies.failed || !codec_out_ok(&r->last_reply)) {
         r->last_reply.len = 0;
-        give_up(r, "is out of memory", false);
+        abort_restore(r, "is out of memory", false);
     } else if (!r->busy) {
         begin_job(r);
     }
@@ -508,7 +508,7 @@ static bool read_chunk(struct internal_sub *box, const struct internal_msg *l)
 
 /* Sets the paths of the restore, and returns false if one is too long. The stream is built in a hidden
  * directory beside its final one, because a rename cannot cross file systems. */
-static bool name_places(struct js_restore *r)
+static bool build_paths(struct js_restore *r)
 {
     struct unpacker *s = &r->unpacker;
     char account[DISK_PATH_MAX];
@@ -556,7 +556,7 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
 {
     struct unpacker *s = &r->unpacker;
     const struct js_node_options *o = &r->node->options;
-    if (!stream_config_copy(&r->config, &t->stream_config) || !name_places(r))
+    if (!stream_config_copy(&r->config, &t->stream_config) || !build_paths(r))
         return false;
     s->created = t->created;
     s->assigned = r->node->clustered != NULL;
@@ -629,7 +629,7 @@ bool js_restore_begin(struct js_account *a, const struct js_task *t, js_restore_
     if (ok) {
         log_inf(n->options.log, "Starting restore for stream '%.*s > %s'", LOG_SLICE(a->account->name),
                 r->name);
-        watch(r);
+        arm_stall_timer(r);
     }
     if (r != NULL && !ok)
         release(r);
@@ -648,7 +648,7 @@ void js_restores_stop(struct js_node *n)
         net_disarm(n->api_loop, &r->stall);
         if (r->busy)
             continue;
-        clean(r);
-        cleaned(r);
+        remove_temporary_files(r);
+        free_restore(r);
     }
 }

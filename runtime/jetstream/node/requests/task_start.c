@@ -26,7 +26,7 @@ size_t js_task_room(void)
     return sizeof(struct js_goal);
 }
 
-static void deleted(struct js_goal *g)
+static void on_delete_finished(struct js_goal *g)
 {
     const struct js_task_result result = {.failure = g->result == JS_GOAL_ENDED ? NULL : &g->failure,
                                           .elsewhere = g->result == JS_GOAL_INTERRUPTED};
@@ -44,7 +44,7 @@ static void start_delete(struct js_account *a, struct js_task *t)
                           .consumer = t->consumer,
                           .advises = true,
                           .why = JS_REMOVAL_DELETED,
-                          .finished = deleted,
+                          .finished = on_delete_finished,
                           .ctx = t};
     if (js_goal_post(g, a)) {
         t->room = NULL;

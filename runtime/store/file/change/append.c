@@ -36,8 +36,8 @@ static void count_message(struct file_store *fs, struct block *b, uint64_t seq, 
 
 /* Does all parts of an append that can fail, before the message is counted. Sets *out to the block that takes
  * it. */
-static enum store_rc prepare(struct file_store *fs, const struct store_append *a, uint64_t seq, uint64_t size,
-                             struct block **out)
+static enum store_rc prepare_append(struct file_store *fs, const struct store_append *a, uint64_t seq,
+                                    uint64_t size, struct block **out)
 {
     enum store_rc rc = fs_room(fs, (size_t)size, out);
     if (rc != STORE_OK)
@@ -46,7 +46,7 @@ static enum store_rc prepare(struct file_store *fs, const struct store_append *a
     if (!delete_gap(b, b->last + 1, seq - 1) || !image_add_offset(b->image, (uint32_t)b->image->len, seq))
         return STORE_NO_MEMORY;
     bool ok = fs->subjects == NULL || a->subject.len == 0 ||
-              subject_index_add_listed(fs->subjects, a->subject, seq, fs_listed_most(fs)) != NULL;
+              subject_index_add_listed(fs->subjects, a->subject, seq, fs_history_list_max(fs)) != NULL;
     if (ok && fs->limits.allow_ttl && a->ttl_s > 0) {
         ok = ttl_add(fs, msg_expires(a->ts, a->ttl_s), seq);
         if (!ok && fs->subjects != NULL)
@@ -104,7 +104,7 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
     uint64_t seq = fs->last + 1;
     unsigned generation = fs->generation, failures = fs->failures;
     struct block *b;
-    rc = prepare(fs, a, seq, size, &b);
+    rc = prepare_append(fs, a, seq, size, &b);
     if (rc != STORE_OK)
         return rc;
     record_encode_message(block_tail(b), &b->hash, seq, a->ts, a->subject, a->hdr, a->data);
@@ -114,7 +114,7 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
     image_grown(fs->host.cache, b->image);
     fs_changed(fs);
     *out = seq;
-    work_came(fs->works, a->subject);
+    work_on_stored(fs->works, a->subject);
     fs_report(fs, 1, (int64_t)size, seq, a->subject);
     if (fs->limits.max_per_subject > 0 && !a->more)
         rc = fs_enforce_appended(fs, a->subject, seq, (uint32_t)size);
@@ -124,7 +124,7 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
         fs_log(fs, 2, "Limits could not be enforced: %s", store_rc_text(rc));
         fs->over_limits = true;
     }
-    fs_relieve(fs);
+    fs_limit_backlog(fs);
     /* A reload after a failed write has rolled the message back. A reload because of damage has kept it. */
     bool kept = fs->failures == failures && fs->failed == STORE_OK && fs->last >= seq;
     return fs->generation == generation || kept ? STORE_OK : fs_rollback_cause(fs);

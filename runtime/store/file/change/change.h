@@ -119,7 +119,7 @@ enum store_rc fs_purge(struct store *, slice filter, uint64_t below, uint64_t ke
                        struct store_cursor *);
 enum store_rc fs_compact(struct store *, uint64_t first, uint64_t *purged);
 /* Returns true if one step with this budget may call fs_drop_block. */
-bool block_drops_in_one_piece(struct block *, size_t budget);
+bool block_drops_in_one_step(struct block *, size_t budget);
 
 /* ---- truncate.c ---- */
 

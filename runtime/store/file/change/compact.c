@@ -6,8 +6,8 @@
  * result that is out of date keeps too much and never too little. */
 #include "store/file/change/change.h"
 
-/* Unless block_jobs_take_all, the owner compacts a block of this size itself if the cache has all of it,
- * because nothing has to be read or verified then. */
+/* Unless block_jobs_cover_small_blocks, the owner compacts a block of this size itself if the cache has all
+ * of it, because nothing has to be read or verified then. */
 #define CACHED_INLINE_MAX (4u << 20)
 
 /* The records of a block that a compaction keeps. */
@@ -68,7 +68,8 @@ static bool gains_enough(const struct block *b, const struct kept *k)
 
 /* Replaces the block's file by the kept records if they are less than half of it. `staged` is NULL, or a
  * job that has synced them. */
-static enum store_rc take_kept(struct block *b, struct kept *k, const struct block_job *staged)
+static enum store_rc rewrite_with_kept_records(struct block *b, struct kept *k,
+                                               const struct block_job *staged)
 {
     struct file_store *fs = b->fs;
     b->tomb_bytes = k->tomb_bytes;
@@ -114,21 +115,21 @@ enum store_rc block_compact(struct block *b)
     if (rc == STORE_OK)
         rc = keep_records(b, plain, &needed, &kept);
     if (rc == STORE_OK)
-        rc = take_kept(b, &kept, NULL);
+        rc = rewrite_with_kept_records(b, &kept, NULL);
     seqset_free(&needed.seqs);
     kept_free(&kept);
     return rc;
 }
 
 /* Tombstones are worth copying if they are the smaller part of their file. */
-static uint64_t carry_max(const struct block *b)
+static uint64_t tombstone_copy_max(const struct block *b)
 {
     return (b->raw - 1) / 2;
 }
 
 enum store_rc block_compact_empty(struct block *b)
 {
-    enum store_rc rc = fs_carry_tombstones(b, carry_max(b));
+    enum store_rc rc = fs_copy_needed_tombstones(b, tombstone_copy_max(b));
     return rc == STORE_OK ? fs_drop_if_useless(b->fs, b) : rc;
 }
 
@@ -156,7 +157,7 @@ static void prepare(struct block_job *j)
     j->learned.tombs_known = j->block->tombs_known;
 }
 
-static enum store_rc work(struct block_job *j)
+static enum store_rc run_compaction(struct block_job *j)
 {
     struct compaction *c = compaction_of(j);
     if (c->second_run) {
@@ -211,12 +212,12 @@ static enum store_rc apply_to_empty(struct compaction *c, struct block *b)
     bool needed;
     enum store_rc rc = fs_tombstones_needed(b, &needed);
     if (rc == STORE_OK && needed)
-        rc = fs_carry_records(b, buf_view(&c->kept.bytes), carry_max(b));
+        rc = fs_copy_tombstone_records(b, buf_view(&c->kept.bytes), tombstone_copy_max(b));
     return rc == STORE_OK ? fs_drop_if_useless(b->fs, b) : rc;
 }
 
 /* If the job has failed, the owner reads the block again, and repairs or reports the damage. */
-static enum store_rc apply(struct block_job *j)
+static enum store_rc apply_compaction(struct block_job *j)
 {
     struct block *b = j->block;
     bool stays = j->rc == STORE_OK && !gains_enough(b, &compaction_of(j)->kept);
@@ -230,7 +231,7 @@ static enum store_rc apply(struct block_job *j)
     if (j->rc != STORE_OK)
         rc = block_compact(b);
     else if (swaps || stays ? is_compactable(b) : may_compact(b))
-        rc = take_kept(b, &compaction_of(j)->kept, swaps ? j : NULL);
+        rc = rewrite_with_kept_records(b, &compaction_of(j)->kept, swaps ? j : NULL);
     if (j->fs->compress) /* The maintenance round has passed the block, which may still need compression. */
         j->fs->maintain_left = j->fs->block_count;
     return rc;
@@ -248,7 +249,7 @@ static void free_result(struct block_job *j)
 bool compaction_needs_job(const struct block *b)
 {
     bool cached = b->image != NULL && b->image->base == 0;
-    if (b->msgs > 0 && block_jobs_take_all(b->fs))
+    if (b->msgs > 0 && block_jobs_cover_small_blocks(b->fs))
         return true;
     return block_jobs_possible(b->fs) && b->raw > (cached ? CACHED_INLINE_MAX : BLOCK_JOB_INLINE_MAX);
 }
@@ -258,9 +259,9 @@ enum store_rc compaction_start(struct block *b)
     static const struct block_job_ops ops = {.kind = BLOCK_JOB_COMPACT,
                                              .size = sizeof(struct compaction),
                                              .prepare = prepare,
-                                             .work = work,
+                                             .work = run_compaction,
                                              .again = prepare_second_run,
-                                             .apply = apply,
+                                             .apply = apply_compaction,
                                              .free = free_result};
     enum store_rc rc = b->durable < b->raw ? fs_prepare_rewrite(b->fs) : STORE_OK;
     return rc == STORE_OK ? block_job_start(b, &ops) : rc;

@@ -69,7 +69,7 @@ enum store_rc fs_encode_state(struct store *s, uint64_t failed, uint8_t **buf, s
 static enum store_rc remove_from(struct block *b, uint64_t first, uint64_t last)
 {
     fs_drop_index(b->fs);
-    if (first > b->first || last < b->last || is_last(b) || !block_drops_in_one_piece(b, TURN_SHARE / 8))
+    if (first > b->first || last < b->last || is_last(b) || !block_drops_in_one_step(b, TURN_SHARE / 8))
         return fs_remove_message(b->fs, b, first, REMOVAL_TOMBSTONE);
     turn_spend(TURN_BUDGET_MIN);
     return fs_drop_block(b->fs, b);
@@ -91,6 +91,6 @@ enum store_rc fs_remove_range(struct store *s, uint64_t first, uint64_t last, ui
         rc = remove_from(b, run.first, last);
         rc = rc == STORE_OK && turn_spent() >= deadline ? STORE_MORE : rc;
     }
-    fs_relieve(fs);
+    fs_limit_backlog(fs);
     return rc;
 }

@@ -252,6 +252,6 @@ enum store_rc fs_expire(struct store *s, int64_t now, struct store_age_range *ra
         *next_due = x.due < now + CHECK_MIN_NS ? now + CHECK_MIN_NS : x.due;
     if (rc == STORE_OK && x.resume != STORE_TIME_NONE)
         *next_due = x.resume;
-    fs_relieve(fs);
+    fs_limit_backlog(fs);
     return rc;
 }

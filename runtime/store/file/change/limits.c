@@ -67,7 +67,7 @@ static enum store_rc enforce_totals(struct file_store *fs, size_t budget)
             return STORE_CORRUPT;
         if (budget == 0 || (deadline != UINT64_MAX && turn_spent() >= deadline))
             return STORE_MORE;
-        bool whole = whole_block_goes(fs, b) && block_drops_in_one_piece(b, budget);
+        bool whole = whole_block_goes(fs, b) && block_drops_in_one_step(b, budget);
         budget_spend(&budget, whole ? b->msgs : 1);
         enum store_rc rc = whole ? fs_drop_block(fs, b) : fs_remove_message(fs, b, fs->first, REMOVAL_FRONT);
         if (rc != STORE_OK)
@@ -145,7 +145,7 @@ void fs_enforce_limits(struct store *s, slice subject)
     enum store_rc rc = subject.len > 0 ? fs_enforce_subject(fs, subject) : fs_enforce(fs);
     if (rc != STORE_OK)
         postpone(fs, rc);
-    fs_relieve(fs);
+    fs_limit_backlog(fs);
 }
 
 struct excess {
@@ -296,7 +296,7 @@ enum store_rc fs_update(struct store *s, const struct store_limits *l, slice met
     bool more = fs_apply_limits(fs, budget);
     if (!more && l->max_age_ns > 0 && (rc = fs_expire(s, now, NULL, budget, &due)) != STORE_OK)
         postpone(fs, rc);
-    fs_relieve(fs);
+    fs_limit_backlog(fs);
     return more || (rc == STORE_OK && due == now && l->marker_ttl_ns <= 0) ? STORE_MORE : STORE_OK;
 }
 

@@ -5,7 +5,7 @@
 
 /* Ensures that an intact, durable record has the last sequence. It writes a tombstone unless that message is
  * live and readable. */
-static enum store_rc remember_last(struct file_store *fs)
+static enum store_rc persist_last_sequence(struct file_store *fs)
 {
     struct store_msg m;
     struct block *holder = block_of(fs, fs->last);
@@ -32,7 +32,7 @@ enum store_rc fs_remove_lost(struct file_store *fs, uint64_t seq)
 enum store_rc fs_recount(struct file_store *fs)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
-    enum store_rc rc = remember_last(fs);
+    enum store_rc rc = persist_last_sequence(fs);
     if (rc == STORE_OK)
         rc = fs_drop_index_now(fs);
     return rc == STORE_OK ? fs_reload(fs) : rc;

@@ -35,7 +35,7 @@ static enum store_rc all_match(struct block *b, struct store_work *w, const stru
             if (*budget == 0)
                 return STORE_MORE;
             if (record_peek(image_record(m, i), m->len - m->offsets[i], &r) == RECORD_GOOD &&
-                block_is_live(b, r.seq) && !matcher_takes(f, r.subject))
+                block_is_live(b, r.seq) && !matcher_matches(f, r.subject))
                 return STORE_EOF;
             budget_spend(budget, 1);
             w->sure = image_seq(m, i) + 1;
@@ -55,7 +55,7 @@ static bool matches_unread(struct block *b, const struct matcher *f)
     return e != NULL && e->msgs == e->last - e->first + 1 && e->first <= b->first && b->last <= e->last;
 }
 
-bool block_drops_in_one_piece(struct block *b, size_t budget)
+bool block_drops_in_one_step(struct block *b, size_t budget)
 {
     return b->msgs <= budget || (block_open_summary(b) && b->summary->totals.entries <= DROP_ENTRIES_MAX);
 }
@@ -71,7 +71,7 @@ static enum store_rc drop_some(struct file_store *fs, struct block *b, size_t *b
 {
     unsigned generation = fs->generation;
     enum store_rc rc = STORE_OK;
-    if (block_drops_in_one_piece(b, *budget)) {
+    if (block_drops_in_one_step(b, *budget)) {
         budget_spend(budget, b->msgs);
         return fs_drop_block(fs, b);
     }
@@ -110,8 +110,8 @@ static void list_all(struct block *b, struct store_work *w, uint64_t last, size_
 }
 
 /* Lists the block's messages from w->at on that match the filter, and advances w->at. */
-static enum store_rc list_some(struct block *b, struct store_work *w, const struct matcher *f, uint64_t last,
-                               size_t *budget, struct seq_list *l)
+static enum store_rc list_matches(struct block *b, struct store_work *w, const struct matcher *f,
+                                  uint64_t last, size_t *budget, struct seq_list *l)
 {
     struct image *m;
     struct record r;
@@ -138,7 +138,7 @@ static enum store_rc list_some(struct block *b, struct store_work *w, const stru
         if (*budget == 0 || l->count == LIST_MAX || l->count == w->left)
             return STORE_OK;
         if (record_peek(image_record(m, i), m->len - m->offsets[i], &r) == RECORD_GOOD &&
-            block_is_live(b, r.seq) && matcher_takes(f, r.subject))
+            block_is_live(b, r.seq) && matcher_matches(f, r.subject))
             l->seq[l->count++] = r.seq;
         budget_spend(budget, 1);
     }
@@ -158,9 +158,9 @@ static enum store_rc remove_some(struct file_store *fs, struct block *b, struct 
     if (f->kind == MATCH_ALL)
         list_all(b, w, last, budget, &l);
     else {
-        fs_may_ask(fs, *budget != STORE_AT_ONCE);
-        rc = list_some(b, w, f, last, budget, &l);
-        fs_may_ask(fs, false);
+        fs_allow_async_reads(fs, *budget != STORE_AT_ONCE);
+        rc = list_matches(b, w, f, last, budget, &l);
+        fs_allow_async_reads(fs, false);
     }
     if (rc == STORE_OK && w->keep > 0 && fs_repair_unreadable_below(fs, b->last + 1) != 0)
         return fs_drop_unreadable(fs); /* Lost messages would count towards `keep` in place of intact ones. */
@@ -201,9 +201,9 @@ static enum store_rc purge_block(struct file_store *fs, struct block *b, struct 
         budget_spend(budget, b->msgs + DROP_COST);
         return fs_drop_block_of(fs, b, f->literal);
     }
-    fs_may_ask(fs, *budget != STORE_AT_ONCE);
+    fs_allow_async_reads(fs, *budget != STORE_AT_ONCE);
     enum store_rc rc = whole ? all_match(b, w, f, budget) : STORE_EOF;
-    fs_may_ask(fs, false);
+    fs_allow_async_reads(fs, false);
     if (rc == STORE_OK && is_last(b) && b->msgs > *budget)
         rc = STORE_EOF;
     if (rc == STORE_OK)
@@ -230,7 +230,8 @@ static bool needs_new_plan(const struct file_store *fs, const struct store_work 
     return w->stale && w->keep > 0 && w->left > 0 && fs->msg_count > 0 && fs->first <= w->last;
 }
 
-static enum store_rc purge_on(struct file_store *fs, struct store_work *w, size_t budget, uint64_t *purged)
+static enum store_rc continue_purge(struct file_store *fs, struct store_work *w, size_t budget,
+                                    uint64_t *purged)
 {
     struct matcher f = matcher_for_purge(fs, w->filter);
     struct block *b;
@@ -248,14 +249,14 @@ static enum store_rc purge_on(struct file_store *fs, struct store_work *w, size_
         if (!needs_new_plan(fs, w))
             w->left -= gone < w->left ? gone : w->left;
     }
-    fs_relieve(fs);
+    fs_limit_backlog(fs);
     return rc;
 }
 
 /* Finds the range of the matches, and how many of them to remove. Returns STORE_EOF if there is nothing to
  * remove. */
-static enum store_rc plan(struct file_store *fs, struct store_filter filter, uint64_t below, uint64_t keep,
-                          size_t budget, struct store_cursor *c)
+static enum store_rc plan_purge(struct file_store *fs, struct store_filter filter, uint64_t below,
+                                uint64_t keep, size_t budget, struct store_cursor *c)
 {
     const struct matcher f = matcher_for_purge(fs, filter);
     uint64_t first = fs->first, last = fs->last;
@@ -295,7 +296,7 @@ static void purge_losses(struct file_store *fs, uint64_t below)
     if (below == 0 || (lost.first != 0 && lost.last < below))
         fs_forget_losses(fs);
     else
-        fs_not_lost(fs, 1, below - 1);
+        fs_unlist_lost_range(fs, 1, below - 1);
 }
 
 static bool is_unfiltered(slice filter)
@@ -303,8 +304,8 @@ static bool is_unfiltered(slice filter)
     return filter.len == 0 || slice_eq_str(filter, ">");
 }
 
-static enum store_rc purge_piece(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,
-                                 struct store_cursor *c)
+static enum store_rc take_purge_step(struct store *s, slice filter, uint64_t below, uint64_t keep,
+                                     size_t budget, struct store_cursor *c)
 {
     struct file_store *fs = fs_of(s);
     if (fs->closed)
@@ -322,8 +323,8 @@ static enum store_rc purge_piece(struct store *s, slice filter, uint64_t below, 
         if (all && (below == 0 || below > fs->last))
             return budget == STORE_AT_ONCE ? fs_purge_all(fs, below, &c->count)
                                            : fs_purge_all_first(fs, below, c);
-        enum store_rc planned = plan(fs, (struct store_filter){.subjects = &subject, .count = !all}, below,
-                                     all ? 0 : keep, budget, c);
+        enum store_rc planned = plan_purge(fs, (struct store_filter){.subjects = &subject, .count = !all},
+                                           below, all ? 0 : keep, budget, c);
         if (planned != STORE_OK)
             return planned == STORE_EOF ? STORE_OK : planned;
         fs_drop_index(fs);
@@ -331,7 +332,7 @@ static enum store_rc purge_piece(struct store *s, slice filter, uint64_t below, 
         return fs_purge_all_next(fs, budget, c);
     }
     enum store_rc rc =
-        c->work->failures == fs->failures ? purge_on(fs, c->work, budget, &c->count) : STORE_OK;
+        c->work->failures == fs->failures ? continue_purge(fs, c->work, budget, &c->count) : STORE_OK;
     if (c->work->failures !=
         fs->failures) /* The rollback may have brought back what earlier steps removed. */
         rc = fs_rollback_cause(fs);
@@ -344,9 +345,9 @@ static enum store_rc purge_piece(struct store *s, slice filter, uint64_t below, 
 enum store_rc fs_purge(struct store *s, slice filter, uint64_t below, uint64_t keep, size_t budget,
                        struct store_cursor *c)
 {
-    enum store_rc rc = purge_piece(s, filter, below, keep, budget, c);
+    enum store_rc rc = take_purge_step(s, filter, below, keep, budget, c);
     while (rc == STORE_MORE && c->work == NULL)
-        rc = purge_piece(s, filter, below, keep, budget, c);
+        rc = take_purge_step(s, filter, below, keep, budget, c);
     if (rc != STORE_OK || budget == STORE_AT_ONCE || !is_unfiltered(filter))
         return rc;
     if (below > 0 || keep == 0)

@@ -115,7 +115,7 @@ enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
         return STORE_OK;
     enum store_rc rc = fs_tombstones_needed(b, &needed);
     if (rc == STORE_OK && needed)
-        fs_may_need_care(b);
+        block_schedule_maintenance(b);
     /* Without this file, recovery could not repeat the removals in older ones. Maintenance tries again. */
     if (rc == STORE_OK && !needed && b != fs->blocks[0] && fs_has_unrecorded(fs))
         needed = fs->quiet || fs_record_removals(fs) != STORE_OK;
@@ -262,8 +262,8 @@ static enum store_rc forget_message(struct file_store *fs, struct block *b, uint
     if (left == NULL || left->last < seq || left->last_bound)
         draft_note_lost_subject(b);
     if (interior)
-        fs_may_need_care(b);
-    work_gone(fs->works, subject, seq);
+        block_schedule_maintenance(b);
+    work_on_removed(fs->works, subject, seq);
     fs_changed(fs);
     fs_report(fs, -1, -(int64_t)size, seq, subject);
     return STORE_OK;
@@ -315,7 +315,7 @@ static void forget_one_subject(struct file_store *fs, struct block *b, slice sub
 {
     for (uint64_t seq = b->first; seq <= b->last; seq = seqset_next_gap(&b->deleted, seq + 1)) {
         subject_index_remove(fs->subjects, subject, seq);
-        work_gone(fs->works, subject, seq);
+        work_on_removed(fs->works, subject, seq);
     }
 }
 
@@ -336,7 +336,7 @@ enum store_rc fs_drop_block_of(struct file_store *fs, struct block *b, slice sub
     if (rc == STORE_OK)
         rc = remember_last(fs, b, false, &wrote);
     if (rc == STORE_OK)
-        rc = fs_carry_tombstones(b, UINT64_MAX);
+        rc = fs_copy_needed_tombstones(b, UINT64_MAX);
     if (rc == STORE_OK && subject.len > 0)
         forget_one_subject(fs, b, subject);
     else if (rc == STORE_OK && fs->subjects != NULL)
@@ -377,7 +377,7 @@ static uint64_t visit_summarized(struct block *b, struct summary_cursor *c, bool
             if (!is_live || !forget || c->subject.len == 0)
                 continue;
             subject_index_remove(b->fs->subjects, buf_view(&c->subject), c->seq);
-            work_gone(b->fs->works, buf_view(&c->subject), c->seq);
+            work_on_removed(b->fs->works, buf_view(&c->subject), c->seq);
         }
     }
     return live;
@@ -391,7 +391,7 @@ static bool forget_by_summary(struct block *b)
         block_open_summary(b) && block_summary_pages(b, (struct summary_pages){0, b->summary->pages}, &c);
     if (worked) {
         uint64_t live = visit_summarized(b, &c, false);
-        worked = block_summary_worked(b, c.rc == STORE_OK && live != b->msgs ? STORE_CORRUPT : c.rc);
+        worked = block_check_summary_read(b, c.rc == STORE_OK && live != b->msgs ? STORE_CORRUPT : c.rc);
     }
     if (worked)
         (void)visit_summarized(b, &c, true);
@@ -415,7 +415,7 @@ enum store_rc fs_forget_subjects(struct file_store *fs, struct block *b)
                 r.subject.len == 0 || !block_is_live(b, r.seq))
                 continue;
             subject_index_remove(fs->subjects, r.subject, r.seq);
-            work_gone(fs->works, r.subject, r.seq);
+            work_on_removed(fs->works, r.subject, r.seq);
         }
         fs_changed(fs); /* a failure from here on has to undo this */
         if (image_until(m) >= b->last)

@@ -140,7 +140,7 @@ void store_repair_each_missing(struct store *s, store_range_fn fn, void *ctx)
 
 void store_repair_confirm_deleted(struct store *s, struct store_range range)
 {
-    fs_not_lost(file_of(s), range.first, range.last);
+    fs_unlist_lost_range(file_of(s), range.first, range.last);
 }
 
 /* A replay of the journal may have created an empty file in place of a lost one. The scrub skips such a
@@ -251,13 +251,13 @@ enum store_rc store_repair_read(struct store *s, struct store_range range, struc
     struct store_range run;
     struct block *b;
     enum store_rc rc = STORE_NOT_FOUND;
-    fs_may_ask(fs, true);
+    fs_allow_async_reads(fs, true);
     while (rc == STORE_NOT_FOUND && (b = fs_live_run(fs, range.first, &run)) != NULL &&
            run.first <= range.last) {
         rc = block_message(b, run.first, m);
         range.first = run.first + 1;
     }
-    fs_may_ask(fs, false);
+    fs_allow_async_reads(fs, false);
     return rc == STORE_NOT_FOUND ? STORE_EOF : rc;
 }
 

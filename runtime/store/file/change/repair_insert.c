@@ -92,7 +92,7 @@ static void merge(const struct block *b, const struct batch *batch, size_t inser
     c->len = len;
 }
 
-static enum store_rc replace(struct block *b, struct byte_buf *content)
+static enum store_rc replace_block_file(struct block *b, struct byte_buf *content)
 {
     enum store_rc rc = content->failed            ? STORE_NO_MEMORY
                        : content->len > GROWN_MAX ? STORE_TOO_LARGE
@@ -128,7 +128,7 @@ enum store_rc fs_repair_clean_block(struct block *b, bool *whole)
     if (rc == STORE_OK) {
         *whole = count_live(b, &content) == b->msgs;
         merge(b, &(struct batch){.content = &content}, 0);
-        rc = replace(b, &content);
+        rc = replace_block_file(b, &content);
         b->damaged = rc != STORE_OK || !*whole;
     }
     buf_free(&content);
@@ -155,7 +155,7 @@ static enum store_rc drop_tombstones(struct block *b, const struct batch *batch)
     if (rc != STORE_OK || !content_overlaps(batch, false))
         return rc;
     merge(b, batch, 0);
-    return replace(b, batch->content);
+    return replace_block_file(b, batch->content);
 }
 
 static enum store_rc drop_later_tombstones(struct file_store *fs, const struct block *b,
@@ -260,7 +260,7 @@ static void forget_lost(struct file_store *fs, const struct batch *batch)
 {
     for (size_t i = 0, start = 0; i < batch->count; i++) {
         if (i + 1 == batch->count || batch->msgs[i + 1].seq != batch->msgs[i].seq + 1) {
-            fs_not_lost(fs, batch->msgs[start].seq, batch->msgs[i].seq);
+            fs_unlist_lost_range(fs, batch->msgs[start].seq, batch->msgs[i].seq);
             start = i + 1;
         }
     }
@@ -277,7 +277,7 @@ static size_t position_of(const struct file_store *fs, uint64_t seq)
 
 /* Sets *start to the lowest sequence that the block counts or has a record for; UINT64_MAX when there is
  * none. */
-static enum store_rc start_of(struct block *b, struct byte_buf *content, uint64_t *start)
+static enum store_rc find_lowest_sequence(struct block *b, struct byte_buf *content, uint64_t *start)
 {
     struct record r;
     *start = b->msgs > 0 ? b->first : UINT64_MAX;
@@ -343,7 +343,7 @@ static enum store_rc insert_some(struct file_store *fs, struct batch *batch, siz
     struct block *next = fs->blocks[at], *b = next;
     uint64_t start;
     bool is_new = false;
-    enum store_rc rc = start_of(next, batch->content, &start);
+    enum store_rc rc = find_lowest_sequence(next, batch->content, &start);
     bool in_gap = batch->msgs[0].seq < start;
     uint64_t end = is_last(next) ? fs->last : next->last;
     end = in_gap && start - 1 < end ? start - 1 : end;
@@ -361,7 +361,7 @@ static enum store_rc insert_some(struct file_store *fs, struct batch *batch, siz
      * block. */
     bool removed = content_overlaps(batch, true) || (batch->prepends && batch_has(batch, fs->last));
     merge(b, batch, batch->count);
-    rc = replace(b, batch->content);
+    rc = replace_block_file(b, batch->content);
     if (rc == STORE_OK && !count_batch(b, batch))
         rc = STORE_NO_MEMORY;
     if (rc != STORE_OK) { /* The file may have changed, so the counts are rebuilt from it. */
@@ -398,7 +398,8 @@ static enum store_rc enforce_limits(struct file_store *fs, const struct store_ms
 }
 
 /* Takes the messages off the list of inherited removals, so that a rebuild does not remove them again. */
-static enum store_rc disinherit(struct file_store *fs, const struct store_msg *msgs, size_t count)
+static enum store_rc cancel_inherited_removals(struct file_store *fs, const struct store_msg *msgs,
+                                               size_t count)
 {
     struct store_range *ranges = malloc((count + 1) * sizeof *ranges);
     if (ranges == NULL)
@@ -432,7 +433,7 @@ enum store_rc store_repair_insert(struct store *s, const struct store_msg *msgs,
             list[lacking++] = *m;
     }
     if (rc == STORE_OK && fs->inherited.list.last > 0)
-        rc = disinherit(fs, list, lacking);
+        rc = cancel_inherited_removals(fs, list, lacking);
     if (rc == STORE_OK)
         rc = insert_all(fs, list, lacking, false, restored);
     if (rc == STORE_OK)
@@ -453,7 +454,7 @@ void store_reserve_front(struct store *s)
 
 /* Rewrites the block without its records below the first sequence, except one that remembers the last
  * sequence. Its tombstones and floors would remove the prepended messages at a rebuild. */
-static enum store_rc forget_front(struct file_store *fs, struct block *b)
+static enum store_rc drop_records_below_first(struct file_store *fs, struct block *b)
 {
     struct image *m;
     struct record r;
@@ -467,7 +468,7 @@ static enum store_rc forget_front(struct file_store *fs, struct block *b)
         any |= !stays;
     }
     if (any)
-        rc = replace(b, &content);
+        rc = replace_block_file(b, &content);
     buf_free(&content);
     return rc;
 }
@@ -482,7 +483,7 @@ enum store_rc store_prepend(struct store *s, const struct store_msg *msgs, size_
          i++) { /* Ascending order removes the messages before their tombstones. */
         struct block *b = fs->blocks[i];
         if (b->first <= fs->first || b->msgs == 0 || !b->tombs_known || b->tomb_max > 0)
-            rc = forget_front(fs, b);
+            rc = drop_records_below_first(fs, b);
     }
     if (rc == STORE_OK)
         rc = inherited_forget(fs, &(struct store_range){1, fs->first - 1}, 1);

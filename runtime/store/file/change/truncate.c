@@ -289,7 +289,7 @@ enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t bu
         return rc;
     if (last == 0)
         return reset(fs, now);
-    fs_not_lost(fs, last + 1, UINT64_MAX);
+    fs_unlist_lost_range(fs, last + 1, UINT64_MAX);
     struct cut c = {.last = last};
     struct live_runs live = {0};
     rc = note_live(fs, last, &live);

@@ -49,7 +49,7 @@ static enum store_rc read_block(struct fetch *f)
     return STORE_OK;
 }
 
-static void work(void *ctx)
+static void run_fetch(void *ctx)
 {
     struct fetch *f = ctx;
     if (f->path == NULL) /* A job of fetch_yield has nothing to read. */
@@ -81,7 +81,7 @@ static uint64_t file_end(const struct block *b)
     return b->image != NULL ? b->image->base : is_last(b) ? b->raw : UINT64_MAX;
 }
 
-static enum store_rc take_block(struct fetch *f, struct block *b)
+static enum store_rc adopt_fetched_block(struct fetch *f, struct block *b)
 {
     const struct image *tail = b->image;
     if (f->file.limit != file_end(b)) /* The block has grown meanwhile, so the caller fetches it again. */
@@ -106,11 +106,11 @@ static enum store_rc take_block(struct fetch *f, struct block *b)
     bool wanted = f->image || (b->compressed && b->places.piece == NULL);
     /* Only block_load can join the file with a tail in memory, so the next caller reads synchronously.
      * Another fetch would only end here again. */
-    b->read_self |= f->image && tail != NULL && tail->base > 0;
+    b->must_read_inline |= f->image && tail != NULL && tail->base > 0;
     return wanted && tail == NULL && !is_last(b) ? block_take_plain(b, &f->bytes) : STORE_OK;
 }
 
-static void done(void *ctx)
+static void on_fetch_done(void *ctx)
 {
     struct fetch *f = ctx;
     struct file_store *fs = f->fs;
@@ -126,9 +126,9 @@ static void done(void *ctx)
                                                                                                  : STORE_IO;
         else if (b != NULL && f->rc == STORE_OK)
             f->rc = f->count > 0 ? windows_adopt(b, f->place, f->part.plain, buf_view(&f->bytes))
-                                 : take_block(f, b);
+                                 : adopt_fetched_block(f, b);
         if (b != NULL && f->rc != STORE_OK && f->rc != STORE_EOF)
-            b->read_self = true;
+            b->must_read_inline = true;
         if (fs->hooks.ready != NULL)
             fs->hooks.ready(fs->hooks.ctx);
     }
@@ -137,14 +137,14 @@ static void done(void *ctx)
 
 /* ---- starting a fetch ---- */
 
-void fs_may_ask(struct file_store *fs, bool may)
+void fs_allow_async_reads(struct file_store *fs, bool may)
 {
-    fs->may_ask = may && fs->loop != NULL;
+    fs->async_reads_allowed = may && fs->loop != NULL;
 }
 
 bool fetch_possible(const struct block *b)
 {
-    return b->fs->may_ask && !b->read_self && !b->damaged && b->fs->cut_count == 0;
+    return b->fs->async_reads_allowed && !b->must_read_inline && !b->damaged && b->fs->cut_count == 0;
 }
 
 /* Returns whether a job may read the block. After a job has failed, this returns false once, so that the next
@@ -152,7 +152,7 @@ bool fetch_possible(const struct block *b)
 static bool can_fetch(struct block *b)
 {
     bool can = fetch_possible(b);
-    b->read_self = b->read_self && !b->fs->may_ask;
+    b->must_read_inline = b->must_read_inline && !b->fs->async_reads_allowed;
     return can;
 }
 
@@ -181,7 +181,7 @@ static struct fetch *fetch_new(struct block *b)
  * another fetch in flight still calls that hook. */
 static bool fetch_send(struct file_store *fs, struct fetch *f)
 {
-    struct env_job job = {.work = work, .done = done, .ctx = f, .disk = true};
+    struct env_job job = {.work = run_fetch, .done = on_fetch_done, .ctx = f, .disk = true};
     if ((f->path == NULL && f->block != NULL) || env_job(fs->loop, &job) < 0) {
         fetch_free(f);
         return fs->fetches != NULL;

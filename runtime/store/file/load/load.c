@@ -91,7 +91,7 @@ static enum store_rc read_file(struct block *b, struct block_file *f, struct byt
     block_path(b, ".blk", path);
     f->disk = fs->host.disk;
     f->path = path;
-    f->limit = fs_sound_size(b, UINT64_MAX);
+    f->limit = block_valid_size(b, UINT64_MAX);
     f->key = fs->encrypted && !b->plain_file ? &b->key : NULL;
     rc = block_file_plain(f, out);
     if (unreadable_is_damage(fs, rc) && (rc = unreadable_read(fs, path, BLOCK_FILE_MAX, out)) == STORE_OK)

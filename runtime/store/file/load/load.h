@@ -44,7 +44,7 @@ size_t place_of(const struct places *, uint64_t seq);
 /* Finds the places in the block's whole content, whose checksums were verified. */
 void places_learn(struct block *, slice plain);
 /* Like places_learn, but leaves out the signatures, which a summary does not use. */
-void places_learn_unsigned(struct block *, slice plain);
+void places_learn_without_signatures(struct block *, slice plain);
 /* Like places_learn, for content whose checksums are not verified yet. If a record is damaged the signatures
  * are dropped, so no window is skipped because of its subjects. */
 void places_learn_unverified(struct block *, struct byte_buf *plain);
@@ -134,7 +134,7 @@ bool fetch_yield(struct file_store *);
 void fetch_forget(const struct block *);
 void fetch_forget_all(struct file_store *);
 /* Sets whether the following reads may start a job and return STORE_AGAIN. */
-void fs_may_ask(struct file_store *, bool);
+void fs_allow_async_reads(struct file_store *, bool);
 
 /* ---- summary_file.c ---- */
 

@@ -47,7 +47,7 @@ void places_drop_signatures(struct places *p)
 }
 
 /* Adds a subject to the last window. Either all windows have a signature, or none has. */
-static void sign(struct places *p, struct signature subject)
+static void add_to_signature(struct places *p, struct signature subject)
 {
     if (p->records == 0 && p->signatures.len == (p->count - 1) * sizeof subject) {
         buf_bytes(&p->signatures, &subject, sizeof subject);
@@ -65,7 +65,8 @@ static void sign(struct places *p, struct signature subject)
 
 /* Counts a record in the last window, or begins the next. `subject` is NULL if the windows get no signatures.
  */
-static inline void note(struct block *b, uint64_t seq, uint64_t at, const struct signature *subject)
+static inline void count_record_in_window(struct block *b, uint64_t seq, uint64_t at,
+                                          const struct signature *subject)
 {
     struct places *p = &b->places;
     if (!p->known)
@@ -78,16 +79,16 @@ static inline void note(struct block *b, uint64_t seq, uint64_t at, const struct
         return;
     }
     if (subject != NULL)
-        sign(p, *subject);
+        add_to_signature(p, *subject);
     p->records++;
 }
 
 void places_note(struct block *b, uint64_t seq, uint64_t at, struct signature subject)
 {
-    note(b, seq, at, &subject);
+    count_record_in_window(b, seq, at, &subject);
 }
 
-static void learn(struct block *b, slice plain, bool signs)
+static void find_places(struct block *b, slice plain, bool signs)
 {
     struct record r;
     uint64_t last = 0;
@@ -101,7 +102,7 @@ static void learn(struct block *b, slice plain, bool signs)
         if (signs)
             places_note(b, r.seq, at, signature_of_subject(r.subject));
         else
-            note(b, r.seq, at, NULL);
+            count_record_in_window(b, r.seq, at, NULL);
         last = r.seq;
     }
     if (at != plain.len)
@@ -110,12 +111,12 @@ static void learn(struct block *b, slice plain, bool signs)
 
 void places_learn(struct block *b, slice plain)
 {
-    learn(b, plain, true);
+    find_places(b, plain, true);
 }
 
-void places_learn_unsigned(struct block *b, slice plain)
+void places_learn_without_signatures(struct block *b, slice plain)
 {
-    learn(b, plain, false);
+    find_places(b, plain, false);
 }
 
 void places_learn_unverified(struct block *b, struct byte_buf *plain)

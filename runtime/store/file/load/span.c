@@ -26,7 +26,7 @@ static uint64_t span_of(struct byte_buf *plain, const struct hash_key *key)
     return highest > lowest ? highest - lowest : 0;
 }
 
-static enum store_rc check_folder(struct disk *disk, const char *dir, const char *folder, slice stream)
+static enum store_rc check_directory(struct disk *disk, const char *dir, const char *folder, slice stream)
 {
     char msgs[DISK_PATH_MAX], path[DISK_PATH_MAX];
     struct files_list list;
@@ -56,6 +56,6 @@ static enum store_rc check_folder(struct disk *disk, const char *dir, const char
 /* __new_msgs__ replaces msgs if the Go server has left a purge unfinished (fs_finish_purge). */
 enum store_rc span_check(struct disk *disk, const char *dir, slice stream)
 {
-    enum store_rc rc = check_folder(disk, dir, "msgs", stream);
-    return rc == STORE_OK ? check_folder(disk, dir, "__new_msgs__", stream) : rc;
+    enum store_rc rc = check_directory(disk, dir, "msgs", stream);
+    return rc == STORE_OK ? check_directory(disk, dir, "__new_msgs__", stream) : rc;
 }

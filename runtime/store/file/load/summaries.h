@@ -57,8 +57,8 @@ enum store_rc block_adopt_summary(struct block *, struct summary *);
 bool block_open_summary(struct block *);
 /* Handles the result of a read of the summary, and removes the summary if it is bad. Returns true for
  * STORE_OK. */
-bool block_summary_worked(struct block *, enum store_rc);
-/* These two need block.summary, may wait for the disk, and end with block_summary_worked. */
+bool block_check_summary_read(struct block *, enum store_rc);
+/* These two need block.summary, may wait for the disk, and end with block_check_summary_read. */
 bool block_summary_list(struct block *, enum summary_list, summary_pair_fn, void *ctx);
 bool block_summary_pages(struct block *, struct summary_pages, struct summary_cursor *);
 

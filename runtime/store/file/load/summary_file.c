@@ -112,7 +112,7 @@ enum store_rc block_adopt_summary(struct block *b, struct summary *s)
 {
     const struct summary_totals *t = &s->totals;
     bool fits = t->msgs >= b->msgs && block_live_count(b, t->first, t->last) == b->msgs &&
-                b->durable == b->raw && fs_sound_size(b, s->origin.size) == s->origin.size;
+                b->durable == b->raw && block_valid_size(b, s->origin.size) == s->origin.size;
     if (!fits || b->summary != NULL) {
         summary_free(s);
         return fits ? STORE_OK : STORE_CORRUPT;
@@ -131,7 +131,7 @@ enum store_rc block_adopt_summary(struct block *b, struct summary *s)
     return STORE_OK;
 }
 
-bool block_summary_worked(struct block *b, enum store_rc rc)
+bool block_check_summary_read(struct block *b, enum store_rc rc)
 {
     if (rc == STORE_CORRUPT || rc == STORE_NOT_FOUND || rc == STORE_IO) {
         fs_log(b->fs, 0, "Block %u: its summary is outdated or damaged, and is discarded", b->index);
@@ -150,7 +150,7 @@ bool block_open_summary(struct block *b)
     if (rc == STORE_OK)
         rc = summary_file_head(&f, &s);
     summary_file_end(&f);
-    return block_summary_worked(b, rc == STORE_OK ? block_adopt_summary(b, s) : rc);
+    return block_check_summary_read(b, rc == STORE_OK ? block_adopt_summary(b, s) : rc);
 }
 
 bool block_summary_list(struct block *b, enum summary_list list, summary_pair_fn fn, void *ctx)
@@ -160,7 +160,7 @@ bool block_summary_list(struct block *b, enum summary_list list, summary_pair_fn
     if (rc == STORE_OK)
         rc = summary_read_list(b->summary, summary_file_source(&f), list, fn, ctx);
     summary_file_end(&f);
-    return block_summary_worked(b, rc);
+    return block_check_summary_read(b, rc);
 }
 
 bool block_summary_pages(struct block *b, struct summary_pages pages, struct summary_cursor *c)
@@ -170,7 +170,7 @@ bool block_summary_pages(struct block *b, struct summary_pages pages, struct sum
     if (rc == STORE_OK)
         rc = summary_read_pages(b->summary, summary_file_source(&f), pages, c);
     summary_file_end(&f);
-    return block_summary_worked(b, rc);
+    return block_check_summary_read(b, rc);
 }
 
 /* ---- removing ---- */

@@ -69,7 +69,7 @@ static bool advance(struct input *in)
         size_t left = b->summary->pages - in->page;
         const struct summary_pages next = {in->page, in->page + (left < READ_PAGES ? left : READ_PAGES)};
         bool is_short = in->cursor.rc == STORE_OK && left == 0 && in->records != b->summary->totals.msgs;
-        bool worked = block_summary_worked(b, is_short ? STORE_CORRUPT : in->cursor.rc) &&
+        bool worked = block_check_summary_read(b, is_short ? STORE_CORRUPT : in->cursor.rc) &&
                       (left == 0 || block_summary_pages(b, next, &in->cursor));
         b->fs->recount |= !worked;
         if (!worked || left == 0)

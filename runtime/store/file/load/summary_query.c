@@ -253,7 +253,7 @@ enum store_rc summary_query_apply(struct summary_query *q, struct block *b, enum
         adopt_places(q, b);
     else if (rc == STORE_OK)
         rc = kind == QUERY_ENDS ? adopt_ends(q, b) : adopt_selection(q, b);
-    return block_summary_worked(b, rc) ? STORE_OK : STORE_NOT_FOUND;
+    return block_check_summary_read(b, rc) ? STORE_OK : STORE_NOT_FOUND;
 }
 
 /* ---- starting a query ---- */
@@ -272,7 +272,7 @@ static struct summary_query *query_new(struct block *b, slice key)
     return NULL;
 }
 
-static enum store_rc run_here(struct block *b, slice key, bool cached)
+static enum store_rc run_query_inline(struct block *b, slice key, bool cached)
 {
     struct summary_query *q = query_new(b, key);
     if (q == NULL)
@@ -293,11 +293,11 @@ static enum store_rc query(struct block *b, slice key)
     if (fetch_possible(b) && fetch_has_query(b, key))
         return STORE_AGAIN;
     enum store_rc rc =
-        fetch_possible(b) && turn_is_overdue() ? STORE_AGAIN : run_here(b, key, fetch_possible(b));
+        fetch_possible(b) && turn_is_overdue() ? STORE_AGAIN : run_query_inline(b, key, fetch_possible(b));
     if (rc != STORE_AGAIN)
         return rc;
     struct summary_query *q = query_new(b, key);
-    return q != NULL && fetch_query(b, q) ? STORE_AGAIN : run_here(b, key, false);
+    return q != NULL && fetch_query(b, q) ? STORE_AGAIN : run_query_inline(b, key, false);
 }
 
 enum store_rc summary_learn_places(struct block *b)

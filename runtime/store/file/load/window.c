@@ -98,7 +98,7 @@ enum store_rc windows_adopt(struct block *b, size_t i, uint64_t from, slice byte
     return rc;
 }
 
-#define AHEAD 16 /* The most windows that are read at once for a sequential reader. */
+#define READ_AHEAD_WINDOWS 16 /* The most windows that are read at once for a sequential reader. */
 
 size_t windows_wanted(const struct block *b, size_t i, uint64_t most, struct span *all)
 {
@@ -106,7 +106,7 @@ size_t windows_wanted(const struct block *b, size_t i, uint64_t most, struct spa
     bool reads_on = i > 0 && p->place[i - 1].window != NULL;
     size_t n = 1;
     *all = block_span(b, i);
-    for (; reads_on && n < AHEAD && i + n < p->count; n++) {
+    for (; reads_on && n < READ_AHEAD_WINDOWS && i + n < p->count; n++) {
         struct span s = block_span(b, i + n);
         if (p->place[i + n].window != NULL || s.at >= s.end || s.end - all->at > most)
             break;
@@ -117,7 +117,7 @@ size_t windows_wanted(const struct block *b, size_t i, uint64_t most, struct spa
 }
 
 /* The most bytes that the owner reads and decompresses itself when a job could do it. */
-#define CACHED_MOST (64u << 10)
+#define INLINE_READ_MAX (64u << 10)
 
 /* Reads window `i` synchronously. With `cached` it returns STORE_AGAIN unless the part is small and in the
  * page cache. */
@@ -125,11 +125,11 @@ static enum store_rc read_window(struct block *b, size_t i, bool cached, struct 
 {
     struct span s = block_span(b, i), more;
     struct file_part e = block_file_part(b, s.at, s.end);
-    if (cached && windows_wanted(b, i, CACHED_MOST, &more) > 1) {
+    if (cached && windows_wanted(b, i, INLINE_READ_MAX, &more) > 1) {
         struct file_part longer = block_file_part(b, more.at, more.end);
-        e = longer.len <= CACHED_MOST ? longer : e;
+        e = longer.len <= INLINE_READ_MAX ? longer : e;
     }
-    if (cached && e.len > CACHED_MOST)
+    if (cached && e.len > INLINE_READ_MAX)
         return STORE_AGAIN;
     struct byte_buf bytes = {0};
     char path[DISK_PATH_MAX];

@@ -71,8 +71,8 @@ static void match_totals(struct file_store *fs, const struct matcher *f, uint64_
 
 /* Chooses the cheapest way to count the matches at or above `from`. Returns STORE_OK either with the count in
  * c->count, or with c->work set up to walk the matches above or below `from`. */
-static enum store_rc plan(struct file_store *fs, const struct matcher *f, uint64_t from, size_t budget,
-                          struct store_cursor *c)
+static enum store_rc plan_count(struct file_store *fs, const struct matcher *f, uint64_t from, size_t budget,
+                                struct store_cursor *c)
 {
     enum { SHORT_WALK = 1024 };
     const struct store_filter filter = matcher_filter(f);
@@ -105,7 +105,8 @@ static enum store_rc plan(struct file_store *fs, const struct matcher *f, uint64
 }
 
 /* Takes a step of a walk. At its end, *count is the number of matches at that moment. */
-static enum store_rc walk_on(struct file_store *fs, struct store_work *w, size_t budget, uint64_t *count)
+static enum store_rc continue_count(struct file_store *fs, struct store_work *w, size_t budget,
+                                    uint64_t *count)
 {
     struct matcher f = matcher_of(fs, w->filter);
     enum store_rc rc = walk_count(fs, &f, &w->at, w->last, &budget, &w->found);
@@ -128,7 +129,7 @@ static enum store_rc count_lasts(struct file_store *fs, const struct matcher *f,
         rc = fs_learn_ends(fs, fs->blocks[i]);
         return rc == STORE_OK ? STORE_MORE : rc;
     }
-    rc = fs_settle_lasts(fs, filter, from);
+    rc = fs_resolve_last_bounds(fs, filter, from);
     if (rc != STORE_OK)
         return rc;
     struct tally t = {.fs = fs, .from = from};
@@ -137,8 +138,8 @@ static enum store_rc count_lasts(struct file_store *fs, const struct matcher *f,
     return t.rc == STORE_NOT_FOUND ? STORE_OK : t.rc;
 }
 
-static enum store_rc pending(struct store *s, struct store_filter filter, uint64_t from,
-                             bool last_per_subject, size_t budget, struct store_cursor *c)
+static enum store_rc count_pending(struct store *s, struct store_filter filter, uint64_t from,
+                                   bool last_per_subject, size_t budget, struct store_cursor *c)
 {
     struct file_store *fs = fs_of(s);
     if (fs_read_error(fs) != STORE_OK)
@@ -156,11 +157,11 @@ static enum store_rc pending(struct store *s, struct store_filter filter, uint64
         /* If each subject has only one message, the plain count is the result. */
         if (last_per_subject && msgs != subjects)
             return count_lasts(fs, &f, filter, from, budget, &c->count);
-        enum store_rc rc = plan(fs, &f, from, last_per_subject ? STORE_AT_ONCE : budget, c);
+        enum store_rc rc = plan_count(fs, &f, from, last_per_subject ? STORE_AT_ONCE : budget, c);
         if (rc != STORE_OK || c->work == NULL)
             return rc;
     }
-    enum store_rc rc = walk_on(fs, c->work, budget, &c->count);
+    enum store_rc rc = continue_count(fs, c->work, budget, &c->count);
     if (rc != STORE_MORE && rc != STORE_AGAIN)
         work_end(&fs->works, c);
     return rc;
@@ -169,9 +170,9 @@ static enum store_rc pending(struct store *s, struct store_filter filter, uint64
 enum store_rc fs_pending(struct store *s, struct store_filter filter, uint64_t from, bool last_per_subject,
                          size_t budget, struct store_cursor *c)
 {
-    fs_may_ask(fs_of(s), budget != STORE_AT_ONCE);
-    enum store_rc rc = pending(s, filter, from, last_per_subject, budget, c);
-    fs_may_ask(fs_of(s), false);
+    fs_allow_async_reads(fs_of(s), budget != STORE_AT_ONCE);
+    enum store_rc rc = count_pending(s, filter, from, last_per_subject, budget, c);
+    fs_allow_async_reads(fs_of(s), false);
     return rc;
 }
 

@@ -23,7 +23,7 @@ bool take_match(const struct block *b, const struct image *m, size_t i, const st
     turn_spend(1);
     struct record r;
     if (record_peek(image_record(m, i), m->len - m->offsets[i], &r) != RECORD_GOOD ||
-        !matcher_takes(f, r.subject) || !block_is_live(b, r.seq))
+        !matcher_matches(f, r.subject) || !block_is_live(b, r.seq))
         return false;
     *out = (struct store_msg){r.seq, r.ts, r.subject, r.hdr, r.data};
     return true;

@@ -57,9 +57,9 @@ enum store_rc fs_learn_ends_at(struct store *s, uint64_t seq)
     struct block *b = fs->closed ? NULL : block_of(fs, seq);
     if (b == NULL || !b->ends_unknown)
         return STORE_OK;
-    fs_may_ask(fs, true);
+    fs_allow_async_reads(fs, true);
     enum store_rc rc = fs_learn_ends(fs, b);
-    fs_may_ask(fs, false);
+    fs_allow_async_reads(fs, false);
     return rc == STORE_OK ? STORE_MORE : rc;
 }
 
@@ -186,7 +186,7 @@ static enum store_rc resolve(struct file_store *fs, struct store_filter f, struc
     return rc;
 }
 
-enum store_rc fs_settle_lasts(struct file_store *fs, struct store_filter f, uint64_t from)
+enum store_rc fs_resolve_last_bounds(struct file_store *fs, struct store_filter f, uint64_t from)
 {
     return resolve(fs, f, (struct loose_ends){.least = from, .most = UINT64_MAX});
 }

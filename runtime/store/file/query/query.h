@@ -67,7 +67,7 @@ enum store_rc fs_exact_last(struct file_store *, slice subject, struct subject_e
 enum store_rc fs_learn_ends(struct file_store *, struct block *);
 /* Finds the exact last sequences of the filter's subjects for which only a bound at or above `from` is known.
  * It does so only if there are many of them. */
-enum store_rc fs_settle_lasts(struct file_store *, struct store_filter, uint64_t from);
+enum store_rc fs_resolve_last_bounds(struct file_store *, struct store_filter, uint64_t from);
 
 /* ---- count.c ---- */
 
@@ -88,14 +88,14 @@ enum store_rc fs_seq_from_time(struct store *, int64_t ts, uint64_t *seq);
 
 /* ---- ask.c ---- */
 
-enum store_rc fs_ask_load(struct store *, uint64_t seq, struct store_msg *);
-enum store_rc fs_ask_load_last(struct store *, slice filter, struct store_msg *);
-enum store_rc fs_ask_next(struct store *, struct store_filter, uint64_t from, struct store_msg *,
-                          uint64_t *skip);
-enum store_rc fs_ask_prev(struct store *, struct store_filter, uint64_t from, struct store_msg *,
-                          uint64_t *skip);
-enum store_rc fs_ask_batch(struct store *, struct store_filter, uint64_t from, struct store_msg *, size_t max,
-                           size_t *count, uint64_t *next);
-enum store_rc fs_ask_subject_at(struct store *, uint64_t seq, slice *subject);
+enum store_rc fs_async_load(struct store *, uint64_t seq, struct store_msg *);
+enum store_rc fs_async_load_last(struct store *, slice filter, struct store_msg *);
+enum store_rc fs_async_next(struct store *, struct store_filter, uint64_t from, struct store_msg *,
+                            uint64_t *skip);
+enum store_rc fs_async_prev(struct store *, struct store_filter, uint64_t from, struct store_msg *,
+                            uint64_t *skip);
+enum store_rc fs_async_batch(struct store *, struct store_filter, uint64_t from, struct store_msg *,
+                             size_t max, size_t *count, uint64_t *next);
+enum store_rc fs_async_subject_at(struct store *, uint64_t seq, slice *subject);
 
 #endif

@@ -152,7 +152,7 @@ static void batch_of_part(struct block *b, const struct image *m, const struct m
     for (size_t i = image_lower_bound(m, from); i < m->count; i++) {
         if (record_peek(image_record(m, i), m->len - m->offsets[i], &r) != RECORD_GOOD || r.seq > b->last)
             break;
-        if (!block_is_live(b, r.seq) || !matcher_takes(f, r.subject))
+        if (!block_is_live(b, r.seq) || !matcher_matches(f, r.subject))
             continue;
         if (*count == max) {
             *next = r.seq;

@@ -2,17 +2,17 @@
  *
  * A search reads only the windows in which the block's summary, or else their signatures, allow a match. It
  * also consults the subject index, once: for a literal subject at the start, for a set as soon as it has
- * spent as much on reading as the index would cost. With a loop it yields after PIECE_WORK, and keeps its
+ * spent as much on reading as the index would cost. With a loop it yields after STEP_WORK, and keeps its
  * position across STORE_AGAIN in a gap (gaps.c).
  */
 #include "store/file/query/query.h"
 
 #include "base/turn_work.h"
 
-#define PIECE_WORK    49152 /* The work after which a search yields. Examining one message is one unit. */
-#define BYTES_A_UNIT  512   /* So many bytes of messages add one unit. */
-#define PLACES_A_UNIT 16    /* Skipping so many places is one unit. */
-#define OPEN_WORK     64    /* The extra units for reading a window or a block. */
+#define STEP_WORK       49152 /* The work after which a search yields. Examining one message is one unit. */
+#define BYTES_PER_UNIT  512   /* So many bytes of messages add one unit. */
+#define PLACES_PER_UNIT 16    /* Skipping so many places is one unit. */
+#define OPEN_WORK       64    /* The extra units for reading a window or a block. */
 
 struct search {
     struct file_store *fs;
@@ -74,7 +74,7 @@ static bool index_is_cheaper(struct search *s, const struct block *b)
         return false;
     if (s->index_cost == 0)
         s->index_cost = 1 + subject_index_cost(s->fs->subjects, m->set.subjects, m->set.count, false);
-    return s->index_cost <= (s->fs->may_ask ? turn_allows((size_t)work) : work) * READ_COST;
+    return s->index_cost <= (s->fs->async_reads_allowed ? turn_allows((size_t)work) : work) * READ_COST;
 }
 
 static void use_index(struct search *s)
@@ -126,7 +126,7 @@ static struct block *enter_block(struct search *s)
 static bool examine(struct search *s, const struct block *b, const struct image *m, size_t i,
                     struct store_msg *out)
 {
-    s->work += 1 + (get_u32(image_record(m, i)) & 0x7fffffff) / BYTES_A_UNIT;
+    s->work += 1 + (get_u32(image_record(m, i)) & 0x7fffffff) / BYTES_PER_UNIT;
     if (!take_match(b, m, i, s->sieve.matcher, out))
         return false;
     s->at = out->seq;
@@ -207,11 +207,11 @@ static enum store_rc step(struct search *s, struct block *b, struct store_msg *o
 /* A search without a filter keeps no position, and ends in the first block with a message. */
 static bool should_yield(const struct search *s)
 {
-    return s->work >= TURN_BUDGET_MIN && s->fs->may_ask && s->sieve.matcher->kind != MATCH_ALL &&
-           s->work >= turn_allows(PIECE_WORK);
+    return s->work >= TURN_BUDGET_MIN && s->fs->async_reads_allowed && s->sieve.matcher->kind != MATCH_ALL &&
+           s->work >= turn_allows(STEP_WORK);
 }
 
-static enum store_rc run(struct search *s, struct store_msg *out)
+static enum store_rc run_search(struct search *s, struct store_msg *out)
 {
     enum store_rc rc = STORE_MORE;
     struct block *b;
@@ -227,8 +227,8 @@ static enum store_rc run(struct search *s, struct store_msg *out)
         if (should_yield(s) && fetch_yield(s->fs))
             return STORE_AGAIN;
         rc = step(s, b, out);
-        s->work += 1 + s->sieve.skipped / PLACES_A_UNIT;
-        s->sieve.skipped %= PLACES_A_UNIT;
+        s->work += 1 + s->sieve.skipped / PLACES_PER_UNIT;
+        s->sieve.skipped %= PLACES_PER_UNIT;
     }
     return rc;
 }
@@ -253,9 +253,9 @@ static enum store_rc search(struct search *s, struct store_msg *out)
     if (m->kind == MATCH_NOTHING)
         return STORE_EOF;
     if (m->kind == MATCH_ALL)
-        return run(s, out);
+        return run_search(s, out);
     s->gap = gap_ahead(s->fs, matcher_filter(m), start, s->up);
-    enum store_rc rc = run(s, out);
+    enum store_rc rc = run_search(s, out);
     if (s->at == start || (s->passed == NULL && (rc != STORE_AGAIN || tighten_bound(s, start))))
         return rc;
     uint64_t first = s->up ? start : s->at + 1, last = s->up ? s->at - 1 : start;
@@ -291,7 +291,7 @@ void fs_learn_histories(struct file_store *fs, slice subject)
     enum { SUBJECTS_MIN = 1024, STEP_BYTES = 1 << 20, MESSAGE_COST = 256 };
     static const struct matcher all = {.kind = MATCH_ALL};
     struct store_msg m;
-    uint32_t most = fs_listed_most(fs);
+    uint32_t most = fs_history_list_max(fs);
     if (most <= 2 || fs->listed_through == UINT64_MAX || subject_index_count(fs->subjects) < SUBJECTS_MIN)
         return;
     const struct subject_entry *e = subject_index_find(fs->subjects, subject);

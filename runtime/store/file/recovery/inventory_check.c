@@ -27,7 +27,7 @@ static int stat_witness(const struct file_store *fs)
     return disk_stat(fs->host.disk, path, &st);
 }
 
-static enum store_rc list_counts(struct file_store *fs, bool *counts)
+static enum store_rc check_list_is_valid(struct file_store *fs, bool *counts)
 {
     *counts = false;
     if (storage_lost_claims(fs->host.port)) /* The damaged journal may have had later changes of the file. */
@@ -56,7 +56,7 @@ enum store_rc inventory_load(struct file_store *fs, struct listed_losses *losses
     if (rc == STORE_OK) {
         v->size = file.len;
         v->first_frame = get_u32(file.ptr);
-        rc = list_counts(fs, &v->complete);
+        rc = check_list_is_valid(fs, &v->complete);
     } else if (rc == STORE_CORRUPT || rc == files_rc(-EIO) ||
                (rc == STORE_NOT_FOUND && stat_witness(fs) == 0)) {
         fs_log(fs, 2, INVENTORY_FILE " cannot be read (%s), so this start cannot notice a missing block",
@@ -99,7 +99,7 @@ static struct block *loaded_block(const struct file_store *fs, uint32_t number, 
 
 /* Reports the block's messages from `first` on as lost. The recovery withdraws the report for those that it
  * finds. */
-static void report_from(struct file_store *fs, const struct listed_block *e, uint64_t first)
+static void report_lost_from(struct file_store *fs, const struct listed_block *e, uint64_t first)
 {
     if (first <= e->last)
         fs_add_lost(fs, first, e->last, 0);
@@ -183,7 +183,7 @@ enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, s
     uint64_t indexed = fs->inventory.indexed = prior->last;
     enum store_rc rc = STORE_OK;
     if (!fs->inventory.complete && starting)
-        fs_doubt_losses(fs); /* Only index.db has reported the losses so far. */
+        fs_mark_losses_unconfirmed(fs); /* Only index.db has reported the losses so far. */
     for (size_t i = 0, at = 0; rc == STORE_OK && i < l->count; i++) {
         struct listed_block *e = &l->items[i];
         struct disk_stat st;
@@ -207,9 +207,9 @@ enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, s
         if (b != NULL)
             rc = block_load(b, &m);
         else if (!fits)
-            report_from(fs, e,
-                        indexed >= e->first && store_repair_overlaps(&fs->base, &range, 1) ? indexed + 1
-                                                                                           : e->first);
+            report_lost_from(fs, e,
+                             indexed >= e->first && store_repair_overlaps(&fs->base, &range, 1) ? indexed + 1
+                                                                                                : e->first);
         prior->last = e->last > prior->last ? e->last : prior->last;
         if (found != 0 || st.size == 0 || !was_corrected(fs, e))
             note_damage(fs, e);
@@ -228,7 +228,7 @@ void inventory_note_unreadable(struct file_store *fs, struct listed_block e, boo
         return;
     fs_log(fs, 3, "Block file %u.blk has no intact record; its messages begin at sequence %" PRIu64, e.number,
            e.first);
-    report_from(fs, &e, e.first);
+    report_lost_from(fs, &e, e.first);
     if (!torn || !e.sealed ||
         e.first < e.last) /* A lone record may be a torn erase, which its tombstone explains. */
         note_damage(fs, &e);

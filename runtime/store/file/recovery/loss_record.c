@@ -9,7 +9,7 @@ static void forget_found(struct file_store *fs, struct store_range r)
     for (const struct block *b; (b = fs_live_run(fs, r.first, &run)) != NULL && run.first <= r.last;
          r.first = run.last + 1) {
         if (!b->damaged)
-            fs_not_lost(fs, run.first, run.last);
+            fs_unlist_lost_range(fs, run.first, run.last);
     }
 }
 
@@ -30,7 +30,7 @@ void fs_bound_losses(struct file_store *fs)
 /* Moves the start of a lost range past the next block whose file was restored, and lists the part before that
  * block as lost. Messages that an intact block lacks between its ends were removed, not lost. Returns false
  * if there is no such block. */
-static bool pass_returned_block(struct file_store *fs, struct store_range *lost)
+static bool skip_restored_block(struct file_store *fs, struct store_range *lost)
 {
     struct store_range run;
     struct image *m;
@@ -52,7 +52,7 @@ void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
                                 l->ranges[i].last < fs->last ? l->ranges[i].last : fs->last};
         struct store_range run;
         struct image *m;
-        while (fs_awaits_files(fs) && pass_returned_block(fs, &r))
+        while (fs_awaits_files(fs) && skip_restored_block(fs, &r))
             returned = true;
         if (r.first > r.last)
             continue;

@@ -390,8 +390,8 @@ static bool open_summary(struct rebuild *rb, struct block *b)
     if (rc == STORE_OK)
         rc = summary_file_head(&f, &b->summary);
     summary_file_end(&f);
-    if (block_summary_worked(b, rc) && b->summary->is_marked && b->summary->totals.first > rb->floor &&
-        fs_sound_size(b, UINT64_MAX) >= b->summary->origin.size && !hides_damage(b) &&
+    if (block_check_summary_read(b, rc) && b->summary->is_marked && b->summary->totals.first > rb->floor &&
+        block_valid_size(b, UINT64_MAX) >= b->summary->origin.size && !hides_damage(b) &&
         read_summary_lists(rb, b))
         return true;
     block_close_summary(b);
@@ -468,12 +468,12 @@ static enum store_rc apply_tombstones(struct rebuild *rb)
     uint64_t first, last;
     enum store_rc rc = STORE_OK;
     if (rb->removed_through > 0)
-        fs_not_lost(fs, 1, rb->removed_through);
+        fs_unlist_lost_range(fs, 1, rb->removed_through);
     while (rc == STORE_OK && fs->msg_count > 0 && fs->first <= rb->removed_through)
         rc = fs_remove_message(fs, block_of(fs, fs->first), fs->first, REMOVAL_UNRECORDED);
     for (uint64_t from = 0; rc == STORE_OK && seqset_next_run(&rb->tombs, from, &first, &last);
          from = last + 1) {
-        fs_not_lost(fs, first, last);
+        fs_unlist_lost_range(fs, first, last);
         for (uint64_t seq = first; rc == STORE_OK && seq <= last; seq++) {
             struct block *b = block_of(fs, seq);
             if (b != NULL && block_is_live(b, seq))
@@ -491,7 +491,7 @@ static void recount_lost(struct file_store *fs)
         const struct block *b = fs->blocks[i];
         for (uint64_t from = b->first; fs->lost.count > 0 && block_live_run(b, from, &first, &last);
              from = last + 1)
-            fs_not_lost(fs, first, last);
+            fs_unlist_lost_range(fs, first, last);
     }
 }
 
@@ -553,7 +553,7 @@ static struct block *unlisted_block(struct file_store *fs, uint32_t number, uint
         return NULL;
     b->last = last;
     b->first = last + 1;
-    b->raw = b->handed = b->durable = b->disk = fs_sound_size(b, st.size);
+    b->raw = b->handed = b->durable = b->disk = block_valid_size(b, st.size);
     return b;
 }
 

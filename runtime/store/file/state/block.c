@@ -109,7 +109,7 @@ uint64_t fs_oldest_record(const struct block *b)
 }
 
 /* A subject is one above its limit until the append has removed its oldest message. */
-uint32_t fs_listed_most(const struct file_store *fs)
+uint32_t fs_history_list_max(const struct file_store *fs)
 {
     int64_t limit = fs->limits.max_per_subject;
     return limit > 0 && limit <= HISTORY_MAX ? (uint32_t)limit + 1 : 0;

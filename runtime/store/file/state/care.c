@@ -25,7 +25,7 @@ bool block_needs_major_compaction(const struct block *b)
     return !is_last(b) && block_is_worth_compacting(b) && !block_compaction_is_minor(b);
 }
 
-void fs_may_need_care(struct block *b)
+void block_schedule_maintenance(struct block *b)
 {
     if (block_needs_major_compaction(b))
         b->fs->compact_left = b->fs->maintain_left = b->fs->block_count;

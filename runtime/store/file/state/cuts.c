@@ -18,7 +18,7 @@ void fs_note_cut(struct file_store *fs, struct cut_file c)
 
 /* Returns the valid length of the block's file, which has `size` bytes. Any bytes after that were left by a
  * failed write, and could not be truncated yet. */
-uint64_t fs_sound_size(const struct block *b, uint64_t size)
+uint64_t block_valid_size(const struct block *b, uint64_t size)
 {
     for (size_t i = 0; i < b->fs->cut_count; i++) {
         const struct cut_file *c = &b->fs->cuts[i];

@@ -34,7 +34,7 @@ bool lost_list_covers(const struct lost_list *l, uint64_t first, uint64_t last)
 static void list_range(struct file_store *fs, struct store_lost what)
 {
     if (what.first != 0)
-        fs_not_lost(fs, what.first, what.last);
+        fs_unlist_lost_range(fs, what.first, what.last);
     push_range(&fs->lost, what);
 }
 
@@ -60,7 +60,7 @@ void fs_add_lost(struct file_store *fs, uint64_t first, uint64_t last, uint64_t 
                (unsigned long long)last);
 }
 
-void fs_not_lost(struct file_store *fs, uint64_t first, uint64_t last)
+void fs_unlist_lost_range(struct file_store *fs, uint64_t first, uint64_t last)
 {
     struct lost_list *l = &fs->lost;
     for (size_t i = 0; i < l->count;) {
@@ -143,7 +143,7 @@ void fs_note_lost_from(struct file_store *fs, uint64_t seq)
         fs->inventory.complete = false; /* A replica then compares all its gaps. */
 }
 
-void fs_doubt_losses(struct file_store *fs)
+void fs_mark_losses_unconfirmed(struct file_store *fs)
 {
     for (size_t i = 0; !fs->repair.has_peers && i < fs->lost.count; i++) {
         if (fs->lost.ranges[i].first != 0)
@@ -190,7 +190,7 @@ void fs_expire_losses(struct file_store *fs)
 {
     struct repair_state *r = &fs->repair;
     if (r->first_seen != 0 && r->first_seen < fs->first && r->files.first == 0 && !fs_repair_is_pending(fs))
-        fs_not_lost(fs, 1, r->first_seen);
+        fs_unlist_lost_range(fs, 1, r->first_seen);
     r->first_seen = fs->first;
 }
 

@@ -32,7 +32,7 @@ static inline struct store_filter matcher_filter(const struct matcher *m)
     return m->kind == MATCH_LITERAL ? (struct store_filter){.subjects = &m->literal, .count = 1} : m->set;
 }
 
-static inline bool matcher_takes(const struct matcher *m, slice subject)
+static inline bool matcher_matches(const struct matcher *m, slice subject)
 {
     switch (m->kind) {
     case MATCH_NOTHING:

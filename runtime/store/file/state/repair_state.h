@@ -19,7 +19,7 @@ struct repair_state {
     /* Lost sequences at the end that only index.db knew of. `first` is 0 if there are none. */
     struct store_range lost_tail;
     struct store_range files;   /* see struct listed_losses */
-    struct store_range doubted; /* see fs_doubt_losses */
+    struct store_range doubted; /* see fs_mark_losses_unconfirmed */
     struct seqset unbounded;    /* see fs_note_lost_from */
     /* The store's first sequence at the last maintenance, or 0 if none has run since the recovery. */
     uint64_t first_seen;

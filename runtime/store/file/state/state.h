@@ -38,7 +38,7 @@ bool block_live_run(const struct block *, uint64_t from, uint64_t *first, uint64
 /* Returns the number of the block's live messages in first..last. */
 uint64_t block_live_count(const struct block *, uint64_t first, uint64_t last);
 /* Returns the most messages of one subject whose sequences the index lists, or 0 if it keeps no lists. */
-uint32_t fs_listed_most(const struct file_store *);
+uint32_t fs_history_list_max(const struct file_store *);
 /* Returns the lowest sequence that may have a record in an older block, and so may need a tombstone of this
  * block. Returns 0 if no older file has a message record. */
 uint64_t fs_oldest_record(const struct block *);
@@ -116,7 +116,7 @@ void fs_numbered_path(const struct file_store *, uint32_t block, const char *suf
 /* ---- cuts.c ---- */
 
 /* Returns the valid length of the block's file, which has `size` bytes. */
-uint64_t fs_sound_size(const struct block *, uint64_t size);
+uint64_t block_valid_size(const struct block *, uint64_t size);
 /* Notes that the file of an existing block is to be cut before it is read again. */
 void fs_note_cut(struct file_store *, struct cut_file);
 
@@ -133,7 +133,7 @@ void fs_order_unlink(const struct file_store *, struct later_unlink *);
 enum store_rc fs_lost_data(struct store *, struct store_lost *out, size_t max, size_t *count,
                            uint64_t *bytes);
 void fs_add_lost(struct file_store *, uint64_t first, uint64_t last, uint64_t bytes);
-void fs_not_lost(struct file_store *, uint64_t first, uint64_t last);
+void fs_unlist_lost_range(struct file_store *, uint64_t first, uint64_t last);
 /* Records that messages were found missing. `first` is 0 if their sequences are unknown. */
 void fs_repair_note_lost(struct file_store *, uint64_t first);
 /* Returns STORE_AGAIN in place of the result of a read while the guard holds reads back. */
@@ -150,7 +150,7 @@ void fs_note_lost_from(struct file_store *, uint64_t seq);
 /* Keeps the losses that are listed so far out of blocks.db. They come from an index.db, and one that the Go
  * server has left in a crash also names blocks that it has deleted. On a replica it does nothing, because the
  * peers decide. */
-void fs_doubt_losses(struct file_store *);
+void fs_mark_losses_unconfirmed(struct file_store *);
 /* Returns true if an operator may still restore a lost block file. Until then a start rebuilds the state from
  * the blocks, and the tombstones for that file stay. */
 bool fs_awaits_files(const struct file_store *);
@@ -169,7 +169,7 @@ void fs_repair_wake_owner(struct file_store *);
 
 /* Schedules maintenance if the block is worth compacting or compressing. Call it after a message was removed
  * from the block, or the block was sealed. */
-void fs_may_need_care(struct block *);
+void block_schedule_maintenance(struct block *);
 /* Returns true if the block has so much garbage that maintenance compacts it without a pause. */
 bool block_needs_major_compaction(const struct block *);
 /* Discards the results of the block's jobs. Call it when the block's file changes or is removed. */

@@ -194,7 +194,7 @@ struct block {
     bool unrecorded;
     /* A job has failed to read the block. The next caller reads it synchronously, which diagnoses the
      * cause. */
-    bool read_self;
+    bool must_read_inline;
     /* Some records are damaged. The losses were reported, and only a repair or a recount rewrites the
      * block. */
     bool damaged;
@@ -355,7 +355,7 @@ struct file_store {
     /* The loop whose pool runs the store's jobs. If it is NULL, all reads are synchronous. */
     struct env_loop *loop;
     struct fetch *fetches; /* The read jobs in flight. */
-    bool may_ask;
+    bool async_reads_allowed;
     struct block_job *jobs[BLOCK_JOB_KINDS]; /* For each kind, the store's job or NULL. */
     /* The expired messages that were reported to the owner, by sequence. `b` is the time of the report. */
     struct seqmap handed_up;

@@ -46,7 +46,7 @@ void block_job_stage(struct block_job *j, slice content)
     buf_free(&cipher);
 }
 
-static void work(void *ctx)
+static void run_block_job(void *ctx)
 {
     struct block_job *j = ctx;
     j->rc = j->ops->work(j);
@@ -95,8 +95,12 @@ static void run_first(struct block_job **queue)
     if (j == NULL || j->state != BLOCK_JOB_QUEUED)
         return;
     bool can_wait = j->ops->kind == BLOCK_JOB_COMPRESS;
-    const struct env_job job = {
-        .work = work, .done = on_done, .ctx = j, .waits = can_wait, .yields = can_wait, .disk = !can_wait};
+    const struct env_job job = {.work = run_block_job,
+                                .done = on_done,
+                                .ctx = j,
+                                .waits = can_wait,
+                                .yields = can_wait,
+                                .disk = !can_wait};
     j->rc = STORE_IO; /* This result stays if the job never runs. */
     if (env_job(j->fs->loop, &job) == 0)
         j->state = BLOCK_JOB_RUNNING;
@@ -136,7 +140,7 @@ bool block_jobs_possible(const struct file_store *fs)
     return fs->loop != NULL && fs->cut_count == 0;
 }
 
-bool block_jobs_take_all(const struct file_store *fs)
+bool block_jobs_cover_small_blocks(const struct file_store *fs)
 {
     uint64_t bytes = 0;
     if (!block_jobs_possible(fs) || storage_is_inline(fs->host.port))
@@ -169,7 +173,7 @@ enum store_rc block_job_start(struct block *b, const struct block_job_ops *ops)
     if (ops->prepare != NULL)
         ops->prepare(j);
     if (fs->loop == NULL) {
-        work(j);
+        run_block_job(j);
         j->state = BLOCK_JOB_FINISHED;
         fs->jobs[ops->kind] = j;
         return block_job_continue(fs, ops->kind);
@@ -202,7 +206,7 @@ void block_job_open_staged(struct block_job *j)
     struct file_store *fs = j->fs;
     struct disk_file *file;
     char path[DISK_PATH_MAX];
-    if (fs->encrypted && !(block_jobs_take_all(fs) && make_new_key(j)))
+    if (fs->encrypted && !(block_jobs_cover_small_blocks(fs) && make_new_key(j)))
         return;
     block_path(j->block, ".new", path);
     if (disk_open_lasting(fs->host.disk, path, DISK_WRITE | DISK_CREATE | DISK_EXCL, &file) < 0)
@@ -256,7 +260,7 @@ static void announce_swap(const struct block_job *j)
 }
 
 /* Submits what block_job_can_swap still lacks. A failure may reload the store, which clears j->block. */
-static enum store_rc settle(struct block_job *j)
+static enum store_rc prepare_swap(struct block_job *j)
 {
     struct file_store *fs = j->fs;
     enum store_rc rc = j->mark == UINT64_MAX ? fs_record_removals(fs) : STORE_OK;
@@ -317,8 +321,9 @@ enum store_rc block_job_continue(struct file_store *fs, enum block_job_kind kind
         run_first(queue_of(j));
         return STORE_OK;
     }
-    bool settles = j->block != NULL && !is_last(j->block) && j->is_staged && block_jobs_take_all(fs);
-    enum store_rc rc = settles ? settle(j) : STORE_OK;
+    bool settles =
+        j->block != NULL && !is_last(j->block) && j->is_staged && block_jobs_cover_small_blocks(fs);
+    enum store_rc rc = settles ? prepare_swap(j) : STORE_OK;
     if (rc == STORE_OK && settles && j->block != NULL && !block_job_can_swap(j) && fs_is_busy(fs)) {
         j->state = BLOCK_JOB_SETTLING;
         return STORE_OK;

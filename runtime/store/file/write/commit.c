@@ -163,7 +163,7 @@ static void note_cuts(struct file_store *fs)
 
 /* Nothing behind the durable mark can be trusted to be on disk: the files are to be cut back to what is, and
  * all starts again from there. */
-void fs_start_again(struct file_store *fs, enum store_rc rc)
+void fs_roll_back_and_reload(struct file_store *fs, enum store_rc rc)
 {
     fs_log(fs, 3, "Write failed: %s", files_rc_text(rc));
     fs_note_failure(fs, rc, 0);
@@ -182,7 +182,7 @@ void fs_undo(struct file_store *fs, enum store_rc rc)
     fs->commit_wanted = false;
     if (fs->quiet || fs_wait_idle(fs) != STORE_OK || fs->generation != generation)
         return; /* undone already */
-    fs_start_again(fs, rc);
+    fs_roll_back_and_reload(fs, rc);
 }
 
 /* The first write of a block follows the last one of its predecessor, whose draft should not wait for a
@@ -223,7 +223,7 @@ static bool take_result(struct file_store *fs, int rc)
          * may not be durable, so its records get no such promise. */
         if (safe && journaled && mark > 0 && !unlinks && !fs->encrypted && (rc == -EMFILE || rc == -ENFILE))
             advance_watermark(fs, mark, last_seq);
-        fs_start_again(fs, files_rc(rc));
+        fs_roll_back_and_reload(fs, files_rc(rc));
         return false;
     }
     if (mark > 0)
@@ -244,7 +244,7 @@ static bool take_result(struct file_store *fs, int rc)
         fs->hooks.ready(fs->hooks.ctx);
     }
     if (grew && !is_last(b) && b->durable == b->raw && block_jobs_possible(fs))
-        fs_may_need_care(b); /* A job can read it now. */
+        block_schedule_maintenance(b); /* A job can read it now. */
     block_close_file(b);
     if (is_first_write)
         summarize_predecessor(fs, b);
@@ -259,7 +259,7 @@ static void keep_up(struct file_store *fs)
 {
     enum store_rc rc = fs->failed == STORE_OK && !fs->unlink_failed ? upkeep_start(fs) : STORE_OK;
     if (rc != STORE_OK)
-        fs_start_again(fs, rc);
+        fs_roll_back_and_reload(fs, rc);
     fs_advance_meta(fs);
 }
 
@@ -532,7 +532,7 @@ static bool continue_erase(struct file_store *fs)
         return false;
     enum store_rc rc = fs_erase_step(fs);
     if (rc != STORE_OK)
-        fs_start_again(fs, rc);
+        fs_roll_back_and_reload(fs, rc);
     if (rc != STORE_OK || fs->commit.out)
         return false;
     if (fs->committed > fs->durable)
@@ -553,7 +553,7 @@ static bool submit_one(struct file_store *fs)
     if (ready == STORE_OK && unlinks_due(fs) > 0 && !fs_names_by_journal(fs) && !fs->unlinks_purge)
         ready = inventory_release(fs);
     if (ready != STORE_OK)
-        fs_start_again(fs, ready);
+        fs_roll_back_and_reload(fs, ready);
     if (ready != STORE_OK || (fs->upkeep.out && unlinks_due(fs) > 0))
         return false;
     if (fs->erases != NULL && fs_erase_is_due(fs))
@@ -571,7 +571,7 @@ static bool submit_one(struct file_store *fs)
         if (rc == STORE_OK)
             return false; /* on_done goes on here */
         if (rc != STORE_NOT_FOUND) {
-            fs_start_again(fs, rc);
+            fs_roll_back_and_reload(fs, rc);
             return false;
         }
         older->needs_sync = false;
@@ -596,7 +596,7 @@ static bool submit_one(struct file_store *fs)
     if (rc != STORE_OK) {
         inventory_job_ended(fs, &c->job, files_errno(rc));
         release_job(fs);
-        fs_start_again(fs, rc);
+        fs_roll_back_and_reload(fs, rc);
         return false;
     }
     c->out = true;
@@ -695,7 +695,7 @@ enum store_rc fs_wait_idle(struct file_store *fs)
 }
 
 /* A block that is full does not wait for more: limits may soon let it go, which waits until it is written. */
-void fs_relieve(struct file_store *fs)
+void fs_limit_backlog(struct file_store *fs)
 {
     const struct block *b = last_block(fs), *first = first_dirty(fs);
     if (!fs->commit.out && first != NULL && (first != b || b->raw - b->handed >= RELIEVE_AT)) {

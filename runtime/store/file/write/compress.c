@@ -11,7 +11,7 @@ static struct compression *compression_of(struct block_job *j)
     return (struct compression *)j;
 }
 
-static enum store_rc work(struct block_job *j)
+static enum store_rc run_compression(struct block_job *j)
 {
     struct compression *c = compression_of(j);
     struct byte_buf plain = {0};
@@ -28,7 +28,7 @@ static enum store_rc work(struct block_job *j)
     return rc;
 }
 
-static enum store_rc apply(struct block_job *j)
+static enum store_rc apply_compression(struct block_job *j)
 {
     if (j->rc == STORE_OK && j->file.compressed) {
         block_found_compressed(j->block, j->learned.raw, j->file.size);
@@ -55,15 +55,15 @@ static void free_result(struct block_job *j)
 bool compression_needs_job(const struct file_store *fs, uint64_t size)
 {
     return fs->compress && block_jobs_possible(fs) &&
-           (size > BLOCK_JOB_INLINE_MAX || block_jobs_take_all(fs));
+           (size > BLOCK_JOB_INLINE_MAX || block_jobs_cover_small_blocks(fs));
 }
 
 enum store_rc compression_start(struct block *b)
 {
     static const struct block_job_ops ops = {.kind = BLOCK_JOB_COMPRESS,
                                              .size = sizeof(struct compression),
-                                             .work = work,
-                                             .apply = apply,
+                                             .work = run_compression,
+                                             .apply = apply_compression,
                                              .free = free_result};
     return block_job_start(b, &ops);
 }

@@ -87,7 +87,7 @@ static struct block *next_to_sync(const struct file_store *fs)
     return NULL;
 }
 
-static void end_first(struct file_store *fs)
+static void finish_first_erase(struct file_store *fs)
 {
     struct erase *e = fs->erases;
     fs->erases = e->next;
@@ -104,7 +104,7 @@ static struct erase *next_to_settle(const struct file_store *fs)
     return e;
 }
 
-static enum store_rc settle(struct erase *e)
+static enum store_rc sync_and_void_block(struct erase *e)
 {
     struct block *b = e->block;
     if (b->in_journal && b->needs_sync)
@@ -123,12 +123,12 @@ bool fs_erase_is_due(const struct file_store *fs)
 enum store_rc fs_erase_step(struct file_store *fs)
 {
     if (fs->erases->state == ERASE_OVERWRITTEN) {
-        end_first(fs);
+        finish_first_erase(fs);
         return STORE_OK;
     }
     struct erase *unsettled = next_to_settle(fs);
     if (unsettled != NULL)
-        return settle(unsettled);
+        return sync_and_void_block(unsettled);
     struct block *b = next_to_sync(fs);
     return b != NULL ? fs_submit_sync(b, fs_needs_marker(b)) : overwrite(fs->erases);
 }
@@ -149,7 +149,7 @@ bool block_awaits_erase(const struct block *b)
 void fs_forget_erases(struct file_store *fs)
 {
     while (fs->erases != NULL)
-        end_first(fs);
+        finish_first_erase(fs);
 }
 
 /* ---- the request ---- */
@@ -222,7 +222,7 @@ enum store_rc block_erase(struct block *b, uint64_t seq)
         rc = fs_is_async(fs) ? fs_commit(&fs->base) : fs_commit_and_wait(fs);
     if (rc != STORE_OK)
         return rc;
-    fs_relieve(fs);
+    fs_limit_backlog(fs);
     return fs->generation == generation ? STORE_OK : fs_rollback_cause(fs);
 }
 

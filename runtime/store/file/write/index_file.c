@@ -407,7 +407,7 @@ static int find_file(struct block *b)
     block_path(b, ".blk", path);
     int rc = disk_stat(b->fs->host.disk, path, &st);
     if (rc == 0)
-        b->raw = b->handed = b->durable = b->disk = fs_sound_size(b, st.size);
+        b->raw = b->handed = b->durable = b->disk = block_valid_size(b, st.size);
     return rc;
 }
 

@@ -201,7 +201,7 @@ static enum store_rc has_same_history(struct file_store *fs, bool *same)
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
-static bool add_spanned(const struct file_store *fs, struct seqset *removed)
+static bool add_removals_within_blocks(const struct file_store *fs, struct seqset *removed)
 {
     struct removed_cursor c = removed_list_begin(&fs->inherited.list);
     bool more = removed_list_next(&c);
@@ -228,7 +228,7 @@ enum store_rc inherited_apply(struct file_store *fs, uint64_t highest, struct se
         h->offered.last > 0 && h->offered_last <= highest ? has_same_history(fs, &same) : STORE_OK;
     if (same)
         inherited_accept(fs);
-    return rc == STORE_OK && !add_spanned(fs, removed) ? STORE_NO_MEMORY : rc;
+    return rc == STORE_OK && !add_removals_within_blocks(fs, removed) ? STORE_NO_MEMORY : rc;
 }
 
 enum store_rc inherited_settle(struct file_store *fs)

@@ -31,7 +31,7 @@ static bool bytes_are_durable(const struct block *b)
     return !b->new_name && (b->fs->sync == STORE_SYNC_ALWAYS || !b->needs_sync);
 }
 
-static struct listed_block describe(const struct block *b, const struct listed_block *old)
+static struct listed_block describe_block(const struct block *b, const struct listed_block *old)
 {
     const struct inventory *v = &b->fs->inventory;
     struct listed_block e = {.number = b->index, .first = b->first > 0 ? b->first : 1};
@@ -85,7 +85,7 @@ static bool list_blocks(const struct file_store *fs, const struct block *named, 
                 out->items[out->count++] = listed->items[at];
         }
         if (old != NULL || b == named || (!b->new_name && b->durable > 0))
-            out->items[out->count++] = describe(b, old);
+            out->items[out->count++] = describe_block(b, old);
     }
     seqset_free(&kept);
     return out->items != NULL;

@@ -173,7 +173,7 @@ static enum store_rc write_frames(struct file_store *fs)
 }
 
 /* Passes the waiting notes on to `edits`, or with a sync interval to the file. */
-static enum store_rc pass_on(struct file_store *fs)
+static enum store_rc flush_waiting_notes(struct file_store *fs)
 {
     frame_waiting(fs);
     if (fs->notes->frames.failed)
@@ -204,7 +204,7 @@ void notes_precede_removal(struct file_store *fs, uint64_t seq)
         n->due = true;
 }
 
-void notes_catch_up(struct file_store *fs, int64_t now)
+void notes_flush_deferred(struct file_store *fs, int64_t now)
 {
     struct notes *n = fs->notes;
     if (n == NULL || n->lag != LAG_WAITING || fs->failure != STORE_OK ||
@@ -225,7 +225,7 @@ enum store_rc notes_take(struct file_store *fs, size_t bytes, struct storage_edi
     }
     if (n->lag == LAG_WAITING && n->state == NOTES_OPEN)
         n->lag = LAG_TAKEN;
-    enum store_rc rc = pass_on(fs);
+    enum store_rc rc = flush_waiting_notes(fs);
     if (rc != STORE_OK)
         return rc;
     *ahead = n->edits;
@@ -302,7 +302,7 @@ bool store_notes_start(struct store *s, slice checkpoint, bool continues)
     assert(checkpoint.len > 0 && (!continues || n->state == NOTES_OPEN));
     n->state = NOTES_STALE;
     buf_slice(&first, checkpoint);
-    if (first.failed || pass_on(fs) != STORE_OK) {
+    if (first.failed || flush_waiting_notes(fs) != STORE_OK) {
         n->due |= !first.failed; /* The next commit meets that error too, and rolls back. */
         buf_free(&first);
         return false;

@@ -12,7 +12,7 @@ enum store_rc notes_take(struct file_store *, size_t bytes, struct storage_edits
 /* Reports the removal of a message, or of unknown ones if `seq` is 0, before a commit has its record. */
 void notes_precede_removal(struct file_store *, uint64_t seq);
 /* Makes the next commit write the notes that earlier commits have left out, at most once a second. */
-void notes_catch_up(struct file_store *, int64_t now);
+void notes_flush_deferred(struct file_store *, int64_t now);
 /* Returns true if the directory may have notes. For a recovery, which precedes store_notes_read. */
 bool notes_may_exist(struct file_store *);
 /* Returns the edits of notes_take to the next commit, because no job has taken them. */

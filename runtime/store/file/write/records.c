@@ -4,13 +4,13 @@
 #include <errno.h>
 
 /* Once the last block's image has this many bytes and all are durable, a new image replaces it. */
-#define TAIL_MOST ((size_t)1 << 20)
+#define TAIL_IMAGE_MAX ((size_t)1 << 20)
 /* The capacity of that new image, which then need not grow while writes are in flight. */
-#define TAIL_ROOM        (4 * TAIL_MOST)
-#define BUSY_PART        16 /* A stream that fills this part of its first block will likely fill it all. */
-#define BUSY_SMALL_BLOCK (UINT64_C(1024) * 1024)
-#define RESERVE_FIRST    (UINT64_C(16) * 1024)
-#define RESERVE_STEP_MAX (UINT64_C(1024) * 1024)
+#define TAIL_IMAGE_CAPACITY (4 * TAIL_IMAGE_MAX)
+#define BUSY_PART           16 /* A stream that fills this part of its first block will likely fill it all. */
+#define BUSY_SMALL_BLOCK    (UINT64_C(1024) * 1024)
+#define RESERVE_FIRST       (UINT64_C(16) * 1024)
+#define RESERVE_STEP_MAX    (UINT64_C(1024) * 1024)
 
 /* A commit writes one block. So the small block of a stream with a low max_bytes takes more while its writers
  * are ahead of the disk, which would otherwise get only 32 kB for each fsync. */
@@ -99,7 +99,7 @@ enum store_rc fs_new_block(struct file_store *fs)
     if (rc != STORE_OK)
         block_free(b);
     else if (fs->block_count > 1)
-        fs_may_need_care(fs->blocks[fs->block_count - 2]);
+        block_schedule_maintenance(fs->blocks[fs->block_count - 2]);
     return rc;
 }
 
@@ -107,10 +107,10 @@ enum store_rc fs_new_block(struct file_store *fs)
  * cache and the bytes can be read again. Returns the capacity for a new image that takes `n` bytes. */
 static size_t begin_tail(struct store_cache *c, struct block *b, size_t n)
 {
-    if (b->image == NULL || b->image->len < TAIL_MOST || b->durable != b->raw)
+    if (b->image == NULL || b->image->len < TAIL_IMAGE_MAX || b->durable != b->raw)
         return n;
     image_free(c, b->image);
-    return n > TAIL_ROOM || !cache_affords(c, TAIL_ROOM) ? n : TAIL_ROOM;
+    return n > TAIL_IMAGE_CAPACITY || !cache_affords(c, TAIL_IMAGE_CAPACITY) ? n : TAIL_IMAGE_CAPACITY;
 }
 
 static enum store_rc make_room(struct file_store *fs, size_t n, struct block **out)
@@ -122,9 +122,9 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
         if (rc != STORE_OK)
             return rc;
         /* A busy stream would otherwise copy its new image at each of ten doublings. */
-        if (b->image != NULL && b->image->buf->cap >= TAIL_ROOM && n < TAIL_ROOM &&
-            cache_affords(fs->host.cache, TAIL_ROOM))
-            room = TAIL_ROOM;
+        if (b->image != NULL && b->image->buf->cap >= TAIL_IMAGE_CAPACITY && n < TAIL_IMAGE_CAPACITY &&
+            cache_affords(fs->host.cache, TAIL_IMAGE_CAPACITY))
+            room = TAIL_IMAGE_CAPACITY;
         /* A draft is begun only if the sealed block has kept most of its messages. Otherwise the next block
          * is likely to be compacted, which discards the draft. */
         bool keeps_messages = b->msgs > 0 && (b->deleted.count == 0 || b->bytes >= b->raw / 2);

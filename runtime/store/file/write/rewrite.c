@@ -177,7 +177,7 @@ enum store_rc block_rewrite_compressible(struct block *b, slice plain)
 {
     if (compression_needs_job(b->fs, plain.len)) {
         enum store_rc rc = block_rewrite(b, plain, false);
-        fs_may_need_care(b);
+        block_schedule_maintenance(b);
         if (!files_full(rc))
             return rc;
     }

@@ -43,7 +43,7 @@ void fs_abandon_meta(struct file_store *fs)
     }
 }
 
-static enum store_rc begin(struct file_store *fs, slice meta)
+static enum store_rc begin_meta_save(struct file_store *fs, slice meta)
 {
     size_t size = strlen(fs->dir) + 1;
     struct meta_save *m = fs->meta_save = malloc(sizeof *m + size);
@@ -65,7 +65,7 @@ enum store_rc fs_save_meta(struct file_store *fs, slice meta)
     if (m == NULL) {
         /* A recovery under the new limits would not repeat the unrecorded removals. */
         enum store_rc rc = fs_record_removals(fs);
-        return rc != STORE_OK ? rc : fs_is_async(fs) ? begin(fs, meta) : fs_write_meta(fs, meta);
+        return rc != STORE_OK ? rc : fs_is_async(fs) ? begin_meta_save(fs, meta) : fs_write_meta(fs, meta);
     }
     if (m->state == SAVE_SUBMITTED || (m->state == SAVE_WAITING && m->generation == fs->generation))
         return STORE_AGAIN;

@@ -11,7 +11,7 @@
 
 enum {
     CHARGE_EVERY = 64 << 10, /* bytes of records after which a draft's memory is counted again */
-    FILES_A_STEP = 8,
+    FILES_PER_STEP = 8,
     /* The page size is at most 1/PAGES_MIN of the block size, so that the small blocks of tests get several
      * pages. */
     PAGES_MIN = 16,
@@ -31,7 +31,7 @@ void draft_begin(struct block *b)
 }
 
 /* Returns false if the drafts of the shard take too much memory. */
-static bool charge(struct draft *d, const struct block *b)
+static bool charge_draft_memory(struct draft *d, const struct block *b)
 {
     struct store_cache *c = b->fs->host.cache;
     c->draft_bytes -= d->charged;
@@ -61,7 +61,7 @@ static inline struct signature add_to_draft(struct block *b, const struct record
         if (r->kind == RECORD_MESSAGE)
             buf_bytes(&d->signatures, &s, sizeof s);
     }
-    if (!added || d->signatures.failed || (b->raw >= d->charge_at && !charge(d, b)))
+    if (!added || d->signatures.failed || (b->raw >= d->charge_at && !charge_draft_memory(d, b)))
         draft_drop(b);
     return s;
 }
@@ -170,7 +170,7 @@ static enum store_rc build_from_file(struct summary_job *s)
     enum store_rc rc = s->builder != NULL ? block_job_read(j, &plain) : STORE_NO_MEMORY;
     if (rc == STORE_OK) {
         s->size = j->file.size;
-        places_learn_unsigned(&j->learned, buf_view(&plain));
+        places_learn_without_signatures(&j->learned, buf_view(&plain));
         places_take_pieces(&j->learned, j->file.piece, j->file.piece_count);
         j->file.piece = NULL;
         if (!add_places(s->builder, &j->learned.places, j->file.compressed) ||
@@ -181,7 +181,7 @@ static enum store_rc build_from_file(struct summary_job *s)
     return rc;
 }
 
-static enum store_rc work(struct block_job *j)
+static enum store_rc build_summary(struct block_job *j)
 {
     struct summary_job *s = summary_job_of(j);
     struct summary_origin origin;
@@ -237,7 +237,7 @@ static void note_failure(struct block *b, enum store_rc rc)
     b->summary_failed = true;
 }
 
-static enum store_rc apply(struct block_job *j)
+static enum store_rc apply_summary(struct block_job *j)
 {
     struct block *b = j->block;
     j->block = NULL;
@@ -273,13 +273,13 @@ static bool is_at_rest(const struct block *b)
            (compaction == NULL || compaction->block != b);
 }
 
-static void start(struct block *b)
+static void start_summary_job(struct block *b)
 {
     static const struct block_job_ops ops = {.kind = BLOCK_JOB_SUMMARY,
                                              .size = sizeof(struct summary_job),
                                              .prepare = prepare,
-                                             .work = work,
-                                             .apply = apply,
+                                             .work = build_summary,
+                                             .apply = apply_summary,
                                              .free = free_result};
     block_close_file(b); /* Closing may change the file's mtime, which the summary records. */
     enum store_rc rc =
@@ -295,7 +295,7 @@ static void write_mark(struct block *b)
     block_path(b, SUMMARY_SUFFIX, path);
     int rc = storage_write_at(b->fs->host.disk, path, DISK_DISPOSABLE, SUMMARY_MARK_AT,
                               slice_make(s->mark, sizeof s->mark));
-    if (block_summary_worked(b, files_rc(rc)))
+    if (block_check_summary_read(b, files_rc(rc)))
         s->is_marked = true;
 }
 
@@ -312,7 +312,7 @@ static void leave_journal(struct block *b)
 
 /* Validates, marks or starts the block's summary as needed. Returns how much of a step's budget that has
  * used. */
-static size_t care_for(struct block *b)
+static size_t maintain_summary(struct block *b)
 {
     bool opens = block_summary_is_unread(b);
     if (block_open_summary(b)) {
@@ -327,8 +327,8 @@ static size_t care_for(struct block *b)
     if (block_has_summary(b) || !block_deserves_summary(b) || !is_at_rest(b) ||
         block_needs_major_compaction(b))
         return opens;
-    start(b);
-    return FILES_A_STEP;
+    start_summary_job(b);
+    return FILES_PER_STEP;
 }
 
 /* Goes from the newest block to the oldest, because drafts hold memory. */
@@ -339,7 +339,7 @@ void fs_maintain_summaries(struct file_store *fs)
         return;
     size_t left = fs->summaries_left == 0 || fs->summaries_left > fs->block_count ? fs->block_count
                                                                                   : fs->summaries_left;
-    for (size_t spent = 0; left > 0 && spent < FILES_A_STEP;)
-        spent += care_for(fs->blocks[--left]);
+    for (size_t spent = 0; left > 0 && spent < FILES_PER_STEP;)
+        spent += maintain_summary(fs->blocks[--left]);
     fs->summaries_left = left;
 }

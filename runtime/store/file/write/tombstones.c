@@ -114,7 +114,7 @@ static enum store_rc list_needed(struct block *b, struct byte_buf *list)
     return list->failed ? STORE_NO_MEMORY : rc;
 }
 
-enum store_rc fs_carry_records(struct block *b, slice records, uint64_t most)
+enum store_rc fs_copy_tombstone_records(struct block *b, slice records, uint64_t most)
 {
     struct file_store *fs = b->fs;
     struct record r;
@@ -142,7 +142,7 @@ enum store_rc fs_carry_records(struct block *b, slice records, uint64_t most)
     return STORE_OK;
 }
 
-enum store_rc fs_carry_tombstones(struct block *b, uint64_t most)
+enum store_rc fs_copy_needed_tombstones(struct block *b, uint64_t most)
 {
     struct byte_buf list = {0};
     bool any;
@@ -151,13 +151,13 @@ enum store_rc fs_carry_tombstones(struct block *b, uint64_t most)
         return rc;
     rc = list_needed(b, &list);
     if (rc == STORE_OK)
-        rc = fs_carry_records(b, buf_view(&list), most);
+        rc = fs_copy_tombstone_records(b, buf_view(&list), most);
     buf_free(&list);
     return rc;
 }
 
 /* Reads the block if its tombstones are not known yet. */
-enum store_rc block_know_tombstones(struct block *b)
+enum store_rc block_ensure_tombstones_known(struct block *b)
 {
     struct image *m;
     enum store_rc rc = STORE_OK;
@@ -173,7 +173,7 @@ enum store_rc block_know_tombstones(struct block *b)
 
 enum store_rc fs_tombstones_needed(struct block *b, bool *needed)
 {
-    enum store_rc rc = block_know_tombstones(b);
+    enum store_rc rc = block_ensure_tombstones_known(b);
     uint64_t oldest = fs_oldest_record(b);
     *needed = oldest != 0 && b->tomb_max >= oldest;
     return rc;

@@ -96,7 +96,7 @@ static void note_names_synced(struct file_store *fs)
 }
 
 /* Ends the upkeep job, and frees what it holds. Unless `synced`, its blocks need an fsync again. */
-static void release(struct file_store *fs, bool synced, int rc)
+static void finish_upkeep_job(struct file_store *fs, bool synced, int rc)
 {
     struct upkeep *u = &fs->upkeep;
     for (size_t i = 0, at = 0; i < u->job.write_count; i++) {
@@ -137,9 +137,9 @@ static void on_done(struct storage_job *job, int rc)
     struct file_store *fs = store_of(job);
     if (fs->upkeep.has_index)
         end_index(fs, rc);
-    release(fs, job->safe, rc);
+    finish_upkeep_job(fs, job->safe, rc);
     if (rc < 0)
-        fs_start_again(fs, files_rc(rc));
+        fs_roll_back_and_reload(fs, files_rc(rc));
     else
         fs_resume(fs);
 }
@@ -149,7 +149,7 @@ static void dispose(struct storage_job *job)
     struct file_store *fs = store_of(job);
     buf_free(&fs->upkeep.index);
     buf_free(&fs->upkeep.ttls);
-    release(fs, false, 0);
+    finish_upkeep_job(fs, false, 0);
 }
 
 void upkeep_detach(struct file_store *fs)
@@ -291,7 +291,7 @@ enum store_rc upkeep_settle_block(struct block *b)
     if (rc == STORE_OK && syncs)
         rc = add_block(fs, b);
     if (rc != STORE_OK || (u->job.write_count == 0 && u->job.voids == 0)) {
-        release(fs, false, files_errno(rc));
+        finish_upkeep_job(fs, false, files_errno(rc));
         return rc;
     }
     u->named = b->index;
@@ -396,7 +396,7 @@ enum store_rc upkeep_start(struct file_store *fs)
     u->syncing = u->sync_wanted ? fs->written : 0;
     u->sync_wanted = false;
     if (rc != STORE_OK || (u->job.write_count == 0 && !indexes && !unlinks)) {
-        release(fs, rc == STORE_OK, files_errno(rc));
+        finish_upkeep_job(fs, rc == STORE_OK, files_errno(rc));
         return rc;
     }
     u->named = last_block(fs)->index;

@@ -75,14 +75,15 @@ enum store_rc fs_find_needed_in(const struct block *, slice plain, struct needed
 bool tombstone_is_needed(const struct needed_tombstones *, const struct record *);
 /* Copies the block's needed tombstones to the end of the stream, so that its file can be deleted. If they
  * take more than `most` bytes, only sets the block's tomb_bytes. */
-enum store_rc fs_carry_tombstones(struct block *, uint64_t most);
-/* Works like fs_carry_tombstones for the tombstones among `records`, which must include all needed ones. */
-enum store_rc fs_carry_records(struct block *, slice records, uint64_t most);
+enum store_rc fs_copy_needed_tombstones(struct block *, uint64_t most);
+/* Works like fs_copy_needed_tombstones for the tombstones among `records`, which must include all needed
+ * ones. */
+enum store_rc fs_copy_tombstone_records(struct block *, slice records, uint64_t most);
 /* Sets *needed if the block's file may hold tombstones for messages whose records are still in other
  * files. */
 enum store_rc fs_tombstones_needed(struct block *, bool *needed);
 /* Makes tomb_max and top valid, from the summary or by reading the block. */
-enum store_rc block_know_tombstones(struct block *);
+enum store_rc block_ensure_tombstones_known(struct block *);
 
 /* ---- commit.c ---- */
 
@@ -126,12 +127,12 @@ enum store_rc fs_wait_idle(struct file_store *);
 void fs_undo(struct file_store *, enum store_rc);
 /* Call it at the end of an operation. It starts a commit if many bytes wait, and waits for the disk if the
  * backlog is at its limit. */
-void fs_relieve(struct file_store *);
+void fs_limit_backlog(struct file_store *);
 void fs_progress(struct store *, struct store_progress *);
 /* Returns true if only a marker could tell the next start that the block's fsync failed. */
 bool fs_needs_marker(const struct block *);
 /* Undoes all changes that are not durable, and reloads the store. Call it after a job has failed. */
-void fs_start_again(struct file_store *, enum store_rc);
+void fs_roll_back_and_reload(struct file_store *, enum store_rc);
 /* Submits the work that waits. Call it after a job has ended. */
 void fs_resume(struct file_store *);
 /* After a replay, voids the journal's entries for the blocks, before anything else changes them. */
@@ -304,7 +305,7 @@ void fs_forget_erases(struct file_store *);
 bool block_jobs_possible(const struct file_store *);
 /* Returns true if jobs rewrite the store's blocks of any size, so that the owner waits for no fsync. That
  * ends while garbage piles up, because the writers then have to wait. Visits every block. */
-bool block_jobs_take_all(const struct file_store *);
+bool block_jobs_cover_small_blocks(const struct file_store *);
 /* Queues a job for a block whose bytes are all in its file. The store must have no other job of this kind.
  * When the job has finished, the store reports a backlog and calls hooks.ready. A store without a loop
  * runs `work` and `apply` in this call. */
