@@ -1,7 +1,9 @@
 /* server.h: one server: loops, listener, settings, accounts and the log put together.
  *
  * The server is driven from outside by a few calls (from main's signals, or from a simulation) and reports
- * its end by `done`. It blocks nobody: everything that it does after server_start happens on its loops. */
+ * its end by `done`. It blocks nobody: everything that it does after server_start happens on its loops.
+ *
+ * Tests: test_program, test_system, scenarios_client */
 #ifndef SERVER_SERVER_H
 #define SERVER_SERVER_H
 

@@ -9,7 +9,9 @@
  * absent string is empty. Durations are nanoseconds, sizes bytes. Field comments give the config keys (first
  * name) and the default that stands after loading.
  *
- * Facts: docs/spec/config.md sections 2 to 6, 16 to 18. */
+ * Facts: docs/spec/config.md sections 2 to 6, 16 to 18.
+ *
+ * Tests: test_options, test_options_diff, test_options_reference, test_config_parity */
 #ifndef SERVER_OPTIONS_H
 #define SERVER_OPTIONS_H
 

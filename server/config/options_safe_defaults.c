@@ -61,7 +61,9 @@ bool opt_read_safe_defaults(struct opt_reader *r, void *into, const struct cfg_e
     struct options *o = into;
     const struct safe_key *key;
     if (e->value->type != CFG_STRING || key_of(e->value->string, 0) == NULL) {
-        if (!e->value->used) /* Earlier releases accept a variable of this name. */
+        /* The key is no error if it is used as a variable, because earlier releases accept a variable of this
+         * name. */
+        if (!e->value->used)
             opt_error(r, e->value,
                       "safe_defaults must name a release that this server knows, such as \"%s\", got %s",
                       releases[RELEASE_COUNT - 1], opt_show(r, e->value));

@@ -1,4 +1,4 @@
-/* websocket { ... } */
+/* Reads and checks the `websocket` block of the configuration. */
 #include "server/config/options_listener_private.h"
 
 #include "base/duration.h"
@@ -10,7 +10,7 @@ static struct opt_websocket *of(void *into)
     return into;
 }
 
-/* One string, or several. */
+/* Reads `allowed_origins`, which is a string or a list of strings. */
 static bool set_origins(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     static const char wrong[] = "error parsing allowed origins: unsupported type";

@@ -16,7 +16,8 @@
     "Cross-Origin-Opener-Policy: same-origin\r\nCross-Origin-Resource-Policy: same-origin\r\n" \
     "Referrer-Policy: no-referrer\r\nX-Content-Type-Options: nosniff\r\nCache-Control: no-cache\r\n"
 
-/* Returns the next issuer from *at on at which the console signs in, or NULL. */
+/* Returns the next OIDC issuer that has a client ID for the console, or NULL. The search starts at index *at,
+ * and advances it. */
 static const struct oidc_issuer *next_issuer(const struct options *o, size_t *at)
 {
     while (o->oidc != NULL && *at < o->oidc->issuer_count) {
@@ -27,8 +28,8 @@ static const struct oidc_issuer *next_issuer(const struct options *o, size_t *at
     return NULL;
 }
 
-/* Appends the origin of a URL to a list of the content policy. It leaves out an origin with a character that
- * has a meaning there. */
+/* Returns a source list of the Content-Security-Policy with the origin of the URL `text` appended. An origin
+ * that has a character with a special meaning in the policy is left out. */
 static slice with_origin(struct arena *arena, slice list, slice text)
 {
     const struct url url = url_read(text, URL_REFERENCE);
@@ -64,7 +65,8 @@ static void put_strings(struct codec_json_writer *w, slice key, const struct cod
     codec_json_array_end(w);
 }
 
-/* Writes what the page needs before a login. Anybody may read it, as anybody may read a sign-in request. */
+/* Writes settings.json, which the page needs before a login. The file is public, because a sign-in request
+ * shows the same data. */
 static void write_settings(const struct options *o, struct codec_out *out)
 {
     struct codec_json_writer w = codec_json_writer_on(out);
@@ -90,7 +92,7 @@ static void write_settings(const struct options *o, struct codec_out *out)
 const struct websocket_site *console_site(const struct options *o)
 {
     struct codec_out settings = codec_out_on(NULL, 0);
-    write_settings(o, &settings); /* Without room, it only counts the bytes. */
+    write_settings(o, &settings); /* With no buffer, this pass only measures the text. */
     void *text = arena_alloc(o->arena, settings.len);
     struct websocket_file *files = arena_array(o->arena, console_file_count + 1, sizeof *files);
     struct websocket_site *site = arena_alloc(o->arena, sizeof *site);

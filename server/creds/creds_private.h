@@ -7,7 +7,9 @@
  *    NAME/USER.pub                        the public keys that this user has had, one on each line
  *
  * Seeds and credentials have mode 0600, and no seed is replaced. The program has one thread, and every text
- * and token that a function returns lives until it exits. No function returns an error: each calls die. */
+ * and token that a function returns lives until it exits. No function returns an error: each calls die.
+ *
+ * Tests: test_creds */
 #ifndef SERVER_CREDS_CREDS_PRIVATE_H
 #define SERVER_CREDS_CREDS_PRIVATE_H
 
@@ -21,7 +23,7 @@ struct key {
     char public[CODEC_NKEY_PUBLIC + 1];
 };
 
-/* Prints the message to stderr and exits with status 1. */
+/* Prints the message to stderr and exits with the given status. */
 __attribute__((noreturn, format(printf, 2, 3))) void die_with(enum cli_exit, const char *fmt, ...);
 #define die(...) die_with(CLI_FAILED, __VA_ARGS__)
 
@@ -57,7 +59,7 @@ slice seed_text(const struct key *k);
 /* Returns a JWT for the subject `about`, signed by `by`. `nats` is the JSON of its `nats` object, and
  * `expires` is in Unix seconds, or 0 for never. */
 slice sign(const struct key *by, slice about, slice name, int64_t expires, slice nats);
-/* Does the same with another issue time than now, in Unix seconds. */
+/* Like sign, but with the issue time `issued`, in Unix seconds. */
 slice sign_at(const struct key *by, slice about, slice name, int64_t issued, int64_t expires, slice nats);
 /* Reads the JWT in a file or credentials file, and verifies its signature. */
 struct jwt *read_jwt_file(const char *path);
@@ -69,7 +71,8 @@ struct jwt *read_claims(const char *path);
 slice json_member(slice object, const char *key);
 /* Returns a copy of the object with the member set to the JSON `value`. `key` is not escaped. */
 slice json_with(slice object, const char *key, slice value);
-/* Does the same for one or more keys, which it sorts. An empty slice counts as {}. */
+/* Like json_with, but sets one or more keys to `value`. Sorts `keys` in place. An empty `object` counts as
+ * {}. */
 slice json_with_all(slice object, slice *keys, size_t count, slice value);
 /* Returns a copy of the array with `value` appended. An empty slice counts as []. */
 slice json_append(slice array, slice value);
@@ -84,7 +87,7 @@ const char *write_user(const char *account, const char *user, const struct key *
 /* Returns the account's `revocations` with these users, which are names or public keys. Ends the program if a
  * key is that of another account's user, and warns of keys that the directory does not know. */
 slice revoke_users(const char *account, slice revocations, char **users, size_t count);
-/* `lifetime` is in seconds; 0 keeps that of the present JWT. */
+/* Issues a user's JWT again. `lifetime` is in seconds; 0 keeps the lifetime of the current JWT. */
 void renew_user(const char *account, const char *user, int64_t lifetime);
 void list_account(const char *name);
 /* Calls `each` for the entries of a subdirectory, or of the operator's directory for "", in order. */

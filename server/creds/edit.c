@@ -34,7 +34,8 @@ struct member {
     slice value;
 };
 
-/* The next member of an object; p was begun with the object, whose bracket is read first. */
+/* Reads the next member of an object, and returns false at the end. The parser `p` must have read the opening
+ * brace. */
 static bool next_member(struct codec_json *p, struct member *m)
 {
     struct codec_json_token value;

@@ -85,7 +85,8 @@ slice read_text(const char *path)
     if (fd != STDIN_FILENO)
         close(fd);
     text[len] = '\0';
-    uint8_t *fitted = realloc(text, len + 1); /* A command may read thousands of files. */
+    /* Shrink the buffer, because a command may read thousands of files. */
+    uint8_t *fitted = realloc(text, len + 1);
     return slice_make(kept(fitted != NULL ? fitted : text), len);
 }
 
@@ -102,7 +103,8 @@ void make_creds_dir(const char *path)
 
 void write_text(const char *path, slice text, bool secret, bool fresh)
 {
-    /* Beside it first: what is there stays whole when the disk is full. */
+    /* A replacement is written to a temporary file first, so that the old file stays intact if the disk is
+     * full. */
     slice beside = format("%s.new", path);
     const char *to = fresh ? path : (const char *)beside.ptr;
     int fd = open(to, O_WRONLY | O_CREAT | O_CLOEXEC | (fresh ? O_EXCL : O_TRUNC), secret ? 0600 : 0644);

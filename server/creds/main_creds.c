@@ -103,7 +103,7 @@ enum {
     OPT_SUBSCRIBE,
     OPT_NO_PUBLISH,
     OPT_NO_SUBSCRIBE,
-    OPT_GRANT, /* and the following ones, in the order of enum grant_kind */
+    OPT_GRANT, /* The first of the grant options, which follow in the order of enum grant_kind. */
     OPT_EXPIRES = OPT_GRANT + GRANT_KINDS,
     OPT_BEARER,
     OPT_RESOLVER,
@@ -140,11 +140,11 @@ static const struct option options[] = {
     GRANTS(GRANT_OPTION){0},
 };
 
-/* An option as it was given; the commands take those that are theirs. */
+/* One option of the command line. Each command reads the options that apply to it. */
 struct given {
     int id;
     const char *value;
-    bool used; /* --token: an import has taken it */
+    bool used; /* For --token: an import has used this activation token. */
 };
 struct call {
     struct given *given;
@@ -180,7 +180,7 @@ static const struct given *option(const struct call *c, int id)
     return NULL;
 }
 
-/* Ends the program if the option `id` is given without one of those that it modifies. */
+/* Ends the program if the option `id` is given without the option `one` or the option `other`. */
 static void needs(const struct call *c, int id, int one, int other)
 {
     if (option(c, id) != NULL && option(c, one) == NULL && option(c, other) == NULL)
@@ -195,7 +195,8 @@ static const char *operand(const struct call *c, int i, const char *what)
     return c->operands[i];
 }
 
-/* A limit. Those in bytes take the units of the configuration file, as in 1G or 512MB. */
+/* Returns the value of a limit option as a JSON number. Limits in bytes accept the units of the configuration
+ * file, as in 1G or 512MB. */
 static slice number(const struct given *g)
 {
     char *end;
@@ -234,7 +235,7 @@ static void check_rule(const char *entry, bool queue)
                  queue ? ", or a subject and a queue name" : "");
 }
 
-/* Seconds from now: a duration, or whole days. */
+/* Returns the value of an option in seconds. The value is a duration, or a number of days such as 30d. */
 static int64_t lifetime(const struct given *g)
 {
     const char *text = g->value;
@@ -267,7 +268,8 @@ static slice with_rule(slice nats, const char *side, const char *rule, const cha
 
 static slice with_tag(slice nats, const char *tag)
 {
-    const slice name = slice_make(tag, strcspn(tag, ":") + 1); /* with its colon, if it has one */
+    /* The tag's name, with the colon if the tag has one. */
+    const slice name = slice_make(tag, strcspn(tag, ":") + 1);
     slice tags = SLICE_EMPTY;
     for (struct json_walk w = json_walk_of(json_member(nats, "tags")); json_next(&w);) {
         slice old = json_get_text(w.value, "");
@@ -291,7 +293,7 @@ static slice apply_user(slice nats, const struct given *g, int64_t *expires)
     case OPT_TAG:
         return with_tag(nats, g->value);
     case OPT_ALLOW_RESPONSES:
-        if (g->value != NULL && slice_eq_str(number(g), "0")) /* A server would take it for 1. */
+        if (g->value != NULL && slice_eq_str(number(g), "0")) /* A server would treat 0 as 1. */
             die_with(CLI_USAGE, "--allow-responses takes a number above 0, or -1");
         return json_with(
             nats, "resp",
@@ -305,7 +307,7 @@ static slice apply_user(slice nats, const struct given *g, int64_t *expires)
     case OPT_EXPIRES:
         *expires = command_time() + lifetime(g);
         return nats;
-    default: /* with_grants takes the others. */
+    default: /* with_grants handles the other options. */
         return nats;
     }
 }
@@ -342,10 +344,12 @@ static slice with_allowed(slice nats, const char *side, const struct permission_
     return json_with(nats, side, json_with(rules, "allow", allow));
 }
 
-/* The JWT gets plain lists, which any server enforces. Its tag makes midge check the user's targets too. */
+/* Expands the command's grants into plain allow lists, which any server enforces, and returns the changed
+ * claims. GRANTS_TAG makes midge check the user's targets too. */
 static slice with_grants(slice nats, const struct call *c)
 {
-    struct permission_entry inbox = {.subject = SLICE_EMPTY}; /* of --subscribe */
+    /* The _INBOX subject that --subscribe allows, if any. */
+    struct permission_entry inbox = {.subject = SLICE_EMPTY};
     const size_t count = read_grants(c, NULL);
     if (count == 0)
         return nats;
@@ -418,7 +422,8 @@ static const char *type_name(enum claim_share type)
     return type == CLAIM_SERVICE ? "service" : "stream";
 }
 
-/* The export or the token may still be added, so a missing one is only worth a warning. */
+/* Warns if the account `name` does not export the subject, or if the import lacks a required token. This is
+ * no error, because the export or the token may be added later. */
 static void warn_unless_exported(const char *name, const char *subject, enum claim_share type, bool has_token)
 {
     const struct jwt *exporter = read_jwt_file(path_to(name, "account.jwt"));
@@ -462,7 +467,7 @@ static slice share_of(const char *subject, enum claim_share type)
                      json_text(slice_str(type_name(type))));
 }
 
-/* `text` is ACCOUNT:SUBJECT. */
+/* Returns the JSON of an import. `text` is ACCOUNT:SUBJECT. */
 static slice import_of(const struct call *c, const char *text, enum claim_share type)
 {
     const char *colon = strchr(text, ':');
@@ -547,7 +552,8 @@ static slice apply_account(const struct call *c, slice nats, const struct given 
         return with_tag(nats, g->value);
     if (g->id == OPT_REMOVE_EXPORT || g->id == OPT_REMOVE_IMPORT)
         return without_share(nats, g->value, g->id == OPT_REMOVE_IMPORT);
-    if (g->id > OPT_IMPORT_SERVICE) /* It modifies the exports or imports. */
+    /* Such an option only modifies the exports or imports of other options. */
+    if (g->id > OPT_IMPORT_SERVICE)
         return nats;
     bool import = g->id >= OPT_IMPORT_STREAM;
     enum claim_share type =
@@ -558,7 +564,8 @@ static slice apply_account(const struct call *c, slice nats, const struct given 
                             : json_append(json_member(nats, list), export_of(c, g->value, type)));
 }
 
-/* An export that replaces one with revocations gets them, because the old tokens would fit it too. */
+/* Copies the revocations of the export `old` to the private exports that replace it, because the revoked
+ * tokens would be valid for them too. Returns the changed claims. */
 static slice keep_deactivations(slice nats, slice old)
 {
     slice revoked = json_member(old, "revocations"), subject = json_get_text(old, "subject"),
@@ -607,7 +614,7 @@ static void make_account(const struct call *c, const char *name)
     const char *path = path_to(name, "account.jwt");
     bool fresh = !exists(path);
     const struct jwt *old = fresh ? NULL : read_claims(path);
-    const struct key k = new_key(CODEC_NKEY_ACCOUNT); /* of a fresh one */
+    const struct key k = new_key(CODEC_NKEY_ACCOUNT); /* Used only for a new account. */
     slice key = fresh ? slice_str(k.public) : old->subject;
     slice nats = fresh ? SLICE_LIT("{\"limits\":" UNLIMITED ",\"type\":\"account\",\"version\":2}")
                        : old->generic.json;
@@ -668,7 +675,7 @@ static void run_revoke(const struct call *c)
 /* The operands of `activate` and `deactivate`. */
 struct activation {
     const char *account, *subject;
-    const struct jwt *claims; /* of that account */
+    const struct jwt *claims; /* The claims of the exporting account. */
     slice importer;
     slice export; /* the private export that covers the subject, within the claims */
 };
@@ -791,7 +798,8 @@ static void preload_account(const char *directory, const char *name)
 
 static const char *resolver_dir;
 
-/* A JWT that the resolver has already may be newer, and stays. */
+/* Copies an account's JWT into the resolver's directory, unless the resolver has a JWT for it already, which
+ * may be newer. */
 static void give_to_resolver(const char *directory, const char *name)
 {
     (void)directory;
@@ -878,7 +886,8 @@ static const char *kind_of(enum codec_nkey_kind kind)
     return "unknown";
 }
 
-/* The public key of a seed; false: it is none. */
+/* Prints the public key of a seed, and whether it equals the JWT subject `of`, which may be NULL. Returns
+ * false if `text` is not a seed. */
 static bool show_seed(slice text, const char *of)
 {
     enum codec_nkey_kind kind;
@@ -907,12 +916,12 @@ static void run_show(const struct call *c)
     show_jwt(text);
 }
 
-/* ---- the front ---- */
+/* ---- command dispatch ---- */
 
 static const struct {
     const char *name;
     void (*run)(const struct call *c);
-    int operands; /* at most */
+    int operands; /* The maximum number of operands. */
 } commands[] = {{"operator", run_operator, 1},
                 {"account", run_account, 1},
                 {"user", run_user, 2},
@@ -926,7 +935,8 @@ static const struct {
                 {"show", run_show, 1},
                 {"key", run_key, 1}};
 
-/* Push has the options of the client commands, so it is found before they are read. */
+/* Returns whether the command is `push`. It takes the options of the client commands, so it must be detected
+ * before the options are parsed. */
 static bool is_push(int argc, char **argv)
 {
     int i = 1;

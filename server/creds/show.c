@@ -1,4 +1,4 @@
-/* What a token says, for people. Seeds are never shown. */
+/* Prints the contents of a JWT in readable form. Seeds are never shown. */
 #include "server/creds/creds_private.h"
 
 #include "base/terminal_text.h"
@@ -62,7 +62,7 @@ static void show_account(const struct account_claims *a)
         line("note", SLICE_LIT("it allows no connections"));
 }
 
-/* The claims as they stand, one member a line. */
+/* Prints the claims as indented JSON, with one member on each line. */
 static void show_json(slice json)
 {
     size_t room = 16 * json.len + 64;

@@ -1,4 +1,4 @@
-/* The life of a user's credentials after `midge creds user`: listing, renewing and revoking. */
+/* Writes, lists, renews and revokes the credentials of users. */
 #include "server/creds/creds_private.h"
 
 #include "base/time_text.h"
@@ -85,7 +85,7 @@ void renew_user(const char *account, const char *user, int64_t lifetime)
     if (!slice_eq_str(old->issuer, by.public) || !slice_eq_str(old->subject, k.public))
         die("%s was not issued by the account %s for its seed", path, account);
     if (is_revoked(read_jwt_file(path_to(account, "account.jwt")), old->subject,
-                   old->issued)) /* a newer JWT would not be */
+                   old->issued)) /* A renewed JWT would be newer than the revocation, and so valid again. */
         die("user %s of %s is revoked; create a new user instead", user, account);
     if (lifetime == 0 && old->expires == 0)
         die("user %s of %s does not expire; --expires gives it a lifetime", user, account);

@@ -4,7 +4,7 @@
 
 #include <msgpack.h>
 
-/* Never fails, because the sink itself records that bytes did not fit. */
+/* The write callback of the packer. It never fails, because the codec_out itself records an overflow. */
 static int append(void *out, const char *bytes, size_t len)
 {
     codec_out_put(out, slice_make(bytes, len));

@@ -6,7 +6,9 @@
  * unpacker of msgpack-c allocates as much as a header claims.
  *
  * The functions append to `out` and keep no state, so any thread may call them. The caller checks
- * codec_out_ok afterwards. */
+ * codec_out_ok afterwards.
+ *
+ * Tests: test_msgpack */
 #ifndef DECODE_PACK_H
 #define DECODE_PACK_H
 

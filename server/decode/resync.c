@@ -56,7 +56,8 @@ static int ws_points(const struct codec_event *e)
     return masks_properly && e->ws.payload.len == e->ws.length ? 1 : IMPLAUSIBLE;
 }
 
-/* `bytes` are those of the event. */
+/* Returns the points that an event earns, or IMPLAUSIBLE. `bytes` are the input from which the event was
+ * parsed. */
 static int points_of(const struct codec_event *e, slice bytes)
 {
     switch (e->protocol) {
@@ -92,7 +93,8 @@ static enum verdict run_trial(struct codec_wire *wire, slice bytes, int needed, 
             return needed == 1 && wire->protocol != CODEC_MQTT ? ACCEPTED : REJECTED;
         if (rc == CODEC_MORE && !final && bytes.len < RESYNC_WINDOW)
             return UNDECIDED;
-        if (rc == CODEC_MORE || too_large) /* there will be no more evidence */
+        /* No further message can be parsed, so the points so far decide. */
+        if (rc == CODEC_MORE || too_large)
             return points >= 2 || (points == 1 && before.len == 0 && wire->protocol == CODEC_MQTT) ? ACCEPTED
                                                                                                    : REJECTED;
         int earned =
@@ -155,7 +157,7 @@ static bool can_begin(const struct resync *r, enum codec_protocol protocol, slic
         return true;
     case CODEC_WS: /* a whole text or binary message, perhaps compressed */
         return (at_packet && r->protocol == CODEC_WS) || (byte & 0xbf) == 0x81 || (byte & 0xbf) == 0x82;
-    case CODEC_HTTP: /* a body need not end in a line end */
+    case CODEC_HTTP: /* An HTTP body need not end with a newline, so a status line may begin anywhere. */
         return (at_line && byte >= 'A' && byte <= 'Z') ||
                slice_starts(SLICE_LIT("HTTP/"), slice_first(slice_from(bytes, at), 5));
     case CODEC_PROXY:

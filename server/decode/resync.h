@@ -3,7 +3,9 @@
  *
  * A position qualifies when the protocol's own parser reads several plausible messages from there on. The
  * answer does not depend on how the bytes were cut into chunks. It is still a guess: a payload that itself
- * contains protocol lines can pass for messages. The functions are pure and allocate nothing. */
+ * contains protocol lines can pass for messages. The functions are pure and allocate nothing.
+ *
+ * Tests: test_resync, test_decode */
 #ifndef DECODE_RESYNC_H
 #define DECODE_RESYNC_H
 
@@ -12,7 +14,7 @@
 /* A position is decided on at most this many bytes after it, which bounds what the caller has to keep. */
 #define RESYNC_WINDOW (4u << 20)
 
-/* What the caller knows. The search fills in the protocol and the side when it succeeds. */
+/* What the caller knows about the stream. A successful search fills in `protocol` and `from`. */
 struct resync {
     enum codec_protocol protocol; /* CODEC_NO_PROTOCOL: any */
     int from;                     /* an enum codec_direction, or -1 for either */

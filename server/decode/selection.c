@@ -24,7 +24,7 @@ static bool is_number(const char *text)
 
 /* An end of a connection. An empty host and a port of -1 stand for any. */
 struct place {
-    char host[INET6_ADDRSTRLEN]; /* in its shortest form */
+    char host[INET6_ADDRSTRLEN]; /* In canonical form, as inet_ntop writes it. */
     int64_t port;
 };
 

@@ -7,7 +7,7 @@
 #include "server/decode/ends.h"
 #include <midge/wire.h>
 
-#define SELECTION_MAX 64 /* subjects, and connections */
+#define SELECTION_MAX 64 /* The maximum number of subject filters, and of connection filters. */
 
 struct selection {
     slice subjects[SELECTION_MAX];
@@ -23,7 +23,8 @@ struct selection {
 bool selection_add_subject(struct selection *s, const char *pattern);
 bool selection_add_connection(struct selection *s, const char *connection);
 
-/* `ends` is NULL if the input does not name them. */
+/* Returns whether a connection passes the filter of connections. `ends` is NULL if the input does not contain
+ * the addresses. */
 bool selection_has_connection(const struct selection *s, uint64_t number, const struct ends *ends);
 
 /* Returns whether the event passes the filter of subjects. With such a filter, only messages and

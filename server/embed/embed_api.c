@@ -198,12 +198,14 @@ enum midge_status midge_server_set_config_path(midge_server *server, const char 
 
 /* ---- starting and stopping ---- */
 
-/* The new thread inherits the mask, so no signal can reach it before it could block them itself. */
+/* Starts the control thread with signals blocked, and returns the result of pthread_create. The thread
+ * inherits the mask, so no signal can reach it even at its start. */
 static int create_control_thread(struct midge_server *s)
 {
     sigset_t all, before;
     sigfillset(&all);
-    /* A fault in a thread that blocks its signal would bypass the host's crash handler. */
+    /* Fault signals stay unblocked, because a fault whose signal is blocked would bypass the host's crash
+     * handler. */
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS};
     pthread_sigmask(SIG_SETMASK, NULL, &before);
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++)
@@ -280,7 +282,7 @@ int midge_server_port(midge_server *server)
     return port;
 }
 
-/* Has the control thread do the request, and waits for it. */
+/* Queues the request for the control thread, waits for its completion, and returns its status. */
 static enum midge_status submit(struct midge_server *s, struct embed_request *request,
                                 struct midge_error *error)
 {

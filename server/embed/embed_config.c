@@ -8,7 +8,8 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* The first file that the parser asks for is the text. The others are includes and certificates. */
+/* The parser's callback for reading files. The first call returns the configuration text. Later calls read
+ * includes and certificates from the disk. */
 static int read_file(void *ctx, const char *path, size_t limit, struct arena *arena, slice *out, bool *opened)
 {
     const char **unread = ctx;
@@ -23,7 +24,8 @@ static int read_file(void *ctx, const char *path, size_t limit, struct arena *ar
     return out->ptr == NULL ? -ENOMEM : 0;
 }
 
-/* The parser quotes the end of a file as a NUL, which would end the caller's string early. */
+/* Joins the report's errors into `error`, one on each line. It drops NUL bytes: the parser quotes the end of
+ * a file as a NUL, which would end the string early. */
 static void copy_errors(const struct options_report *report, struct midge_error *error)
 {
     size_t len = 0;

@@ -174,7 +174,8 @@ static unsigned loop_count(const struct midge_server *s)
     return count < EMBED_LOOPS_MAX ? count : EMBED_LOOPS_MAX;
 }
 
-/* Leaves `error` empty when the reason is a fatal line of the log. */
+/* Creates the server, runs it until it ends, and frees it. On failure, `error` stays empty if the reason is
+ * in a fatal line of the log. */
 static enum midge_status run_server(struct run *r, struct midge_error *error)
 {
     _Static_assert(sizeof error->text >= SETTINGS_ERROR_MAX && sizeof error->text >= LOG_ERROR_MAX,

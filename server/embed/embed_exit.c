@@ -9,8 +9,8 @@
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct midge_server *servers; /* those that were started and are not freed yet */
-static _Atomic pid_t owner;          /* the process in which they run */
+static struct midge_server *servers; /* The servers that were started and are not freed yet. */
+static _Atomic pid_t owner;          /* The process in which the listed servers run. */
 
 /* After a fork the child has the list, but none of the servers' threads. */
 static void stop_all(void)
@@ -19,7 +19,9 @@ static void stop_all(void)
         return;
     pthread_mutex_lock(&lock);
     for (struct midge_server *s = servers; s != NULL; s = s->next_started)
-        (void)midge_server_stop(s); /* it refuses an exit from a log callback, which would wait for itself */
+        /* This call fails if exit() was called from a log callback, because the thread would wait for
+         * itself. */
+        (void)midge_server_stop(s);
     pthread_mutex_unlock(&lock);
 }
 
@@ -27,7 +29,7 @@ static void stop_all(void)
 static void set_up(void)
 {
     host_setup_crypto(CRYPTO_LIBRARY);
-    (void)atexit(stop_all); /* without it a host must stop its servers itself */
+    (void)atexit(stop_all); /* If atexit fails, the host must stop its servers itself. */
 }
 
 static void remove_from_list(const struct midge_server *s)

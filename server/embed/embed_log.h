@@ -1,7 +1,8 @@
 /* embed_log.h: the log of an embedded server. It passes each line to the host's callback, and to the file or
  * syslog that the configuration names. It never uses stderr.
  *
- * The control thread of the server makes all calls but the last. Any thread may write to `lines`. */
+ * The control thread of the server makes all calls except embed_log_in_callback. Any thread may write to
+ * `lines`. */
 #ifndef SERVER_EMBED_LOG_H
 #define SERVER_EMBED_LOG_H
 
@@ -26,7 +27,7 @@ bool embed_log_open(struct embed_log *l, struct env *env, midge_log_fn *callback
 /* Applies the levels and the destination of these options. Returns false with a sentence in `err`
  * (LOG_ERROR_MAX bytes) if the destination cannot be opened; the previous one then stays. */
 bool embed_log_configure(struct embed_log *l, const struct options *o, char *err);
-/* Nothing may write to the log any more. `fatal` stays readable. */
+/* Closes the log, after which no thread may write to it. `fatal` stays readable. */
 void embed_log_close(struct embed_log *l);
 
 /* Returns whether the calling thread is inside the log callback of any server. */

@@ -6,7 +6,9 @@
  * closed pipe or beyond RLIMIT_FSIZE therefore fails with an error instead of ending the process.
  *
  * One mutex guards the struct, and one condition variable announces every change. No thread logs while it
- * holds the mutex, because the log callback may take it. */
+ * holds the mutex, because the log callback may take it.
+ *
+ * Tests: test_embed, embed_installed */
 #ifndef SERVER_EMBED_PRIVATE_H
 #define SERVER_EMBED_PRIVATE_H
 
@@ -31,11 +33,12 @@ enum embed_phase {
 struct embed_request {
     struct embed_request *next;
     enum { EMBED_RELOAD, EMBED_LAME_DUCK } kind;
-    const char *config; /* of a reload; NULL: the current text */
+    const char *config; /* The new configuration text of a reload, or NULL for the current text. */
     enum midge_status status;
     struct midge_error error;
     bool complete;
-    /* A request of the system account is malloc'ed, and is answered by this call. NULL: a thread waits. */
+    /* The callback that replies to a request from the system account. Such a request is malloc'ed, and the
+     * control thread frees it. NULL if a thread of the host waits for the request. */
     void (*reply)(void *arg, const char *error);
     void *reply_arg;
 };
@@ -43,8 +46,10 @@ struct embed_request {
 struct midge_server {
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    _Atomic pid_t process;             /* where the control thread exists; 0 while the server is idle */
-    struct midge_server *next_started; /* under the lock of embed_exit.c */
+    /* The process in which the control thread exists, or 0 while the server is idle. */
+    _Atomic pid_t process;
+    /* The link in the list of started servers, guarded by the lock of embed_exit.c. */
+    struct midge_server *next_started;
 
     /* The settings change only while the server is idle. */
     midge_log_fn *log_fn;
@@ -54,14 +59,14 @@ struct midge_server {
     char *config_path; /* NULL: the default */
 
     enum embed_phase phase;
-    uint64_t run; /* counts the starts */
+    uint64_t run; /* The number of starts so far, which identifies the current run. */
     pthread_t control;
-    char *config;        /* the control thread's, while it exists */
+    char *config;        /* The configuration text. The control thread owns it while that thread exists. */
     struct server *core; /* valid while STARTING or READY */
     struct embed_request *requests;
     bool created; /* server_new has succeeded in this run */
     bool stop_wanted;
-    enum midge_status outcome; /* why the last run ended; MIDGE_OK: in order */
+    enum midge_status outcome; /* Why the last run ended: MIDGE_OK after a clean shutdown. */
     struct midge_error reason;
 };
 

@@ -1,5 +1,5 @@
-/* Takes the place of server/monitor/stacks.c in a process whose signals belong to somebody else. The linker
- * finds these definitions first, so the code that installs a SIGPROF handler is never linked. */
+/* Replaces server/monitor/stacks.c in the embedded library, where the host program owns the signals. The
+ * linker finds these definitions first, so the code that installs a SIGPROF handler is never linked. */
 #include "server/monitor/stacks.h"
 
 bool stacks_available(void)

@@ -2,7 +2,9 @@
  *
  * cmake/allocator.cmake links one implementation into the server program: jemalloc, or the C library's
  * malloc. The server library never calls these functions, so a program that embeds it keeps its own
- * allocator. Owner thread: the main thread. */
+ * allocator. Owner thread: the main thread.
+ *
+ * Tests: test_trim_plan, memory_returns */
 #ifndef SERVER_HEAP_ALLOCATOR_H
 #define SERVER_HEAP_ALLOCATOR_H
 

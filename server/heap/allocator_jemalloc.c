@@ -10,7 +10,7 @@
 
 /* jemalloc reads this before main starts; MALLOC_CONF in the environment overrides it. Outboxes free their
  * chunks in every turn, so pages must stay for a moment, and chunks must fit into a thread's cache. A longer
- * decay only adds up the outgrown tables and queues of a burst.
+ * decay time would only retain the memory of the tables and queues that were reallocated during a burst.
  *
  * By default jemalloc does not split a run of free pages that is 64 times as large as a request. A queue of
  * large messages leaves such runs whenever it drains, and the next messages would get new pages from the

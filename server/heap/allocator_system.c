@@ -1,5 +1,5 @@
 /* The C library's malloc. glibc keeps the free pages inside of a heap until malloc_trim is called. Other
- * libraries return them unasked and have nothing to tune. */
+ * libraries return free pages automatically and have nothing to tune. */
 #include "server/heap/allocator.h"
 #include "server/heap/trim_plan.h"
 #include "server/monitor/heap.h"
@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-/* No C library keeps much for a thread. */
+/* Does nothing, because the per-thread caches of C libraries are small. */
 void allocator_thread_idle(void)
 {
 }

@@ -1,4 +1,5 @@
-/* Defines malloc and its kin in front of the allocator's, for heap profiles (server/monitor/heap.h). */
+/* Wraps the allocator's malloc, calloc, realloc and free, to sample allocations for heap profiles
+ * (server/monitor/heap.h). */
 #include "server/monitor/heap.h"
 
 #include "base/bulk_alloc.h"
@@ -22,33 +23,37 @@ extern void *BACKING(realloc)(void *p, size_t n);
 extern void BACKING(free)(void *p);
 
 enum {
-    SAMPLES_MAX = 8192, /* held at once: 4 GiB of memory; what comes then is not noted */
+    /* The maximum number of live samples, which represent 4 GiB of memory. Further allocations are not
+     * sampled. */
+    SAMPLES_MAX = 8192,
     MARKS = 16384,
-    OWN_FRAMES = 2, /* sample and malloc */
+    OWN_FRAMES = 2, /* The profiler's own stack frames, which a sample omits: sample() and malloc(). */
 };
 
 struct entry {
     struct heap_sample sample;
-    void *memory; /* NULL: free */
+    void *memory; /* The sampled allocation, or NULL if the entry is unused. */
     struct entry *next;
 };
 
-/* A process has one heap. */
+/* The table of live samples. It is global, because a process has one heap. */
 static struct {
     pthread_mutex_t lock;
-    struct entry *chains[MARKS]; /* by address */
+    struct entry *chains[MARKS]; /* Hash chains, keyed by the address of the allocation. */
     struct entry *unused;
-    unsigned used; /* entries that were ever taken */
+    unsigned used; /* The number of elements of `entries` that have ever been used. */
     struct entry entries[SAMPLES_MAX];
 } held = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-/* How many samples a chain has, read without the lock by each free: so it takes 16 KiB in all. It cannot miss
- * one: who frees memory has learned its address after it was noted. */
+/* The number of samples in each hash chain. Every free() reads it without the lock, so the array is kept to
+ * 16 KiB. A free() cannot miss a sample, because an address is returned only after its sample is recorded. */
 static _Atomic uint8_t marks[MARKS];
 
-static _Thread_local int64_t left;  /* bytes until the next sample */
-static _Thread_local uint64_t seed; /* of the next distance */
-static _Thread_local bool at_work;  /* noting: what that allocates itself is not noted */
+static _Thread_local int64_t left; /* bytes until the next sample */
+/* The random state from which the distance to the next sample is drawn. */
+static _Thread_local uint64_t seed;
+/* True while this thread records a sample, so that the allocations of the recording are not sampled. */
+static _Thread_local bool at_work;
 
 /* The first backtrace loads a library. It must not happen inside of an allocation, which may be that of a
  * library that is being loaded. */
@@ -75,7 +80,8 @@ static struct entry *take_entry(void)
     return e;
 }
 
-/* Distances vary between nothing and twice the step, so that no rhythm of the program hides in them. */
+/* Draws the number of bytes until the next sample, from 0 to twice HEAP_STEP. It is random so that periodic
+ * allocation patterns do not bias the profile. */
 static void next_distance(void)
 {
     seed = seed * UINT64_C(6364136223846793005) + (uintptr_t)&seed + 1;
@@ -85,7 +91,7 @@ static void next_distance(void)
 static __attribute__((noinline)) void sample(void *p, size_t n)
 {
     void *frames[HEAP_FRAMES_MAX + OWN_FRAMES];
-    bool first = seed == 0; /* of this thread: its distance has not been drawn yet */
+    bool first = seed == 0; /* On a thread's first call, no distance has been drawn yet. */
     if (at_work)
         return;
     next_distance();
@@ -130,7 +136,7 @@ static void forget(const void *p)
     pthread_mutex_unlock(&held.lock);
 }
 
-/* Nobody pays for what nobody asks for. */
+/* Sampling starts with the first request for a heap profile, so that other servers do not pay for it. */
 static _Atomic bool watched;
 
 static inline void note(void *p, size_t n)
@@ -173,7 +179,7 @@ void *bulk_alloc(size_t size)
 void *calloc(size_t n, size_t size)
 {
     void *p = BACKING(calloc)(n, size);
-    note(p, n * size); /* without an overflow, or p is NULL */
+    note(p, n * size); /* If the product overflows, p is NULL and no sample is taken. */
     return p;
 }
 

@@ -11,11 +11,11 @@
 #include <stdint.h>
 
 #define TRIM_BUSY_EVERY  (60 * NS_PER_SECOND)
-#define TRIM_QUIET_SHARE 20  /* a quiet process uses less than one part in so many of a processor */
-#define TRIM_COST_SHARE  200 /* trims take at most one part in so many of the time */
+#define TRIM_QUIET_SHARE 20  /* A process is quiet if it uses less than 1/TRIM_QUIET_SHARE of a processor. */
+#define TRIM_COST_SHARE  200 /* Trims take at most 1/TRIM_COST_SHARE of the time. */
 
 struct trim_plan {
-    int64_t asked_at, cpu; /* the arguments of the last call */
+    int64_t asked_at, cpu; /* The arguments `now` and `cpu` of the last call to trim_plan_is_due. */
     int64_t trimmed_at;
     int64_t cost; /* the processor time of the last trim; the caller sets it */
 };

@@ -48,7 +48,8 @@ void http_connection_free(struct http_connection *c)
 
 /* ---- one request ---- */
 
-/* libcurl's own loop would notice a cancellation only after a second, and it measures stalls as averages. */
+/* Drives the transfer until it ends, and returns true on success. libcurl's own loop is not used, because it
+ * would notice a cancellation only after a second, and measures stalls as averages. */
 static bool run(struct http_transfer *t)
 {
     const struct http_connection *c = t->connection;
@@ -118,7 +119,8 @@ bool http_call(struct http_connection *c, const struct http_request *request, st
 
 /* ---- redirects ---- */
 
-/* libcurl does not follow them, because each target needs its own choice of proxy and of TLS name. */
+/* Sends the request and follows its redirects. Returns true for a final status of 200. libcurl's own redirect
+ * handling is not used, because each target needs its own choice of proxy and of TLS name. */
 static bool follow_redirects(const struct http_request *request, struct http_response *response,
                              char error[HTTP_ERROR_MAX])
 {

@@ -1,12 +1,14 @@
 /* http_client.h: HTTP/1.1 requests: http_fetch for the URL resolver and for OCSP responders, and http_call
- * for S3, its credentials and the keys of OIDC issuers. libcurl carries them.
+ * for S3, its credentials and the keys of OIDC issuers. Both use libcurl.
  *
  * http_fetch blocks, so it runs in a job or before the loops start. The timeout covers the whole request with
  * its redirects, on the monotonic clock; only a name lookup can outlast it. Each request has a connection of
  * its own.
  *
  * Only status 200 is a success. Up to ten redirects are followed, but none from https to http. The URL's
- * credentials are sent as Basic authentication, and follow only a redirect that names no host. */
+ * credentials are sent as Basic authentication, and follow only a redirect that names no host.
+ *
+ * Tests: test_http_client */
 #ifndef SERVER_HTTP_CLIENT_H
 #define SERVER_HTTP_CLIENT_H
 
@@ -23,16 +25,20 @@ struct http_request {
     const char *url;
     struct net_tls_context *tls; /* for https URLs; NULL trusts the system's authorities */
     struct http_proxies proxies;
-    const char *content_type; /* of `body`, which is sent by POST; NULL makes a GET */
+    /* The content type of `body`, which is sent by POST. NULL makes the request a GET. */
+    const char *content_type;
     slice body;
     int64_t timeout_ns;
     size_t max_body;              /* a longer response is an error */
     const atomic_bool *cancelled; /* another thread may set it to end the request; or NULL */
-    /* Only for http_call. */
+    /* The members from here on apply only to http_call. */
     const char *method;
-    int64_t
-        stall_ns;  /* if above 0, the timeout covers only connecting, and this covers each pause after that */
-    slice headers; /* whole lines; only Host, Content-Type, Content-Length and the URLs' logins are added */
+    /* If above 0, timeout_ns limits only the connecting, and stall_ns limits each later pause in the
+     * transfer. */
+    int64_t stall_ns;
+    /* Complete header lines. The client adds only Host, Content-Type, Content-Length and the credentials from
+     * the URLs. */
+    slice headers;
 };
 
 /* Returns the body of the response, followed by a NUL that `len` does not count. The caller frees it. Returns
@@ -50,9 +56,10 @@ struct http_response {
     unsigned status;
     struct codec_out body;            /* the caller frees body.ptr, also after a failure */
     char date[40], bucket_region[64]; /* the fields Date and x-amz-bucket-region, or empty */
-    char location[HTTP_URL_MAX + 1];  /* A longer one is cut to a length that no URL may have. */
-    bool is_from_google;              /* It has the field with which Google Cloud Storage numbers requests. */
-    bool is_broken; /* The call has failed in the network, so the same request may succeed later. */
+    /* The Location header. A longer value is truncated to a length that the URL parser rejects. */
+    char location[HTTP_URL_MAX + 1];
+    bool is_from_google; /* The response has the request ID header of Google Cloud Storage. */
+    bool is_broken;      /* The call has failed in the network, so the same request may succeed later. */
 };
 
 /* Sends one request, and blocks like http_fetch. Any status is a success, and no redirect is followed. The

@@ -7,7 +7,9 @@
 #include <stdlib.h>
 
 enum {
-    IDLE_MAX_S = 10, /* A router may have forgotten an older connection without a reset. */
+    /* An older idle connection is not reused, because a router may have dropped its state without sending a
+     * reset. */
+    IDLE_MAX_S = 10,
     BULK_BUFFER = 256 << 10,
     URL_TEXT_MAX = HTTP_URL_MAX + HTTP_HOST_MAX + 32,
 };
@@ -49,8 +51,9 @@ static CURLcode before_handshake(CURL *easy, void *ssl, void *ctx)
     return *session != NULL || http_fail(t, "%s", reason) ? CURLE_OK : CURLE_SSL_CONNECT_ERROR;
 }
 
-/* libcurl demands a verified peer and has no authorities, so only net_tls_apply can make a handshake succeed.
- * That function checks the name too. A resumed session would skip it. */
+/* libcurl is set to require a verified peer but gets no CA certificates, so a handshake succeeds only through
+ * net_tls_apply, which also checks the host name. The session cache is off, because a resumed session would
+ * skip that check. */
 static bool set_tls(struct http_transfer *t)
 {
     const char *none = NULL;
@@ -70,7 +73,8 @@ static void format_url(const struct http_url *url, uint16_t port, const char *ta
     codec_out_byte(&out, '\0');
 }
 
-/* With an empty text for the proxy and for its exceptions, libcurl reads no variables. */
+/* Sets the URL, the proxy and the connection options. The proxy and its exceptions are set even if empty, so
+ * that libcurl reads no environment variables. */
 static bool set_route(struct http_transfer *t)
 {
     char url[URL_TEXT_MAX], proxy[URL_TEXT_MAX] = "";

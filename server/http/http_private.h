@@ -17,7 +17,8 @@ struct http_connection {
     CURLM *multi; /* owns the socket */
     CURL *easy;
     struct net_tls_context *system_tls;
-    struct net_tls *proxy_tls, *server_tls; /* of the latest handshakes */
+    /* The TLS state of the latest handshakes with the proxy and with the server. */
+    struct net_tls *proxy_tls, *server_tls;
 };
 
 struct http_transfer {
@@ -31,13 +32,14 @@ struct http_transfer {
     /* The latest status, such as "404 Not Found". It can be the proxy's reply to CONNECT. */
     char status[HTTP_ERROR_MAX];
     size_t head_bytes;
-    size_t framing_bytes; /* received since the last byte of the body */
+    size_t framing_bytes; /* The bytes received since the last byte of the body, such as chunk headers. */
     int64_t length;       /* from Content-Length, or -1 */
     bool chunked;
-    /* A blank precedes the colon of Content-Length. libcurl ignores such a field. */
+    /* This module enforces Content-Length itself, because a blank precedes the field's colon, and libcurl
+     * ignores such a field. */
     bool length_is_ours;
     bool complete; /* The caller has all that it needs, so a callback has ended the transfer. */
-    char failure[HTTP_ERROR_MAX]; /* the first one that this module has found, or empty */
+    char failure[HTTP_ERROR_MAX]; /* The first failure that this module has recorded, or an empty string. */
     char curl_error[CURL_ERROR_SIZE];
 };
 
@@ -53,7 +55,8 @@ bool http_is_at_proxy(const struct http_transfer *);
 size_t http_on_header(char *bytes, size_t size, size_t count, void *ctx);
 size_t http_on_body(char *bytes, size_t size, size_t count, void *ctx);
 int http_on_traffic(CURL *, curl_infotype, char *bytes, size_t len, void *ctx);
-/* Returns whether the response is whole after libcurl has ended with this code. Otherwise records why not. */
+/* Returns whether the response is complete, given the code with which libcurl has ended. Otherwise records
+ * the failure. */
 bool http_conclude(struct http_transfer *, CURLcode);
 
 #endif

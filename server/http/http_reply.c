@@ -1,4 +1,5 @@
-/* Takes a response from libcurl within the request's limits, and words libcurl's failures for the log. */
+/* Receives a response from libcurl within the request's limits, and turns libcurl's errors into texts for the
+ * log. */
 #include "base/errtext.h"
 #include "net/http_head.h"
 #include "server/http/http_private.h"
@@ -39,7 +40,8 @@ static bool read_field(slice line, const char *name, char *to, size_t size)
     return true;
 }
 
-/* Interim responses and the reply to CONNECT have heads of their own, whose fields do not count. */
+/* Handles a status line, and discards the fields seen so far: those belong to an interim response or to the
+ * reply to CONNECT. */
 static void begin_head(struct http_transfer *t, slice line)
 {
     slice status = slice_first(trimmed(slice_from(line, strlen("HTTP/1.1"))), sizeof t->status - 1);
@@ -77,7 +79,8 @@ static void end_head(struct http_transfer *t)
     t->response->status = (unsigned)status;
     t->length_is_ours &= !t->chunked;
     t->complete = (t->request->method == NULL && status != 200) || (t->length_is_ours && t->length == 0);
-    /* Growing the body would copy it. If this allocation fails, http_on_body tries again. */
+    /* Allocate the whole body now, because growing it would copy it. If this allocation fails, http_on_body
+     * tries again. */
     if (!t->complete && t->length > 0 && (uint64_t)t->length <= t->request->max_body) {
         body->ptr = malloc((size_t)t->length);
         body->cap = body->ptr != NULL ? (size_t)t->length : 0;
@@ -123,7 +126,8 @@ size_t http_on_body(char *bytes, size_t size, size_t count, void *ctx)
     return t->complete ? 0 : data.len;
 }
 
-/* libcurl would skip a chunk extension of any length, and that would count as progress. */
+/* Limits the bytes that arrive between pieces of the body. libcurl would skip a chunk extension of any
+ * length, and those bytes would count as progress. */
 /* NOLINTNEXTLINE(readability-non-const-parameter): libcurl defines the signature. */
 int http_on_traffic(CURL *easy, curl_infotype type, char *bytes, size_t len, void *ctx)
 {
@@ -185,7 +189,8 @@ static bool explain(struct http_transfer *t, CURLcode code)
     case CURLE_TOO_LARGE:
         return http_fail(t, "invalid response: head longer than libcurl allows");
 #endif
-    default: /* Callers take a text that starts with a digit for a status. */
+    /* The prefix is needed because callers treat a text that starts with a digit as an HTTP status. */
+    default:
         return http_fail(t, "libcurl: %s", detail);
     }
 }

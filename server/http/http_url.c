@@ -172,7 +172,7 @@ struct http_proxies http_proxies_from_environment(void)
 /* An IP address. IPv4 addresses are mapped into IPv6. */
 struct ip {
     struct in6_addr bytes;
-    unsigned bits; /* of the address as it was written: 32 or 128 */
+    unsigned bits; /* The width of the address in the form in which it was written: 32 or 128. */
 };
 
 static bool parse_ip(slice text, struct ip *out)

@@ -15,7 +15,7 @@ struct http_url {
     bool tls;
     char host[HTTP_HOST_MAX]; /* a name or an IP address, without brackets */
     uint16_t port;
-    bool port_given;           /* the Host header then has the port too */
+    bool port_given;           /* The URL names a port, so the Host header includes it. */
     char target[HTTP_URL_MAX]; /* the path, which starts with "/", and the query */
     bool has_login;
     size_t user_len, password_len;

@@ -28,7 +28,8 @@ static bool shares_openssl(void *library)
            method() == TLS_method();
 }
 
-/* Returns NULL, or what has failed. */
+/* Loads and initialises libcurl, and fills in its functions. Returns NULL on success, or the reason for the
+ * failure. */
 static const char *load(struct libcurl *to)
 {
     void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);

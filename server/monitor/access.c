@@ -11,22 +11,25 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define RETRY_NS 20000000 /* while another request is being verified */
+/* The time after which a request tries again while another request is being verified. */
+#define RETRY_NS 20000000
 
 _Static_assert(ACCESS_DIGEST == crypto_hash_sha256_BYTES, "the digest is SHA-256");
 _Static_assert((2 * OPT_HTTP_CREDENTIAL_MAX + 3) / 3 * 4 + (int)sizeof "Basic " < HTTP_AUTHORIZATION_MAX,
                "the longest credentials fit into the header");
 
 struct credentials {
-    slice user, password; /* in `text` */
+    slice user, password; /* Both point into `text`. */
     uint8_t text[HTTP_AUTHORIZATION_MAX];
 };
 
-#define GUESSER "monitoring" /* All addresses share the attempts at the one password. */
+/* The key under which wrong passwords are counted. There is one password, so all addresses share one
+ * count. */
+#define GUESSER "monitoring"
 
-/* A request that needs bcrypt, or waits because of wrong guesses. */
+/* A request that needs a bcrypt check, or is delayed because of earlier wrong passwords. */
 struct attempt {
-    struct work work; /* first */
+    struct work work; /* Must be the first member. */
     struct monitor *monitor;
     struct http_request *request;
     void (*serve)(struct monitor *m, struct http_request *r);
@@ -78,7 +81,8 @@ static void digest_of(const slice *parts, size_t count, uint8_t out[ACCESS_DIGES
     crypto_hash_sha256_final(&state, out);
 }
 
-/* Compares digests, so the time does not tell how long a prefix matched. */
+/* Returns whether two logins are equal. It compares digests, so that the timing does not reveal the length of
+ * a matching prefix. */
 static bool same_login(slice user, slice password, slice other_user, slice other_password)
 {
     uint8_t a[ACCESS_DIGEST], b[ACCESS_DIGEST];
@@ -87,7 +91,8 @@ static bool same_login(slice user, slice password, slice other_user, slice other
     return sodium_memcmp(a, b, sizeof a) == 0;
 }
 
-/* The digest covers the configuration too, so a reload that changes it ends what was remembered. */
+/* The digest covers the configured credentials too, so a reload that changes them invalidates the remembered
+ * digest. */
 static void login_digest(const struct options *o, const struct credentials *c, uint8_t out[ACCESS_DIGEST])
 {
     digest_of((const slice[]){o->http_user, o->http_password, c->user, c->password}, 4, out);
@@ -113,7 +118,8 @@ static void reply(struct http_request *r, int status, const char *sentence)
     text_free(&t);
 }
 
-/* Browsers first ask without credentials, so that is not logged. Nothing of the header is ever logged. */
+/* Replies with 401. A request without credentials is not logged or counted, because browsers always send one
+ * first. The Authorization header is never logged. */
 static void refuse(struct monitor *m, struct http_request *r)
 {
     if (r->authorization.len > 0) {
@@ -131,8 +137,8 @@ static void check_now(struct monitor *m, struct http_request *r,
 
 enum outcome { CHECK_AGAIN, WRONG, BUSY };
 
-/* Frees the attempt and completes its request. A success checks again: the configuration may have changed
- * meanwhile, and otherwise the remembered digest accepts the request. */
+/* Frees the attempt and completes its request. After a success the request is checked again, because a reload
+ * may have changed the password. If it has not, the remembered digest accepts the request. */
 static void conclude(struct attempt *t, enum outcome outcome)
 {
     struct monitor *m = t->monitor;
@@ -151,7 +157,8 @@ static void conclude(struct attempt *t, enum outcome outcome)
         reply(r, 503, "503 too many password checks");
 }
 
-/* [job] It runs for a wrong user too, so the time does not tell whether the user is right. */
+/* [job] Verifies the password against the bcrypt hash. It runs for a wrong user too, so that the timing does
+ * not reveal whether the user is right. */
 static void verify(void *ctx)
 {
     struct attempt *t = ctx;
@@ -222,7 +229,8 @@ static void start_attempt(struct monitor *m, struct http_request *r, const struc
     t->monitor = m;
     t->request = r;
     t->serve = serve;
-    (void)parse(r->authorization, &t->given); /* the caller has parsed it */
+    /* This cannot fail, because the caller has parsed the same header. */
+    (void)parse(r->authorization, &t->given);
     snprintf(t->hash, sizeof t->hash, "%.*s", LOG_SLICE(o->http_password));
     login_digest(o, &t->given, t->digest);
     t->user_matches = same_login(o->http_user, SLICE_EMPTY, t->given.user, SLICE_EMPTY);

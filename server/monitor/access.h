@@ -14,7 +14,7 @@
 enum { ACCESS_WAITING_MAX = 32, ACCESS_DIGEST = 32 };
 
 struct access {
-    pthread_mutex_t lock; /* of what follows */
+    pthread_mutex_t lock; /* Guards the members below. */
     uint8_t accepted[ACCESS_DIGEST];
     bool has_accepted, verifying;
     unsigned waiting;

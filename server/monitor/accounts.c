@@ -1,4 +1,4 @@
-/* Accounts: who is there, what one is like, and what went through them. */
+/* The monitoring views of accounts: their list and details (/accountz), and their traffic (/accstatz). */
 #include "server/monitor/view_request.h"
 #include "server/monitor/sharing.h"
 #include "server/monitor/subsz.h"
@@ -170,7 +170,7 @@ void view_account_info(struct view_request *a)
 /* ---- accstatz ---- */
 
 struct accstatz_options {
-    struct codec_json_strings accounts; /* none: all */
+    struct codec_json_strings accounts; /* An empty list selects all accounts. */
     bool unused;
 };
 
@@ -188,7 +188,8 @@ static void read_accstatz(struct query *q, void *into)
 
 static const struct view_option_parser accstatz = {.table = &accstatz_table, .query = read_accstatz};
 
-/* All of it, then what went over connections to other servers. */
+/* Writes an account's sent or received traffic: the total, and then the parts for gateways, routes and leaf
+ * nodes. */
 static void put_data(struct codec_json_writer *w, const struct account_traffic *t, bool sent)
 {
     static const struct {

@@ -18,17 +18,18 @@
 static const char *const number_keys[SURVEY_NUMBER_COUNT] = {SURVEY_NUMBERS(KEY_OF)};
 
 enum list { NO_LIST, ACCOUNTS, STREAMS, CONSUMERS };
-enum { BY_STATE = SURVEY_NUMBER_COUNT, BY_NAME }; /* beside the numbers */
+/* The sort orders that follow those by one of the survey's numbers. */
+enum { BY_STATE = SURVEY_NUMBER_COUNT, BY_NAME };
 
 struct clusterz {
-    struct survey_waiter waiter; /* first */
+    struct survey_waiter waiter; /* Must be the first member. */
     struct net_task task;
     struct view_request *ask;
     struct survey *survey;
     int64_t now; /* monotonic */
     enum list list;
     slice search, account, stream, consumer, server;
-    int state; /* SURVEY_STATES: any */
+    int state; /* The state to filter by, or SURVEY_STATES for any state. */
     int order;
     uint64_t offset, limit;
     bool wants_history;
@@ -185,7 +186,7 @@ static void put_page(struct codec_json_writer *w, const struct clusterz *z)
     struct ranked *found = malloc((l->count + 1) * sizeof *found);
     size_t count = 0;
     if (found == NULL) {
-        codec_out_room(w->out, TEXT_MAX + 1); /* fails the text */
+        codec_out_room(w->out, TEXT_MAX + 1); /* Marks the output as failed. */
         return;
     }
     for (size_t i = 0; i < l->count; i++) {
@@ -247,7 +248,9 @@ static void on_survey(struct survey_waiter *waiter, struct survey *s)
     }
     if (s->met_password)
         atomic_store(&a->monitor->peer_has_password, true);
-    if (monitor_is_local_only(a->monitor) && !s->local_only) { /* It may also be a reload's doing. */
+    /* The survey has data of other servers, which may no longer be shown, for example after a reload. Request
+     * a new one. */
+    if (monitor_is_local_only(a->monitor) && !s->local_only) {
         survey_drop(s);
         surveyor_get(a->monitor->surveyor, waiter);
         return;
@@ -265,7 +268,8 @@ static void on_first_loop(struct net_task *task, struct net_loop *l)
     surveyor_get(z->ask->monitor->surveyor, &z->waiter);
 }
 
-/* Returns the index of the parameter's value among the words, or `absent` if it has none. */
+/* Returns the index of the query parameter's value in `words`. Otherwise returns `absent`, and fails the
+ * query unless the value is empty. */
 static int read_choice(struct query *q, const char *name, const char *const *words, size_t count, int absent)
 {
     slice value = query_string(q, name);

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#define AT_ONCE 64 /* connections that a loop may write itself */
+#define AT_ONCE 64 /* The most connections that a loop writes itself. A longer list is written in a job. */
 
 bool connz_fits(const struct connz_options *o, uint64_t cid, slice user, slice mqtt_client)
 {
@@ -20,12 +20,13 @@ static void free_connz(struct connz *z)
     free(z);
 }
 
-/* ---- the closed ones ---- */
+/* ---- closed connections ---- */
 
 static bool shows(const struct connz *z, const struct client_view *v)
 {
     const struct connz_options *o = &z->options;
-    bool found = o->cid > 0 && z->count > 0; /* among the open ones */
+    /* The requested cid was already found among the open connections. */
+    bool found = o->cid > 0 && z->count > 0;
     return !found && connz_fits(o, v->cid, v->user, v->mqtt_client);
 }
 
@@ -73,7 +74,8 @@ static void on_gathered(struct connz *z, struct net_loop *here)
     view_end(a, here);
 }
 
-/* Go knows neither its own name nor any list for an account that is not there. */
+/* Replies to a request for an unknown account as the Go server does: with an empty server_id and a null
+ * list. */
 static void write_unknown(struct view_request *a, const struct connz_options *o)
 {
     struct codec_json_writer *w = &a->json;

@@ -1,4 +1,5 @@
-/* The open clients of all loops: choose, then copy. */
+/* Collects the open clients of all loops for /connz. Each loop first selects the clients that can be on the
+ * page, and then copies their data. */
 #include "server/monitor/connz_private.h"
 
 #include "base/container_of.h"
@@ -9,11 +10,12 @@
 
 #include <stdlib.h>
 
-/* What a step does at most. */
-#define LOOKS  256 /* clients looked at */
+/* The limits on the work of one step. */
+#define LOOKS  256 /* clients examined */
 #define COPIES 32  /* clients copied */
 
-/* A client that is among the best so far; its connection is held. */
+/* A client that is among the first so far in the requested order. The pick holds a reference to its
+ * connection. */
 struct pick {
     int64_t rank;
     uint64_t cid;
@@ -22,20 +24,20 @@ struct pick {
 
 HEAP_STRUCT(picks, struct pick);
 
-/* One loop's share. */
+/* The state of one loop's part of the work. */
 struct part {
-    struct work work; /* first */
+    struct work work; /* Must be the first member. */
     struct net_task task;
     struct gathering *g;
     struct net_walk walk;
     bool walking;
     uint64_t total;
-    size_t want;        /* as many as could be shown */
-    struct picks picks; /* the worst on top */
+    size_t want;        /* The most picks to keep: offset + limit. */
+    struct picks picks; /* A heap whose top is the pick that sorts last. */
     size_t copied;
-    struct client_view **views; /* `copied` of them at most */
+    struct client_view **views; /* The copies made so far, at most `copied`. */
     size_t view_count;
-    size_t sub_at; /* of the last view: subscriptions that are being copied */
+    size_t sub_at; /* The position up to which the subscriptions of the last view are copied. */
     bool in_subs;
 };
 
@@ -47,7 +49,7 @@ struct gathering {
     struct part parts[];
 };
 
-/* ---- the best so far ---- */
+/* ---- the heap of picks ---- */
 
 static bool worse(const struct pick *a, const struct pick *b)
 {
@@ -68,7 +70,7 @@ static void consider(struct part *p, const struct pick *one)
     }
 }
 
-/* ---- looking ---- */
+/* ---- selecting clients ---- */
 
 static void look_at(struct part *p, struct client *c, struct net_conn *conn)
 {
@@ -107,7 +109,8 @@ static void look(struct part *p, struct net_loop *l)
 
 /* ---- copying ---- */
 
-/* The next block of the subscriptions of the client that was copied last. */
+/* Copies the next block of subscriptions of the client that was copied last, and releases its connection
+ * after the last block. */
 static void copy_subs(struct part *p)
 {
     struct net_conn *conn = p->picks.items[p->copied - 1].conn;
@@ -121,7 +124,7 @@ static void copy_next(struct part *p)
 {
     const struct connz_options *o = &p->g->z->options;
     struct net_conn *conn = p->picks.items[p->copied++].conn;
-    struct client *c = client_of_conn(conn); /* it may have closed meanwhile */
+    struct client *c = client_of_conn(conn); /* NULL if the client has closed since it was picked. */
     struct client_view *v = c == NULL ? NULL : client_view_new(c);
     if (v == NULL) {
         net_conn_unhold(conn);
@@ -143,14 +146,14 @@ static void copy_next(struct part *p)
 static void copy(struct part *p)
 {
     if (p->in_subs) {
-        copy_subs(p); /* a large set: a block is a step */
+        copy_subs(p); /* A large set of subscriptions is copied one block in each step. */
         return;
     }
     for (int i = 0; i < COPIES && p->copied < p->picks.count && !p->in_subs; i++)
         copy_next(p);
 }
 
-/* ---- together ---- */
+/* ---- merging the results of the loops ---- */
 
 static void collect(struct gathering *g)
 {
@@ -183,7 +186,7 @@ static bool on_step(struct work *w, struct net_loop *l)
     }
     if (p->views == NULL)
         p->views = malloc((p->picks.count + 1) * sizeof(struct client_view *));
-    if (p->views == NULL) { /* nothing can be shown */
+    if (p->views == NULL) { /* On allocation failure this loop contributes no clients. */
         while (p->copied < p->picks.count)
             net_conn_unhold(p->picks.items[p->copied++].conn);
     } else if (p->copied < p->picks.count || p->in_subs) {
@@ -215,7 +218,8 @@ void connz_gather(struct connz *z, void (*done)(struct connz *z, struct net_loop
         done(z, a->home);
         return;
     }
-    uint64_t want = (uint64_t)z->options.offset + (uint64_t)z->options.limit; /* both are positive int64 */
+    /* The sum cannot overflow, because both are non-negative int64 values. */
+    uint64_t want = (uint64_t)z->options.offset + (uint64_t)z->options.limit;
     g->z = z;
     g->done = done;
     g->count = loops->count;
@@ -225,6 +229,7 @@ void connz_gather(struct connz *z, void (*done)(struct connz *z, struct net_loop
                                     .task = {.fn = on_loop},
                                     .g = g,
                                     .want = want > SIZE_MAX ? SIZE_MAX : (size_t)want};
-    for (unsigned i = 0, n = loops->count; i < n; i++) /* the last one may free g */
+    /* The count is kept in `n`, because the last loop to finish frees g. */
+    for (unsigned i = 0, n = loops->count; i < n; i++)
         net_post(&loops->loops[i], &g->parts[i].task);
 }

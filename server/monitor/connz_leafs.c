@@ -14,7 +14,7 @@ static size_t subject_count(const struct leaf_view *l)
     return n;
 }
 
-/* One has a literal in common with the pattern. */
+/* Returns whether some subject matches both `pattern` and one of the leaf node's subscriptions. */
 static bool overlaps(const struct leaf_view *l, slice pattern)
 {
     for (size_t at = 0; codec_out_ok(&l->subjects) && at < l->subjects.len;) {
@@ -37,7 +37,8 @@ static void add_subjects(struct client_view *v, const struct leaf_view *l, uint8
     }
 }
 
-/* As if it was a client. NULL without memory. */
+/* Returns a client view that describes a leaf node connection, or NULL on allocation failure. The caller owns
+ * it. */
 static struct client_view *view_of(const struct connz *z, const struct leaf_view *l)
 {
     const struct connz_options *o = &z->options;

@@ -56,7 +56,7 @@ static void read_query(struct query *q, void *into)
 
 const struct view_option_parser connz_options = {.table = &table, .query = read_query};
 
-/* false: there is no such order. */
+/* Sets o->order from o->sort. Returns false if the name is unknown. */
 static bool find_order(struct connz_options *o)
 {
     static const struct {
@@ -65,7 +65,7 @@ static bool find_order(struct connz_options *o)
     } orders[] = {
         {"", CONNZ_BY_CID},
         {"cid", CONNZ_BY_CID},
-        {"start", CONNZ_BY_CID}, /* who came first has the lower number */
+        {"start", CONNZ_BY_CID}, /* An earlier connection has a lower cid. */
         {"subs", CONNZ_BY_SUBS},
         {"pending", CONNZ_BY_PENDING},
         {"msgs_to", CONNZ_BY_MSGS_TO},

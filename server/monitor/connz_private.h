@@ -47,9 +47,10 @@ bool connz_validate(struct connz_options *o, char error[QUERY_ERROR_MAX]);
 struct connz {
     struct view_request *ask;
     struct connz_options options;
-    int64_t now;                /* ns of Unix time */
-    uint64_t total;             /* the connections of the account, before the other filters */
-    struct client_view **views; /* the matches, unsorted; a reference each */
+    int64_t now;    /* ns of Unix time */
+    uint64_t total; /* the connections of the account, before the other filters */
+    /* The matching connections, unsorted. The array holds a reference to each view. */
+    struct client_view **views;
     size_t count;
 };
 
@@ -57,7 +58,7 @@ struct connz {
  * account. */
 bool connz_fits(const struct connz_options *o, uint64_t cid, slice user, slice mqtt_client);
 /* Returns the sort key of a connection; smaller keys come first. For CONNZ_BY_REASON it is only the cid.
- * `now` is the wall time at which the spans of open connections end. */
+ * `now` is the wall time up to which the uptime and idle time of open connections are measured. */
 int64_t connz_rank(enum connz_sort order, const struct client_view *v, int64_t now);
 
 /* [the request's home loop] Collects the open clients into z->views and z->total, and then calls `done` on

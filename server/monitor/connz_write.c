@@ -6,7 +6,8 @@
 
 /* ---- order ---- */
 
-/* Each loop measures the spans of its open connections at another moment, so those cannot be compared. */
+/* The uptime and idle time of an open connection are computed from `now`, because each loop measured the
+ * stored values at a different moment. */
 int64_t connz_rank(enum connz_sort order, const struct client_view *v, int64_t now)
 {
     switch (order) {
@@ -171,7 +172,7 @@ static void put_connection(struct codec_json_writer *w, const struct client_view
     }
     if (o->subs || o->subs_detail)
         put_subs(w, v, o->subs_detail);
-    bool shows_jwt = o->auth || v->stop != 0; /* The Go server always shows that of a closed connection. */
+    bool shows_jwt = o->auth || v->stop != 0; /* The Go server always shows the JWT of a closed connection. */
     if (shows_jwt) {
         put_string_if(w, "jwt", v->jwt);
         put_string_if(w, "issuer_key", v->issuer_key);

@@ -10,7 +10,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define THRESHOLD 1000 /* misses before an account that does not say all that it wants begins to */
+/* The reported interest_only_threshold: the number of no-interest messages after which a gateway switches an
+ * account to interest-only mode. */
+#define THRESHOLD 1000
 
 struct gatewayz_options {
     bool subs, subs_detail, accounts;
@@ -40,7 +42,7 @@ static void read_query(struct query *q, void *into)
 
 static const struct view_option_parser gatewayz = {.table = &table, .query = read_query};
 
-/* All connections, the clusters in alphabetical order. */
+/* The state of one /gatewayz request. `views` holds the gateway connections, sorted by cluster name. */
 struct gatewayz {
     struct view_request *ask;
     struct remote_subs *wanted;
@@ -208,7 +210,7 @@ static void write_gatewayz(struct gatewayz *z)
 }
 
 struct listing {
-    struct remote_subs_options wanted; /* first */
+    struct remote_subs_options wanted; /* Must be the first member. */
     struct gatewayz_options options;
 };
 
@@ -258,7 +260,7 @@ static void put_configured(struct codec_json_writer *w, const struct gateway_rem
     }
 }
 
-/* Those of the configuration, and what its servers have told since. */
+/* Writes the configured remote gateways. Their URLs include those that the remote servers have advertised. */
 static void put_remotes(struct codec_json_writer *w, const struct opt_gateway *g, const struct fabric *f)
 {
     if (g->remote_count == 0)
@@ -272,7 +274,7 @@ static void put_remotes(struct codec_json_writer *w, const struct opt_gateway *g
             w, "tls_timeout",
             remote->tls_block != NULL && remote->tls_block->timeout_s > 0 ? remote->tls_block->timeout_s : 2);
         put_array(w, "urls");
-        if (slice_eq(remote->name, g->name)) /* nobody tells this server of its own cluster */
+        if (slice_eq(remote->name, g->name)) /* No server advertises URLs for this server's own cluster. */
             put_configured(w, remote);
         else
             gateway_each_url(f, remote->name, put_url, w);

@@ -13,7 +13,9 @@
 struct healthz_options {
     bool js_enabled, js_enabled_only, js_server_only, js_meta_only, details;
     slice account, stream, consumer;
-    int64_t items; /* of each problem that are listed; if it is given, so is an empty list */
+    /* The number of items to list for each problem. If it is given, even an empty list of problems is
+     * written. */
+    int64_t items;
 };
 
 #define ITEMS_DEFAULT 10
@@ -50,15 +52,16 @@ static void read_query(struct query *q, void *into)
 
 static const struct view_option_parser options = {.table = &table, .query = read_query};
 
-#define TROUBLE_MAX 2048 /* bytes of its text */
+#define TROUBLE_MAX 2048 /* The maximum size of an error text, in bytes. */
 
 struct trouble {
-    int status; /* 200: none */
+    int status; /* The HTTP status, which is 200 for a healthy server. */
     const char *type, *text;
-    slice list;          /* elements of "errors" that are JSON already; empty: it is the only one */
-    size_t count;        /* of them */
-    slice warning;       /* does not affect the status */
-    bool lists_problems; /* The check was a whole scan. */
+    /* The elements of "errors", as JSON. If it is empty, `type` and `text` describe the only error. */
+    slice list;
+    size_t count;        /* The number of elements in `list`. */
+    slice warning;       /* The text of midge_warning, which does not affect the status. */
+    bool lists_problems; /* The check was a full scan, so the reply lists the problems. */
 };
 
 static const struct trouble not_ready = {
@@ -103,7 +106,7 @@ static void put_trouble(struct codec_json_writer *w, const struct trouble *t, co
     }
     codec_json_object(w);
     codec_json_put_string(w, "type", slice_str(t->type));
-    if (t->status == 404) { /* down to what is missing */
+    if (t->status == 404) { /* Name the account, stream and consumer, down to the level that is missing. */
         put_string_if(w, "account", o->account);
         put_string_if(w, "stream", strcmp(t->type, "ACCOUNT") == 0 ? SLICE_EMPTY : o->stream);
         put_string_if(w, "consumer", strcmp(t->type, "CONSUMER") == 0 ? o->consumer : SLICE_EMPTY);
@@ -113,7 +116,8 @@ static void put_trouble(struct codec_json_writer *w, const struct trouble *t, co
     codec_json_array_end(w);
 }
 
-/* The Go server's line. A start, a stop or an election fails checks too, and is no reason for a warning. */
+/* Logs a failed check in the Go server's words. Only a real problem with a new text is a warning, because
+ * checks also fail during a start, a stop or an election. */
 static void log_trouble(const struct view_request *a, const struct trouble *t, bool details)
 {
     struct monitor *m = a->monitor;
@@ -147,14 +151,14 @@ static void answer(struct view_request *a, const struct healthz_options *o, cons
 {
     struct codec_json_writer *w = &a->json;
     bool ok = t->status == 200;
-    /* With details there may be several, of which none speaks for all. */
+    /* With `details` there may be several errors, so the status is the general "error". */
     const char *status = ok                                                   ? "ok"
                          : o->details || t->status == 400 || t->status == 500 ? "error"
                                                                               : "unavailable";
     w->indent = 0;
     codec_json_object(w);
     codec_json_put_string(w, "status", slice_str(status));
-    if (a->form == MONITOR_JSON) /* else the status line has it */
+    if (a->form == MONITOR_JSON) /* Over HTTP, the status line has the code. */
         codec_json_put_int(w, "status_code", t->status);
     put_warning(a, o, t);
     if (!ok) {
@@ -174,15 +178,15 @@ static void answer(struct view_request *a, const struct healthz_options *o, cons
 
 /* ---- the findings ---- */
 
-/* It goes from loop to loop with its scan. */
+/* The state of one health check. It moves from loop to loop with its scan. */
 struct search {
     struct view_request *ask;
-    struct healthz_options options; /* whose texts are the request's */
+    struct healthz_options options; /* The strings in the options belong to the request. */
     enum problem_depth depth;
     bool is_clustered, has_failing_issuer;
     enum js_view_missing missing;
-    size_t ill;                /* accounts, streams and consumers */
-    char trouble[TROUBLE_MAX]; /* of JetStream as a whole; empty: none */
+    size_t ill;                /* The number of accounts, streams and consumers that fail the check. */
+    char trouble[TROUBLE_MAX]; /* An error of JetStream as a whole, or an empty string. */
     char first[TROUBLE_MAX], warning[TROUBLE_MAX];
     struct codec_out list;
 };
@@ -213,7 +217,7 @@ static void note(struct search *s, const struct finding *n, const char *text)
     codec_json_object_end(&w);
 }
 
-/* Words the finding of an account, stream or consumer. */
+/* Writes the error text for a finding about an account, stream or consumer. */
 static void describe(const struct search *s, const struct finding *f, bool fails, char text[TROUBLE_MAX])
 {
     bool is_consumer = f->consumer.len > 0;
@@ -233,8 +237,9 @@ static void describe(const struct search *s, const struct finding *f, bool fails
                  LOG_SLICE(f->detail));
 }
 
-/* What a restart cannot cure, or what hits all servers at once, must not take this one out of service. It
- * fails only a check that names the account or stream. */
+/* Records one finding of the scan. A problem that a restart cannot cure, or that hits all servers at once,
+ * must not take this server out of service. Such a problem fails only a check that names the account or
+ * stream. */
 static void take(void *ctx, const struct finding *f)
 {
     struct search *s = ctx;

@@ -12,7 +12,8 @@ struct history {
     struct monitor *monitor;
     struct net_loop *loop;
     struct net_timer timer;
-    bool measuring; /* a disk that hangs holds one job, not one for each sample */
+    /* A measure_store job is running. No second one starts, so a hung disk blocks only one job. */
+    bool measuring;
     struct history_samples samples;
 };
 

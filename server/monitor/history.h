@@ -1,4 +1,5 @@
-/* history.h: the last minutes of this server, so that the dashboard's charts do not start empty.
+/* history.h: samples of this server's statistics over the last five minutes, so that the dashboard's charts
+ * do not start empty.
  *
  * A timer on the first loop takes a sample every HISTORY_STEP_NS. It also lets the surveyor note the servers
  * that are connected, and measures the free space of the store's file system in a disk job. The history
@@ -28,7 +29,7 @@ struct history;
 
 /* Starts sampling. Returns NULL on allocation failure. */
 struct history *history_new(struct monitor *m);
-/* Both accept NULL. Free it after the loops are joined. */
+/* Both accept NULL. Call history_free only after the loops are joined. */
 void history_stop(struct history *h);
 void history_free(struct history *h);
 

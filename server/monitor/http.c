@@ -15,11 +15,15 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define REQUEST_NS  (5 * NS_PER_SECOND)   /* for a request to arrive, and for the TLS handshake */
-#define IDLE_NS     (300 * NS_PER_SECOND) /* between two requests */
-#define WRITE_NS    (10 * NS_PER_SECOND)  /* in which an answer must move */
-#define LINGER_NS   NS_PER_SECOND
-#define POLL_NS     1000000 /* how soon it is looked whether an answer is written; doubled up to ... */
+/* The timeout for a request to arrive, and for the TLS handshake. */
+#define REQUEST_NS (5 * NS_PER_SECOND)
+#define IDLE_NS    (300 * NS_PER_SECOND) /* The idle timeout between two requests. */
+/* The write deadline: a response must make progress within this time. */
+#define WRITE_NS  (10 * NS_PER_SECOND)
+#define LINGER_NS NS_PER_SECOND
+/* The first interval at which a connection checks whether its response is written. It doubles up to
+ * POLL_MAX_NS. */
+#define POLL_NS     1000000
 #define POLL_MAX_NS 64000000
 #define REPLY_HEAD  1024
 
@@ -30,21 +34,23 @@ struct http_server {
 };
 
 struct http_conn {
-    struct net_conn conn; /* first */
+    struct net_conn conn; /* Must be the first member. */
     struct http_server *server;
     struct codec_http parser;
     struct http_request request;
-    struct sending sending; /* the last answer */
-    struct net_timer
-        timer;       /* of the request that arrives, of the pause between two, of an answer's writing */
-    int64_t poll;    /* ns until the next look at what is being written */
-    uint8_t *target; /* of the request; path and query lie in it */
-    uint8_t *authorization; /* of the request */
+    struct sending sending; /* The body of the latest response, while it is being sent. */
+    /* The request timeout, the idle timeout, or the poll for the end of a write, depending on the state. */
+    struct net_timer timer;
+    int64_t poll;           /* The current interval, in ns, of the poll for the end of a write. */
+    uint8_t *target;        /* A copy of the request target. request.path and request.query point into it. */
+    uint8_t *authorization; /* A copy of the request's Authorization header. */
     uint64_t body;          /* bytes of the request's body so far */
     uint8_t minor;
     bool has_host, keep_alive;
-    bool busy;  /* parked: a request is being answered, or waits for the last answer to be written */
-    bool quiet; /* between two requests */
+    /* Reading is paused, because a request is being handled or waits until the previous response is
+     * written. */
+    bool busy;
+    bool quiet; /* The connection is idle between two requests. */
 };
 
 static struct http_conn *conn_of(struct net_conn *c)
@@ -70,14 +76,15 @@ static void on_timeout(void *ctx)
     net_conn_close(&c->conn, 0);
 }
 
-/* A connection that cannot be watched is closed. */
+/* Arms the connection's timer, or closes the connection if that fails. */
 static void arm(struct http_conn *c, int64_t ns, void (*fn)(void *ctx))
 {
     if (!net_arm(c->conn.loop, &c->timer, c->conn.loop->now + ns, fn, c))
         net_conn_close(&c->conn, 0);
 }
 
-/* Run fn when everything is written. The write deadline ends who does not read. */
+/* Schedules `fn` after a growing poll interval, so that it can check again whether the output is written. The
+ * write deadline closes a client that does not read. */
 static void when_written(struct http_conn *c, void (*fn)(void *ctx))
 {
     c->poll = c->poll == 0 ? POLL_NS : 2 * c->poll;
@@ -125,7 +132,7 @@ static const char *status_text(int status)
     }
 }
 
-/* `more` stands behind the words of the status. */
+/* Sends the status line and the headers. `more` is appended to the reason phrase. */
 static void send_head(struct http_conn *c, const struct http_reply *r, const char *more, size_t length)
 {
     char head[REPLY_HEAD], date[TIME_TEXT_MAX];
@@ -158,7 +165,8 @@ static void send_reply(struct http_conn *c, const struct http_reply *reply, cons
         sending_begin(&c->sending, &c->conn, reply->body);
 }
 
-/* The request could not be read: say so, and end. */
+/* Replies with an error status to a request that cannot be served, and closes the connection once the reply
+ * is written. */
 static void refuse(struct http_conn *c, int status, const char *more)
 {
     char text[128];
@@ -198,7 +206,8 @@ static void after_answer(struct http_conn *c)
         net_conn_resume(&c->conn);
 }
 
-/* The rest of a long answer, then what comes behind it. */
+/* Sends the next part of a long response. After the last part, the connection reads its next request or
+ * closes. */
 static void go_on(void *ctx)
 {
     struct http_conn *c = ctx;
@@ -226,7 +235,7 @@ void http_respond(struct http_request *r, const struct http_reply *reply)
 
 /* ---- requests ---- */
 
-/* The target in its parts: "/path?query", or with scheme and host before it. */
+/* Splits the request target into path and query. The target is "/path?query", or an absolute URL. */
 static void split_target(struct http_conn *c, size_t len)
 {
     bool absolute = len > 0 && c->target[0] != '/';
@@ -236,8 +245,8 @@ static void split_target(struct http_conn *c, size_t len)
         return;
     c->request.query = url.query;
     if (url_unescape(url.path, false, c->target, &decoded))
-        c->request.path =
-            slice_make(c->target, decoded); /* Otherwise it stays empty, and matches no route. */
+        /* If the path has an invalid escape, it stays empty and matches no route. */
+        c->request.path = slice_make(c->target, decoded);
 }
 
 static void on_request_line(struct http_conn *c, const struct codec_http_event *e)
@@ -253,7 +262,7 @@ static void on_request_line(struct http_conn *c, const struct codec_http_event *
     split_target(c, e->start.target.len);
 }
 
-/* The last answer is written, or was before: begin with this one. */
+/* Passes the request to the handler, as soon as the previous response is completely written. */
 static void begin(void *ctx)
 {
     struct http_conn *c = ctx;
@@ -266,7 +275,8 @@ static void begin(void *ctx)
     c->server->config.answer(&c->request, c->server->config.ctx);
 }
 
-/* Keeps the first value. Without memory the request has none, and is refused where one is needed. */
+/* Stores the first Authorization header. On allocation failure the request has none, and is refused if a
+ * password is required. */
 static void keep_authorization(struct http_conn *c, slice value)
 {
     value = slice_first(value, HTTP_AUTHORIZATION_MAX);
@@ -369,7 +379,7 @@ static size_t on_bytes(struct net_conn *conn, slice in)
 
 static void on_sunk(struct net_conn *conn)
 {
-    (void)conn; /* there is no sink */
+    (void)conn; /* HTTP connections never use a sink. */
 }
 
 static void on_secured(struct net_conn *conn, const char *error)
@@ -388,7 +398,7 @@ static void on_down(struct net_conn *conn, enum net_down why, int err)
 {
     struct http_conn *c = conn_of(conn);
     (void)err;
-    /* At the end of the server an answer that is being written is still written. */
+    /* At shutdown, a response that is being sent is still completed. */
     if (why == NET_DOWN_SHUTDOWN) {
         net_disarm(conn->loop, &c->timer);
         sending_finish(&c->sending, conn);

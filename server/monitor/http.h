@@ -34,7 +34,7 @@ struct http_reply {
     int status;
     const char *type; /* Content-Type */
     bool any_origin;  /* send Access-Control-Allow-Origin: * */
-    slice location;   /* of a 301; empty: none */
+    slice location;   /* The Location header of a 301 reply, or an empty slice. */
     struct body *body;
 };
 

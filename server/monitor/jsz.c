@@ -41,7 +41,7 @@ static void read_query(struct query *q, void *into)
 
 static const struct view_option_parser options = {.table = &table, .query = read_query};
 
-/* A server without it says so in numbers. */
+/* Replies for a server without JetStream, with `disabled: true` and zero counts. */
 static void write_disabled(struct view_request *a)
 {
     struct codec_json_writer *w = &a->json;

@@ -9,11 +9,11 @@
 
 #include <stdlib.h>
 
-#define STREAMS 8 /* looked at in one step */
+#define STREAMS 8 /* The number of streams that one step examines. */
 
-/* One loop's share. */
+/* The state of one loop's part of the work. */
 struct part {
-    struct work work; /* first */
+    struct work work; /* Must be the first member. */
     struct net_task task;
     struct gathering *g;
     struct js_view_walk walk;
@@ -22,7 +22,7 @@ struct part {
 };
 
 struct gathering {
-    struct net_task task; /* first */
+    struct net_task task; /* Must be the first member. */
     struct jsz *z;
     void (*done)(struct jsz *z, struct net_loop *here);
     atomic_uint left;
@@ -46,7 +46,7 @@ static struct jsz_stream *new_document(const struct jsz *z, struct hosted_stream
     text_init(&d->document);
     struct codec_json_writer w = codec_json_writer_on(&d->document.out);
     w.indent = z->ask->json.indent;
-    w.depth = z->ask->account.len > 0 ? 2 : 4; /* where it will stand */
+    w.depth = z->ask->account.len > 0 ? 2 : 4; /* The nesting depth of this object in the response. */
     w.value = true;
     js_view_write(h, &w,
                   (o->config ? JS_VIEW_CONFIG : 0) | (o->consumers ? JS_VIEW_CONSUMERS : 0) |
@@ -120,7 +120,8 @@ static void on_loop(struct net_task *task, struct net_loop *l)
 
 /* ---- the meta group ---- */
 
-/* On the loop that knows it; `depth`: where the object will stand. */
+/* [API loop] Fills in the cluster's part of the statistics, with the JSON of the meta group. `depth` is the
+ * nesting depth of that object in the response. */
 static void describe_meta(const struct view_request *a, struct jsz_stats *s, unsigned depth)
 {
     const struct js_cluster *c = js_node_cluster(a->monitor->jetstream);
@@ -158,7 +159,8 @@ static void add_stats(struct jsz_stats *s, const struct js_account_view *a)
     s->accounts++;
 }
 
-/* Accounts count whole streams. The server counts its disk, and its peers place streams by that. */
+/* Corrects `storage` to the use of the local disk, by which peers place streams. The accounts count whole
+ * streams, so bytes in the remote tier are subtracted and the tier's cache is added. */
 static void count_disk(const struct js_node *node, struct jsz_stats *s)
 {
     struct tier_service_stats tier;
@@ -171,7 +173,7 @@ static void add_account(void *ctx, const struct js_account_view *a)
     struct jsz *z = ctx;
     add_stats(&z->stats, a);
     if (!ARRAY_RESERVE(z->accounts, z->account_room, z->account_count + 1, 64))
-        return; /* then it is not shown */
+        return; /* On allocation failure the account is counted, but not listed. */
     z->accounts[z->account_count] = *a;
     z->accounts[z->account_count].tag = arena_copy(z->arena, a->tag);
     z->accounts[z->account_count++].name = arena_copy(z->arena, a->name);
@@ -182,7 +184,7 @@ static int by_name(const void *a, const void *b)
     return slice_cmp(((const struct js_account_view *)a)->name, ((const struct js_account_view *)b)->name);
 }
 
-/* Which accounts are shown in detail. */
+/* Sets z->first and z->shown to the range of accounts that are shown in detail. */
 static void choose_page(struct jsz *z)
 {
     const struct jsz_options *o = &z->options;
@@ -218,7 +220,7 @@ static void count_unserved(void *ctx, slice account, slice stream, const char *w
     z->unserved += slice_eq(account, z->options.account);
 }
 
-/* On the loop that knows the accounts. */
+/* [API loop] Lists the accounts, chooses the page, and then starts the walk of the streams on every loop. */
 static void on_accounts(struct net_task *task, struct net_loop *l)
 {
     struct gathering *g = CONTAINER_OF(task, struct gathering, task);
@@ -239,7 +241,8 @@ static void on_accounts(struct net_task *task, struct net_loop *l)
     if (z->options.account.len > 0 && z->shown == 0)
         js_view_unserved(z->node, count_unserved, z);
     struct net_loops *loops = l->group;
-    for (unsigned i = 0, n = g->count; i < n; i++) /* the last one may free g */
+    /* The count is kept in `n`, because the last loop to finish frees g. */
+    for (unsigned i = 0, n = g->count; i < n; i++)
         net_post(&loops->loops[i], &g->parts[i].task);
 }
 
@@ -275,13 +278,13 @@ void jsz_free(struct jsz *z)
     free(z);
 }
 
-/* ---- sums alone ---- */
+/* ---- totals only (jsz_sum) ---- */
 
 struct summing {
-    struct net_task task; /* first */
+    struct net_task task; /* Must be the first member. */
     struct view_request *ask;
     const struct js_node *node;
-    void *view_options; /* the request's own, during the check for a stall */
+    void *view_options; /* The request's own view_options, which are saved here during stall_check. */
     struct jsz_stats stats;
     void (*done)(struct view_request *a, const struct jsz_stats *stats);
 };

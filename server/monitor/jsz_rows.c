@@ -90,8 +90,8 @@ ROW_TABLE(account, ROW_STRING(account_row, id, "id"), ROW_STRING(account_row, na
 
 ROW_TABLE(jsz, ROW_OBJECTS(jsz_row, accounts, "account_details", account_table));
 
-/* Reads with ever more room until the arrays and escaped strings fit. A long text starts with room of its own
- * size, which is usually enough, so that it is parsed once. */
+/* Parses again with a larger buffer until the arrays and escaped strings fit. For a long text the first
+ * buffer is as large as the text, which is usually enough, so that it is parsed once. */
 bool jsz_read_json(struct arena *arena, const struct codec_json_table *table, slice json, void *row)
 {
     enum { LONG_TEXT = 16384 };

@@ -10,7 +10,8 @@
 struct replica_row {
     slice name;
     double lag;
-    double active; /* ns since the leader heard the replica; 0: it has not */
+    /* The ns since the leader last received a message from the replica, or 0 if it never has. */
+    double active;
     bool current, offline;
 };
 
@@ -21,7 +22,8 @@ struct repair_row {
 
 /* The meta group, or the group of a stream or consumer. */
 struct group_row {
-    slice name, leader;               /* of the cluster; the leader is empty while none is known */
+    /* The names of the cluster and of the group's leader. The leader is empty while none is known. */
+    slice name, leader;
     struct codec_json_array replicas; /* of struct replica_row */
     struct repair_row repair;
     bool has_repair;
@@ -33,16 +35,16 @@ struct position_row {
     double age; /* seconds since last_active */
 };
 
-/* Of a consumer that orders by key; only its leader reports it. */
+/* The state of a consumer that orders by key. Only the consumer's leader reports it. */
 struct ordering_row {
     double active_keys, blocked_keys, waiting;
     bool full; /* the look-ahead is used up */
 };
 
-/* Of a consumer with a dead-letter subject; only its leader reports it. */
+/* The state of a consumer with a dead-letter subject. Only the consumer's leader reports it. */
 struct dead_letter_row {
     double pending, stored, failures, evicted;
-    slice error; /* empty while copies are stored */
+    slice error; /* Why dead letters cannot be stored, or empty if they can. */
 };
 
 struct consumer_config_row {
@@ -51,9 +53,9 @@ struct consumer_config_row {
 };
 
 struct consumer_row {
-    slice description; /* the caller's, from `config` */
+    slice description; /* The caller sets it from `config`. */
     slice name, created;
-    slice problem; /* why no client gets its messages; usually empty */
+    slice problem; /* Why no client receives the consumer's messages. Usually empty. */
     slice config;  /* JSON; empty if it was not requested */
     struct ordering_row ordering;
     struct dead_letter_row dead_letter;
@@ -106,7 +108,7 @@ struct stream_config_row {
 };
 
 struct stream_row {
-    struct stream_config_row limits; /* the caller's, from `config` */
+    struct stream_config_row limits; /* The caller sets it from `config`. */
     slice account, account_name, name, raft_group, created;
     slice config; /* JSON; empty if it was not requested */
     struct group_row group;

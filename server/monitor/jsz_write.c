@@ -76,7 +76,8 @@ static int by_name(const void *x, const void *y)
     return c != 0 ? c : slice_cmp(a->name, b->name);
 }
 
-/* All documents by account and name; NULL: none, or no memory. */
+/* Returns a malloc'ed array of the stream documents, sorted by account and name. Returns NULL if there are
+ * none, or on allocation failure. */
 static struct jsz_stream **sort_documents(const struct jsz *z, size_t *count)
 {
     *count = 0;
@@ -94,7 +95,8 @@ static struct jsz_stream **sort_documents(const struct jsz *z, size_t *count)
     return list;
 }
 
-/* Of the account's streams, which stand from *at on. */
+/* Writes the `stream_detail` of an account. Its streams are in the sorted `list` at or after index *at, which
+ * advances past them. */
 static void put_streams(struct codec_json_writer *w, struct jsz_stream **list, size_t count, size_t *at,
                         slice account)
 {
@@ -110,7 +112,8 @@ static void put_streams(struct codec_json_writer *w, struct jsz_stream **list, s
     codec_json_array_end(w);
 }
 
-/* An account's limits stand where the server has what is reserved; -1 as a number without a sign. */
+/* Writes an account's name and statistics. reserved_memory and reserved_storage hold the account's limits, so
+ * -1 appears as 2^64 - 1. */
 static void put_account(struct codec_json_writer *w, const struct js_account_view *a)
 {
     codec_json_put_string(w, "name", a->tag);
@@ -139,7 +142,7 @@ static void put_accounts(struct jsz *z, struct jsz_stream **list, size_t count)
     codec_json_array_end(w);
 }
 
-/* ---- the whole ---- */
+/* ---- the whole response ---- */
 
 static void put_totals(struct jsz *z)
 {
@@ -161,7 +164,8 @@ void jsz_write(struct jsz *z)
     size_t count, at = 0;
     struct jsz_stream **list = sort_documents(z, &count);
     codec_json_object(w);
-    if (z->ask->account.len > 0) { /* the request of one account: its detail is all */
+    /* The reply to an account's own request has only that account's details. */
+    if (z->ask->account.len > 0) {
         put_account(w, &z->accounts[z->first]);
         put_streams(w, list, count, &at, z->ask->account);
     } else {

@@ -27,7 +27,8 @@ static void put_ocsp(struct codec_json_writer *w, const struct opt_tls *tls)
     put_true(w, "tls_ocsp_peer_verify", tls != NULL && tls->ocsp_peer.verify);
 }
 
-/* A certificate that never expires has the year 9999, which nanoseconds cannot hold. */
+/* Converts an expiry time to ns, with saturation: a certificate that never expires has the year 9999, which
+ * does not fit. */
 static int64_t expiry_ns(int64_t seconds)
 {
     return (seconds < INT64_MAX / NS_PER_SECOND ? seconds : INT64_MAX / NS_PER_SECOND) * NS_PER_SECOND;

@@ -65,7 +65,8 @@ static double number_of(const struct account *a, size_t which)
     return all[which];
 }
 
-/* Prefers the accounts that have connections. Returns how many it chose; *total is the number of all. */
+/* Chooses the accounts that get series, preferring those with connections. Returns their number, and sets
+ * *total to the number of all accounts. */
 static size_t choose_accounts(const struct accounts *t, const struct account *chosen[METRICS_ACCOUNTS],
                               size_t *total)
 {
@@ -83,7 +84,8 @@ static size_t choose_accounts(const struct accounts *t, const struct account *ch
     return count;
 }
 
-/* Returns a column of put_account_details. Only an account with a JWT has the limits. */
+/* Returns an account's value for metric number `which` of put_account_details. The limits are NAN for an
+ * account without a JWT. */
 static double detail_of(const struct view_request *ask, const struct accounts *t, const struct account *a,
                         size_t which)
 {
@@ -182,7 +184,7 @@ static void put_accounts(const struct metrics *m, const struct view_request *ask
 
 /* ---- the disk ---- */
 
-/* What streams and raft groups wait for. */
+/* Writes the histogram of fsync durations, for which streams and Raft groups wait. */
 static void put_syncs(const struct metrics *m, struct disk *disk)
 {
     static const char name[] = "disk_sync_seconds";
@@ -295,11 +297,11 @@ static const struct {
 };
 enum { VIEWS = sizeof views / sizeof views[0] };
 
-/* Lives in its own arena, from the request until the text is written. */
+/* The state of one /metrics request. It lives in its own arena until the text is written. */
 struct scrape {
     struct arena *arena;
     struct view_request *ask;
-    struct metrics server, jetstream; /* they differ in the default prefix */
+    struct metrics server, jetstream; /* The two writers differ in their default prefix. */
     slice server_name, domain;        /* copies, since a reload may free the settings */
     const char *trailer;
     struct body *answers[VIEWS];
@@ -357,8 +359,8 @@ static void without_streams(struct view_request *a)
 
 static void on_view(void *ctx, const struct monitor_result *answer);
 
-/* The scrape becomes a heavy request only after the last view. Scrapes that held every slot would otherwise
- * wait for ever for /connz, which needs one too. */
+/* Requests the next view, or the JetStream data after the last view. Only then does the scrape become a heavy
+ * request: /connz needs a heavy slot too, so scrapes that held every slot would deadlock. */
 static void request_next(struct scrape *s)
 {
     struct view_request *a = s->ask;
@@ -390,7 +392,7 @@ static void on_view(void *ctx, const struct monitor_result *answer)
     view_fail(a, a->home, 500, "a monitoring view failed with status %d", answer->status);
 }
 
-/* Writes what only a loop may read. */
+/* Writes the series whose data only a loop may read. */
 static void put_local(const struct metrics *m, struct view_request *a)
 {
     struct client_host *h = a->monitor->config.host;

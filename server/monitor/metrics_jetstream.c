@@ -22,17 +22,18 @@ struct writer {
     slice server_name, domain;
     bool clustered;
     struct group_row meta;
-    struct stream_row *rows; /* their consumers and sources are cut to the limit */
+    /* The streams. Their lists of consumers and sources are truncated to the limit. */
+    struct stream_row *rows;
     size_t count;
     size_t omitted_streams, omitted_consumers, omitted_sources;
     size_t leaderless_streams, leaderless_consumers, damaged_streams,
-        tier_failing_streams; /* omitted ones included */
+        tier_failing_streams; /* These counts include the streams and consumers that have no series. */
     const char *declared;     /* the name of the metric that is being written */
 };
 
 struct metric {
     const char *name, *help;
-    size_t offset; /* of the double in its row, where a table of metrics reads one */
+    size_t offset; /* The offset of the metric's double in a row struct, for the tables that use number_at. */
 };
 
 static double number_at(const void *row, const struct metric *metric)
@@ -49,7 +50,7 @@ static size_t at_most(size_t n, size_t limit)
 
 /* ---- labels ---- */
 
-/* A standalone server leads everything that it has. */
+/* Returns whether this server leads the group, which a standalone server always does. */
 static bool leads(const struct writer *w, const struct group_row *g)
 {
     return !w->clustered || (g->leader.len > 0 && slice_eq(g->leader, w->server_name));
@@ -175,7 +176,7 @@ static void put_streams(struct writer *w)
     }
 }
 
-/* Only streams that have missed messages have samples. */
+/* Writes the counts of refused and of skipped messages, for the streams where they are above 0. */
 static void put_misses(struct writer *w)
 {
     static const struct metric all[] = {
@@ -269,7 +270,8 @@ static void put_tiers(struct writer *w)
 
 enum replica_value { REPLICA_LAG, REPLICA_CURRENT, REPLICA_OFFLINE, REPLICA_VALUES };
 
-/* Only the leader knows how far its followers are. `stream` is NULL for the meta group. */
+/* Writes one metric for each follower of a group, if this server leads it, because only the leader knows
+ * their lag. `stream` is NULL for the meta group. */
 static void put_followers(struct writer *w, const struct metric *all, size_t which,
                           const struct stream_row *stream)
 {
@@ -305,7 +307,7 @@ static void put_replicas(struct writer *w)
     }
 }
 
-/* The metric without an offset says whether the mirror or source has stopped. */
+/* Returns a metric's value for a mirror or source. An offset of 0 denotes the metric *_stopped. */
 static double origin_value(const struct origin_row *o, const struct metric *m)
 {
     return m->offset == 0 ? origin_trouble(o).len > 0 : number_at(o, m);
@@ -344,7 +346,8 @@ static void put_sources(struct writer *w)
         {"stream_source_active_duration_ns", "Nanoseconds since the source responded; -1: never.",
          offsetof(struct origin_row, active)},
     };
-    char index[24]; /* keeps apart the sources that read one stream with different filters */
+    /* The label source_index distinguishes sources that read the same stream with different filters. */
+    char index[24];
     for (size_t m = 0; m < COUNT(all); m++) {
         for (size_t i = 0; i < w->count; i++) {
             const struct origin_row *o = w->rows[i].sources.items;
@@ -409,7 +412,8 @@ static void put_consumers(struct writer *w)
     }
 }
 
-/* The followers of a consumer are summed up, since a series for each would triple the page. */
+/* Returns the largest lag of a consumer's followers. It stands for all of them, because a series for each
+ * would triple the page. */
 static double worst_lag(const struct group_row *g)
 {
     const struct replica_row *r = g->replicas.items;
@@ -419,7 +423,8 @@ static double worst_lag(const struct group_row *g)
     return lag;
 }
 
-/* Each of these has samples only for the consumers to which it applies, and only on their leader. */
+/* Writes the metrics of optional consumer features. Each has samples only for the consumers that use the
+ * feature, and only on their leader. */
 static void put_consumer_features(struct writer *w)
 {
     enum { REPLICATED, ORDERED, DEAD_LETTERS, ANY };
@@ -464,7 +469,8 @@ static void put_consumer_features(struct writer *w)
 
 /* ---- choosing the rows ---- */
 
-/* Counts before the limits apply, so that an alert also sees the streams and consumers without series. */
+/* Counts leaderless, damaged and failing items before METRICS_ROWS is applied, so that alerts also cover the
+ * streams and consumers without series. */
 static void count_trouble(struct writer *w, const struct stream_row *r)
 {
     const struct consumer_row *c = r->consumers.items;
@@ -498,7 +504,8 @@ static int by_name(const void *x, const void *y)
     return c != 0 ? c : slice_cmp(a->name, b->name);
 }
 
-/* Shortens the array to what `*room` allows. Returns how many items it lost. */
+/* Truncates the array to at most *room items, and subtracts the kept items from *room. Returns the number of
+ * dropped items. */
 static size_t cut(struct codec_json_array *array, size_t *room)
 {
     size_t kept = at_most(array->count, *room), lost = array->count - kept;
@@ -562,7 +569,7 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
                        .domain = domain,
                        .clustered = z != NULL && js_node_cluster(z->node) != NULL};
     if (z != NULL && !read_rows(&w)) {
-        codec_out_room(&m->text->out, TEXT_MAX + 1); /* fails the text */
+        codec_out_room(&m->text->out, TEXT_MAX + 1); /* Marks the output as failed. */
         return;
     }
     put_server_number(&w, "server_jetstream_disabled", "1: the server has no JetStream.", !enabled);

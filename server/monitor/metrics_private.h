@@ -12,7 +12,7 @@
 
 struct metrics {
     struct text *text;
-    const char *prefix; /* of every name, without the underscore */
+    const char *prefix; /* The prefix of every metric name, without the underscore. */
     slice server_id, cluster;
 };
 
@@ -27,7 +27,7 @@ void metrics_put_label(const struct metrics *m, const char *name, slice value);
 void metrics_end_sample(const struct metrics *m, double value);
 /* Writes a whole metric with one sample. */
 void metrics_put_number(const struct metrics *m, const char *name, const char *help, double value);
-/* The same, with `word` as the label "value". */
+/* Like metrics_put_number, but adds `word` as the label "value". */
 void metrics_put_word(const struct metrics *m, const char *name, const char *help, slice word, double value);
 
 /* ---- metrics_views.c [job]: each converts the JSON of one view ---- */
@@ -38,7 +38,8 @@ void metrics_put_connz(const struct metrics *m, slice json);
 void metrics_put_routez(const struct metrics *m, slice json);
 void metrics_put_leafz(const struct metrics *m, slice json);
 void metrics_put_gatewayz(const struct metrics *m, slice json);
-/* /healthz?js-server-only=true, which equals /healthz?js-enabled-only=true */
+/* Converts the reply of /healthz?js-server-only=true, and also writes it as that of js-enabled-only=true,
+ * which is the same. */
 void metrics_put_probe(const struct metrics *m, slice json);
 
 /* ---- metrics_problems.c [job] ---- */

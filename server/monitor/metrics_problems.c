@@ -1,4 +1,5 @@
-/* The problems of /metrics: a count for each row of the table, and a series for each of its first items. */
+/* The series about problems in /metrics: a count for each row of problem_table, and a series for each of the
+ * first items that have the problem. */
 #include "server/monitor/metrics_private.h"
 #include "server/monitor/problem_rows.h"
 
@@ -18,7 +19,8 @@ static void put_label_if(const struct metrics *m, const char *name, slice value)
         metrics_put_label(m, name, value);
 }
 
-/* One more series, which names no item, counts those that have none. */
+/* Writes a series for each listed item. One more series, without item labels, counts the items that are not
+ * listed. */
 static void put_items(const struct metrics *m, const struct problem_row *row, const struct reported_row *r)
 {
     const struct problem_item_row *items = r->items.items;
@@ -64,6 +66,6 @@ void metrics_put_problems(const struct metrics *m, slice healthz)
     if (arena != NULL && problem_rows_read(arena, healthz, &health))
         put_all(m, &health);
     else
-        codec_out_room(&m->text->out, TEXT_MAX + 1); /* fails the text */
+        codec_out_room(&m->text->out, TEXT_MAX + 1); /* Marks the output as failed. */
     arena_free(arena);
 }

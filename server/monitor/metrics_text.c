@@ -15,11 +15,12 @@ static bool has_reserved_suffix(const char *name)
 void metrics_declare(const struct metrics *m, const char *name, const char *help)
 {
     text_printf(m->text, "# HELP %s_%s %s\n", m->prefix, name, help);
-    if (!has_reserved_suffix(name)) /* the exporter has such names; they stay untyped */
+    if (!has_reserved_suffix(name)) /* The NATS exporter has gauges with such names. They get no TYPE line. */
         text_printf(m->text, "# TYPE %s_%s gauge\n", m->prefix, name);
 }
 
-/* Prometheus refuses a page that is not UTF-8, so a byte that is no character becomes the text \xNN. */
+/* Writes a quoted label value. Prometheus refuses a page that is not UTF-8, so an invalid byte becomes the
+ * text \xNN. */
 static void put_quoted(struct codec_out *out, slice s)
 {
     codec_out_byte(out, '"');

@@ -27,7 +27,7 @@ static void put_string(const struct metrics *m, const char *name, const char *he
 {
     uint8_t *text = malloc(codec_json_decode(string, NULL) + 1);
     if (text == NULL) {
-        codec_out_room(&m->text->out, TEXT_MAX + 1); /* fails the text */
+        codec_out_room(&m->text->out, TEXT_MAX + 1); /* Marks the output as failed. */
         return;
     }
     metrics_put_word(m, name, help, slice_make(text, codec_json_decode(string, text)), value);
@@ -147,7 +147,8 @@ static size_t append_key(char name[METRICS_NAME_MAX], size_t len, slice key)
 void metrics_put_varz(const struct metrics *m, slice json)
 {
     char name[METRICS_NAME_MAX] = "varz";
-    size_t len = strlen(name), depth = 0, lengths[VARZ_DEPTH] = {0}; /* of the names of the open objects */
+    /* `lengths` has the length of the metric name at each open object. */
+    size_t len = strlen(name), depth = 0, lengths[VARZ_DEPTH] = {0};
     struct codec_json p;
     struct codec_json_token t;
     codec_json_init(&p, json);
@@ -221,13 +222,15 @@ static double put_connections(const struct metrics *m, const char *view, slice j
             append_key(name, (size_t)snprintf(name, sizeof name, "%s", view), key);
             metrics_put_number(m, name, "See the endpoint of this name.", number_of(&t));
         }
-        connections += slice_eq(key, SLICE_LIT("in_msgs")); /* every connection has one */
+        /* Each connection has exactly one member in_msgs. */
+        connections += slice_eq(key, SLICE_LIT("in_msgs"));
         for (size_t i = 0; i < COUNT(summed); i++)
             sums[i] += slice_eq(key, slice_str(summed[i])) ? number_of(&t) : 0;
     }
     size_t pending = COUNT(summed) - 2;
-    sums[pending] += sums[pending + 1];                                   /* /routez calls it pending_size */
-    for (size_t i = 0; i < pending + (strcmp(view, "leafz") != 0); i++) { /* /leafz lacks it */
+    /* /routez has pending_size in place of pending_bytes. */
+    sums[pending] += sums[pending + 1];
+    for (size_t i = 0; i < pending + (strcmp(view, "leafz") != 0); i++) { /* /leafz has no pending_bytes. */
         snprintf(name, sizeof name, "%s_%s", view, summed[i]);
         metrics_put_number(m, name, "Sum over the open connections that the endpoint lists.", sums[i]);
     }

@@ -14,8 +14,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATH_MAX_LEN    1024 /* of a request; no endpoint has a longer one */
-#define PROBE_QUERY_MAX 512  /* bytes */
+/* The longest request path that may be redirected. No endpoint has a longer path. */
+#define PATH_MAX_LEN    1024
+#define PROBE_QUERY_MAX 512 /* bytes */
 
 /* Sorted by path, as http_req_stats shows them. */
 static const struct endpoint {
@@ -33,8 +34,8 @@ static const struct endpoint {
     {"/routez", MONITOR_ROUTEZ},
     {"/subsz", MONITOR_SUBSZ},
     {"/varz", MONITOR_VARZ},
-    /* not counted: */
-    {"/subscriptionsz", MONITOR_SUBSZ}, /* but as /subsz */
+    /* http_req_stats does not list the following paths. */
+    {"/subscriptionsz", MONITOR_SUBSZ}, /* Its requests are counted under /subsz. */
     {"/clusterz", MONITOR_CLUSTERZ},
     {"/dashboard", MONITOR_DASHBOARD},
     {"/debug/vars", MONITOR_EXPVARZ},
@@ -113,7 +114,7 @@ static const struct endpoint *find_endpoint(slice path)
     return NULL;
 }
 
-/* The path of a request below the base path; false: it is not below it. */
+/* Strips the base path from *path. Returns false if the path is not below the base path. */
 static bool below_base(const struct monitor *m, slice *path)
 {
     if (!slice_starts(*path, m->base))
@@ -121,21 +122,23 @@ static bool below_base(const struct monitor *m, slice *path)
     *path = slice_from(*path, m->base.len);
     if (m->base.len == 0)
         return true;
-    if (path->len == 0) { /* the root page is the base path itself ... */
+    if (path->len == 0) { /* The base path itself is the root page. */
         *path = SLICE_LIT("/");
         return true;
     }
-    return path->len > 1 && path->ptr[0] == '/'; /* ... without a '/' behind it */
+    return path->len > 1 && path->ptr[0] == '/'; /* The base path followed by only a '/' is no endpoint. */
 }
 
-/* "//varz" and the like are sent to /varz. */
+/* Redirects a path such as "//varz" to its clean form, if that is an endpoint. Returns whether it has
+ * replied. */
 static bool redirect(struct monitor *m, struct http_request *r)
 {
     struct arena *arena = r->path.len == 0 || r->path.len > PATH_MAX_LEN ? NULL : arena_new(0);
     if (arena == NULL)
         return false;
     slice path = path_clean(arena, r->path), below = path;
-    bool slash = r->path.ptr[r->path.len - 1] == '/' && path.len > 1; /* it means another path */
+    /* A trailing slash makes it a different path, which is not redirected. */
+    bool slash = r->path.ptr[r->path.len - 1] == '/' && path.len > 1;
     bool moved = !slice_eq(path, r->path) && !slash && below_base(m, &below) && find_endpoint(below) != NULL;
     if (moved) {
         slice to = arena_printf(arena, "%.*s%s%.*s", LOG_SLICE(path), r->query.len > 0 ? "?" : "",
@@ -173,7 +176,8 @@ static void serve(struct monitor *m, struct http_request *r)
     monitor_run(m, http_loop(r), &q);
 }
 
-/* A health check that names an account is no probe: its status tells whether the account exists. */
+/* Returns whether the request is a health probe, which needs no password. A check that names an account is
+ * not one, because its status reveals whether the account exists. */
 static bool is_probe(const struct monitor *m, const struct http_request *r)
 {
     uint8_t room[PROBE_QUERY_MAX];
@@ -187,7 +191,7 @@ static bool is_probe(const struct monitor *m, const struct http_request *r)
 static void on_request(struct http_request *r, void *ctx)
 {
     struct monitor *m = ctx;
-    /* A proxy may add a header of another scheme to a probe. */
+    /* A proxy may add an Authorization header of another scheme to a probe. */
     bool basic =
         r->authorization.len >= 5 && strncasecmp((const char *)r->authorization.ptr, "basic", 5) == 0;
     if (options_of(m)->http_password.len > 0 && !basic && is_probe(m, r))
@@ -203,7 +207,7 @@ static void on_request(struct http_request *r, void *ctx)
 
 /* ---- listening ---- */
 
-/* The context of new connections. */
+/* Returns a reference to the TLS context for a new connection, or NULL for plain HTTP. */
 static struct net_tls_context *take_tls(void *ctx)
 {
     struct monitor *m = ctx;
@@ -266,7 +270,8 @@ static bool listen_on(struct monitor *m, const struct options *o, int port)
     return true;
 }
 
-/* The certificates of clients, but nobody who looks must have one. */
+/* Creates and installs the TLS context of the HTTPS port. It uses the server certificate of the client port,
+ * but requires no client certificate. */
 static bool make_tls(struct monitor *m, const struct options *o, char err[SETTINGS_ERROR_MAX])
 {
     struct opt_tls t = *o->tls;
@@ -333,7 +338,7 @@ int monitor_profiling_port(const struct monitor *m)
     return atomic_load(&m->profiling_port);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void monitor_mqtt(struct monitor *m, const struct mqtt_host *host)
 {
@@ -370,7 +375,8 @@ void monitor_loop_stop(struct monitor *m, struct net_loop *l)
     stepper_end(&m->stepper[l->slot]);
 }
 
-enum { USER_INFO_ITEMS = 10 }; /* of each problem, for the console's links */
+/* The number of items listed for each problem, which the console shows as links. */
+enum { USER_INFO_ITEMS = 10 };
 
 void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice account)
 {
@@ -405,7 +411,7 @@ void monitor_reloaded(struct monitor *m, const struct options *o)
         log_err(log_of(m), "Monitoring keeps its old certificates: %s", err);
 }
 
-/* "" or "/a/b" */
+/* Returns the cleaned http_base_path, in the form "" or "/a/b". */
 static slice base_path(struct arena *arena, const struct options *o)
 {
     slice base = path_clean(arena, arena_printf(arena, "/%.*s", LOG_SLICE(o->http_base_path)));

@@ -8,7 +8,9 @@
  * Views run on the server's loops, in steps of a fraction of a millisecond with pauses between them, and jobs
  * write long texts. A heavy view is one that visits every connection, subscription or stream; at most
  * MONITOR_HEAVY_MAX of them run at once, and the others wait. The control thread calls the functions that are
- * not marked. */
+ * not marked.
+ *
+ * Tests: test_monitor_pages, test_monitor_parity, scenarios_monitor, client_js_monitoring */
 #ifndef SERVER_MONITOR_MONITOR_H
 #define SERVER_MONITOR_MONITOR_H
 
@@ -33,7 +35,8 @@ struct monitor_config {
 /* Creates the monitor before the loops start. Returns NULL on allocation failure. */
 struct monitor *monitor_new(const struct monitor_config *config);
 struct js_node;
-/* Sets the JetStream that the views show; NULL: none. It must live until the loops have ended. */
+/* Sets the JetStream node that the views show, or NULL for none. The node must live until the loops have
+ * ended. */
 void monitor_jetstream(struct monitor *m, struct js_node *node);
 struct mqtt_host;
 /* Sets the MQTT state that /varz reports, before the loops start. It must live until they have ended. */
@@ -46,13 +49,13 @@ void monitor_requests(struct monitor *m, struct mailbox *box);
 typedef void (*monitor_request_fn)(void *ctx, slice subject, slice token, slice data);
 /* [first loop] Sets the function by which the monitor queries other servers; NULL removes it. */
 void monitor_peer_requests(struct monitor *m, monitor_request_fn fn, void *ctx);
-/* [first loop] Supplies the reply to such a request. If `data` lies in `body`, the monitor takes a reference
- * to that. With a NULL body it copies the data. */
+/* [first loop] Passes the reply to a monitor_request_fn request to the monitor. If `data` points into `body`,
+ * the monitor takes a reference to `body`. With a NULL body it copies the data. */
 void monitor_peer_replied(struct monitor *m, slice token, slice data, struct body *body);
 struct fabric;
 /* Sets the fabric that the views show; NULL: none. It must live until the loops have ended. */
 void monitor_fabric(struct monitor *m, const struct fabric *fabric);
-/* [any] Returns that fabric, or NULL. */
+/* [any] Returns the fabric that monitor_fabric has set, or NULL. */
 const struct fabric *monitor_peers(const struct monitor *m);
 /* [each loop] Call these when the loop starts and before it ends. The second completes the loop's pending
  * work. */

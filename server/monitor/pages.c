@@ -1,4 +1,4 @@
-/* The pages for people: the list of endpoints, and the dashboard, which asks the others. */
+/* The HTML pages: the list of endpoints, and the dashboard, whose script queries the JSON endpoints. */
 #include "base/path.h"
 #include "server/monitor/view_request.h"
 
@@ -14,7 +14,8 @@ static const char style[] =
     ".endpoint { font: 13px monospace; opacity: .6 } .version, .help { margin-top: 20px }</style>\n"
     "</head>\n<body>\n<h1>NATS server</h1>\n";
 
-/* Links are relative, so that they work behind a proxy, too: the page stands at the last part of the base. */
+/* Writes the list of endpoints. The links are relative, so that they also work behind a proxy. This page's
+ * URL has no trailing slash, so each link starts with the last segment of the base path. */
 void view_root(struct view_request *a)
 {
     static const char *const rows[][2] = {

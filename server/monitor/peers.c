@@ -1,4 +1,4 @@
-/* Routes and leaf nodes. */
+/* The monitoring views of routes (/routez) and of leaf nodes (/leafz). */
 #include "fabric/view.h"
 #include "server/monitor/remote_subs.h"
 
@@ -47,7 +47,7 @@ static void put_subjects_of(struct codec_json_writer *w, const char *key, const 
     codec_json_array_end(w);
 }
 
-/* What this server asks others for, or gives them. */
+/* Writes this server's import or export permissions for routes. */
 static void put_rules(struct codec_json_writer *w, const char *key, const struct permission_rules *rules)
 {
     if (rules->allow.count + rules->deny.count == 0)
@@ -149,7 +149,7 @@ static const struct codec_json_field leaf_rows[] = {
 static void read_leafz(struct query *q, void *into)
 {
     struct peers_options *o = into;
-    o->subs = query_bool(q, "subs"); /* no detail here */
+    o->subs = query_bool(q, "subs"); /* /leafz does not support subs=detail. */
     o->account = query_string(q, "acc");
 }
 
@@ -196,7 +196,8 @@ static void put_leaf(struct codec_json_writer *w, const struct leaf_view *v)
     codec_json_object_end(w);
 }
 
-/* [job] A leaf node may want a million subjects. */
+/* [job] Writes the list of leaf nodes. It runs in a job, because one leaf node may have a million
+ * subscriptions. */
 static void write_leafz(void *ctx)
 {
     struct view_request *a = ctx;
@@ -206,7 +207,7 @@ static void write_leafz(void *ctx)
     size_t count;
     if (!fabric_leaf_views(a->monitor->fabric, o->account, o->subs && remote_subs_are_shown(a), &list,
                            &count))
-        codec_out_room(&a->text.out, TEXT_MAX + 1); /* a text that fails */
+        codec_out_room(&a->text.out, TEXT_MAX + 1); /* Marks the output as failed. */
     codec_json_put_uint(w, "leafnodes", count);
     put_array(w, "leafs");
     for (size_t i = 0; i < count; i++)

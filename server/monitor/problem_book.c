@@ -10,14 +10,18 @@
 #include <stdlib.h>
 
 struct problem_record {
-    struct finding finding; /* Its texts lie in `bytes`. */
-    int64_t since;          /* monotonic: when it was first found with this stamp */
-    int64_t recurs_since;   /* in a row about events: the first `since` after the last quiet period */
+    struct finding finding; /* The finding's strings point into `bytes`. */
+    /* The monotonic time at which the finding was first reported with its current stamp. */
+    int64_t since;
+    /* For a problem that consists of events: the value of `since` at the first event after the last quiet
+     * period. */
+    int64_t recurs_since;
     bool of_jetstream;
-    bool is_carried; /* The last scan has not looked for it, so it stays as it was. */
-    bool is_gone;    /* It is kept only until its end is logged. */
-    bool is_active;  /* It is a problem now. */
-    bool is_logged;  /* The log has its beginning, and not its end. */
+    bool is_carried; /* The last scan skipped JetStream, so this record is carried over unchanged. */
+    /* The last scan did not report the finding. The record is kept only until its end is logged. */
+    bool is_gone;
+    bool is_active; /* The finding counts as a problem now: its delay has passed, and it has not ended. */
+    bool is_logged; /* The beginning of the problem has been logged, and its end has not. */
     uint8_t bytes[];
 };
 
@@ -89,7 +93,8 @@ void problem_book_destroy(struct problem_book *b)
     pthread_mutex_destroy(&b->lock);
 }
 
-/* Returns the record of the last scan if it is to stay, although this scan has not found it. */
+/* Handles a record that the new scan has not reported. Returns it if the scan did not look for it, or if its
+ * end must still be logged. Otherwise frees it and returns NULL. */
 static struct problem_record *outlast(struct problem_record *r, bool has_jetstream)
 {
     r->is_carried = r->of_jetstream && !has_jetstream;
@@ -125,7 +130,7 @@ static size_t merge(struct problem_list *old, struct problem_list *fresh, bool h
             free(before);
         }
         if (order > 0 && count > 0 && by_finding(&into[count - 1], &r) == 0)
-            free(r); /* Two checks have found the same. */
+            free(r); /* Two checks have reported the same finding. */
         else if (r != NULL)
             into[count++] = r;
     }
@@ -133,7 +138,7 @@ static size_t merge(struct problem_list *old, struct problem_list *fresh, bool h
     return count;
 }
 
-/* Returns when time alone changes the record. */
+/* Updates r->is_active. Returns the next time at which it changes without a new finding, or INT64_MAX. */
 static int64_t judge(struct problem_record *r, int64_t now)
 {
     const struct problem_row *row = &problem_table[r->finding.problem];
@@ -145,7 +150,8 @@ static int64_t judge(struct problem_record *r, int64_t now)
     return r->is_gone || now >= ends ? INT64_MAX : now < begins ? begins : ends;
 }
 
-/* A line has the fields that all of its findings share. */
+/* Reduces the log fields in `names` to those that `f` has too, so that a line has only the fields that all
+ * its findings share. */
 static void narrow(struct log_names *names, const struct finding *f, bool is_first)
 {
     bool account = is_first || slice_eq(names->account, f->account);
@@ -156,7 +162,7 @@ static void narrow(struct log_names *names, const struct finding *f, bool is_fir
     names->consumer = consumer ? f->consumer : SLICE_EMPTY;
 }
 
-/* Logs those of a row's records that have begun, or those that have ended. */
+/* Logs one line for the records of one problem that have begun (if `begun`) or that have ended. */
 static void log_changes(struct problem_record **records, size_t count, size_t omitted, bool begun,
                         struct log *log)
 {
@@ -185,7 +191,8 @@ static void log_changes(struct problem_record **records, size_t count, size_t om
               text, row->advice);
 }
 
-/* Returns when a line that has to wait can be written. Only the first loop uses `is_logged`. */
+/* Logs the changes of all problems, within the rate limit. Returns the time at which a postponed line is due,
+ * or INT64_MAX. It needs no lock, because only the first loop uses `is_logged`. */
 static int64_t log_all(struct problem_book *b, int64_t now, struct log *log)
 {
     struct problem_record **records = b->list.records;

@@ -27,8 +27,9 @@ struct log;
 struct problem_list {
     struct problem_record **records;
     size_t count, room;
-    size_t found[PROBLEMS]; /* with those that were not kept */
-    bool has_failed;        /* to allocate, so it is incomplete */
+    /* The number of findings of each problem, including those that were not stored. */
+    size_t found[PROBLEMS];
+    bool has_failed; /* An allocation has failed, so the list is incomplete. */
 };
 
 /* Copies the finding. `of_jetstream` says whether only a scan of JetStream can find it. */
@@ -38,21 +39,22 @@ void problem_list_free(struct problem_list *);
 struct problem_book {
     pthread_mutex_t lock;     /* guards changes of `list`, and reads on other loops */
     struct problem_list list; /* sorted by finding_compare */
-    int64_t log_at[PROBLEMS]; /* monotonic: the row's next line waits until then */
+    /* For each problem, the monotonic time before which no further line is logged. */
+    int64_t log_at[PROBLEMS];
 };
 
 void problem_book_init(struct problem_book *);
 void problem_book_destroy(struct problem_book *);
 
-/* Takes over the list, and logs what has begun or ended. Unless the scan `has_jetstream`, JetStream's earlier
- * findings stay. After an allocation failure nothing changes. Returns the monotonic time at which another
- * scan could change something by time alone, or INT64_MAX. */
+/* Takes over a scan's list, and logs the problems that have begun or ended. If `has_jetstream` is false, the
+ * earlier findings about JetStream stay. After an allocation failure nothing changes. Returns the next
+ * monotonic time at which a delay or a log interval ends, so that another scan is due, or INT64_MAX. */
 int64_t problem_book_update(struct problem_book *, struct problem_list *, bool has_jetstream, int64_t now,
                             struct log *);
 
 /* Chooses among the problems. A zeroed struct chooses all. */
 struct problem_filter {
-    slice account, stream; /* leave out the problems of other accounts and streams */
+    slice account, stream; /* If not empty, these exclude the problems of other accounts and streams. */
     enum { PROBLEMS_OF_SERVER_SHOWN, PROBLEMS_OF_SERVER_UNEXPLAINED, PROBLEMS_OF_SERVER_HIDDEN } of_server;
 };
 
@@ -64,10 +66,10 @@ void problem_book_write(struct problem_book *, struct codec_json_writer *, const
 /* [any loop] Writes the sentence of the most severe problem into `text`, of PROBLEM_TEXT_MAX bytes, and
  * returns it. It is empty without problems. */
 slice problem_book_worst(struct problem_book *, const struct problem_filter *, char *text);
-/* [any loop] Returns whether the finding has become a problem. Sets *age to the ns for which the scans have
- * had it with its present stamp, or to 0. */
+/* [any loop] Returns whether the finding has become an active problem. Sets *age to the ns since a scan first
+ * reported the finding with its current stamp, or to 0. */
 bool problem_book_recall(struct problem_book *, const struct finding *, int64_t now, int64_t *age);
-/* [any loop] Returns whether a problem has begun whose row can fail a health check. */
+/* [any loop] Returns whether an active problem is of a kind that can fail a health check. */
 bool problem_book_fails_probe(struct problem_book *);
 
 #endif

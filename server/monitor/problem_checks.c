@@ -71,7 +71,8 @@ static void check_fsyncs(struct env *env, const struct finding_sink *sink)
                        "%llu fsyncs have taken more than a second", (unsigned long long)slow);
 }
 
-/* The cause stays in the log, because it may quote the issuer's reply. */
+/* Reports an issuer whose keys cannot be fetched. The cause appears only in the log, because it may quote the
+ * issuer's reply. */
 static void check_issuer(void *ctx, const struct oidc_issuer_status *status)
 {
     const struct finding_sink *sink = ctx;
@@ -91,7 +92,8 @@ static void match_gateway(void *ctx, const struct gateway_view *v)
     s->is_connected = s->is_connected || (v->outbound && slice_eq(v->cluster, s->cluster));
 }
 
-/* A cluster that is known only from gossip may have been shut down for good. */
+/* Reports configured gateways without an outbound connection. Gateways known only from gossip are not
+ * checked, because their cluster may have been shut down for good. */
 static void check_gateways(const struct fabric *f, const struct opt_gateway *g,
                            const struct finding_sink *sink)
 {

@@ -20,7 +20,8 @@ struct reported_row {
 
 struct health_row {
     slice status, error;
-    slice listed;                     /* empty if the server does not name its problems */
+    /* The raw JSON of midge_problems, or empty if the reply lacks that member. */
+    slice listed;
     struct codec_json_array problems; /* of struct reported_row */
 };
 

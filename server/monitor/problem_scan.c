@@ -8,18 +8,18 @@
 
 #include <stdlib.h>
 
-#define SOONEST_NS NS_PER_SECOND /* between two scans of the timer */
+#define SOONEST_NS NS_PER_SECOND /* The minimum interval between two scans that the timer starts. */
 
 struct scan {
     struct net_task task;
     struct work work;
     struct monitor *monitor;
     struct js_node *node;             /* NULL: no JetStream */
-    struct problem_observer observer; /* The timer's has only a depth. */
+    struct problem_observer observer; /* In a scan that the timer has started, only `depth` is set. */
     struct finding_sink sink;
     struct problem_list list;
     uint64_t number;
-    bool in_jetstream;  /* The findings come from there now. */
+    bool in_jetstream;  /* The scan has reached JetStream, so further findings are JetStream's. */
     bool has_jetstream; /* The list has all of JetStream's findings. */
     bool is_complete;
     struct js_assignment_cursor cursor;
@@ -95,7 +95,8 @@ static void enter(struct net_task *task, struct net_loop *l)
     if (gives_up(s, l))
         return;
     s->is_complete = true;
-    /* A shallow scan overtakes no other, or frequent probes could keep a long one from ever being entered. */
+    /* Only a full scan advances `entered`. Otherwise frequent shallow probes could keep a long scan from ever
+     * being recorded. */
     if (s->number > w->entered && healthz_ok(m)) {
         int64_t due = problem_book_update(&w->book, &s->list, s->has_jetstream, l->now, m->config.host->log);
         if (s->observer.depth == SCAN_ALL) {
@@ -221,7 +222,8 @@ static void on_timer(void *ctx)
     bool serves = healthz_ok(m);
     arm(m, serves ? INT64_MAX : 0);
     if (serves)
-        (void)problem_scan(m, &(struct problem_observer){.depth = SCAN_ALL}); /* or else the next time */
+        /* After an allocation failure, the timer tries again later. */
+        (void)problem_scan(m, &(struct problem_observer){.depth = SCAN_ALL});
 }
 
 void problem_watch_start(struct monitor *m)

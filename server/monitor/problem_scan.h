@@ -4,8 +4,9 @@
  * steps, and returns to the first loop. It does not visit a loop that waits for its disk, and reports that
  * instead.
  *
- * Every health check is a scan, so /healthz, /metrics and /clusterz show the present. When nobody asks, a
- * timer starts one every PROBLEM_SCAN_EVERY_NS, or earlier if a delay ends. That needs no monitoring port. */
+ * Every health check is a scan, so /healthz, /metrics and /clusterz show the present. Without such requests,
+ * a timer starts a scan every PROBLEM_SCAN_EVERY_NS, or earlier if a delay ends. That needs no monitoring
+ * port. */
 #ifndef SERVER_MONITOR_PROBLEM_SCAN_H
 #define SERVER_MONITOR_PROBLEM_SCAN_H
 
@@ -22,21 +23,24 @@ struct monitor;
 struct problem_watch {
     struct problem_book book;
     struct net_timer timer;
-    uint64_t started, entered; /* numbers of scans; a scan that a later one has overtaken is not entered */
+    /* The numbers of the latest scan started, and of the latest full scan recorded in the book. The results
+     * of an older scan are discarded. */
+    uint64_t started, entered;
     bool is_stopped;
 };
 
 enum problem_depth {
-    SCAN_SERVER, /* without JetStream */
-    SCAN_MEMBER, /* also its membership of the meta group */
+    SCAN_SERVER, /* Checks the server, but not JetStream. */
+    SCAN_MEMBER, /* Also checks the server's membership of the meta group. */
     SCAN_ALL,
 };
 
-/* A request for a scan, which receives each finding at once. The callbacks get `sink.ctx`. */
+/* A request for a scan. `sink` receives each finding as soon as it is found. All callbacks get `sink.ctx`. */
 struct problem_observer {
     enum problem_depth depth;
-    struct finding_sink sink; /* is called on one loop after another */
-    /* [API loop] Is called in a scan of all, after that loop's findings about this server. */
+    struct finding_sink sink; /* It is called on each loop that the scan visits, never concurrently. */
+    /* [API loop] Called only with SCAN_ALL, after the API loop has reported its findings about this
+     * server. */
     void (*on_api_loop)(void *ctx, const struct js_node *);
     /* [`home`] Is called once, when the book has the result. The scan is incomplete if the server stops. */
     void (*done)(void *ctx, bool is_complete);

@@ -36,7 +36,7 @@ void view_expvarz(struct view_request *a)
         codec_json_key(w, SLICE_LIT("cmdline"));
         put_command(a->monitor, w);
         codec_json_object_end(w);
-    } else { /* a member a line */
+    } else { /* Over HTTP, each member is on its own line. */
         codec_out_put(w->out, SLICE_LIT("{\n\"cmdline\": "));
         put_command(a->monitor, w);
         codec_out_put(w->out, SLICE_LIT(",\n\"memstats\": "));

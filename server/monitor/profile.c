@@ -8,7 +8,7 @@
 
 /* The id that the profile gives to an address. */
 struct number {
-    struct table_item item; /* first; its key is `address` */
+    struct table_item item; /* Must be the first member. Its key is `address`. */
     uint64_t address;
     uint32_t id;
 };
@@ -18,7 +18,7 @@ struct profile {
     struct symbols *symbols;
     bool text, failed;
     struct text out;
-    uint32_t strings;                  /* written so far */
+    uint32_t strings;                  /* The number of entries written to the profile's string table. */
     struct table locations, functions; /* of struct number */
 };
 
@@ -128,7 +128,7 @@ static uint32_t put_location(struct profile *p, uint64_t address)
 
 static uint64_t call_of(const uint64_t *frames, size_t i)
 {
-    return i == 0 ? frames[0] : frames[i] - 1; /* the call stands before the address to return to */
+    return i == 0 ? frames[0] : frames[i] - 1; /* The call instruction precedes the return address. */
 }
 
 static void add_text(struct profile *p, const uint64_t *frames, size_t depth, const int64_t *values)
@@ -167,7 +167,7 @@ void profile_add(struct profile *p, const uint64_t *frames, size_t depth, const 
     put_bytes(&p->out.out, PROFILE_SAMPLE, codec_out_slice(&out));
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void release(struct profile *p)
 {
@@ -197,13 +197,13 @@ struct profile *profile_new(const struct profile_kind *kind, bool text)
         text_printf(&p->out, "@ call stack\n\n");
         return p;
     }
-    put_string(p, SLICE_EMPTY); /* the first one must be empty */
+    put_string(p, SLICE_EMPTY); /* profile.proto requires that the first string is empty. */
     for (unsigned i = 0; i < kind->value_count; i++)
         put_unit(p, PROFILE_SAMPLE_TYPE, &kind->values[i]);
     return p;
 }
 
-/* gzip of `from`, behind what `to` has. */
+/* Appends the gzip compression of `from` to `to`. Returns false on failure. */
 static bool compress_into(slice from, struct text *to)
 {
     z_stream z = {.next_in = (Bytef *)(uintptr_t)from.ptr, .avail_in = (uInt)from.len};

@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REQUEST_MAX  (15 * NS_PER_SECOND) /* of a request, which waits for its answer */
+#define REQUEST_MAX  (15 * NS_PER_SECOND) /* The longest CPU profile that a PROFILEZ request may ask for. */
 #define HTTP_DEFAULT (30 * NS_PER_SECOND)
 #define HTTP_MAX     (300 * NS_PER_SECOND)
 #define HEAP_ROOM    8192
@@ -23,7 +23,7 @@ struct profilez_options {
     int64_t debug, duration; /* ns */
 };
 
-/* Names are those of Go, where a thread here stands for a goroutine there. */
+/* The profiles have the names that Go uses. Threads take the place of goroutines. */
 enum source { SOURCE_CPU, SOURCE_HEAP, SOURCE_THREADS, SOURCE_NONE };
 static const struct row {
     const char *name;
@@ -41,7 +41,7 @@ static const struct row {
      {{{"inuse_objects", "count"}, {"inuse_space", "bytes"}}, 2, {"space", "bytes"}, HEAP_STEP}},
     {"goroutine", SOURCE_THREADS, {{{"threads", "count"}}, 1, {"threads", "count"}, 1}},
     {"threadcreate", SOURCE_THREADS, {{{"threads", "count"}}, 1, {"threads", "count"}, 1}},
-    /* Go's are empty, too, unless prof_block_rate asks for more */
+    /* These two are always empty, as they are in the Go server unless prof_block_rate is set. */
     {"block",
      SOURCE_NONE,
      {{{"contentions", "count"}, {"delay", "nanoseconds"}}, 2, {"contentions", "count"}, 1}},
@@ -53,7 +53,7 @@ static const struct row {
 static const char no_stacks[] = "Call stacks are not available in an embedded server";
 
 struct profilez {
-    struct work work; /* first: the end of a recording */
+    struct work work; /* Must be the first member. It runs when a CPU recording ends. */
     struct view_request *ask;
     const struct row *row;
     bool text;
@@ -67,7 +67,7 @@ static void add_stacks(struct profile *p, const struct row *row, struct stacks *
     for (size_t i = 0; i < s->count;) {
         size_t depth = (size_t)s->words[i++];
         if (depth > s->count - i)
-            break; /* it was cut off where the room ended */
+            break; /* The last stack was truncated when the buffer filled up. */
         if (depth > 0)
             profile_add(p, s->words + i, depth, (int64_t[]){1, row->kind.between});
         i += depth;
@@ -75,7 +75,8 @@ static void add_stacks(struct profile *p, const struct row *row, struct stacks *
     stacks_free(s);
 }
 
-/* A sample smaller than the step stands for as much as the step. */
+/* Adds the heap samples. A sampled allocation below HEAP_STEP bytes is scaled up to represent HEAP_STEP
+ * bytes. */
 static void add_heap(struct profile *p)
 {
     struct heap_sample *all = heap_samples == NULL ? NULL : malloc(HEAP_ROOM * sizeof *all);
@@ -95,7 +96,7 @@ static bool write_profile(const struct row *row, bool text, int64_t began, struc
     struct profile *p = profile_new(&row->kind, text);
     struct stacks stacks = {0};
     if (row->source == SOURCE_CPU)
-        stacks = stacks_take(); /* in any case: the recording must end */
+        stacks = stacks_take(); /* This is called even if `p` is NULL, because it ends the recording. */
     else if (row->source == SOURCE_THREADS)
         stacks_of_threads(&stacks);
     if (p == NULL) {
@@ -152,7 +153,8 @@ static bool end_recording(struct work *w, struct net_loop *l)
     return false;
 }
 
-/* What is wrong stands in the document, or is the whole answer over HTTP. */
+/* Ends the request with an error: as the body over HTTP, and otherwise in the `error` member of the JSON
+ * reply. */
 static void refuse(struct view_request *a, int status, const char *why)
 {
     if (a->form == MONITOR_QUERY) {
@@ -185,7 +187,7 @@ static void begin(struct view_request *a, const struct row *row, const struct pr
     }
 }
 
-/* ---- the question ---- */
+/* ---- the request ---- */
 
 #define FIELD(member, key, type) CODEC_JSON_FIELD(struct profilez_options, member, key, type, 0)
 static const struct codec_json_field fields[] = {

@@ -1,4 +1,4 @@
-/* The port of `prof_port`, where `go tool pprof http://HOST:PORT/debug/pprof/profile` looks. */
+/* The profiling port (`prof_port`), which serves `go tool pprof http://HOST:PORT/debug/pprof/profile`. */
 #include "server/monitor/heap.h"
 #include "server/monitor/view_request.h"
 #include "server/monitor/http.h"
@@ -113,6 +113,7 @@ bool profiling_listen(struct monitor *m, struct net_tls_context *(*tls)(void *mo
     if (m->profiling == NULL)
         return cannot_listen(m, ": out of memory");
     if (heap_samples != NULL)
-        heap_samples(NULL, 0); /* whoever opens the port wants to know all from the start */
+        /* With a profiling port, heap sampling starts at once, so that profiles include early allocations. */
+        heap_samples(NULL, 0);
     return listen_on(m, o, o->prof_port < 0 ? 0 : o->prof_port);
 }

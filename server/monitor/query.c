@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <strings.h>
 
-#define SHOWN 128 /* bytes of a wrong value that are told */
+#define SHOWN 128 /* The most bytes of an invalid value that an error message quotes. */
 
-/* The part up to `sep`, which is taken off the front of *rest with it. */
+/* Returns the part of *rest before `sep`, and removes that part and the separator from *rest. */
 static slice cut(slice *rest, char sep)
 {
     const uint8_t *at = rest->len == 0 ? NULL : memchr(rest->ptr, sep, rest->len);
@@ -29,7 +29,7 @@ slice query_string(struct query *q, const char *name)
     for (slice rest = q->text; rest.len > 0;) {
         slice value = cut(&rest, '&');
         if (value.len == 0 || memchr(value.ptr, ';', value.len) != NULL)
-            continue; /* Go takes no such pair */
+            continue; /* Go ignores a pair that is empty or contains a semicolon. */
         slice key = cut(&value, '=');
         if (!is_name(key, name))
             continue;
@@ -48,7 +48,8 @@ void query_fail(struct query *q, const char *what, slice value)
         snprintf(q->error, sizeof q->error, "%s%.*s", what, (int)value.len, (const char *)value.ptr);
 }
 
-/* "Error decoding int for 'limit': strconv.Atoi: parsing "x": invalid syntax" */
+/* Records a parse error in the Go server's words, such as: Error decoding int for 'limit': strconv.Atoi:
+ * parsing "x": invalid syntax */
 static void wrong(struct query *q, const char *type, const char *name, const char *fn, slice value,
                   const char *why)
 {
@@ -61,7 +62,7 @@ static void wrong(struct query *q, const char *type, const char *name, const cha
              name, fn, codec_out_ok(&out) ? (int)out.len : 0, shown, why);
 }
 
-/* Go's words for a boolean; -1: none of them. */
+/* Parses a boolean as Go's strconv.ParseBool does. Returns 1 or 0, or -1 if the text is invalid. */
 static int bool_of(slice s)
 {
     static const char *const words[] = {"0", "f", "F", "FALSE", "false", "False",
@@ -82,7 +83,7 @@ bool query_bool(struct query *q, const char *name)
     return value > 0;
 }
 
-/* Decimal digits up to `max`. NULL, or what is wrong. */
+/* Parses a decimal number of at most `max`. Returns NULL on success, or the error text. */
 static const char *digits(slice s, uint64_t max, uint64_t *out)
 {
     uint64_t n = 0;

@@ -1,8 +1,7 @@
-/* ipqueuesz: requests that wait for the loop which answers them, by the names that the Go server's queues
- * have.
+/* /ipqueuesz: the lengths of the internal request queues, under the names of the Go server's queues.
  *
- * midge has two such queues. What it says itself is handed to the connections at once, so nothing ever waits
- * behind the names of the others; they stand there for who looks for them. */
+ * midge has two such queues. Its own outgoing messages go to the connections at once, so the Go server's
+ * other queues are always reported as empty. They are listed for tools that expect them. */
 #include "base/container_of.h"
 #include "jetstream/node/view.h"
 #include "net/mailbox.h"
@@ -11,11 +10,11 @@
 
 struct options_of_queues {
     bool all;
-    slice names; /* those alone that have it in them */
+    slice names; /* If not empty, only the queues whose name contains this text are listed. */
 };
 
 struct queues {
-    struct net_task task; /* first */
+    struct net_task task; /* Must be the first member. */
     struct view_request *ask;
     struct js_node *node;
     struct options_of_queues options;
@@ -44,7 +43,7 @@ static void put_queue(struct queues *q, const char *name, size_t pending, unsign
 
 static void put_system(struct queues *q, struct mailbox *requests)
 {
-    /* Who asks by a message is being answered, and does not wait. */
+    /* A request that came through the system account counts itself as in progress. */
     unsigned asking = q->ask->form == MONITOR_JSON;
     put_queue(q, "SendQ", 0, 0);
     put_queue(q, "System recvQ", mailbox_count(requests), asking);
@@ -52,7 +51,7 @@ static void put_system(struct queues *q, struct mailbox *requests)
     put_queue(q, "System sendQ", 0, 0);
 }
 
-/* [the loop that knows the accounts of JetStream, or any if there is none] */
+/* [JetStream's API loop, or any loop without JetStream] Writes the response and ends the request. */
 static void write_queues(struct net_task *task, struct net_loop *l)
 {
     struct queues *q = CONTAINER_OF(task, struct queues, task);

@@ -1,5 +1,5 @@
-/* The raft groups of one account that this server is a member of. Each loop writes its own, a stream at a
- * time. */
+/* /raftz: the Raft groups of one account of which this server is a member. Each loop writes the JSON of its
+ * own groups, one stream in each step. */
 #include "base/container_of.h"
 #include "server/monitor/view_request.h"
 #include "server/monitor/stepper.h"
@@ -16,14 +16,14 @@ struct raftz_options {
 
 struct group {
     struct group *next;
-    struct text document; /* as a member of the answer */
+    struct text document; /* The group's JSON, indented for its place in the response. */
     slice name;
     uint8_t bytes[];
 };
 
-/* One loop's share. */
+/* The state of one loop's part of the work. */
 struct part {
-    struct work work; /* first */
+    struct work work; /* Must be the first member. */
     struct net_task task;
     struct raftz *z;
     struct js_view_walk walk;
@@ -31,7 +31,7 @@ struct part {
 };
 
 struct raftz {
-    struct net_task task; /* first */
+    struct net_task task; /* Must be the first member. */
     struct view_request *ask;
     struct js_node *node;
     struct raftz_options options;
@@ -156,7 +156,8 @@ static void on_loop(struct net_task *task, struct net_loop *l)
     stepper_add(&p->z->ask->monitor->stepper[l->slot], &p->work);
 }
 
-/* On the loop that knows the meta group, which is the system account's. */
+/* [API loop] Adds the meta group, which belongs to the system account, and then starts the walk on every
+ * loop. */
 static void on_home(struct net_task *task, struct net_loop *l)
 {
     struct raftz *z = CONTAINER_OF(task, struct raftz, task);
@@ -165,7 +166,8 @@ static void on_home(struct net_task *task, struct net_loop *l)
     const struct raft_group *meta = js_cluster_meta(js_node_cluster(z->node));
     if (meta != NULL && system != NULL && slice_eq(system->name, z->options.account))
         add_group(&z->parts[l->index], SLICE_LIT("_meta_"), meta);
-    for (unsigned i = 0, n = z->count; i < n; i++) /* the last one may free z */
+    /* The count is kept in `n`, because the last loop to finish frees z. */
+    for (unsigned i = 0, n = z->count; i < n; i++)
         net_post(&loops->loops[i], &z->parts[i].task);
 }
 
@@ -193,7 +195,8 @@ static void begin_heavy(struct view_request *a)
     view_begin_heavy(a, begin);
 }
 
-/* A reload may take the account away meanwhile. */
+/* Copies an account's name into the request's arena, because a reload may remove the account during the
+ * request. */
 static slice keep(struct view_request *a, slice name)
 {
     uint8_t *copy = codec_arena_take(&a->arena, name.len, 1);

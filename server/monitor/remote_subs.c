@@ -5,28 +5,29 @@
 
 #include <stdlib.h>
 
-#define STEPS 4 /* of a scan, in one piece of work */
+#define STEPS 4 /* The number of sublist scan steps in one step of the stepper. */
 
 struct list {
     struct table_link link;
-    struct list *put; /* the next one of the answer */
-    size_t at;        /* ... and the place there */
+    struct list *put; /* The next list in the response. */
+    size_t at;        /* The offset in the response at which this list is inserted. */
     uint64_t connection, account;
     struct codec_out text;
-    struct codec_json_writer json; /* on it */
+    struct codec_json_writer json; /* The writer that appends to `text`. */
 };
 
 struct remote_subs {
-    struct work work; /* first */
+    struct work work; /* Must be the first member. */
     struct view_request *ask;
     const struct remote_subs_options *options;
-    size_t next; /* account to scan, by its number */
+    size_t next; /* The index of the next account to scan. */
     struct account *account;
     struct sublist_scan scan;
-    struct table lists;        /* by connection and account, which the server numbers itself */
-    size_t size;               /* of all texts */
-    bool failed;               /* no memory for one, or they are too long */
-    struct list *first, **end; /* of the answer */
+    /* The lists, keyed by connection number and account ID, both of which the server assigns. */
+    struct table lists;
+    size_t size;               /* The total size of the lists' texts, in bytes. */
+    bool failed;               /* An allocation has failed, or the lists exceed TEXT_MAX. */
+    struct list *first, **end; /* The lists that the response contains, in its order. */
     struct codec_out sid;
 };
 
@@ -57,7 +58,7 @@ static struct list *add(struct remote_subs *w, uint64_t connection, uint64_t acc
     *l = (struct list){.connection = connection, .account = account, .text = {.grow = delivery_text_grow}};
     table_add(&w->lists, &l->link, hash_of(w, connection, account));
     l->json = codec_json_writer_on(&l->text);
-    l->json.indent = w->ask->json.indent; /* as a member of the answer */
+    l->json.indent = w->ask->json.indent; /* Indent the list for its place in the response. */
     l->json.depth = w->options->depth;
     l->json.value = true;
     codec_json_array(&l->json);
@@ -80,7 +81,8 @@ static void put_detail(struct remote_subs *w, struct list *l, const struct sub *
     codec_json_object_end(&l->json);
 }
 
-/* Under the lock of the sublist. Gateways' are of the same kind as routes'. */
+/* Adds a subscription to its connection's list, under the lock of the sublist. Subscriptions of gateways have
+ * the kind DELIVERY_ROUTE too, so p->kind tells them apart. */
 static void on_sub(void *ctx, struct sub *s)
 {
     struct remote_subs *w = ctx;
@@ -105,7 +107,8 @@ static void on_sub(void *ctx, struct sub *s)
     w->failed = !codec_out_ok(&l->text) || w->size > TEXT_MAX;
 }
 
-/* The next account that is asked for, with a reference: a reload may come meanwhile. NULL: none. */
+/* Returns the next selected account, or NULL. The caller gets a reference, because a reload may remove the
+ * account during the scan. */
 static struct account *next_account(struct remote_subs *w)
 {
     const struct accounts *t = accounts_now(&w->ask->monitor->config.host->accounts);
@@ -149,7 +152,7 @@ static void free_lists(struct remote_subs *w)
     free(w);
 }
 
-/* [job] */
+/* [job] Inserts the lists into the response at their recorded offsets, and frees the state. */
 static void put_together(void *ctx)
 {
     struct remote_subs *w = ctx;
@@ -158,7 +161,7 @@ static void put_together(void *ctx)
     size_t done = 0;
     text_init(&whole);
     if (w->failed || rest.len == 0)
-        codec_out_room(&whole.out, TEXT_MAX + 1); /* a text that fails */
+        codec_out_room(&whole.out, TEXT_MAX + 1); /* Marks the output as failed. */
     for (const struct list *l = w->first; l != NULL && codec_out_ok(&whole.out); l = l->put) {
         codec_out_put(&whole.out, slice_first(rest, l->at - done));
         codec_out_put(&whole.out, codec_out_slice(&l->text));

@@ -28,7 +28,7 @@ void sending_begin(struct sending *s, struct net_conn *c, struct body *body)
         sending_drop(s);
 }
 
-/* ---- the end ---- */
+/* ---- releasing the body ---- */
 
 struct giving_back {
     struct body *body;
@@ -43,7 +43,7 @@ static void give_back(void *ctx)
 
 static void on_given_back(void *ctx)
 {
-    give_back(ctx); /* when the loop ended before the job began */
+    give_back(ctx); /* The body is still held if the loop ended before the job ran. */
     free(ctx);
 }
 

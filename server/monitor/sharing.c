@@ -1,4 +1,4 @@
-/* Parts of an account's detail: what it sends elsewhere, gives to others and takes from them. */
+/* Writes the mappings, exports and imports in an account's details. */
 #include "server/monitor/sharing.h"
 
 #include "server/monitor/text.h"
@@ -55,7 +55,7 @@ static void put_exports(struct codec_json_writer *w, const struct share *s)
 
 /* ---- imports ---- */
 
-/* `from`: the export of a service; NULL: it is a stream. */
+/* Writes one import. `from` is the export of an imported service, or NULL for a stream import. */
 static void put_import(struct codec_json_writer *w, slice subject, slice exporter, slice local,
                        const struct share_export *from, bool share)
 {
@@ -90,12 +90,12 @@ static void put_imports(struct codec_json_writer *w, const struct share *s)
 
 /* ---- mappings ---- */
 
-#define DESTINATIONS 128 /* of one mapping that are shown */
+#define DESTINATIONS 128 /* The most destinations of one mapping that are shown. */
 
 struct shown {
     slice subject;
     int weight;
-    bool source; /* the subject itself, with a number for each wildcard */
+    bool source; /* The destination is the source subject itself, shown with $1, $2, ... for its wildcards. */
 };
 
 static int by_weight(const void *a, const void *b)
@@ -104,7 +104,7 @@ static int by_weight(const void *a, const void *b)
     return (x->weight > y->weight) - (x->weight < y->weight);
 }
 
-/* "a.*.b.*" as "a.$1.b.$2" */
+/* Writes the member `subject` with numbered wildcards: "a.*.b.*" becomes "a.$1.b.$2". */
 static void put_numbered(struct codec_json_writer *w, slice source)
 {
     struct text t;
@@ -122,8 +122,9 @@ static void put_numbered(struct codec_json_writer *w, slice source)
     text_free(&t);
 }
 
-/* The destinations for one cluster ("": for all). What is left to 100 stays, unless the source is among them;
- * weights are shown as they are drawn: each with those before it. */
+/* Writes a mapping's destinations for one cluster, or for all clusters if `cluster` is empty. The weight that
+ * is missing from 100 goes to the source subject, unless that is a destination already. The weights are shown
+ * as cumulative sums. */
 static void put_destinations(struct codec_json_writer *w, const struct mapping_config *m, slice cluster)
 {
     struct shown list[DESTINATIONS + 1];
@@ -175,7 +176,8 @@ static int by_source(const void *a, const void *b)
     const struct mapping_config *x = *(const struct mapping_config *const *)a;
     const struct mapping_config *y = *(const struct mapping_config *const *)b;
     int c = slice_cmp(x->source, y->source);
-    return c != 0 ? c : (x > y) - (x < y); /* of two with one source the later one counts */
+    /* Keep the configuration's order, because the later of two mappings with the same source wins. */
+    return c != 0 ? c : (x > y) - (x < y);
 }
 
 void put_mappings(struct codec_json_writer *w, const struct mapping_config *list, size_t count)

@@ -17,22 +17,22 @@
 
 #define THREADS_MAX 512
 #define SIZE        (STACKS_WORDS_MAX * sizeof(uint64_t))
-#define OWN_FRAMES  3 /* note, the handler, and the return from it */
+#define OWN_FRAMES  3 /* The sampler's own frames: note(), the signal handler, and the signal trampoline. */
 
 #ifndef sigev_notify_thread_id /* musl has the name; glibc has it since 2.41 */
 #define sigev_notify_thread_id _sigev_un._tid
 #endif
 
-/* A clock of the processor time of one thread, as the kernel numbers them (there is no name for it in C). */
+/* The ID of a thread's CPU-time clock in the kernel's encoding, for which the C library has no macro. */
 #define THREAD_CLOCK(tid) ((clockid_t)((~(unsigned)(tid)) << 3 | 6))
 
-/* The signal handler has no argument of ours, so this is the process's. */
+/* The state of the recording. It is global, because a signal handler takes no context argument. */
 static struct {
     _Atomic(uint64_t *) words; /* NULL: no recording */
     atomic_size_t count, lost;
-    atomic_int inside;    /* handlers at work */
-    atomic_uint sampled;  /* since the beginning */
-    pthread_mutex_t lock; /* of the rest */
+    atomic_int inside;    /* The number of signal handlers that are running now. */
+    atomic_uint sampled;  /* The number of signals handled since the recording began. */
+    pthread_mutex_t lock; /* Guards the members below. */
     bool busy;
     timer_t timers[THREADS_MAX];
     unsigned timer_count;
@@ -45,7 +45,8 @@ static __attribute__((noinline)) void note(uint64_t *words)
     void *frames[STACKS_FRAMES_MAX + OWN_FRAMES];
     int n = backtrace(frames, STACKS_FRAMES_MAX + OWN_FRAMES) - OWN_FRAMES;
     size_t need = n > 0 ? (size_t)n + 1 : 1;
-    size_t at = atomic_fetch_add(&recording.count, need); /* past the end once one did not fit */
+    /* Once a sample has not fitted, the count stays beyond the end. */
+    size_t at = atomic_fetch_add(&recording.count, need);
     if (at + need > STACKS_WORDS_MAX) {
         atomic_fetch_add(&recording.lost, 1);
         return;
@@ -73,7 +74,8 @@ static void on_signal(int sig)
 static bool begin(void)
 {
     void *warm[4];
-    backtrace(warm, 4); /* its first call loads what the handler then finds loaded */
+    /* The first call of backtrace loads a library, which must not happen in the signal handler. */
+    backtrace(warm, 4);
     pthread_mutex_lock(&recording.lock);
     bool free_now = !recording.busy;
     void *words =
@@ -92,7 +94,7 @@ static bool begin(void)
     return true;
 }
 
-/* `each` for every thread of the process; how many there were. */
+/* Calls `each` for every thread of the process, up to THREADS_MAX, and returns their number. */
 static unsigned each_thread(void (*each)(int tid))
 {
     DIR *threads = open_directory("/proc/self/task");
@@ -117,7 +119,7 @@ static void time_thread(int tid)
     timer_t *timer = &recording.timers[recording.timer_count];
     event.sigev_notify_thread_id = tid;
     if (timer_create(THREAD_CLOCK(tid), &event, timer) != 0)
-        return; /* it has just ended */
+        return; /* The thread has just ended. */
     timer_settime(*timer, 0, &every, NULL);
     recording.timer_count++;
 }
@@ -166,7 +168,8 @@ bool stacks_of_threads(struct stacks *out)
     if (!begin())
         return false;
     unsigned threads = each_thread(interrupt);
-    /* On a busy machine a thread may wait for a processor longer than for anything here. */
+    /* Wait up to a second, because on a busy machine a thread may have to wait for a processor before it can
+     * handle the signal. */
     for (int i = 0; i < 1000 && atomic_load(&recording.sampled) < threads; i++)
         nanosleep(&moment, NULL);
     *out = stacks_take();

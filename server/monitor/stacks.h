@@ -16,17 +16,19 @@
 
 enum {
     STACKS_FRAMES_MAX = 64,
-    STACKS_WORDS_MAX = 1 << 20, /* of all samples; further ones are counted as lost */
+    /* The capacity for all samples, in words. Further samples are counted as lost. */
+    STACKS_WORDS_MAX = 1 << 20,
     STACKS_HZ = 100,
 };
 
 struct stacks {
     uint64_t *words;
-    size_t count; /* of words */
+    size_t count; /* The number of words. */
     size_t lost;  /* samples for which there was no room */
 };
 
-/* [any] Returns false in a process whose signals are not the server's, where no recording can begin. */
+/* [any] Returns whether recordings are possible. They are not in an embedded server, where the host program
+ * owns the signals. */
 bool stacks_available(void);
 /* [any] Starts sampling the threads that exist now. Returns false if another recording runs, or on allocation
  * failure. */

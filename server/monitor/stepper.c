@@ -1,6 +1,6 @@
 #include "server/monitor/stepper.h"
 
-#define STEPS_MAX 64 /* in one turn, however quick they are */
+#define STEPS_MAX 64 /* The most steps in one turn of the loop, however short they are. */
 
 static void append(struct stepper *p, struct work *w)
 {
@@ -43,8 +43,8 @@ static void on_turn(void *ctx)
         if (env_mono_ns(p->loop->env) >= end)
             break;
     }
-    /* Not in the next turn: a thread that never sleeps is a neighbour of which other loops feel every slice.
-     */
+    /* Pause instead of continuing in the next turn: a thread that never sleeps uses whole time slices, which
+     * delays other loops on its processor. */
     if (p->first != NULL)
         schedule(p, env_mono_ns(p->loop->env) + STEPPER_PAUSE_NS);
 }
@@ -56,7 +56,7 @@ void stepper_add(struct stepper *p, struct work *w)
         schedule(p, p->loop->now);
 }
 
-/* Begin what is due by `now`, and wait for the next one. */
+/* begin_due queues the delayed items that are due by `now`, and arms this callback for the next one. */
 static void on_clock(void *ctx);
 static void begin_due(struct stepper *p, int64_t now)
 {
@@ -72,7 +72,7 @@ static void begin_due(struct stepper *p, int64_t now)
         }
     }
     if (p->later != NULL && !net_arm(p->loop, &p->clock, next, on_clock, p))
-        begin_due(p, INT64_MAX); /* no memory for a timer: early is better than never */
+        begin_due(p, INT64_MAX); /* If no timer can be allocated, the items start early. */
 }
 
 static void on_clock(void *ctx)

@@ -1,5 +1,5 @@
-/* Subscriptions: statistics, and a page of them. The sublists are scanned in steps, and only those of the
- * page are written, into a text of their own: the total stands before them. */
+/* /subsz: subscription statistics, and one page of subscriptions. The sublists are scanned in steps. The page
+ * is written to a separate text, because the total precedes it in the response. */
 #include "server/monitor/subsz.h"
 
 #include "base/container_of.h"
@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#define STEPS 4 /* of a scan, in one piece of work */
+#define STEPS 4 /* The number of sublist scan steps in one step of the stepper. */
 
 struct subsz_options {
     int64_t offset, limit;
@@ -17,17 +17,17 @@ struct subsz_options {
 };
 
 struct subsz {
-    struct work work; /* first */
+    struct work work; /* Must be the first member. */
     struct view_request *ask;
     struct subsz_options options;
     int64_t now;
     struct sublist_stats stats;
-    size_t account; /* that is being scanned, by its number */
+    size_t account; /* The index of the next account to scan. */
     struct account *at;
     struct sublist_scan scan;
     uint64_t total;
     struct text list;
-    struct codec_json_writer json; /* on `list` */
+    struct codec_json_writer json; /* The writer that appends to `list`. */
 };
 
 /* ---- options ---- */
@@ -124,7 +124,7 @@ static void write_answer(struct subsz *s)
     codec_json_put_uint(w, "total", s->total);
     codec_json_put_int(w, "offset", s->options.offset);
     codec_json_put_int(w, "limit", s->options.limit);
-    if (s->json.comma && codec_out_ok(&s->list.out)) { /* it is not empty */
+    if (s->json.comma && codec_out_ok(&s->list.out)) { /* The list has at least one element. */
         codec_json_array_end(&s->json);
         codec_json_key(w, SLICE_LIT("subscriptions_list"));
         codec_json_raw(w, codec_out_slice(&s->list.out));
@@ -143,7 +143,7 @@ static void end(struct subsz *s, struct net_loop *here)
 
 /* ---- scanning ---- */
 
-/* Under the lock of the sublist. */
+/* Counts a local subscription, and writes it if it is on the page. Runs under the lock of the sublist. */
 static void on_sub(void *ctx, struct sub *sub)
 {
     struct subsz *s = ctx;
@@ -170,7 +170,8 @@ static void on_sub(void *ctx, struct sub *sub)
     codec_json_object_end(w);
 }
 
-/* The next account that is asked for, with a reference: a reload may come meanwhile. NULL: none. */
+/* Returns the next selected account, or NULL. The caller gets a reference, because a reload may remove the
+ * account during the scan. */
 static struct account *next_account(struct subsz *s)
 {
     const struct accounts *t = accounts_now(&s->ask->monitor->config.host->accounts);
@@ -218,7 +219,7 @@ static void begin(struct view_request *a)
     s->now = env_wall_ns(a->monitor->config.host->env);
     text_init(&s->list);
     s->json = codec_json_writer_on(&s->list.out);
-    s->json.indent = a->json.indent; /* as a member of the answer */
+    s->json.indent = a->json.indent; /* Indent the list for its place in the response. */
     s->json.depth = 1;
     s->json.value = true;
     codec_json_array(&s->json);
@@ -228,7 +229,8 @@ static void begin(struct view_request *a)
 void view_subsz(struct view_request *a)
 {
     struct subsz_options *o = codec_arena_take(&a->arena, sizeof *o, alignof(struct subsz_options));
-    *o = (struct subsz_options){.subs = a->account.len > 0}; /* of one account the list is always shown */
+    /* An account's own request always gets the list. */
+    *o = (struct subsz_options){.subs = a->account.len > 0};
     view_count_request(a, MONITOR_SUBSZ);
     if (!view_read_options(a, &options, o))
         return;

@@ -10,16 +10,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A survey is due after PAUSE_NS, and a further second for each MiB of replies. A reader who comes within
- * GRACE_NS after that starts the next one. Until that is complete, readers get the old one, so a server that
- * hangs delays nobody who polls. Without such a reader the survey is freed, and the next reader waits. */
+/* A new survey is due PAUSE_NS after the last one, plus a second for each MiB of replies. A request within
+ * GRACE_NS after that starts it. Requests get the old survey until the new one is complete, so a hung server
+ * does not delay polling clients. Without such a request the survey is freed, and the next request waits. */
 #define PAUSE_NS NS_PER_SECOND
 #define GRACE_NS (3 * NS_PER_SECOND)
 
 enum phase { IDLE, COPYING, QUERYING, MERGING };
 
 struct surveyor {
-    struct work work; /* first: starts the merging job */
+    struct work work; /* Must be the first member. It starts the merging job. */
     struct monitor *monitor;
     struct net_loop *loop;
     monitor_request_fn request; /* NULL: no other server can be queried */
@@ -28,18 +28,20 @@ struct surveyor {
     struct survey_waiter *waiters;
     bool stopped;
 
-    struct survey *last; /* NULL: there is no recent one */
+    struct survey *last; /* The latest survey, or NULL if there is no recent one. */
     int64_t renew_at;
     struct net_timer expiry;
 
     /* The survey that is being made. */
     enum phase phase;
-    uint64_t round; /* tells its replies from late ones */
+    /* The number of the current survey, which distinguishes its replies from late replies to earlier ones. */
+    uint64_t round;
     struct survey *next;
     struct survey_replies *replies; /* one for each server */
     size_t outstanding;
     struct net_timer deadline;
-    bool copy_in_flight; /* also after its round has given up on it */
+    /* A copy of the assignment table is in progress, possibly for a round that has stopped waiting for it. */
+    bool copy_in_flight;
     bool merged;
 };
 
@@ -249,7 +251,7 @@ static void send_request(struct surveyor *s, size_t server, enum survey_request 
     }
     struct local_request *r = malloc(sizeof *r);
     if (r == NULL)
-        return; /* it counts as a timeout */
+        return; /* The request then times out. */
     *r = (struct local_request){s, s->round, what};
     monitor_run(
         s->monitor, s->loop,
@@ -257,7 +259,8 @@ static void send_request(struct surveyor *s, size_t server, enum survey_request 
             .view = views[what], .form = MONITOR_JSON, .options = options, .done = on_local_reply, .ctx = r});
 }
 
-/* Configurations come from the table where there is one. "limit" counts accounts. */
+/* Returns the options of a JSZ request. Configurations are requested only if the assignment table does not
+ * supply them. "limit" counts accounts. */
 static slice jsz_options(const struct survey *survey, enum survey_detail detail)
 {
     if (detail == SURVEY_ONLY_STREAMS)
@@ -283,7 +286,7 @@ static void start_querying(void *ctx)
         return;
     }
     s->phase = QUERYING;
-    s->outstanding = 1; /* until all are sent */
+    s->outstanding = 1; /* This extra count keeps the phase open until all requests are sent. */
     for (size_t i = 0; i < survey->server_count; i++) {
         if (!survey->servers[i].queried)
             continue;
@@ -310,7 +313,8 @@ static void on_table(void *ctx, struct survey_table *t)
     start_querying(s);
 }
 
-/* If the API's loop hangs on its disk, the survey goes on without the table. */
+/* Starts a survey. If the API loop is stalled on its disk, the survey continues without the assignment
+ * table. */
 static void start_round(struct surveyor *s)
 {
     const struct js_node *node = s->monitor->jetstream;
@@ -388,7 +392,8 @@ void surveyor_stop(struct surveyor *s)
         return;
     s->stopped = true;
     forget_last(s);
-    if (s->phase == COPYING || s->phase == QUERYING) /* a job that merges ends its round itself */
+    /* In the phase MERGING, the job's completion ends the round. */
+    if (s->phase == COPYING || s->phase == QUERYING)
         end_round(s, false);
 }
 

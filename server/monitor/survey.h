@@ -9,8 +9,8 @@
  *     survey_merge.c    [job] merges the replies, believing each group's leader
  *
  * Nothing needs a quorum. Surveys are made only on demand, one at a time, and all readers share the last one,
- * so the cost to the cluster does not grow with the number of readers. A survey is immutable and counted; any
- * thread may read it. The surveyor belongs to the first loop. */
+ * so the cost to the cluster does not grow with the number of readers. A survey is immutable and
+ * reference-counted; any thread may read it. The surveyor belongs to the first loop. */
 #ifndef SERVER_MONITOR_SURVEY_H
 #define SERVER_MONITOR_SURVEY_H
 
@@ -20,8 +20,8 @@
 
 enum {
     SURVEY_SERVERS_MAX = 256,
-    /* Replicas of streams and consumers that are requested from one other server, and from all of them. What
-     * lies beyond is listed without numbers. A replica takes about 700 bytes of a reply. */
+    /* The most replicas of streams and consumers that a survey requests from one other server, and from all
+     * servers. Further ones are listed without statistics. A replica takes about 700 bytes of a reply. */
     SURVEY_REPLICAS_EACH = 20000,
     SURVEY_REPLICAS_ALL = 120000,
 };
@@ -52,7 +52,8 @@ enum survey_state {
     SURVEY_STATES,
 };
 
-/* The numbers of servers, accounts, streams and consumers, with their names in JSON. Each kind has some. */
+/* The statistics of servers, accounts, streams and consumers, with their JSON keys. Each kind of item uses a
+ * subset. */
 /* clang-format off */
 #define SURVEY_NUMBERS(X) \
     X(CONNECTIONS, "connections") \
@@ -111,7 +112,8 @@ struct survey_replica {
 /* A server, account, stream or consumer. */
 struct survey_item {
     slice name;
-    slice account, account_name, stream; /* as far as it has them; an account's `account` is its ID */
+    /* The item's account and stream, where they apply. For an account, `account` is its ID. */
+    slice account, account_name, stream;
     slice leader;
     slice error;                     /* a sentence about the state; may be empty */
     slice config;                    /* JSON; may be empty */
@@ -121,17 +123,18 @@ struct survey_item {
     double numbers[SURVEY_NUMBER_COUNT]; /* NAN: unknown, or no limit */
 };
 
-/* How much of its JetStream a server was asked for. */
+/* How much JetStream detail a server was asked for, or has reported. */
 enum survey_detail { SURVEY_NOTHING, SURVEY_ONLY_STREAMS, SURVEY_EVERYTHING };
 
 struct survey_server {
     struct survey_item item;
     slice id, cluster, version, midge_version, uptime;
     char peer[9];   /* its Raft ID */
-    bool member;    /* of the meta group */
-    bool jetstream; /* it runs JetStream in this domain, perhaps without being a member yet */
+    bool member;    /* The server is a member of the meta group. */
+    bool jetstream; /* The server runs JetStream in this domain, perhaps without being a member yet. */
     bool queried;
-    bool names_problems; /* Its health check has listed them, so its numbers are not judged. */
+    /* The server's health reply lists its problems, so none are inferred from its statistics. */
+    bool names_problems;
     enum survey_detail requested, reported;
 };
 
@@ -142,10 +145,11 @@ struct survey_list {
 
 struct survey {
     atomic_uint refs;
-    struct arena *arena;           /* owns everything but the configurations from the table */
-    struct survey_table *table;    /* may be NULL */
-    int64_t time, at;              /* of the requests: ns of Unix time, and monotonic */
-    bool clustered;                /* JetStream is */
+    struct arena *arena;        /* owns everything but the configurations from the table */
+    struct survey_table *table; /* may be NULL */
+    /* When the requests were sent, in ns of Unix time and of monotonic time. */
+    int64_t time, at;
+    bool clustered;                /* JetStream is clustered. */
     bool local_only;               /* see monitor_is_local_only */
     bool met_password;             /* another server has http_password */
     struct survey_server *servers; /* this server, then the others by name */
@@ -169,19 +173,21 @@ struct surveyor;
 
 struct survey_waiter {
     struct survey_waiter *next;
-    /* Gets a reference; NULL on allocation failure, or when the server stops. */
+    /* Receives a reference to the survey, or NULL on allocation failure or when the server stops. */
     void (*done)(struct survey_waiter *w, struct survey *s);
 };
 
 /* Returns NULL on allocation failure. */
 struct surveyor *surveyor_new(struct monitor *m);
-/* Both accept NULL. Stopping completes the waiters. Free it after the loops are joined. */
+/* Both accept NULL. surveyor_stop completes the waiters. Call surveyor_free only after the loops are
+ * joined. */
 void surveyor_stop(struct surveyor *s);
 void surveyor_free(struct surveyor *s);
 
 /* Calls w->done once: at once with a recent survey, or else when a new one is complete. */
 void surveyor_get(struct surveyor *s, struct survey_waiter *w);
-/* Remembers the servers that have a route now, so that they are missed when it ends. */
+/* Records the servers that have a route now, so that later surveys can report them as offline when the route
+ * closes. */
 void surveyor_note_routes(struct surveyor *s);
 
 #endif

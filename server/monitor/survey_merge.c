@@ -1,9 +1,9 @@
-/* Merges the table and the servers' reports into one item for each account, stream and consumer.
+/* Merges the assignment table and the servers' reports into one item for each account, stream and consumer.
  *
  * Every mention of an item is a sighting. Sorted, the sightings of an item are adjacent, an account comes
- * before its streams, and a stream before its consumers. Numbers are the leader's: a follower does not know a
- * consumer's backlog, nor how far the other followers are. A report is judged here only if its server does
- * not name its own problems (survey_problems.h). */
+ * before its streams, and a stream before its consumers. Statistics come from the leader, because a follower
+ * does not know a consumer's backlog, nor how far the other followers are. Problems are inferred from a
+ * report only if its server does not list its own problems (survey_problems.h). */
 #include "server/monitor/jsz_rows.h"
 #include "server/monitor/survey_private.h"
 #include "server/monitor/survey_problems.h"
@@ -18,14 +18,15 @@
 
 #define STARTING_NS (10 * NS_PER_SECOND) /* a younger group may still be electing its leader */
 
-/* Exactly one of the four pointers is set. */
+/* One mention of an item, in the assignment table or in a server's report. Exactly one of `assignment`,
+ * `account`, `stream` and `consumer` is set. */
 struct sighting {
     struct js_view_name name;
     const struct survey_assignment *assignment;
     const struct account_row *account;
     const struct stream_row *stream;
     const struct consumer_row *consumer;
-    const struct survey_server *server; /* that reported it */
+    const struct survey_server *server; /* The server that reported the item, or NULL for an assignment. */
 };
 
 /* The sightings of one stream or consumer. */
@@ -33,7 +34,7 @@ struct evidence {
     const struct sighting *list;
     size_t count;
     const struct survey_assignment *assignment; /* may be NULL */
-    const struct sighting *report;              /* the best one; may be NULL */
+    const struct sighting *report;              /* The most authoritative report (see weigh), or NULL. */
     bool by_leader;
 };
 
@@ -42,12 +43,13 @@ struct merger {
     struct arena *scratch;
     struct sighting *sightings;
     size_t count;
-    struct survey_item *account, *stream; /* whose streams and consumers are being read */
+    /* The account and the stream whose streams and consumers are being merged. */
+    struct survey_item *account, *stream;
 };
 
 /* ---- sightings ---- */
 
-/* Only counts while there is no array. */
+/* Appends a sighting. In the first pass, before the array is allocated, it only counts. */
 static void add(struct merger *m, struct sighting s)
 {
     if (m->sightings != NULL)
@@ -103,7 +105,8 @@ static double progress_of(const struct sighting *s)
     return s->stream != NULL ? s->stream->state.last : s->consumer->delivered.consumer;
 }
 
-/* Prefers a leader's report. Among equals, such as a deposed leader and its successor, the furthest wins. */
+/* Collects the evidence for one item, and chooses the report to believe: a leader's before a follower's.
+ * Among equals, such as a deposed leader and its successor, the report with the highest sequence wins. */
 static struct evidence weigh(const struct survey *survey, const struct sighting *list, size_t count)
 {
     struct evidence e = {.list = list, .count = count};
@@ -204,8 +207,9 @@ static void list_reported_replicas(struct survey *s, const struct sighting *repo
     }
 }
 
-/* A leader calls a follower current only if it has every committed entry, which a busy group's slowest one
- * rarely has. A follower that replies and lacks no more than the entries in flight is not behind. */
+/* Returns whether a follower counts as current. A leader reports one as current only if it has every
+ * committed entry, which is rare in a busy group. A follower therefore also counts if it has replied recently
+ * and lacks no more than the entries in flight. */
 static bool keeps_up(const struct replica_row *r)
 {
     const double in_flight = 1024, recently = 2e9; /* entries, and ns */
@@ -234,8 +238,9 @@ static void take_leaders_view(const struct sighting *report, struct survey_item 
     }
 }
 
-/* No leader has reported the item. If a live follower names a leader that could not report, the state is
- * unknown; if the followers know none, there is none. */
+/* Sets the state of an item that no leader has reported. It is SURVEY_UNKNOWN if no server has reported the
+ * item, or if a follower names a live leader that did not send this detail. Otherwise it is
+ * SURVEY_NO_LEADER. */
 static void take_followers_view(const struct survey *s, const struct evidence *e, struct survey_item *item)
 {
     enum survey_detail needed = e->list->name.consumer.len > 0 ? SURVEY_EVERYTHING : SURVEY_ONLY_STREAMS;
@@ -252,12 +257,12 @@ static bool is_young(const struct survey *s, const struct evidence *e)
     struct js_time t;
     if (e->assignment != NULL)
         return e->assignment->created > s->time - STARTING_NS;
-    assert(e->report != NULL); /* every sighting is one or the other */
+    assert(e->report != NULL); /* Every sighting is an assignment or a report. */
     slice created = e->report->stream != NULL ? e->report->stream->created : e->report->consumer->created;
     return created.len > 0 && js_time_read(created, &t) && js_time_ns(t) > s->time - STARTING_NS;
 }
 
-/* The servers of a group report its problems themselves, once those have lasted. */
+/* Returns whether the reporting server lists its own problems, so that the survey need not infer them. */
 static bool is_self_judged(const struct evidence *e)
 {
     return e->report != NULL && e->report->server->names_problems;
@@ -274,7 +279,7 @@ static void add_group_problem(struct survey *s, const struct evidence *e, const 
         add_problem(s, item, is_stream ? PROBLEM_STREAM_DEGRADED : PROBLEM_CONSUMER_DEGRADED, SLICE_EMPTY);
 }
 
-/* Returns whether a replica is behind on a server that would not say so. */
+/* Returns whether a replica lags on a server that does not list its own problems. */
 static bool has_silent_laggard(const struct survey *s, const struct survey_item *item)
 {
     for (size_t i = 0; item->state == SURVEY_DEGRADED && i < item->replica_count; i++) {
@@ -297,7 +302,8 @@ static void judge_group(struct survey *s, const struct evidence *e, struct surve
     qsort(item->replicas, item->replica_count, sizeof *item->replicas, by_replica_name);
     for (size_t i = 0; i < item->replica_count; i++)
         online += !item->replicas[i].offline;
-    if (online <= item->replica_count / 2) { /* a leader notices only after a timeout */
+    /* The group has no quorum, although its leader may not have noticed yet. */
+    if (online <= item->replica_count / 2) {
         item->state = online == 0 ? SURVEY_OFFLINE : SURVEY_NO_LEADER;
         add_group_problem(s, e, item);
         return;
@@ -401,7 +407,8 @@ static void add_stream(struct merger *m, const struct evidence *e)
     struct survey_item *item = m->stream = new_item(m, &m->survey->streams, e, e->list->name.stream);
     struct stream_config_row config;
     if (!jsz_read_stream_config(m->scratch, item->config, &config))
-        config = (struct stream_config_row){.max_bytes = 0}; /* a newer server may have written it */
+        /* The configuration is unreadable, perhaps because a newer server wrote it. */
+        config = (struct stream_config_row){.max_bytes = 0};
     item->numbers[SURVEY_CONSUMERS] = 0;
     item->numbers[SURVEY_MAX_MESSAGES] = survey_limit(config.max_messages);
     item->numbers[SURVEY_MAX_BYTES] = survey_limit(config.max_bytes);
@@ -428,7 +435,8 @@ static void add_stream(struct merger *m, const struct evidence *e)
     }
 }
 
-/* A new leader does not know when the last ack came, so other signs must do until it sees one. */
+/* Returns whether the consumer's clients seem to have stopped acknowledging. A new leader does not know the
+ * time of the last ack, so until it sees one, the age of the last delivery and the redeliveries decide. */
 static bool has_stopped_acking(const struct consumer_row *c, double ack_wait_ns)
 {
     double timeout = ack_wait_ns / 1e9 > PROBLEM_STALL_SECONDS ? ack_wait_ns / 1e9 : PROBLEM_STALL_SECONDS;
@@ -476,14 +484,17 @@ static void add_consumer(struct merger *m, const struct evidence *e)
     struct survey_item *stream = m->stream;
     struct consumer_config_row config;
     if (stream == NULL || !slice_eq(stream->name, e->list->name.stream))
-        return; /* the table changed while it was copied */
+        return; /* The consumer's stream is missing, because the table changed while it was copied. */
     if (e->assignment == NULL && !e->by_leader && m->survey->table != NULL && !m->survey->local_only)
-        return; /* An older follower lists the consumer of a mirror or source, which its leader hides. */
+        /* A follower of an older version lists the internal consumer of a mirror or source, which the leader
+         * hides. */
+        return;
     struct survey_item *item = new_item(m, &m->survey->consumers, e, e->list->name.consumer);
     stream->numbers[SURVEY_CONSUMERS]++;
     m->account->numbers[SURVEY_CONSUMERS]++;
     if (!jsz_read_consumer_config(m->scratch, item->config, &config))
-        config = (struct consumer_config_row){.ack_wait = 0}; /* a newer server may have written it */
+        /* The configuration is unreadable, perhaps because a newer server wrote it. */
+        config = (struct consumer_config_row){.ack_wait = 0};
     item->numbers[SURVEY_MAX_ACK_PENDING] = survey_limit(config.max_ack_pending);
     if (e->report == NULL)
         return;
@@ -544,8 +555,8 @@ static void make_items(struct merger *m)
     }
 }
 
-/* One server that names its problems is not enough, because it knows only the accounts that have streams on
- * it. */
+/* Adds a problem for each account that is near its limit, unless every reporting server lists its own
+ * problems. One such server is not enough, because it knows only the accounts that have streams on it. */
 static void judge_accounts(struct survey *s)
 {
     bool is_needed = false;

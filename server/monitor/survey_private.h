@@ -54,17 +54,18 @@ void survey_routes_free(struct survey_routes *r);
 bool survey_list_servers(struct survey *s, const struct monitor *m, const struct survey_routes *r,
                          bool can_query);
 
-/* The last step of that: sets `requested` of the other servers, within the limits of survey.h. Needs the
- * table. */
+/* The last step of survey_list_servers: sets `requested` of the other servers, within SURVEY_REPLICAS_EACH
+ * and SURVEY_REPLICAS_ALL. s->table must not be NULL. */
 void survey_choose_details(struct survey *s);
 
 /* ---- survey_merge.c, survey_servers.c [job] ---- */
 
 enum survey_request { SURVEY_VARZ, SURVEY_HEALTHZ, SURVEY_JSZ, SURVEY_REQUESTS };
 
-/* Those of other servers are in the system account's envelope. */
+/* The replies of one server. Replies from other servers are wrapped in the system account's envelope, under
+ * "data". */
 struct survey_replies {
-    struct body *bodies[SURVEY_REQUESTS]; /* NULL: none came */
+    struct body *bodies[SURVEY_REQUESTS]; /* NULL if no reply has arrived. */
     slice json[SURVEY_REQUESTS];
 };
 
@@ -77,9 +78,9 @@ void survey_read_servers(struct survey *s, const struct survey_replies *replies,
 /* Completes the survey from one set of replies for each server. Returns false on allocation failure. */
 bool survey_merge(struct survey *s, const struct survey_replies *replies);
 
-/* Returns an item without numbers. */
+/* Returns an item in the state SURVEY_OK whose statistics are all NAN. */
 struct survey_item survey_blank_item(void);
-/* Returns NAN for the ways in which NATS writes "no limit": 0, -1, and -1 without its sign. */
+/* Returns `limit`, or NAN if it is one of the ways in which NATS writes "no limit": 0, -1, or 2^64 - 1. */
 double survey_limit(double limit);
 
 #endif

@@ -11,13 +11,15 @@
 
 #define DAY        86400.0
 #define NAME_BYTES 255
-#define ITEMS_MAX  5 /* of one entry */
+#define ITEMS_MAX  5 /* The most items that one entry lists. */
 
 struct survey_problem {
     struct finding finding;
     const struct survey_server *server; /* NULL unless the row is about one server */
-    size_t order;                       /* Among equal ones, the last that was added is kept. */
-    size_t more;                        /* further items that the server has only counted */
+    /* The order of insertion. Of equal problems, the one that was added last is kept. */
+    size_t order;
+    /* The number of further items that the server has counted but not listed. */
+    size_t more;
 };
 
 /* ---- collecting ---- */
@@ -53,7 +55,8 @@ void survey_add_reported(struct survey *s, const struct survey_server *server,
         enum problem problem = problem_named(r[i].name);
         const struct problem_item_row *items = r[i].items.items;
         size_t count = r[i].items.count < PROBLEM_ITEMS_MAX ? r[i].items.count : PROBLEM_ITEMS_MAX;
-        if (problem == PROBLEMS) { /* of a later version */
+        /* The problem's name is unknown here, so a later version has reported it. */
+        if (problem == PROBLEMS) {
             survey_add_problem(s, server,
                                &(struct finding){.problem = PROBLEM_SERVER_UNHEALTHY,
                                                  .subject = keep(s, r[i].name, NAME_BYTES),
@@ -68,7 +71,8 @@ void survey_add_reported(struct survey *s, const struct survey_server *server,
                                                  .consumer = keep(s, items[k].consumer, NAME_BYTES),
                                                  .subject = keep(s, items[k].subject, NAME_BYTES),
                                                  .detail = keep(s, items[k].detail, FINDING_DETAIL_MAX)});
-        /* Several servers count the same offline or leaderless items, so their rests cannot be added up. */
+        /* Record the number of unlisted items, except for errors: several servers count the same offline or
+         * leaderless items, so those counts cannot be added up. */
         if (count == PROBLEM_ITEMS_MAX && problem_table[problem].severity != PROBLEM_ERROR &&
             r[i].count > (double)count && r[i].count < UINT32_MAX && !arena_failed(s->arena))
             s->problems[s->problem_count - 1].more = (size_t)r[i].count - count;
@@ -87,7 +91,7 @@ static void add_limit(struct survey *s, const struct survey_server *v, enum prob
         add_of_server(s, v, problem, arena_printf(s->arena, "%.0f%% is in use", 100 * used / limit));
 }
 
-/* A server that does not name its problems shows some of them in its numbers. */
+/* Infers problems from the statistics of a server that does not list its own. */
 static void add_implied(struct survey *s, const struct survey_server *v)
 {
     const double *n = v->item.numbers;
@@ -125,7 +129,8 @@ static void add_servers(struct survey *s)
         add_of_server(s, NULL, PROBLEM_NO_META_LEADER, SLICE_EMPTY);
 }
 
-/* The origins of one stream are one problem here. */
+/* Orders problems, and returns 0 for duplicates. The subject of a stream's problem is ignored, so that
+ * findings about several sources of one stream count as one. */
 static int compare(const struct survey_problem *a, const struct survey_problem *b)
 {
     struct finding x = a->finding, y = b->finding;
@@ -197,8 +202,8 @@ void survey_finish_problems(struct survey *s)
         struct survey_problem *p = &s->problems[i], *last = kept > 0 ? &s->problems[kept - 1] : NULL;
         if (last != NULL && compare(last, p) == 0)
             last->more += p->more;
-        else if (last == NULL ||
-                 p->finding.problem != PROBLEM_NO_META_LEADER) /* which follows a lost quorum */
+        /* A missing meta leader is not reported after a lost quorum, which implies it. */
+        else if (last == NULL || p->finding.problem != PROBLEM_NO_META_LEADER)
             s->problems[kept++] = *p;
     }
     s->problem_count = kept;
@@ -244,7 +249,7 @@ static void put_items(struct codec_json_writer *w, const struct survey *s, const
     codec_json_array_end(w);
 }
 
-/* `count` problems from `first` on are those of the group. */
+/* Writes one entry for the group `g`, which consists of the `count` problems from `first` on. */
 static void put_group(struct writer *out, const struct survey *s, const struct problem_group *g,
                       const struct survey_problem *first, size_t count)
 {
@@ -273,7 +278,8 @@ static void put_group(struct writer *out, const struct survey *s, const struct p
     codec_json_object_end(out->w);
 }
 
-/* Each server has an entry of its own, and the items that have one problem share theirs. */
+/* Writes the problems of one severity. Each server's problem gets its own entry, and accounts, streams or
+ * consumers with the same problem share one. */
 static void put_problems(struct writer *out, const struct survey *s, enum problem_severity severity)
 {
     for (size_t at = 0; at < s->problem_count;) {
@@ -308,7 +314,7 @@ __attribute__((format(printf, 5, 6))) static void put_note(struct writer *out, e
     codec_json_object_end(out->w);
 }
 
-/* These are no problems of the cluster. They say what the survey could not see. */
+/* Writes notes about what the survey could not see. They are not problems of the cluster. */
 static void put_notes(struct writer *out, const struct survey *s)
 {
     bool unknown = false, jetstream = false;

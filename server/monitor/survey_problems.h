@@ -1,8 +1,8 @@
 /* survey_problems.h: the problems of the whole cluster, for /clusterz and the dashboard's banner.
  *
  * Each server names its own problems in its reply to the health check. The survey adds only what no server
- * can report: a server that is away or silent, the streams and consumers that lack that server, and what the
- * replies of a Go server or an earlier midge show. All of them are rows of base/problem.h.
+ * can report: a server that is offline or does not reply, the streams and consumers that lack that server,
+ * and what the replies of a Go server or an earlier midge show. All of them are rows of base/problem.h.
  *
  * [job] The job that merges a survey adds problems. Afterwards any thread may write them. */
 #ifndef SERVER_MONITOR_SURVEY_PROBLEMS_H
@@ -10,7 +10,8 @@
 
 #include "server/monitor/survey.h"
 
-#define SURVEY_PROBLEMS_MAX 40 /* entries of the array; a last one counts the rest */
+/* The most entries that are written. One more entry counts the omitted ones. */
+#define SURVEY_PROBLEMS_MAX 40
 
 struct health_row;
 

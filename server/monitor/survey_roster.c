@@ -28,7 +28,8 @@ struct noting {
     bool adding;
 };
 
-/* A server without a name is named by its ID, which changes with each start. */
+/* Returns whether `r` is an earlier run of the server `v`: a disconnected server without a name, at the same
+ * IP address. Such a server is named by its ID, which changes with each start. */
 static bool is_predecessor(const struct survey_route *r, const struct route_view *v)
 {
     return !r->connected && strcmp(r->name, r->id) == 0 && slice_eq(v->remote_name, v->remote_id) &&
@@ -121,7 +122,8 @@ static void set_online(struct survey *s, struct survey_server *v, slice id)
     v->id = arena_copy(s->arena, id);
 }
 
-/* Routes come first: after a restart they have the new ID before the server's first STATSZ does. */
+/* Adds the other servers, from the routes, JetStream's peers and the meta group. Routes come first, because
+ * after a restart they have a server's new ID before its first STATSZ arrives. */
 static void add_others(struct survey *s, const struct js_peers *peers, const struct survey_routes *routes)
 {
     for (size_t i = 0; i < routes->count; i++) {
@@ -130,7 +132,8 @@ static void add_others(struct survey *s, const struct js_peers *peers, const str
         const struct js_peer *p = peers == NULL ? NULL : js_peers_find(peers, id);
         if (r->connected)
             set_online(s, server_of(s, id, slice_str(r->name)), slice_str(r->id));
-        else if (p == NULL || !p->jetstream || s->table == NULL) /* the meta group decides about the others */
+        /* A disconnected JetStream server is listed only if it is a member of the meta group. */
+        else if (p == NULL || !p->jetstream || s->table == NULL)
             server_of(s, id, slice_str(r->name));
     }
     for (size_t i = 0; peers != NULL && i < peers->count; i++) {
@@ -148,7 +151,8 @@ static void add_others(struct survey *s, const struct js_peers *peers, const str
     }
 }
 
-/* An ID comes from another server, and becomes a token of a subject. */
+/* Returns whether the ID is well-formed. It comes from another server and becomes a token of a subject, so it
+ * must be checked. */
 static bool is_server_id(slice id)
 {
     for (size_t i = 0; i < id.len; i++) {
@@ -174,8 +178,8 @@ static void count_replicas(struct survey *s)
     }
 }
 
-/* A Go server cannot page the streams of an account, so the table's counts are what bounds a reply. The
- * streams of all servers come before anybody's consumers. */
+/* A Go server cannot page the streams of an account, so the table's counts are used to bound the replies. The
+ * budget goes to the streams of all servers first, and then to consumers. */
 void survey_choose_details(struct survey *s)
 {
     double budget = SURVEY_REPLICAS_ALL;

@@ -9,7 +9,7 @@
 
 #include <math.h>
 
-#define TEXT_LIMIT 1024 /* bytes of a text from another server */
+#define TEXT_LIMIT 1024 /* The most bytes that are kept of a text from another server. */
 
 struct envelope_row {
     slice data;
@@ -155,7 +155,8 @@ static void take_health(struct survey *s, struct survey_server *server, struct a
     survey_add_reported(s, server, &h);
 }
 
-/* `claimed`: a server that says that it leads. `local`: what this server says. */
+/* Sets the size, quorum and leader of the meta group. `claimed` is a server that reports itself as the
+ * leader, or is empty. `local` is this server's own view of the group. */
 static void judge_meta(struct survey *s, slice claimed, const struct meta_row *local)
 {
     for (size_t i = 0; i < s->server_count; i++) {
@@ -164,9 +165,10 @@ static void judge_meta(struct survey *s, slice claimed, const struct meta_row *l
         s->meta_size += counts;
         s->meta_online += counts && v->item.state != SURVEY_OFFLINE && v->item.state != SURVEY_NO_REPLY;
         if (claimed.len == 0 && v->item.state == SURVEY_UNKNOWN && slice_eq(v->item.name, local->leader))
-            claimed = v->item.name; /* it was not queried */
+            claimed = v->item.name; /* The leader was not queried, so this server's view is believed. */
     }
-    if (local->size >= 1 && local->size <= UINT16_MAX) /* it counts servers that have never been seen */
+    /* This size includes servers that have never been seen. */
+    if (local->size >= 1 && local->size <= UINT16_MAX)
         s->meta_size = (size_t)local->size;
     s->meta_quorum = s->meta_size / 2 + 1;
     s->meta_leader = claimed;

@@ -1,4 +1,4 @@
-/* Copies the meta group's table for a survey. */
+/* Copies the meta group's members and its table of assignments for a survey. */
 #include "server/monitor/survey_private.h"
 
 #include "base/arena.h"
@@ -9,7 +9,7 @@
 #define STEP_ENTRIES 128
 
 struct copying {
-    struct net_task task; /* first */
+    struct net_task task; /* Must be the first member. */
     struct work work;
     struct monitor *monitor;
     struct survey_table *table;

@@ -12,18 +12,19 @@
 
 struct function {
     uint64_t begins, size;
-    const char *name; /* in the file */
+    const char *name; /* Points into the mapped file. */
 };
 
 struct symbols {
-    uint8_t *file; /* the program, mapped */
+    uint8_t *file; /* The program's executable file, mapped into memory. */
     size_t size;
-    uint64_t base;              /* where it was loaded */
+    uint64_t base;              /* The address at which the program was loaded. */
     struct function *functions; /* sorted by address */
     size_t count;
 };
 
-/* n things of `size` bytes at `offset` of the file, or NULL when it is not that long. */
+/* Returns a pointer to `n` elements of `size` bytes at `offset` in the file, or NULL if the file is too
+ * short. */
 static const void *part(const struct symbols *s, uint64_t offset, uint64_t n, size_t size)
 {
     if (offset > s->size || n > (s->size - offset) / size)
@@ -57,8 +58,8 @@ static int by_address(const void *a, const void *b)
 static void read_table(struct symbols *s, const ElfW(Shdr) * table, const ElfW(Shdr) * texts)
 {
     size_t count = table->sh_size / sizeof(ElfW(Sym));
-    const uint8_t *all =
-        part(s, table->sh_offset, count, sizeof(ElfW(Sym))); /* a copy may lie at any place */
+    /* The section .midge.symtab may be unaligned, so the symbols are read with memcpy. */
+    const uint8_t *all = part(s, table->sh_offset, count, sizeof(ElfW(Sym)));
     if (all == NULL || texts->sh_size == 0 || texts->sh_offset > s->size ||
         texts->sh_size > s->size - texts->sh_offset || s->file[texts->sh_offset + texts->sh_size - 1] != '\0')
         return;
@@ -77,7 +78,7 @@ static void read_table(struct symbols *s, const ElfW(Shdr) * table, const ElfW(S
         qsort(s->functions, s->count, sizeof *s->functions, by_address);
 }
 
-/* The first object is the program. */
+/* Stores the load address of the first object that dl_iterate_phdr reports, which is the program. */
 static int take_base(struct dl_phdr_info *info, size_t size, void *base)
 {
     (void)size;
@@ -130,7 +131,7 @@ void symbols_free(struct symbols *s)
     free(s);
 }
 
-/* The last function that begins at or before it, if it reaches so far. */
+/* Returns the function that contains `address`, or NULL. */
 static const struct function *find(const struct symbols *s, uint64_t address)
 {
     size_t low = 0, high = s->count;

@@ -11,8 +11,9 @@
 struct symbols;
 
 struct symbol {
-    slice name;      /* empty: unknown; valid until symbols_free */
-    uint64_t begins; /* the start of what is named; otherwise the address itself */
+    slice name; /* empty: unknown; valid until symbols_free */
+    /* The start address of the function or library, or the queried address itself if the name is unknown. */
+    uint64_t begins;
 };
 
 /* Loads the symbol table; without one, only libraries are resolved. Returns NULL on allocation failure. */

@@ -16,9 +16,10 @@
 
 #include <stdio.h>
 
-/* ---- what the process takes ---- */
+/* ---- resource usage of the process ---- */
 
-/* Over the time since the last look, but of a second at least. */
+/* Returns the CPU usage in percent, averaged since the previous measurement. A new measurement is taken at
+ * most once a second. */
 static double cpu_percent(struct monitor *m, int64_t used)
 {
     pthread_mutex_lock(&m->lock);
@@ -86,7 +87,7 @@ void varz_gather(struct monitor *m, struct varz *v)
 
 /* ---- writing ---- */
 
-/* Where clients may go, if there is anything to tell. */
+/* Writes a list of URLs for clients, unless it is empty. */
 static void put_places(struct codec_json_writer *w, const char *name, const struct codec_json_strings *urls)
 {
     if (urls->count == 0)
@@ -258,7 +259,7 @@ static void put_traffic(struct codec_json_writer *w, const struct varz *v)
     codec_json_put_uint(w, "subscriptions", v->subscriptions);
 }
 
-/* By kind of connection. */
+/* Writes a counter by kind of connection. Only the count for clients is filled in; the others are 0. */
 static void put_kinds(struct codec_json_writer *w, const char *key, uint64_t clients)
 {
     put_object(w, key);

@@ -31,7 +31,7 @@ static slice keep(struct codec_arena *arena, slice s)
 {
     void *p = codec_arena_take(arena, s.len, 1);
     if (s.len > 0)
-        memcpy(p, s.ptr, s.len); /* the arena has room for it */
+        memcpy(p, s.ptr, s.len); /* monitor_run has sized the arena for this copy. */
     return slice_make(p, s.len);
 }
 
@@ -45,7 +45,8 @@ static bool begin(struct work *w, struct net_loop *l)
 
 void monitor_run(struct monitor *m, struct net_loop *l, const struct monitor_query *q)
 {
-    /* Strings of JSON take up to three times their text, and stand beside it. */
+    /* The arena holds a copy of the options, and their decoded JSON strings, which take up to three times as
+     * many bytes. */
     size_t room = 4 * q->options.len + q->account.len + VIEW_ARENA_EXTRA;
     struct view_request *a = malloc(sizeof *a + room);
     if (a == NULL) {
@@ -66,7 +67,8 @@ void monitor_run(struct monitor *m, struct net_loop *l, const struct monitor_que
     a->account = keep(&a->arena, q->account);
     text_init(&a->text);
     a->json = codec_json_writer_on(&a->text.out);
-    bool wide = q->view == MONITOR_IPQUEUESZ || q->view == MONITOR_RAFTZ; /* as the Go server writes them */
+    /* The Go server indents these two views by three spaces. */
+    bool wide = q->view == MONITOR_IPQUEUESZ || q->view == MONITOR_RAFTZ;
     a->json.indent = q->form != MONITOR_QUERY ? 0 : wide ? 3 : 2;
     stepper_add(stepper_of(a), &a->work);
 }
@@ -96,9 +98,9 @@ void view_count_request(struct view_request *a, enum monitor_view view)
         atomic_fetch_add_explicit(&a->monitor->asked[view], 1, memory_order_relaxed);
 }
 
-/* ---- heavy ones ---- */
+/* ---- heavy requests ---- */
 
-/* Its turn has come, on whatever loop the one before ended. */
+/* [home loop] Starts a heavy request that has waited for a slot. */
 static void on_turn(struct net_task *task, struct net_loop *l)
 {
     struct view_request *a = CONTAINER_OF(task, struct view_request, task);
@@ -125,7 +127,7 @@ void view_begin_heavy(struct view_request *a, void (*begin_view)(struct view_req
         begin_view(a);
 }
 
-/* One has ended: the next may begin. */
+/* Passes the slot of a finished heavy request to the oldest waiting one, or releases the slot. */
 static void pass_turn(struct monitor *m)
 {
     pthread_mutex_lock(&m->lock);
@@ -192,7 +194,7 @@ void view_fail(struct view_request *a, struct net_loop *here, int status, const 
 /* ---- long texts ---- */
 
 struct writing {
-    struct work work; /* first */
+    struct work work; /* Must be the first member. */
     struct view_request *ask;
     struct net_loop *loop;
     void (*write)(void *ctx);
@@ -211,13 +213,14 @@ static void on_written(void *ctx)
 {
     struct writing *w = ctx;
     net_enter(w->loop);
-    if (!w->written) /* the loop ends, and the job was never begun */
+    if (!w->written) /* The loop is stopping, and the job has never run. */
         write_it(w);
     view_end(w->ask, w->loop);
     free(w);
 }
 
-/* When enough others are written: a step later. */
+/* Submits the job that writes the text. While the job queue is full, it returns true so that the stepper
+ * tries again. */
 static bool begin_writing(struct work *work, struct net_loop *l)
 {
     struct env_job job = {.work = write_it, .done = on_written, .ctx = work, .yields = true};

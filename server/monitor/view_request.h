@@ -61,7 +61,7 @@ struct monitor {
     struct problem_watch problems;
     _Atomic uint64_t logged_trouble; /* the hash of the last failed health check in the log; 0: none */
     struct access access;            /* authenticates HTTP requests */
-    struct surveyor *surveyor;       /* these two exist while the monitoring port does */
+    struct surveyor *surveyor;       /* The surveyor and the history exist only with a monitoring port. */
     struct history *history;
     _Atomic uint64_t store_free, store_size; /* bytes of the store's file system; size 0: not measured */
     _Atomic int port, profiling_port;
@@ -94,7 +94,8 @@ static inline const struct options *view_server_options(const struct view_reques
 {
     return client_settings(a->monitor->config.host)->owner;
 }
-/* Returns whether the port hides other servers. One without a password must not show what theirs protects. */
+/* Returns whether the monitoring port must hide the data of other servers. A port without a password must not
+ * show data that another server protects with one. */
 static inline bool monitor_is_local_only(const struct monitor *m)
 {
     const struct options *o = client_settings(m->config.host)->owner;

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* ---- asking ---- */
+/* ---- querying responders ---- */
 
 char *ocsp_subject(X509 *cert)
 {
@@ -27,7 +27,8 @@ bool ocsp_key(X509 *cert, char key[OCSP_KEY_CHARS + 1])
     return ok;
 }
 
-/* "URL/" and the question in base64, whose +, / and = mean something in a URL. */
+/* Builds the URL of an OCSP GET request: "URL/" followed by the DER request in base64, with +, / and =
+ * percent-encoded. Returns false if it does not fit. */
 static bool url_of(const char *url, slice question, char to[HTTP_URL_MAX])
 {
     uint8_t text[1024];
@@ -121,10 +122,12 @@ bool ocsp_setup_tls(struct ocsp *o, enum tls_purpose purpose, const struct opt_t
     if (may_staple && t->cert_count > 0 && !staple_new(o, purpose, t, &staple, err, err_size)) {
         if (o->loop == NULL)
             return false;
-        log_wrn(o->log, "Can't restart OCSP features: %s", err); /* a running server goes on */
+        /* During a reload, the server continues without the staple. */
+        log_wrn(o->log, "Can't restart OCSP features: %s", err);
     }
-    config->staple = staple;                /* the caller's reference */
-    bool staples = peers && staple != NULL; /* then the peers' staples are checked instead */
+    config->staple = staple; /* The caller owns this reference. */
+    /* Routes and gateways that staple also check their peers' staples, in place of ocsp_peer verification. */
+    bool staples = peers && staple != NULL;
     bool asks = purpose != TLS_OF_MONITORING && t->ocsp_peer.verify;
     if (staples || asks) {
         if (!peer_verifier_new(o, purpose, &t->ocsp_peer, staples, judge)) {
@@ -136,7 +139,7 @@ bool ocsp_setup_tls(struct ocsp *o, enum tls_purpose purpose, const struct opt_t
     return true;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct ocsp *ocsp_new(const struct ocsp_config *config)
 {

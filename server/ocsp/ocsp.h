@@ -6,7 +6,9 @@
  * lets no TLS client send a staple, so the server queries the responder about an inbound route or gateway.
  *
  * Threads: the control thread, which creates and reloads the server, calls the functions that are not marked.
- * A reload calls ocsp_configure, creates its TLS contexts, and then calls ocsp_commit. */
+ * A reload calls ocsp_configure, creates its TLS contexts, and then calls ocsp_commit.
+ *
+ * Tests: client_js_ocsp */
 #ifndef SERVER_OCSP_H
 #define SERVER_OCSP_H
 
@@ -18,7 +20,7 @@ struct ocsp;
 /* The connections that a TLS context is for. */
 enum tls_purpose {
     TLS_OF_CLIENTS,
-    TLS_OF_MONITORING, /* monitoring */
+    TLS_OF_MONITORING, /* the HTTPS monitoring port */
     TLS_OF_ROUTES,
     TLS_OF_GATEWAYS,
     TLS_OF_LEAFS,

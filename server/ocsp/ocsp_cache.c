@@ -34,12 +34,12 @@ struct ocsp_cache {
     size_t count, room;
     struct ocsp_cache_counts counts;
     bool on, dirty, keeps;
-    char path[DISK_PATH_MAX], dir[DISK_PATH_MAX - 32]; /* the control thread's */
+    char path[DISK_PATH_MAX], dir[DISK_PATH_MAX - 32]; /* Only the control thread changes these. */
 };
 
 /* ---- the table ---- */
 
-/* Where the key is or belongs. */
+/* Returns the index at which the key is, or would be inserted. *there says whether it exists. */
 static size_t place_of(const struct ocsp_cache *c, const char *key, bool *there)
 {
     size_t from = 0, to = c->count;
@@ -76,7 +76,8 @@ static void take_out(struct ocsp_cache *c, size_t at)
     memmove(c->entries + at, c->entries + at + 1, (--c->count - at) * sizeof *c->entries);
 }
 
-/* Owns what the entry points to, also when there is no room. */
+/* Inserts or replaces an entry. Takes ownership of its subject and response, and frees them if there is no
+ * room. */
 static void put_in(struct ocsp_cache *c, struct entry *e)
 {
     bool there;
@@ -240,7 +241,7 @@ static bool read_items(struct ocsp_cache *c, slice text)
     return codec_json_next(&p, &key) == CODEC_JSON_END;
 }
 
-/* -errno, or the file's content. */
+/* Reads a whole file into *text, which the caller frees, also after a failure. Returns 0 or -errno. */
 static int read_file(const char *path, uint8_t **text, size_t *len)
 {
     struct stat st;
@@ -263,7 +264,8 @@ static int read_file(const char *path, uint8_t **text, size_t *len)
     return rc;
 }
 
-/* The lock is held, and released while the file is read: connection loops take it, too. */
+/* Loads the cache file. The caller holds the lock, which is released during the read, because the
+ * connections' loops take it too. */
 static void load(struct ocsp_cache *c)
 {
     uint8_t *text = NULL;
@@ -273,7 +275,7 @@ static void load(struct ocsp_cache *c)
     pthread_mutex_unlock(&c->lock);
     int rc = read_file(c->path, &text, &len);
     pthread_mutex_lock(&c->lock);
-    while (c->count > 0) /* The file replaces what has come meanwhile, so that no key is there twice. */
+    while (c->count > 0) /* Drop the entries that were added during the read, so that no key appears twice. */
         take_out(c, c->count - 1);
     if (rc == -ENOENT) {
         log_dbg(c->log, "No OCSP peer cache found, starting with empty cache");
@@ -321,7 +323,7 @@ static bool make_text(struct ocsp_cache *c, struct codec_out *out)
     return codec_out_ok(out);
 }
 
-/* 0 or -errno. */
+/* Replaces the cache file atomically. Returns 0 or -errno. */
 static int write_file(const struct ocsp_cache *c, slice text)
 {
     char tmp[DISK_PATH_MAX + 16];
@@ -370,7 +372,7 @@ void ocsp_cache_save(struct ocsp_cache *c)
     free(out.ptr);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct ocsp_cache *ocsp_cache_new(struct env *env, struct log *log)
 {

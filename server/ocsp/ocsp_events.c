@@ -1,4 +1,5 @@
-/* Certificates that were refused, told in the system account (docs/spec/monitoring-events.md, section 20). */
+/* Publishes advisories about rejected certificates in the system account (docs/spec/monitoring-events.md,
+ * section 20). */
 #include "account/certmap.h"
 #include "base/container_of.h"
 #include "delivery/event.h"
@@ -10,11 +11,12 @@
 #define REJECT "io.nats.server.advisory.v1.ocsp_peer_reject"
 #define LINK   "io.nats.server.advisory.v1.ocsp_peer_link_invalid"
 
-/* On its way from a job to the first loop. */
+/* An advisory that is posted from a job to the first loop, which publishes it. */
 struct news {
     struct net_task task;
     struct ocsp *ocsp;
-    const char *kind; /* of the connection; NULL: about a link */
+    /* The kind of the rejected connection, or NULL in an advisory about an invalid link of the chain. */
+    const char *kind;
     X509 *peer, *link;
     char reason[];
 };

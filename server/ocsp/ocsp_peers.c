@@ -1,5 +1,5 @@
-/* The certificates of others. Runs in their handshakes: in a job, or on a loop where nobody is
- * asked. */
+/* Checks the revocation status of peers' certificates during their TLS handshakes. It runs in a job, or on a
+ * loop if no responder has to be queried. */
 #include "server/ocsp/ocsp_private.h"
 
 #include "base/duration.h"
@@ -12,7 +12,8 @@ struct peers {
     struct ocsp *ocsp;
     enum tls_purpose purpose;
     struct opt_ocsp_peer rules;
-    char *url; /* of the responder, for routes and gateways */
+    /* The responder URL that overrides those in certificates, or NULL. Only routes and gateways use it. */
+    char *url;
 };
 
 const char *ocsp_kind(enum tls_purpose p)
@@ -25,14 +26,14 @@ const char *ocsp_kind(enum tls_purpose p)
                                   : "Client";
 }
 
-/* One certificate of the chain and who has issued it. */
+/* One certificate of a chain, with its issuer. */
 struct chain_link {
     X509 *cert, *issuer;
     char *name;
     char key[OCSP_KEY_CHARS + 1];
 };
 
-/* ---- is an answer still fresh? ---- */
+/* ---- the validity period of a response ---- */
 
 static bool is_current(const struct peers *p, const struct ocsp_response *a)
 {
@@ -42,9 +43,10 @@ static bool is_current(const struct peers *p, const struct ocsp_response *a)
     return until >= now - skew && (double)a->since <= now + skew;
 }
 
-/* ---- one link ---- */
+/* ---- checking one certificate of a chain ---- */
 
-/* An answer that was kept and still serves. *revoked: it did not hold any more, but said so. */
+/* Returns true if the cache has a valid, current response, and stores it in *out. Sets *revoked if the cached
+ * response says "revoked", even if it has expired. */
 static bool look_up(const struct peers *p, const struct chain_link *l, struct ocsp_response *out,
                     bool *revoked)
 {
@@ -74,7 +76,7 @@ static bool let_pass(const struct peers *p, const struct chain_link *l)
     return p->rules.warn_only;
 }
 
-/* Nobody has answered. */
+/* Logs that no responder has replied, and returns whether the rules accept the certificate anyway. */
 static bool unreachable(const struct peers *p, const struct chain_link *l, const char *why, bool revoked)
 {
     struct log *log = p->ocsp->log;
@@ -89,7 +91,8 @@ static bool unreachable(const struct peers *p, const struct chain_link *l, const
 
 enum ask_rc { ASK_ANSWERED, ASK_PASSES, ASK_REFUSED };
 
-/* Asks the authority. ANSWERED: *out is fresh; REFUSED: why. */
+/* Queries the responder. Returns ASK_ANSWERED with a current response in *out, ASK_PASSES if the query failed
+ * but the rules accept the certificate, or ASK_REFUSED with the reason in `why`. */
 static enum ask_rc ask(const struct peers *p, const struct chain_link *l, bool revoked,
                        struct ocsp_response *out, char *why, size_t size)
 {
@@ -150,7 +153,7 @@ static bool judge_link(const struct peers *p, X509 *cert, X509 *issuer, char *wh
     return good;
 }
 
-/* ---- clients and leaf nodes: each link whose authority can be asked ---- */
+/* ---- clients and leaf nodes: check each certificate that names a responder ---- */
 
 static bool can_be_asked(X509 *cert)
 {
@@ -179,7 +182,8 @@ static bool judge_chain(void *ctx, const STACK_OF(X509) * chain, bool called, sl
     return count > 0;
 }
 
-/* ---- routes and gateways: who is called shows an answer, who comes is asked about ---- */
+/* ---- routes and gateways: a dialed peer must send a staple; for an inbound peer the responder is queried
+ * ---- */
 
 static bool judge_staple(const struct peers *p, X509 *cert, X509 *issuer, slice staple, char *err,
                          size_t size)

@@ -1,4 +1,5 @@
-/* The server's own certificate: its status is got when a context is made, and renewed at half its time. */
+/* OCSP stapling for the server's own certificates. The status is fetched when a TLS context is created, and
+ * renewed after half of its remaining validity. */
 #include "server/ocsp/ocsp_private.h"
 
 #include "base/duration.h"
@@ -19,8 +20,8 @@
 
 enum {
     TIMEOUT_S = 30,
-    PAST_S = 120,        /* the answer has run out already */
-    UNSAID_S = 24 * 3600 /* it does not say how long it holds */
+    PAST_S = 120,        /* The renewal delay if the response has already expired. */
+    UNSAID_S = 24 * 3600 /* The renewal delay if the response has no NextUpdate time. */
 };
 
 struct staple_watch {
@@ -29,11 +30,11 @@ struct staple_watch {
     struct net_staple *staple;
     X509 *cert, *issuer;
     char *file, *url;
-    char path[DISK_PATH_MAX]; /* where the status is kept; empty: nowhere */
+    char path[DISK_PATH_MAX]; /* The file in which the response is saved, or empty if it is not saved. */
     enum tls_purpose purpose;
     uint64_t generation;
-    bool ends;   /* the server, when the certificate is revoked */
-    int64_t due; /* monotonic ns; 0: never again */
+    bool ends;   /* The server shuts down if the certificate's status is not "good". */
+    int64_t due; /* The monotonic time of the next renewal in ns, or 0 for none. */
     bool busy, over;
     struct ocsp_response answer;
     bool failed;
@@ -52,7 +53,7 @@ static void free_watch(struct staple_watch *w)
     free(w);
 }
 
-/* ---- the certificate and who issued it ---- */
+/* ---- the certificate and its issuer ---- */
 
 static bool has_signed(X509 *issuer, X509 *cert)
 {
@@ -62,7 +63,8 @@ static bool has_signed(X509 *issuer, X509 *cert)
     return yes;
 }
 
-/* Among the authorities of the block or of the system. */
+/* Returns the certificate's issuer from `ca_file`, or from the system's CAs without a file. The caller frees
+ * it. Returns NULL if none is found. */
 static X509 *find_authority(X509 *cert, slice ca_file)
 {
     X509_STORE *store = X509_STORE_new();
@@ -86,7 +88,8 @@ static X509 *find_authority(X509 *cert, slice ca_file)
     return found;
 }
 
-/* The first two certificates of the file: the server's and, perhaps, its issuer. */
+/* Reads the server's certificate from its file. The issuer is the file's second certificate, or is looked up
+ * among the CAs if there is no second one. Returns false if the file has no certificate. */
 static bool read_certificates(struct staple_watch *w, const struct opt_tls *t, char *err, size_t err_size)
 {
     BIO *in = pem_of_file(w->file);
@@ -121,7 +124,7 @@ static bool check_issuer(struct staple_watch *w, char *err, size_t err_size)
     return false;
 }
 
-/* ---- the status: from the disk, then from the authority ---- */
+/* ---- obtaining the status: from the disk, or else from the responder ---- */
 
 static void take_path(struct staple_watch *w, const char *store_dir)
 {
@@ -134,7 +137,7 @@ static void take_path(struct staple_watch *w, const char *store_dir)
         at += snprintf(at, 3, "%02x", hash[i]);
 }
 
-/* Does it hold now? `now` in Unix seconds. */
+/* Returns whether the response is valid at `now`, in Unix seconds. */
 static bool is_current(const struct ocsp_response *a, int64_t now)
 {
     return (a->until == 0 || a->until >= now) && a->since <= now;
@@ -203,7 +206,7 @@ static bool fetch(struct staple_watch *w)
     return ok;
 }
 
-/* ---- watching ---- */
+/* ---- renewal ---- */
 
 static int64_t wait_of(const struct staple_watch *w)
 {
@@ -211,7 +214,8 @@ static int64_t wait_of(const struct staple_watch *w)
     return duration_times(NS_PER_SECOND, w->answer.until == 0 ? UNSAID_S : left < 0 ? PAST_S : left / 2 + 1);
 }
 
-/* What came of looking; `how`: "Found" or "Received". */
+/* Logs the result of a status check, and sets the time of the next one. A status other than "good" ends the
+ * renewals, and may shut the server down. `how` starts the log line: "Found" or "Received". */
 static void judge(struct staple_watch *w, const char *how)
 {
     struct ocsp *o = w->owner;
@@ -289,9 +293,9 @@ void staples_arm(struct ocsp *o)
         net_arm(o->loop, &o->staple_timer, next, on_due, o);
 }
 
-/* ---- contexts come and go ---- */
+/* ---- creating and dropping staples ---- */
 
-/* Whether this certificate is stapled, and what becomes of the server when it is revoked. */
+/* Returns whether this certificate must be stapled, and sets w->ends. */
 static bool is_wanted(struct ocsp *o, struct staple_watch *w)
 {
     bool must = ocsp_must_staple(w->cert);
@@ -301,7 +305,8 @@ static bool is_wanted(struct ocsp *o, struct staple_watch *w)
     return o->mode == OPT_OCSP_ALWAYS || (must && o->mode != OPT_OCSP_NEVER);
 }
 
-/* Monitoring shows what clients see. */
+/* Returns a reference to the existing staple of this certificate, or NULL. The monitoring port shares the
+ * staple of the client port in this way. */
 static struct net_staple *find_same(struct ocsp *o, X509 *cert)
 {
     struct net_staple *found = NULL;
@@ -314,7 +319,8 @@ static struct net_staple *find_same(struct ocsp *o, X509 *cert)
     return found;
 }
 
-/* The first status; false: the server may not run with it. */
+/* Obtains the first status of a certificate. Returns false, with a message in `err`, if there is none or the
+ * server may not run with it. */
 static bool begin(struct staple_watch *w, char *err, size_t err_size)
 {
     if (!check_issuer(w, err, err_size))

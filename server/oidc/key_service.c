@@ -15,24 +15,30 @@
 #define RETRY_MAX_NS  (30 * NS_PER_SECOND)
 #define DEMAND_GAP_NS (10 * NS_PER_SECOND)
 
-/* The keys of one issuer. The service's lock guards the members, except where they say otherwise. */
+/* The key ring of one issuer: its keys, and the state of fetching them. The service's lock guards the
+ * members, except where they say otherwise. */
 struct ring {
     struct ring *next;
     struct service *service;
     struct arena *arena;       /* owns this struct */
     struct oidc_issuer issuer; /* a copy of what oidc_fetch reads; it never changes */
-    slice directory;           /* of the saved keys; empty: none. It never changes. */
+    /* The directory of the saved keys, or empty if keys are not saved. It never changes. */
+    slice directory;
     struct oidc_keys *keys;
-    int64_t keys_until;  /* Unix seconds, for keys that were loaded from there; otherwise 0 */
-    int64_t due;         /* of the next fetch, unless one runs */
+    /* The Unix second at which keys that were loaded from `directory` expire. It is 0 for fetched keys. */
+    int64_t keys_until;
+    int64_t due;         /* The monotonic time of the next fetch. It is ignored while a fetch runs. */
     int64_t next_demand; /* before this time, no token causes a fetch */
-    int64_t pause;       /* after the last failure; 0 after a success */
+    int64_t pause;       /* The retry delay after the last failure, or 0 after a success. */
     uint64_t fetches;
     bool fetching;
-    bool has_inherited_keys; /* Open connections were checked against keys of before a reload or the start. */
-    atomic_bool dropped;     /* It has left the list, or the server stops. */
+    /* The keys date from before the last reload or the start, and open connections were checked against
+     * them. */
+    bool has_inherited_keys;
+    /* The ring has been removed from the service, or the server is stopping. This cancels a running fetch. */
+    atomic_bool dropped;
     char problem[OIDC_ERROR_MAX];
-    /* The job's: */
+    /* The members below belong to the fetch job while it runs. */
     bool may_load; /* The ring had no keys when the job began. */
     struct oidc_keys *fetched, *loaded;
     int64_t loaded_until;
@@ -108,7 +114,7 @@ static void free_ring(struct ring *r)
     arena_free(r->arena);
 }
 
-/* A ring whose job runs is freed when that ends. */
+/* Cancels and frees the rings of a list. A ring whose job is running is freed when the job ends. */
 static void drop_rings(struct ring *list)
 {
     for (struct ring *r = list, *next; r != NULL; r = next) {
@@ -135,7 +141,7 @@ static void drop_old_keys(struct ring *r)
     r->keys_until = 0;
 }
 
-/* Takes what the job has done with the directory. */
+/* Logs a new failure of the job to save the keys, and installs the saved keys if the job has loaded them. */
 static void take_saved(struct ring *r)
 {
     char reason[ERRTEXT_MAX];
@@ -236,7 +242,7 @@ static void advance(void *ctx)
             const struct env_job job = {.work = fetch, .done = fetch_done, .ctx = r, .waits = true};
             r->may_load = r->keys == NULL;
             r->fetching = env_job(s->loop->el, &job) >= 0;
-            r->due = now + NS_PER_SECOND; /* in case there was no room for the job */
+            r->due = now + NS_PER_SECOND; /* The time of a retry, if the job queue was full. */
         }
         next = !r->fetching && r->due < next ? r->due : next;
     }
@@ -351,8 +357,9 @@ void oidc_service_free(struct oidc_key_source *service)
     free(s);
 }
 
-/* Returns a new ring with the keys that the configuration has read from the issuer's file, if it has one. So
- * the connections that a reload checks again meet the file's new keys, whatever an earlier job brings. */
+/* Returns a new ring, or NULL on allocation failure. For an issuer with a key file, the ring starts with the
+ * keys that the configuration has read. A reload thus checks its connections against the file's new keys,
+ * regardless of any earlier job. */
 static struct ring *prepare_ring(struct service *s, const struct oidc_issuer *issuer, slice directory)
 {
     struct ring *r = new_ring(s, issuer, directory);

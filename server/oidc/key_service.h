@@ -6,10 +6,12 @@
  *     after a failure, with a pause that grows from 1 s to 30 s;
  *     for a token that the keys do not verify, at most every 10 s, or every second for a file.
  *
- * A failure keeps the last keys for as long as it lasts. A reload keeps them too, unless it changes where
- * they come from. Fetched keys are also saved (saved_keys.h). A server without keys takes those when a fetch
+ * While fetches fail, the last keys stay in use. A reload keeps them too, unless it changes where they come
+ * from. Fetched keys are also saved (saved_keys.h). A server without keys loads the saved ones when a fetch
  * fails, and drops them a day after they were fetched. Without issuers there is no timer and no job. The
- * control thread calls the functions that are not marked. */
+ * control thread calls the functions that are not marked.
+ *
+ * Tests: client_js_oidc */
 #ifndef SERVER_OIDC_KEY_SERVICE_H
 #define SERVER_OIDC_KEY_SERVICE_H
 
@@ -17,8 +19,8 @@
 #include "base/log.h"
 #include "net/loop.h"
 
-/* The first loop calls `keys_changed` if the first fetch after a reload brings other keys than the reload has
- * kept. Returns NULL on allocation failure. */
+/* Creates the service, or returns NULL on allocation failure. The first loop calls `keys_changed` if the
+ * first fetch after a reload returns keys that differ from those kept across the reload. */
 struct oidc_key_source *oidc_service_new(struct env *env, struct log *log, void (*keys_changed)(void *ctx),
                                          void *ctx);
 /* Frees the service after the loops have ended. NULL is allowed. */
@@ -37,8 +39,10 @@ void oidc_service_stop(struct oidc_key_source *service);
 struct oidc_issuer_status {
     slice issuer;
     size_t keys;
-    uint64_t fetches;    /* that have ended */
-    const char *problem; /* NULL if the last fetch has brought usable keys, or none has ended */
+    uint64_t fetches; /* The number of completed fetches. */
+    /* Why the last fetch has brought no usable keys. NULL if it has succeeded, or before the first fetch
+     * completes. */
+    const char *problem;
 };
 
 /* [any] Calls `visit` for each issuer, under the service's lock. The status lives during the call. */

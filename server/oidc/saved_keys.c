@@ -19,8 +19,8 @@ enum {
     CLOCK_SLACK = 300, /* seconds by which the clock may have been set back since the fetch */
 };
 
-/* The name is a digest of everything that says where the keys come from. Returns false if the path is too
- * long. */
+/* Builds the path of the issuer's file, whose name is a digest of all settings that determine the source of
+ * the keys. Returns false if the path is too long. */
 static bool path_of(slice directory, const struct oidc_issuer *issuer, char path[PATH_MAX])
 {
     const struct oidc_origin *o = &issuer->keys;

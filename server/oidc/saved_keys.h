@@ -7,7 +7,7 @@
 
 #include "account/oidc/keys.h"
 
-#define OIDC_SAVED_SECONDS INT64_C(86400) /* from the fetch */
+#define OIDC_SAVED_SECONDS INT64_C(86400) /* How long saved keys stay usable after their fetch. */
 
 /* Replaces the issuer's file, and creates the directory if need be. Returns 0 or -errno. After a failure it
  * tries to remove the old file, whose keys may have been withdrawn. `now` is in Unix seconds. */

@@ -22,7 +22,8 @@ void account_searches_retry(struct account_searches *s, slice account)
 {
     struct account_search *q = table_get(&s->all, account);
     if (q != NULL && q->state == SEARCH_MISSING)
-        table_drop(&s->all, &q->item); /* forget_missing frees it */
+        /* The search stays in the list `missing`, from which forget_missing frees it. */
+        table_drop(&s->all, &q->item);
 }
 
 /* Completes the waiting requests, and frees the search or remembers its failure. */
@@ -54,8 +55,9 @@ static void end(struct account_search *q)
 
 /* ---- loading what was found ---- */
 
-/* [job] A directory has the newest JWT, including one that was pushed during the search. It is also the
- * fallback of a cache that no other server has answered. */
+/* [job] Adds the search's account to the set. A JWT in the resolver's directory takes precedence: it is the
+ * newest one, even if it was pushed during the search. A cache also falls back on it when no other server has
+ * replied. */
 static void run_load(struct jwt_account_task *task, struct jwt_account_work *w)
 {
     struct account_search *q = CONTAINER_OF(task, struct account_search, task);
@@ -119,7 +121,8 @@ static void review(void *ctx)
                 again = q->blocked = true;
         }
     }
-    jwt_accounts_hold(s->loader, true); /* one job builds one table for them all */
+    /* Hold the tasks, so that one job builds one accounts table for all of them. */
+    jwt_accounts_hold(s->loader, true);
     for (struct account_search **at = &s->fetched; *at != NULL;) {
         struct account_search *q = *at;
         if (q->blocked) {
@@ -136,7 +139,7 @@ static void review(void *ctx)
 static struct account_search *new_search(struct account_searches *s, slice account, enum account_need need)
 {
     bool background = need == NEED_BACKGROUND;
-    /* Exporters leave half of the room to logins. */
+    /* Searches that are not for a login start only while less than half of the capacity is in use. */
     if (s->running >= ACCOUNT_SEARCHES_MAX / (need == NEED_LOGIN ? 1 : 2) ||
         (background && s->background == ACCOUNT_SEARCHES_BACKGROUND_MAX))
         return NULL;
@@ -217,7 +220,8 @@ void account_searches_add(struct account_searches *s, struct account_load_reques
     forget_missing(s, s->loop->now);
     struct account_search *known = table_get(&s->all, slice_str(w->account));
     if (known != NULL && known->state == SEARCH_MISSING && need < known->need) {
-        /* The failure of a search for an import refuses no login. */
+        /* A failed search of lower urgency, such as one for an import, must not refuse a login, so search
+         * again. */
         account_searches_retry(s, slice_str(w->account));
         known = NULL;
     }

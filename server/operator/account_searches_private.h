@@ -35,7 +35,7 @@ enum account_need { NEED_LOGIN, NEED_EXPORTER, NEED_BACKGROUND, NEEDS };
 enum account_search_state { SEARCH_ASKING, SEARCH_FETCHED, SEARCH_LOADING, SEARCH_MISSING };
 
 struct account_search {
-    struct table_item item; /* first; its key is `account` */
+    struct table_item item; /* Must be the first member. Its key is `account`. */
     char account[CODEC_NKEY_PUBLIC + 1];
     enum account_need need; /* it can become more urgent at any time */
 
@@ -52,14 +52,14 @@ struct account_search {
     struct account_load_request *waiters;
     size_t waiter_count;
     bool background, blocked, found;
-    int64_t until; /* while it is MISSING */
+    int64_t until; /* The monotonic time at which a MISSING search is forgotten. */
 };
 
 /* A remote source of account JWTs. */
 struct account_source {
     /* Takes over a search, and passes it to account_search_finish now or later. */
     void (*look)(struct account_source *, struct account_search *);
-    /* Is called after the `need` of a search that the source has became more urgent. */
+    /* Called when the `need` of a search that the source is handling has become more urgent. */
     void (*hurry)(struct account_source *);
 };
 
@@ -88,7 +88,7 @@ void account_searches_free(struct account_searches *);
 void account_searches_add(struct account_searches *, struct account_load_request *);
 /* Forgets that the account was missing, because a JWT for it has been seen. */
 void account_searches_retry(struct account_searches *, slice account);
-/* Gives a search back from the source. */
+/* The source calls this when it is done with a search, whether or not it has found a JWT. */
 void account_search_finish(struct account_search *);
 
 /* ---- implemented by jwt_accounts.c ---- */

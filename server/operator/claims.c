@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CATCH_UP_NS (NS_PER_SECOND / 20) /* for the interest of a server that has joined */
+/* The delay of the first synchronization after a server has joined, in which that server's subscriptions can
+ * arrive. */
+#define CATCH_UP_NS (NS_PER_SECOND / 20)
 
 enum { REQUESTS_MAX = 4096, EXPIRY_S = 60 };
 #define REQUESTS_MAX_BYTES ((size_t)64 << 20)
@@ -48,7 +50,7 @@ static void put_result(struct codec_json_writer *w, const struct claims_call *ca
     codec_json_object_end(w);
 }
 
-/* The next text of those that the job has left. */
+/* Takes the next length-prefixed text from the job's result in *rest. Returns false at the end. */
 static bool next_text(slice *rest, slice *text)
 {
     uint32_t len;
@@ -111,7 +113,8 @@ static void done(struct jwt_account_task *task)
     }
     if (call->tag == CLAIMS_UPDATE || call->tag == CLAIMS_UPDATE_ANY)
         account_searches_retry(jwt_accounts_searches(call->claims->jwt_accounts), slice_str(call->about));
-    /* Each loop applies a push or a deletion to its own connections, and the reply confirms that. */
+    /* The reply confirms that a push or deletion is in effect, so it waits until every loop has applied the
+     * change to its connections. */
     const struct claims *c = call->claims;
     if (call->told && call->reply.len > 0 && c->account != NULL && !c->loop->stopping)
         net_await_all(c->loop, complete, call);
@@ -180,7 +183,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     return true;
 }
 
-/* ---- what happens by itself ---- */
+/* ---- periodic expiry and synchronization ---- */
 
 static void run_expiry(struct jwt_account_task *task, struct jwt_account_work *w)
 {
@@ -211,7 +214,7 @@ static void on_expiry(void *ctx)
 }
 
 struct sync {
-    struct jwt_account_task task; /* first */
+    struct jwt_account_task task; /* Must be the first member. */
     struct claims *claims;
     uint8_t hash[JWT_HASH];
     bool ready;
@@ -225,7 +228,8 @@ static void run_sync(struct jwt_account_task *task, struct jwt_account_work *w)
         resolver_hash(w->resolver, s->hash);
 }
 
-/* Whoever has other tokens sends them. */
+/* Publishes a PACK request with the hash of this resolver's JWTs. A server whose hash differs replies with
+ * its JWTs. */
 static void send_sync(struct jwt_account_task *task)
 {
     struct sync *s = (struct sync *)task;
@@ -254,8 +258,9 @@ static void on_sync(void *ctx)
             on_sync, c);
 }
 
-/* This server may have missed a revocation while it was down or cut off. One request reaches only one server,
- * and only after its interest has arrived, so a few more follow. */
+/* Starts a refresh after a server has joined, because this server may have missed a revocation while it was
+ * down or cut off. A PACK request reaches only one server, and only after that server's subscription has
+ * arrived, so it is repeated a few times. */
 static void catch_up(struct net_task *task, struct net_loop *l)
 {
     struct claims *c = CONTAINER_OF(task, struct claims, catch_up);
@@ -279,7 +284,7 @@ static void on_peer_joined(void *ctx)
         net_post(&c->host->loops->loops[0], &c->catch_up);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct claims *claims_new(struct client_host *host, struct server_info *info,
                           struct jwt_accounts *jwt_accounts)
@@ -423,7 +428,7 @@ void claims_reloaded(struct claims *c)
 
 static void box_gone(struct internal_sub *box)
 {
-    (void)box; /* its memory stays until the loops are gone */
+    (void)box; /* The subscription is part of struct claims, which is freed after the loops have ended. */
 }
 
 void claims_stop(struct claims *c)

@@ -3,7 +3,9 @@
  * account server, and keeps full resolvers in sync.
  *
  * The module runs on the first loop, and uses the resolver only in tasks of jwt_accounts.h. A lookup without
- * a reply ends after the resolver's timeout. At most 4,096 requests or 64 MiB are queued. */
+ * a reply ends after the resolver's timeout. At most 4,096 requests or 64 MiB are queued.
+ *
+ * Tests: client_js_resolvers, test_operator_sim */
 #ifndef SERVER_CLAIMS_H
 #define SERVER_CLAIMS_H
 

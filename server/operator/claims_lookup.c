@@ -13,7 +13,7 @@
  * many servers, and their number is not known. */
 #define STRAGGLERS_NS NS_PER_SECOND
 
-/* Ends a search that could not be made, so that its clients retry. */
+/* Ends a search that could not be carried out. It is marked `busy`, so that its clients retry. */
 static void finish_busy(struct account_search *q)
 {
     q->busy = true;
@@ -100,8 +100,8 @@ static void on_empty_reply(struct claims_lookup *l)
         account_search_finish(end_lookup(l));
 }
 
-/* The last token of the subject is an account, CLAIMS_PACK_INBOX or CLAIMS_DELETIONS_INBOX. A JWT that no
- * lookup waits for counts too: a second server may have a newer one than the first. */
+/* Handles a reply, whose subject ends in an account, CLAIMS_PACK_INBOX or CLAIMS_DELETIONS_INBOX. A JWT is
+ * processed even if no lookup waits for it, because a second server may have a newer one than the first. */
 void claims_on_reply(struct claims *c, const struct internal_msg *reply)
 {
     slice id = slice_from(reply->subject, strlen(c->inbox));
@@ -116,7 +116,7 @@ void claims_on_reply(struct claims *c, const struct internal_msg *reply)
     struct claims_call *call =
         claims_call_new(c, tag, id.len == CODEC_NKEY_PUBLIC ? id : SLICE_EMPTY, reply->data, SLICE_EMPTY);
     if (call != NULL && !jwt_accounts_submit(c->jwt_accounts, &call->task))
-        free(call); /* The next synchronization brings it again. */
+        free(call); /* The next synchronization delivers the dropped data again. */
 }
 
 /* ---- an account server: each request is a job ---- */
@@ -124,7 +124,7 @@ void claims_on_reply(struct claims *c, const struct internal_msg *reply)
 struct claims_fetch {
     struct claims *claims;
     struct account_search *search;
-    enum account_need need; /* whose capacity it uses */
+    enum account_need need; /* The class of urgency against whose limit this fetch counts. */
     struct url_resolver *resolver;
     struct url_reply reply;
 };

@@ -35,7 +35,7 @@ enum { CLAIMS_SUBS = 9, CLAIMS_INBOX_MAX = 48, CLAIMS_HASH_TEXT = 17 };
 #define CLAIMS_PACK_INBOX      "PACK"
 
 struct claims {
-    struct internal_sub box; /* first */
+    struct internal_sub box; /* Must be the first member. */
     struct account_source source;
     struct client_host *host;
     struct server_info *info;
@@ -51,7 +51,7 @@ struct claims {
     int64_t
         sync_retry; /* after a server has joined: the growing pause between synchronizations; otherwise 0 */
     struct net_timer sync, expiry, refresh;
-    int64_t refresh_retry; /* the pause before a round that nobody received is repeated */
+    int64_t refresh_retry; /* The delay before a refresh request that no server has received is repeated. */
     enum {
         CONTACT_NONE,
         CONTACT_SERVER,
@@ -60,23 +60,23 @@ struct claims {
     } contact;                        /* see warn_of_isolation */
     size_t refreshed;                 /* accounts that the current round has requested */
     struct table lookups;             /* of struct claims_lookup, by account */
-    struct account_search *unfetched; /* those that wait for their request to an account server */
+    struct account_search *unfetched; /* The searches that wait for their turn to query the account server. */
     unsigned fetching[NEEDS];         /* requests in flight */
     char inbox[CLAIMS_INBOX_MAX];     /* "$SYS._INBOX.XXXXXXXX." */
 };
 
 /* A request that a job executes. It frees itself after the first loop has sent the reply. */
 struct claims_call {
-    struct jwt_account_task task; /* first */
+    struct jwt_account_task task; /* Must be the first member. */
     struct claims *claims;
     enum claims_tag tag;
     enum opt_resolver_kind resolver; /* the kind for which the JWT was requested */
     slice account, data, reply;      /* in `bytes` */
-    /* The result is either a status, if this flag is set, with an error if the request failed ... */
+    /* The result is a status, in `about`, `message` and `error`. `error` is empty on success. */
     bool told;
     char about[CODEC_NKEY_PUBLIC + 1];
     char message[256], error[JWT_ERROR_MAX];
-    /* ... or a list of texts, each preceded by its length. */
+    /* The result if `told` is false: a list of texts, each preceded by its length. */
     struct codec_out texts;
     struct account_search *search; /* the search that waits for this JWT, or NULL */
     uint8_t bytes[];
@@ -106,7 +106,7 @@ void claims_fetch(struct account_source *s, struct account_search *q);
 void claims_start_fetches(struct account_source *s);
 /* Schedules the first round of claims_refresh.c, which then repeats itself on the timer `refresh`. */
 void claims_refresh_soon(struct claims *c);
-/* [any thread] Returns a deletions_hash as it is sent. */
+/* [any thread] Formats a deletions_hash as the hex text that requests carry. */
 slice claims_hash_text(uint64_t hash, char text[CLAIMS_HASH_TEXT]);
 /* Handles the reply to a lookup, or the JWTs that another full resolver sends to synchronize. */
 void claims_on_reply(struct claims *c, const struct internal_msg *l);

@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FIRST_NS     INT64_C(250000000) /* after the start; it doubles while no server receives the request */
+/* The delay of the first round. It doubles while no server receives the request. */
+#define FIRST_NS     INT64_C(250000000)
 #define RETRY_MAX_NS INT64_C(4000000000)
 #define BATCH_NS     INT64_C(100000000)
 #define ROUND_NS     INT64_C(60000000000)
@@ -15,7 +16,7 @@
 enum { REFRESH_BATCH = 64 };
 
 struct refresh {
-    struct jwt_account_task task; /* first */
+    struct jwt_account_task task; /* Must be the first member. */
     struct claims *claims;
     uint64_t hash;
     bool ready;

@@ -1,4 +1,5 @@
-/* What requests do with the tokens: in a job, between two tables. */
+/* Executes the requests about account JWTs. The code runs in a job, and its changes go into the next accounts
+ * table. */
 #include "server/operator/claims_private.h"
 
 #include "account/claimed.h"
@@ -28,9 +29,10 @@ void claims_put_text(struct claims_call *c, slice text)
     codec_out_put(&c->texts, text);
 }
 
-/* ---- taking a token in ---- */
+/* ---- updating an account's JWT ---- */
 
-/* Into the set, if the account is in use, or wanted by one that is. NULL, or why it has no effect. */
+/* Puts the JWT into the set, if its account is loaded, requested, or needed by a loaded account. Returns
+ * NULL, or the reason why the set has refused the JWT. */
 static const char *take_in(struct jwt_account_work *w, struct jwt *t)
 {
     struct jwt *old = jwt_account_set_find(w->set, t->subject);
@@ -69,7 +71,8 @@ static bool is_dir_resolver(const struct jwt_account_work *w)
            resolver_kind(w->resolver) == OPT_RESOLVER_CACHE;
 }
 
-/* A strict operator's accounts are signed by its signing keys, which its own key is not among. */
+/* Returns whether a strict operator has signed the JWT with its identity key. Such an operator must sign
+ * accounts with a signing key. */
 static bool is_by_identity(const struct claims *c, const struct jwt *t)
 {
     const struct opt_operator *o = &settings_options(client_settings(c->host))->operator;
@@ -77,7 +80,7 @@ static bool is_by_identity(const struct claims *c, const struct jwt *t)
                                     slice_eq(o->operators[0]->subject, t->issuer);
 }
 
-/* A push undoes a deletion, unless no trusted operator has signed the JWT. */
+/* Undoes the account's deletion after a push, provided that a trusted operator has signed the JWT. */
 static void restore(const struct jwt_account_work *w, const struct jwt *t)
 {
     if (trust_has(w->set->trust, t->issuer))
@@ -123,7 +126,8 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
     } else if (untimely != NULL && is_dir_resolver(w) && resolver_has(w->resolver, t->subject)) {
         tell(c, t->subject, say->invalid, "%s, so the account keeps its present JWT", untimely);
     } else {
-        /* A directory keeps a new account that it cannot use, because its operator may be trusted later. */
+        /* A directory resolver saves even a new account that it cannot use yet, because its operator may
+         * become trusted later. */
         const char *why = is_dir_resolver(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;
         const char *unused = why == NULL ? take_in(w, t) : NULL;
         if (why == NULL)
@@ -210,12 +214,13 @@ static bool read_accounts(slice json, struct codec_json_strings *accounts, struc
 struct delete_request {
     struct jwt *jwt;
     struct jwt_text *text;
-    struct codec_json_strings accounts; /* in `memory` and `jwt` */
+    struct codec_json_strings accounts; /* Points into `memory` and `jwt`. */
     void *memory;
     char err[JWT_ERROR_MAX];
 };
 
-/* Returns NULL, or why the request is refused. The caller frees it in either case. */
+/* Parses and verifies a delete request into *r. Returns NULL, or why the request is refused. The caller calls
+ * free_request in either case. */
 static const char *read_request(const struct claims *c, slice text, struct delete_request *r)
 {
     size_t room = 8 * text.len + 64;
@@ -338,13 +343,13 @@ static void run_deletions(struct claims_call *c, struct jwt_account_work *w)
     free(line.ptr);
 }
 
-/* ---- telling what there is ---- */
+/* ---- lookup, pack and list requests ---- */
 
 static void run_lookup(struct claims_call *c, struct jwt_account_work *w)
 {
     size_t len = 0;
     if (!codec_nkey_is(c->account, CODEC_NKEY_ACCOUNT))
-        return; /* no answer at all */
+        return; /* An invalid key gets no reply. */
     uint8_t *text = resolver_text(w->resolver, c->account, &len);
     claims_put_text(c, slice_make(text, len));
     free(text);
@@ -377,10 +382,11 @@ static void run_list(struct claims_call *c, struct jwt_account_work *w)
         claims_put_text(c, resolver_at(w->resolver, i));
 }
 
-/* ---- what others have ---- */
+/* ---- JWTs from other servers ---- */
 
-/* Keeps a token that another server has, unless there is a newer one, and gives back the one that counts: of
- * an older one nothing may take effect. NULL: err says why. */
+/* Saves another server's JWT unless the resolver has a newer one, and returns the newer of the two, so that
+ * an older JWT never takes effect. Consumes the reference to `t`, and the caller owns the result. Returns
+ * NULL with the reason in `err` on failure. */
 static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, struct jwt *t,
                                char err[JWT_ERROR_MAX])
 {
@@ -416,7 +422,7 @@ static void take_reply(struct claims_call *c, struct jwt_account_work *w, slice 
         jwt_unref(t);
         return;
     }
-    if (why == NULL && is_dir_resolver(w)) { /* otherwise an account server keeps it */
+    if (why == NULL && is_dir_resolver(w)) { /* With a URL resolver, nothing is saved locally. */
         t = keep_newest(w, text, t, err);
         why = t == NULL ? err : NULL;
     }

@@ -42,7 +42,8 @@ bool deletions_cover(const struct deletions *, slice account, int64_t issued);
 bool deletions_add(struct deletions *, slice account, int64_t cutoff, struct jwt_text *request);
 /* Records that a push has restored the account, if it was deleted. */
 void deletions_restore(struct deletions *, slice account);
-/* Takes a record from a file or another server if it wins, and returns whether it did. */
+/* Stores a record from a file or another server, if it wins over the account's existing record. Returns
+ * whether it was stored. */
 bool deletions_merge(struct deletions *, const struct deletion *);
 
 /* Appends the line that begins with record *at, without a line feed, and advances *at past its records. */

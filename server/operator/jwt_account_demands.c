@@ -7,28 +7,32 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-/* In ns. The first pause is below ACCOUNTS_RETRY_NS, so that a caller's first retry counts. */
+/* The backoff after a failed load, in ns. The first pause is below ACCOUNTS_RETRY_NS, so that a caller's
+ * first retry starts a new load. */
 #define PAUSE_FIRST INT64_C(900000000)
 #define PAUSE_MAX   INT64_C(16000000000)
-/* A name may be dropped after so long without a mention. */
+/* An account may be dropped from the set when it has not been demanded for this long. */
 #define FORGET (4 * ACCOUNTS_RETRY_NS)
 
 struct demand {
-    struct table_item item; /* first; its key is wish.account */
+    struct table_item item; /* Must be the first member. Its key is wish.account. */
     struct account_load_request wish;
     struct jwt_account_demands *set;
-    int64_t named, retry_at, pause; /* monotonic ns */
-    bool pending;                   /* the loader has the wish */
-    bool missing;                   /* the last load found no usable JWT */
+    /* The monotonic times of the last demand and of the earliest next load, and the current backoff, all in
+     * ns. */
+    int64_t named, retry_at, pause;
+    bool pending; /* The load request `wish` is in flight. */
+    bool missing; /* the last load found no usable JWT */
 };
 
 struct jwt_account_demands {
     struct env *env;
     struct account_loader *loader;
-    pthread_mutex_t lock; /* guards what follows, and the demands but for a pending wish */
+    /* Guards the members below and every struct demand, except for a load request that is in flight. */
+    pthread_mutex_t lock;
     struct net_loop *loop;
     struct table demands;
-    bool seeded; /* the table gets its seed with the first name */
+    bool seeded; /* The table's hash seed is set. That happens when the first account is added. */
     int64_t swept;
 };
 
@@ -36,8 +40,8 @@ static bool is_current(void *now_ns, struct table_link *link)
 {
     struct demand *e = CONTAINER_OF(link, struct demand, item.link);
     int64_t now = *(const int64_t *)now_ns;
-    /* A health probe reads the outcome of the load that the previous probe began, however long ago that was.
-     */
+    /* Missing accounts are kept while there is room, because a health probe reads the result of the load that
+     * the previous probe started, however long ago that was. */
     if (e->missing && e->set->demands.count < JWT_ACCOUNT_DEMANDS_MAX / 2)
         return true;
     if (e->pending || now - e->named <= FORGET || now < e->retry_at)
@@ -46,7 +50,7 @@ static bool is_current(void *now_ns, struct table_link *link)
     return false;
 }
 
-/* Drops the names that nobody has mentioned lately. Walks the set at most once a second. */
+/* Drops the accounts that have not been demanded recently. It walks the set at most once a second. */
 static void sweep(struct jwt_account_demands *d, int64_t now)
 {
     if (now - d->swept < ACCOUNTS_RETRY_NS)

@@ -68,7 +68,7 @@ bool jwt_account_set_remove(struct jwt_account_set *s, slice account)
     return true;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct jwt_account_set *jwt_account_set_new(const struct options *o, struct log *log,
                                             char err[SETTINGS_ERROR_MAX])
@@ -163,7 +163,7 @@ static const char *load_one(struct jwt_account_set *s, struct resolver *r, slice
     return why;
 }
 
-/* Accounts that something imports from and that are not loaded, one after another. */
+/* A stack of exporting accounts that still have to be loaded. */
 struct waiting {
     slice *list;
     size_t count, room;
@@ -177,7 +177,7 @@ static bool want_exporters(struct waiting *w, const struct jwt_account_set *s, c
             continue;
         if (!ARRAY_RESERVE(w->list, w->room, w->count + 1, 64))
             return false;
-        w->list[w->count++] = im[i].account; /* in a token of the set */
+        w->list[w->count++] = im[i].account; /* The name points into a JWT that the set holds. */
     }
     return true;
 }
@@ -236,7 +236,7 @@ const char *jwt_account_set_load_again(struct jwt_account_set *s, struct resolve
     return why;
 }
 
-/* It can be had without looking for more. */
+/* Returns whether the set has all accounts from which `t` imports. */
 static bool has_exporters(const struct jwt_account_set *s, const struct jwt *t)
 {
     const struct claim_import *im = t->account.imports.items;
@@ -251,7 +251,7 @@ void jwt_account_set_load_ahead(struct jwt_account_set *s, struct resolver *r, s
     char err[RESOLVER_ERROR_MAX];
     size_t left = wanted * (s->count / JWT_ACCOUNT_SET_FEW);
     if (resolver_kind(r) != OPT_RESOLVER_MEMORY && resolver_kind(r) != OPT_RESOLVER_FULL)
-        return; /* a cache forgets what nobody uses */
+        return; /* Loading ahead would keep a cache from evicting unused accounts. */
     for (size_t i = 0; left > 0 && i < resolver_count(r); i++) {
         if (jwt_account_set_find(s, resolver_at(r, i)) != NULL)
             continue;

@@ -57,7 +57,7 @@ bool jwt_account_set_refresh(struct jwt_account_set *s, struct resolver *r, slic
 const char *jwt_account_set_load_again(struct jwt_account_set *s, struct resolver *r, struct jwt *was,
                                        int64_t now, char err[RESOLVER_ERROR_MAX]);
 
-/* The number of loaded accounts from which on others are loaded ahead of their first use. */
+/* Accounts are loaded ahead of their first use once the set has at least this many. */
 #define JWT_ACCOUNT_SET_FEW 64
 
 /* Loads further accounts after `wanted` ones were loaded on demand: that many for every JWT_ACCOUNT_SET_FEW

@@ -17,37 +17,41 @@
 
 enum {
     BOOTSTRAP_RETRY_S = 1,
-    MOMENT_NS = 10000000,  /* between two looks, at least */
-    QUIET_NS = 1000000000, /* after a change: nobody reads the table before it any more */
+    MOMENT_NS = 10000000, /* The minimum delay of the expiry timer. */
+    /* The delay after a change until the replaced table is freed. No loop reads it by then. */
+    QUIET_NS = 1000000000,
 };
 
 struct jwt_accounts {
-    struct account_loader loader; /* first */
+    struct account_loader loader; /* Must be the first member. */
     struct jwt_account_demands *demands;
     struct jwt_accounts_config config;
-    pthread_mutex_t lock;                      /* guards what follows */
-    struct jwt_account_set *now;               /* NULL: no operators */
-    struct resolver *resolver, *next_resolver; /* the second: of a reload under way */
-    struct epoch_reader reader;                /* of the job, as is the next */
+    pthread_mutex_t lock; /* guards what follows */
+    /* The set of loaded accounts, or NULL outside operator mode. */
+    struct jwt_account_set *now;
+    struct resolver *resolver, *next_resolver; /* next_resolver belongs to a reload that is in progress. */
+    struct epoch_reader reader;                /* The epoch reader that the job uses. */
 
     /* The URL resolver has a lock of its own, because a loop must not wait for the job. */
     pthread_mutex_t url_lock;
     struct url_resolver *url;      /* NULL with any other resolver */
     struct url_resolver *next_url; /* of a reload in progress; guarded by `lock` */
 
-    struct net_task kick; /* a reload has changed `due` */
+    struct net_task kick; /* Makes the first loop set its timer again after a reload has changed `due`. */
     _Atomic bool kicked;
-    _Atomic int wishes[2]; /* under way: of waiters, and in the background */
-    _Atomic int64_t due;   /* Unix seconds at which the table must be made anew; 0: never */
+    /* The numbers of load requests in flight: [0] for logins, [1] in the background. */
+    _Atomic int wishes[2];
+    _Atomic int64_t due; /* The Unix second at which the accounts table must be rebuilt, or 0 for never. */
 
-    /* The first loop's; while `busy` the job has `working`. */
+    /* The members below belong to the first loop. While `busy` is set, the job owns `working` and
+     * `running`. */
     struct net_loop *loop; /* NULL: not started, or stopped */
     struct account_load_request *first, **last;
     struct account_load_request *working;
     struct jwt_account_task *tasks, **last_task, *running;
     size_t task_count;
     struct account_searches searches;
-    bool has_source; /* when the job began */
+    bool has_source; /* There was a remote source of accounts when the job began. */
     struct net_timer timer;
     bool busy, again, held;
 };
@@ -62,7 +66,7 @@ static int64_t seconds(const struct jwt_accounts *t)
     return env_wall_ns(t->config.host->env) / NS_PER_SECOND;
 }
 
-/* ---- what the log says of operators ---- */
+/* ---- logging the operators at startup ---- */
 
 static void log_quoted(struct log *log, const char *what, slice value)
 {
@@ -82,13 +86,14 @@ static void log_time(struct log *log, const char *what, int64_t at)
     log_inf(log, "  %s: %s", what, text);
 }
 
-/* An account that is no good is refused later, when somebody wants in: it is told of now. */
+/* Warns at startup about a preloaded account that fails validation, which would otherwise show only when a
+ * login is refused. */
 static void log_preload(struct log *log, const struct opt_preload *p, int64_t now)
 {
     struct check c = {.lines = true};
     struct jwt *t = p->is_always_valid ? NULL : jwt_text_read(p->text);
     if (t == NULL)
-        return; /* nothing to tell, or no memory to look */
+        return; /* The JWT is known to be valid, or an allocation has failed. */
     check_jwt(&c, t);
     check_time(&c, t, now);
     jwt_unref(t);
@@ -123,7 +128,7 @@ void jwt_accounts_log_operators(const struct options *o, struct log *log, int64_
         log_preload(log, &op->preloads[i], now);
 }
 
-/* ---- a start, a reload ---- */
+/* ---- startup and reload ---- */
 
 void jwt_accounts_lock(struct jwt_accounts *t)
 {
@@ -135,7 +140,8 @@ void jwt_accounts_unlock(struct jwt_accounts *t)
     pthread_mutex_unlock(&t->lock);
 }
 
-/* Without its token the operator's people could not get in to bring it. */
+/* Adds a placeholder JWT for the system account, and returns whether it could. Without one, no system user
+ * could log in to push the real JWT. */
 static bool bootstrap(struct jwt_account_set *s, const struct options *o)
 {
     const struct opt_operator *op = &o->operator;
@@ -201,11 +207,12 @@ static int on_stored(void *ctx, const char *name, bool is_dir)
     char why[RESOLVER_ERROR_MAX];
     slice account = slice_str(name);
     if (is_dir && codec_nkey_is(account, CODEC_NKEY_ACCOUNT) && jwt_account_set_find(s->set, account) == NULL)
-        jwt_account_set_load(s->set, s->resolver, account, s->now, why); /* or it comes with its first user */
+        /* If this fails, the account is loaded at its first login. */
+        jwt_account_set_load(s->set, s->resolver, account, s->now, why);
     return 0;
 }
 
-/* Streams go on without anybody logging in. */
+/* Loads the accounts that have data in the JetStream store, because their streams run without any login. */
 static void load_stored(struct jwt_accounts *t, struct jwt_account_set *s, struct resolver *r,
                         const struct options *o, int64_t now)
 {
@@ -215,7 +222,8 @@ static void load_stored(struct jwt_accounts *t, struct jwt_account_set *s, struc
         return;
     int n = snprintf(path, sizeof path, "%.*s/jetstream", LOG_SLICE(o->jetstream.store_dir));
     if (n > 0 && (size_t)n < sizeof path)
-        disk_list(t->config.host->env->disk, path, on_stored, &stored); /* none: nothing is stored yet */
+        /* An error is ignored: the directory does not exist before the first start. */
+        disk_list(t->config.host->env->disk, path, on_stored, &stored);
 }
 
 /* A leaf remote connects without a local login. An account that only a remote resolver has is fetched when
@@ -230,7 +238,8 @@ static void load_remotes(struct jwt_account_set *s, struct resolver *r, const st
     }
 }
 
-/* What is in use stays so, if the new options still have it. */
+/* Loads the accounts of the running set into the new one, as far as the new resolver still has them, and logs
+ * the others as removed. */
 static void keep_loaded(struct jwt_accounts *t, struct jwt_account_set *s, struct resolver *r, int64_t now)
 {
     char why[RESOLVER_ERROR_MAX];
@@ -243,7 +252,8 @@ static void keep_loaded(struct jwt_accounts *t, struct jwt_account_set *s, struc
     }
 }
 
-/* The same text is the same token: nobody needs to be judged anew for it. */
+/* Reuses the old set's struct jwt for each unchanged JWT, so that the account's connections are not
+ * authorized again. */
 static void keep_identity(const struct jwt_account_set *old, struct jwt_account_set *s)
 {
     for (size_t i = 0; old != NULL && i < s->count; i++) {
@@ -255,7 +265,8 @@ static void keep_identity(const struct jwt_account_set *old, struct jwt_account_
     }
 }
 
-/* An account server is asked for nothing that is in use already. */
+/* Fills the new set for a URL resolver. Loaded accounts are carried over without a request, and only a
+ * missing system account is fetched. */
 static void ask_server(struct jwt_accounts *t, struct jwt_account_set *s, const struct url_resolver *url,
                        int64_t now)
 {
@@ -387,7 +398,7 @@ static bool publish(struct jwt_accounts *t, struct jwt_account_set *s)
     else if (table != NULL)
         accounts_free(table, &t->reader);
     epoch_leave(&t->reader);
-    epoch_collect(&t->reader, SIZE_MAX); /* nobody waits for this thread */
+    epoch_collect(&t->reader, SIZE_MAX); /* No limit is needed, because this thread serves no connections. */
     if (imports == NULL) {
         log_err(log_of(t), "Accounts are not updated: %s", err);
         return false;
@@ -439,7 +450,8 @@ static void work(void *ctx)
     if (s != NULL) {
         bool due = s->next > 0 && s->next <= now, bootstrapping = s->bootstrapping;
         bool asked = run_tasks(t, s, now), wished = load_wished(t, s, now);
-        if (bootstrapping && !s->bootstrapping) /* somebody brought it, or it was found */
+        /* The real JWT has been pushed, or the resolver has it now. */
+        if (bootstrapping && !s->bootstrapping)
             log_inf(log_of(t), "System account fetched and updated");
         changed = (asked || wished || due) && publish(t, s);
     }
@@ -489,8 +501,8 @@ static void all_know(void *ctx, bool stalled)
     free(g);
 }
 
-/* A client that is let in may ask at once: all loops have been told of its account by then, so that JetStream
- * answers. */
+/* Completes a list of load requests. A success is reported only after all loops have seen the new account,
+ * because an admitted client may send a JetStream request at once. */
 static void answer(struct jwt_accounts *t, struct account_load_request *w)
 {
     bool wait = w != NULL && w->found && t->loop != NULL && !t->loop->stopping;
@@ -557,8 +569,8 @@ static void refuse(struct jwt_accounts *t, struct account_load_request *first)
     answer_now(t, first);
 }
 
-/* Look again when something in the set runs out, and once it is quiet, for what the job could not free yet.
- */
+/* Sets the timer that runs the job again: at the next expiry in the set, or after QUIET_NS if the job still
+ * has replaced tables to free. */
 static void arm(struct jwt_accounts *t)
 {
     int64_t next = atomic_load(&t->due), wait = INT64_MAX;
@@ -595,7 +607,7 @@ static void done(void *ctx)
         net_enter(t->loop);
     finish(t, tasks);
     sort_wishes(t, w);
-    if (t->loop == NULL) /* it has stopped meanwhile */
+    if (t->loop == NULL) /* The loader was stopped while the job ran. */
         return;
     arm(t);
     begin(t);
@@ -614,12 +626,14 @@ static void begin(struct jwt_accounts *t)
     t->busy = true;
     t->again = false;
     t->has_source = t->searches.source != NULL;
-    /* On a thread of its own each takes the heap that the one before has left. The pool's threads have one
-     * each, and large tables would leave their holes in all of them. */
+    /* With `waits` the job gets a thread of its own, which reuses the malloc heap that the previous job has
+     * left. Each thread of the ordinary pool has its own heap, and large tables would fragment all of
+     * them. */
     const struct env_job job = {.work = work, .done = done, .ctx = t, .waits = true};
     if (env_job(t->loop->el, &job) >= 0)
         return;
-    struct account_load_request *w = t->working; /* nobody can look now: they are refused */
+    /* The job could not be started, so the requests are refused as busy. */
+    struct account_load_request *w = t->working;
     struct jwt_account_task *tasks = t->running;
     t->working = NULL;
     t->running = NULL;
@@ -719,7 +733,7 @@ void jwt_accounts_stop(struct jwt_accounts *t)
     finish(t, tasks);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct jwt_accounts *jwt_accounts_new(const struct jwt_accounts_config *cfg)
 {

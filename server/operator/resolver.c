@@ -1,4 +1,4 @@
-/* An index of what is kept, sorted by account, and for a folder the files behind it. */
+/* The resolver's index of stored JWTs, sorted by account, and the files of a directory resolver. */
 #include "server/operator/resolver.h"
 
 #include "base/array.h"
@@ -18,9 +18,9 @@ enum { CACHE_LIMIT = 1000, NAME_MAX_FILE = 80, DELETIONS_FILE_MAX = 256 << 20 };
 struct kept {
     char account[CODEC_NKEY_PUBLIC];
     uint8_t hash[JWT_HASH];
-    int64_t expires; /* of the token; 0: never */
+    int64_t expires; /* The JWT's expiry in Unix seconds, or 0 for never. */
     int64_t issued, used;
-    struct jwt_text *text; /* in memory only */
+    struct jwt_text *text; /* The JWT's text. NULL in a directory resolver, where the file has it. */
 };
 
 struct resolver {
@@ -39,7 +39,7 @@ static bool is_dir_resolver(const struct resolver *r)
 
 /* ---- the index ---- */
 
-/* Where it is, or belongs. */
+/* Returns the index at which the account is, or would be inserted. *found says whether it exists. */
 static size_t place_of(const struct resolver *r, slice account, bool *found)
 {
     size_t low = 0, high = r->count;
@@ -98,7 +98,8 @@ static void describe(struct kept *k, const struct jwt *t)
     k->issued = t->issued;
 }
 
-/* Takes the reference to the text; NULL: it is in a file. */
+/* Adds or updates the index entry of a JWT. Takes over the reference to `text`, which is NULL for a JWT in a
+ * file. Returns false on allocation failure. */
 static bool note(struct resolver *r, const struct jwt *t, struct jwt_text *text, int64_t now)
 {
     struct kept *k = add(r, t->subject);
@@ -175,7 +176,7 @@ static bool read_jwt(const struct resolver *r, slice account, struct jwt **out)
     return rc == 0 && strcmp(err, "out of memory") != 0;
 }
 
-/* Whole or not at all: under another name first. */
+/* Replaces a file atomically and durably, through a temporary file. Returns 0 or a negative errno. */
 static int write_file(struct resolver *r, slice name, const char *suffix, slice text)
 {
     char path[DISK_PATH_MAX], made[DISK_PATH_MAX];
@@ -199,9 +200,10 @@ static int write_file(struct resolver *r, slice name, const char *suffix, slice 
     return disk_sync_dir(r->disk, r->dir);
 }
 
-/* ---- keeping ---- */
+/* ---- storing JWTs ---- */
 
-/* A cache makes room, others are full. */
+/* Returns whether another JWT may be stored. At its limit, a cache evicts the least recently used account,
+ * and other resolvers refuse. */
 static bool has_room(struct resolver *r)
 {
     if (r->o.limit <= 0 || r->count < (uint64_t)r->o.limit)
@@ -214,7 +216,8 @@ static bool has_room(struct resolver *r)
     return resolver_remove(r, slice_make(oldest->account, sizeof oldest->account));
 }
 
-/* Of two tokens of one second all servers must choose the same. */
+/* Returns whether the stored JWT is newer than `t`. Within the same second the hash decides, so that all
+ * servers choose the same one. */
 static bool is_newer(const struct kept *k, const struct jwt *t)
 {
     return k->issued != t->issued ? k->issued > t->issued : memcmp(k->hash, t->hash, sizeof k->hash) > 0;
@@ -236,7 +239,8 @@ static bool index_file(struct resolver *r, slice account, int64_t now)
     return ok;
 }
 
-/* `kept` is the text where somebody has it already; or NULL. */
+/* Stores a JWT as resolver_save does. `kept` is an existing jwt_text of `text` that can be shared, or
+ * NULL. */
 static const char *save(struct resolver *r, slice text, struct jwt_text *kept, const struct jwt *t,
                         bool merge, int64_t now)
 {
@@ -355,10 +359,10 @@ static int by_account(const void *a, const void *b)
 
 struct scan {
     struct resolver *r;
-    bool is_short; /* of memory */
+    bool is_short; /* An allocation has failed. */
 };
 
-/* A name of the folder's, not looked into yet. */
+/* Adds an index entry for a file KEY.jwt in the directory. The file is read later. */
 static int on_file(void *ctx, const char *name, bool is_dir)
 {
     struct scan *s = ctx;
@@ -427,10 +431,13 @@ static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR
 
 static const char *save_preload(struct resolver *r, const struct opt_preload *p, int64_t now)
 {
-    struct jwt t = {.subject = p->account, .issued = p->issued, .expires = p->expires}; /* all that counts */
+    /* save() reads only these members and the hash. */
+    struct jwt t = {.subject = p->account, .issued = p->issued, .expires = p->expires};
     memcpy(t.hash, p->hash, sizeof t.hash);
     if (p->is_for_account && !index_file(r, t.subject, now))
-        return NULL; /* The other accounts can serve, and resolver_load reports this one. */
+        /* The account's file is unreadable. The other accounts can still be served, and resolver_load reports
+         * the error. */
+        return NULL;
     if (p->is_for_account && is_dir_resolver(r) && resolver_has(r, t.subject) &&
         resolver_issued(r, t.subject) == t.issued)
         return NULL; /* The file may have been pushed within the same second. */
@@ -451,7 +458,8 @@ struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, 
     r->disk = disk;
     bool ok = !is_dir_resolver(r) || open_folder(r, now, err);
     if (ok)
-        reserve(r, r->count + o->preload_count); /* without it they find out themselves */
+        /* This is only an optimization: a failure is reported when a preload is saved. */
+        reserve(r, r->count + o->preload_count);
     for (size_t i = 0; ok && i < o->preload_count; i++) {
         const char *why = save_preload(r, &o->preloads[i], now);
         ok = why == NULL;
@@ -475,7 +483,7 @@ void resolver_close(struct resolver *r)
     free(r);
 }
 
-/* ---- asking ---- */
+/* ---- lookups ---- */
 
 enum opt_resolver_kind resolver_kind(const struct resolver *r)
 {
@@ -511,7 +519,7 @@ struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char e
     return t;
 }
 
-/* ---- what runs out ---- */
+/* ---- expiry ---- */
 
 static bool has_expired(const struct resolver *r, const struct kept *k, int64_t now)
 {

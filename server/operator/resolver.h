@@ -7,7 +7,9 @@
  *
  * Threads: one caller at a time, which jwt_accounts.c ensures, and never a connection loop, because a
  * directory blocks. Limits: JWT_MAX bytes for a JWT, and the configured `limit` of accounts. See
- * docs/spec/accounts-auth.md, 14.2 and 14.5. */
+ * docs/spec/accounts-auth.md, 14.2 and 14.5.
+ *
+ * Tests: test_resolver */
 #ifndef SERVER_RESOLVER_H
 #define SERVER_RESOLVER_H
 

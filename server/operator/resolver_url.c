@@ -62,8 +62,8 @@ static void remove_credentials(char *url)
     memmove(url + strlen(url) - u.rest.len, u.address.ptr, u.address.len + u.target.len + 1);
 }
 
-/* The reason begins with the status if there was one. Only a client error says that the account is missing.
- */
+/* Returns whether a failed fetch should be retried. `reason` begins with the HTTP status if there was one.
+ * Only a 4xx status other than 408 and 429 means that the account is missing. */
 static bool is_overload(const char *reason)
 {
     return reason[0] != '4' || strncmp(reason, "429", 3) == 0 || strncmp(reason, "408", 3) == 0;

@@ -1,7 +1,9 @@
 /* disk_advice.h: the advice of `--advice` that depends on the store's disk.
  *
  * The function times a few fsyncs of a file without a name, so it blocks and leaves nothing behind. Any
- * thread may call it. */
+ * thread may call it.
+ *
+ * Tests: test_disk_advice */
 #ifndef SERVER_DISK_ADVICE_H
 #define SERVER_DISK_ADVICE_H
 

@@ -48,8 +48,8 @@ static long number_in(const char *variable)
     return n > 0 ? n : 0;
 }
 
-/* GOMAXPROCS only stands for the processors, because a deployment of the Go server sets it to their number.
- */
+/* GOMAXPROCS replaces only the number of processors, and the other limits still apply, because deployments of
+ * the Go server set it to that number. */
 unsigned loop_count_of_program(struct log *log)
 {
     bool is_explicit = getenv("MIDGE_LOOPS") != NULL;

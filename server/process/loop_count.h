@@ -2,7 +2,9 @@
  *
  * With JetStream a loop has two threads and ten descriptors, and under load a few MiB. Loops get an eighth of
  * the descriptors and a quarter of the threads, and there is one for each 16 MiB. Any thread may call the
- * functions. */
+ * functions.
+ *
+ * Tests: test_loop_count */
 #ifndef SERVER_LOOP_COUNT_H
 #define SERVER_LOOP_COUNT_H
 

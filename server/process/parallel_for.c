@@ -7,7 +7,7 @@
 
 enum {
     HELPERS_MAX = 63,
-    WORTH = 256, /* pieces that a thread must have to do */
+    WORTH = 256, /* The number of items that justifies one thread. */
     AT_ONCE = 16,
 };
 

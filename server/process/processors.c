@@ -15,7 +15,8 @@
 #define CGROUPS    "/proc/self/cgroup"
 #define CGROUP_DIR "/sys/fs/cgroup"
 
-/* One line or its beginning, without LF; "" when the file cannot be read. */
+/* Reads the first line of a file, truncated to `size` and without the LF. The result is "" if the file cannot
+ * be read. */
 static void read_line(const char *path, char *line, int size)
 {
     FILE *f = fopen(path, "re");
@@ -26,7 +27,8 @@ static void read_line(const char *path, char *line, int size)
         fclose(f);
 }
 
-/* Version 2: "max 100000" or "150000 100000", microseconds of processor time in so many of the clock. */
+/* Returns the CPU quota of a cgroup v2 directory, in processors. cpu.max holds the quota and the period in
+ * microseconds, as in "150000 100000" or "max 100000". */
 static double quota_of(const char *folder)
 {
     char path[PATH_SIZE], line[64];
@@ -38,7 +40,7 @@ static double quota_of(const char *folder)
                                                                                     : NO_LIMIT;
 }
 
-/* Version 1 has a file for each. */
+/* Returns the CPU quota of a cgroup v1 directory, where the quota and the period are in separate files. */
 static double old_quota_of(const char *folder)
 {
     char path[PATH_SIZE], quota_text[32], period_text[32];
@@ -53,8 +55,8 @@ static double old_quota_of(const char *folder)
     return known && quota > 0 && period > 0 ? quota / period : NO_LIMIT;
 }
 
-/* The least of a group and those above it. A container sees its own group as the top, and its path may not
- * exist there: what is missing limits nothing. */
+/* Returns the lowest limit of a cgroup and its ancestors. A container sees its own group as the root, so the
+ * group's path may not exist there. A missing directory sets no limit. */
 static double least_quota(const char *mount, const char *group, double (*quota)(const char *folder))
 {
     char folder[PATH_SIZE];
@@ -83,7 +85,8 @@ static bool controls(const char *list, const char *controller)
     return false;
 }
 
-/* Lines are "0::/group" (version 2) and "4:cpu,cpuacct:/group". */
+/* Returns the lowest limit that the process's cgroups set for a controller. The lines of /proc/self/cgroup
+ * look like "0::/group" (version 2) or "4:cpu,cpuacct:/group" (version 1). */
 static double cgroup_limit(const char *root, const char *controller, double (*version_1)(const char *),
                            double (*version_2)(const char *))
 {
@@ -182,7 +185,7 @@ int64_t memory_limit_of_environment(void)
     return 0;
 }
 
-/* 0 stands for no limit. */
+/* Returns the lower of two limits, where 0 means no limit. */
 static int64_t lower_limit(int64_t a, int64_t b)
 {
     return a == 0 || (b > 0 && b < a) ? b : a;

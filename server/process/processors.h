@@ -1,5 +1,7 @@
 /* processors.h: finds how many processors and threads and how much memory this process may use. Any thread
- * may call the functions. */
+ * may call the functions.
+ *
+ * Tests: test_processors */
 #ifndef SERVER_PROCESSORS_H
 #define SERVER_PROCESSORS_H
 
@@ -31,7 +33,7 @@ int64_t memory_limit(const char *root);
 /* Returns the least of the physical memory, the limits of the control groups and GOMEMLIMIT, in bytes; 0 if
  * none is known. `root` is as above. Reads files. */
 int64_t memory_usable(const char *root);
-/* Returns the same without GOMEMLIMIT, which is a soft limit. */
+/* Like memory_usable, but ignores GOMEMLIMIT, which is a soft limit. */
 int64_t memory_ceiling(const char *root);
 
 /* Gives the budget the present limit and ceiling. Returns false, and changes nothing, if there is no limit or

@@ -10,9 +10,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define STOP_SLACK_US 30000000 /* for what a stop does beside closing clients: stores are written out */
+#define STOP_SLACK_US 30000000 /* The extra time for the rest of a shutdown, such as flushing the stores. */
 
-/* Best effort by contract: a manager that hears nothing acts on its own timeouts. */
+/* Sends a state to $NOTIFY_SOCKET. Errors are ignored, because a manager that receives nothing falls back on
+ * its own timeouts. */
 static void tell(const char *state)
 {
     const char *name = getenv("NOTIFY_SOCKET");

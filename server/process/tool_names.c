@@ -18,7 +18,7 @@ static const struct option_row {
     const char *names, *value; /* A switch has no value. */
 } options[] = {CONNECTION_OPTIONS(OPTION_ROW)};
 
-/* Removes the first of the names, which have blanks between them, and returns it. */
+/* Removes the first name from a space-separated list, and returns it. */
 static slice take_name(const char **names)
 {
     slice name = slice_make(*names, strcspn(*names, " "));
@@ -75,7 +75,7 @@ int tools_connection_option(int argc, char **argv)
 {
     slice name = name_of(argv[0]);
     bool has_value = strchr(argv[0], '=') != NULL;
-    if (slice_eq_str(name, "s")) /* For the server it is a switch, which another flag may follow. */
+    if (slice_eq_str(name, "s")) /* The server's own -s needs no value, so another flag may follow it. */
         return has_value ? 1 : argc > 1 && argv[1][0] != '-' ? 2 : 0;
     const struct option_row *option = option_of(name);
     if (option != NULL && option->value != NULL)
@@ -83,7 +83,8 @@ int tools_connection_option(int argc, char **argv)
     return option != NULL || (strncmp(argv[0], "-s", 2) == 0 && !flags_has(name)) ? 1 : 0;
 }
 
-/* Returns whether the server cannot have been meant by a connection option of that many arguments. */
+/* Returns whether this connection option, which takes up `used` arguments, cannot be one of the server's
+ * flags. */
 static bool is_only_for_clients(char **option, int used)
 {
     slice name = name_of(option[0]);
@@ -95,7 +96,7 @@ static bool is_only_for_clients(char **option, int used)
 struct front {
     int end;         /* the position of the first argument that is no connection option or request for help */
     int help;        /* the position of the word `help`, or 0 */
-    bool for_client; /* an option is not the server's */
+    bool for_client; /* One of the options is valid only for client commands. */
 };
 
 static struct front read_front(int argc, char **argv)
@@ -135,7 +136,7 @@ void tools_put_command_first(int argc, char **argv)
 slice tools_nearest(slice word)
 {
     struct spelling s = spelling_of(word);
-    s.slips += word.len == 3; /* "pbu" */
+    s.slips += word.len == 3; /* Allow one more typing error in a word of three letters, such as "pbu". */
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         if (has_name(commands[i].names, word))
             return word;

@@ -12,8 +12,8 @@
 void tools_print_usage(void);
 
 /* Returns the tool that the arguments select, such as "cli" or "store", or NULL for the server. Connection
- * options and a request for help may precede the command. No line with which the server starts selects one.
- */
+ * options and a request for help may precede the command. A command line that is valid for the server never
+ * selects a tool. */
 const char *tools_select(int argc, char **argv);
 /* Moves the command to argv[1], where its tool expects it. */
 void tools_put_command_first(int argc, char **argv);

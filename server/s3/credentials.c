@@ -21,8 +21,8 @@ struct search {
     const char *source;
     struct net_tls_context *tls;
     struct byte_buf file, url, headers, body;
-    bool has_read;     /* `file` */
-    bool is_transient; /* the failure of the last request */
+    bool has_read;     /* `file` has been read successfully. */
+    bool is_transient; /* The last request has failed in a way that a retry may cure. */
     struct http_response reply;
 };
 
@@ -205,7 +205,8 @@ static bool call(struct search *s, const char *method)
     return (answered && s->reply.status == 200) || fail(s, why);
 }
 
-/* STS may have the authority of the store, or a public one. */
+/* Sends the request to STS. Its certificate may come from the store's CA (ca_file) or from a public one, so
+ * the system's CAs are tried second. */
 static bool call_sts(struct search *s)
 {
     char why[HTTP_ERROR_MAX];

@@ -17,8 +17,8 @@
 #define PAUSE_NS     50000000L /* before the second attempt */
 
 enum {
-    /* Buffers on the way hide the progress of so much of an upload. It gets the time that a slow line needs.
-     */
+    /* Network buffers can hide the progress of up to BUFFERED bytes of an upload. The stall timeout is
+     * extended by the time that those bytes take at SLOWEST_RATE bytes per second. */
     BUFFERED = 2 << 20,
     SLOWEST_RATE = 16 << 10,
     ATTEMPTS = 3,
@@ -39,11 +39,11 @@ struct s3 {
     atomic_bool cancelled, needs_md5, refuses_conditions, is_google;
     _Atomic int64_t clock_offset; /* the server's clock minus ours */
 
-    pthread_mutex_t lock; /* for the rest */
+    pthread_mutex_t lock; /* Guards the members below. */
     struct net_tls_context *tls;
     struct s3_credentials credentials; /* `expires` is 0 while there are none */
     int64_t renewed_at;
-    bool refused; /* the server has refused them, so their source may have newer ones */
+    bool refused; /* The S3 server has refused the credentials, so the next call fetches them again. */
     struct http_connection *idle[IDLE_MAX];
     size_t idle_count;
 };
@@ -53,15 +53,15 @@ struct call {
     const char *key; /* NULL for a listing */
     slice query, body;
     char range[48], md5[25]; /* values of headers, or empty */
-    size_t expected;         /* bytes of the reply, at most */
+    size_t expected;         /* The most bytes of object data that the reply should have. */
     bool if_absent;
 
     char redirected_to[HTTP_HOST_MAX + 8]; /* a host with its port, or empty */
     char sha256[S3_HASH_TEXT];
     struct byte_buf path, url;
     struct http_response reply;
-    char code[64];     /* of an error */
-    bool is_transient; /* the failure of an attempt without a whole reply */
+    char code[64];     /* The error code in the reply's XML, or empty. */
+    bool is_transient; /* An attempt has failed without a complete reply, and a retry may succeed. */
 };
 
 /* ---- what the threads share ---- */
@@ -170,7 +170,8 @@ static bool attempt(struct s3 *s, struct call *c, struct bucket_error *e)
               send_on_any_connection(s, elsewhere, &request, &c->reply, why);
     buf_free(&headers);
     c->is_transient = c->reply.is_broken;
-    if (c->reply.is_from_google) /* A private endpoint can have any name. */
+    /* Google is recognized by its reply, because a private endpoint can have any host name. */
+    if (c->reply.is_from_google)
         atomic_store(&s->is_google, true);
     if (!ok)
         c->reply.status = 0;
@@ -211,7 +212,8 @@ static bool is_full(const struct call *c)
            strstr(message, "storage cap exceeded") != NULL;
 }
 
-/* Learns from a refusal. Returns whether another attempt may succeed. */
+/* Handles an error reply: corrects the clock offset, follows a redirect, or marks the credentials for
+ * renewal. Returns whether another attempt may succeed. */
 static bool prepare_retry(struct s3 *s, struct call *c)
 {
     unsigned status = c->reply.status;
@@ -227,7 +229,8 @@ static bool prepare_retry(struct s3 *s, struct call *c)
     return expired || (status == 409 && c->if_absent) || s3_error_is_transient(status, c->code);
 }
 
-/* Only the code of a refusal is passed on, because its other texts can quote the request's credentials. */
+/* Describes an error reply in `e`, and returns false. It does not quote the reply's message, which can
+ * contain the request's credentials. */
 static bool explain(const struct s3 *s, const struct call *c, struct bucket_error *e)
 {
     char why[256], region[64];
@@ -312,8 +315,8 @@ static struct put_result put_object(struct s3 *s, const char *key, slice bytes, 
     return result;
 }
 
-/* The signed SHA-256 protects the body. MD5 costs more than that, so only a bucket that insists gets it too,
- * as one with Object Lock does. */
+/* Uploads an object. The signed SHA-256 protects the body already, and MD5 is expensive, so Content-MD5 is
+ * sent only to a bucket that requires it, such as one with Object Lock. */
 static struct put_result put_with_checksum(struct s3 *s, const char *key, slice bytes, bool if_absent,
                                            struct bucket_error *e)
 {
@@ -330,7 +333,8 @@ static bool s3_put(struct bucket *b, const char *key, slice bytes, struct bucket
     return put_with_checksum((struct s3 *)b, key, bytes, false, e).status / 100 == 2;
 }
 
-/* Some stores ignore the condition, and others refuse it. Any other failure must not remove the condition. */
+/* Writes an object only if it does not exist. Some stores ignore that condition. If a store rejects it, the
+ * write is repeated unconditionally, but never after any other failure. */
 static bool s3_create(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
 {
     struct s3 *s = (struct s3 *)b;
@@ -505,7 +509,7 @@ static void find_address(struct s3 *s)
     struct codec_out out = codec_out_on(authority, sizeof authority);
     slice prefix, name = split_url(c->url, &prefix);
     if (c->endpoint.len > 0)
-        (void)http_url_parse(c->endpoint, &endpoint); /* It has been checked. */
+        (void)http_url_parse(c->endpoint, &endpoint); /* s3_config_check has validated the endpoint. */
     else
         snprintf(endpoint.host, sizeof endpoint.host, "s3.%.*s.amazonaws.com%s", S3_TEXT(c->region),
                  slice_starts(c->region, SLICE_LIT("cn-")) ? ".cn" : "");

@@ -3,7 +3,9 @@
  * It uses PutObject, GetObject with a range, DeleteObject and ListObjectsV2, signed with Signature Version 4.
  * A request goes on for as long as bytes move. A call makes up to three attempts when a transfer breaks,
  * the server or the source of credentials fails or throttles, the clock is off or the credentials have
- * expired. Further retries are the caller's. */
+ * expired. Further retries are the caller's.
+ *
+ * Tests: test_s3, client_tier_mock */
 #ifndef SERVER_S3_H
 #define SERVER_S3_H
 
@@ -25,7 +27,8 @@ struct s3_config {
     struct http_proxies proxies;
     /* Reads the environment as getenv does, on any thread. */
     char *(*variable)(const char *name);
-    /* The caller repeats failed calls, and reports them meanwhile. So no attempt begins after ten seconds. */
+    /* The caller retries failed calls and reports each failure, so a call starts no further attempt after ten
+     * seconds. */
     bool caller_retries;
 };
 

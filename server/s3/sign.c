@@ -44,7 +44,8 @@ void s3_sha256(slice bytes, char out[S3_HASH_TEXT])
     sodium_bin2hex(out, S3_HASH_TEXT, digest, sizeof digest);
 }
 
-/* Each step's result is the key of the next. */
+/* Computes the SigV4 chain of HMACs, in which each step's result is the key of the next, and writes the last
+ * result in hex. */
 static bool chain(const char *family, const char *secret, const slice *steps, size_t count,
                   char out[S3_HASH_TEXT])
 {

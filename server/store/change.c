@@ -1,4 +1,5 @@
-/* The commands about a store's owner, and about what is set aside in it. */
+/* The `midge store` commands that show or change a store's owner, and that list, restore or discard the data
+ * that is set aside. */
 #include "server/store/tool.h"
 
 #include "jetstream/assignments/apply_logs.h"
@@ -34,7 +35,8 @@ static bool succeeded(struct session *s, int rc)
                                       : store_rc_text(files_rc(rc)));
 }
 
-/* The server could not read the files that another user, such as root, would create. */
+/* Returns whether the current user may write to the store. The server could not read files that another user,
+ * such as root, creates. */
 static bool is_own(const char *dir)
 {
     struct stat st;
@@ -89,7 +91,7 @@ int tool_owner(struct tool *t)
     const struct store_owner *o = &s.change.found.owner;
     char id[OWNER_CLUSTER_ID_MAX];
     (void)owner_read_cluster_id(&s.root, o->system_account,
-                                id); /* A server treats an unreadable one as none, too. */
+                                id); /* An unreadable cluster ID counts as none, as it does for a server. */
     const struct {
         const char *key;
         slice value;
@@ -181,7 +183,8 @@ static slice content_of(const struct set_aside_item *i)
 static void show_item(struct tool *t, const struct session *s, const struct set_aside_item *i)
 {
     char path[DISK_PATH_MAX] = "", time[TIME_TEXT_MAX], size[32];
-    (void)set_aside_path(&s->root, i, path); /* It was listed under that path. */
+    /* This cannot fail, because the item was listed under that path. */
+    (void)set_aside_path(&s->root, i, path);
     struct codec_member all[] = {
         tool_text("id", i->id),         tool_text("account", i->account),
         tool_text("stream", i->stream), tool_text("consumer", i->consumer),

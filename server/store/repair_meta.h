@@ -1,5 +1,6 @@
 /* repair_meta.h: what `midge store repair` does about a stream's meta.inf whose checksum fails. One thread.
- */
+ *
+ * Tests: test_store_tool */
 #ifndef STORE_TOOL_REPAIR_META_H
 #define STORE_TOOL_REPAIR_META_H
 

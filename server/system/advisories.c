@@ -35,17 +35,17 @@ static void put_event(struct server_info *s, struct delivery *d, const struct cl
     info->name_tag = accounts_tag(accounts_now(&s->host->accounts), r->account);
     event_head_make(d, &head);
     if (has_come(r))
-        info->rtt = 0; /* not said */
+        info->rtt = 0; /* A connect event omits the RTT. */
     else
         info->stop = time_text(now, stop);
-    if (r->news == CLIENT_LEFT) /* the only one in the zone of the server */
+    if (r->news == CLIENT_LEFT) /* Only the disconnect event uses the server's local time zone. */
         info->stop = head.time = time_text_local(now, stop);
     codec_json_object(&w);
     event_put_this_head(&head, &w, has_come(r) ? CAME : LEFT);
     server_info_put(s, &w);
     codec_json_key(&w, SLICE_LIT("client"));
     codec_json_write(&w, &client_info_table, info);
-    if (!has_come(r)) { /* seen from the client */
+    if (!has_come(r)) { /* "sent" and "received" are from the client's point of view. */
         put_traffic(&w, "sent", r->in_msgs, r->in_bytes);
         put_traffic(&w, "received", r->out_msgs, r->out_bytes);
         codec_json_put_string(&w, "reason", slice_str(r->reason));
@@ -66,7 +66,8 @@ static void tell(struct server_info *s, struct delivery *d, struct account *to, 
     free(json.ptr);
 }
 
-/* For the servers of other clusters: they tell each other what the account wants from here on. */
+/* Publishes LEAFNODE.CONNECT if gateways are configured. It makes the servers of other clusters switch the
+ * account to interest-only mode. */
 static void tell_of_leaf(struct server_info *s, struct delivery *d, struct account *to, slice account)
 {
     struct codec_out subject = system_account_subject("$SYS.ACCOUNT.", account, ".LEAFNODE.CONNECT");

@@ -1,4 +1,5 @@
-/* Requests that change something: docs/spec/monitoring-events.md 23. */
+/* The system requests KICK, LDM, RELOAD and DEBUG.SUBSCRIBERS (docs/spec/monitoring-events.md, section
+ * 23). */
 #include "server/system/system_private.h"
 
 #include "base/container_of.h"
@@ -24,11 +25,13 @@ static const struct codec_json_table to_ldm = CODEC_JSON_TABLE("server.LDMClient
 /* ---- KICK and LDM: a client on any loop ---- */
 
 struct search {
-    struct pending_response *answer; /* first loop's */
+    struct pending_response *answer; /* Only the first loop uses it. */
     struct net_task back;
     uint64_t cid;
     bool kick;
-    atomic_int found; /* 1: done; 2: it can not understand */
+    /* 0: the client was not found. 1: the request was carried out. 2: the client cannot be notified of lame
+     * duck mode. */
+    atomic_int found;
 };
 
 static bool try_client(struct client *c, void *ctx)
@@ -107,9 +110,9 @@ static void find_client(struct system *s, const struct internal_msg *l, bool kic
 /* ---- RELOAD ---- */
 
 struct reloading {
-    struct net_task back; /* first */
+    struct net_task back; /* Must be the first member. */
     struct pending_response *answer;
-    char *error; /* NULL: it has worked */
+    char *error; /* The error text, or NULL if the reload has succeeded. */
 };
 
 static void end_reload(struct net_task *task, struct net_loop *l)
@@ -198,13 +201,14 @@ static uint64_t count_matches(struct delivery *d, struct account *a, slice subje
     return c.n;
 }
 
-/* Of the account that asks: through an import its name stands in the request. */
+/* Returns the requester's account, or NULL. A request that came through an import names it in the client info
+ * header, and one without that header is from the system account. */
 static struct account *asking_account(struct system *s, const struct internal_msg *l)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
     slice header;
-    if (!client_info_read(l->hdr, &info, room)) /* one that cannot be read names nobody */
+    if (!client_info_read(l->hdr, &info, room)) /* An unreadable header selects no account. */
         return codec_headers_get(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &header) ? NULL : s->account;
     slice name = info.service.len > 0 ? info.service : info.account;
     return accounts_find(accounts_now(&s->config.host->accounts), name);

@@ -12,8 +12,9 @@
 
 #define ACCOUNT "io.nats.server.advisory.v1.account_connections"
 
-#define AGAIN INT64_C(30000000000) /* ns: after it connections are told of again */
-#define PAUSE INT64_C(1000000)     /* between two turns of that */
+/* The interval, in ns, at which the connection counts are published again. */
+#define AGAIN INT64_C(30000000000)
+#define PAUSE INT64_C(1000000) /* The pause, in ns, between two batches of accounts. */
 
 enum { ACCOUNTS_A_TURN = 64 };
 
@@ -44,7 +45,8 @@ static void send_connections(struct server_info *info, struct delivery *d, const
     free(out.ptr);
 }
 
-/* An account that is used for the first time: the others may have connections of it already. */
+/* Requests the other servers' connection counts for an account that this server starts to use, because they
+ * may have connections of it already. */
 static void ask_others(struct server_info *info, struct delivery *d, struct account *system,
                        const struct account *about)
 {
@@ -109,7 +111,8 @@ void system_accounts_changed(struct system *s)
     }
 }
 
-/* Each account again while it has connections; many of them in several turns. */
+/* Publishes the counts of each account that has connections, and expires stale counts of other servers. It
+ * handles ACCOUNTS_A_TURN accounts in one turn. */
 static void tell_again(void *ctx)
 {
     struct system *s = ctx;
@@ -131,7 +134,8 @@ void connections_begin(struct system *s)
     net_arm(s->loop, &s->connections, s->loop->now + AGAIN, tell_again, s);
 }
 
-/* Other servers say whom they mean in the body, too. */
+/* Returns whether the body of a CONNS request, in which other servers repeat the account's name, agrees with
+ * the subject. Logs an error if it does not. */
 static bool names_account(struct system *s, slice body, slice account)
 {
     struct named {

@@ -1,4 +1,4 @@
-/* Requests that the views of monitoring answer. */
+/* The system requests that are served by monitoring views. */
 #include "server/system/system_private.h"
 #include <stdlib.h>
 
@@ -6,7 +6,7 @@ static const struct question {
     const char *name;
     enum monitor_view view;
     bool of_server, of_account;
-    const char *type; /* of its options, as Go's errors call it */
+    const char *type; /* The name of the options' type in the Go server's error messages. */
 } questions[] = {
     {"VARZ", MONITOR_VARZ, true, false, "server.VarzEventOptions"},
     {"CONNZ", MONITOR_CONNZ, true, true, "server.ConnzEventOptions"},
@@ -25,12 +25,14 @@ static const struct question {
     {"INFO", MONITOR_ACCOUNT_INFO, false, true, "server.AccInfoEventOptions"},
 };
 
-/* Views tell of trouble by another type of text; healthz does so inside its document. */
+/* Replies with the plain-text error of a view. A failed health check does not come here, because it is a JSON
+ * document. */
 static void answer_trouble(struct pending_response *p, int status, slice text)
 {
-    if (slice_starts(text, SLICE_LIT("filtered response"))) /* another server's to answer */
+    /* The request is meant for another server, so no reply is sent. */
+    if (slice_starts(text, SLICE_LIT("filtered response")))
         pending_free(p);
-    else if (slice_starts(text, SLICE_LIT("json: "))) /* the options were no JSON of theirs */
+    else if (slice_starts(text, SLICE_LIT("json: "))) /* The request's options could not be parsed. */
         system_respond_error(p, 400, text);
     else if (p->view == MONITOR_RAFTZ && status == 404)
         system_respond(p, SLICE_LIT("{}"));
@@ -38,7 +40,8 @@ static void answer_trouble(struct pending_response *p, int status, slice text)
         system_respond_error_null(p, 500, text);
 }
 
-/* A server where nobody asked for is connected leaves the answer to others. */
+/* Returns whether this is a STATZ result without accounts. Unless the request has include_unused, such a
+ * result is not sent, so that only servers with connections reply. */
 static bool says_nothing(const struct pending_response *p, slice document)
 {
     slice none = SLICE_LIT("\"account_statz\":[]}");
@@ -98,7 +101,7 @@ static void ask(struct system *s, const struct internal_msg *l, const struct que
     monitor_run(s->config.monitor, s->loop, &q);
 }
 
-/* Who a server is, without the envelope. */
+/* Serves IDZ: replies with the server's name, host and ID, without the usual envelope. */
 static void answer_id(struct system *s, const struct internal_msg *l)
 {
     struct codec_out out = {.grow = delivery_text_grow};

@@ -1,4 +1,5 @@
-/* An account's limits hold for all servers together, so each tells the others how many connections it has. */
+/* An account's connection limits apply to all servers together, so each server publishes its counts, and
+ * records those of the others here. */
 #include "server/evict.h"
 #include "base/json_alloc.h"
 #include "server/config/options.h"
@@ -7,10 +8,11 @@
 #include "base/duration.h"
 #include <stdlib.h>
 
-#define SILENCE INT64_C(75000000000) /* ns: they tell every 30 s while there are some */
+/* The ns after which a server's counts expire. A server repeats them every 30 s while it has connections. */
+#define SILENCE INT64_C(75000000000)
 
-/* ns that an account may stay over its limit here before established clients are closed. The server that let
- * the newcomer in closes it meanwhile. */
+/* How long an account may stay over its limit before this server closes established clients. The server that
+ * admitted the excess connection should close that one first. */
 #define GRACE NS_PER_SECOND
 
 struct sender {
@@ -43,8 +45,9 @@ static void on_grace_over(void *ctx)
     evict_accounts(s->config.host);
 }
 
-/* An account that is in use in this cluster is loaded before a login here needs its count. One that only
- * other clusters use is not: its JWT would spread to every resolver. */
+/* Returns whether to load the account of a count event. An account in use in this cluster is loaded, so that
+ * its count is known before a login here. One that only other clusters use is not, because its JWT would
+ * spread to every resolver. */
 static bool is_worth_loading(const struct system *s, const struct told *t)
 {
     const struct options *o = client_settings(s->config.host)->owner;
@@ -60,11 +63,13 @@ static void take_counts(struct system *s, const struct internal_msg *l, const st
     struct account *a = is_worth_loading(s, t) ? accounts_lookup(accounts, t->account)
                                                : accounts_find(accounts_now(accounts), t->account);
     if (a == NULL)
-        return; /* system_accounts_changed asks again when it is loaded */
+        return; /* system_accounts_changed requests the counts again when the account is loaded. */
     account_set_place(a, t->server.id, t->clients, t->leafnodes, s->loop->now);
     if (!evict_is_due(a))
         return;
-    if (slice_starts(l->subject, SLICE_LIT("$SYS._INBOX_."))) /* we asked: the newcomer is ours */
+    /* This is a reply to this server's own request, so the newest connection is here and is closed at
+     * once. */
+    if (slice_starts(l->subject, SLICE_LIT("$SYS._INBOX_.")))
         evict_account(s->config.host, a);
     else if (s->grace.slot == 0)
         net_arm(s->loop, &s->grace, s->loop->now + GRACE, on_grace_over, s);

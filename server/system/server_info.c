@@ -5,7 +5,7 @@
 #include "jetstream/raft_groups/peers.h"
 #include "server/config/options.h"
 
-enum { WITH_JETSTREAM = 7 }; /* flags: it has JetStream, and can do what came later */
+enum { WITH_JETSTREAM = 7 }; /* The Go server's capability flags of a server with JetStream. */
 
 void server_info_write(struct server_info *s, struct codec_json_writer *w)
 {

@@ -1,5 +1,5 @@
-/* How the server is doing: asked for, and told now and then (docs/spec/monitoring-events.md 19.3 and 19.4).
- */
+/* STATSZ: the server's statistics, sent on request and as a periodic event (docs/spec/monitoring-events.md
+ * 19.3 and 19.4). */
 #include "fabric/gateway/gateway_view.h"
 #include "server/system/system_private.h"
 
@@ -16,7 +16,7 @@
 
 /* ---- what /varz shows, too ---- */
 
-/* As it stands there, but for store_dir. */
+/* The JetStream configuration as /varz shows it, without store_dir. */
 struct js_config {
     slice max_memory, max_storage, sync_interval, sync_always, domain, compress_ok, unique_tag, strict;
 };
@@ -28,7 +28,7 @@ struct jetstream {
     struct meta meta;
     slice stats, limits;
     bool clustered;
-    bool on; /* it has a configuration */
+    bool on; /* /varz has a JetStream `config`, so JetStream is enabled. */
 };
 struct shared {
     slice name, slow, stale;
@@ -151,7 +151,8 @@ static void put_gateways(const struct fabric *f, struct codec_json_writer *w)
     codec_json_array_end(w);
 }
 
-/* The Go server's own connections count too: that of the system account, and those of streams. */
+/* Returns the number of accounts with connections. The system account and accounts with streams count too,
+ * because they have internal connections in the Go server. */
 static int64_t active_accounts(const struct system *s)
 {
     const struct accounts *t = accounts_now(&s->config.host->accounts);
@@ -239,13 +240,13 @@ static void publish(struct system *s, const struct shared *shared, slice to)
     free(out.ptr);
 }
 
-/* ---- telling it ---- */
+/* ---- publishing ---- */
 
-/* On its way from the question about /varz. */
+/* A STATSZ message that waits for the result of the /varz view. */
 struct telling {
     struct system *system;
     size_t len;
-    char to[]; /* a subject */
+    char to[]; /* The subject to which the message is sent. */
 };
 
 static void on_varz(void *ctx, const struct monitor_result *a)
@@ -272,7 +273,7 @@ static void send_statsz(struct system *s, slice to)
     monitor_run(s->config.monitor, s->loop, &q);
 }
 
-/* Its own subject, when somebody listens. */
+/* Publishes the event $SYS.SERVER.<id>.STATSZ, if it has subscribers. */
 static void tell(struct system *s)
 {
     char subject[SYSTEM_SUBJECT_MAX];

@@ -14,7 +14,8 @@
 #define ACCOUNT_REQUESTS   "$SYS.REQ.ACCOUNT."
 #define REQUESTS_MAX       4096
 #define REQUESTS_MAX_BYTES ((size_t)64 << 20)
-#define PACKED_AT_ONCE     ((size_t)32 << 10) /* a fraction of a millisecond */
+/* The largest response that is compressed on the loop, which takes a fraction of a millisecond. */
+#define PACKED_AT_ONCE ((size_t)32 << 10)
 
 enum tag {
     TAG_SERVER,
@@ -105,7 +106,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     return true;
 }
 
-/* Requests that nobody answers must find nobody. */
+/* Returns whether this server handles the message. Unknown requests are declined, so that the requester gets
+ * "no responders". */
 static bool is_known(const struct message *m)
 {
     slice whom = token(m->subject, 3), name = token(m->subject, 4);
@@ -177,7 +179,8 @@ static void pack(void *ctx)
     p->encoding = ENCODING_NONE;
 }
 
-/* A long text is packed beside the loop; when there is no room for that, it goes as it is. */
+/* Compresses and sends a response. A long one is compressed in a job, or sent uncompressed if no job can be
+ * started. */
 static void send_packed(struct pending_response *p)
 {
     struct env_job job = {.work = pack, .done = send_pending, .ctx = p};
@@ -190,7 +193,8 @@ static void send_packed(struct pending_response *p)
     send_pending(p);
 }
 
-/* `{"server":{...}` with what comes behind it, sent; then the request is done with. */
+/* Sends a JSON object with the member `server` and the members that `write` adds, and then frees the pending
+ * response. */
 static void send_enveloped(struct pending_response *p,
                            void (*write)(struct codec_json_writer *, const void *), const void *what)
 {
@@ -245,7 +249,7 @@ void system_respond(struct pending_response *p, slice data)
 
 static void answer_fault(struct pending_response *p, const struct fault *f)
 {
-    p->encoding = ENCODING_NONE; /* errors never are packed */
+    p->encoding = ENCODING_NONE; /* Errors are never compressed. */
     send_enveloped(p, write_error, f);
 }
 
@@ -294,7 +298,7 @@ static bool serve_monitor(struct system *s)
     return s->replies != NULL;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct system *system_new(const struct system_config *config)
 {
@@ -336,8 +340,9 @@ static bool subscribe(struct system *s)
     return true;
 }
 
-/* Other servers see these subscriptions, so a server without such accounts keeps those of the Go server. The
- * accounts of operator mode are named by their keys. */
+/* The extra subscriptions are made only if an account has a dot in its name. Other servers see them, so
+ * otherwise this server has the same ones as a Go server. In operator mode, names are keys and have no
+ * dots. */
 bool system_serve_dotted_names(struct system *s)
 {
     const struct accounts *all = accounts_now(&s->config.host->accounts);
@@ -378,7 +383,7 @@ bool system_start(struct system *s)
 
 static void box_gone(struct internal_sub *box)
 {
-    (void)box; /* its memory stays until the loops are gone */
+    (void)box; /* The subscription is part of struct system, which is freed after the loops have ended. */
 }
 
 void system_stop(struct system *s)

@@ -3,7 +3,9 @@
  *
  * The first loop receives all requests. Monitoring views (monitor/monitor.h) serve those about the server and
  * its accounts, and control.c serves RELOAD, KICK and LDM. At most 4,096 requests or 64 MiB are queued.
- * advisories.h publishes the events about clients. Without a system account, the functions do nothing. */
+ * advisories.h publishes the events about clients. Without a system account, the functions do nothing.
+ *
+ * Tests: test_system, scenarios_system */
 #ifndef SERVER_SYSTEM_SYSTEM_H
 #define SERVER_SYSTEM_SYSTEM_H
 

@@ -17,16 +17,17 @@
 enum { SYSTEM_SUBS = 9, SYSTEM_SUBJECT_MAX = 512 };
 
 struct system {
-    struct internal_sub box; /* first; receives the requests */
+    struct internal_sub box; /* Receives the requests. Must be the first member. */
     struct system_config config;
     struct net_loop *loop;
     struct delivery *delivery;
     struct account *account; /* the system account, a reference; NULL: there is none */
     struct sub *subs[SYSTEM_SUBS];
-    struct sub *dotted[2];   /* for accounts with a dot in their name; NULL until there is one */
-    struct sub *replies;     /* to the monitor's requests; NULL: it sends none */
+    struct sub *dotted[2]; /* for accounts with a dot in their name; NULL until there is one */
+    /* The subscription for replies to the monitor's requests, or NULL if the monitor sends none. */
+    struct sub *replies;
     uint64_t newest_account; /* the highest id that system_accounts_changed has seen */
-    struct net_timer grace;  /* until accounts over their limits lose connections */
+    struct net_timer grace;  /* The grace period after which accounts over their limits lose connections. */
     struct net_timer statsz, connections;
     int64_t statsz_wait; /* ns until the next STATSZ event */
     size_t next_account; /* the account whose connection counts are published next */
@@ -41,7 +42,7 @@ struct pending_response {
     struct system *system;
     enum monitor_view view; /* the view that was requested */
     bool empty_too;         /* reply even if the list of accounts is empty */
-    enum encoding encoding; /* that the requester accepts */
+    enum encoding encoding; /* The compression that the requester accepts. */
     slice headers;          /* the static header block that names the encoding */
     struct codec_out text;
     slice reply;
@@ -80,7 +81,7 @@ bool system_is_monitor_request(slice name, bool about_account);
 /* control.c: serves KICK, LDM or RELOAD. Returns false for another name, or a RELOAD that is not for this
  * server. */
 bool system_control(struct system *, const struct internal_msg *, slice name);
-/* [any] Returns whether the name is one of those three. */
+/* [any] Returns whether the name is KICK, LDM or RELOAD. */
 bool system_is_control(slice name);
 /* Serves $SYS.DEBUG.SUBSCRIBERS: replies with the number of matching client subscriptions on this server. */
 void system_count_subscribers(struct system *, const struct internal_msg *);

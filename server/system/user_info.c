@@ -12,8 +12,8 @@ static void put_if(struct codec_json_writer *w, const char *key, slice value)
         codec_json_put_string(w, key, value);
 }
 
-/* `asks` is who the request says it comes from, `publisher` who sent it here: the same but in the system
- * account itself, where anybody may be named. */
+/* Writes the member `data`. `asks` is the user that the request's header names, and `publisher` is the client
+ * that sent the request. They differ only in the system account, whose clients can name any user. */
 static void put_user(struct codec_json_writer *w, const struct accounts *t, const struct client_info *asks,
                      const struct client_info *publisher)
 {
@@ -38,7 +38,7 @@ static void put_answer(struct user_info *u, const struct origin *from, const str
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info asks, publisher = {.rtt = 0};
-    client_info_read(m->hdr, &asks, room); /* without one it names nobody */
+    client_info_read(m->hdr, &asks, room); /* Without a readable header, `asks` stays empty. */
     if (from->client != NULL)
         from->client->tell(from->client, &publisher);
     struct codec_json_writer w = codec_json_writer_on(out);

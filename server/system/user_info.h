@@ -17,7 +17,7 @@
 struct monitor;
 
 struct user_info {
-    struct delivery_service service; /* first */
+    struct delivery_service service; /* Must be the first member. */
     struct server_info *server;
     struct monitor *monitor; /* The owner sets it before the loops start. */
 };

@@ -13,9 +13,10 @@
 #include <ifaddrs.h>
 #include <stdio.h>
 
-#define POOL_SIZE 3 /* when the configuration says nothing */
+#define POOL_SIZE 3 /* The default number of pooled routes. */
 
-/* Peers that are called by their address are asked for the first name that the configuration has. */
+/* Returns the first host name among the configured routes. It is the TLS name that is expected of peers that
+ * are dialed by IP address. */
 static slice first_name(const struct opt_cluster *c)
 {
     for (size_t i = 0; i < c->route_count; i++) {
@@ -32,7 +33,7 @@ static bool is_any(slice host)
     return slice_eq_str(host, "0.0.0.0") || slice_eq_str(host, "::");
 }
 
-/* Can others reach it? Not a loopback address, nor one of the link alone. */
+/* Returns whether other hosts can reach the address, which excludes loopback and link-local addresses. */
 static bool is_reachable(const struct sockaddr *a)
 {
     if (a != NULL && a->sa_family == AF_INET) {
@@ -58,7 +59,7 @@ static void addr_text(const struct sockaddr *a, char text[NET_ADDR_TEXT])
     net_addr_text(&addr, text);
 }
 
-/* On every address of the machine. */
+/* Returns a "host:port" for each reachable address of this machine. */
 static struct codec_json_strings all_addresses(uint16_t port, struct arena *a)
 {
     struct codec_json_strings urls = {0};
@@ -122,7 +123,8 @@ slice server_reachable_host(slice host, struct arena *a)
 
 /* ---- the fabric ---- */
 
-/* Leaf nodes need a name that stays, so one that belongs to no cluster is a cluster of its own. */
+/* Returns the cluster's name. A leaf node needs a stable one, so a server with leaf remotes and no cluster
+ * uses its own name. */
 static slice cluster_name(const struct options *o)
 {
     bool own = o->cluster.name.len == 0 && !server_cluster_wanted(o) && o->leafnodes.remote_count > 0;
@@ -131,7 +133,7 @@ static slice cluster_name(const struct options *o)
 
 bool server_cluster_wanted(const struct options *o)
 {
-    return o->cluster.port != 0; /* routes alone are nothing, as in Go */
+    return o->cluster.port != 0; /* As in the Go server, routes without a cluster port are ignored. */
 }
 
 static struct codec_json_strings subjects_of(const struct permission_list *l, struct arena *a)
@@ -142,7 +144,7 @@ static struct codec_json_strings subjects_of(const struct permission_list *l, st
     return s;
 }
 
-/* NULL: all subjects. */
+/* Converts permission rules for routes. Returns NULL, which allows all subjects, if there are no rules. */
 static const struct codec_permission *route_permissions_of(const struct permission_rules *from,
                                                            struct arena *a)
 {
@@ -173,7 +175,8 @@ static unsigned pool_size(const struct opt_cluster *c)
     return c->pool_size == 0 ? POOL_SIZE : count_clamp(c->pool_size);
 }
 
-/* `tls` is a new context, or NULL if the routes have one already. */
+/* Applies the reloaded TLS settings to the routes. `tls` is a new context, whose reference is taken over, or
+ * NULL if the routes have one already. */
 static bool follow_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
 {
     if (c->tls == NULL) { /* A later reload may have turned TLS off again. */
@@ -185,8 +188,8 @@ static bool follow_tls(struct fabric *f, const struct opt_cluster *c, struct net
     return tls == NULL || fabric_set_tls(f, tls, first_name(c));
 }
 
-/* Where other servers find this one: what `advertise` says takes the place of the address that it listens on.
- * NULL, or what is wrong. */
+/* Finds the address that other servers should dial: `advertise` if it is set, and otherwise the listen host
+ * with port 0. Returns NULL, or an error text. */
 static const char *find_address(const struct options *o, struct arena *a, slice *host, int64_t *port)
 {
     const struct opt_cluster *c = &o->cluster;
@@ -235,11 +238,11 @@ void server_cluster_reload(struct fabric *f, const struct options *o, const stru
     if (urls == NULL || !fabric_set_client_urls(f, urls, !c->no_advertise))
         log_err(log, "out of memory: clients and routes keep this server's old addresses");
     fabric_set_dialling(f, c->connect_backoff, retries(c));
-    fabric_renew_routes(f); /* other keys may be pinned */
+    fabric_renew_routes(f); /* The reload may have changed the pinned certificates. */
     fabric_set_urls(f, c->routes, c->route_count);
 }
 
-/* What others are told instead of the address that it listens on. */
+/* Sets the address that the route INFO advertises. Returns false after logging an invalid `advertise`. */
 static bool advertise(const struct options *o, struct fabric_options *fo, char err[SETTINGS_ERROR_MAX])
 {
     const char *wrong = find_address(o, o->arena, &fo->info.host, &fo->info.port);
@@ -247,11 +250,12 @@ static bool advertise(const struct options *o, struct fabric_options *fo, char e
     if (wrong != NULL)
         log_ftl(fo->params.log, "Error setting route INFO with Cluster.Advertise value of %.*s, err=%s",
                 LOG_SLICE(o->cluster.advertise), wrong);
-    err[0] = '\0'; /* it has been said */
+    err[0] = '\0'; /* The error has been logged already. */
     return wrong == NULL;
 }
 
-/* Groups of streams need not wait for the silence of who is gone. */
+/* Notifies JetStream when a route to a server opens or closes, so that Raft groups need not wait for a
+ * timeout to notice a lost peer. */
 static void on_linked(void *ctx, slice server_name, bool there)
 {
     if (ctx != NULL)

@@ -1,5 +1,7 @@
 /* cluster.h: builds the fabric and its routes (fabric/fabric.h) from the options, and applies reloads to
- * them. The control thread calls the functions that are not marked. */
+ * them. The control thread calls the functions that are not marked.
+ *
+ * Tests: scenarios_cluster, scenarios_fabric */
 #ifndef SERVER_CLUSTER_H
 #define SERVER_CLUSTER_H
 

@@ -9,7 +9,8 @@
 
 #include <stdio.h>
 
-/* Where others find this server, when that is not simply the address that it listens on. */
+/* Sets the address that the gateway INFO advertises: `advertise`, or a reachable address in place of a
+ * wildcard host. Returns false after logging an invalid `advertise`. */
 static bool set_address(const struct options *o, struct gateways_options *go, char err[SETTINGS_ERROR_MAX])
 {
     const struct opt_gateway *b = &o->gateway;
@@ -20,7 +21,7 @@ static bool set_address(const struct options *o, struct gateways_options *go, ch
         if (wrong != NULL)
             log_ftl(go->params.log, "Error setting gateway INFO with Gateway.Advertise value of %.*s, err=%s",
                     LOG_SLICE(b->advertise), wrong);
-        err[0] = '\0'; /* it has been said */
+        err[0] = '\0'; /* The error has been logged already. */
         return wrong == NULL;
     }
     slice reachable = server_reachable_host(b->host, o->arena);
@@ -33,7 +34,8 @@ static bool set_address(const struct options *o, struct gateways_options *go, ch
     return true;
 }
 
-/* Whose certificate may open it. */
+/* Lists the hosts of the configured remotes. With check_hosts, an inbound gateway's certificate must name one
+ * of them. */
 static void take_hosts(const struct options *o, struct peer_login *login)
 {
     const struct opt_gateway *b = &o->gateway;
@@ -87,7 +89,7 @@ struct gateways *server_gateways_open(const struct options *o, struct client_hos
         .backoff = b->connect_backoff,
         .retries = count_clamp(b->connect_retries),
         .info = {.server_id = slice_str(id->id),
-                 .server_name = o->server_name, /* empty when nobody has named it */
+                 .server_name = o->server_name, /* Empty if the configuration has no server_name. */
                  .version = settings->info.version,
                  .proto = 3,
                  .host = b->host,

@@ -24,7 +24,7 @@
 #define BUFFERED_SIZE  ((size_t)128 << 20)
 #define SYNC_INTERVAL  (120 * NS_PER_SECOND)
 
-/* Three quarters of what the process may use. */
+/* Returns the default max_memory: three quarters of the memory that the process may use. */
 static int64_t memory_for_streams(struct log *log)
 {
     const char *limit = getenv("GOMEMLIMIT");
@@ -34,7 +34,8 @@ static int64_t memory_for_streams(struct log *log)
     return usable == 0 ? MEMORY_UNKNOWN : usable / 4 * 3;
 }
 
-static _Thread_local int64_t taken; /* nftw has no place for it */
+/* The bytes that add_size has counted. It is thread-local because nftw passes no context to its callback. */
+static _Thread_local int64_t taken;
 
 static int add_size(const char *path, const struct stat *st, int type, struct FTW *at)
 {
@@ -44,8 +45,9 @@ static int add_size(const char *path, const struct stat *st, int type, struct FT
     return 0;
 }
 
-/* Three quarters of the disk's free space and of what the streams occupy already, so that a restart does not
- * lower the limit. The nearest directory that exists counts. */
+/* Returns the default max_storage: three quarters of the disk's free space plus the space that the streams
+ * already occupy, so that a restart does not lower the limit. If `dir` does not exist, its nearest existing
+ * ancestor is measured. */
 static int64_t storage_for_streams(struct disk *disk, const char *dir)
 {
     char path[DISK_PATH_MAX];
@@ -66,7 +68,7 @@ static int64_t storage_for_streams(struct disk *disk, const char *dir)
     return ((int64_t)free_bytes + taken) / 4 * 3;
 }
 
-/* Go's rule for those who name none. */
+/* Returns the configured store directory, or else the temporary directory that the Go server would choose. */
 static const char *store_dir(const struct options *o, struct log *log, char temporary[DISK_PATH_MAX])
 {
     const struct opt_jetstream *js = &o->jetstream;
@@ -99,7 +101,7 @@ static struct js_batch_limits batches_of(const struct opt_jetstream_limits *l)
                                     .timeout_ns = l->batch_timeout_ns > 0 ? l->batch_timeout_ns : 0};
 }
 
-/* A route that is listed twice leads to one server. */
+/* Returns whether an earlier route has the same host and port, and so leads to the same server. */
 static bool is_listed_before(const struct options *o, size_t route)
 {
     const struct fabric_url *all = o->cluster.routes, *r = &all[route];
@@ -109,7 +111,8 @@ static bool is_listed_before(const struct options *o, size_t route)
     return i < route;
 }
 
-/* Each configured address of a route, or of another cluster, may be a server's. */
+/* Returns the expected number of servers: one for each distinct route URL, and for each gateway URL of
+ * another cluster. */
 static unsigned servers_expected(const struct options *o)
 {
     size_t count = 0;
@@ -158,7 +161,8 @@ bool jetstream_is_clustered(const struct options *o)
             jetstream_has_hub(o));
 }
 
-/* The directory below an empty mount point looks like that of a new server. */
+/* Warns if the store lies on a volume that is not mounted, because the server would then look new. With
+ * require_mounts it returns false with a message instead. */
 static bool check_mount(const struct opt_jetstream *js, struct client_host *h, const char *dir,
                         char err[JETSTREAM_ERROR_MAX])
 {
@@ -178,7 +182,8 @@ static bool check_mount(const struct opt_jetstream *js, struct client_host *h, c
     return !js->require_mounts;
 }
 
-/* A reload never takes JetStream from $G alone, and a JWT decides for its own account. */
+/* Returns whether the account has JetStream under the new options. While JetStream is enabled, a reload never
+ * takes it from $G, and in operator mode the account's JWT decides. */
 static bool keeps_jetstream(const void *options, slice account)
 {
     const struct options *o = options;

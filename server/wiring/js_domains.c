@@ -1,4 +1,4 @@
-/* JetStream by the names of its domains: what accounts map for that, docs/spec/fabric.md 5.12. */
+/* The subject mappings that give accounts access to JetStream by domain name (docs/spec/fabric.md 5.12). */
 #include "server/wiring/jetstream.h"
 
 #include <midge/nkeys.h>
@@ -19,8 +19,9 @@ static bool is_mapped(const struct mappings *m, slice source)
     return false;
 }
 
-/* What stands behind the prefix of the domain, and what is meant; or the other way round: a request without a
- * prefix is for that domain. */
+/* Adds the mappings from $JS.<domain>.API subjects to the plain JetStream subjects. With `other` the
+ * direction is reversed, so that requests without a domain go to that domain. Returns false on allocation
+ * failure. */
 static bool add_domain(struct mappings *m, slice domain, bool other, struct arena *arena)
 {
     static const char *const views[][2] = {{"INFO", "$JS.API.INFO"},
@@ -56,7 +57,8 @@ static slice system_account(const struct options *o)
     return o->system_account.len > 0 ? o->system_account : SLICE_LIT(OPTIONS_SYSTEM_ACCOUNT);
 }
 
-/* Without other accounts in the file than the system's $G has JetStream. */
+/* Returns whether $G has JetStream, which it does if the configuration has no accounts besides the system
+ * account. */
 static bool global_has_it(const struct options *o)
 {
     for (size_t i = 0; i < o->account_count; i++) {
@@ -76,7 +78,7 @@ static slice default_domain(const struct options *o, slice account)
     return SLICE_EMPTY;
 }
 
-/* What it asks of JetStream goes to another account. */
+/* Returns whether the account imports the JetStream API from another account. */
 static bool uses_another(const struct account_config *a)
 {
     for (size_t i = 0; a != NULL && i < a->import_count; i++) {
@@ -88,8 +90,8 @@ static bool uses_another(const struct account_config *a)
     return false;
 }
 
-/* The server's own domain; but of an account without JetStream the default, if it has one. `a`: NULL for $G.
- */
+/* Adds an account's mappings: for its default_js_domain if it has one and lacks JetStream, and otherwise for
+ * the server's own domain. `a` is NULL for $G. */
 static bool map_account(const struct options *o, const struct account_config *a, bool has_it,
                         struct mappings *m, struct arena *arena)
 {
@@ -98,7 +100,8 @@ static bool map_account(const struct options *o, const struct account_config *a,
     slice own = o->jetstream.domain, other = has_it ? SLICE_EMPTY : default_domain(o, account);
     if (other.len > 0)
         return add_domain(m, other, true, arena);
-    bool mapped = has_it || slice_eq(account, system) || !uses_another(a); /* operators ask there */
+    /* Administrators send their domain requests in the system account. */
+    bool mapped = has_it || slice_eq(account, system) || !uses_another(a);
     return !mapped || !o->jetstream.enabled || own.len == 0 || add_domain(m, own, false, arena);
 }
 
@@ -126,7 +129,7 @@ bool jetstream_map_domain(const struct options *o, struct accounts_config *confi
     return true;
 }
 
-/* ---- what is said of default_js_domain at the start ---- */
+/* ---- validating default_js_domain ---- */
 
 static const char *keep(slice text)
 {

@@ -16,7 +16,7 @@ bool server_leafnodes_wanted(const struct options *o)
     return o->leafnodes.port != 0 || o->leafnodes.remote_count > 0;
 }
 
-/* What others are told instead of the address that it listens on. */
+/* Sets the address that the leaf node INFO advertises. Returns false after logging an invalid `advertise`. */
 static bool advertise(const struct options *o, struct leaf_options *lo, char err[SETTINGS_ERROR_MAX])
 {
     const struct opt_leafnodes *b = &o->leafnodes;
@@ -27,11 +27,12 @@ static bool advertise(const struct options *o, struct leaf_options *lo, char err
     if (wrong != NULL)
         log_ftl(lo->params.log, "Error setting leafnode INFO with LeafNode.Advertise value of %.*s, err=%s",
                 LOG_SLICE(b->advertise), wrong);
-    err[0] = '\0'; /* it has been said */
+    err[0] = '\0'; /* The error has been logged already. */
     return wrong == NULL;
 }
 
-/* NULL: there is no such block. */
+/* Creates the TLS context for the block `t`, or sets *out to NULL if `t` is NULL. Returns false with a
+ * message in `err` on failure. */
 static bool make_tls(struct ocsp *ocsp, enum tls_purpose user, const struct opt_tls *t,
                      struct net_tls_context **out, char err[SETTINGS_ERROR_MAX])
 {
@@ -45,7 +46,8 @@ static int64_t timeout_of(const struct opt_tls *t)
     return t == NULL || t->timeout_s <= 0 ? 0 : duration_of_seconds(t->timeout_s);
 }
 
-/* What a remote needs that is made of its options. */
+/* Builds a remote's TLS contexts, timeouts and compression setting from its options. Returns false with a
+ * message in `err` on failure. */
 static bool ready_remote(struct leaf_remote *r, struct ocsp *ocsp, struct arena *a,
                          char err[SETTINGS_ERROR_MAX])
 {
@@ -111,7 +113,7 @@ static bool take_default_tls(struct ocsp *ocsp, struct leaf_options *lo, char er
     return (lo->tls_default = settings_tls(ocsp, TLS_OF_HUBS, &any, err)) != NULL;
 }
 
-/* Accounts that default_js_domain gives no domain. */
+/* Lists the accounts for which default_js_domain has an empty domain. */
 static void take_open_accounts(const struct options *o, struct leaf_options *lo)
 {
     const struct opt_pairs *d = &o->default_domains;

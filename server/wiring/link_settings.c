@@ -8,7 +8,8 @@
 
 #include <stdlib.h>
 
-/* What the block of one kind of peer says. What it leaves out is the server's, but for `late`. */
+/* The options of one kind of link: routes, gateways or leaf nodes. Unset ping and write deadline options fall
+ * back on the server's, but `late`, the write timeout policy, does not. */
 struct own {
     int64_t ping_interval, ping_max, write_deadline;
     enum opt_write_timeout late;
@@ -26,7 +27,8 @@ static int64_t auth_timeout(const struct own *own)
     return duration_of_seconds(own->tls->timeout_s > 0 ? own->tls->timeout_s : 2) + NS_PER_SECOND;
 }
 
-/* Links get sixteen times the limit of clients, as in the Go server, and never less than by default. */
+/* Returns the control line limit of links: sixteen times that of clients, as in the Go server, and at least
+ * CODEC_FABRIC_LINE_LIMIT. */
 static uint32_t max_control_line(const struct options *o)
 {
     const uint32_t least = CODEC_FABRIC_LINE_LIMIT;

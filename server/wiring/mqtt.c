@@ -21,7 +21,8 @@ struct mqtt_server {
     struct net_listener *listener; /* NULL: it does not listen */
 };
 
-/* A cluster that is being founded must not settle for fewer replicas than it has routes. */
+/* Returns the minimum replica count of the MQTT streams: the number of configured routes, from 1 to
+ * REPLICAS_MAX. A cluster that is still forming must not create them with fewer. */
 static int64_t least_replicas(const struct options *o)
 {
     size_t routes = o->jetstream.enabled ? o->cluster.route_count : 0;

@@ -11,8 +11,8 @@ struct mqtt_server;
 
 /* Returns whether the options describe an edge server (delivery/mqtt_edge.h). */
 bool mqtt_is_edge(const struct options *o);
-/* Creates the host from the mqtt block, without listening yet. `jetstream` is where the server keeps its
- * node, which may come later. Returns NULL on allocation failure. */
+/* Creates the host from the mqtt block, without listening yet. `jetstream` points to the server's JetStream
+ * node pointer, which may be set later. Returns NULL on allocation failure. */
 struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o,
                                     struct js_node *_Atomic const *jetstream);
 /* [first loop] Starts listening. Returns the bound port, or -1 after logging a fatal error. */

@@ -7,7 +7,7 @@
 #include "fabric/link/link.h"
 #include "server/config/options.h"
 
-/* Returns the terms of a kind of link (PEER_ROUTES, PEER_GATEWAYS or PEER_LEAFS), without TLS or
+/* Returns the parameters of a kind of link (PEER_ROUTES, PEER_GATEWAYS or PEER_LEAFS), without TLS or
  * compression. They point into the host. */
 struct link_params peer_terms(struct client_host *h, unsigned kind);
 

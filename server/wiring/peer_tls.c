@@ -21,7 +21,7 @@ static bool differ(const struct opt_tls *a, const struct opt_tls *b)
     return a != NULL && b != NULL && !options_same_context(a, b);
 }
 
-/* Of the first remote of that name, which counts. */
+/* Returns the TLS block of the first remote with this name, which is the one in effect, or NULL. */
 static const struct opt_tls *block_of(const struct opt_gateway *g, slice remote)
 {
     size_t i = 0;
@@ -53,7 +53,8 @@ static void renew_gateway(const struct peer_tls *p, const struct opt_tls *block,
         log_err(p->log, "%s connections keep their old TLS settings: %s", ocsp_kind(TLS_OF_GATEWAYS), err);
 }
 
-/* All of them together: they are watched together. */
+/* Renews the TLS contexts of all gateways if any of their blocks has changed, because ocsp_replaced drops the
+ * old staples of all of them at once. */
 static void renew_gateways(const struct peer_tls *p, const struct opt_gateway *was,
                            const struct opt_gateway *is)
 {
@@ -66,7 +67,8 @@ static void renew_gateways(const struct peer_tls *p, const struct opt_gateway *w
     for (size_t i = 0; i < is->remote_count; i++)
         renew_gateway(p, block_of(is, is->remotes[i].name), is->remotes[i].name);
     ocsp_replaced(p->ocsp, TLS_OF_GATEWAYS);
-    gateways_accounts_changed(p->gateways); /* which closes the connections that are no longer pinned */
+    /* This closes the connections whose certificate is no longer pinned. */
+    gateways_accounts_changed(p->gateways);
 }
 
 void peer_tls_renew(const struct peer_tls *p, const struct options *was, const struct options *is)

@@ -9,7 +9,7 @@
 struct peer_tls {
     struct ocsp *ocsp;
     struct log *log;
-    struct fabric *fabric; /* this and the gateways may be NULL */
+    struct fabric *fabric; /* The fabric and the gateways may each be NULL. */
     struct gateways *gateways;
 };
 

@@ -18,15 +18,15 @@
 struct websocket_server {
     struct client_host *clients;
     struct mqtt_host *mqtt;
-    _Atomic(struct leaf_nodes *) leafs; /* NULL: none may come */
+    _Atomic(struct leaf_nodes *) leafs; /* NULL if leaf nodes are refused. */
     struct websocket_upgrade_host upgrade;
     struct net_listener *listener; /* NULL: it does not listen */
     struct websocket_loop *loops[NET_LOOPS_MAX];
 };
 
-/* ---- what the door is told ---- */
+/* ---- the configuration of the upgrade ---- */
 
-/* The configured headers as lines. */
+/* Returns the configured response headers as HTTP header lines. */
 static slice header_lines(const struct options *o)
 {
     const struct opt_pairs *h = &o->websocket.headers;
@@ -49,7 +49,8 @@ struct websocket_upgrade_config *websocket_config_new(const struct options *o, s
         return NULL;
     }
     for (size_t i = 0; i < w->origins.count; i++)
-        websocket_origin_read(w->origins.items[i], &origins[i]); /* they were checked */
+        /* This cannot fail, because the origins were validated with the options. */
+        websocket_origin_read(w->origins.items[i], &origins[i]);
     c->tls = tls;
     c->timeout = w->handshake_timeout_ns;
     c->s = (struct websocket_settings){
@@ -125,7 +126,7 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 
 /* ---- the listener ---- */
 
-/* `advertise` is what others are told; it must be an address. */
+/* Returns whether `advertise` is unset or a valid address. Logs a fatal error otherwise. */
 static bool check_advertise(const struct websocket_server *s, const struct options *o)
 {
     struct options its = *o;

@@ -109,7 +109,7 @@ enum midge_status midge_server_lame_duck(midge_server *server, struct midge_erro
 /* Waits until the server has stopped and released its ports, files and threads. Returns MIDGE_FAILED with the
  * reason if an error stopped it. */
 enum midge_status midge_server_wait_stopped(midge_server *server, int timeout_ms, struct midge_error *error);
-/* Shuts the server down in order, and waits as midge_server_wait_stopped does. Returns MIDGE_OK also when the
+/* Shuts the server down cleanly, and waits as midge_server_wait_stopped does. Returns MIDGE_OK also when the
  * server was not running. The log callback is not called afterwards. */
 enum midge_status midge_server_stop(midge_server *server);
 
