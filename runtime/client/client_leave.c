@@ -8,8 +8,8 @@
  * sealed, or they were marked as closed; and the connection, their target, is held until the last one is out.
  */
 
-#define AT_ONCE SUBLIST_BATCH
-#define A_TURN  (2 * (size_t)SUBLIST_BATCH) /* taken out in one turn, of all sets of the loop together */
+#define BATCH_SIZE SUBLIST_BATCH
+#define A_TURN     (2 * (size_t)SUBLIST_BATCH) /* taken out in one turn, of all sets of the loop together */
 
 struct leaving {
     struct leaving *next;
@@ -135,7 +135,7 @@ void client_drop_all_subs(struct client *c)
     }
     close_all(c);
     trace_all(c);
-    if (c->subs.count > AT_ONCE && begin_leaving(c))
+    if (c->subs.count > BATCH_SIZE && begin_leaving(c))
         return;
     size_t at = 0;
     shadows_clear(&c->shadows, SIZE_MAX, &c->conn.loop->reader);

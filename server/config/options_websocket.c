@@ -130,7 +130,7 @@ bool opt_read_websocket(struct opt_reader *r, void *into, const struct cfg_entry
 
 /* ---- checks ---- */
 
-static const char *keep(slice text)
+static const char *text_or_oom_error(slice text)
 {
     return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
 }
@@ -140,15 +140,16 @@ static const char *check_origin(const struct options *o, slice text)
     struct websocket_origin origin;
     const char *wrong = websocket_origin_read(text, &origin);
     if (wrong != NULL)
-        return keep(
+        return text_or_oom_error(
             arena_printf(o->arena, "unable to parse allowed origin: parse \"%.*s\": %s", OPT_S(text), wrong));
     if (!slice_eq_str(origin.scheme, "http") && !slice_eq_str(origin.scheme, "https"))
-        return keep(arena_printf(o->arena,
-                                 "unable to parse allowed origin \"%.*s\": allowed origins must be absolute "
-                                 "URLs with http or https scheme",
-                                 OPT_S(text)));
+        return text_or_oom_error(
+            arena_printf(o->arena,
+                         "unable to parse allowed origin \"%.*s\": allowed origins must be absolute "
+                         "URLs with http or https scheme",
+                         OPT_S(text)));
     if (origin.host.len == 0)
-        return keep(
+        return text_or_oom_error(
             arena_printf(o->arena, "unable to parse allowed origin \"%.*s\": host is required", OPT_S(text)));
     return NULL;
 }
@@ -173,13 +174,13 @@ static const char *check_header(const struct options *o, const struct opt_pair *
     static const char prefix[] = "sec-websocket-";
     for (size_t i = 0; i < sizeof taken / sizeof taken[0]; i++) {
         if (is(h->key, taken[i]))
-            return keep(
+            return text_or_oom_error(
                 arena_printf(o->arena, "websocket: invalid header \"%.*s\" not allowed", OPT_S(h->key)));
     }
     if (h->key.len >= sizeof prefix - 1 && is(slice_first(h->key, sizeof prefix - 1), prefix))
-        return keep(arena_printf(o->arena,
-                                 "websocket: invalid header \"%.*s\", \"Sec-WebSocket-\" prefix not allowed",
-                                 OPT_S(h->key)));
+        return text_or_oom_error(arena_printf(
+            o->arena, "websocket: invalid header \"%.*s\", \"Sec-WebSocket-\" prefix not allowed",
+            OPT_S(h->key)));
     if (breaks_line(h->key) || breaks_line(h->value))
         return "websocket: a header contains a line break";
     return NULL;
@@ -223,10 +224,11 @@ const char *opt_check_websocket(const struct options *o)
     if (wrong == NULL)
         wrong = opt_check_login(o, &w->l, "websocket");
     if (wrong == NULL && w->jwt_cookie.len > 0 && !opt_operator_mode(&o->operator))
-        wrong = keep(arena_printf(o->arena,
-                                  "trusted operators or trusted keys configuration is required for JWT "
-                                  "authentication via cookie \"%.*s\"",
-                                  OPT_S(w->jwt_cookie)));
+        wrong = text_or_oom_error(
+            arena_printf(o->arena,
+                         "trusted operators or trusted keys configuration is required for JWT "
+                         "authentication via cookie \"%.*s\"",
+                         OPT_S(w->jwt_cookie)));
     for (size_t i = 0; i < w->headers.count && wrong == NULL; i++)
         wrong = check_header(o, &w->headers.items[i]);
     return wrong;

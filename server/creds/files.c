@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static const char *folder = ".";
+static const char *creds_dir = ".";
 
 void die_with(enum cli_exit code, const char *fmt, ...)
 {
@@ -27,7 +27,7 @@ void die_with(enum cli_exit code, const char *fmt, ...)
 
 void use_creds_dir(const char *dir)
 {
-    folder = dir;
+    creds_dir = dir;
 }
 
 void lock_creds_dir(void)
@@ -51,7 +51,7 @@ const char *checked_name(const char *what, const char *name)
 
 const char *path_to(const char *a, const char *b)
 {
-    slice s = format("%s/%s%s%s", folder, a, b == NULL ? "" : "/", b == NULL ? "" : b);
+    slice s = format("%s/%s%s%s", creds_dir, a, b == NULL ? "" : "/", b == NULL ? "" : b);
     return (const char *)s.ptr;
 }
 

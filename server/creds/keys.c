@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-static void name_key(struct key *k)
+static void derive_public_key(struct key *k)
 {
     uint8_t key[CODEC_NKEY_KEY];
     bool ok = k->kind == CODEC_NKEY_CURVE ? crypto_scalarmult_base(key, k->seed) == 0
@@ -22,7 +22,7 @@ struct key new_key(enum codec_nkey_kind kind)
     if (sodium_init() < 0)
         die("cannot get random numbers");
     randombytes_buf(k.seed, sizeof k.seed);
-    name_key(&k);
+    derive_public_key(&k);
     return k;
 }
 
@@ -30,7 +30,7 @@ struct key key_of_seed(enum codec_nkey_kind kind, const uint8_t seed[CODEC_NKEY_
 {
     struct key k = {.kind = kind};
     memcpy(k.seed, seed, sizeof k.seed);
-    name_key(&k);
+    derive_public_key(&k);
     return k;
 }
 
@@ -40,7 +40,7 @@ struct key read_key(const char *path, enum codec_nkey_kind kind)
     slice text = jwt_in_file(read_text(path), NULL);
     if (!codec_nkey_decode_seed(text, &k.kind, k.seed) || k.kind != kind)
         die("%s does not hold a seed of the required kind", path);
-    name_key(&k);
+    derive_public_key(&k);
     return k;
 }
 
@@ -69,7 +69,7 @@ slice sign_at(const struct key *by, slice about, slice name, int64_t issued, int
     return codec_out_slice(&out);
 }
 
-static struct jwt *read_by(const char *path, struct jwt *(*how)(slice, char *))
+static struct jwt *read_jwt_with(const char *path, struct jwt *(*how)(slice, char *))
 {
     char err[JWT_ERROR_MAX];
     struct jwt *t = kept(how(jwt_in_file(read_text(path), NULL), err));
@@ -80,12 +80,12 @@ static struct jwt *read_by(const char *path, struct jwt *(*how)(slice, char *))
 
 struct jwt *read_jwt_file(const char *path)
 {
-    return read_by(path, jwt_read);
+    return read_jwt_with(path, jwt_read);
 }
 
 struct jwt *read_claims(const char *path)
 {
-    return read_by(path, jwt_read_generic);
+    return read_jwt_with(path, jwt_read_generic);
 }
 
 int64_t command_time(void)

@@ -153,7 +153,7 @@ struct call {
     int operand_count;
 };
 
-static const char *name_of(int id)
+static const char *option_name(int id)
 {
     for (size_t i = 0; options[i].name != NULL; i++) {
         if (options[i].val == id)
@@ -166,7 +166,7 @@ static void only(const struct call *c, int from, int to)
 {
     for (size_t i = 0; i < c->count; i++) {
         if (c->given[i].id < from || c->given[i].id > to)
-            die_with(CLI_USAGE, "--%s does not apply to this command", name_of(c->given[i].id));
+            die_with(CLI_USAGE, "--%s does not apply to this command", option_name(c->given[i].id));
     }
 }
 
@@ -184,8 +184,8 @@ static const struct given *option(const struct call *c, int id)
 static void needs(const struct call *c, int id, int one, int other)
 {
     if (option(c, id) != NULL && option(c, one) == NULL && option(c, other) == NULL)
-        die_with(CLI_USAGE, "--%s needs --%s%s%s in the same command", name_of(id), name_of(one),
-                 other != 0 ? " or --" : "", name_of(other));
+        die_with(CLI_USAGE, "--%s needs --%s%s%s in the same command", option_name(id), option_name(one),
+                 other != 0 ? " or --" : "", option_name(other));
 }
 
 static const char *operand(const struct call *c, int i, const char *what)
@@ -204,7 +204,7 @@ static slice number(const struct given *g)
     bool bytes = g->id == OPT_PAYLOAD || g->id == OPT_DISK || g->id == OPT_MEMORY;
     bool plain = *end == '\0' && end != g->value;
     if ((!plain && !(bytes && codec_size_read(slice_str(g->value), &n))) || n < -1)
-        die_with(CLI_USAGE, "--%s takes a %s, or -1", name_of(g->id),
+        die_with(CLI_USAGE, "--%s takes a %s, or -1", option_name(g->id),
                  bytes ? "size such as 4096, 64K or 1G" : "number");
     return format("%lld", (long long)n);
 }
@@ -245,7 +245,7 @@ static int64_t lifetime(const struct given *g)
     if (strcmp(end, "d") == 0 && days > 0 && days <= DAYS_MAX)
         return days * DAY;
     if (codec_duration_read(slice_str(text), &ns, NULL) != CODEC_DURATION_OK || ns < 1000000000)
-        die_with(CLI_USAGE, "--%s takes a time such as 30d, 12h or 30m", name_of(g->id));
+        die_with(CLI_USAGE, "--%s takes a time such as 30d, 12h or 30m", option_name(g->id));
     return ns / 1000000000;
 }
 
@@ -323,10 +323,11 @@ static size_t read_grants(const struct call *c, struct grant *grants)
         do {
             const struct grant one = {(enum grant_kind)(g->id - OPT_GRANT), cli_split(&rest, ',')};
             if (grant_fault(&one) != NULL)
-                die_with(CLI_USAGE, "--%s \"%.*s\": %s", name_of(g->id), CLI_S(one.name), grant_fault(&one));
+                die_with(CLI_USAGE, "--%s \"%.*s\": %s", option_name(g->id), CLI_S(one.name),
+                         grant_fault(&one));
             if (memmem(one.name.ptr, one.name.len, "{{", 2) != NULL)
-                die_with(CLI_USAGE, "--%s \"%.*s\": only an OIDC rule can have a placeholder", name_of(g->id),
-                         CLI_S(one.name));
+                die_with(CLI_USAGE, "--%s \"%.*s\": only an OIDC rule can have a placeholder",
+                         option_name(g->id), CLI_S(one.name));
             if (grants != NULL)
                 grants[count] = one;
             count++;
@@ -459,7 +460,7 @@ static slice token_for(const struct call *c, slice exporter, slice subject, enum
     return SLICE_EMPTY;
 }
 
-static slice share_of(const char *subject, enum claim_share type)
+static slice import_export_json(const char *subject, enum claim_share type)
 {
     check_rule(subject, false);
     slice text = json_text(slice_str(subject));
@@ -474,7 +475,8 @@ static slice import_of(const struct call *c, const char *text, enum claim_share 
     if (colon == NULL)
         die_with(CLI_USAGE, "an import is ACCOUNT:SUBJECT");
     const char *name = (const char *)format("%.*s", (int)(colon - text), text).ptr;
-    slice key = account_key(name), import = json_with(share_of(colon + 1, type), "account", json_text(key));
+    slice key = account_key(name),
+          import = json_with(import_export_json(colon + 1, type), "account", json_text(key));
     slice token = token_for(c, key, slice_str(colon + 1), type);
     if (!slice_eq_str(key, name))
         warn_unless_exported(name, colon + 1, type, token.len > 0);
@@ -485,7 +487,7 @@ static slice export_of(const struct call *c, const char *subject, enum claim_sha
 {
     static const char *const responses[] = {"Singleton", "Stream", "Chunked"};
     const struct given *response = option(c, OPT_RESPONSE_TYPE);
-    slice export = share_of(subject, type);
+    slice export = import_export_json(subject, type);
     if (option(c, OPT_PRIVATE) != NULL)
         export = json_with(export, "token_req", SLICE_LIT("true"));
     if (response == NULL || type != CLAIM_SERVICE)
@@ -498,7 +500,7 @@ static slice export_of(const struct call *c, const char *subject, enum claim_sha
 }
 
 /* Removes the exports of SUBJECT, or the imports of ACCOUNT:SUBJECT. */
-static slice without_share(slice nats, const char *text, bool import)
+static slice without_import_or_export(slice nats, const char *text, bool import)
 {
     const char *list = import ? "imports" : "exports", *colon = import ? strchr(text, ':') : NULL;
     slice account = colon == NULL ? SLICE_EMPTY : format("%.*s", (int)(colon - text), text),
@@ -551,7 +553,7 @@ static slice apply_account(const struct call *c, slice nats, const struct given 
     if (g->id == OPT_TAG)
         return with_tag(nats, g->value);
     if (g->id == OPT_REMOVE_EXPORT || g->id == OPT_REMOVE_IMPORT)
-        return without_share(nats, g->value, g->id == OPT_REMOVE_IMPORT);
+        return without_import_or_export(nats, g->value, g->id == OPT_REMOVE_IMPORT);
     /* Such an option only modifies the exports or imports of other options. */
     if (g->id > OPT_IMPORT_SERVICE)
         return nats;
@@ -603,7 +605,7 @@ static slice sign_account(const char *name, slice key, slice nats)
     return token;
 }
 
-static void keep_account(const char *name, slice token)
+static void write_account_jwt(const char *name, slice token)
 {
     write_text(path_to(name, "account.jwt"), format("%.*s\n", (int)token.len, (const char *)token.ptr), false,
                false);
@@ -637,7 +639,7 @@ static void make_account(const struct call *c, const char *name)
         make_creds_dir(path_to(name, NULL));
         write_text(path_to(name, "account.seed"), seed_text(&k), true, true);
     }
-    keep_account(name, token);
+    write_account_jwt(name, token);
     printf("account %s %s: %.*s\n", name, fresh ? "made" : "changed", (int)key.len, (const char *)key.ptr);
 }
 
@@ -665,8 +667,8 @@ static void run_revoke(const struct call *c)
     struct jwt *t = read_claims(path_to(account, "account.jwt"));
     slice revoked = revoke_users(account, json_member(t->generic.json, "revocations"), c->operands + 1,
                                  (size_t)c->operand_count - 1);
-    keep_account(account,
-                 sign_account(account, t->subject, json_with(t->generic.json, "revocations", revoked)));
+    write_account_jwt(account,
+                      sign_account(account, t->subject, json_with(t->generic.json, "revocations", revoked)));
     for (int i = 1; i < c->operand_count; i++)
         printf("user %s of %s is revoked as soon as servers have %s\n", c->operands[i], account,
                path_to(account, "account.jwt"));
@@ -735,7 +737,8 @@ static void run_deactivate(const struct call *c)
     for (struct json_walk w = json_walk_of(json_member(nats, "exports")); json_next(&w);)
         exports = json_append(
             exports, w.value.ptr == a.export.ptr ? json_with(w.value, "revocations", revoked) : w.value);
-    keep_account(a.account, sign_account(a.account, a.claims->subject, json_with(nats, "exports", exports)));
+    write_account_jwt(a.account,
+                      sign_account(a.account, a.claims->subject, json_with(nats, "exports", exports)));
     printf("%s loses that export as soon as servers have %s\n", c->operands[1],
            path_to(a.account, "account.jwt"));
 }

@@ -42,7 +42,7 @@ static bool read_host(slice text, struct place *place)
            inet_ntop(family, bytes, place->host, sizeof(place->host)) != NULL;
 }
 
-static bool read_place(const char *text, struct place *place)
+static bool read_endpoint(const char *text, struct place *place)
 {
     *place = (struct place){.port = -1};
     if (read_host(slice_str(text), place))
@@ -52,17 +52,17 @@ static bool read_place(const char *text, struct place *place)
            (parts.host.len == 0 || read_host(parts.host, place));
 }
 
-static bool is_at(const char *end, const struct place *wanted)
+static bool endpoint_matches(const char *end, const struct place *wanted)
 {
     struct place place;
-    return read_place(end, &place) && (wanted->port < 0 || wanted->port == place.port) &&
+    return read_endpoint(end, &place) && (wanted->port < 0 || wanted->port == place.port) &&
            (wanted->host[0] == '\0' || strcmp(wanted->host, place.host) == 0);
 }
 
 bool selection_add_connection(struct selection *s, const char *connection)
 {
     struct place place;
-    if (s->connection_count == SELECTION_MAX || !(is_number(connection) || read_place(connection, &place)))
+    if (s->connection_count == SELECTION_MAX || !(is_number(connection) || read_endpoint(connection, &place)))
         return false;
     s->connections[s->connection_count++] = connection;
     return true;
@@ -73,9 +73,10 @@ bool selection_has_connection(const struct selection *s, uint64_t number, const 
     for (size_t i = 0; i < s->connection_count; i++) {
         const char *text = s->connections[i];
         struct place wanted;
-        if (is_number(text) ? strtoull(text, NULL, 10) == number
-                            : ends != NULL && read_place(text, &wanted) &&
-                                  (is_at(ends->dialer, &wanted) || is_at(ends->acceptor, &wanted)))
+        if (is_number(text)
+                ? strtoull(text, NULL, 10) == number
+                : ends != NULL && read_endpoint(text, &wanted) &&
+                      (endpoint_matches(ends->dialer, &wanted) || endpoint_matches(ends->acceptor, &wanted)))
             return true;
     }
     return s->connection_count == 0;

@@ -26,7 +26,7 @@ static void stop_all(void)
 }
 
 /* Exit handlers run in the reverse order of their registration, so this one runs before OpenSSL's. */
-static void set_up(void)
+static void register_exit_handler(void)
 {
     host_setup_crypto(CRYPTO_LIBRARY);
     (void)atexit(stop_all); /* If atexit fails, the host must stop its servers itself. */
@@ -43,7 +43,7 @@ static void remove_from_list(const struct midge_server *s)
 
 void embed_exit_watch(struct midge_server *s)
 {
-    pthread_once(&once, set_up);
+    pthread_once(&once, register_exit_handler);
     pthread_mutex_lock(&lock);
     if (owner != getpid())
         servers = NULL;

@@ -7,7 +7,7 @@
 
 static _Thread_local bool in_callback;
 
-static void relay(void *ctx, enum log_level level, const struct log_names *names, slice text)
+static void forward_log_line(void *ctx, enum log_level level, const struct log_names *names, slice text)
 {
     static const enum midge_log_level levels[] = {
         [LOG_FTL] = MIDGE_LOG_FATAL, [LOG_ERR] = MIDGE_LOG_ERROR, [LOG_WRN] = MIDGE_LOG_WARNING,
@@ -29,7 +29,7 @@ static void relay(void *ctx, enum log_level level, const struct log_names *names
 bool embed_log_open(struct embed_log *l, struct env *env, midge_log_fn *callback, void *user)
 {
     *l = (struct embed_log){.lines = log_new(env), .callback = callback, .user = user, .env = env};
-    if (l->lines == NULL || !log_to_names_fn(l->lines, relay, l)) {
+    if (l->lines == NULL || !log_to_names_fn(l->lines, forward_log_line, l)) {
         log_free(l->lines);
         return false;
     }

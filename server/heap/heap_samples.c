@@ -47,18 +47,18 @@ static struct {
 
 /* The number of samples in each hash chain. Every free() reads it without the lock, so the array is kept to
  * 16 KiB. A free() cannot miss a sample, because an address is returned only after its sample is recorded. */
-static _Atomic uint8_t marks[MARKS];
+static _Atomic uint8_t chain_lengths[MARKS];
 
 static _Thread_local int64_t left; /* bytes until the next sample */
 /* The random state from which the distance to the next sample is drawn. */
 static _Thread_local uint64_t seed;
 /* True while this thread records a sample, so that the allocations of the recording are not sampled. */
-static _Thread_local bool at_work;
+static _Thread_local bool in_sampler;
 
 /* The first backtrace loads a library. It must not happen inside of an allocation, which may be that of a
  * library that is being loaded. */
 static bool ready;
-static __attribute__((constructor)) void get_ready(void)
+static __attribute__((constructor)) void preload_backtrace(void)
 {
     void *frames[4];
     backtrace(frames, 4);
@@ -92,18 +92,19 @@ static __attribute__((noinline)) void sample(void *p, size_t n)
 {
     void *frames[HEAP_FRAMES_MAX + OWN_FRAMES];
     bool first = seed == 0; /* On a thread's first call, no distance has been drawn yet. */
-    if (at_work)
+    if (in_sampler)
         return;
     next_distance();
     if (first || !ready)
         return;
-    at_work = true;
+    in_sampler = true;
     int depth = backtrace(frames, HEAP_FRAMES_MAX + OWN_FRAMES) - OWN_FRAMES;
     size_t chain = chain_of(p);
     pthread_mutex_lock(&held.lock);
-    struct entry *e = depth <= 0 || atomic_load_explicit(&marks[chain], memory_order_relaxed) == UINT8_MAX
-                          ? NULL
-                          : take_entry();
+    struct entry *e =
+        depth <= 0 || atomic_load_explicit(&chain_lengths[chain], memory_order_relaxed) == UINT8_MAX
+            ? NULL
+            : take_entry();
     if (e != NULL) {
         e->memory = p;
         e->sample.size = n;
@@ -112,13 +113,13 @@ static __attribute__((noinline)) void sample(void *p, size_t n)
             e->sample.frames[i] = (uintptr_t)frames[OWN_FRAMES + i];
         e->next = held.chains[chain];
         held.chains[chain] = e;
-        atomic_fetch_add_explicit(&marks[chain], 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&chain_lengths[chain], 1, memory_order_relaxed);
     }
     pthread_mutex_unlock(&held.lock);
-    at_work = false;
+    in_sampler = false;
 }
 
-static void forget(const void *p)
+static void remove_sample(const void *p)
 {
     size_t chain = chain_of(p);
     pthread_mutex_lock(&held.lock);
@@ -131,36 +132,36 @@ static void forget(const void *p)
         e->memory = NULL;
         e->next = held.unused;
         held.unused = e;
-        atomic_fetch_sub_explicit(&marks[chain], 1, memory_order_relaxed);
+        atomic_fetch_sub_explicit(&chain_lengths[chain], 1, memory_order_relaxed);
     }
     pthread_mutex_unlock(&held.lock);
 }
 
 /* Sampling starts with the first request for a heap profile, so that other servers do not pay for it. */
-static _Atomic bool watched;
+static _Atomic bool sampling_enabled;
 
-static inline void note(void *p, size_t n)
+static inline void track_allocation(void *p, size_t n)
 {
-    if (!atomic_load_explicit(&watched, memory_order_relaxed))
+    if (!atomic_load_explicit(&sampling_enabled, memory_order_relaxed))
         return;
     left -= (int64_t)n;
     if (__builtin_expect(left < 0, 0) && p != NULL)
         sample(p, n);
 }
 
-static inline void leave(void *p)
+static inline void track_free(void *p)
 {
-    if (!atomic_load_explicit(&watched, memory_order_relaxed))
+    if (!atomic_load_explicit(&sampling_enabled, memory_order_relaxed))
         return;
-    if (__builtin_expect(atomic_load_explicit(&marks[chain_of(p)], memory_order_relaxed) != 0, 0) &&
+    if (__builtin_expect(atomic_load_explicit(&chain_lengths[chain_of(p)], memory_order_relaxed) != 0, 0) &&
         p != NULL)
-        forget(p);
+        remove_sample(p);
 }
 
 void *malloc(size_t n)
 {
     void *p = BACKING(malloc)(n);
-    note(p, n);
+    track_allocation(p, n);
     return p;
 }
 
@@ -171,7 +172,7 @@ void *bulk_alloc(size_t size)
 {
     enum { PAGE = 4096, LARGE_MIN = 4 * PAGE };
     void *p = size >= LARGE_MIN ? mallocx(size, MALLOCX_ALIGN(PAGE)) : BACKING(malloc)(size);
-    note(p, size);
+    track_allocation(p, size);
     return p;
 }
 #endif
@@ -179,28 +180,28 @@ void *bulk_alloc(size_t size)
 void *calloc(size_t n, size_t size)
 {
     void *p = BACKING(calloc)(n, size);
-    note(p, n * size); /* If the product overflows, p is NULL and no sample is taken. */
+    track_allocation(p, n * size); /* If the product overflows, p is NULL and no sample is taken. */
     return p;
 }
 
 void *realloc(void *old, size_t n)
 {
-    leave(old);
+    track_free(old);
     void *p = BACKING(realloc)(old, n);
-    note(p, n);
+    track_allocation(p, n);
     return p;
 }
 
 void free(void *p)
 {
-    leave(p);
+    track_free(p);
     BACKING(free)(p);
 }
 
 size_t heap_samples(struct heap_sample *out, size_t room)
 {
     size_t n = 0;
-    atomic_store(&watched, true);
+    atomic_store(&sampling_enabled, true);
     pthread_mutex_lock(&held.lock);
     for (unsigned i = 0; i < held.used && n < room; i++) {
         if (held.entries[i].memory != NULL)

@@ -50,7 +50,7 @@ void http_connection_free(struct http_connection *c)
 
 /* Drives the transfer until it ends, and returns true on success. libcurl's own loop is not used, because it
  * would notice a cancellation only after a second, and measures stalls as averages. */
-static bool run(struct http_transfer *t)
+static bool drive_transfer(struct http_transfer *t)
 {
     const struct http_connection *c = t->connection;
     const struct http_request *r = t->request;
@@ -59,7 +59,7 @@ static bool run(struct http_transfer *t)
          rc == CURLM_OK && (rc = c->curl->multi_perform(c->multi, &count)) == CURLM_OK;) {
         const CURLMsg *done = c->curl->multi_info_read(c->multi, &count);
         if (done != NULL || t->failure[0] != '\0')
-            return done != NULL && http_conclude(t, done->data.result);
+            return done != NULL && http_check_result(t, done->data.result);
         int64_t now = env_mono_ns(r->env);
         if (ready > 0 && r->stall_ns > 0)
             t->deadline = now + r->stall_ns;
@@ -88,7 +88,7 @@ static bool transfer(struct http_transfer t, char text[HTTP_ERROR_MAX])
         return false;
     t.proxy = setting != NULL ? &proxy : NULL;
     t.response->status = 0;
-    bool ok = http_set_options(&t) && run(&t);
+    bool ok = http_set_options(&t) && drive_transfer(&t);
     (void)c->curl->multi_remove_handle(c->multi, c->easy);
     c->curl->easy_reset(c->easy);
     c->curl->slist_free_all(t.headers);
@@ -97,8 +97,8 @@ static bool transfer(struct http_transfer t, char text[HTTP_ERROR_MAX])
     return ok;
 }
 
-static struct http_transfer describe(struct http_connection *c, const struct http_request *request,
-                                     const struct http_url *url, struct http_response *response)
+static struct http_transfer make_transfer(struct http_connection *c, const struct http_request *request,
+                                          const struct http_url *url, struct http_response *response)
 {
     return (struct http_transfer){.connection = c,
                                   .request = request,
@@ -114,7 +114,8 @@ bool http_call(struct http_connection *c, const struct http_request *request, st
     struct http_url url;
     const char *invalid = http_url_parse(slice_str(request->url), &url);
     *response = (struct http_response){.body.grow = delivery_text_grow};
-    return invalid == NULL ? transfer(describe(c, request, &url, response), error) : fail(error, "", invalid);
+    return invalid == NULL ? transfer(make_transfer(c, request, &url, response), error)
+                           : fail(error, "", invalid);
 }
 
 /* ---- redirects ---- */
@@ -129,7 +130,7 @@ static bool follow_redirects(const struct http_request *request, struct http_res
     const char *invalid = http_url_parse(slice_str(request->url), &url);
     if (invalid != NULL)
         return fail(error, "", invalid);
-    struct http_transfer t = describe(&c, request, &url, response);
+    struct http_transfer t = make_transfer(&c, request, &url, response);
     for (int redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
         bool ok = transfer(t, error), was_tls = url.tls;
         close_connection(&c);

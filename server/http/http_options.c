@@ -95,7 +95,7 @@ static bool set_route(struct http_transfer *t)
 /* ---- the request ---- */
 
 /* Appends each line to the list, and frees the lines. */
-static bool list_lines(const struct libcurl *curl, struct codec_out *lines, struct curl_slist **list)
+static bool append_header_lines(const struct libcurl *curl, struct codec_out *lines, struct curl_slist **list)
 {
     codec_out_byte(lines, '\0');
     bool ok = codec_out_ok(lines);
@@ -128,7 +128,8 @@ static bool set_headers(struct http_transfer *t)
         codec_out_put(&out, slice_str(r->content_type));
         codec_out_put(&out, SLICE_LIT("\r\n"));
     }
-    return list_lines(t->connection->curl, &out, &t->headers) && SET(t, CURLOPT_HTTPHEADER, t->headers);
+    return append_header_lines(t->connection->curl, &out, &t->headers) &&
+           SET(t, CURLOPT_HTTPHEADER, t->headers);
 }
 
 static bool set_proxy_headers(struct http_transfer *t)
@@ -137,7 +138,7 @@ static bool set_proxy_headers(struct http_transfer *t)
     codec_out_put(&out, SLICE_LIT("Proxy-Connection:\r\n"));
     if (t->proxy->has_login)
         http_put_basic(&out, "Proxy-Authorization", http_url_user(t->proxy), http_url_password(t->proxy));
-    return list_lines(t->connection->curl, &out, &t->proxy_headers) &&
+    return append_header_lines(t->connection->curl, &out, &t->proxy_headers) &&
            SET(t, CURLOPT_HEADEROPT, (long)CURLHEADER_SEPARATE) &&
            SET(t, CURLOPT_PROXYHEADER, t->proxy_headers);
 }
@@ -150,7 +151,7 @@ static bool set_body(struct http_transfer *t)
            (body.len < BULK_BUFFER || SET(t, CURLOPT_UPLOAD_BUFFERSIZE, (long)BULK_BUFFER));
 }
 
-static bool set_receivers(struct http_transfer *t)
+static bool set_response_callbacks(struct http_transfer *t)
 {
     return SET(t, CURLOPT_HEADERFUNCTION, http_on_header) && SET(t, CURLOPT_HEADERDATA, t) &&
            SET(t, CURLOPT_WRITEFUNCTION, http_on_body) && SET(t, CURLOPT_WRITEDATA, t) &&
@@ -163,6 +164,6 @@ bool http_set_options(struct http_transfer *t)
 {
     bool ok = set_route(t) && set_tls(t) && set_headers(t) && (t->proxy == NULL || set_proxy_headers(t)) &&
               (!t->has_body || set_body(t)) && SET(t, CURLOPT_CUSTOMREQUEST, t->request->method) &&
-              set_receivers(t);
+              set_response_callbacks(t);
     return ok || http_fail(t, "libcurl lacks a feature, or is out of memory");
 }

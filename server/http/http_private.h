@@ -57,6 +57,6 @@ size_t http_on_body(char *bytes, size_t size, size_t count, void *ctx);
 int http_on_traffic(CURL *, curl_infotype, char *bytes, size_t len, void *ctx);
 /* Returns whether the response is complete, given the code with which libcurl has ended. Otherwise records
  * the failure. */
-bool http_conclude(struct http_transfer *, CURLcode);
+bool http_check_result(struct http_transfer *, CURLcode);
 
 #endif

@@ -53,7 +53,7 @@ static void begin_head(struct http_transfer *t, slice line)
     t->chunked = t->length_is_ours = false;
 }
 
-static void take_field(struct http_transfer *t, slice line)
+static void read_header_line(struct http_transfer *t, slice line)
 {
     struct http_response *r = t->response;
     char text[24];
@@ -101,7 +101,7 @@ size_t http_on_header(char *bytes, size_t size, size_t count, void *ctx)
     else if (slice_eq_str(line, "\r\n") || slice_eq_str(line, "\n"))
         end_head(t);
     else
-        take_field(t, line);
+        read_header_line(t, line);
     return t->complete ? 0 : line.len;
 }
 
@@ -151,7 +151,7 @@ static bool is_network_failure(CURLcode code)
            code == CURLE_OK; /* The body has ended early. */
 }
 
-static bool explain(struct http_transfer *t, CURLcode code)
+static bool record_curl_failure(struct http_transfer *t, CURLcode code)
 {
     const struct http_connection *c = t->connection;
     const struct http_url *peer = t->proxy != NULL ? t->proxy : t->url;
@@ -195,11 +195,11 @@ static bool explain(struct http_transfer *t, CURLcode code)
     }
 }
 
-bool http_conclude(struct http_transfer *t, CURLcode code)
+bool http_check_result(struct http_transfer *t, CURLcode code)
 {
     /* A server that refuses a request may reply and close before it has read the body. */
     bool refused_early = code == CURLE_SEND_ERROR && t->response->status >= 300;
     bool whole =
         t->complete || refused_early || (code == CURLE_OK && t->response->status != 0 && !t->length_is_ours);
-    return t->failure[0] == '\0' && (whole || explain(t, code));
+    return t->failure[0] == '\0' && (whole || record_curl_failure(t, code));
 }

@@ -25,7 +25,7 @@ struct credentials {
 
 /* The key under which wrong passwords are counted. There is one password, so all addresses share one
  * count. */
-#define GUESSER "monitoring"
+#define GUESS_COUNT_KEY "monitoring"
 
 /* A request that needs a bcrypt check, or is delayed because of earlier wrong passwords. */
 struct attempt {
@@ -123,7 +123,7 @@ static void reply(struct http_request *r, int status, const char *sentence)
 static void refuse(struct monitor *m, struct http_request *r)
 {
     if (r->authorization.len > 0) {
-        guesses_add(&m->config.host->guesses, GUESSER, SLICE_EMPTY, http_loop(r)->now);
+        guesses_add(&m->config.host->guesses, GUESS_COUNT_KEY, SLICE_EMPTY, http_loop(r)->now);
         log_limited(m->config.host->log, LOG_WRN,
                     "Monitoring refused a request with a wrong user or password");
     }
@@ -139,7 +139,7 @@ enum outcome { CHECK_AGAIN, WRONG, BUSY };
 
 /* Frees the attempt and completes its request. After a success the request is checked again, because a reload
  * may have changed the password. If it has not, the remembered digest accepts the request. */
-static void conclude(struct attempt *t, enum outcome outcome)
+static void finish_attempt(struct attempt *t, enum outcome outcome)
 {
     struct monitor *m = t->monitor;
     struct http_request *r = t->request;
@@ -183,7 +183,7 @@ static void on_verified(void *ctx)
     bool right = t->user_matches && t->password_matches;
     net_enter(l);
     end_verifying(&t->monitor->access, right ? t->digest : NULL);
-    conclude(t, l->stopping ? BUSY : right ? CHECK_AGAIN : WRONG);
+    finish_attempt(t, l->stopping ? BUSY : right ? CHECK_AGAIN : WRONG);
 }
 
 static bool begin_verifying(struct access *a)
@@ -195,19 +195,19 @@ static bool begin_verifying(struct access *a)
     return idle;
 }
 
-static bool on_turn(struct work *w, struct net_loop *l)
+static bool step_attempt(struct work *w, struct net_loop *l)
 {
     struct attempt *t = CONTAINER_OF(w, struct attempt, work);
     struct access *a = &t->monitor->access;
     if (l->stopping) {
-        conclude(t, BUSY);
+        finish_attempt(t, BUSY);
     } else if (was_accepted(a, t->digest)) {
-        conclude(t, CHECK_AGAIN);
+        finish_attempt(t, CHECK_AGAIN);
     } else if (!begin_verifying(a)) {
         stepper_add_at(&t->monitor->stepper[l->slot], w, l->now + RETRY_NS);
     } else if (env_job(l->el, &(struct env_job){.work = verify, .done = on_verified, .ctx = t}) < 0) {
         end_verifying(a, NULL);
-        conclude(t, BUSY);
+        finish_attempt(t, BUSY);
     }
     return false;
 }
@@ -225,7 +225,7 @@ static void start_attempt(struct monitor *m, struct http_request *r, const struc
         reply(r, 503, "503 too many password checks");
         return;
     }
-    t->work.step = on_turn;
+    t->work.step = step_attempt;
     t->monitor = m;
     t->request = r;
     t->serve = serve;
@@ -277,8 +277,8 @@ void access_check(struct monitor *m, struct http_request *r,
                   void (*serve)(struct monitor *m, struct http_request *r))
 {
     struct net_loop *l = http_loop(r);
-    bool waits =
-        r->authorization.len > 0 && guesses_must_wait(&m->config.host->guesses, GUESSER, SLICE_EMPTY, l->now);
+    bool waits = r->authorization.len > 0 &&
+                 guesses_must_wait(&m->config.host->guesses, GUESS_COUNT_KEY, SLICE_EMPTY, l->now);
     struct attempt *t = waits ? malloc(sizeof *t) : NULL;
     if (t == NULL) {
         check_now(m, r, serve);

@@ -190,7 +190,7 @@ static const struct view_option_parser accstatz = {.table = &accstatz_table, .qu
 
 /* Writes an account's sent or received traffic: the total, and then the parts for gateways, routes and leaf
  * nodes. */
-static void put_data(struct codec_json_writer *w, const struct account_traffic *t, bool sent)
+static void put_traffic(struct codec_json_writer *w, const struct account_traffic *t, bool sent)
 {
     static const struct {
         const char *key;
@@ -220,12 +220,12 @@ void accounts_put_stat(struct codec_json_writer *w, const struct accounts *all, 
     codec_json_put_int(w, "leafnodes", leafs);
     codec_json_put_int(w, "total_conns", clients + leafs);
     codec_json_put_uint(w, "num_subscriptions", subsz_count(acc));
-    put_data(w, &t, true);
-    put_data(w, &t, false);
+    put_traffic(w, &t, true);
+    put_traffic(w, &t, false);
     codec_json_put_uint(w, "slow_consumers", t.slow_consumers);
 }
 
-static bool is_asked(const struct accstatz_options *o, slice forced, slice name)
+static bool is_account_selected(const struct accstatz_options *o, slice forced, slice name)
 {
     if (forced.len > 0)
         return slice_eq(forced, name);
@@ -248,7 +248,7 @@ void view_accstatz(struct view_request *a)
     put_array(w, "account_statz");
     for (size_t i = 0; (acc = accounts_at(accounts_of(a), i)) != NULL; i++) {
         bool used = ledger_used(&acc->connections) > 0;
-        if ((!used && !o.unused) || !is_asked(&o, a->account, acc->name))
+        if ((!used && !o.unused) || !is_account_selected(&o, a->account, acc->name))
             continue;
         codec_json_object(w);
         accounts_put_stat(w, accounts_of(a), acc);

@@ -4,9 +4,10 @@
 
 #include <stdlib.h>
 
-#define AT_ONCE 64 /* The most connections that a loop writes itself. A longer list is written in a job. */
+#define BATCH_SIZE 64 /* The most connections that a loop writes itself. A longer list is written in a job. \
+                       */
 
-bool connz_fits(const struct connz_options *o, uint64_t cid, slice user, slice mqtt_client)
+bool connz_passes_filters(const struct connz_options *o, uint64_t cid, slice user, slice mqtt_client)
 {
     return (o->cid == 0 || cid == o->cid) && (o->user.len == 0 || slice_eq(user, o->user)) &&
            (o->mqtt_client.len == 0 || slice_eq(mqtt_client, o->mqtt_client));
@@ -22,12 +23,12 @@ static void free_connz(struct connz *z)
 
 /* ---- closed connections ---- */
 
-static bool shows(const struct connz *z, const struct client_view *v)
+static bool closed_conn_matches(const struct connz *z, const struct client_view *v)
 {
     const struct connz_options *o = &z->options;
     /* The requested cid was already found among the open connections. */
     bool found = o->cid > 0 && z->count > 0;
-    return !found && connz_fits(o, v->cid, v->user, v->mqtt_client);
+    return !found && connz_passes_filters(o, v->cid, v->user, v->mqtt_client);
 }
 
 static void add_closed(struct connz *z)
@@ -42,7 +43,7 @@ static void add_closed(struct connz *z)
         struct client_view *v = all[i];
         bool here = z->options.account.len == 0 || slice_eq(v->account, z->options.account);
         z->total += here;
-        if (here && views != NULL && shows(z, v))
+        if (here && views != NULL && closed_conn_matches(z, v))
             z->views[z->count++] = v;
         else
             client_view_drop(v);
@@ -66,7 +67,7 @@ static void on_gathered(struct connz *z, struct net_loop *here)
         connz_add_leafs(z);
     if (z->options.state != CONNZ_OPEN)
         add_closed(z);
-    if (z->count > AT_ONCE) {
+    if (z->count > BATCH_SIZE) {
         view_end_in_job(a, here, write_in_job, z);
         return;
     }
@@ -76,7 +77,7 @@ static void on_gathered(struct connz *z, struct net_loop *here)
 
 /* Replies to a request for an unknown account as the Go server does: with an empty server_id and a null
  * list. */
-static void write_unknown(struct view_request *a, const struct connz_options *o)
+static void reply_unknown_account(struct view_request *a, const struct connz_options *o)
 {
     struct codec_json_writer *w = &a->json;
     codec_json_object(w);
@@ -122,7 +123,7 @@ void view_connz(struct view_request *a)
         view_fail(a, a->home, 400, "%s", error);
     } else if (o->account.len > 0 &&
                accounts_find(accounts_now(&a->monitor->config.host->accounts), o->account) == NULL) {
-        write_unknown(a, o);
+        reply_unknown_account(a, o);
     } else {
         a->view_options = o;
         view_begin_heavy(a, begin);

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 /* The limits on the work of one step. */
-#define LOOKS  256 /* clients examined */
-#define COPIES 32  /* clients copied */
+#define SCANS_PER_STEP  256 /* clients examined */
+#define COPIES_PER_STEP 32  /* clients copied */
 
 /* A client that is among the first so far in the requested order. The pick holds a reference to its
  * connection. */
@@ -51,18 +51,18 @@ struct gathering {
 
 /* ---- the heap of picks ---- */
 
-static bool worse(const struct pick *a, const struct pick *b)
+static bool sorts_after(const struct pick *a, const struct pick *b)
 {
     return a->rank != b->rank ? a->rank > b->rank : a->cid > b->cid;
 }
 
-HEAP_FUNCTIONS(picks, worse, HEAP_UNPLACED)
+HEAP_FUNCTIONS(picks, sorts_after, HEAP_UNPLACED)
 
-static void consider(struct part *p, const struct pick *one)
+static void offer_pick(struct part *p, const struct pick *one)
 {
     if (p->picks.count < p->want && picks_push(&p->picks, *one)) {
         net_conn_hold(one->conn);
-    } else if (p->picks.count > 0 && worse(&p->picks.items[0], one)) {
+    } else if (p->picks.count > 0 && sorts_after(&p->picks.items[0], one)) {
         net_conn_hold(one->conn);
         net_conn_unhold(p->picks.items[0].conn);
         p->picks.items[0] = *one;
@@ -72,7 +72,7 @@ static void consider(struct part *p, const struct pick *one)
 
 /* ---- selecting clients ---- */
 
-static void look_at(struct part *p, struct client *c, struct net_conn *conn)
+static void examine_client(struct part *p, struct client *c, struct net_conn *conn)
 {
     const struct connz *z = p->g->z;
     const struct connz_options *o = &z->options;
@@ -81,7 +81,7 @@ static void look_at(struct part *p, struct client *c, struct net_conn *conn)
     if (o->account.len > 0 && (key.account == NULL || !slice_eq(key.account->name, o->account)))
         return;
     p->total++;
-    if (!connz_fits(o, key.cid, key.user, key.mqtt_client) ||
+    if (!connz_passes_filters(o, key.cid, key.user, key.mqtt_client) ||
         (o->filter_subject.len > 0 && !client_overlaps(c, o->filter_subject)))
         return;
     struct pick one = {.rank = (int64_t)key.cid, .cid = key.cid, .conn = conn};
@@ -90,16 +90,16 @@ static void look_at(struct part *p, struct client *c, struct net_conn *conn)
         client_view_update_counters(&numbers, c);
         one.rank = connz_rank(o->order, &numbers, z->now);
     }
-    consider(p, &one);
+    offer_pick(p, &one);
 }
 
-static void look(struct part *p, struct net_loop *l)
+static void scan_clients(struct part *p, struct net_loop *l)
 {
     struct net_conn *conn = NULL;
-    for (int i = 0; i < LOOKS && (conn = net_walk_next(&p->walk)) != NULL; i++) {
+    for (int i = 0; i < SCANS_PER_STEP && (conn = net_walk_next(&p->walk)) != NULL; i++) {
         struct client *c = client_of_conn(conn);
         if (c != NULL)
-            look_at(p, c, conn);
+            examine_client(p, c, conn);
     }
     if (conn != NULL)
         return;
@@ -149,7 +149,7 @@ static void copy(struct part *p)
         copy_subs(p); /* A large set of subscriptions is copied one block in each step. */
         return;
     }
-    for (int i = 0; i < COPIES && p->copied < p->picks.count && !p->in_subs; i++)
+    for (int i = 0; i < COPIES_PER_STEP && p->copied < p->picks.count && !p->in_subs; i++)
         copy_next(p);
 }
 
@@ -181,7 +181,7 @@ static bool on_step(struct work *w, struct net_loop *l)
     struct part *p = CONTAINER_OF(w, struct part, work);
     struct gathering *g = p->g;
     if (p->walking) {
-        look(p, l);
+        scan_clients(p, l);
         return true;
     }
     if (p->views == NULL)

@@ -100,7 +100,7 @@ void connz_add_leafs(struct connz *z)
         z->views = views;
     z->total += count;
     for (size_t i = 0; views != NULL && i < count; i++) {
-        bool fits = connz_fits(o, list[i].lid, slice_str(list[i].user), SLICE_EMPTY) &&
+        bool fits = connz_passes_filters(o, list[i].lid, slice_str(list[i].user), SLICE_EMPTY) &&
                     (o->filter_subject.len == 0 || overlaps(&list[i], o->filter_subject));
         struct client_view *v = fits ? view_of(z, &list[i]) : NULL;
         if (v != NULL)

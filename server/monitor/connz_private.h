@@ -56,7 +56,7 @@ struct connz {
 
 /* Returns whether a connection passes the cid, user and MQTT client filters. The caller checks the
  * account. */
-bool connz_fits(const struct connz_options *o, uint64_t cid, slice user, slice mqtt_client);
+bool connz_passes_filters(const struct connz_options *o, uint64_t cid, slice user, slice mqtt_client);
 /* Returns the sort key of a connection; smaller keys come first. For CONNZ_BY_REASON it is only the cid.
  * `now` is the wall time up to which the uptime and idle time of open connections are measured. */
 int64_t connz_rank(enum connz_sort order, const struct client_view *v, int64_t now);

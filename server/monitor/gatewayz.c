@@ -12,7 +12,7 @@
 
 /* The reported interest_only_threshold: the number of no-interest messages after which a gateway switches an
  * account to interest-only mode. */
-#define THRESHOLD 1000
+#define INTEREST_ONLY_THRESHOLD 1000
 
 struct gatewayz_options {
     bool subs, subs_detail, accounts;
@@ -82,7 +82,7 @@ static void put_account(void *ctx, const struct gateway_account_view *a)
     codec_json_put_string(w, "name", a->name);
     codec_json_put_string(w, "interest_mode", slice_str(a->mode));
     put_uint_if(w, "no_interest_count", a->misses);
-    codec_json_put_uint(w, "interest_only_threshold", THRESHOLD);
+    codec_json_put_uint(w, "interest_only_threshold", INTEREST_ONLY_THRESHOLD);
     put_uint_if(w, "num_subs", a->plain + a->groups);
     put_uint_if(w, "num_queue_subs", a->groups);
     if (a->account != NULL)

@@ -73,7 +73,7 @@ bool healthz_ok(const struct monitor *m)
     return serves && !atomic_load(&m->config.host->lame_duck);
 }
 
-static struct trouble judge(const struct view_request *a, const struct healthz_options *o)
+static struct trouble check_before_scan(const struct view_request *a, const struct healthz_options *o)
 {
     struct trouble t = {.status = 400, .type = "BAD_REQUEST"};
     if (o->stream.len > 0 && o->account.len == 0) {
@@ -198,7 +198,7 @@ static bool is_selected(const struct healthz_options *o, const struct finding *f
            (o->consumer.len == 0 || f->consumer.len == 0 || slice_eq(o->consumer, f->consumer));
 }
 
-static void note(struct search *s, const struct finding *n, const char *text)
+static void add_error(struct search *s, const struct finding *n, const char *text)
 {
     if (s->ill++ == 0)
         snprintf(s->first, sizeof s->first, "%s", text);
@@ -218,7 +218,8 @@ static void note(struct search *s, const struct finding *n, const char *text)
 }
 
 /* Writes the error text for a finding about an account, stream or consumer. */
-static void describe(const struct search *s, const struct finding *f, bool fails, char text[TROUBLE_MAX])
+static void format_finding(const struct search *s, const struct finding *f, bool fails,
+                           char text[TROUBLE_MAX])
 {
     bool is_consumer = f->consumer.len > 0;
     if (f->stream.len > 0)
@@ -240,7 +241,7 @@ static void describe(const struct search *s, const struct finding *f, bool fails
 /* Records one finding of the scan. A problem that a restart cannot cure, or that hits all servers at once,
  * must not take this server out of service. Such a problem fails only a check that names the account or
  * stream. */
-static void take(void *ctx, const struct finding *f)
+static void on_finding(void *ctx, const struct finding *f)
 {
     struct search *s = ctx;
     const struct healthz_options *o = &s->options;
@@ -260,9 +261,9 @@ static void take(void *ctx, const struct finding *f)
     } else if (is_selected(o, f)) {
         bool is_named = (f->stream.len > 0 ? o->stream : o->account).len > 0;
         bool fails = row->probe == PROBE_FAILS || is_named;
-        describe(s, f, fails, fails ? text : s->warning);
+        format_finding(s, f, fails, fails ? text : s->warning);
         if (fails)
-            note(s, f, text);
+            add_error(s, f, text);
     }
 }
 
@@ -274,7 +275,7 @@ static void look_for_missing(void *ctx, const struct js_node *node)
 
 /* ---- the result ---- */
 
-static void answer_ill(struct search *s)
+static void reply_unhealthy(struct search *s)
 {
     const struct trouble t = {.status = 503,
                               .type = "STREAM",
@@ -285,7 +286,7 @@ static void answer_ill(struct search *s)
     answer(s->ask, &s->options, &t);
 }
 
-static void answer_missing(struct search *s)
+static void reply_ok_or_not_found(struct search *s)
 {
     const struct healthz_options *o = &s->options;
     char text[TROUBLE_MAX];
@@ -331,9 +332,9 @@ static void on_scanned(void *ctx, bool is_complete)
     else if (s->trouble[0] != '\0')
         answer(s->ask, &s->options, &whole);
     else if (s->ill > 0)
-        answer_ill(s);
+        reply_unhealthy(s);
     else
-        answer_missing(s);
+        reply_ok_or_not_found(s);
     free(s->list.ptr);
     free(s);
 }
@@ -348,7 +349,7 @@ void view_healthz(struct view_request *a)
     if (o.js_enabled && a->form == MONITOR_QUERY)
         log_wrn(a->monitor->config.host->log,
                 "Healthcheck: js-enabled deprecated, use js-enabled-only instead");
-    const struct trouble t = judge(a, &o);
+    const struct trouble t = check_before_scan(a, &o);
     if (t.status != 200) {
         answer(a, &o, &t);
         return;
@@ -364,7 +365,7 @@ void view_healthz(struct view_request *a)
                              .depth = depth,
                              .is_clustered = is_clustered,
                              .list = {.grow = delivery_text_grow}};
-    const struct problem_observer observer = {depth, {take, s}, look_for_missing, on_scanned, a->home};
+    const struct problem_observer observer = {depth, {on_finding, s}, look_for_missing, on_scanned, a->home};
     if (s == NULL || !problem_scan(a->monitor, &observer)) {
         free(s);
         view_fail(a, a->home, 500, "out of memory");

@@ -85,7 +85,7 @@ static void arm(struct http_conn *c, int64_t ns, void (*fn)(void *ctx))
 
 /* Schedules `fn` after a growing poll interval, so that it can check again whether the output is written. The
  * write deadline closes a client that does not read. */
-static void when_written(struct http_conn *c, void (*fn)(void *ctx))
+static void schedule_write_poll(struct http_conn *c, void (*fn)(void *ctx))
 {
     c->poll = c->poll == 0 ? POLL_NS : 2 * c->poll;
     if (c->poll > POLL_MAX_NS)
@@ -99,7 +99,7 @@ static void close_when_written(void *ctx)
     if (net_conn_idle_out(&c->conn))
         net_conn_close(&c->conn, LINGER_NS);
     else
-        when_written(c, close_when_written);
+        schedule_write_poll(c, close_when_written);
 }
 
 /* ---- answers ---- */
@@ -196,7 +196,7 @@ static void forget_request(struct http_conn *c)
 static void after_answer(struct http_conn *c)
 {
     if (!c->keep_alive) {
-        when_written(c, close_when_written);
+        schedule_write_poll(c, close_when_written);
         return;
     }
     c->busy = false;
@@ -208,7 +208,7 @@ static void after_answer(struct http_conn *c)
 
 /* Sends the next part of a long response. After the last part, the connection reads its next request or
  * closes. */
-static void go_on(void *ctx)
+static void continue_response(void *ctx)
 {
     struct http_conn *c = ctx;
     size_t sent = c->sending.sent;
@@ -218,7 +218,7 @@ static void go_on(void *ctx)
     }
     if (c->sending.sent != sent)
         c->poll = 0;
-    when_written(c, go_on);
+    schedule_write_poll(c, continue_response);
 }
 
 void http_respond(struct http_request *r, const struct http_reply *reply)
@@ -227,7 +227,7 @@ void http_respond(struct http_request *r, const struct http_reply *reply)
     if (!c->conn.closing) {
         send_reply(c, reply, "");
         forget_request(c);
-        go_on(c);
+        continue_response(c);
     }
     body_drop(reply->body);
     net_conn_unhold(&c->conn);
@@ -263,11 +263,11 @@ static void on_request_line(struct http_conn *c, const struct codec_http_event *
 }
 
 /* Passes the request to the handler, as soon as the previous response is completely written. */
-static void begin(void *ctx)
+static void dispatch_request(void *ctx)
 {
     struct http_conn *c = ctx;
     if (!net_conn_idle_out(&c->conn)) {
-        when_written(c, begin);
+        schedule_write_poll(c, dispatch_request);
         return;
     }
     net_disarm(c->conn.loop, &c->timer);
@@ -336,7 +336,7 @@ static void on_event(struct http_conn *c, const struct codec_http_event *e)
     case CODEC_HTTP_DONE:
         c->busy = true;
         net_conn_park(&c->conn);
-        begin(c);
+        dispatch_request(c);
         break;
     default: /* the end of a chunked body */
         break;
@@ -494,7 +494,7 @@ static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
 
 /* ---- the server ---- */
 
-static void on_trouble(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int sleep_ms, void *ctx)
 {
     struct http_server *s = ctx;
     (void)sleep_ms;
@@ -505,7 +505,7 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 struct http_server *http_server_new(const struct http_config *config)
 {
     static const struct net_listener_handler listener = {
-        .accepted = on_accepted, .trouble = on_trouble, .vital = true};
+        .accepted = on_accepted, .trouble = on_accept_error, .vital = true};
     struct http_server *s = calloc(1, sizeof *s);
     if (s == NULL)
         return NULL;

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-#define STREAMS 8 /* The number of streams that one step examines. */
+#define STREAMS_PER_STEP 8 /* The number of streams that one step examines. */
 
 /* The state of one loop's part of the work. */
 struct part {
@@ -54,7 +54,7 @@ static struct jsz_stream *new_document(const struct jsz *z, struct hosted_stream
     return d;
 }
 
-static void look_at(struct part *p, struct hosted_stream *h)
+static void add_stream(struct part *p, struct hosted_stream *h)
 {
     const struct jsz *z = p->g->z;
     struct js_stream_view v;
@@ -98,8 +98,8 @@ static bool on_step(struct work *w, struct net_loop *l)
     struct part *p = CONTAINER_OF(w, struct part, work);
     struct gathering *g = p->g;
     struct hosted_stream *h = NULL;
-    for (int i = 0; i < STREAMS && (h = js_view_next(&p->walk)) != NULL; i++)
-        look_at(p, h);
+    for (int i = 0; i < STREAMS_PER_STEP && (h = js_view_next(&p->walk)) != NULL; i++)
+        add_stream(p, h);
     if (h != NULL)
         return true;
     js_view_end(g->z->node, l, &p->walk);
@@ -139,7 +139,7 @@ static void describe_meta(const struct view_request *a, struct jsz_stats *s, uns
     codec_json_object_end(&w);
 }
 
-static void forget_meta(struct jsz_stats *s)
+static void free_meta_json(struct jsz_stats *s)
 {
     if (s->meta != NULL)
         text_free(s->meta);
@@ -272,7 +272,7 @@ void jsz_free(struct jsz *z)
         text_free(&d->document);
         free(d);
     }
-    forget_meta(&z->stats);
+    free_meta_json(&z->stats);
     free(z->accounts);
     arena_free(z->arena);
     free(z);
@@ -322,7 +322,7 @@ static void on_summed(struct net_task *task, struct net_loop *l)
     (void)l;
     remember_sums(s->ask->monitor, &s->stats);
     s->done(s->ask, &s->stats);
-    forget_meta(&s->stats);
+    free_meta_json(&s->stats);
     free(s);
 }
 

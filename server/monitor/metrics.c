@@ -41,7 +41,7 @@ static void put_subsz(const struct metrics *m, const struct sublist_stats *s, ui
 
 /* ---- accstatz ---- */
 
-static double number_of(const struct account *a, size_t which)
+static double account_stat_value(const struct account *a, size_t which)
 {
     struct account_traffic t;
     uint64_t withheld = 0;
@@ -86,8 +86,8 @@ static size_t choose_accounts(const struct accounts *t, const struct account *ch
 
 /* Returns an account's value for metric number `which` of put_account_details. The limits are NAN for an
  * account without a JWT. */
-static double detail_of(const struct view_request *ask, const struct accounts *t, const struct account *a,
-                        size_t which)
+static double account_detail_value(const struct view_request *ask, const struct accounts *t,
+                                   const struct account *a, size_t which)
 {
     const struct jwt *claims = accounts_trust(t) == NULL ? NULL : accounts_claims(t, a->name);
     const struct account_jetstream *js = accounts_jetstream_of(t, a->name);
@@ -135,7 +135,7 @@ static void put_account_details(const struct metrics *m, const struct view_reque
     for (size_t row = 0; row < COUNT(rows); row++) {
         bool declared = false;
         for (size_t i = 0; i < count; i++) {
-            double value = detail_of(ask, t, chosen[i], row);
+            double value = account_detail_value(ask, t, chosen[i], row);
             if (isnan(value))
                 continue;
             if (!declared)
@@ -175,7 +175,7 @@ static void put_accounts(const struct metrics *m, const struct view_request *ask
             metrics_put_label(m, "account", chosen[i]->name);
             metrics_put_label(m, "account_id", chosen[i]->name);
             metrics_put_label(m, "account_name", accounts_tag(t, chosen[i]));
-            metrics_end_sample(m, number_of(chosen[i], row));
+            metrics_end_sample(m, account_stat_value(chosen[i], row));
         }
     }
     metrics_put_number(m, "accstatz_omitted_accounts", "Accounts without series.", (double)(total - count));
@@ -347,12 +347,12 @@ static void gather_jetstream(struct view_request *a)
         free_scrape(s); /* jsz_new has ended the request */
 }
 
-static void with_streams(struct view_request *a)
+static void finish_with_jetstream(struct view_request *a)
 {
     view_begin_heavy(a, gather_jetstream);
 }
 
-static void without_streams(struct view_request *a)
+static void finish_without_jetstream(struct view_request *a)
 {
     view_end_in_job(a, a->home, write_views, a->view_options);
 }
@@ -372,9 +372,9 @@ static void request_next(struct scrape *s)
                                             .done = on_view,
                                             .ctx = s});
     else if (a->monitor->jetstream != NULL)
-        stall_check(a, STALL_ALL_LOOPS, with_streams, without_streams);
+        stall_check(a, STALL_ALL_LOOPS, finish_with_jetstream, finish_without_jetstream);
     else
-        without_streams(a);
+        finish_without_jetstream(a);
 }
 
 static void on_view(void *ctx, const struct monitor_result *answer)

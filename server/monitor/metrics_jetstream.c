@@ -177,7 +177,7 @@ static void put_streams(struct writer *w)
 }
 
 /* Writes the counts of refused and of skipped messages, for the streams where they are above 0. */
-static void put_misses(struct writer *w)
+static void put_refused_and_skipped(struct writer *w)
 {
     static const struct metric all[] = {
         {"stream_refused_copies",
@@ -471,7 +471,7 @@ static void put_consumer_features(struct writer *w)
 
 /* Counts leaderless, damaged and failing items before METRICS_ROWS is applied, so that alerts also cover the
  * streams and consumers without series. */
-static void count_trouble(struct writer *w, const struct stream_row *r)
+static void count_unhealthy(struct writer *w, const struct stream_row *r)
 {
     const struct consumer_row *c = r->consumers.items;
     w->leaderless_streams += w->clustered && r->group.leader.len == 0;
@@ -506,7 +506,7 @@ static int by_name(const void *x, const void *y)
 
 /* Truncates the array to at most *room items, and subtracts the kept items from *room. Returns the number of
  * dropped items. */
-static size_t cut(struct codec_json_array *array, size_t *room)
+static size_t truncate_array(struct codec_json_array *array, size_t *room)
 {
     size_t kept = at_most(array->count, *room), lost = array->count - kept;
     array->count = kept;
@@ -525,11 +525,11 @@ static void choose_rows(struct writer *w)
         while (account < z->account_count && slice_cmp(z->accounts[account].name, r->account) < 0)
             account++;
         r->account_name = account < z->account_count ? z->accounts[account].tag : r->account;
-        count_trouble(w, r);
+        count_unhealthy(w, r);
         if (i == METRICS_ROWS)
             consumers = sources = 0;
-        w->omitted_consumers += cut(&r->consumers, &consumers);
-        w->omitted_sources += cut(&r->sources, &sources);
+        w->omitted_consumers += truncate_array(&r->consumers, &consumers);
+        w->omitted_sources += truncate_array(&r->sources, &sources);
     }
     w->count = at_most(w->count, METRICS_ROWS);
     w->omitted_streams = (size_t)z->streams - w->count;
@@ -581,7 +581,7 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
     put_server(&w);
     put_accounts(&w);
     put_streams(&w);
-    put_misses(&w);
+    put_refused_and_skipped(&w);
     put_repairs(&w);
     put_tier_service(&w);
     put_tiers(&w);

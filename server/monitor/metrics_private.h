@@ -28,7 +28,8 @@ void metrics_end_sample(const struct metrics *m, double value);
 /* Writes a whole metric with one sample. */
 void metrics_put_number(const struct metrics *m, const char *name, const char *help, double value);
 /* Like metrics_put_number, but adds `word` as the label "value". */
-void metrics_put_word(const struct metrics *m, const char *name, const char *help, slice word, double value);
+void metrics_put_with_value_label(const struct metrics *m, const char *name, const char *help, slice word,
+                                  double value);
 
 /* ---- metrics_views.c [job]: each converts the JSON of one view ---- */
 

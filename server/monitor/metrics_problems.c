@@ -5,7 +5,7 @@
 
 #include "base/arena.h"
 
-static void begin(const struct metrics *m, const char *name, const struct problem_row *row)
+static void begin_problem_sample(const struct metrics *m, const char *name, const struct problem_row *row)
 {
     metrics_begin_sample(m, name);
     metrics_put_label(m, "cluster", m->cluster);
@@ -25,7 +25,7 @@ static void put_items(const struct metrics *m, const struct problem_row *row, co
 {
     const struct problem_item_row *items = r->items.items;
     for (size_t i = 0; i < r->items.count; i++) {
-        begin(m, "problem_item", row);
+        begin_problem_sample(m, "problem_item", row);
         put_label_if(m, "account", items[i].account);
         put_label_if(m, "account_name", items[i].account_name);
         put_label_if(m, "stream_name", items[i].stream);
@@ -34,7 +34,7 @@ static void put_items(const struct metrics *m, const struct problem_row *row, co
         metrics_end_sample(m, 1);
     }
     if (r->count > (double)r->items.count) {
-        begin(m, "problem_item", row);
+        begin_problem_sample(m, "problem_item", row);
         metrics_end_sample(m, r->count - (double)r->items.count);
     }
 }
@@ -48,7 +48,7 @@ static void put_all(const struct metrics *m, const struct health_row *health)
     for (int p = 0; p < PROBLEMS; p++) {
         if (problem_table[p].expression != NULL)
             continue;
-        begin(m, "problems", &problem_table[p]);
+        begin_problem_sample(m, "problems", &problem_table[p]);
         metrics_end_sample(m, reported[p] != NULL ? reported[p]->count : 0);
     }
     if (health->problems.count > 0)

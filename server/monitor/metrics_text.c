@@ -69,7 +69,8 @@ void metrics_put_number(const struct metrics *m, const char *name, const char *h
     metrics_end_sample(m, value);
 }
 
-void metrics_put_word(const struct metrics *m, const char *name, const char *help, slice word, double value)
+void metrics_put_with_value_label(const struct metrics *m, const char *name, const char *help, slice word,
+                                  double value)
 {
     metrics_declare(m, name, help);
     metrics_begin_sample(m, name);

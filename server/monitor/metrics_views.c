@@ -30,7 +30,7 @@ static void put_string(const struct metrics *m, const char *name, const char *he
         codec_out_room(&m->text->out, TEXT_MAX + 1); /* Marks the output as failed. */
         return;
     }
-    metrics_put_word(m, name, help, slice_make(text, codec_json_decode(string, text)), value);
+    metrics_put_with_value_label(m, name, help, slice_make(text, codec_json_decode(string, text)), value);
     free(text);
 }
 
@@ -185,7 +185,7 @@ static void put_health(const struct metrics *m, const char *view, slice json)
     snprintf(name, sizeof name, "%s_status", view);
     metrics_put_number(m, name, "0: /healthz reports ok. 1: it reports a problem.", !ok);
     snprintf(name, sizeof name, "%s_status_value", view);
-    metrics_put_word(m, name, "1: /healthz reports ok. 0: it does not.", h.status, ok);
+    metrics_put_with_value_label(m, name, "1: /healthz reports ok. 0: it does not.", h.status, ok);
 }
 
 void metrics_put_healthz(const struct metrics *m, slice json)

@@ -115,7 +115,7 @@ static const struct endpoint *find_endpoint(slice path)
 }
 
 /* Strips the base path from *path. Returns false if the path is not below the base path. */
-static bool below_base(const struct monitor *m, slice *path)
+static bool strip_base_path(const struct monitor *m, slice *path)
 {
     if (!slice_starts(*path, m->base))
         return false;
@@ -139,7 +139,8 @@ static bool redirect(struct monitor *m, struct http_request *r)
     slice path = path_clean(arena, r->path), below = path;
     /* A trailing slash makes it a different path, which is not redirected. */
     bool slash = r->path.ptr[r->path.len - 1] == '/' && path.len > 1;
-    bool moved = !slice_eq(path, r->path) && !slash && below_base(m, &below) && find_endpoint(below) != NULL;
+    bool moved =
+        !slice_eq(path, r->path) && !slash && strip_base_path(m, &below) && find_endpoint(below) != NULL;
     if (moved) {
         slice to = arena_printf(arena, "%.*s%s%.*s", LOG_SLICE(path), r->query.len > 0 ? "?" : "",
                                 LOG_SLICE(r->query));
@@ -161,7 +162,7 @@ static bool redirect(struct monitor *m, struct http_request *r)
 static void serve(struct monitor *m, struct http_request *r)
 {
     slice path = r->path;
-    const struct endpoint *e = below_base(m, &path) ? find_endpoint(path) : NULL;
+    const struct endpoint *e = strip_base_path(m, &path) ? find_endpoint(path) : NULL;
     if (e == NULL) {
         if (!redirect(m, r))
             answer_text(r, 404, "text/plain; charset=utf-8", "404 page not found\n");
@@ -184,7 +185,7 @@ static bool is_probe(const struct monitor *m, const struct http_request *r)
     struct codec_arena arena = codec_arena_on(room, sizeof room);
     struct query q = {.text = r->query, .arena = &arena};
     slice path = r->path;
-    return below_base(m, &path) && slice_eq_str(path, "/healthz") && r->query.len < sizeof room &&
+    return strip_base_path(m, &path) && slice_eq_str(path, "/healthz") && r->query.len < sizeof room &&
            query_string(&q, "account").len == 0;
 }
 
@@ -208,7 +209,7 @@ static void on_request(struct http_request *r, void *ctx)
 /* ---- listening ---- */
 
 /* Returns a reference to the TLS context for a new connection, or NULL for plain HTTP. */
-static struct net_tls_context *take_tls(void *ctx)
+static struct net_tls_context *get_tls_context(void *ctx)
 {
     struct monitor *m = ctx;
     pthread_mutex_lock(&m->lock);
@@ -291,7 +292,7 @@ bool monitor_listen(struct monitor *m)
 {
     const struct options *o = options_of(m);
     problem_watch_start(m);
-    if (!profiling_listen(m, take_tls))
+    if (!profiling_listen(m, get_tls_context))
         return false;
     if (o->http_port == 0 && o->https_port == 0)
         return true;
@@ -305,8 +306,11 @@ bool monitor_listen(struct monitor *m)
         log_ftl(log_of(m), "Can't start monitoring: %s", err);
         return false;
     }
-    struct http_config config = {
-        .loops = m->config.host->loops, .log = log_of(m), .tls = take_tls, .answer = on_request, .ctx = m};
+    struct http_config config = {.loops = m->config.host->loops,
+                                 .log = log_of(m),
+                                 .tls = get_tls_context,
+                                 .answer = on_request,
+                                 .ctx = m};
     m->http = http_server_new(&config);
     m->surveyor = surveyor_new(m);
     m->history = m->surveyor == NULL ? NULL : history_new(m);
@@ -393,7 +397,7 @@ void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice 
 
 bool monitor_recall_finding(struct monitor *m, const struct finding *f, int64_t *age)
 {
-    return problem_book_recall(&m->problems.book, f, env_mono_ns(m->config.host->env), age);
+    return problem_book_lookup(&m->problems.book, f, env_mono_ns(m->config.host->env), age);
 }
 
 void monitor_reload_failed(struct monitor *m)

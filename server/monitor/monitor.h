@@ -79,7 +79,7 @@ struct codec_json_writer;
  * causes. */
 void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice account);
 struct finding;
-/* [any loop] Calls problem_book_recall on this server's book. */
+/* [any loop] Calls problem_book_lookup on this server's book. */
 bool monitor_recall_finding(struct monitor *m, const struct finding *, int64_t *age);
 /* [any] Return the bound monitoring port and profiling port, or 0 if there is none. */
 int monitor_port(const struct monitor *m);

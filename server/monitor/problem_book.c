@@ -95,7 +95,7 @@ void problem_book_destroy(struct problem_book *b)
 
 /* Handles a record that the new scan has not reported. Returns it if the scan did not look for it, or if its
  * end must still be logged. Otherwise frees it and returns NULL. */
-static struct problem_record *outlast(struct problem_record *r, bool has_jetstream)
+static struct problem_record *keep_unreported_record(struct problem_record *r, bool has_jetstream)
 {
     r->is_carried = r->of_jetstream && !has_jetstream;
     if (r->is_carried)
@@ -117,7 +117,7 @@ static size_t merge(struct problem_list *old, struct problem_list *fresh, bool h
                     : k == fresh->count ? -1
                                         : by_finding(&old->records[i], &fresh->records[k]);
         struct problem_record *r =
-            order < 0 ? outlast(old->records[i++], has_jetstream) : fresh->records[k++];
+            order < 0 ? keep_unreported_record(old->records[i++], has_jetstream) : fresh->records[k++];
         if (order >= 0)
             r->since = r->recurs_since = now;
         if (order == 0) {
@@ -139,7 +139,7 @@ static size_t merge(struct problem_list *old, struct problem_list *fresh, bool h
 }
 
 /* Updates r->is_active. Returns the next time at which it changes without a new finding, or INT64_MAX. */
-static int64_t judge(struct problem_record *r, int64_t now)
+static int64_t update_activity(struct problem_record *r, int64_t now)
 {
     const struct problem_row *row = &problem_table[r->finding.problem];
     int64_t begins = r->since + row->delay * NS_PER_SECOND;
@@ -152,7 +152,7 @@ static int64_t judge(struct problem_record *r, int64_t now)
 
 /* Reduces the log fields in `names` to those that `f` has too, so that a line has only the fields that all
  * its findings share. */
-static void narrow(struct log_names *names, const struct finding *f, bool is_first)
+static void intersect_log_names(struct log_names *names, const struct finding *f, bool is_first)
 {
     bool account = is_first || slice_eq(names->account, f->account);
     bool stream = account && (is_first || slice_eq(names->stream, f->stream));
@@ -174,7 +174,7 @@ static void log_changes(struct problem_record **records, size_t count, size_t om
         if (records[i]->is_active != begun || records[i]->is_logged == begun)
             continue;
         records[i]->is_logged = begun;
-        narrow(&names, &records[i]->finding, g.count == 0);
+        intersect_log_names(&names, &records[i]->finding, g.count == 0);
         problem_group_add(&g, &records[i]->finding);
     }
     if (g.count == 0)
@@ -231,7 +231,7 @@ int64_t problem_book_update(struct problem_book *b, struct problem_list *fresh, 
     b->list = merged;
     for (size_t i = 0; i < merged.count; i++) {
         struct problem_record *r = merged.records[i];
-        int64_t at = r->is_carried ? INT64_MAX : judge(r, now);
+        int64_t at = r->is_carried ? INT64_MAX : update_activity(r, now);
         due = at < due ? at : due;
     }
     pthread_mutex_unlock(&b->lock);
@@ -350,7 +350,7 @@ static int by_key(const void *key, const void *record)
     return finding_compare(key, &(*(struct problem_record *const *)record)->finding);
 }
 
-bool problem_book_recall(struct problem_book *b, const struct finding *f, int64_t now, int64_t *age)
+bool problem_book_lookup(struct problem_book *b, const struct finding *f, int64_t now, int64_t *age)
 {
     pthread_mutex_lock(&b->lock);
     struct problem_record **r = b->list.count == 0 ? NULL

@@ -68,7 +68,7 @@ void problem_book_write(struct problem_book *, struct codec_json_writer *, const
 slice problem_book_worst(struct problem_book *, const struct problem_filter *, char *text);
 /* [any loop] Returns whether the finding has become an active problem. Sets *age to the ns since a scan first
  * reported the finding with its current stamp, or to 0. */
-bool problem_book_recall(struct problem_book *, const struct finding *, int64_t now, int64_t *age);
+bool problem_book_lookup(struct problem_book *, const struct finding *, int64_t now, int64_t *age);
 /* [any loop] Returns whether an active problem is of a kind that can fail a health check. */
 bool problem_book_fails_probe(struct problem_book *);
 

@@ -8,7 +8,8 @@
 
 #include <stdlib.h>
 
-#define SOONEST_NS NS_PER_SECOND /* The minimum interval between two scans that the timer starts. */
+#define SCAN_INTERVAL_MIN_NS NS_PER_SECOND /* The minimum interval between two scans that the timer starts. \
+                                            */
 
 struct scan {
     struct net_task task;
@@ -31,7 +32,7 @@ static struct net_loop *first_loop(const struct monitor *m)
     return &m->config.host->loops->loops[0];
 }
 
-static void take(void *ctx, const struct finding *f)
+static void on_finding(void *ctx, const struct finding *f)
 {
     struct scan *s = ctx;
     if (s->observer.sink.take != NULL)
@@ -40,7 +41,8 @@ static void take(void *ctx, const struct finding *f)
         problem_list_add(&s->list, f, s->in_jetstream);
 }
 
-static void move(struct scan *s, struct net_loop *to, void (*fn)(struct net_task *, struct net_loop *))
+static void continue_on_loop(struct scan *s, struct net_loop *to,
+                             void (*fn)(struct net_task *, struct net_loop *))
 {
     s->task.fn = fn;
     net_post(to, &s->task);
@@ -48,7 +50,7 @@ static void move(struct scan *s, struct net_loop *to, void (*fn)(struct net_task
 
 /* ---- the end ---- */
 
-static void at_home(struct net_task *task, struct net_loop *l)
+static void notify_and_free(struct net_task *task, struct net_loop *l)
 {
     struct scan *s = CONTAINER_OF(task, struct scan, task);
     (void)l;
@@ -58,20 +60,20 @@ static void at_home(struct net_task *task, struct net_loop *l)
     free(s);
 }
 
-static void go_home(struct scan *s, struct net_loop *here)
+static void finish_scan(struct scan *s, struct net_loop *here)
 {
     if (s->observer.done == NULL || s->observer.home == here)
-        at_home(&s->task, here);
+        notify_and_free(&s->task, here);
     else
-        move(s, s->observer.home, at_home);
+        continue_on_loop(s, s->observer.home, notify_and_free);
 }
 
 /* Ends the scan if the loop has begun to stop, and returns true then. */
-static bool gives_up(struct scan *s, struct net_loop *l)
+static bool end_if_stopping(struct scan *s, struct net_loop *l)
 {
     bool is_stopping = l->stopping;
     if (is_stopping)
-        go_home(s, l);
+        finish_scan(s, l);
     return is_stopping;
 }
 
@@ -80,19 +82,19 @@ static void on_timer(void *ctx);
 static void arm(struct monitor *m, int64_t due)
 {
     struct net_loop *l = first_loop(m);
-    int64_t soonest = l->now + SOONEST_NS, latest = l->now + PROBLEM_SCAN_EVERY_NS;
+    int64_t soonest = l->now + SCAN_INTERVAL_MIN_NS, latest = l->now + PROBLEM_SCAN_EVERY_NS;
     if (m->problems.is_stopped)
         return;
     if (!net_arm(l, &m->problems.timer, due < soonest ? soonest : due > latest ? latest : due, on_timer, m))
         log_err(m->config.host->log, "out of memory: problems are found only by health checks now");
 }
 
-static void enter(struct net_task *task, struct net_loop *l)
+static void record_results(struct net_task *task, struct net_loop *l)
 {
     struct scan *s = CONTAINER_OF(task, struct scan, task);
     struct monitor *m = s->monitor;
     struct problem_watch *w = &m->problems;
-    if (gives_up(s, l))
+    if (end_if_stopping(s, l))
         return;
     s->is_complete = true;
     /* Only a full scan advances `entered`. Otherwise frequent shallow probes could keep a long scan from ever
@@ -104,7 +106,7 @@ static void enter(struct net_task *task, struct net_loop *l)
             arm(m, due);
         }
     }
-    go_home(s, l);
+    finish_scan(s, l);
 }
 
 /* ---- JetStream ---- */
@@ -117,13 +119,13 @@ static bool step_streams(struct work *w, struct net_loop *l)
     if (!l->stopping && js_find_stream_problems(&s->walk, &s->sink))
         return true;
     js_view_end(s->node, l, &s->walk);
-    if (gives_up(s, l))
+    if (end_if_stopping(s, l))
         return false;
     s->has_jetstream = l->index + 1 == l->group->count;
     if (s->has_jetstream)
-        move(s, first_loop(s->monitor), enter);
+        continue_on_loop(s, first_loop(s->monitor), record_results);
     else
-        move(s, &l->group->loops[l->index + 1], on_shard);
+        continue_on_loop(s, &l->group->loops[l->index + 1], on_shard);
     return false;
 }
 
@@ -138,7 +140,7 @@ static void run_steps(struct scan *s, struct net_loop *l, bool (*step)(struct wo
 static void on_shard(struct net_task *task, struct net_loop *l)
 {
     struct scan *s = CONTAINER_OF(task, struct scan, task);
-    if (gives_up(s, l))
+    if (end_if_stopping(s, l))
         return;
     js_view_begin(s->node, l, &s->walk);
     run_steps(s, l, step_streams);
@@ -147,22 +149,22 @@ static void on_shard(struct net_task *task, struct net_loop *l)
 static bool step_assignments(struct work *w, struct net_loop *l)
 {
     struct scan *s = CONTAINER_OF(w, struct scan, work);
-    if (gives_up(s, l))
+    if (end_if_stopping(s, l))
         return false;
     if (js_find_offline_assets(s->node, &s->cursor, &s->sink))
         return true;
-    move(s, &l->group->loops[0], on_shard);
+    continue_on_loop(s, &l->group->loops[0], on_shard);
     return false;
 }
 
 static void on_api_loop(struct net_task *task, struct net_loop *l)
 {
     struct scan *s = CONTAINER_OF(task, struct scan, task);
-    if (gives_up(s, l))
+    if (end_if_stopping(s, l))
         return;
     js_find_member_problems(s->node, &s->sink);
     if (s->observer.depth == SCAN_MEMBER) {
-        move(s, first_loop(s->monitor), enter);
+        continue_on_loop(s, first_loop(s->monitor), record_results);
         return;
     }
     js_find_node_problems(s->node, &s->sink);
@@ -171,15 +173,15 @@ static void on_api_loop(struct net_task *task, struct net_loop *l)
     run_steps(s, l, step_assignments);
 }
 
-static void on_awaited(void *ctx, bool is_stalled)
+static void on_stall_checked(void *ctx, bool is_stalled)
 {
     struct scan *s = ctx;
     if (!is_stalled) {
-        move(s, js_view_api_loop(s->node), on_api_loop);
+        continue_on_loop(s, js_view_api_loop(s->node), on_api_loop);
         return;
     }
     problem_report(&s->sink, PROBLEM_JETSTREAM_STALLED, (struct finding){0}, STALL_TEXT);
-    enter(&s->task, first_loop(s->monitor));
+    record_results(&s->task, first_loop(s->monitor));
 }
 
 /* ---- the start ---- */
@@ -187,22 +189,22 @@ static void on_awaited(void *ctx, bool is_stalled)
 static void on_first_loop(struct net_task *task, struct net_loop *l)
 {
     struct scan *s = CONTAINER_OF(task, struct scan, task);
-    if (gives_up(s, l))
+    if (end_if_stopping(s, l))
         return;
     s->number = ++s->monitor->problems.started;
     s->node = s->monitor->jetstream;
     problem_check_server(s->monitor, &s->sink);
     if (s->node == NULL || s->observer.depth == SCAN_SERVER) {
         s->has_jetstream = s->node == NULL;
-        enter(task, l);
+        record_results(task, l);
         return;
     }
     struct net_loop *api = js_view_api_loop(s->node);
     s->in_jetstream = true;
     if (s->observer.depth == SCAN_MEMBER)
-        net_await(l, api, 1, on_awaited, s);
+        net_await(l, api, 1, on_stall_checked, s);
     else
-        net_await(l, api->group->loops, api->group->count, on_awaited, s);
+        net_await(l, api->group->loops, api->group->count, on_stall_checked, s);
 }
 
 bool problem_scan(struct monitor *m, const struct problem_observer *observer)
@@ -210,8 +212,8 @@ bool problem_scan(struct monitor *m, const struct problem_observer *observer)
     struct scan *s = malloc(sizeof *s);
     if (s == NULL)
         return false;
-    *s = (struct scan){.monitor = m, .observer = *observer, .sink = {take, s}};
-    move(s, first_loop(m), on_first_loop);
+    *s = (struct scan){.monitor = m, .observer = *observer, .sink = {on_finding, s}};
+    continue_on_loop(s, first_loop(m), on_first_loop);
     return true;
 }
 

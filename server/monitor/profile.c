@@ -38,7 +38,7 @@ enum {
 /* ---- numbers ---- */
 
 /* Returns the id of an address, or 0 on allocation failure. Sets *is_new if the address had none before. */
-static uint32_t number_of(struct table *numbers, uint64_t address, bool *is_new)
+static uint32_t id_of_address(struct table *numbers, uint64_t address, bool *is_new)
 {
     struct number *n = table_get(numbers, slice_make(&address, sizeof address));
     *is_new = false;
@@ -90,7 +90,7 @@ static void put_unit(struct profile *p, unsigned field, const struct profile_uni
 static uint32_t put_function(struct profile *p, const struct symbol *s)
 {
     bool is_new;
-    uint32_t id = number_of(&p->functions, s->begins, &is_new);
+    uint32_t id = id_of_address(&p->functions, s->begins, &is_new);
     if (is_new) {
         uint8_t room[48];
         struct codec_out out = codec_out_on(room, sizeof room);
@@ -106,7 +106,7 @@ static uint32_t put_function(struct profile *p, const struct symbol *s)
 static uint32_t put_location(struct profile *p, uint64_t address)
 {
     bool is_new;
-    uint32_t id = number_of(&p->locations, address, &is_new);
+    uint32_t id = id_of_address(&p->locations, address, &is_new);
     if (is_new) {
         uint8_t room[64], line_room[16];
         struct codec_out out = codec_out_on(room, sizeof room),
@@ -126,7 +126,7 @@ static uint32_t put_location(struct profile *p, uint64_t address)
 
 /* ---- samples ---- */
 
-static uint64_t call_of(const uint64_t *frames, size_t i)
+static uint64_t call_address(const uint64_t *frames, size_t i)
 {
     return i == 0 ? frames[0] : frames[i] - 1; /* The call instruction precedes the return address. */
 }
@@ -140,7 +140,7 @@ static void add_text(struct profile *p, const uint64_t *frames, size_t depth, co
         text_printf(&p->out, " %#" PRIx64, frames[i]);
     text_printf(&p->out, "\n");
     for (size_t i = 0; i < depth; i++) {
-        uint64_t at = call_of(frames, i);
+        uint64_t at = call_address(frames, i);
         struct symbol s = symbols_find(p->symbols, at);
         text_printf(&p->out, "#\t%#" PRIx64 "\t%.*s+%#" PRIx64 "\n", frames[i], (int)s.name.len,
                     s.name.len > 0 ? (const char *)s.name.ptr : "", frames[i] - s.begins);
@@ -159,7 +159,7 @@ void profile_add(struct profile *p, const uint64_t *frames, size_t depth, const 
                      numbers = codec_out_on(value_room, sizeof value_room),
                      out = codec_out_on(room, sizeof room);
     for (size_t i = 0; i < depth && ids.len + 10 < sizeof id_room; i++)
-        put_varint(&ids, put_location(p, call_of(frames, i)));
+        put_varint(&ids, put_location(p, call_address(frames, i)));
     for (unsigned i = 0; i < p->kind.value_count; i++)
         put_varint(&numbers, (uint64_t)values[i]);
     put_bytes(&out, 1, codec_out_slice(&ids));

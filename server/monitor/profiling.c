@@ -36,7 +36,7 @@ static const char index_page[] =
     "<li><a href=\"goroutine?debug=1\">goroutine</a>: where each thread is now</li>\n"
     "</ul>\n<p><a href=\"../vars\">/debug/vars</a></p>\n</body></html>\n";
 
-static void ask(struct monitor *m, struct http_request *r, enum monitor_view view, slice options)
+static void run_view(struct monitor *m, struct http_request *r, enum monitor_view view, slice options)
 {
     struct monitor_query q = {
         .view = view, .form = MONITOR_QUERY, .options = options, .done = on_answer, .ctx = r};
@@ -49,7 +49,7 @@ static void serve(struct monitor *m, struct http_request *r)
     slice name =
         slice_starts(r->path, SLICE_LIT(PROFILES)) ? slice_from(r->path, sizeof PROFILES - 1) : SLICE_EMPTY;
     if (slice_eq_str(r->path, "/debug/vars")) {
-        ask(m, r, MONITOR_EXPVARZ, SLICE_EMPTY);
+        run_view(m, r, MONITOR_EXPVARZ, SLICE_EMPTY);
     } else if (slice_eq_str(r->path, PROFILES)) {
         answer_text(r, 200, "text/html; charset=utf-8", index_page);
     } else if (name.len == 0 || name.len > 32 || r->query.len > 400 ||
@@ -59,7 +59,7 @@ static void serve(struct monitor *m, struct http_request *r)
         if (slice_eq_str(name, "profile"))
             name = SLICE_LIT("cpu");
         int n = snprintf(options, sizeof options, "name=%.*s&%.*s", LOG_SLICE(name), LOG_SLICE(r->query));
-        ask(m, r, MONITOR_PROFILEZ, slice_make(options, (size_t)n));
+        run_view(m, r, MONITOR_PROFILEZ, slice_make(options, (size_t)n));
     }
 }
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-#define SHOWN 128 /* The most bytes of an invalid value that an error message quotes. */
+#define QUOTED_VALUE_MAX 128 /* The most bytes of an invalid value that an error message quotes. */
 
 /* Returns the part of *rest before `sep`, and removes that part and the separator from *rest. */
 static slice cut(slice *rest, char sep)
@@ -43,21 +43,21 @@ slice query_string(struct query *q, const char *name)
 
 void query_fail(struct query *q, const char *what, slice value)
 {
-    value = slice_first(value, SHOWN);
+    value = slice_first(value, QUOTED_VALUE_MAX);
     if (q->error[0] == '\0')
         snprintf(q->error, sizeof q->error, "%s%.*s", what, (int)value.len, (const char *)value.ptr);
 }
 
 /* Records a parse error in the Go server's words, such as: Error decoding int for 'limit': strconv.Atoi:
  * parsing "x": invalid syntax */
-static void wrong(struct query *q, const char *type, const char *name, const char *fn, slice value,
-                  const char *why)
+static void record_parse_error(struct query *q, const char *type, const char *name, const char *fn,
+                               slice value, const char *why)
 {
-    char shown[6 * SHOWN + 2];
+    char shown[6 * QUOTED_VALUE_MAX + 2];
     struct codec_out out = codec_out_on(shown, sizeof shown);
     if (q->error[0] != '\0')
         return;
-    codec_quote(&out, slice_first(value, SHOWN));
+    codec_quote(&out, slice_first(value, QUOTED_VALUE_MAX));
     snprintf(q->error, sizeof q->error, "Error decoding %s for '%s': strconv.%s: parsing %.*s: %s", type,
              name, fn, codec_out_ok(&out) ? (int)out.len : 0, shown, why);
 }
@@ -79,12 +79,12 @@ bool query_bool(struct query *q, const char *name)
     slice s = query_string(q, name);
     int value = s.len == 0 ? 0 : bool_of(s);
     if (value < 0)
-        wrong(q, "boolean", name, "ParseBool", s, "invalid syntax");
+        record_parse_error(q, "boolean", name, "ParseBool", s, "invalid syntax");
     return value > 0;
 }
 
 /* Parses a decimal number of at most `max`. Returns NULL on success, or the error text. */
-static const char *digits(slice s, uint64_t max, uint64_t *out)
+static const char *parse_decimal(slice s, uint64_t max, uint64_t *out)
 {
     uint64_t n = 0;
     bool over = false;
@@ -106,9 +106,9 @@ int64_t query_int(struct query *q, const char *name)
     if (s.len == 0)
         return 0;
     bool minus = s.ptr[0] == '-', sign = minus || s.ptr[0] == '+';
-    const char *why = digits(slice_from(s, sign), (uint64_t)INT64_MAX + minus, &n);
+    const char *why = parse_decimal(slice_from(s, sign), (uint64_t)INT64_MAX + minus, &n);
     if (why != NULL) {
-        wrong(q, "int", name, "Atoi", s, why);
+        record_parse_error(q, "int", name, "Atoi", s, why);
         return 0;
     }
     return (int64_t)(minus ? 0 - n : n);
@@ -118,9 +118,9 @@ uint64_t query_uint(struct query *q, const char *name)
 {
     slice s = query_string(q, name);
     uint64_t n = 0;
-    const char *why = s.len == 0 ? NULL : digits(s, UINT64_MAX, &n);
+    const char *why = s.len == 0 ? NULL : parse_decimal(s, UINT64_MAX, &n);
     if (why != NULL)
-        wrong(q, "uint64", name, "ParseUint", s, why);
+        record_parse_error(q, "uint64", name, "ParseUint", s, why);
     return why == NULL ? n : 0;
 }
 

@@ -59,7 +59,7 @@ static int by_name(const void *a, const void *b)
     return slice_cmp((*(const struct group *const *)a)->name, (*(const struct group *const *)b)->name);
 }
 
-static size_t put_all(const struct raftz *z, struct group **list)
+static size_t list_groups(const struct raftz *z, struct group **list)
 {
     size_t n = 0;
     for (unsigned i = 0; i < z->count; i++) {
@@ -75,11 +75,11 @@ static size_t put_all(const struct raftz *z, struct group **list)
 static void write_answer(struct raftz *z)
 {
     struct codec_json_writer *w = &z->ask->json;
-    size_t count = put_all(z, NULL);
+    size_t count = list_groups(z, NULL);
     struct group **list = malloc((count + 1) * sizeof *list);
     codec_json_object(w);
     if (list != NULL && count > 0) {
-        put_all(z, list);
+        list_groups(z, list);
         qsort(list, count, sizeof *list, by_name);
         codec_json_key(w, z->options.account);
         codec_json_object(w);
@@ -197,7 +197,7 @@ static void begin_heavy(struct view_request *a)
 
 /* Copies an account's name into the request's arena, because a reload may remove the account during the
  * request. */
-static slice keep(struct view_request *a, slice name)
+static slice copy_to_request(struct view_request *a, slice name)
 {
     uint8_t *copy = codec_arena_take(&a->arena, name.len, 1);
     if (copy != NULL)
@@ -215,7 +215,7 @@ void view_raftz(struct view_request *a)
         return;
     a->view_options = o;
     if (o->account.len == 0 && system != NULL)
-        o->account = keep(a, system->name);
+        o->account = copy_to_request(a, system->name);
     if (a->monitor->jetstream == NULL || js_node_cluster(a->monitor->jetstream) == NULL)
         view_fail(a, a->home, 404, "No Raft nodes registered");
     else if (o->account.len == 0)

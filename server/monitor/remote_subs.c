@@ -153,7 +153,7 @@ static void free_lists(struct remote_subs *w)
 }
 
 /* [job] Inserts the lists into the response at their recorded offsets, and frees the state. */
-static void put_together(void *ctx)
+static void splice_lists(void *ctx)
 {
     struct remote_subs *w = ctx;
     struct text *frame = &w->ask->text, whole;
@@ -185,7 +185,7 @@ static bool on_step(struct work *work, struct net_loop *l)
     }
     if (w->account == NULL) {
         w->options->write(w->ask, w);
-        view_end_in_job(w->ask, l, put_together, w);
+        view_end_in_job(w->ask, l, splice_lists, w);
         return false;
     }
     bool more = true;

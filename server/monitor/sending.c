@@ -34,23 +34,23 @@ struct giving_back {
     struct body *body;
 };
 
-static void give_back(void *ctx)
+static void drop_body_job(void *ctx)
 {
     struct giving_back *g = ctx;
     body_drop(g->body);
     g->body = NULL;
 }
 
-static void on_given_back(void *ctx)
+static void on_drop_job_done(void *ctx)
 {
-    give_back(ctx); /* The body is still held if the loop ended before the job ran. */
+    drop_body_job(ctx); /* The body is still held if the loop ended before the job ran. */
     free(ctx);
 }
 
 static void drop_in_job(struct sending *s, struct net_conn *c)
 {
     struct giving_back *g = malloc(sizeof *g);
-    struct env_job job = {.work = give_back, .done = on_given_back, .ctx = g};
+    struct env_job job = {.work = drop_body_job, .done = on_drop_job_done, .ctx = g};
     if (g != NULL) {
         g->body = s->body;
         if (env_job(c->loop->el, &job) == 0) {

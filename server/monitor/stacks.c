@@ -40,7 +40,7 @@ static struct {
 
 /* ---- the handler ---- */
 
-static __attribute__((noinline)) void note(uint64_t *words)
+static __attribute__((noinline)) void record_stack(uint64_t *words)
 {
     void *frames[STACKS_FRAMES_MAX + OWN_FRAMES];
     int n = backtrace(frames, STACKS_FRAMES_MAX + OWN_FRAMES) - OWN_FRAMES;
@@ -63,7 +63,7 @@ static void on_signal(int sig)
     atomic_fetch_add(&recording.inside, 1);
     uint64_t *words = atomic_load(&recording.words);
     if (words != NULL)
-        note(words);
+        record_stack(words);
     atomic_fetch_add(&recording.sampled, 1);
     atomic_fetch_sub(&recording.inside, 1);
     errno = err;
@@ -111,7 +111,7 @@ static unsigned each_thread(void (*each)(int tid))
     return n;
 }
 
-static void time_thread(int tid)
+static void start_thread_timer(int tid)
 {
     struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = SIGPROF};
     struct itimerspec every = {.it_interval.tv_nsec = 1000000000 / STACKS_HZ,
@@ -134,7 +134,7 @@ bool stacks_record(void)
     if (!begin())
         return false;
     recording.timer_count = 0;
-    each_thread(time_thread);
+    each_thread(start_thread_timer);
     return true;
 }
 

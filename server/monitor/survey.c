@@ -110,7 +110,7 @@ static void complete(struct survey_waiter *w, struct survey *survey)
     w->done(w, survey);
 }
 
-static void forget_last(void *ctx)
+static void drop_last_survey(void *ctx)
 {
     struct surveyor *s = ctx;
     net_disarm(s->loop, &s->expiry);
@@ -142,9 +142,10 @@ static void end_round(struct surveyor *s, bool succeeded)
     s->phase = IDLE;
     s->next = NULL;
     s->waiters = NULL;
-    forget_last(s);
+    drop_last_survey(s);
     s->renew_at = s->loop->now + pause;
-    if (succeeded && !s->stopped && net_arm(s->loop, &s->expiry, s->renew_at + GRACE_NS, forget_last, s)) {
+    if (succeeded && !s->stopped &&
+        net_arm(s->loop, &s->expiry, s->renew_at + GRACE_NS, drop_last_survey, s)) {
         atomic_fetch_add(&survey->refs, 1);
         s->last = survey;
     }
@@ -347,7 +348,7 @@ void surveyor_get(struct surveyor *s, struct survey_waiter *w)
         return;
     }
     if (s->last != NULL && s->last->local_only != monitor_is_local_only(s->monitor))
-        forget_last(s);
+        drop_last_survey(s);
     bool due = s->last == NULL || s->loop->now >= s->renew_at;
     if (s->last != NULL) {
         complete(w, s->last);
@@ -391,7 +392,7 @@ void surveyor_stop(struct surveyor *s)
     if (s == NULL)
         return;
     s->stopped = true;
-    forget_last(s);
+    drop_last_survey(s);
     /* In the phase MERGING, the job's completion ends the round. */
     if (s->phase == COPYING || s->phase == QUERYING)
         end_round(s, false);

@@ -107,7 +107,8 @@ static double progress_of(const struct sighting *s)
 
 /* Collects the evidence for one item, and chooses the report to believe: a leader's before a follower's.
  * Among equals, such as a deposed leader and its successor, the report with the highest sequence wins. */
-static struct evidence weigh(const struct survey *survey, const struct sighting *list, size_t count)
+static struct evidence collect_evidence(const struct survey *survey, const struct sighting *list,
+                                        size_t count)
 {
     struct evidence e = {.list = list, .count = count};
     for (const struct sighting *s = list; s < list + count; s++) {
@@ -263,7 +264,7 @@ static bool is_young(const struct survey *s, const struct evidence *e)
 }
 
 /* Returns whether the reporting server lists its own problems, so that the survey need not infer them. */
-static bool is_self_judged(const struct evidence *e)
+static bool reports_own_problems(const struct evidence *e)
 {
     return e->report != NULL && e->report->server->names_problems;
 }
@@ -280,7 +281,7 @@ static void add_group_problem(struct survey *s, const struct evidence *e, const 
 }
 
 /* Returns whether a replica lags on a server that does not list its own problems. */
-static bool has_silent_laggard(const struct survey *s, const struct survey_item *item)
+static bool has_unreported_lag(const struct survey *s, const struct survey_item *item)
 {
     for (size_t i = 0; item->state == SURVEY_DEGRADED && i < item->replica_count; i++) {
         const struct survey_server *v = server_named(s, item->replicas[i].name);
@@ -290,7 +291,7 @@ static bool has_silent_laggard(const struct survey *s, const struct survey_item 
     return false;
 }
 
-static void judge_group(struct survey *s, const struct evidence *e, struct survey_item *item)
+static void set_group_state(struct survey *s, const struct evidence *e, struct survey_item *item)
 {
     size_t online = 0;
     if (e->assignment != NULL)
@@ -316,7 +317,7 @@ static void judge_group(struct survey *s, const struct evidence *e, struct surve
         worsen(item, SURVEY_DEGRADED);
     else if (item->state != SURVEY_OK && is_young(s, e))
         item->state = SURVEY_STARTING;
-    if (online < item->replica_count || !is_self_judged(e) || has_silent_laggard(s, item))
+    if (online < item->replica_count || !reports_own_problems(e) || has_unreported_lag(s, item))
         add_group_problem(s, e, item);
 }
 
@@ -365,11 +366,12 @@ static struct survey_item *new_item(struct merger *m, struct survey_list *list, 
     else if (e->report != NULL)
         item->config = arena_copy(s->arena, e->report->stream != NULL ? e->report->stream->config
                                                                       : e->report->consumer->config);
-    judge_group(s, e, item);
+    set_group_state(s, e, item);
     return item;
 }
 
-static void take_origin(struct survey *s, struct survey_item *item, const struct origin_row *o, bool judges)
+static void merge_source_report(struct survey *s, struct survey_item *item, const struct origin_row *o,
+                                bool judges)
 {
     slice trouble = slice_first(origin_trouble(o), FINDING_DETAIL_MAX);
     raise_to(&item->numbers[SURVEY_SOURCE_LAG], o->lag);
@@ -384,7 +386,7 @@ static void take_origin(struct survey *s, struct survey_item *item, const struct
 static void take_stream_report(struct survey *s, struct survey_item *item, const struct evidence *e)
 {
     const struct stream_row *r = e->report->stream;
-    bool by_leader = e->by_leader, judges = !is_self_judged(e);
+    bool by_leader = e->by_leader, judges = !reports_own_problems(e);
     const struct origin_row *sources = r->sources.items;
     double *n = item->numbers;
     n[SURVEY_MESSAGES] = r->state.messages;
@@ -393,9 +395,9 @@ static void take_stream_report(struct survey *s, struct survey_item *item, const
     n[SURVEY_LAST_SEQ] = r->state.last;
     n[SURVEY_SUBJECTS] = r->state.subjects;
     if (by_leader && r->has_mirror)
-        take_origin(s, item, &r->mirror, judges);
+        merge_source_report(s, item, &r->mirror, judges);
     for (size_t i = 0; by_leader && i < r->sources.count; i++)
-        take_origin(s, item, &sources[i], judges);
+        merge_source_report(s, item, &sources[i], judges);
     if (judges && r->state.tier.problem.len > 0)
         add_problem(s, item, PROBLEM_TIER_FAILING,
                     arena_printf(s->arena, "it %.*s",
@@ -420,7 +422,7 @@ static void add_stream(struct merger *m, const struct evidence *e)
     /* Every replica counts against the account's limit. */
     m->account->numbers[slice_eq_str(config.storage, "memory") ? SURVEY_MEMORY : SURVEY_STORAGE] +=
         item->numbers[SURVEY_BYTES] * (double)item->replica_count;
-    if (!is_self_judged(e) && slice_eq_str(config.discard, "new") && !config.sealed &&
+    if (!reports_own_problems(e) && slice_eq_str(config.discard, "new") && !config.sealed &&
         (is_full(item, SURVEY_MESSAGES, SURVEY_MAX_MESSAGES) ||
          is_full(item, SURVEY_BYTES, SURVEY_MAX_BYTES)))
         add_problem(m->survey, item, PROBLEM_STREAM_FULL, SLICE_EMPTY);
@@ -446,8 +448,8 @@ static bool has_stopped_acking(const struct consumer_row *c, double ack_wait_ns)
     return c->delivered.age >= timeout || c->redelivered > 0;
 }
 
-static void judge_consumer(struct survey *s, const struct survey_item *item, const struct consumer_row *c,
-                           double ack_wait_ns)
+static void infer_consumer_problems(struct survey *s, const struct survey_item *item,
+                                    const struct consumer_row *c, double ack_wait_ns)
 {
     if (!c->paused && c->pending > 0 && c->ack_pending >= item->numbers[SURVEY_MAX_ACK_PENDING] &&
         has_stopped_acking(c, ack_wait_ns))
@@ -506,8 +508,8 @@ static void add_consumer(struct merger *m, const struct evidence *e)
     if (!e->by_leader)
         return;
     take_consumer_report(item, c);
-    if (!is_self_judged(e))
-        judge_consumer(m->survey, item, c, config.ack_wait);
+    if (!reports_own_problems(e))
+        infer_consumer_problems(m->survey, item, c, config.ack_wait);
     raise_to(&stream->numbers[SURVEY_PENDING], c->pending);
 }
 
@@ -550,14 +552,14 @@ static void make_items(struct merger *m)
             start_account(m, first);
         if (first->name.stream.len == 0)
             continue;
-        struct evidence e = weigh(m->survey, first, n);
+        struct evidence e = collect_evidence(m->survey, first, n);
         (first->name.consumer.len == 0 ? add_stream : add_consumer)(m, &e);
     }
 }
 
 /* Adds a problem for each account that is near its limit, unless every reporting server lists its own
  * problems. One such server is not enough, because it knows only the accounts that have streams on it. */
-static void judge_accounts(struct survey *s)
+static void infer_account_problems(struct survey *s)
 {
     bool is_needed = false;
     for (size_t i = 0; i < s->server_count; i++)
@@ -585,7 +587,7 @@ static bool merge(struct merger *m, const struct survey_replies *replies)
     if (!allocate_lists(m))
         return false;
     make_items(m);
-    judge_accounts(s);
+    infer_account_problems(s);
     survey_finish_problems(s);
     return !arena_failed(s->arena) && !arena_failed(m->scratch);
 }

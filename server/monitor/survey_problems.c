@@ -79,7 +79,8 @@ void survey_add_reported(struct survey *s, const struct survey_server *server,
     }
 }
 
-static void add_of_server(struct survey *s, const struct survey_server *v, enum problem problem, slice detail)
+static void add_server_problem(struct survey *s, const struct survey_server *v, enum problem problem,
+                               slice detail)
 {
     survey_add_problem(s, v, &(struct finding){.problem = problem, .detail = detail});
 }
@@ -88,26 +89,27 @@ static void add_limit(struct survey *s, const struct survey_server *v, enum prob
                       double limit)
 {
     if (problem_is_near_limit(used, limit))
-        add_of_server(s, v, problem, arena_printf(s->arena, "%.0f%% is in use", 100 * used / limit));
+        add_server_problem(s, v, problem, arena_printf(s->arena, "%.0f%% is in use", 100 * used / limit));
 }
 
 /* Infers problems from the statistics of a server that does not list its own. */
-static void add_implied(struct survey *s, const struct survey_server *v)
+static void infer_server_problems(struct survey *s, const struct survey_server *v)
 {
     const double *n = v->item.numbers;
     if (v->item.state == SURVEY_UNHEALTHY)
-        add_of_server(s, v, PROBLEM_SERVER_UNHEALTHY, v->item.error);
+        add_server_problem(s, v, PROBLEM_SERVER_UNHEALTHY, v->item.error);
     add_limit(s, v, PROBLEM_STORAGE_NEAR_LIMIT, n[SURVEY_STORAGE], n[SURVEY_MAX_STORAGE]);
     add_limit(s, v, PROBLEM_MEMORY_NEAR_LIMIT, n[SURVEY_MEMORY], n[SURVEY_MAX_MEMORY]);
     add_limit(s, v, PROBLEM_DISK_ALMOST_FULL, n[SURVEY_DISK_SIZE] - n[SURVEY_DISK_FREE], n[SURVEY_DISK_SIZE]);
     add_limit(s, v, PROBLEM_CONNECTIONS_NEAR_LIMIT, n[SURVEY_CONNECTIONS], n[SURVEY_MAX_CONNECTIONS]);
     if (n[SURVEY_SET_ASIDE_ITEMS] > 0)
-        add_of_server(s, v, PROBLEM_DATA_SET_ASIDE, SLICE_LIT("`midge store set-aside` lists the items"));
+        add_server_problem(s, v, PROBLEM_DATA_SET_ASIDE,
+                           SLICE_LIT("`midge store set-aside` lists the items"));
     if (n[SURVEY_CERT_SECONDS] <= 0)
-        add_of_server(s, v, PROBLEM_CERTIFICATE_EXPIRED, SLICE_EMPTY);
+        add_server_problem(s, v, PROBLEM_CERTIFICATE_EXPIRED, SLICE_EMPTY);
     else if (n[SURVEY_CERT_SECONDS] < PROBLEM_CERTIFICATE_DAYS * DAY)
-        add_of_server(s, v, PROBLEM_CERTIFICATE_EXPIRING,
-                      arena_printf(s->arena, "%.1f days are left", n[SURVEY_CERT_SECONDS] / DAY));
+        add_server_problem(s, v, PROBLEM_CERTIFICATE_EXPIRING,
+                           arena_printf(s->arena, "%.1f days are left", n[SURVEY_CERT_SECONDS] / DAY));
 }
 
 static void add_servers(struct survey *s)
@@ -117,16 +119,16 @@ static void add_servers(struct survey *s)
             survey_add_problem(s, v,
                                &(struct finding){.problem = PROBLEM_SERVER_OFFLINE, .subject = v->item.name});
         else if (v->item.state == SURVEY_NO_REPLY)
-            add_of_server(s, v, PROBLEM_SERVER_SILENT, SLICE_EMPTY);
+            add_server_problem(s, v, PROBLEM_SERVER_SILENT, SLICE_EMPTY);
         else if (!v->names_problems)
-            add_implied(s, v);
+            infer_server_problems(s, v);
     }
     if (s->clustered && s->meta_online < s->meta_quorum)
-        add_of_server(s, NULL, PROBLEM_NO_QUORUM,
-                      arena_printf(s->arena, "%zu of %zu servers can be reached, and %zu are needed",
-                                   s->meta_online, s->meta_size, s->meta_quorum));
+        add_server_problem(s, NULL, PROBLEM_NO_QUORUM,
+                           arena_printf(s->arena, "%zu of %zu servers can be reached, and %zu are needed",
+                                        s->meta_online, s->meta_size, s->meta_quorum));
     else if (s->clustered && s->meta_leader.len == 0 && !s->servers[0].names_problems)
-        add_of_server(s, NULL, PROBLEM_NO_META_LEADER, SLICE_EMPTY);
+        add_server_problem(s, NULL, PROBLEM_NO_META_LEADER, SLICE_EMPTY);
 }
 
 /* Orders problems, and returns 0 for duplicates. The subject of a stream's problem is ignored, so that
@@ -176,7 +178,7 @@ static int by_item(const void *key, const void *element)
     return c != 0 || f->consumer.len == 0 ? c : slice_cmp(f->consumer, item->name);
 }
 
-static void mark_item(struct survey *s, const struct finding *f)
+static void apply_problem_state(struct survey *s, const struct finding *f)
 {
     enum problem_scope scope = problem_table[f->problem].scope;
     enum survey_state state = survey_state_of(f->problem);
@@ -208,7 +210,7 @@ void survey_finish_problems(struct survey *s)
     }
     s->problem_count = kept;
     for (size_t i = 0; i < kept; i++)
-        mark_item(s, &s->problems[i].finding);
+        apply_problem_state(s, &s->problems[i].finding);
 }
 
 /* ---- writing ---- */

@@ -85,8 +85,8 @@ static slice keep(struct survey *s, slice text)
 }
 
 /* Returns the view inside a reply; empty if none came, or if it is an error. */
-static slice view_of(struct arena *scratch, const struct survey_replies *all, size_t server,
-                     enum survey_request what)
+static slice unwrap_reply(struct arena *scratch, const struct survey_replies *all, size_t server,
+                          enum survey_request what)
 {
     struct envelope_row e = {all[server].json[what]};
     if (server > 0 && e.data.len > 0 && !jsz_read_json(scratch, &envelope_table, all[server].json[what], &e))
@@ -157,7 +157,7 @@ static void take_health(struct survey *s, struct survey_server *server, struct a
 
 /* Sets the size, quorum and leader of the meta group. `claimed` is a server that reports itself as the
  * leader, or is empty. `local` is this server's own view of the group. */
-static void judge_meta(struct survey *s, slice claimed, const struct meta_row *local)
+static void set_meta_state(struct survey *s, slice claimed, const struct meta_row *local)
 {
     for (size_t i = 0; i < s->server_count; i++) {
         const struct survey_server *v = &s->servers[i];
@@ -181,8 +181,8 @@ void survey_read_servers(struct survey *s, const struct survey_replies *replies,
     slice claimed = SLICE_EMPTY;
     for (size_t i = 0; i < s->server_count; i++) {
         struct survey_server *server = &s->servers[i];
-        slice varz = view_of(scratch, replies, i, SURVEY_VARZ),
-              jsz = view_of(scratch, replies, i, SURVEY_JSZ);
+        slice varz = unwrap_reply(scratch, replies, i, SURVEY_VARZ),
+              jsz = unwrap_reply(scratch, replies, i, SURVEY_JSZ);
         struct varz_row v;
         struct js_time now;
         if (!server->queried)
@@ -192,7 +192,7 @@ void survey_read_servers(struct survey *s, const struct survey_replies *replies,
             continue;
         take_varz(s, server, &v);
         s->met_password |= i > 0 && v.http_auth > 0;
-        take_health(s, server, scratch, view_of(scratch, replies, i, SURVEY_HEALTHZ));
+        take_health(s, server, scratch, unwrap_reply(scratch, replies, i, SURVEY_HEALTHZ));
         if (i == 0)
             local = v.jetstream.meta;
         if (server->jetstream && slice_eq(v.jetstream.meta.leader, server->item.name) &&
@@ -205,5 +205,5 @@ void survey_read_servers(struct survey *s, const struct survey_replies *replies,
             reports[i] = (struct jsz_row){.accounts.count = 0};
     }
     if (s->clustered)
-        judge_meta(s, claimed, &local);
+        set_meta_state(s, claimed, &local);
 }

@@ -25,7 +25,7 @@ struct symbols {
 
 /* Returns a pointer to `n` elements of `size` bytes at `offset` in the file, or NULL if the file is too
  * short. */
-static const void *part(const struct symbols *s, uint64_t offset, uint64_t n, size_t size)
+static const void *file_range(const struct symbols *s, uint64_t offset, uint64_t n, size_t size)
 {
     if (offset > s->size || n > (s->size - offset) / size)
         return NULL;
@@ -34,9 +34,9 @@ static const void *part(const struct symbols *s, uint64_t offset, uint64_t n, si
 
 static const ElfW(Shdr) * find_section(const struct symbols *s, const char *name)
 {
-    const ElfW(Ehdr) *head = part(s, 0, 1, sizeof *head);
+    const ElfW(Ehdr) *head = file_range(s, 0, 1, sizeof *head);
     const ElfW(Shdr) *sections =
-        head == NULL ? NULL : part(s, head->e_shoff, head->e_shnum, sizeof *sections);
+        head == NULL ? NULL : file_range(s, head->e_shoff, head->e_shnum, sizeof *sections);
     if (sections == NULL || head->e_shoff % alignof(ElfW(Shdr)) != 0 ||
         memcmp(head->e_ident, ELFMAG, SELFMAG) != 0 || head->e_shstrndx >= head->e_shnum)
         return NULL;
@@ -59,7 +59,7 @@ static void read_table(struct symbols *s, const ElfW(Shdr) * table, const ElfW(S
 {
     size_t count = table->sh_size / sizeof(ElfW(Sym));
     /* The section .midge.symtab may be unaligned, so the symbols are read with memcpy. */
-    const uint8_t *all = part(s, table->sh_offset, count, sizeof(ElfW(Sym)));
+    const uint8_t *all = file_range(s, table->sh_offset, count, sizeof(ElfW(Sym)));
     if (all == NULL || texts->sh_size == 0 || texts->sh_offset > s->size ||
         texts->sh_size > s->size - texts->sh_offset || s->file[texts->sh_offset + texts->sh_size - 1] != '\0')
         return;

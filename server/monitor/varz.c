@@ -88,7 +88,8 @@ void varz_gather(struct monitor *m, struct varz *v)
 /* ---- writing ---- */
 
 /* Writes a list of URLs for clients, unless it is empty. */
-static void put_places(struct codec_json_writer *w, const char *name, const struct codec_json_strings *urls)
+static void put_connect_urls(struct codec_json_writer *w, const char *name,
+                             const struct codec_json_strings *urls)
 {
     if (urls->count == 0)
         return;
@@ -131,8 +132,8 @@ static void put_identity(struct view_request *a, const struct options *o)
     put_true(w, "tls_verify", s->tls_mode != CLIENT_TLS_OFF && s->tls_verify);
     put_true(w, "tls_ocsp_peer_verify", o->tls != NULL && o->tls->ocsp_peer.verify);
     client_urls_fill(a->monitor->config.host, false, &cluster);
-    put_places(w, "connect_urls", &cluster.connect_urls);
-    put_places(w, "ws_connect_urls", &cluster.ws_connect_urls);
+    put_connect_urls(w, "connect_urls", &cluster.connect_urls);
+    put_connect_urls(w, "ws_connect_urls", &cluster.ws_connect_urls);
 }
 
 static void put_urls(struct codec_json_writer *w, const struct opt_cluster *c)
@@ -216,7 +217,7 @@ static void put_jetstream(struct view_request *a, const struct options *o, const
     codec_json_object_end(w);
 }
 
-static void put_writing(struct codec_json_writer *w, const struct options *o)
+static void put_timeouts(struct codec_json_writer *w, const struct options *o)
 {
     codec_json_put_float(w, "tls_timeout", o->tls != NULL ? o->tls->timeout_s : 2);
     codec_json_put_int(w, "write_deadline", o->write_deadline_ns);
@@ -260,7 +261,7 @@ static void put_traffic(struct codec_json_writer *w, const struct varz *v)
 }
 
 /* Writes a counter by kind of connection. Only the count for clients is filled in; the others are 0. */
-static void put_kinds(struct codec_json_writer *w, const char *key, uint64_t clients)
+static void put_counts_by_kind(struct codec_json_writer *w, const char *key, uint64_t clients)
 {
     put_object(w, key);
     codec_json_put_uint(w, "clients", clients);
@@ -337,13 +338,13 @@ static void write_varz(struct view_request *a, const struct jsz_stats *js)
     put_identity(a, o);
     put_limits(a, o);
     put_jetstream(a, o, js);
-    put_writing(w, o);
+    put_timeouts(w, o);
     put_process(a, &v);
     put_traffic(w, &v);
     put_config(a, o);
     put_ocsp(w, a->monitor->config.host->ocsp);
-    put_kinds(w, "slow_consumer_stats", v.slow_consumers);
-    put_kinds(w, "stale_connection_stats", v.stale);
+    put_counts_by_kind(w, "slow_consumer_stats", v.slow_consumers);
+    put_counts_by_kind(w, "stale_connection_stats", v.stale);
     put_object(w, "disk_io_wait_stats");
     codec_json_put_uint(w, "waiters", 0);
     codec_json_put_uint(w, "waits", 0);

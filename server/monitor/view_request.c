@@ -101,7 +101,7 @@ void view_count_request(struct view_request *a, enum monitor_view view)
 /* ---- heavy requests ---- */
 
 /* [home loop] Starts a heavy request that has waited for a slot. */
-static void on_turn(struct net_task *task, struct net_loop *l)
+static void on_heavy_slot(struct net_task *task, struct net_loop *l)
 {
     struct view_request *a = CONTAINER_OF(task, struct view_request, task);
     (void)l;
@@ -128,7 +128,7 @@ void view_begin_heavy(struct view_request *a, void (*begin_view)(struct view_req
 }
 
 /* Passes the slot of a finished heavy request to the oldest waiting one, or releases the slot. */
-static void pass_turn(struct monitor *m)
+static void release_heavy_slot(struct monitor *m)
 {
     pthread_mutex_lock(&m->lock);
     struct view_request *next = m->waiting;
@@ -139,13 +139,13 @@ static void pass_turn(struct monitor *m)
     pthread_mutex_unlock(&m->lock);
     if (next == NULL)
         return;
-    next->task.fn = on_turn;
+    next->task.fn = on_heavy_slot;
     net_post(next->home, &next->task);
 }
 
 /* ---- the end ---- */
 
-static void tell(struct view_request *a)
+static void deliver_result(struct view_request *a)
 {
     struct monitor *m = a->monitor;
     bool heavy = a->heavy;
@@ -156,19 +156,19 @@ static void tell(struct view_request *a)
     text_free(&a->text);
     free(a);
     if (heavy)
-        pass_turn(m);
+        release_heavy_slot(m);
 }
 
 static void on_home(struct net_task *task, struct net_loop *l)
 {
     (void)l;
-    tell(CONTAINER_OF(task, struct view_request, task));
+    deliver_result(CONTAINER_OF(task, struct view_request, task));
 }
 
 void view_end(struct view_request *a, struct net_loop *here)
 {
     if (here == a->home) {
-        tell(a);
+        deliver_result(a);
         return;
     }
     a->task.fn = on_home;
@@ -202,7 +202,7 @@ struct writing {
     bool written;
 };
 
-static void write_it(void *ctx)
+static void run_write_callback(void *ctx)
 {
     struct writing *w = ctx;
     w->write(w->ctx);
@@ -214,7 +214,7 @@ static void on_written(void *ctx)
     struct writing *w = ctx;
     net_enter(w->loop);
     if (!w->written) /* The loop is stopping, and the job has never run. */
-        write_it(w);
+        run_write_callback(w);
     view_end(w->ask, w->loop);
     free(w);
 }
@@ -223,7 +223,7 @@ static void on_written(void *ctx)
  * tries again. */
 static bool begin_writing(struct work *work, struct net_loop *l)
 {
-    struct env_job job = {.work = write_it, .done = on_written, .ctx = work, .yields = true};
+    struct env_job job = {.work = run_write_callback, .done = on_written, .ctx = work, .yields = true};
     if (l->stopping)
         on_written(work);
     else if (env_job(l->el, &job) < 0)

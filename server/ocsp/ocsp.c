@@ -29,7 +29,7 @@ bool ocsp_key(X509 *cert, char key[OCSP_KEY_CHARS + 1])
 
 /* Builds the URL of an OCSP GET request: "URL/" followed by the DER request in base64, with +, / and =
  * percent-encoded. Returns false if it does not fit. */
-static bool url_of(const char *url, slice question, char to[HTTP_URL_MAX])
+static bool make_get_url(const char *url, slice question, char to[HTTP_URL_MAX])
 {
     uint8_t text[1024];
     size_t n = codec_base64_size(question.len, CODEC_BASE64_STD), base = strlen(url);
@@ -44,8 +44,8 @@ static bool url_of(const char *url, slice question, char to[HTTP_URL_MAX])
 
 enum { TIMEOUT_MAX_S = 86400 };
 
-static uint8_t *ask_one(struct ocsp *o, const struct ocsp_query *ask, const char *url, slice question,
-                        size_t *len, char why[HTTP_ERROR_MAX])
+static uint8_t *query_responder(struct ocsp *o, const struct ocsp_query *ask, const char *url, slice question,
+                                size_t *len, char why[HTTP_ERROR_MAX])
 {
     char with[HTTP_URL_MAX], base[HTTP_URL_MAX];
     size_t n = strlen(url);
@@ -63,7 +63,7 @@ static uint8_t *ask_one(struct ocsp *o, const struct ocsp_query *ask, const char
         answer = http_fetch(&q, len, why);
         q.content_type = NULL;
     }
-    if (answer == NULL && url_of(base, question, with)) {
+    if (answer == NULL && make_get_url(base, question, with)) {
         q.url = with;
         answer = http_fetch(&q, len, why);
     }
@@ -81,7 +81,7 @@ slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t
         url = ask->url == NULL ? ocsp_responder(ask->cert, asked) : asked == 0 ? strdup(ask->url) : NULL;
         if (url == NULL)
             break;
-        answer = ask_one(o, ask, url, question, &len, why);
+        answer = query_responder(o, ask, url, question, &len, why);
         asked++;
     }
     if (answer == NULL && asked == 0)
@@ -128,8 +128,8 @@ bool ocsp_setup_tls(struct ocsp *o, enum tls_purpose purpose, const struct opt_t
     config->staple = staple; /* The caller owns this reference. */
     /* Routes and gateways that staple also check their peers' staples, in place of ocsp_peer verification. */
     bool staples = peers && staple != NULL;
-    bool asks = purpose != TLS_OF_MONITORING && t->ocsp_peer.verify;
-    if (staples || asks) {
+    bool verifies_peers = purpose != TLS_OF_MONITORING && t->ocsp_peer.verify;
+    if (staples || verifies_peers) {
         if (!peer_verifier_new(o, purpose, &t->ocsp_peer, staples, judge)) {
             snprintf(err, err_size, "out of memory");
             return false;
@@ -172,19 +172,21 @@ void ocsp_free(struct ocsp *o)
     free(o);
 }
 
-static bool asks(const struct opt_tls *t)
+static bool verifies_peers(const struct opt_tls *t)
 {
     return t != NULL && t->ocsp_peer.verify;
 }
 
-static bool asks_anybody(const struct options *o)
+static bool any_tls_verifies_peers(const struct options *o)
 {
-    bool yes = asks(o->tls) || asks(o->websocket.l.tls) || asks(o->mqtt.l.tls) || asks(o->leafnodes.tls) ||
-               asks(o->cluster.tls) || asks(o->gateway.tls) || asks(o->operator.resolver.tls);
+    bool yes = verifies_peers(o->tls) || verifies_peers(o->websocket.l.tls) ||
+               verifies_peers(o->mqtt.l.tls) || verifies_peers(o->leafnodes.tls) ||
+               verifies_peers(o->cluster.tls) || verifies_peers(o->gateway.tls) ||
+               verifies_peers(o->operator.resolver.tls);
     for (size_t i = 0; !yes && i < o->gateway.remote_count; i++)
-        yes = asks(o->gateway.remotes[i].tls_block);
+        yes = verifies_peers(o->gateway.remotes[i].tls_block);
     for (size_t i = 0; !yes && i < o->leafnodes.remote_count; i++)
-        yes = asks(o->leafnodes.remotes[i].tls_block);
+        yes = verifies_peers(o->leafnodes.remotes[i].tls_block);
     return yes;
 }
 
@@ -193,7 +195,7 @@ void ocsp_commit(struct ocsp *o, const struct options *in_force)
     staples_commit(o, in_force != NULL);
     if (in_force == NULL)
         return;
-    bool on = asks_anybody(in_force);
+    bool on = any_tls_verifies_peers(in_force);
     ocsp_cache_use(o->cache, on ? &in_force->ocsp_cache : NULL);
     atomic_store(&o->save_ns, duration_times(NS_PER_SECOND, in_force->ocsp_cache.save_s));
     if (on)
@@ -214,13 +216,13 @@ static void saved(void *ctx)
     atomic_store(&o->saving, false);
 }
 
-static void save_again(void *ctx)
+static void on_save_timer(void *ctx)
 {
     struct ocsp *o = ctx;
     const struct env_job job = {.work = save, .done = saved, .ctx = o, .disk = true};
     if (ocsp_cache_is_on(o->cache) && !atomic_exchange(&o->saving, true) && env_job(o->loop->el, &job) < 0)
         atomic_store(&o->saving, false);
-    net_arm(o->loop, &o->save_timer, o->loop->now + atomic_load(&o->save_ns), save_again, o);
+    net_arm(o->loop, &o->save_timer, o->loop->now + atomic_load(&o->save_ns), on_save_timer, o);
 }
 
 void ocsp_start(struct ocsp *o, struct net_loop *loop)
@@ -229,7 +231,7 @@ void ocsp_start(struct ocsp *o, struct net_loop *loop)
     o->loop = loop;
     pthread_mutex_unlock(&o->lock);
     staples_arm(o);
-    net_arm(loop, &o->save_timer, loop->now + atomic_load(&o->save_ns), save_again, o);
+    net_arm(loop, &o->save_timer, loop->now + atomic_load(&o->save_ns), on_save_timer, o);
 }
 
 void ocsp_stop(struct ocsp *o)

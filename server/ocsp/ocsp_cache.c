@@ -40,7 +40,7 @@ struct ocsp_cache {
 /* ---- the table ---- */
 
 /* Returns the index at which the key is, or would be inserted. *there says whether it exists. */
-static size_t place_of(const struct ocsp_cache *c, const char *key, bool *there)
+static size_t find_index(const struct ocsp_cache *c, const char *key, bool *there)
 {
     size_t from = 0, to = c->count;
     while (from < to) {
@@ -70,7 +70,7 @@ static void empty(struct ocsp_cache *c, struct entry *e)
     free(e->der);
 }
 
-static void take_out(struct ocsp_cache *c, size_t at)
+static void remove_entry(struct ocsp_cache *c, size_t at)
 {
     empty(c, &c->entries[at]);
     memmove(c->entries + at, c->entries + at + 1, (--c->count - at) * sizeof *c->entries);
@@ -78,12 +78,12 @@ static void take_out(struct ocsp_cache *c, size_t at)
 
 /* Inserts or replaces an entry. Takes ownership of its subject and response, and frees them if there is no
  * room. */
-static void put_in(struct ocsp_cache *c, struct entry *e)
+static void insert_entry(struct ocsp_cache *c, struct entry *e)
 {
     bool there;
-    size_t at = place_of(c, e->key, &there);
+    size_t at = find_index(c, e->key, &there);
     if (there)
-        take_out(c, at);
+        remove_entry(c, at);
     if (c->count == c->room) {
         size_t room = c->room == 0 ? 16 : 2 * c->room;
         struct entry *more = room > OCSP_CACHE_MAX ? NULL : realloc(c->entries, room * sizeof *more);
@@ -107,7 +107,7 @@ slice ocsp_cache_get(struct ocsp_cache *c, const char *key)
     size_t len = 0;
     pthread_mutex_lock(&c->lock);
     bool on = c->on;
-    size_t at = place_of(c, key, &there);
+    size_t at = find_index(c, key, &there);
     there = there && on;
     if (there && (copy = malloc(c->entries[at].len + 1)) != NULL) {
         len = c->entries[at].len;
@@ -141,7 +141,7 @@ void ocsp_cache_put(struct ocsp_cache *c, const char *key, const char *subject, 
     memcpy(e.der, slice_ptr(der), der.len);
     log_dbg(c->log, "Caching OCSP response for [%s], key [%s]", subject, key);
     pthread_mutex_lock(&c->lock);
-    put_in(c, &e);
+    insert_entry(c, &e);
     c->dirty = true;
     pthread_mutex_unlock(&c->lock);
 }
@@ -150,14 +150,14 @@ void ocsp_cache_remove(struct ocsp_cache *c, const char *key)
 {
     bool there;
     pthread_mutex_lock(&c->lock);
-    size_t at = place_of(c, key, &there);
+    size_t at = find_index(c, key, &there);
     bool stays = there && c->keeps && c->entries[at].status == OCSP_REVOKED;
     if (there) {
         c->counts.hits--;
         c->counts.misses++;
     }
     if (there && !stays) {
-        take_out(c, at);
+        remove_entry(c, at);
         c->dirty = true;
     }
     pthread_mutex_unlock(&c->lock);
@@ -205,7 +205,7 @@ static void take_item(struct ocsp_cache *c, const char *key, const struct item *
     if (e.subject == NULL)
         free(e.der);
     else
-        put_in(c, &e);
+        insert_entry(c, &e);
 }
 
 static bool read_item(struct ocsp_cache *c, const struct codec_json_token *key, slice text)
@@ -276,7 +276,7 @@ static void load(struct ocsp_cache *c)
     int rc = read_file(c->path, &text, &len);
     pthread_mutex_lock(&c->lock);
     while (c->count > 0) /* Drop the entries that were added during the read, so that no key appears twice. */
-        take_out(c, c->count - 1);
+        remove_entry(c, c->count - 1);
     if (rc == -ENOENT) {
         log_dbg(c->log, "No OCSP peer cache found, starting with empty cache");
     } else if (rc < 0) {
@@ -284,7 +284,7 @@ static void load(struct ocsp_cache *c)
     } else if (!read_items(c, slice_make(text, len))) {
         log_wrn(c->log, "Unable to load OCSP peer cache: %s has no valid content", c->path);
         while (c->count > 0)
-            take_out(c, c->count - 1);
+            remove_entry(c, c->count - 1);
         c->dirty = true;
     }
     free(text);
@@ -397,7 +397,7 @@ bool ocsp_cache_is_on(struct ocsp_cache *c)
 static void clear(struct ocsp_cache *c)
 {
     while (c->count > 0)
-        take_out(c, c->count - 1);
+        remove_entry(c, c->count - 1);
     c->counts = (struct ocsp_cache_counts){.size = 0};
     c->dirty = false;
 }

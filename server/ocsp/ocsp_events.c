@@ -48,7 +48,7 @@ static void put_certificate(struct codec_json_writer *w, const char *key, X509 *
     free(issuer);
 }
 
-static void put_news(const struct news *n, struct delivery *d, struct codec_out *out)
+static void put_advisory(const struct news *n, struct delivery *d, struct codec_out *out)
 {
     struct codec_json_writer w = codec_json_writer_on(out);
     codec_json_object(&w);
@@ -63,7 +63,7 @@ static void put_news(const struct news *n, struct delivery *d, struct codec_out 
     codec_json_object_end(&w);
 }
 
-static void run_tell(struct net_task *task, struct net_loop *l)
+static void publish_advisory(struct net_task *task, struct net_loop *l)
 {
     struct news *n = CONTAINER_OF(task, struct news, task);
     struct server_info *info = n->ocsp->config.info;
@@ -74,7 +74,7 @@ static void run_tell(struct net_task *task, struct net_loop *l)
              n->kind != NULL ? "CONN.REJECT" : "LINK.INVALID");
     if (system != NULL && event_is_wanted(d, system, slice_str(subject))) {
         struct codec_out json = {.grow = delivery_text_grow};
-        put_news(n, d, &json);
+        put_advisory(n, d, &json);
         event_send(d, system, slice_str(subject), &json);
         free(json.ptr);
     }
@@ -83,7 +83,7 @@ static void run_tell(struct net_task *task, struct net_loop *l)
     free(n);
 }
 
-static void tell(struct ocsp *o, const char *kind, X509 *peer, X509 *link, const char *reason)
+static void post_advisory(struct ocsp *o, const char *kind, X509 *peer, X509 *link, const char *reason)
 {
     size_t len = strlen(reason) + 1;
     if (o->loop == NULL) /* The resolver's first request comes before the loops run. */
@@ -93,7 +93,7 @@ static void tell(struct ocsp *o, const char *kind, X509 *peer, X509 *link, const
         log_err(o->log, "out of memory: the event for a refused certificate is not sent");
         return;
     }
-    *n = (struct news){.task = {.fn = run_tell}, .ocsp = o, .kind = kind, .peer = peer, .link = link};
+    *n = (struct news){.task = {.fn = publish_advisory}, .ocsp = o, .kind = kind, .peer = peer, .link = link};
     memcpy(n->reason, reason, len);
     X509_up_ref(peer);
     if (link != NULL)
@@ -103,10 +103,10 @@ static void tell(struct ocsp *o, const char *kind, X509 *peer, X509 *link, const
 
 void ocsp_advise_reject(struct ocsp *o, const char *kind, X509 *peer, const char *reason)
 {
-    tell(o, kind, peer, NULL, reason);
+    post_advisory(o, kind, peer, NULL, reason);
 }
 
 void ocsp_advise_invalid_link(struct ocsp *o, X509 *peer, X509 *link, const char *reason)
 {
-    tell(o, NULL, peer, link, reason);
+    post_advisory(o, NULL, peer, link, reason);
 }

@@ -47,8 +47,8 @@ static bool is_current(const struct peers *p, const struct ocsp_response *a)
 
 /* Returns true if the cache has a valid, current response, and stores it in *out. Sets *revoked if the cached
  * response says "revoked", even if it has expired. */
-static bool look_up(const struct peers *p, const struct chain_link *l, struct ocsp_response *out,
-                    bool *revoked)
+static bool find_cached_response(const struct peers *p, const struct chain_link *l, struct ocsp_response *out,
+                                 bool *revoked)
 {
     struct ocsp *o = p->ocsp;
     char err[OCSP_ERROR_MAX];
@@ -69,7 +69,7 @@ static bool look_up(const struct peers *p, const struct chain_link *l, struct oc
     return current;
 }
 
-static bool let_pass(const struct peers *p, const struct chain_link *l)
+static bool accepts_with_warning(const struct peers *p, const struct chain_link *l)
 {
     if (p->rules.warn_only)
         log_wrn(p->ocsp->log, "OCSP verify fail for [%s] but WarnOnly is true so allowing", l->name);
@@ -81,7 +81,7 @@ static bool unreachable(const struct peers *p, const struct chain_link *l, const
 {
     struct log *log = p->ocsp->log;
     log_wrn(log, "Attempt to obtain OCSP response from CA responder for [%s] failed: %s", l->name, why);
-    if (let_pass(p, l))
+    if (accepts_with_warning(p, l))
         return true;
     if (p->rules.allow_unreachable)
         log_wrn(log, "Failed to obtain OCSP CA response for [%s] but AllowWhenCAUnreachable set; %s", l->name,
@@ -93,8 +93,8 @@ enum ask_rc { ASK_ANSWERED, ASK_PASSES, ASK_REFUSED };
 
 /* Queries the responder. Returns ASK_ANSWERED with a current response in *out, ASK_PASSES if the query failed
  * but the rules accept the certificate, or ASK_REFUSED with the reason in `why`. */
-static enum ask_rc ask(const struct peers *p, const struct chain_link *l, bool revoked,
-                       struct ocsp_response *out, char *why, size_t size)
+static enum ask_rc fetch_response(const struct peers *p, const struct chain_link *l, bool revoked,
+                                  struct ocsp_response *out, char *why, size_t size)
 {
     struct ocsp *o = p->ocsp;
     char err[OCSP_ERROR_MAX + HTTP_ERROR_MAX];
@@ -120,11 +120,11 @@ static enum ask_rc ask(const struct peers *p, const struct chain_link *l, bool r
         ocsp_cache_put(o->cache, l->key, l->name, out, der);
     }
     free((void *)(uintptr_t)der.ptr);
-    return rc == OCSP_OK ? ASK_ANSWERED : let_pass(p, l) ? ASK_PASSES : ASK_REFUSED;
+    return rc == OCSP_OK ? ASK_ANSWERED : accepts_with_warning(p, l) ? ASK_PASSES : ASK_REFUSED;
 }
 
-static bool judge_status(const struct peers *p, const struct chain_link *l, enum ocsp_status s, char *why,
-                         size_t size)
+static bool accepts_status(const struct peers *p, const struct chain_link *l, enum ocsp_status s, char *why,
+                           size_t size)
 {
     struct log *log = p->ocsp->log;
     if (s == OCSP_GOOD || (s == OCSP_UNKNOWN && p->rules.unknown_is_good)) {
@@ -133,10 +133,10 @@ static bool judge_status(const struct peers *p, const struct chain_link *l, enum
     }
     log_wrn(log, "OCSP verify fail for [%s] with CA status [%s]", l->name, ocsp_status_text(s));
     snprintf(why, size, "Invalid OCSP response status: %s", ocsp_status_text(s));
-    return let_pass(p, l);
+    return accepts_with_warning(p, l);
 }
 
-static bool judge_link(const struct peers *p, X509 *cert, X509 *issuer, char *why, size_t size)
+static bool verify_certificate(const struct peers *p, X509 *cert, X509 *issuer, char *why, size_t size)
 {
     struct chain_link l = {.cert = cert, .issuer = issuer, .name = ocsp_subject(cert)};
     struct ocsp_response answer;
@@ -146,24 +146,25 @@ static bool judge_link(const struct peers *p, X509 *cert, X509 *issuer, char *wh
         snprintf(why, size, "out of memory");
         return false;
     }
-    enum ask_rc rc =
-        look_up(p, &l, &answer, &revoked) ? ASK_ANSWERED : ask(p, &l, revoked, &answer, why, size);
-    good = rc == ASK_ANSWERED ? judge_status(p, &l, answer.status, why, size) : rc == ASK_PASSES;
+    enum ask_rc rc = find_cached_response(p, &l, &answer, &revoked)
+                         ? ASK_ANSWERED
+                         : fetch_response(p, &l, revoked, &answer, why, size);
+    good = rc == ASK_ANSWERED ? accepts_status(p, &l, answer.status, why, size) : rc == ASK_PASSES;
     free(l.name);
     return good;
 }
 
 /* ---- clients and leaf nodes: check each certificate that names a responder ---- */
 
-static bool can_be_asked(X509 *cert)
+static bool has_responder_url(X509 *cert)
 {
     char *url = ocsp_responder(cert, 0);
     free(url);
     return url != NULL;
 }
 
-static bool judge_chain(void *ctx, const STACK_OF(X509) * chain, bool called, slice staple, char *err,
-                        size_t err_size)
+static bool verify_chain(void *ctx, const STACK_OF(X509) * chain, bool called, slice staple, char *err,
+                         size_t err_size)
 {
     const struct peers *p = ctx;
     char why[OCSP_ERROR_MAX + 64];
@@ -171,7 +172,8 @@ static bool judge_chain(void *ctx, const STACK_OF(X509) * chain, bool called, sl
     (void)staple;
     for (int i = 0; i < count - 1; i++) {
         X509 *cert = sk_X509_value(chain, i);
-        if (!can_be_asked(cert) || judge_link(p, cert, sk_X509_value(chain, i + 1), why, sizeof why))
+        if (!has_responder_url(cert) ||
+            verify_certificate(p, cert, sk_X509_value(chain, i + 1), why, sizeof why))
             continue;
         log_dbg(p->ocsp->log, "%s", why);
         snprintf(err, err_size, "%s not OCSP valid", called ? "server" : "client");
@@ -185,8 +187,8 @@ static bool judge_chain(void *ctx, const STACK_OF(X509) * chain, bool called, sl
 /* ---- routes and gateways: a dialed peer must send a staple; for an inbound peer the responder is queried
  * ---- */
 
-static bool judge_staple(const struct peers *p, X509 *cert, X509 *issuer, slice staple, char *err,
-                         size_t size)
+static bool verify_staple(const struct peers *p, X509 *cert, X509 *issuer, slice staple, char *err,
+                          size_t size)
 {
     const char *kind = ocsp_kind(p->purpose);
     struct ocsp_response a;
@@ -207,8 +209,8 @@ static bool judge_staple(const struct peers *p, X509 *cert, X509 *issuer, slice 
     return false;
 }
 
-static bool judge_server(void *ctx, const STACK_OF(X509) * chain, bool called, slice staple, char *err,
-                         size_t err_size)
+static bool verify_peer_server(void *ctx, const STACK_OF(X509) * chain, bool called, slice staple, char *err,
+                               size_t err_size)
 {
     const struct peers *p = ctx;
     if (sk_X509_num(chain) < 2) {
@@ -216,8 +218,8 @@ static bool judge_server(void *ctx, const STACK_OF(X509) * chain, bool called, s
         return false;
     }
     X509 *cert = sk_X509_value(chain, 0), *issuer = sk_X509_value(chain, 1);
-    return called ? judge_staple(p, cert, issuer, staple, err, err_size)
-                  : judge_link(p, cert, issuer, err, err_size);
+    return called ? verify_staple(p, cert, issuer, staple, err, err_size)
+                  : verify_certificate(p, cert, issuer, err, err_size);
 }
 
 static void free_peers(void *ctx)
@@ -238,7 +240,9 @@ bool peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct op
         p->rules = (struct opt_ocsp_peer){.verify = true, .timeout_s = 2, .skew_s = 30, .ttl_s = 3600};
         p->url = o->url == NULL ? NULL : strdup(o->url);
     }
-    *out = (struct net_tls_judge){
-        .judge = staples ? judge_server : judge_chain, .free = free_peers, .ctx = p, .staples = staples};
+    *out = (struct net_tls_judge){.judge = staples ? verify_peer_server : verify_chain,
+                                  .free = free_peers,
+                                  .ctx = p,
+                                  .staples = staples};
     return true;
 }

@@ -20,8 +20,8 @@
 
 enum {
     TIMEOUT_S = 30,
-    PAST_S = 120,        /* The renewal delay if the response has already expired. */
-    UNSAID_S = 24 * 3600 /* The renewal delay if the response has no NextUpdate time. */
+    EXPIRED_RENEWAL_S = 120,        /* The renewal delay if the response has already expired. */
+    NO_EXPIRY_RENEWAL_S = 24 * 3600 /* The renewal delay if the response has no NextUpdate time. */
 };
 
 struct staple_watch {
@@ -126,7 +126,7 @@ static bool check_issuer(struct staple_watch *w, char *err, size_t err_size)
 
 /* ---- obtaining the status: from the disk, or else from the responder ---- */
 
-static void take_path(struct staple_watch *w, const char *store_dir)
+static void set_response_path(struct staple_watch *w, const char *store_dir)
 {
     uint8_t hash[32];
     if (store_dir == NULL || strlen(store_dir) > DISK_PATH_MAX - 128 ||
@@ -148,7 +148,7 @@ static int64_t unix_now(const struct staple_watch *w)
     return env_wall_ns(w->owner->env) / NS_PER_SECOND;
 }
 
-static bool read_kept(struct staple_watch *w)
+static bool load_saved_response(struct staple_watch *w)
 {
     uint8_t *der = malloc(OCSP_RESPONSE_MAX);
     int fd = w->path[0] == '\0' || der == NULL ? -1 : open(w->path, O_RDONLY | O_CLOEXEC);
@@ -162,7 +162,7 @@ static bool read_kept(struct staple_watch *w)
     return ok;
 }
 
-static bool keep(struct staple_watch *w, slice answer)
+static bool save_response(struct staple_watch *w, slice answer)
 {
     char tmp[DISK_PATH_MAX + 32], dir[DISK_PATH_MAX];
     if (w->path[0] == '\0')
@@ -198,7 +198,7 @@ static bool fetch(struct staple_watch *w)
         time_text((past ? a.until : a.since) * NS_PER_SECOND, text);
         snprintf(w->err, sizeof w->err, "invalid ocsp %s time: %s",
                  past ? "NextUpdate, is past" : "ThisUpdate, is future", text);
-    } else if (keep(w, answer)) {
+    } else if (save_response(w, answer)) {
         ok = net_staple_set(w->staple, answer);
         w->answer = a;
     }
@@ -208,21 +208,23 @@ static bool fetch(struct staple_watch *w)
 
 /* ---- renewal ---- */
 
-static int64_t wait_of(const struct staple_watch *w)
+static int64_t renewal_delay(const struct staple_watch *w)
 {
     int64_t left = w->answer.until - unix_now(w);
-    return duration_times(NS_PER_SECOND, w->answer.until == 0 ? UNSAID_S : left < 0 ? PAST_S : left / 2 + 1);
+    return duration_times(NS_PER_SECOND, w->answer.until == 0 ? NO_EXPIRY_RENEWAL_S
+                                         : left < 0           ? EXPIRED_RENEWAL_S
+                                                              : left / 2 + 1);
 }
 
 /* Logs the result of a status check, and sets the time of the next one. A status other than "good" ends the
  * renewals, and may shut the server down. `how` starts the log line: "Found" or "Received". */
-static void judge(struct staple_watch *w, const char *how)
+static void apply_status(struct staple_watch *w, const char *how)
 {
     struct ocsp *o = w->owner;
     char until[TIME_TEXT_MAX] = "", wait[CODEC_DURATION_TEXT];
     const char *kind = ocsp_kind(w->purpose), *at = strcmp(how, "Found") == 0 ? " at" : "";
-    w->due = env_mono_ns(o->env) + wait_of(w);
-    codec_duration_text(wait_of(w), wait);
+    w->due = env_mono_ns(o->env) + renewal_delay(w);
+    codec_duration_text(renewal_delay(w), wait);
     if (w->failed) {
         log_err(o->log, "Bad OCSP status update for certificate '%s': %s, trying again in %s", w->file,
                 w->err, wait);
@@ -256,7 +258,7 @@ static void done(void *ctx)
     w->busy = false;
     bool over = w->over;
     if (!over)
-        judge(w, "Received");
+        apply_status(w, "Received");
     pthread_mutex_unlock(&o->lock);
     if (over)
         free_watch(w);
@@ -325,8 +327,8 @@ static bool begin(struct staple_watch *w, char *err, size_t err_size)
 {
     if (!check_issuer(w, err, err_size))
         return false;
-    take_path(w, w->owner->store_dir);
-    if (!read_kept(w) && !fetch(w)) {
+    set_response_path(w, w->owner->store_dir);
+    if (!load_saved_response(w) && !fetch(w)) {
         snprintf(err, err_size, "bad OCSP status update for certificate at '%s': %s", w->file, w->err);
         return false;
     }
@@ -338,10 +340,10 @@ static bool begin(struct staple_watch *w, char *err, size_t err_size)
     return true;
 }
 
-static void enlist(struct ocsp *o, struct staple_watch *w)
+static void start_watch(struct ocsp *o, struct staple_watch *w)
 {
     log_inf(o->log, "OCSP Stapling enabled for %s connections", ocsp_kind(w->purpose));
-    judge(w, "Found");
+    apply_status(w, "Found");
     pthread_mutex_lock(&o->lock);
     w->generation = o->generation;
     w->next = o->watches;
@@ -370,7 +372,7 @@ bool staple_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *
         ok = begin(w, err, err_size);
         if (ok) {
             *out = net_staple_ref(w->staple);
-            enlist(o, w);
+            start_watch(o, w);
             return true;
         }
     }

@@ -142,7 +142,7 @@ static void drop_old_keys(struct ring *r)
 }
 
 /* Logs a new failure of the job to save the keys, and installs the saved keys if the job has loaded them. */
-static void take_saved(struct ring *r)
+static void apply_saved_keys(struct ring *r)
 {
     char reason[ERRTEXT_MAX];
     if (r->save_result != 0 && r->last_save_result == 0)
@@ -163,7 +163,7 @@ static void take_saved(struct ring *r)
 
 /* Records the end of a fetch, and takes the reference to `keys`. A set without a usable key replaces the old
  * one too, because the issuer has withdrawn those keys. */
-static void take_result(struct ring *r, struct oidc_keys *keys, const char *error)
+static void apply_fetch_result(struct ring *r, struct oidc_keys *keys, const char *error)
 {
     struct log *log = r->service->log;
     const char *problem = keys == NULL ? error : oidc_keys_count(keys) == 0 ? "it has no usable key" : "";
@@ -189,7 +189,7 @@ static void take_result(struct ring *r, struct oidc_keys *keys, const char *erro
 
 /* ---- the first loop ---- */
 
-static void advance(void *ctx);
+static void start_due_fetches(void *ctx);
 
 static void fetch(void *ctx)
 {
@@ -217,22 +217,22 @@ static void fetch_done(void *ctx)
             changed = oidc_keys_fingerprint(r->fetched) != oidc_keys_fingerprint(r->keys);
             r->has_inherited_keys = false;
         }
-        take_saved(r);
-        take_result(r, r->fetched, r->error);
+        apply_saved_keys(r);
+        apply_fetch_result(r, r->fetched, r->error);
         r->fetched = NULL;
     }
     struct net_loop *loop = s->loop;
     pthread_mutex_unlock(&s->lock);
     if (loop != NULL) {
         net_enter(loop);
-        advance(s);
+        start_due_fetches(s);
         if (changed)
             s->keys_changed(s->ctx);
     }
 }
 
 /* Starts the fetches that are due, and sets the timer for the next one. */
-static void advance(void *ctx)
+static void start_due_fetches(void *ctx)
 {
     struct service *s = ctx;
     int64_t next = INT64_MAX, now = env_mono_ns(s->env);
@@ -247,7 +247,7 @@ static void advance(void *ctx)
         next = !r->fetching && r->due < next ? r->due : next;
     }
     /* If the timer cannot be armed, the next token with an unknown key tries again. */
-    if (next != INT64_MAX && !net_arm(s->loop, &s->timer, next, advance, s))
+    if (next != INT64_MAX && !net_arm(s->loop, &s->timer, next, start_due_fetches, s))
         log_err(s->log, "out of memory: the keys of the OIDC issuers are not renewed");
     pthread_mutex_unlock(&s->lock);
 }
@@ -259,7 +259,7 @@ static void on_wake(struct net_task *task, struct net_loop *loop)
     pthread_mutex_lock(&s->lock);
     s->woken = false;
     pthread_mutex_unlock(&s->lock);
-    advance(s);
+    start_due_fetches(s);
 }
 
 /* [under the lock] */
@@ -278,7 +278,7 @@ void oidc_service_start(struct oidc_key_source *service, struct net_loop *loop)
     pthread_mutex_lock(&s->lock);
     s->loop = loop;
     pthread_mutex_unlock(&s->lock);
-    advance(s);
+    start_due_fetches(s);
 }
 
 void oidc_service_stop(struct oidc_key_source *service)
@@ -307,7 +307,7 @@ static struct oidc_keys *keys_of(struct oidc_key_source *source, const struct oi
     return keys;
 }
 
-static bool demand(struct ring *r, int64_t seen)
+static bool schedule_early_fetch(struct ring *r, int64_t seen)
 {
     int64_t now = env_mono_ns(r->service->env), at = r->next_demand > now ? r->next_demand : now;
     if (r->fetching || r->due <= now || oidc_keys_time(r->keys) > seen)
@@ -325,7 +325,7 @@ static bool renew(struct oidc_key_source *source, const struct oidc_issuer *issu
     struct service *s = service_of(source);
     pthread_mutex_lock(&s->lock);
     struct ring *r = find_ring(s, issuer);
-    bool coming = r != NULL && demand(r, seen);
+    bool coming = r != NULL && schedule_early_fetch(r, seen);
     pthread_mutex_unlock(&s->lock);
     return coming;
 }

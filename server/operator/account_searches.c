@@ -7,7 +7,7 @@
 
 /* ---- the end of a search ---- */
 
-static void forget_missing(struct account_searches *s, int64_t now)
+static void expire_failed_searches(struct account_searches *s, int64_t now)
 {
     while (s->missing != NULL && s->missing->until <= now) {
         struct account_search *q = s->missing;
@@ -22,7 +22,7 @@ void account_searches_retry(struct account_searches *s, slice account)
 {
     struct account_search *q = table_get(&s->all, account);
     if (q != NULL && q->state == SEARCH_MISSING)
-        /* The search stays in the list `missing`, from which forget_missing frees it. */
+        /* The search stays in the list `missing`, from which expire_failed_searches frees it. */
         table_drop(&s->all, &q->item);
 }
 
@@ -72,7 +72,7 @@ static void run_load(struct jwt_account_task *task, struct jwt_account_work *w)
         q->found = jwt_account_set_refresh(w->set, w->resolver, account, w->now, why);
     } else if (may_use && !resolver_has_deleted(w->resolver, q->jwt) &&
                jwt_account_set_put(w->set, q->jwt, w->now) == NULL) {
-        jwt_account_set_complete(w->set, w->resolver, account, w->now);
+        jwt_account_set_load_exporters(w->set, w->resolver, account, w->now);
         q->found = true;
     }
     w->changed = w->changed || q->found;
@@ -174,7 +174,7 @@ static void search_exporters(struct account_searches *s, const struct jwt *t)
     const struct accounts_ref *accounts = &s->host->accounts;
     const struct claim_import *imports = t->account.imports.items;
     size_t started = 0;
-    forget_missing(s, s->loop->now);
+    expire_failed_searches(s, s->loop->now);
     for (size_t i = 0; i < t->account.imports.count; i++) {
         slice name = imports[i].account;
         struct account_search *e = table_get(&s->all, name);
@@ -217,7 +217,7 @@ void account_searches_add(struct account_searches *s, struct account_load_reques
 {
     assert(s->loop != NULL && s->source != NULL && w->next == NULL);
     enum account_need need = w->background ? NEED_BACKGROUND : NEED_LOGIN;
-    forget_missing(s, s->loop->now);
+    expire_failed_searches(s, s->loop->now);
     struct account_search *known = table_get(&s->all, slice_str(w->account));
     if (known != NULL && known->state == SEARCH_MISSING && need < known->need) {
         /* A failed search of lower urgency, such as one for an import, must not refuse a login, so search
@@ -259,6 +259,6 @@ void account_searches_stop(struct account_searches *s)
 
 void account_searches_free(struct account_searches *s)
 {
-    forget_missing(s, INT64_MAX);
+    expire_failed_searches(s, INT64_MAX);
     table_free_items(&s->all);
 }

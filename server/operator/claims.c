@@ -426,7 +426,7 @@ void claims_reloaded(struct claims *c)
     net_post(&c->host->loops->loops[0], &c->reload);
 }
 
-static void box_gone(struct internal_sub *box)
+static void on_subscription_closed(struct internal_sub *box)
 {
     (void)box; /* The subscription is part of struct claims, which is freed after the loops have ended. */
 }
@@ -447,7 +447,7 @@ void claims_stop(struct claims *c)
         if (c->subs[i] != NULL)
             internal_sub_unsubscribe(&c->box, c->account, c->subs[i]);
     }
-    internal_sub_close(&c->box, box_gone);
+    internal_sub_close(&c->box, on_subscription_closed);
     account_unref(c->account, &c->loop->reader);
     c->account = NULL;
 }

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-__attribute__((format(printf, 4, 5))) static void tell(struct claims_call *c, slice about,
-                                                       const char *message, const char *fmt, ...)
+__attribute__((format(printf, 4, 5))) static void set_status(struct claims_call *c, slice about,
+                                                             const char *message, const char *fmt, ...)
 {
     va_list args;
     snprintf(c->about, sizeof c->about, "%.*s", LOG_SLICE(slice_first(about, CODEC_NKEY_PUBLIC)));
@@ -33,18 +33,18 @@ void claims_put_text(struct claims_call *c, slice text)
 
 /* Puts the JWT into the set, if its account is loaded, requested, or needed by a loaded account. Returns
  * NULL, or the reason why the set has refused the JWT. */
-static const char *take_in(struct jwt_account_work *w, struct jwt *t)
+static const char *apply_jwt(struct jwt_account_work *w, struct jwt *t)
 {
     struct jwt *old = jwt_account_set_find(w->set, t->subject);
     if (old != NULL && memcmp(old->hash, t->hash, sizeof old->hash) == 0)
         return NULL;
     if (old == NULL && !jwt_account_demands_has(w->demands, t->subject) &&
-        !jwt_account_set_wants(w->set, t->subject))
+        !jwt_account_set_imports_from(w->set, t->subject))
         return NULL;
     const char *why = jwt_account_set_put(w->set, t, w->now);
     if (why != NULL)
         return why;
-    jwt_account_set_complete(w->set, w->resolver, t->subject, w->now);
+    jwt_account_set_load_exporters(w->set, w->resolver, t->subject, w->now);
     w->changed = true;
     return NULL;
 }
@@ -53,7 +53,7 @@ struct words {
     const char *error, *invalid, *done, *skipped;
 };
 
-static const struct words *words_of(enum opt_resolver_kind kind)
+static const struct words *status_texts_of(enum opt_resolver_kind kind)
 {
     static const struct words full = {"jwt update resulted in error", "jwt validation failed", "jwt updated",
                                       NULL},
@@ -73,7 +73,7 @@ static bool is_dir_resolver(const struct jwt_account_work *w)
 
 /* Returns whether a strict operator has signed the JWT with its identity key. Such an operator must sign
  * accounts with a signing key. */
-static bool is_by_identity(const struct claims *c, const struct jwt *t)
+static bool breaks_strict_signing(const struct claims *c, const struct jwt *t)
 {
     const struct opt_operator *o = &settings_options(client_settings(c->host))->operator;
     return o->operator_count > 0 && o->operators[0]->operator.strict &&
@@ -104,32 +104,32 @@ static bool displaces_trusted(const struct jwt_account_work *w, const struct jwt
 
 static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt *t)
 {
-    const struct words *say = words_of(resolver_kind(w->resolver));
+    const struct words *say = status_texts_of(resolver_kind(w->resolver));
     struct check check = {0};
     char mapping[MAPPING_ERROR_MAX];
     const char *untimely = jwt_time_fault(t, w->now);
     check_jwt(&check, t);
     if (c->account.len > 0 && !slice_eq(c->account, t->subject)) {
-        tell(c, c->account, say->error, "subject does not match jwt content");
-    } else if (is_by_identity(c->claims, t)) {
-        tell(c, t->subject, say->error, "operator requires issuer to be a signing key");
+        set_status(c, c->account, say->error, "subject does not match jwt content");
+    } else if (breaks_strict_signing(c->claims, t)) {
+        set_status(c, t->subject, say->error, "operator requires issuer to be a signing key");
     } else if (say->skipped != NULL && jwt_account_set_find(w->set, t->subject) == NULL &&
                !(is_dir_resolver(w) && resolver_has(w->resolver, t->subject))) {
         restore(w, t);
-        tell(c, t->subject, say->skipped, NULL);
+        set_status(c, t->subject, say->skipped, NULL);
     } else if (check.blocking > 0 && is_dir_resolver(w)) {
-        tell(c, t->subject, say->invalid, "validation errors: [%.1000s]", check.text);
+        set_status(c, t->subject, say->invalid, "validation errors: [%.1000s]", check.text);
     } else if (is_dir_resolver(w) && !claimed_mappings_check(t, mapping)) {
-        tell(c, t->subject, say->invalid, "%s", mapping);
+        set_status(c, t->subject, say->invalid, "%s", mapping);
     } else if (displaces_trusted(w, t)) {
-        tell(c, t->subject, say->invalid, UNTRUSTED);
+        set_status(c, t->subject, say->invalid, UNTRUSTED);
     } else if (untimely != NULL && is_dir_resolver(w) && resolver_has(w->resolver, t->subject)) {
-        tell(c, t->subject, say->invalid, "%s, so the account keeps its present JWT", untimely);
+        set_status(c, t->subject, say->invalid, "%s, so the account keeps its present JWT", untimely);
     } else {
         /* A directory resolver saves even a new account that it cannot use yet, because its operator may
          * become trusted later. */
         const char *why = is_dir_resolver(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;
-        const char *unused = why == NULL ? take_in(w, t) : NULL;
+        const char *unused = why == NULL ? apply_jwt(w, t) : NULL;
         if (why == NULL)
             restore(w, t);
         if (unused != NULL)
@@ -138,24 +138,24 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
             why = resolver_save(w->resolver, c->data, t, false, w->now);
         if (unused != NULL && !is_dir_resolver(w))
             why = "account validation failed";
-        tell(c, t->subject, why == NULL ? say->done : say->error, why == NULL ? NULL : "%s", why);
+        set_status(c, t->subject, why == NULL ? say->done : say->error, why == NULL ? NULL : "%s", why);
     }
 }
 
 static void run_update(struct claims_call *c, struct jwt_account_work *w)
 {
     char err[JWT_ERROR_MAX];
-    const struct words *say = words_of(resolver_kind(w->resolver));
+    const struct words *say = status_texts_of(resolver_kind(w->resolver));
     if (c->data.len == 0 && !is_dir_resolver(w)) {
-        tell(c, c->account, "jwt update error", "request body is empty");
+        set_status(c, c->account, "jwt update error", "request body is empty");
         return;
     }
     struct jwt *t = jwt_read_kind(c->data, JWT_ACCOUNT, err);
     if (t == NULL)
-        tell(c,
-             resolver_kind(w->resolver) == OPT_RESOLVER_FULL || c->account.len == 0 ? SLICE_LIT("n/a")
-                                                                                    : c->account,
-             say->error, "%s", err);
+        set_status(c,
+                   resolver_kind(w->resolver) == OPT_RESOLVER_FULL || c->account.len == 0 ? SLICE_LIT("n/a")
+                                                                                          : c->account,
+                   say->error, "%s", err);
     else
         update(c, w, t);
     jwt_unref(t);
@@ -178,8 +178,8 @@ static bool names_accounts(slice json)
            slice_starts(request.accounts, SLICE_LIT("["));
 }
 
-static const char *delete_fault(const struct claims *c, const struct jwt *t,
-                                struct codec_json_strings *accounts)
+static const char *delete_request_error(const struct claims *c, const struct jwt *t,
+                                        struct codec_json_strings *accounts)
 {
     const struct options *o = settings_options(client_settings(c->host));
     if (!o->operator.resolver.allow_delete && o->operator.resolver.kind != OPT_RESOLVER_CACHE)
@@ -240,7 +240,7 @@ static const char *read_request(const struct claims *c, slice text, struct delet
     struct codec_arena arena = codec_arena_on(r->memory, room);
     if (!read_accounts(r->jwt->generic.json, &r->accounts, &arena))
         return "malformed request";
-    return delete_fault(c, r->jwt, &r->accounts);
+    return delete_request_error(c, r->jwt, &r->accounts);
 }
 
 static void free_request(struct delete_request *r)
@@ -281,7 +281,7 @@ static void run_delete(struct claims_call *c, struct jwt_account_work *w)
               : done < all                    ? "their files could not be removed"
                                               : NULL;
     }
-    tell(c, SLICE_EMPTY, message, why == NULL ? NULL : "%s", why);
+    set_status(c, SLICE_EMPTY, message, why == NULL ? NULL : "%s", why);
     free_request(&r);
 }
 
@@ -427,7 +427,7 @@ static void take_reply(struct claims_call *c, struct jwt_account_work *w, slice 
         why = t == NULL ? err : NULL;
     }
     if (why == NULL)
-        why = c->search != NULL ? trust_account_fault(w->set->trust, t, w->now) : take_in(w, t);
+        why = c->search != NULL ? trust_account_fault(w->set->trust, t, w->now) : apply_jwt(w, t);
     if (why == NULL && c->search != NULL && c->search->jwt == NULL && slice_eq(account, c->account))
         c->search->jwt = jwt_ref(t);
     if (why != NULL)
@@ -437,7 +437,7 @@ static void take_reply(struct claims_call *c, struct jwt_account_work *w, slice 
 }
 
 /* The data is a JWT, or lines of KEY|JWT. */
-static void run_answer(struct claims_call *c, struct jwt_account_work *w)
+static void run_peer_reply(struct claims_call *c, struct jwt_account_work *w)
 {
     /* A late answer must not add an account from a resolver that a reload has replaced. */
     slice rest = c->resolver == resolver_kind(w->resolver) ? c->data : SLICE_EMPTY;
@@ -457,9 +457,9 @@ void claims_run(struct jwt_account_task *task, struct jwt_account_work *w)
 {
     struct claims_call *c = (struct claims_call *)task;
     static void (*const run[])(struct claims_call *, struct jwt_account_work *) = {
-        [CLAIMS_UPDATE] = run_update, [CLAIMS_UPDATE_ANY] = run_update,   [CLAIMS_DELETE] = run_delete,
-        [CLAIMS_LIST] = run_list,     [CLAIMS_LOOKUP] = run_lookup,       [CLAIMS_PACK] = run_pack,
-        [CLAIMS_REPLY] = run_answer,  [CLAIMS_DELETIONS] = run_deletions, [CLAIMS_DELETED] = run_deleted,
+        [CLAIMS_UPDATE] = run_update,    [CLAIMS_UPDATE_ANY] = run_update,   [CLAIMS_DELETE] = run_delete,
+        [CLAIMS_LIST] = run_list,        [CLAIMS_LOOKUP] = run_lookup,       [CLAIMS_PACK] = run_pack,
+        [CLAIMS_REPLY] = run_peer_reply, [CLAIMS_DELETIONS] = run_deletions, [CLAIMS_DELETED] = run_deleted,
     };
     if (w->resolver != NULL)
         run[c->tag](c, w);

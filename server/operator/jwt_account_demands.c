@@ -12,7 +12,7 @@
 #define PAUSE_FIRST INT64_C(900000000)
 #define PAUSE_MAX   INT64_C(16000000000)
 /* An account may be dropped from the set when it has not been demanded for this long. */
-#define FORGET (4 * ACCOUNTS_RETRY_NS)
+#define UNUSED_EXPIRY_NS (4 * ACCOUNTS_RETRY_NS)
 
 struct demand {
     struct table_item item; /* Must be the first member. Its key is wish.account. */
@@ -44,7 +44,7 @@ static bool is_current(void *now_ns, struct table_link *link)
      * the previous probe started, however long ago that was. */
     if (e->missing && e->set->demands.count < JWT_ACCOUNT_DEMANDS_MAX / 2)
         return true;
-    if (e->pending || now - e->named <= FORGET || now < e->retry_at)
+    if (e->pending || now - e->named <= UNUSED_EXPIRY_NS || now < e->retry_at)
         return true;
     free(e);
     return false;

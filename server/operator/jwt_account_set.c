@@ -7,7 +7,7 @@
 
 /* ---- the list ---- */
 
-static size_t place_of(const struct jwt_account_set *s, slice account, bool *found)
+static size_t find_index(const struct jwt_account_set *s, slice account, bool *found)
 {
     size_t low = 0, high = s->count;
     *found = false;
@@ -29,7 +29,7 @@ static size_t place_of(const struct jwt_account_set *s, slice account, bool *fou
 struct jwt *jwt_account_set_find(const struct jwt_account_set *s, slice account)
 {
     bool found;
-    size_t at = place_of(s, account, &found);
+    size_t at = find_index(s, account, &found);
     return found ? s->list[at] : NULL;
 }
 
@@ -42,7 +42,7 @@ bool jwt_account_set_is_usable(const struct jwt_account_set *s, slice account, i
 static bool put(struct jwt_account_set *s, struct jwt *t)
 {
     bool found;
-    size_t at = place_of(s, t->subject, &found);
+    size_t at = find_index(s, t->subject, &found);
     if (found) {
         jwt_unref(s->list[at]);
         s->list[at] = jwt_ref(t);
@@ -59,7 +59,7 @@ static bool put(struct jwt_account_set *s, struct jwt *t)
 bool jwt_account_set_remove(struct jwt_account_set *s, slice account)
 {
     bool found;
-    size_t at = place_of(s, account, &found);
+    size_t at = find_index(s, account, &found);
     if (!found)
         return false;
     jwt_unref(s->list[at]);
@@ -169,7 +169,7 @@ struct waiting {
     size_t count, room;
 };
 
-static bool want_exporters(struct waiting *w, const struct jwt_account_set *s, const struct jwt *t)
+static bool queue_missing_exporters(struct waiting *w, const struct jwt_account_set *s, const struct jwt *t)
 {
     const struct claim_import *im = t->account.imports.items;
     for (size_t i = 0; i < t->account.imports.count; i++) {
@@ -182,7 +182,7 @@ static bool want_exporters(struct waiting *w, const struct jwt_account_set *s, c
     return true;
 }
 
-bool jwt_account_set_wants(const struct jwt_account_set *s, slice account)
+bool jwt_account_set_imports_from(const struct jwt_account_set *s, slice account)
 {
     for (size_t i = 0; i < s->count; i++) {
         const struct claim_import *im = s->list[i]->account.imports.items;
@@ -194,16 +194,16 @@ bool jwt_account_set_wants(const struct jwt_account_set *s, slice account)
     return false;
 }
 
-void jwt_account_set_complete(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now)
+void jwt_account_set_load_exporters(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now)
 {
     char err[RESOLVER_ERROR_MAX];
     struct waiting w = {.list = NULL};
     const struct jwt *t = jwt_account_set_find(s, account);
-    bool ok = t != NULL && want_exporters(&w, s, t);
+    bool ok = t != NULL && queue_missing_exporters(&w, s, t);
     while (ok && w.count > 0) {
         slice next = w.list[--w.count];
         if (jwt_account_set_find(s, next) == NULL && load_one(s, r, next, now, err) == NULL)
-            ok = want_exporters(&w, s, jwt_account_set_find(s, next));
+            ok = queue_missing_exporters(&w, s, jwt_account_set_find(s, next));
     }
     free(w.list);
 }
@@ -213,7 +213,7 @@ const char *jwt_account_set_load(struct jwt_account_set *s, struct resolver *r, 
 {
     const char *why = load_one(s, r, account, now, err);
     if (why == NULL)
-        jwt_account_set_complete(s, r, account, now);
+        jwt_account_set_load_exporters(s, r, account, now);
     return why;
 }
 
@@ -232,7 +232,7 @@ const char *jwt_account_set_load_again(struct jwt_account_set *s, struct resolve
         return jwt_account_set_load(s, r, was->subject, now, err);
     const char *why = take(s, was, was->subject, now);
     if (why == NULL)
-        jwt_account_set_complete(s, r, was->subject, now);
+        jwt_account_set_load_exporters(s, r, was->subject, now);
     return why;
 }
 
@@ -265,7 +265,7 @@ void jwt_account_set_load_ahead(struct jwt_account_set *s, struct resolver *r, s
 
 /* ---- the table ---- */
 
-static const struct jwt *find_token(void *ctx, slice account)
+static const struct jwt *find_jwt(void *ctx, slice account)
 {
     return jwt_account_set_find(ctx, account);
 }
@@ -286,7 +286,7 @@ bool jwt_account_set_describe(struct jwt_account_set *s, int64_t now, struct are
                               struct accounts_config *cfg)
 {
     struct account_config *accounts = arena_array(arena, s->count, sizeof *accounts);
-    struct claimed_world world = {.find = find_token, .ctx = s, .now = now, .arena = arena};
+    struct claimed_world world = {.find = find_jwt, .ctx = s, .now = now, .arena = arena};
     if (accounts == NULL)
         return false;
     for (size_t i = 0; i < s->count; i++) {

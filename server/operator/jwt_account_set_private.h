@@ -39,10 +39,11 @@ const char *jwt_account_set_put(struct jwt_account_set *s, struct jwt *t, int64_
 bool jwt_account_set_remove(struct jwt_account_set *s, slice account);
 
 /* Returns whether an account of the set imports from this one. */
-bool jwt_account_set_wants(const struct jwt_account_set *s, slice account);
+bool jwt_account_set_imports_from(const struct jwt_account_set *s, slice account);
 /* Loads all accounts from which `account` imports, directly or indirectly, as far as they resolve. Call it
  * after jwt_account_set_put. */
-void jwt_account_set_complete(struct jwt_account_set *s, struct resolver *r, slice account, int64_t now);
+void jwt_account_set_load_exporters(struct jwt_account_set *s, struct resolver *r, slice account,
+                                    int64_t now);
 
 /* Loads an account from the resolver, and then those from which it imports. Returns NULL, or why the first
  * one failed, which may be `err`. */

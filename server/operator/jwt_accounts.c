@@ -17,7 +17,7 @@
 
 enum {
     BOOTSTRAP_RETRY_S = 1,
-    MOMENT_NS = 10000000, /* The minimum delay of the expiry timer. */
+    TIMER_MIN_NS = 10000000, /* The minimum delay of the expiry timer. */
     /* The delay after a change until the replaced table is freed. No loop reads it by then. */
     QUIET_NS = 1000000000,
 };
@@ -254,7 +254,7 @@ static void keep_loaded(struct jwt_accounts *t, struct jwt_account_set *s, struc
 
 /* Reuses the old set's struct jwt for each unchanged JWT, so that the account's connections are not
  * authorized again. */
-static void keep_identity(const struct jwt_account_set *old, struct jwt_account_set *s)
+static void reuse_unchanged_jwts(const struct jwt_account_set *old, struct jwt_account_set *s)
 {
     for (size_t i = 0; old != NULL && i < s->count; i++) {
         struct jwt *was = jwt_account_set_find(old, s->list[i]->subject);
@@ -267,8 +267,8 @@ static void keep_identity(const struct jwt_account_set *old, struct jwt_account_
 
 /* Fills the new set for a URL resolver. Loaded accounts are carried over without a request, and only a
  * missing system account is fetched. */
-static void ask_server(struct jwt_accounts *t, struct jwt_account_set *s, const struct url_resolver *url,
-                       int64_t now)
+static void prepare_url_accounts(struct jwt_accounts *t, struct jwt_account_set *s,
+                                 const struct url_resolver *url, int64_t now)
 {
     char err[JWT_ERROR_MAX];
     size_t len;
@@ -333,7 +333,7 @@ bool jwt_accounts_prepare(struct jwt_accounts *t, const struct options *o, struc
     if (r == NULL)
         snprintf(err, SETTINGS_ERROR_MAX, "%.400s", why);
     if (r != NULL && resolver_kind(r) == OPT_RESOLVER_URL)
-        ask_server(t, s, t->next_url, now);
+        prepare_url_accounts(t, s, t->next_url, now);
     if (r == NULL || !load_system(t, s, r, o, now, err)) {
         resolver_close(r);
         jwt_account_set_free(s);
@@ -342,7 +342,7 @@ bool jwt_accounts_prepare(struct jwt_accounts *t, const struct options *o, struc
     keep_loaded(t, s, r, now);
     load_stored(t, s, r, o, now);
     load_remotes(s, r, o, now);
-    keep_identity(t->now, s);
+    reuse_unchanged_jwts(t->now, s);
     resolver_close(t->next_resolver);
     t->next_resolver = r;
     *set = s;
@@ -350,7 +350,7 @@ bool jwt_accounts_prepare(struct jwt_accounts *t, const struct options *o, struc
 }
 
 /* [locked] */
-static void note_due(struct jwt_accounts *t)
+static void update_rebuild_time(struct jwt_accounts *t)
 {
     int64_t at = t->now == NULL ? 0 : t->now->bootstrapping ? seconds(t) + BOOTSTRAP_RETRY_S : t->now->next;
     atomic_store(&t->due, at);
@@ -373,7 +373,7 @@ void jwt_accounts_commit(struct jwt_accounts *t, struct jwt_account_set *set)
     pthread_mutex_unlock(&t->url_lock);
     t->next_url = NULL;
     url_resolver_drop(old_url);
-    note_due(t);
+    update_rebuild_time(t);
     struct net_loops *loops = t->config.host->loops;
     if (loops != NULL && !atomic_exchange(&t->kicked, true)) {
         t->kick.fn = on_kick;
@@ -408,7 +408,7 @@ static bool publish(struct jwt_accounts *t, struct jwt_account_set *s)
     return true;
 }
 
-static bool load_wished(struct jwt_accounts *t, struct jwt_account_set *s, int64_t now)
+static bool load_requested(struct jwt_accounts *t, struct jwt_account_set *s, int64_t now)
 {
     char why[RESOLVER_ERROR_MAX];
     size_t loaded = 0;
@@ -449,7 +449,7 @@ static void work(void *ctx)
     struct jwt_account_set *s = t->now == NULL ? NULL : jwt_account_set_copy(t->now);
     if (s != NULL) {
         bool due = s->next > 0 && s->next <= now, bootstrapping = s->bootstrapping;
-        bool asked = run_tasks(t, s, now), wished = load_wished(t, s, now);
+        bool asked = run_tasks(t, s, now), wished = load_requested(t, s, now);
         /* The real JWT has been pushed, or the resolver has it now. */
         if (bootstrapping && !s->bootstrapping)
             log_inf(log_of(t), "System account fetched and updated");
@@ -457,7 +457,7 @@ static void work(void *ctx)
     }
     if (!changed)
         jwt_account_set_free(s);
-    note_due(t);
+    update_rebuild_time(t);
     jwt_accounts_unlock(t);
     if (!changed)
         return;
@@ -493,7 +493,7 @@ struct granted {
     struct account_load_request *first;
 };
 
-static void all_know(void *ctx, bool stalled)
+static void on_loops_updated(void *ctx, bool stalled)
 {
     struct granted *g = ctx;
     (void)stalled; /* Logins do not wait for a disk. */
@@ -509,7 +509,7 @@ static void answer(struct jwt_accounts *t, struct account_load_request *w)
     struct granted *g = wait ? malloc(sizeof *g) : NULL;
     if (g != NULL) {
         *g = (struct granted){t, w};
-        net_await_all(t->loop, all_know, g);
+        net_await_all(t->loop, on_loops_updated, g);
         return;
     }
     answer_now(t, w);
@@ -526,7 +526,7 @@ static void finish(struct jwt_accounts *t, struct jwt_account_task *task)
 }
 
 /* Completes the requests that the job has satisfied, and passes the others to the remote source. */
-static void sort_wishes(struct jwt_accounts *t, struct account_load_request *w)
+static void dispatch_load_results(struct jwt_accounts *t, struct account_load_request *w)
 {
     struct account_load_request *found = NULL, **last = &found;
     for (struct account_load_request *next; w != NULL; w = next) {
@@ -578,7 +578,7 @@ static void arm(struct jwt_accounts *t)
         wait = QUIET_NS;
     if (next != 0 && next - seconds(t) <= INT32_MAX) {
         int64_t left = next * NS_PER_SECOND - env_wall_ns(t->config.host->env);
-        left = left > MOMENT_NS ? left : MOMENT_NS;
+        left = left > TIMER_MIN_NS ? left : TIMER_MIN_NS;
         wait = left < wait ? left : wait;
     }
     if (wait < INT64_MAX)
@@ -606,7 +606,7 @@ static void done(void *ctx)
     if (t->loop != NULL)
         net_enter(t->loop);
     finish(t, tasks);
-    sort_wishes(t, w);
+    dispatch_load_results(t, w);
     if (t->loop == NULL) /* The loader was stopped while the job ran. */
         return;
     arm(t);
@@ -665,7 +665,7 @@ struct account_searches *jwt_accounts_searches(struct jwt_accounts *t)
     return &t->searches;
 }
 
-static void on_wish(struct net_task *task, struct net_loop *l)
+static void on_load_request(struct net_task *task, struct net_loop *l)
 {
     struct account_load_request *w = (struct account_load_request *)task;
     struct jwt_accounts *t = w->owner;
@@ -692,7 +692,7 @@ static bool fetch(struct account_loader *loader, struct account_load_request *w)
     w->found = w->busy = false;
     w->owner = t;
     w->done = w->task.fn;
-    w->task.fn = on_wish;
+    w->task.fn = on_load_request;
     net_post(&t->config.host->loops->loops[0], &w->task);
     return true;
 }

@@ -40,7 +40,7 @@ static bool is_dir_resolver(const struct resolver *r)
 /* ---- the index ---- */
 
 /* Returns the index at which the account is, or would be inserted. *found says whether it exists. */
-static size_t place_of(const struct resolver *r, slice account, bool *found)
+static size_t find_index(const struct resolver *r, slice account, bool *found)
 {
     size_t low = 0, high = r->count;
     *found = false;
@@ -59,7 +59,7 @@ static size_t place_of(const struct resolver *r, slice account, bool *found)
 static struct kept *find(const struct resolver *r, slice account)
 {
     bool found = false;
-    size_t at = account.len == CODEC_NKEY_PUBLIC ? place_of(r, account, &found) : 0;
+    size_t at = account.len == CODEC_NKEY_PUBLIC ? find_index(r, account, &found) : 0;
     return found ? &r->list[at] : NULL;
 }
 
@@ -71,7 +71,7 @@ static bool reserve(struct resolver *r, size_t count)
 static struct kept *add(struct resolver *r, slice account)
 {
     bool found;
-    size_t at = place_of(r, account, &found);
+    size_t at = find_index(r, account, &found);
     if (found)
         return &r->list[at];
     if (!reserve(r, r->count + 1))
@@ -83,7 +83,7 @@ static struct kept *add(struct resolver *r, slice account)
     return &r->list[at];
 }
 
-static void forget(struct resolver *r, struct kept *k)
+static void remove_entry(struct resolver *r, struct kept *k)
 {
     size_t at = (size_t)(k - r->list);
     jwt_text_unref(k->text);
@@ -100,7 +100,7 @@ static void describe(struct kept *k, const struct jwt *t)
 
 /* Adds or updates the index entry of a JWT. Takes over the reference to `text`, which is NULL for a JWT in a
  * file. Returns false on allocation failure. */
-static bool note(struct resolver *r, const struct jwt *t, struct jwt_text *text, int64_t now)
+static bool index_jwt(struct resolver *r, const struct jwt *t, struct jwt_text *text, int64_t now)
 {
     struct kept *k = add(r, t->subject);
     if (k == NULL) {
@@ -234,7 +234,8 @@ bool resolver_keeps(const struct resolver *r, const struct jwt *t)
 static bool index_file(struct resolver *r, slice account, int64_t now)
 {
     struct jwt *t = NULL;
-    bool ok = find(r, account) != NULL || (read_jwt(r, account, &t) && (t == NULL || note(r, t, NULL, now)));
+    bool ok =
+        find(r, account) != NULL || (read_jwt(r, account, &t) && (t == NULL || index_jwt(r, t, NULL, now)));
     jwt_unref(t);
     return ok;
 }
@@ -254,9 +255,9 @@ static const char *save(struct resolver *r, slice text, struct jwt_text *kept, c
     if (is_dir_resolver(r) && write_file(r, t->subject, ".jwt", text) < 0)
         return "the file could not be written";
     if (is_dir_resolver(r))
-        return note(r, t, NULL, now) ? NULL : "out of memory";
+        return index_jwt(r, t, NULL, now) ? NULL : "out of memory";
     kept = kept != NULL ? jwt_text_ref(kept) : jwt_text_new(text);
-    return kept != NULL && note(r, t, kept, now) ? NULL : "out of memory";
+    return kept != NULL && index_jwt(r, t, kept, now) ? NULL : "out of memory";
 }
 
 const char *resolver_save(struct resolver *r, slice text, const struct jwt *t, bool merge, int64_t now)
@@ -281,7 +282,7 @@ bool resolver_remove(struct resolver *r, slice account)
     }
     if (rc < 0 && rc != -ENOENT)
         return false;
-    forget(r, k);
+    remove_entry(r, k);
     return true;
 }
 
@@ -379,7 +380,7 @@ static int on_file(void *ctx, const char *name, bool is_dir)
 }
 
 /* [any thread] Completes the entry from its file, or clears its account if the file yields no JWT. */
-static void look_into(void *ctx, size_t i)
+static void read_index_entry(void *ctx, size_t i)
 {
     struct resolver *r = ctx;
     struct kept *k = &r->list[i];
@@ -391,14 +392,14 @@ static void look_into(void *ctx, size_t i)
     jwt_unref(t);
 }
 
-static int read_folder(struct resolver *r, int64_t now)
+static int index_directory(struct resolver *r, int64_t now)
 {
     struct scan s = {.r = r};
     int rc = disk_list(r->disk, r->dir, on_file, &s);
     size_t all = r->count;
     if (rc < 0 || s.is_short)
         return rc < 0 ? rc : -ENOMEM;
-    parallel_for(all, look_into, r);
+    parallel_for(all, read_index_entry, r);
     r->count = 0;
     for (size_t i = 0; i < all; i++) {
         if (r->list[i].account[0] == '\0')
@@ -411,7 +412,7 @@ static int read_folder(struct resolver *r, int64_t now)
     return 0;
 }
 
-static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR_MAX])
+static bool open_resolver_dir(struct resolver *r, int64_t now, char err[RESOLVER_ERROR_MAX])
 {
     char why[ERRTEXT_MAX];
     if (r->o.dir.len >= sizeof r->dir) {
@@ -421,7 +422,7 @@ static bool open_folder(struct resolver *r, int64_t now, char err[RESOLVER_ERROR
     memcpy(r->dir, r->o.dir.ptr, r->o.dir.len);
     int rc = files_errno(files_make_dirs(r->disk, r->dir, false));
     if (rc == 0)
-        rc = read_folder(r, now);
+        rc = index_directory(r, now);
     if (rc == 0)
         rc = read_deletions(r);
     if (rc < 0)
@@ -456,7 +457,7 @@ struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, 
     r->o = o->resolver;
     r->o.limit = r->o.limit == 0 && r->o.kind == OPT_RESOLVER_CACHE ? CACHE_LIMIT : r->o.limit;
     r->disk = disk;
-    bool ok = !is_dir_resolver(r) || open_folder(r, now, err);
+    bool ok = !is_dir_resolver(r) || open_resolver_dir(r, now, err);
     if (ok)
         /* This is only an optimization: a failure is reported when a preload is saved. */
         reserve(r, r->count + o->preload_count);

@@ -8,7 +8,7 @@
 enum {
     HELPERS_MAX = 63,
     WORTH = 256, /* The number of items that justifies one thread. */
-    AT_ONCE = 16,
+    BATCH_SIZE = 16,
 };
 
 struct spreading {
@@ -18,13 +18,13 @@ struct spreading {
     _Atomic size_t next;
 };
 
-static void *help(void *arg)
+static void *run_items(void *arg)
 {
     use_c_locale();
     struct spreading *s = arg;
     for (size_t i = 0; i < s->count;) {
-        i = atomic_fetch_add(&s->next, AT_ONCE);
-        for (size_t end = i + AT_ONCE; i < end && i < s->count; i++)
+        i = atomic_fetch_add(&s->next, BATCH_SIZE);
+        for (size_t end = i + BATCH_SIZE; i < end && i < s->count; i++)
             s->work(s->ctx, i);
     }
     return NULL;
@@ -39,9 +39,9 @@ void parallel_for(size_t count, void (*work)(void *ctx, size_t i), void *ctx)
     if (wanted > 1 && wanted > processors_usable(""))
         wanted = processors_usable("");
     while (started + 1 < wanted && started < HELPERS_MAX &&
-           pthread_create(&helpers[started], NULL, help, &s) == 0)
+           pthread_create(&helpers[started], NULL, run_items, &s) == 0)
         started++;
-    help(&s);
+    run_items(&s);
     while (started > 0)
         pthread_join(helpers[--started], NULL);
 }

@@ -29,7 +29,7 @@ static void read_line(const char *path, char *line, int size)
 
 /* Returns the CPU quota of a cgroup v2 directory, in processors. cpu.max holds the quota and the period in
  * microseconds, as in "150000 100000" or "max 100000". */
-static double quota_of(const char *folder)
+static double cgroup_v2_cpu_quota(const char *folder)
 {
     char path[PATH_SIZE], line[64];
     double quota, period;
@@ -41,7 +41,7 @@ static double quota_of(const char *folder)
 }
 
 /* Returns the CPU quota of a cgroup v1 directory, where the quota and the period are in separate files. */
-static double old_quota_of(const char *folder)
+static double cgroup_v1_cpu_quota(const char *folder)
 {
     char path[PATH_SIZE], quota_text[32], period_text[32];
     double quota, period;
@@ -75,7 +75,7 @@ static double least_quota(const char *mount, const char *group, double (*quota)(
 }
 
 /* Returns true if the comma-separated list names the controller. */
-static bool controls(const char *list, const char *controller)
+static bool has_controller(const char *list, const char *controller)
 {
     for (size_t len; *list != '\0'; list += len + (list[len] == ',')) {
         len = strcspn(list, ",");
@@ -102,7 +102,7 @@ static double cgroup_limit(const char *root, const char *controller, double (*ve
             continue;
         *group++ = '\0';
         bool old = controllers[1] != '\0';
-        if (old && !controls(controllers + 1, controller))
+        if (old && !has_controller(controllers + 1, controller))
             continue;
         snprintf(mount, sizeof mount, "%s" CGROUP_DIR "%s%s", root, old ? "/" : "", old ? controller : "");
         double q = least_quota(mount, group, old ? version_1 : version_2);
@@ -121,7 +121,7 @@ unsigned processors_allowed(void)
 
 unsigned processors_usable(const char *root)
 {
-    double limit = cgroup_limit(root, "cpu", old_quota_of, quota_of);
+    double limit = cgroup_limit(root, "cpu", cgroup_v1_cpu_quota, cgroup_v2_cpu_quota);
     unsigned count = processors_allowed();
     unsigned granted = limit >= count ? count : (unsigned)limit + (limit > (unsigned)limit);
     return granted == 0 ? 1 : granted;
@@ -130,7 +130,7 @@ unsigned processors_usable(const char *root)
 unsigned processors_for_polling(const char *root)
 {
     enum { MOST = 4 };
-    double quota = cgroup_limit(root, "cpu", old_quota_of, quota_of);
+    double quota = cgroup_limit(root, "cpu", cgroup_v1_cpu_quota, cgroup_v2_cpu_quota);
     unsigned count = processors_allowed();
     unsigned pollers = quota < count ? (unsigned)(quota / 2) : count > 1 ? count : 0;
     return pollers < MOST ? pollers : MOST;
@@ -148,14 +148,14 @@ static double limit_in(const char *folder, const char *file)
     return bytes > 0 ? bytes : NO_LIMIT;
 }
 
-static double memory_of(const char *folder)
+static double cgroup_v2_memory_limit(const char *folder)
 {
     double max = limit_in(folder, "memory.max"), high = limit_in(folder, "memory.high");
     return high < max ? high : max;
 }
 
 /* Only memory.stat shows the limit of a parent that is not mounted, such as that of an ECS task. */
-static double old_memory_of(const char *folder)
+static double cgroup_v1_memory_limit(const char *folder)
 {
     static const char key[] = "hierarchical_memory_limit ";
     char path[PATH_SIZE], line[128];
@@ -206,7 +206,7 @@ int64_t thread_limit(const char *root)
 
 static int64_t granted_memory(const char *root)
 {
-    double granted = cgroup_limit(root, "memory", old_memory_of, memory_of);
+    double granted = cgroup_limit(root, "memory", cgroup_v1_memory_limit, cgroup_v2_memory_limit);
     return granted < NO_LIMIT ? (int64_t)granted : 0;
 }
 

@@ -14,7 +14,7 @@
 
 /* Sends a state to $NOTIFY_SOCKET. Errors are ignored, because a manager that receives nothing falls back on
  * its own timeouts. */
-static void tell(const char *state)
+static void notify_manager(const char *state)
 {
     const char *name = getenv("NOTIFY_SOCKET");
     struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -34,7 +34,7 @@ static void tell(const char *state)
 
 void service_ready(void)
 {
-    tell("READY=1\nSTATUS=Serving clients");
+    notify_manager("READY=1\nSTATUS=Serving clients");
 }
 
 void service_reloading(void)
@@ -44,14 +44,15 @@ void service_reloading(void)
     clock_gettime(CLOCK_MONOTONIC, &now);
     snprintf(text, sizeof text, "RELOADING=1\nMONOTONIC_USEC=%" PRId64 "\nSTATUS=Reloading",
              (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000);
-    tell(text);
+    notify_manager(text);
 }
 
 void service_reloaded(bool worked)
 {
-    tell(worked ? "READY=1\nSTATUS=Serving clients"
-                : "READY=1\nSTATUS=Serving clients with the old configuration: the new one has errors, see "
-                  "the log");
+    notify_manager(
+        worked ? "READY=1\nSTATUS=Serving clients"
+               : "READY=1\nSTATUS=Serving clients with the old configuration: the new one has errors, see "
+                 "the log");
 }
 
 void service_stopping(int64_t at_most_ns)
@@ -59,5 +60,5 @@ void service_stopping(int64_t at_most_ns)
     char text[96];
     snprintf(text, sizeof text, "STOPPING=1\nEXTEND_TIMEOUT_USEC=%" PRId64 "\nSTATUS=Clients are leaving",
              at_most_ns / 1000 + STOP_SLACK_US);
-    tell(text);
+    notify_manager(text);
 }

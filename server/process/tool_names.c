@@ -99,7 +99,7 @@ struct front {
     bool for_client; /* One of the options is valid only for client commands. */
 };
 
-static struct front read_front(int argc, char **argv)
+static struct front scan_leading_options(int argc, char **argv)
 {
     struct front f = {.end = 1};
     while (f.end < argc) {
@@ -115,7 +115,7 @@ static struct front read_front(int argc, char **argv)
 
 const char *tools_select(int argc, char **argv)
 {
-    const struct front f = read_front(argc, argv);
+    const struct front f = scan_leading_options(argc, argv);
     const char *tool = f.end < argc ? tool_of(argv[f.end]) : NULL;
     return tool != NULL ? tool : f.for_client ? "cli" : NULL;
 }
@@ -123,7 +123,7 @@ const char *tools_select(int argc, char **argv)
 void tools_put_command_first(int argc, char **argv)
 {
     static char help[] = "--help";
-    const struct front f = read_front(argc, argv);
+    const struct front f = scan_leading_options(argc, argv);
     if (f.end == argc || tool_of(argv[f.end]) == NULL)
         return;
     char *command = argv[f.end];

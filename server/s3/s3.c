@@ -93,7 +93,7 @@ static bool get_credentials(struct s3 *s, struct s3_credentials *out, bool *is_t
     return true;
 }
 
-static void doubt_credentials(struct s3 *s)
+static void mark_credentials_refused(struct s3 *s)
 {
     pthread_mutex_lock(&s->lock);
     s->refused = true;
@@ -225,13 +225,13 @@ static bool prepare_retry(struct s3 *s, struct call *c)
     if (is_full(c))
         return false;
     if (expired || status == 401 || status == 403)
-        doubt_credentials(s);
+        mark_credentials_refused(s);
     return expired || (status == 409 && c->if_absent) || s3_error_is_transient(status, c->code);
 }
 
 /* Describes an error reply in `e`, and returns false. It does not quote the reply's message, which can
  * contain the request's credentials. */
-static bool explain(const struct s3 *s, const struct call *c, struct bucket_error *e)
+static bool describe_error_reply(const struct s3 *s, const struct call *c, struct bucket_error *e)
 {
     char why[256], region[64];
     const char *hint = strcmp(c->code, "SignatureDoesNotMatch") == 0          ? ", check the secret key"
@@ -271,7 +271,7 @@ static bool attempt_until_final(struct s3 *s, struct call *c, struct bucket_erro
         bool may_succeed = has_reply ? prepare_retry(s, c) : c->is_transient;
         if (!may_succeed || attempts == ATTEMPTS || atomic_load(&s->cancelled) ||
             (s->config.caller_retries && env_mono_ns(s->config.env) - began > TIMEOUT))
-            return has_reply && explain(s, c, e);
+            return has_reply && describe_error_reply(s, c, e);
         nanosleep(&(struct timespec){.tv_nsec = attempts * attempts * PAUSE_NS + (long)(began % PAUSE_NS)},
                   NULL);
     }

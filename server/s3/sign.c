@@ -46,8 +46,8 @@ void s3_sha256(slice bytes, char out[S3_HASH_TEXT])
 
 /* Computes the SigV4 chain of HMACs, in which each step's result is the key of the next, and writes the last
  * result in hex. */
-static bool chain(const char *family, const char *secret, const slice *steps, size_t count,
-                  char out[S3_HASH_TEXT])
+static bool hmac_chain(const char *family, const char *secret, const slice *steps, size_t count,
+                       char out[S3_HASH_TEXT])
 {
     uint8_t key[S3_KEY_MAX + sizeof "GOOG4"], next[SHA256_DIGEST_LENGTH] = {0};
     int len = snprintf((char *)key, sizeof key, "%s%s", family, secret);
@@ -122,7 +122,7 @@ void s3_sign(const struct s3_signed *r, const struct s3_credentials *c, struct b
               service, kind, hash);
     const slice steps[] = {slice_make(stamp, 8), r->region, slice_str(service), slice_str(kind),
                            buf_view(&text)};
-    out->failed |= !chain(family, c->secret_key, steps, sizeof steps / sizeof steps[0], signature) ||
+    out->failed |= !hmac_chain(family, c->secret_key, steps, sizeof steps / sizeof steps[0], signature) ||
                    text.failed || names.failed;
     buf_free(&text);
 

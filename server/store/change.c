@@ -37,7 +37,7 @@ static bool succeeded(struct session *s, int rc)
 
 /* Returns whether the current user may write to the store. The server could not read files that another user,
  * such as root, creates. */
-static bool is_own(const char *dir)
+static bool is_owned_by_user(const char *dir)
 {
     struct stat st;
     return stat(dir, &st) != 0 || st.st_uid == geteuid() || (geteuid() != 0 && st.st_uid == 0);
@@ -58,7 +58,7 @@ static bool begin(const struct tool *t, struct session *s, bool writes)
     s->run = (struct store_run){.root = &s->root, .now = s->change.now, .warn = tree_warn};
     return succeeded(s, files_path(s->dir, t->tree.dir, "jetstream") ? disk_stat(s->root.disk, s->dir, &st)
                                                                      : -ENAMETOOLONG) &&
-           (!writes || is_own(s->dir) ||
+           (!writes || is_owned_by_user(s->dir) ||
             fail(s, "the store belongs to another user: run the command as that user")) &&
            (!writes || succeeded(s, dir_lock_take(&s->lock, s->root.disk, s->dir))) &&
            (!writes || succeeded(s, tree_open_storage(&s->run, &s->root.storage))) &&

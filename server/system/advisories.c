@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CAME "io.nats.server.advisory.v1.client_connect"
-#define LEFT "io.nats.server.advisory.v1.client_disconnect"
+#define CONNECT_EVENT_TYPE    "io.nats.server.advisory.v1.client_connect"
+#define DISCONNECT_EVENT_TYPE "io.nats.server.advisory.v1.client_disconnect"
 
 static void put_traffic(struct codec_json_writer *w, const char *key, uint64_t msgs, uint64_t bytes)
 {
@@ -19,7 +19,7 @@ static void put_traffic(struct codec_json_writer *w, const char *key, uint64_t m
     codec_json_object_end(w);
 }
 
-static bool has_come(const struct client_report *r)
+static bool is_connect_event(const struct client_report *r)
 {
     return r->news == CLIENT_CAME || r->news == CLIENT_LEAF;
 }
@@ -34,18 +34,18 @@ static void put_event(struct server_info *s, struct delivery *d, const struct cl
     struct codec_json_writer w = codec_json_writer_on(out);
     info->name_tag = accounts_tag(accounts_now(&s->host->accounts), r->account);
     event_head_make(d, &head);
-    if (has_come(r))
+    if (is_connect_event(r))
         info->rtt = 0; /* A connect event omits the RTT. */
     else
         info->stop = time_text(now, stop);
     if (r->news == CLIENT_LEFT) /* Only the disconnect event uses the server's local time zone. */
         info->stop = head.time = time_text_local(now, stop);
     codec_json_object(&w);
-    event_put_this_head(&head, &w, has_come(r) ? CAME : LEFT);
+    event_put_this_head(&head, &w, is_connect_event(r) ? CONNECT_EVENT_TYPE : DISCONNECT_EVENT_TYPE);
     server_info_put(s, &w);
     codec_json_key(&w, SLICE_LIT("client"));
     codec_json_write(&w, &client_info_table, info);
-    if (!has_come(r)) { /* "sent" and "received" are from the client's point of view. */
+    if (!is_connect_event(r)) { /* "sent" and "received" are from the client's point of view. */
         put_traffic(&w, "sent", r->in_msgs, r->in_bytes);
         put_traffic(&w, "received", r->out_msgs, r->out_bytes);
         codec_json_put_string(&w, "reason", slice_str(r->reason));
@@ -53,8 +53,9 @@ static void put_event(struct server_info *s, struct delivery *d, const struct cl
     codec_json_object_end(&w);
 }
 
-static void tell(struct server_info *s, struct delivery *d, struct account *to, const char *before,
-                 slice name, const char *after, const struct client_report *r)
+static void publish_client_event(struct server_info *s, struct delivery *d, struct account *to,
+                                 const char *before, slice name, const char *after,
+                                 const struct client_report *r)
 {
     struct codec_out subject = system_account_subject(before, name, after),
                      json = {.grow = delivery_text_grow};
@@ -68,7 +69,7 @@ static void tell(struct server_info *s, struct delivery *d, struct account *to, 
 
 /* Publishes LEAFNODE.CONNECT if gateways are configured. It makes the servers of other clusters switch the
  * account to interest-only mode. */
-static void tell_of_leaf(struct server_info *s, struct delivery *d, struct account *to, slice account)
+static void publish_leaf_connect(struct server_info *s, struct delivery *d, struct account *to, slice account)
 {
     struct codec_out subject = system_account_subject("$SYS.ACCOUNT.", account, ".LEAFNODE.CONNECT");
     struct codec_out json = {.grow = delivery_text_grow};
@@ -96,19 +97,19 @@ static void report(void *ctx, struct delivery *d, const struct client_report *r)
         system_publish_connections(s, d, r->account);
     switch (r->news) {
     case CLIENT_CAME:
-        tell(s, d, system, "$SYS.ACCOUNT.", r->account->name, ".CONNECT", r);
+        publish_client_event(s, d, system, "$SYS.ACCOUNT.", r->account->name, ".CONNECT", r);
         break;
     case CLIENT_REFUSED:
         if (!r->silent)
-            tell(s, d, r->account, "$SYS.ACCOUNT.CLIENT.AUTH.ERR", SLICE_EMPTY, "", r);
-        tell(s, d, system, "$SYS.SERVER.", slice_str(s->identity->id), ".CLIENT.AUTH.ERR", r);
+            publish_client_event(s, d, r->account, "$SYS.ACCOUNT.CLIENT.AUTH.ERR", SLICE_EMPTY, "", r);
+        publish_client_event(s, d, system, "$SYS.SERVER.", slice_str(s->identity->id), ".CLIENT.AUTH.ERR", r);
         break;
     case CLIENT_LEFT:
-        tell(s, d, system, "$SYS.ACCOUNT.", r->account->name, ".DISCONNECT", r);
+        publish_client_event(s, d, system, "$SYS.ACCOUNT.", r->account->name, ".DISCONNECT", r);
         break;
     case CLIENT_LEAF:
-        tell(s, d, system, "$SYS.ACCOUNT.", r->account->name, ".CONNECT", r);
-        tell_of_leaf(s, d, system, r->account->name);
+        publish_client_event(s, d, system, "$SYS.ACCOUNT.", r->account->name, ".CONNECT", r);
+        publish_leaf_connect(s, d, system, r->account->name);
         break;
     }
 }

@@ -203,7 +203,7 @@ static uint64_t count_matches(struct delivery *d, struct account *a, slice subje
 
 /* Returns the requester's account, or NULL. A request that came through an import names it in the client info
  * header, and one without that header is from the system account. */
-static struct account *asking_account(struct system *s, const struct internal_msg *l)
+static struct account *requester_account(struct system *s, const struct internal_msg *l)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
@@ -216,7 +216,7 @@ static struct account *asking_account(struct system *s, const struct internal_ms
 
 void system_count_subscribers(struct system *s, const struct internal_msg *l)
 {
-    struct account *a = asking_account(s, l);
+    struct account *a = requester_account(s, l);
     slice subject = l->data, queue = SLICE_EMPTY;
     const uint8_t *blank = subject.len == 0 ? NULL : memchr(subject.ptr, ' ', subject.len);
     char text[24];

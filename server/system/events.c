@@ -13,8 +13,8 @@
 #define ACCOUNT "io.nats.server.advisory.v1.account_connections"
 
 /* The interval, in ns, at which the connection counts are published again. */
-#define AGAIN INT64_C(30000000000)
-#define PAUSE INT64_C(1000000) /* The pause, in ns, between two batches of accounts. */
+#define REPUBLISH_NS INT64_C(30000000000)
+#define PAUSE        INT64_C(1000000) /* The pause, in ns, between two batches of accounts. */
 
 enum { ACCOUNTS_A_TURN = 64 };
 
@@ -47,8 +47,8 @@ static void send_connections(struct server_info *info, struct delivery *d, const
 
 /* Requests the other servers' connection counts for an account that this server starts to use, because they
  * may have connections of it already. */
-static void ask_others(struct server_info *info, struct delivery *d, struct account *system,
-                       const struct account *about)
+static void request_remote_counts(struct server_info *info, struct delivery *d, struct account *system,
+                                  const struct account *about)
 {
     char inbox[SYSTEM_SUBJECT_MAX];
     struct codec_out subject = system_account_subject("$SYS.REQ.ACCOUNT.", about->name, ".CONNS");
@@ -84,7 +84,7 @@ void system_publish_connections(struct server_info *info, struct delivery *d, st
     const struct options *o = client_settings(info->host)->owner;
     bool others = o->cluster.port != 0 || o->gateway.name.len > 0;
     if (others && !atomic_exchange(&about->asked_elsewhere, true))
-        ask_others(info, d, system, about);
+        request_remote_counts(info, d, system, about);
     event_head_make(d, &head);
     for (int i = 0; i < 2; i++) {
         struct codec_out subject = system_account_subject(forms[i][0], about->name, forms[i][1]);
@@ -106,14 +106,14 @@ void system_accounts_changed(struct system *s)
     for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++) {
         bool limited = atomic_load(&a->max_connections) >= 0 || atomic_load(&a->max_leafnodes) >= 0;
         if (a->id > seen && limited)
-            ask_others(s->config.info, s->delivery, s->account, a);
+            request_remote_counts(s->config.info, s->delivery, s->account, a);
         s->newest_account = a->id > s->newest_account ? a->id : s->newest_account;
     }
 }
 
 /* Publishes the counts of each account that has connections, and expires stale counts of other servers. It
  * handles ACCOUNTS_A_TURN accounts in one turn. */
-static void tell_again(void *ctx)
+static void republish_counts(void *ctx)
 {
     struct system *s = ctx;
     const struct accounts *all = accounts_now(&s->config.host->accounts);
@@ -126,12 +126,12 @@ static void tell_again(void *ctx)
     }
     if (a == NULL)
         s->next_account = 0;
-    net_arm(s->loop, &s->connections, s->loop->now + (a == NULL ? AGAIN : PAUSE), tell_again, s);
+    net_arm(s->loop, &s->connections, s->loop->now + (a == NULL ? REPUBLISH_NS : PAUSE), republish_counts, s);
 }
 
 void connections_begin(struct system *s)
 {
-    net_arm(s->loop, &s->connections, s->loop->now + AGAIN, tell_again, s);
+    net_arm(s->loop, &s->connections, s->loop->now + REPUBLISH_NS, republish_counts, s);
 }
 
 /* Returns whether the body of a CONNS request, in which other servers repeat the account's name, agrees with
@@ -175,7 +175,7 @@ void system_connections(struct system *s, const struct internal_msg *l, slice ac
 
 /* ---- the server itself ---- */
 
-static void tell_server(struct system *s, const char *what)
+static void publish_server_event(struct system *s, const char *what)
 {
     char subject[SYSTEM_SUBJECT_MAX];
     struct codec_out out = {.grow = delivery_text_grow};
@@ -190,11 +190,11 @@ static void tell_server(struct system *s, const char *what)
 
 void system_publish_lame_duck(struct system *s)
 {
-    tell_server(s, "LAMEDUCK");
+    publish_server_event(s, "LAMEDUCK");
 }
 
 void system_publish_shutdown(struct system *s)
 {
     atomic_store(&s->config.info->ended, true);
-    tell_server(s, "SHUTDOWN");
+    publish_server_event(s, "SHUTDOWN");
 }

@@ -24,7 +24,7 @@ static const struct codec_json_field rows[] = {
 static const struct codec_json_table table =
     CODEC_JSON_TABLE("server.EventFilterOptions", struct filter, rows);
 
-static bool fits(slice wanted, slice have, bool exact)
+static bool field_matches(slice wanted, slice have, bool exact)
 {
     if (wanted.len == 0)
         return true;
@@ -66,6 +66,7 @@ bool system_filter_matches(struct system *s, const char *type, slice body, char 
     bool all_tags = true;
     for (size_t i = 0; i < f.tags.count; i++)
         all_tags = all_tags && has_tag(o, f.tags.items[i]);
-    return all_tags && fits(f.name, settings->info.server_name, f.exact) && fits(f.host, o->host, f.exact) &&
-           fits(f.cluster, cluster.cluster, f.exact) && fits(f.domain, o->jetstream.domain, true);
+    return all_tags && field_matches(f.name, settings->info.server_name, f.exact) &&
+           field_matches(f.host, o->host, f.exact) && field_matches(f.cluster, cluster.cluster, f.exact) &&
+           field_matches(f.domain, o->jetstream.domain, true);
 }

@@ -27,7 +27,7 @@ static const struct question {
 
 /* Replies with the plain-text error of a view. A failed health check does not come here, because it is a JSON
  * document. */
-static void answer_trouble(struct pending_response *p, int status, slice text)
+static void respond_with_view_error(struct pending_response *p, int status, slice text)
 {
     /* The request is meant for another server, so no reply is sent. */
     if (slice_starts(text, SLICE_LIT("filtered response")))
@@ -42,7 +42,7 @@ static void answer_trouble(struct pending_response *p, int status, slice text)
 
 /* Returns whether this is a STATZ result without accounts. Unless the request has include_unused, such a
  * result is not sent, so that only servers with connections reply. */
-static bool says_nothing(const struct pending_response *p, slice document)
+static bool is_empty_statz(const struct pending_response *p, slice document)
 {
     slice none = SLICE_LIT("\"account_statz\":[]}");
     return p->view == MONITOR_ACCSTATZ && !p->empty_too && document.len >= none.len &&
@@ -57,8 +57,8 @@ static void on_answer(void *ctx, const struct monitor_result *a)
     if (a->text == NULL)
         system_respond_error_null(p, 500, SLICE_LIT("out of memory"));
     else if (!document)
-        answer_trouble(p, a->status, text);
-    else if (says_nothing(p, text))
+        respond_with_view_error(p, a->status, text);
+    else if (is_empty_statz(p, text))
         pending_free(p);
     else
         system_respond(p, text);
@@ -78,8 +78,8 @@ static bool wants_unused(slice body)
     return body.len > 0 && codec_json_read(&table, &wish, body, &how, &why) && wish.unused;
 }
 
-static void ask(struct system *s, const struct internal_msg *l, const struct question *question,
-                slice account)
+static void run_view(struct system *s, const struct internal_msg *l, const struct question *question,
+                     slice account)
 {
     char error[CODEC_JSON_ERROR_MAX];
     bool asked = system_filter_matches(s, question->type, l->data, error);
@@ -117,7 +117,7 @@ static void answer_id(struct system *s, const struct internal_msg *l)
     free(out.ptr);
 }
 
-static const struct question *find_question(slice name, bool about_account)
+static const struct question *find_request_kind(slice name, bool about_account)
 {
     for (size_t i = 0; i < sizeof questions / sizeof questions[0]; i++) {
         const struct question *q = &questions[i];
@@ -134,16 +134,16 @@ static bool is_id(slice name, bool about_account)
 
 bool system_is_monitor_request(slice name, bool about_account)
 {
-    return is_id(name, about_account) || find_question(name, about_account) != NULL;
+    return is_id(name, about_account) || find_request_kind(name, about_account) != NULL;
 }
 
 bool system_monitor_request(struct system *s, const struct internal_msg *l, slice name, slice account)
 {
     bool about_account = slice_starts(l->subject, SLICE_LIT("$SYS.REQ.ACCOUNT."));
-    const struct question *q = find_question(name, about_account);
+    const struct question *q = find_request_kind(name, about_account);
     if (is_id(name, about_account))
         answer_id(s, l);
     else if (q != NULL)
-        ask(s, l, q, account);
+        run_view(s, l, q, account);
     return q != NULL || is_id(name, about_account);
 }

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 /* The ns after which a server's counts expire. A server repeats them every 30 s while it has connections. */
-#define SILENCE INT64_C(75000000000)
+#define COUNTS_EXPIRY_NS INT64_C(75000000000)
 
 /* How long an account may stay over its limit before this server closes established clients. The server that
  * admitted the excess connection should close that one first. */
@@ -105,5 +105,5 @@ void remote_connections_forget(struct system *s, const struct internal_msg *l)
 
 void remote_connections_expire(struct system *s, struct account *a)
 {
-    account_forget_place(a, SLICE_EMPTY, s->loop->now - SILENCE);
+    account_forget_place(a, SLICE_EMPTY, s->loop->now - COUNTS_EXPIRY_NS);
 }

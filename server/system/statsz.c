@@ -274,7 +274,7 @@ static void send_statsz(struct system *s, slice to)
 }
 
 /* Publishes the event $SYS.SERVER.<id>.STATSZ, if it has subscribers. */
-static void tell(struct system *s)
+static void publish_statsz_event(struct system *s)
 {
     char subject[SYSTEM_SUBJECT_MAX];
     int len = snprintf(subject, sizeof subject, "$SYS.SERVER.%s.STATSZ", s->config.info->identity->id);
@@ -286,13 +286,13 @@ static void tell(struct system *s)
 void system_publish_statsz(struct system *s)
 {
     if (s->statsz.slot != 0) /* The events have begun, and have not been stopped. */
-        tell(s);
+        publish_statsz_event(s);
 }
 
 static void on_timer(void *ctx)
 {
     struct system *s = ctx;
-    tell(s);
+    publish_statsz_event(s);
     s->statsz_wait = 2 * s->statsz_wait < LAST_WAIT ? 2 * s->statsz_wait : LAST_WAIT;
     net_arm(s->loop, &s->statsz, s->loop->now + s->statsz_wait, on_timer, s);
 }
@@ -315,5 +315,5 @@ void statsz_request(struct system *s, const struct internal_msg *l)
     if (l->reply.len > 0)
         send_statsz(s, l->reply);
     else
-        tell(s);
+        publish_statsz_event(s);
 }

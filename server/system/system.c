@@ -15,7 +15,7 @@
 #define REQUESTS_MAX       4096
 #define REQUESTS_MAX_BYTES ((size_t)64 << 20)
 /* The largest response that is compressed on the loop, which takes a fraction of a millisecond. */
-#define PACKED_AT_ONCE ((size_t)32 << 10)
+#define INLINE_COMPRESS_MAX ((size_t)32 << 10)
 
 enum tag {
     TAG_SERVER,
@@ -172,7 +172,7 @@ static void send_pending(void *ctx)
 }
 
 /* [job] */
-static void pack(void *ctx)
+static void compress_response(void *ctx)
 {
     struct pending_response *p = ctx;
     p->headers = encoding_compress(p->encoding, &p->text);
@@ -181,15 +181,15 @@ static void pack(void *ctx)
 
 /* Compresses and sends a response. A long one is compressed in a job, or sent uncompressed if no job can be
  * started. */
-static void send_packed(struct pending_response *p)
+static void send_compressed(struct pending_response *p)
 {
-    struct env_job job = {.work = pack, .done = send_pending, .ctx = p};
-    if (p->text.len > PACKED_AT_ONCE) {
+    struct env_job job = {.work = compress_response, .done = send_pending, .ctx = p};
+    if (p->text.len > INLINE_COMPRESS_MAX) {
         if (!p->system->loop->stopping && env_job(p->system->loop->el, &job) == 0)
             return;
         p->encoding = ENCODING_IDENTITY;
     }
-    pack(p);
+    compress_response(p);
     send_pending(p);
 }
 
@@ -204,7 +204,7 @@ static void send_enveloped(struct pending_response *p,
     write(&w, what);
     codec_json_object_end(&w);
     if (p->encoding != ENCODING_NONE && codec_out_ok(&p->text))
-        send_packed(p);
+        send_compressed(p);
     else
         send_pending(p);
 }
@@ -381,7 +381,7 @@ bool system_start(struct system *s)
     return ok;
 }
 
-static void box_gone(struct internal_sub *box)
+static void on_subscription_closed(struct internal_sub *box)
 {
     (void)box; /* The subscription is part of struct system, which is freed after the loops have ended. */
 }
@@ -404,7 +404,7 @@ void system_stop(struct system *s)
     monitor_peer_requests(s->config.monitor, NULL, NULL);
     if (s->replies != NULL)
         internal_sub_unsubscribe(&s->box, s->account, s->replies);
-    internal_sub_close(&s->box, box_gone);
+    internal_sub_close(&s->box, on_subscription_closed);
     account_unref(s->account, &s->loop->reader);
     s->account = NULL;
 }

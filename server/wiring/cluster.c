@@ -28,7 +28,7 @@ static slice first_name(const struct opt_cluster *c)
 
 /* ---- where clients find this server ---- */
 
-static bool is_any(slice host)
+static bool is_wildcard_host(slice host)
 {
     return slice_eq_str(host, "0.0.0.0") || slice_eq_str(host, "::");
 }
@@ -89,7 +89,7 @@ static struct codec_json_strings listener_urls(slice host, int port, slice adver
         return (struct codec_json_strings){0};
     if (advertised.len > 0)
         options_advertise(&(struct options){.arena = a, .client_advertise = advertised}, port, &host, &at);
-    else if (is_any(host))
+    else if (is_wildcard_host(host))
         return all_addresses((uint16_t)port, a);
     urls.items[0] = url_text(a, host, at);
     return urls;
@@ -109,7 +109,7 @@ slice server_reachable_host(slice host, struct arena *a)
 {
     struct ifaddrs *list = NULL;
     char text[NET_ADDR_TEXT] = "";
-    if (!is_any(host))
+    if (!is_wildcard_host(host))
         return host;
     if (getifaddrs(&list) != 0)
         return SLICE_EMPTY;
@@ -177,7 +177,7 @@ static unsigned pool_size(const struct opt_cluster *c)
 
 /* Applies the reloaded TLS settings to the routes. `tls` is a new context, whose reference is taken over, or
  * NULL if the routes have one already. */
-static bool follow_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
+static bool reload_route_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
 {
     if (c->tls == NULL) { /* A later reload may have turned TLS off again. */
         net_tls_context_drop(tls);
@@ -199,7 +199,7 @@ static const char *find_address(const struct options *o, struct arena *a, slice 
     return c->advertise.len == 0 ? NULL : options_advertise(&as, c->port < 0 ? 0 : c->port, host, port);
 }
 
-static bool move(struct fabric *f, const struct options *o, struct arena *a)
+static bool update_route_address(struct fabric *f, const struct options *o, struct arena *a)
 {
     slice host;
     int64_t port;
@@ -224,7 +224,7 @@ void server_cluster_reload(struct fabric *f, const struct options *o, const stru
     const struct codec_permission *import = ok && p != NULL ? route_permissions_of(&p->publish, a) : NULL;
     const struct codec_permission *export = ok && p != NULL ? route_permissions_of(&p->subscribe, a) : NULL;
     ok = ok && !arena_failed(a) && fabric_set_permissions(f, import, export) && fabric_set_login(f, &login) &&
-         move(f, o, a);
+         update_route_address(f, o, a);
     if (ok)
         fabric_set_compression(f, &packs);
     else
@@ -233,7 +233,7 @@ void server_cluster_reload(struct fabric *f, const struct options *o, const stru
     fabric_set_cluster(f, c->name);
     if (!fabric_set_pool(f, pool_size(c), c->accounts.items, c->accounts.count))
         log_err(log, "out of memory: routes keep their old pool and accounts");
-    if (!follow_tls(f, c, tls))
+    if (!reload_route_tls(f, c, tls))
         log_err(log, "out of memory: routes keep their old TLS settings");
     if (urls == NULL || !fabric_set_client_urls(f, urls, !c->no_advertise))
         log_err(log, "out of memory: clients and routes keep this server's old addresses");

@@ -36,7 +36,7 @@ static bool set_address(const struct options *o, struct gateways_options *go, ch
 
 /* Lists the hosts of the configured remotes. With check_hosts, an inbound gateway's certificate must name one
  * of them. */
-static void take_hosts(const struct options *o, struct peer_login *login)
+static void collect_remote_hosts(const struct options *o, struct peer_login *login)
 {
     const struct opt_gateway *b = &o->gateway;
     size_t most = 0;
@@ -50,8 +50,8 @@ static void take_hosts(const struct options *o, struct peer_login *login)
     login->hosts = hosts;
 }
 
-static bool take_tls(const struct opt_gateway *b, struct ocsp *ocsp, struct gateways_options *go,
-                     char err[SETTINGS_ERROR_MAX])
+static bool create_tls_contexts(const struct opt_gateway *b, struct ocsp *ocsp, struct gateways_options *go,
+                                char err[SETTINGS_ERROR_MAX])
 {
     bool ok = true;
     for (size_t i = 0; ok && i < b->remote_count; i++) {
@@ -101,8 +101,8 @@ struct gateways *server_gateways_open(const struct options *o, struct client_hos
                  .gateway_nrp = true,
                  .gateway_iom = true},
     };
-    take_hosts(o, &go.login);
-    if (!set_address(o, &go, err) || !take_tls(b, h->ocsp, &go, err))
+    collect_remote_hosts(o, &go.login);
+    if (!set_address(o, &go, err) || !create_tls_contexts(b, h->ocsp, &go, err))
         return NULL;
     struct gateways *gs = gateways_new(&go, fabric);
     if (gs == NULL)

@@ -35,13 +35,13 @@ static int64_t memory_for_streams(struct log *log)
 }
 
 /* The bytes that add_size has counted. It is thread-local because nftw passes no context to its callback. */
-static _Thread_local int64_t taken;
+static _Thread_local int64_t store_bytes;
 
 static int add_size(const char *path, const struct stat *st, int type, struct FTW *at)
 {
     (void)path;
     (void)at;
-    taken += type == FTW_F ? (int64_t)st->st_blocks * 512 : 0;
+    store_bytes += type == FTW_F ? (int64_t)st->st_blocks * 512 : 0;
     return 0;
 }
 
@@ -62,10 +62,10 @@ static int64_t storage_for_streams(struct disk *disk, const char *dir)
         else
             slash[slash == path] = '\0';
     }
-    taken = 0;
+    store_bytes = 0;
     if (strcmp(path, dir) == 0)
         nftw(dir, add_size, 16, FTW_PHYS);
-    return ((int64_t)free_bytes + taken) / 4 * 3;
+    return ((int64_t)free_bytes + store_bytes) / 4 * 3;
 }
 
 /* Returns the configured store directory, or else the temporary directory that the Go server would choose. */
@@ -125,7 +125,7 @@ static unsigned servers_expected(const struct options *o)
     return (unsigned)count;
 }
 
-static bool can_have_key(const struct opt_jetstream *js, char why[256])
+static bool check_no_tpm(const struct opt_jetstream *js, char why[256])
 {
     if (js->tpm.keys_file.len == 0)
         return true;
@@ -292,7 +292,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
     };
     char why[JS_NODE_ERROR_MAX];
     log_inf(h->log, "Starting JetStream");
-    struct js_node *n = can_have_key(js, why) ? js_node_new(&no, why) : NULL;
+    struct js_node *n = check_no_tpm(js, why) ? js_node_new(&no, why) : NULL;
     if (n == NULL) {
         snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", why);
         return NULL;

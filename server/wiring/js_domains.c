@@ -59,7 +59,7 @@ static slice system_account(const struct options *o)
 
 /* Returns whether $G has JetStream, which it does if the configuration has no accounts besides the system
  * account. */
-static bool global_has_it(const struct options *o)
+static bool global_has_jetstream(const struct options *o)
 {
     for (size_t i = 0; i < o->account_count; i++) {
         if (!slice_eq(o->accounts[i].name, system_account(o)))
@@ -79,7 +79,7 @@ static slice default_domain(const struct options *o, slice account)
 }
 
 /* Returns whether the account imports the JetStream API from another account. */
-static bool uses_another(const struct account_config *a)
+static bool imports_jetstream_api(const struct account_config *a)
 {
     for (size_t i = 0; a != NULL && i < a->import_count; i++) {
         const struct import_config *im = &a->imports[i];
@@ -101,7 +101,7 @@ static bool map_account(const struct options *o, const struct account_config *a,
     if (other.len > 0)
         return add_domain(m, other, true, arena);
     /* Administrators send their domain requests in the system account. */
-    bool mapped = has_it || slice_eq(account, system) || !uses_another(a);
+    bool mapped = has_it || slice_eq(account, system) || !imports_jetstream_api(a);
     return !mapped || !o->jetstream.enabled || own.len == 0 || add_domain(m, own, false, arena);
 }
 
@@ -110,7 +110,7 @@ bool jetstream_map_domain(const struct options *o, struct accounts_config *confi
     struct mappings m = {config->mappings, config->mapping_count};
     if ((!o->jetstream.enabled || o->jetstream.domain.len == 0) && o->default_domains.count == 0)
         return true;
-    if (!map_account(o, NULL, o->jetstream.enabled && global_has_it(o), &m, arena))
+    if (!map_account(o, NULL, o->jetstream.enabled && global_has_jetstream(o), &m, arena))
         return false;
     config->mappings = m.list;
     config->mapping_count = m.count;
@@ -131,17 +131,17 @@ bool jetstream_map_domain(const struct options *o, struct accounts_config *confi
 
 /* ---- validating default_js_domain ---- */
 
-static const char *keep(slice text)
+static const char *text_or_oom_error(slice text)
 {
     return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
 }
 
-static const char *check_owner(const struct options *o, const struct opt_pair *p)
+static const char *check_domain_account(const struct options *o, const struct opt_pair *p)
 {
     if (opt_operator_mode(&o->operator))
         return codec_nkey_is(p->key, CODEC_NKEY_ACCOUNT)
                    ? NULL
-                   : keep(arena_printf(
+                   : text_or_oom_error(arena_printf(
                          o->arena,
                          "default_js_domain contains account name \"%.*s\", which is not a valid "
                          "public account nkey",
@@ -152,12 +152,12 @@ static const char *check_owner(const struct options *o, const struct opt_pair *p
             continue;
         known = true;
         if (o->accounts[i].jetstream.enabled && p->value.len > 0)
-            return keep(arena_printf(
+            return text_or_oom_error(arena_printf(
                 o->arena, "default_js_domain contains account name \"%.*s\" with enabled JetStream",
                 LOG_SLICE(p->key)));
     }
     return known ? NULL
-                 : keep(arena_printf(
+                 : text_or_oom_error(arena_printf(
                        o->arena,
                        "in non operator mode, `default_js_domain` references non existing account "
                        "\"%.*s\"",
@@ -170,16 +170,16 @@ const char *opt_check_default_domains(const struct options *o)
     slice system = system_account(o);
     const char *wrong = NULL;
     for (size_t i = 0; wrong == NULL && i < d->count; i++)
-        wrong = check_owner(o, &d->items[i]);
+        wrong = check_domain_account(o, &d->items[i]);
     for (size_t i = 0; wrong == NULL && i < d->count; i++) {
         const struct opt_pair *p = &d->items[i];
         slice api = arena_printf(o->arena, "$JS.%.*s.API.>", LOG_SLICE(p->value));
         if (slice_eq(p->key, system))
-            wrong = keep(arena_printf(o->arena, "system account \"%.*s\" can not be in default_js_domain",
-                                      LOG_SLICE(p->key)));
+            wrong = text_or_oom_error(arena_printf(
+                o->arena, "system account \"%.*s\" can not be in default_js_domain", LOG_SLICE(p->key)));
         else if (p->value.len > 0 &&
                  (!codec_subject_is_subscription(api) || memchr(p->value.ptr, ' ', p->value.len) != NULL))
-            wrong = keep(arena_printf(
+            wrong = text_or_oom_error(arena_printf(
                 o->arena, "default_js_domain contains account \"%.*s\" with invalid domain name \"%.*s\"",
                 LOG_SLICE(p->key), LOG_SLICE(p->value)));
     }

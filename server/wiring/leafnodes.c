@@ -48,8 +48,8 @@ static int64_t timeout_of(const struct opt_tls *t)
 
 /* Builds a remote's TLS contexts, timeouts and compression setting from its options. Returns false with a
  * message in `err` on failure. */
-static bool ready_remote(struct leaf_remote *r, struct ocsp *ocsp, struct arena *a,
-                         char err[SETTINGS_ERROR_MAX])
+static bool prepare_remote(struct leaf_remote *r, struct ocsp *ocsp, struct arena *a,
+                           char err[SETTINGS_ERROR_MAX])
 {
     static const struct opt_compression usual;
     static const struct opt_tls any = {.min_version = 0x0303};
@@ -74,11 +74,11 @@ static void drop_remotes(const struct opt_leafnodes *b, size_t count)
     }
 }
 
-static bool ready_remotes(const struct opt_leafnodes *b, struct ocsp *ocsp, struct arena *a,
-                          char err[SETTINGS_ERROR_MAX])
+static bool prepare_remotes(const struct opt_leafnodes *b, struct ocsp *ocsp, struct arena *a,
+                            char err[SETTINGS_ERROR_MAX])
 {
     for (size_t i = 0; i < b->remote_count; i++) {
-        if (!ready_remote(&b->remotes[i], ocsp, a, err)) {
+        if (!prepare_remote(&b->remotes[i], ocsp, a, err)) {
             drop_remotes(b, i + 1);
             return false;
         }
@@ -101,7 +101,7 @@ bool server_leafnodes_prepare(const struct options *o, struct ocsp *ocsp, struct
     inbound->tls_map = b->tls != NULL && b->tls->verify_and_map;
     inbound->tls_wait =
         inbound->tls_first && b->tls->first == OPT_TLS_FIRST_AUTO ? b->tls->first_delay_ns : 0;
-    if (ready_remotes(b, ocsp, o->arena, err))
+    if (prepare_remotes(b, ocsp, o->arena, err))
         return true;
     net_tls_context_drop(inbound->tls);
     return false;
@@ -114,7 +114,7 @@ static bool take_default_tls(struct ocsp *ocsp, struct leaf_options *lo, char er
 }
 
 /* Lists the accounts for which default_js_domain has an empty domain. */
-static void take_open_accounts(const struct options *o, struct leaf_options *lo)
+static void list_domainless_accounts(const struct options *o, struct leaf_options *lo)
 {
     const struct opt_pairs *d = &o->default_domains;
     slice *names = arena_array(o->arena, d->count + 1, sizeof *names);
@@ -168,7 +168,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
                  .domain = o->jetstream.domain,
                  .api_lvl = settings->info.api_lvl},
     };
-    take_open_accounts(o, &lo);
+    list_domainless_accounts(o, &lo);
     lo.mqtt_edge = mqtt_is_edge(o);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
                       !slice_eq_str(o->jetstream.extension_hint, "will_extend");

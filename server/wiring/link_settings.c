@@ -63,7 +63,7 @@ static struct link_settings *make(const struct client_settings *server, const st
     return w;
 }
 
-static void free_watch(struct epoch_node *n)
+static void free_retired_settings(struct epoch_node *n)
 {
     free(n);
 }
@@ -86,7 +86,7 @@ bool link_settings_apply(struct client_host *h, const struct client_settings *se
     for (int i = 0; i < PEER_KINDS; i++) {
         struct link_settings *unused = ok ? atomic_exchange(&h->link_settings[i], new[i]) : new[i];
         if (unused != NULL)
-            epoch_retire(r, &unused->dead, free_watch);
+            epoch_retire(r, &unused->dead, free_retired_settings);
     }
     return ok;
 }

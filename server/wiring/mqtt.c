@@ -146,7 +146,7 @@ static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
     mqtt_accept(((struct mqtt_server *)ctx)->host, l, pipe);
 }
 
-static void on_trouble(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int sleep_ms, void *ctx)
 {
     const struct mqtt_server *s = ctx;
     char reason[ERRTEXT_MAX];
@@ -157,7 +157,7 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 
 int mqtt_server_listen(struct mqtt_server *s, const struct options *o)
 {
-    static const struct net_listener_handler handler = {.accepted = on_accepted, .trouble = on_trouble};
+    static const struct net_listener_handler handler = {.accepted = on_accepted, .trouble = on_accept_error};
     const struct opt_listener *l = &o->mqtt.l;
     struct env_addr addr, bound;
     char reason[ERRTEXT_MAX];

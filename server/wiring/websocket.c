@@ -115,7 +115,7 @@ static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
     websocket_accept(&((struct websocket_server *)ctx)->upgrade, l, pipe);
 }
 
-static void on_trouble(int err, int sleep_ms, void *ctx)
+static void on_accept_error(int err, int sleep_ms, void *ctx)
 {
     const struct websocket_server *s = ctx;
     char reason[ERRTEXT_MAX];
@@ -157,7 +157,7 @@ struct websocket_server *websocket_server_new(struct client_host *h, struct mqtt
 
 int websocket_server_listen(struct websocket_server *s, const struct options *o)
 {
-    static const struct net_listener_handler handler = {.accepted = on_accepted, .trouble = on_trouble};
+    static const struct net_listener_handler handler = {.accepted = on_accepted, .trouble = on_accept_error};
     const struct opt_listener *l = &o->websocket.l;
     struct env_addr addr, bound;
     char reason[ERRTEXT_MAX];

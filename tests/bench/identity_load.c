@@ -18,11 +18,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define AT_ONCE  32
-#define CALLERS  4 /* threads that share these */
-#define ACCOUNTS 10000
-#define USERS    100
-#define TOKEN    2048 /* bytes, at most */
+#define BATCH_SIZE 32
+#define CALLERS    4 /* threads that share these */
+#define ACCOUNTS   10000
+#define USERS      100
+#define TOKEN      2048 /* bytes, at most */
 
 #define LIMITS                                                                                             \
     "\"limits\":{\"subs\":-1,\"data\":-1,\"payload\":-1,\"imports\":-1,\"exports\":-1,\"wildcards\":true," \
@@ -94,7 +94,7 @@ static void log_in_some(struct trial *run, unsigned from, unsigned count, prove_
 {
     const struct linger linger = {.l_onoff = 1}; /* no TIME_WAIT: ports would run out */
     char text[8192], proof[4096], hello[4200];
-    int fds[AT_ONCE];
+    int fds[BATCH_SIZE];
     for (unsigned i = 0; i < count; i++)
         fds[i] = link_socket(&run->net);
     for (unsigned i = 0; i < count; i++) {
@@ -155,8 +155,8 @@ struct caller {
 static void *call(void *ctx)
 {
     struct caller *c = ctx;
-    for (; now_seconds() < c->end; c->done += AT_ONCE / CALLERS)
-        log_in_some(c->run, c->done, AT_ONCE / CALLERS, prove_by_nkey);
+    for (; now_seconds() < c->end; c->done += BATCH_SIZE / CALLERS)
+        log_in_some(c->run, c->done, BATCH_SIZE / CALLERS, prove_by_nkey);
     return NULL;
 }
 
@@ -207,8 +207,8 @@ static void use_accounts(struct trial *run, double started, prove_fn *prove)
     report(run->name, "start_cpu_s", cpu);
     report(run->name, "start_rss_mib", (double)rss_bytes(&run->subject) / 1048576);
     report(run->name, "start_peak_mib", (double)peak_bytes(&run->subject) / 1048576);
-    for (unsigned i = 0; i < ACCOUNTS; i += AT_ONCE)
-        log_in_some(run, i, ACCOUNTS - i < AT_ONCE ? ACCOUNTS - i : AT_ONCE, prove);
+    for (unsigned i = 0; i < ACCOUNTS; i += BATCH_SIZE)
+        log_in_some(run, i, ACCOUNTS - i < BATCH_SIZE ? ACCOUNTS - i : BATCH_SIZE, prove);
     report(run->name, "all_used_s", now_seconds() - started);
     report(run->name, "all_used_cpu_s", cpu_seconds(&run->subject));
     sleep(3); /* both give some back */

@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-enum { SERVERS = 3, RESTARTED = 2, AT_ONCE = 50 };
+enum { SERVERS = 3, RESTARTED = 2, BATCH_SIZE = 50 };
 
 static struct cluster_rig rig;
 
@@ -49,7 +49,7 @@ static void count_from_now(void)
 static unsigned consumers(void)
 {
     const char *text = getenv("CONSUMERS");
-    return text == NULL ? 200 : (unsigned)strtoul(text, NULL, 10) / AT_ONCE * AT_ONCE;
+    return text == NULL ? 200 : (unsigned)strtoul(text, NULL, 10) / BATCH_SIZE * BATCH_SIZE;
 }
 
 static void create_consumers(void)
@@ -61,7 +61,7 @@ static void create_consumers(void)
             body, sizeof body,
             "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C%u\",\"ack_policy\":\"explicit\"}}", i);
         sim_client_send(c, "PUB $JS.API.CONSUMER.CREATE.S.C%u _A.1 %d\r\n%s\r\n", i, len, body);
-        for (unsigned k = 0; (i + 1) % AT_ONCE == 0 && k < AT_ONCE; k++)
+        for (unsigned k = 0; (i + 1) % BATCH_SIZE == 0 && k < BATCH_SIZE; k++)
             sim_client_expect(c, "\"num_pending\"");
     }
     sim_client_close(c);

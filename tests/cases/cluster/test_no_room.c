@@ -55,9 +55,9 @@ static void open_with_small_member(enum shortage kind, unsigned leader)
 /* Publishes a few messages at a time, and returns whether all were acknowledged. */
 static bool publish(unsigned mebibytes)
 {
-    enum { AT_ONCE = A_MIB / 4 };
-    for (unsigned i = 0; i < 4 * mebibytes; i++, published += AT_ONCE) {
-        if (!rig_publish(r, 0, published + 1, published + AT_ONCE, 1, SIZE))
+    enum { BATCH_SIZE = A_MIB / 4 };
+    for (unsigned i = 0; i < 4 * mebibytes; i++, published += BATCH_SIZE) {
+        if (!rig_publish(r, 0, published + 1, published + BATCH_SIZE, 1, SIZE))
             return false;
         rig_run(r, 50 * RIG_MS);
     }

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { AT_ONCE = 20, PATIENCE_S = 120 };
+enum { BATCH_SIZE = 20, PATIENCE_S = 120 };
 
 /* ---- the disk ---- */
 
@@ -237,17 +237,17 @@ static void streams_are_created_together_and_beside_the_others(void)
 {
     char name[16];
     begin_with_stream(&first);
-    for (int i = 0; i < AT_ONCE; i++) {
+    for (int i = 0; i < BATCH_SIZE; i++) {
         snprintf(name, sizeof name, "SLOW%d", i);
         create_stream(&first, name);
     }
-    await_held(AT_ONCE);
+    await_held(BATCH_SIZE);
     request(&first, "S", "x");
     CU_ASSERT(expect(&first, "\"seq\":1"));
     create_stream(&first, "T");
     CU_ASSERT(expect(&first, "\"name\":\"T\""));
     stall(false);
-    for (int i = 0; i < AT_ONCE; i++)
+    for (int i = 0; i < BATCH_SIZE; i++)
         CU_ASSERT(expect(&first, "\"did_create\":true"));
     close(first.fd);
     end();
@@ -258,7 +258,7 @@ static void consumers_are_created_together_and_in_order(void)
 {
     char name[16];
     begin_with_stream(&first);
-    for (int i = 0; i < AT_ONCE; i++) {
+    for (int i = 0; i < BATCH_SIZE; i++) {
         snprintf(name, sizeof name, "SLOW%d", i);
         create_consumer(&first, name, true);
     }
@@ -279,12 +279,12 @@ static void a_stop_ends_creations_that_wait(void)
 {
     char name[16];
     begin_with_stream(&first);
-    for (int i = 0; i < 5 * AT_ONCE; i++) {
+    for (int i = 0; i < 5 * BATCH_SIZE; i++) {
         snprintf(name, sizeof name, "SLOW%d", i);
         create_consumer(&first, name, true);
         create_stream(&first, name);
     }
-    await_held(AT_ONCE);
+    await_held(BATCH_SIZE);
     close(first.fd);
     end();
 }
