@@ -19,7 +19,7 @@ struct ack_window {
     int64_t acked, before; /* the bytes acknowledged in that period, and in the one before it */
 };
 
-/* Records an acknowledgement of so many bytes. */
+/* Records that the receiver has acknowledged `bytes` more bytes. */
 void ack_window_add(struct ack_window *, int64_t bytes, int64_t now);
 /* Returns how many bytes may be unacknowledged: between ACK_WINDOW_MIN and `max`. */
 int64_t ack_window_size(const struct ack_window *, int64_t max, int64_t now);

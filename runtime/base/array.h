@@ -23,7 +23,8 @@ void *array_grow(void *items, size_t *cap, size_t needed, size_t item_size, size
 /* NOLINTEND(bugprone-sizeof-expression) */
 
 struct codec_out;
-/* The `grow` of a struct codec_out whose bytes are on the heap. Its owner frees `ptr`. */
+/* Makes room for `needed` bytes in an output buffer on the heap. It serves as the `grow` callback of a struct
+ * codec_out, whose owner frees `ptr`. Returns false on failure. */
 bool array_grow_out(struct codec_out *, size_t needed);
 
 #endif

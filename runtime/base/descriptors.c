@@ -110,7 +110,8 @@ static int budgeted_open(struct disk *d, const char *path, int flags, struct dis
     return (inherits ? disk_open_lasting : open_inner)(d, path, flags, out);
 }
 
-/* `wrote` says that the call may have changed the file. */
+/* Ends a call on the file, and closes the least recently used descriptor if the disk is over its budget.
+ * `wrote` says that the call may have changed the file. */
 static void end_call(struct lasting_file *f, bool wrote)
 {
     struct budgeted_disk *d = f->disk;
@@ -141,7 +142,8 @@ static int reopen(struct lasting_file *f)
     return rc;
 }
 
-/* On success f->inner is valid until end_call, which must follow in either case. */
+/* Begins a call on the file, and reopens the file if it has no descriptor. On success f->inner is valid until
+ * end_call, which must follow also after a failure. */
 static int begin_call(struct lasting_file *f)
 {
     pthread_mutex_lock(&f->disk->lock);

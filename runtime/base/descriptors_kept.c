@@ -111,7 +111,8 @@ void kept_attach(struct lasting_file *f, struct disk_file *opened)
     pthread_mutex_unlock(&d->lock);
 }
 
-/* Takes one kept descriptor of the path whose writes are among the first `writes`, or returns NULL. */
+/* Detaches and returns one kept descriptor of the path whose last write has a number of at most `writes`.
+ * Returns NULL if there is none. */
 static struct disk_file *take_covered(struct budgeted_disk *d, const char *path, uint64_t writes)
 {
     for (struct lasting_file *f = NULL; (f = lasting_next(d, path, f)) != NULL;) {

@@ -22,6 +22,7 @@ struct ring {
 struct budgeted_disk {
     struct disk base;
     struct disk *inner;
+    /* The configured limit on open descriptors. */
     size_t full_budget;
     /* The current budget. It is below full_budget for SCARCE_TICKS after the process has run out of
      * descriptors. */
@@ -32,7 +33,9 @@ struct budgeted_disk {
     pthread_mutex_t names, lock;
     struct table files; /* The lasting files that are not unlinked, by the hash of their path. */
     struct ring idle;   /* The files that have a descriptor and no running call. */
+    /* The number of descriptors that lasting files have open for I/O. */
     size_t held;
+    /* The number of calls of descriptors_close_idle, which serves as a clock in seconds. */
     unsigned tick;
     struct fence fence;
 
@@ -49,21 +52,29 @@ struct lasting_file {
     struct disk_file base;
     struct budgeted_disk *disk;
     struct table_link link;
+    /* The file's link in the disk's `idle` list. */
     struct ring place;
-    struct lasting_file *moved; /* see struct move */
-    struct disk_file *inner;    /* NULL: it has no descriptor for calls */
-    char *path;                 /* changes under both locks */
+    /* The next file in the list of those that one rename has moved (struct move). */
+    struct lasting_file *moved;
+    struct disk_file *inner; /* The open file on the inner disk, or NULL while the descriptor is closed. */
+    /* The file's current path. It changes only while both of the disk's locks are held. */
+    char *path;
     int flags;
     /* The error of a close, or of an fsync of a kept descriptor. The next fsync reports it. */
     int error;
     unsigned calls; /* The number of running calls. */
     unsigned used;  /* The tick of the last call. */
-    bool unlinked;  /* changes under both locks */
+    /* The file has lost its name. This changes only while both of the disk's locks are held. */
+    bool unlinked;
 
+    /* The file's link in the disk's `kept` list. */
     struct ring kept_place;
-    struct disk_file *kept; /* an earlier `inner`, or NULL */
-    uint64_t written;       /* the disk's `writes` after the last write that no fsync has covered; or 0 */
-    unsigned syncs;         /* The number of running fsyncs of kept descriptors. */
+    /* A former `inner` that stays open until an fsync has covered its writes, or NULL. */
+    struct disk_file *kept;
+    /* The value of the disk's `writes` counter after this file's last write, or 0 if an fsync has covered all
+     * of its writes. */
+    uint64_t written;
+    unsigned syncs; /* The number of running fsyncs of kept descriptors. */
     /* The owner has closed the file. The struct remains as long as `kept`, `syncs` or `error` needs it. */
     bool closed;
 };
@@ -96,8 +107,8 @@ void lasting_release(struct lasting_file *);
 
 /* Makes a descriptor that was just opened the file's `inner`, or a kept one of the same inode instead. */
 void kept_attach(struct lasting_file *, struct disk_file *opened);
-/* Notes that an fsync of the file has covered the disk's first `writes`, and closes what was kept for those.
- */
+/* Records that an fsync of the file has made the disk's writes up to number `writes` durable, and closes the
+ * descriptors of that path that were kept open for those writes. */
 void kept_cover(struct lasting_file *, uint64_t writes);
 /* Closes the kept descriptors of a file that is removed. */
 void kept_drop(struct budgeted_disk *, const char *path);

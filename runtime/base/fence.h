@@ -18,8 +18,10 @@ struct fence {
     /* The length of the directory's path, which is a prefix of `sentinel`. 0 means that nothing is
      * watched. */
     _Atomic size_t dir_len;
+    /* The path of the file whose presence shows that the directory is still the same. */
     char sentinel[DISK_PATH_MAX];
     uint64_t inode;
+    /* The last check found the sentinel file missing or replaced. */
     atomic_bool closed;
 };
 

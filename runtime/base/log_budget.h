@@ -26,6 +26,7 @@ static inline bool log_budget_take(struct log_budget *b, int64_t now, int64_t bu
     return true;
 }
 
-enum { LOG_CONNECTION_BURST = 100, LOG_CONNECTION_RATE = 1 }; /* the budget of one connection */
+/* The log budget of one connection: the size of a burst in lines, and the lines per second. */
+enum { LOG_CONNECTION_BURST = 100, LOG_CONNECTION_RATE = 1 };
 
 #endif

@@ -14,7 +14,7 @@ struct log_fields {
     const char *problem, *account, *stream, *consumer;
 };
 
-/* The same for names that do not end with a NUL. */
+/* Like struct log_fields, but with slices, for names that do not end with a NUL. */
 struct log_names {
     slice problem, account, stream, consumer;
 };

@@ -15,8 +15,9 @@ struct item {
     enum item_kind kind;
     struct log_line line;
     struct log_sink *sink;
-    uint64_t dropped_after; /* lines that found the queue full while this item was its last */
-    uint8_t text[];         /* the line's text and names */
+    /* The number of lines that were dropped while this item was the last in the queue. */
+    uint64_t dropped_after;
+    uint8_t text[]; /* the line's text and names */
 };
 
 struct log_queue {
@@ -44,7 +45,7 @@ static size_t size_of(const struct item *item)
 
 /* ---- the thread ---- */
 
-/* Returns false if a line was lost. */
+/* Writes a line, replaces the sink or reopens it, as the item says. Returns false if a line was lost. */
 static bool process_item(struct log_queue *q, const struct item *item)
 {
     switch (item->kind) {

@@ -18,7 +18,7 @@ struct log_queue;
  * caller's.
  */
 struct log_queue *log_queue_new(struct log_sink *sink);
-/* Writes what waits, joins the thread and closes the sink. */
+/* Writes the queued lines, joins the thread, closes the sink and frees the queue. */
 void log_queue_free(struct log_queue *q);
 
 /* Copies the line. Never waits for the sink. */

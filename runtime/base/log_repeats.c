@@ -2,7 +2,9 @@
 
 #include "base/duration.h"
 
-#define FORGET_NS      (15 * NS_PER_SECOND) /* Many probes come every 10 seconds. */
+/* A line that has not recurred for this long is forgotten. The time exceeds the 10 seconds between many
+ * health probes. */
+#define FORGET_NS      (15 * NS_PER_SECOND)
 #define FIRST_COUNT_NS (10 * NS_PER_SECOND)
 #define LATER_COUNT_NS INT64_C(60000000000)
 

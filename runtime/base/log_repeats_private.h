@@ -10,7 +10,7 @@ enum { REPEAT_TEXT_MAX = 400 };
 
 struct repeat {
     uint64_t hash;    /* 0: the row is free */
-    uint64_t counted; /* lines since the last one that was written */
+    uint64_t counted; /* The number of suppressed lines since the last line or count that was written. */
     int64_t last;     /* monotonic time of the latest line */
     int64_t since;    /* monotonic time of the latest line or count that was written */
     unsigned written; /* The number of lines and counts that were written for this row. */
@@ -23,7 +23,7 @@ struct repeat {
 
 struct repeats {
     struct repeat rows[LOG_REPEATS_ROWS];
-    unsigned pending; /* rows with a count */
+    unsigned pending; /* The number of rows whose count of suppressed lines has not been written yet. */
 };
 
 /* Returns whether the line was counted. `hash` is that of its text, and not 0. */

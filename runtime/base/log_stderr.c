@@ -14,6 +14,7 @@ _Static_assert(LOG_JSON_MAX <= PIECE, "A reader that stops must not cut a JSON l
 
 struct stderr_sink {
     struct log_sink sink;
+    /* The state for dropping lines while the reader of standard error is too slow. */
     struct log_patience patience;
     bool colour;
     bool has_reader; /* Standard error is a pipe or socket, whose reader may stop reading. */

@@ -30,7 +30,7 @@
 
 enum memory_part {
     MEMORY_CACHES,
-    MEMORY_OUTBOXES, /* a shared payload counts for each outbox */
+    MEMORY_OUTBOXES, /* Connections' outbound buffers. A shared payload counts once for each buffer. */
     MEMORY_QUEUES,   /* publishes that wait for their streams */
     MEMORY_BATCHES,
     MEMORY_STREAMS, /* the messages of memory streams */
@@ -44,14 +44,17 @@ enum memory_pressure { MEMORY_AMPLE, MEMORY_TIGHT, MEMORY_SHORT, MEMORY_FULL, ME
  * outlives the server. */
 struct memory_budget {
     _Atomic int64_t limit;
-    _Atomic int64_t ceiling; /* 0: the limit is hard */
+    /* The size at which the process would be killed, if `limit` is soft. 0 means that `limit` is hard. */
+    _Atomic int64_t ceiling;
     /* Returns the size of the process, or 0 if that is unknown. With `reclaim` it first returns free memory
      * to the system. */
     int64_t (*measure)(void *ctx, bool reclaim);
     void *ctx;
-    /* Is called after each measurement that finds the outboxes exhausted. Set before anything is counted. */
+    /* Is called after each measurement that finds the pressure on the outboxes at MEMORY_EXHAUSTED. It must
+     * be set before the first call of memory_budget_add. */
     void (*alarm)(void *ctx);
     void *alarm_ctx;
+    /* The size of the process in bytes at the last measurement. */
     _Atomic int64_t size;
     atomic_int pressure;
     atomic_int soft_pressure; /* what `pressure` would be if the limit were hard */
@@ -60,9 +63,11 @@ struct memory_budget {
     _Atomic uint64_t closed; /* The number of connections closed to free memory. */
 };
 
-/* Counts a change of a part. */
+/* Records that a part has grown by `bytes`, or shrunk if that is negative. Enough growth triggers a
+ * measurement. */
 void memory_budget_add(struct memory_budget *, enum memory_part, int64_t bytes);
-/* Counts the change of a quantity that changes with each message, in whole steps of 64 KiB. */
+/* Records that a part has changed its size from `from` to `to` bytes. It reports only whole steps of 64 KiB,
+ * so it is cheap enough to call for each message. */
 static inline void memory_budget_follow(struct memory_budget *b, enum memory_part part, int64_t from,
                                         int64_t to)
 {
@@ -78,7 +83,8 @@ static inline enum memory_pressure memory_budget_pressure(const struct memory_bu
     return b == NULL ? MEMORY_AMPLE
                      : (enum memory_pressure)atomic_load_explicit(&b->pressure, memory_order_relaxed);
 }
-/* Returns the pressure on a part that holds backlogs. */
+/* Returns the pressure that applies to a part that holds backlogs. A part that is too small to cause the
+ * shortage gets MEMORY_AMPLE. */
 static inline enum memory_pressure memory_budget_pressure_on(const struct memory_budget *b,
                                                              enum memory_part part)
 {
@@ -99,7 +105,7 @@ static inline int64_t memory_budget_window(const struct memory_budget *b, int64_
     int64_t most = b == NULL ? usual : b->limit >> (memory_budget_pressure(b) == MEMORY_AMPLE ? 5 : 8);
     return most < usual ? most : usual;
 }
-/* Returns `usual`, or that fraction of the limit if it is less. */
+/* Returns the smaller of `usual` and the memory limit divided by `divisor`. */
 static inline int64_t memory_budget_share(const struct memory_budget *b, int64_t divisor, int64_t usual)
 {
     return b != NULL && b->limit / divisor < usual ? b->limit / divisor : usual;
@@ -110,10 +116,12 @@ static inline int64_t memory_budget_ceiling(const struct memory_budget *b)
     int64_t limit = b->limit, ceiling = b->ceiling;
     return ceiling > limit ? ceiling : limit;
 }
-/* Returns true if the server may keep so many more bytes that it cannot give back. */
+/* Returns true if the server may store `bytes` more bytes that it cannot free under pressure, such as a
+ * message of a memory stream. */
 bool memory_budget_admits(const struct memory_budget *, int64_t bytes);
-/* Returns true if a delivery of so many bytes should wait until outboxes have drained, although its own has
- * no backlog. Without backlogs it returns false, so a message of any size is delivered in the end. */
+/* Returns true if a delivery of `bytes` bytes should wait until the outboxes have drained, even if the
+ * recipient's outbox has no backlog. Without backlogs it returns false, so a message of any size is delivered
+ * in the end. */
 bool memory_budget_defers_delivery(const struct memory_budget *, int64_t bytes);
 /* Returns the bytes that must be freed to end MEMORY_EXHAUSTED with a margin. */
 int64_t memory_budget_excess(const struct memory_budget *);

@@ -40,7 +40,8 @@ static bool is_mounted(const struct mntent *m)
            stat(parent, &other) != 0 || own.st_dev != other.st_dev;
 }
 
-/* A directory on another device than the mount point has a volume of its own, further down. */
+/* Returns true if the fstab entry's mount point is at or above `dir` and is not mounted. A directory on
+ * another device than the mount point has a volume of its own further down, so it does not count. */
 static bool is_missing(const struct mntent *m, const char *dir, dev_t device)
 {
     char point[PATH_MAX];

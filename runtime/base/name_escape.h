@@ -24,7 +24,8 @@ enum name_place {
 bool name_fits(slice name, enum name_place);
 /* Appends the name, which takes at most three times its length. */
 void name_put(struct codec_out *out, slice name, enum name_place);
-/* Appends the name that name_put has escaped to `text`. Returns false if it would not have written that. */
+/* Reverses name_put: appends the original name of the escaped `text` to `out`. Returns false if name_put
+ * would not have produced `text` by escaping. */
 bool name_unescape(struct codec_out *out, slice text, enum name_place);
 
 #endif

@@ -3,8 +3,8 @@
  * A *problem* is a row of the table: a condition on which an operator must act. A *finding* says that the
  * condition holds now for one server, account, stream or consumer. Code that knows a condition reports
  * findings when a scan asks for them, and neither logs them nor remembers that it has.
- * server/monitor/problem_book.h turns findings into problems that begin and end, and every channel reads that
- * book and this table.
+ * server/monitor/problem_book.h turns findings into problems that begin and end, and every output that shows
+ * problems reads that book and this table.
  *
  * To add a row, add its name here and its texts in problem.c, report it, give it a case in
  * tests/cases/problems/, and run `UPDATE=1 build/release/tests/test_problem_pages`.
@@ -18,17 +18,18 @@
 #include <stdint.h>
 
 /* The thresholds of the conditions. */
-#define PROBLEM_NEARLY_FULL 0.9 /* of a limit */
+#define PROBLEM_NEARLY_FULL 0.9 /* The fraction of a limit from which a resource counts as nearly full. */
 enum {
     PROBLEM_CERTIFICATE_DAYS = 14,
-    PROBLEM_COPY_LAG = 10000, /* messages */
+    /* The number of messages by which a mirror or source must trail its origin to count as lagging. */
+    PROBLEM_COPY_LAG = 10000,
     PROBLEM_CERTIFICATE_SHARE =
         5,                     /* A short-lived certificate expires soon in the last fifth of its lifetime. */
-    PROBLEM_LATE_SECONDS = 2,  /* from a publish to its confirmation */
-    PROBLEM_STALL_SECONDS = 30 /* without an ack */
+    PROBLEM_LATE_SECONDS = 2,  /* A publish counts as late if its confirmation takes this long. */
+    PROBLEM_STALL_SECONDS = 30 /* A consumer counts as stalled after this long without an ack. */
 };
 
-/* Within a severity, the channels list problems in this order. */
+/* Wherever problems are shown, those of one severity are listed in this order. */
 enum problem {
     PROBLEM_NO_QUORUM,
     PROBLEM_NO_META_LEADER,
@@ -119,19 +120,25 @@ enum problem_probe {
 
 struct problem_row {
     const char *name;
-    const char *kind; /* its released name in /clusterz, which is also the state of its items; NULL: `name` */
+    /* The problem's released name in /clusterz, which is also shown as the state of the affected items. NULL
+     * means `name`. */
+    const char *kind;
     enum problem_severity severity;
     enum problem_scope scope;
     enum problem_probe probe;
-    /* The problem begins when a finding has lasted `delay` seconds, and ends with the finding. A row with
-     * `lasts` is about events, which change the finding's stamp. It ends so many seconds after the last one,
-     * and with a `delay` it begins only when they have recurred for that long. */
+    /* The problem begins when a finding has lasted `delay` seconds, and ends with the finding. A row with a
+     * nonzero `lasts` describes events, each of which changes the finding's `stamp`. Such a problem ends
+     * `lasts` seconds after the last event, and with a `delay` it begins only when events have recurred for
+     * that long. */
     int delay, lasts;
-    const char *one, *several; /* the predicate of a sentence; `several` is NULL for a server or cluster */
-    const char *condition;     /* for the manual */
+    /* The words that follow the name of one affected item, or of several: "is offline", "are offline".
+     * `several` is NULL for a problem of a server or cluster. */
+    const char *one, *several;
+    const char *condition; /* The manual's description of when the problem is reported. */
     const char *advice;
     const char *page;  /* The page of the manual, relative to docs/; may be NULL. */
     const char *label; /* The name of the metric's label for a finding's subject. NULL means "subject". */
+    /* The name of the Prometheus alert for the problem. */
     const char *alert;
     int alert_minutes; /* how long the problem must last before the alert fires */
     /* The PromQL expression of the alert, if Prometheus sees more than the server does. */
@@ -161,9 +168,10 @@ struct finding {
     slice account, stream, consumer; /* Set as far as they apply to the row's scope. */
     /* Distinguishes several findings of one item, for example by peer, hub or origin. */
     slice subject;
-    slice detail;      /* the cause, without a final period; may be empty */
-    uint64_t stamp;    /* When it changes, the finding counts as new. */
-    bool passes_probe; /* It does not concern this server's readiness, whatever its row says. */
+    slice detail;   /* the cause, without a final period; may be empty */
+    uint64_t stamp; /* A value that changes with each new event. The finding then counts as new. */
+    /* The finding does not fail this server's health check, whatever the `probe` of its row says. */
+    bool passes_probe;
     bool is_predicate; /* The health check puts `detail` directly after the stream's name. */
 };
 
@@ -178,7 +186,8 @@ enum { FINDING_DETAIL_MAX = 1024 }; /* bytes; a longer detail is cut */
 __attribute__((format(printf, 4, 5))) void problem_report(const struct finding_sink *, enum problem,
                                                           struct finding, const char *fmt, ...);
 
-/* Returns whether so much of the limit is used that it is a problem. A limit of 0 or less is none. */
+/* Returns whether `used` has reached PROBLEM_NEARLY_FULL of the limit. A limit of 0 or less means
+ * unlimited. */
 static inline bool problem_is_near_limit(double used, double limit)
 {
     return limit > 0 && used >= PROBLEM_NEARLY_FULL * limit;

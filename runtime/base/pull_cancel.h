@@ -18,7 +18,8 @@ static inline slice pull_cancel_target(slice body)
                                                              : SLICE_EMPTY;
 }
 
-/* Returns whether `reply`, which gateways may have prefixed, is that target. */
+/* Returns whether `reply` is the cancelled reply subject `target`, possibly with a prefix that a gateway has
+ * added. */
 static inline bool pull_cancel_matches(slice target, slice reply)
 {
     return target.len > 0 && reply.len >= target.len &&

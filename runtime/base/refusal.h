@@ -17,11 +17,13 @@ static inline bool refusal_is_errno(int rc)
     return rc == -EACCES || rc == -EPERM || rc == -EROFS;
 }
 
-/* Notes the path if `rc` is a refusal. Returns `rc`. */
+/* If `rc` is EACCES, EPERM or EROFS (negated), stores it and the path in a thread-local variable for
+ * refusal_explain. Returns `rc`. */
 int refusal_note(int rc, const char *path);
 
-/* If the message in `text` has the error text of this thread's note, appends sentences that name the file,
- * its owner and the remedy, as far as they fit into `size` bytes. Clears the note. Reads the file system. */
+/* If the message in `text` contains the error text of the failure that refusal_note last stored on this
+ * thread, appends sentences that name the file, its owner and the remedy, as far as they fit into `size`
+ * bytes. Clears the stored failure. Reads the file system. */
 void refusal_explain(char *text, size_t size);
 
 #endif

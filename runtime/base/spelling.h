@@ -13,6 +13,7 @@ struct spelling {
     size_t slips;  /* The largest edit distance that an offered word may have to become `nearest`. */
 };
 
+/* Starts a search for the known word that is nearest to `typed`. Pass each candidate to spelling_offer. */
 struct spelling spelling_of(slice typed);
 /* Makes `known` the nearest word if it is the best match so far. `known` must stay valid for as long as
  * `nearest` is used. */

@@ -9,10 +9,12 @@
 #include <stdlib.h>
 
 enum {
-    CHAIN_MAX = 4,              /* Up to this many items form a single chain, without a bucket array. */
-    BITS_MIN = 4,               /* The smallest bucket array has 2^BITS_MIN buckets. */
-    MOVE_STEP = 16,             /* buckets of the smaller array that one change moves */
-    MOVE_AHEAD = 2 * MOVE_STEP, /* buckets by which the prefetch leads a move */
+    CHAIN_MAX = 4, /* Up to this many items form a single chain, without a bucket array. */
+    BITS_MIN = 4,  /* The smallest bucket array has 2^BITS_MIN buckets. */
+    /* The number of buckets of the smaller array that each insertion or removal moves during a resize. */
+    MOVE_STEP = 16,
+    /* The number of buckets that a resize prefetches ahead of the one that it moves. */
+    MOVE_AHEAD = 2 * MOVE_STEP,
 };
 
 static size_t size_of(const struct table_buckets *b)
@@ -116,7 +118,7 @@ static void resize_step(struct table *t)
 
 void table_prefetch(const struct table *t, const uint64_t *hashes, size_t count)
 {
-    /* In a loop of their own, the loads of the buckets do not wait for each other. */
+    /* The buckets are loaded in a separate loop, so that their cache misses overlap. */
     for (size_t i = 0; i < count; i++)
         prefetch(table_chain(t, hashes[i]));
     for (size_t i = 0; i < count; i++) {

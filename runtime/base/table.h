@@ -33,6 +33,7 @@ struct table_buckets {
 };
 
 struct table {
+    /* The current bucket array. */
     struct table_buckets now;
     /* During a resize, the hashes below `moved` are in `next` already. Otherwise `moved` is 0. */
     struct table_buckets next;

@@ -12,7 +12,8 @@ static inline char *put_four_digits(char *at, uint32_t n)
     return at + 4;
 }
 
-/* No field of a valid time exceeds 99. */
+/* Writes the separator `before` and `n` as two digits, and returns the end. No field of a valid time exceeds
+ * 99. */
 static char *put_field(char *at, char before, int n)
 {
     *at = before;
@@ -20,7 +21,7 @@ static char *put_field(char *at, char before, int n)
     return at + 3;
 }
 
-/* "Z", "+09:00" */
+/* Writes an offset from UTC, such as "Z" or "+09:00", and returns the end. */
 static char *put_zone(long seconds, char *at)
 {
     long minutes = (seconds < 0 ? -seconds : seconds) / 60;

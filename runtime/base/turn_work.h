@@ -31,6 +31,7 @@ enum {
 void turn_begin(bool checked);
 void turn_end(void);
 
+/* Adds `units` to the work that the current turn has done. */
 void turn_spend(uint64_t units);
 /* Returns the units of the present turn, or after its end of the last one. */
 uint64_t turn_spent(void);
@@ -45,7 +46,8 @@ static inline uint64_t turn_deadline(void)
     return turn_spent() + turn_budget(UINT32_MAX);
 }
 
-/* Returns true if the present task has taken a whole share. A store then leaves its reads to jobs. */
+/* Returns true if the running task has spent more than TURN_SHARE units since its last turn_budget call. A
+ * store then leaves its reads to jobs. */
 bool turn_is_overdue(void);
 
 /* Lifts TURN_BOUND until the end of the enclosing block, as BLOCKING_EXEMPT does too. */

@@ -10,7 +10,7 @@
 enum url_syntax {
     /* RFC 3986: [scheme:][//authority][path][?query][#fragment]. The fragment is dropped. */
     URL_REFERENCE,
-    /* The same, beginning with the authority. */
+    /* Like URL_REFERENCE, but the text begins with the authority. */
     URL_FROM_AUTHORITY,
     /* [scheme://]authority[/path[?query]], as servers are named. A password may contain "?" and "#". */
     URL_SERVER,

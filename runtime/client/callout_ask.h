@@ -17,7 +17,9 @@ struct callout_guest {
     unsigned connection_type;  /* one of ACCOUNT_CONN_* */
     const struct net_tls *tls; /* NULL: none */
     struct jwt *presented;     /* the user JWT that the server has verified, or NULL */
+    /* The options of the connection's CONNECT. */
     const struct codec_connect *said;
+    /* The connection came through a trusted proxy. */
     bool proxied;
     bool needs_proxy; /* The configured user requires a proxy. */
 };

@@ -17,15 +17,20 @@ struct auth_attempt {
     bool reload; /* The client is being checked again because the account table was replaced. */
     /* A connected client logs in again (client_login_again). It must stay in its account. */
     bool again;
-    bool reserved;       /* counts as one of the host's reload_checks */
-    bool fetched;        /* A load of the client's account has been requested. */
-    bool parked;         /* The connection is parked. */
-    bool asked;          /* the auth callout service has decided */
+    /* The attempt holds one of the RELOAD_CHECKS_MAX slots that limit the concurrent checks after a
+     * reload. */
+    bool reserved;
+    bool fetched; /* A load of the client's account has been requested. */
+    bool parked;  /* The connection's input is suspended (net_conn_park) until the attempt ends. */
+    /* The login has been passed to the auth callout service, so it is not passed there again. */
+    bool asked;
     const char *refusal; /* The auth callout service's reason for a refusal, or NULL. */
     bool overloaded;     /* The auth callout service, or an OIDC issuer, could not be queried. */
     unsigned key_waits;  /* How often the attempt has waited for the keys of an OIDC issuer. */
-    int64_t began;       /* monotonic */
+    int64_t began;       /* The monotonic time at which the attempt began. */
+    /* The request to load the client's account from the resolver. */
     struct account_load_request wish;
+    /* The attempt's place in the loop's queue of login checks and delays. */
     struct login_entry entry;
 };
 

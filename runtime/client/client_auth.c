@@ -575,7 +575,8 @@ void client_reloaded(struct client *c)
 {
     bool awaits_login = c->auth_required && !c->connected && !c->authenticated;
     if (awaits_login && client_auth_required(c, accounts_now(&c->host->accounts)))
-        client_settings_changed(c); /* It has no credentials yet; its CONNECT will meet the new users. */
+        /* The client has sent no credentials yet. Its CONNECT will be checked against the new users. */
+        client_settings_changed(c);
     else
         recheck(c);
 }
@@ -584,7 +585,7 @@ void client_check_oidc_token(struct client *c)
 {
     if (principal_oidc_login(&c->principal) == NULL)
         return;
-    c->principal.judged_by = 0; /* No table has this generation. */
+    c->principal.judged_by = 0; /* No account table has generation 0, so this forces a new check. */
     recheck(c);
 }
 

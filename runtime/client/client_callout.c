@@ -23,13 +23,18 @@
 #include <stdlib.h>
 
 #define ANSWERS_BYTES ((size_t)64 << 20)
-enum { CALLOUTS_MAX = 16384, SERVICE_CALLOUTS_MAX = 4096 /* to one account's service */, REPLY_MAX = 48 };
+enum {
+    CALLOUTS_MAX = 16384,
+    SERVICE_CALLOUTS_MAX = 4096 /* The most callouts in flight to one account's service. */,
+    REPLY_MAX = 48
+};
 
 enum stage { MAKING, WAITING, READING, FETCHING };
 
 /* The callouts in flight on one loop. */
 struct client_callouts {
-    struct internal_sub box; /* first */
+    /* The internal subscriber that receives the responses. It must be the first member. */
+    struct internal_sub box;
     struct callout *list;
     uint32_t next_id;
     bool closed; /* The loop is stopping. */
@@ -37,17 +42,21 @@ struct client_callouts {
 
 struct callout {
     struct callout *next;
+    /* The loop's set of callouts that this one belongs to. */
     struct client_callouts *of;
     struct client_host *host;
     struct net_loop *loop;
     client_callout_done done;
     void *ctx;
     struct callout_config *config;
+    /* The facts of the request against which the response is validated. */
     struct callout_asked asked;
+    /* The parsed response of the service. */
     struct callout_answer answer;
     struct account *account; /* A reference to the service's account. */
     struct sub *sub;
     struct net_timer timer;
+    /* The request to load the account that the response names. */
     struct account_load_request wish;
     struct codec_out text; /* Holds first the claims, then the signed request, then the response. */
     struct jwt_head head;
@@ -473,8 +482,8 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
     return q;
 }
 
-/* Returns whether the account's service has its whole share of this loop's callouts. A service that does not
- * reply must leave room for those of other accounts. */
+/* Returns whether this loop's callouts to the account's service have reached the loop's share of
+ * SERVICE_CALLOUTS_MAX. A service that does not reply must leave room for the callouts of other accounts. */
 static bool service_is_at_limit(const struct callout_guest *g, slice account)
 {
     const struct client_callouts *all = ((const struct client_loop *)g->loop->user)->callouts;

@@ -12,7 +12,7 @@ static void put_text(struct codec_out *out, const char *text)
     codec_out_put(out, slice_str(text));
 }
 
-/* "v<version>:<lang>:<name>", absent parts left out. */
+/* Returns "v<version>:<lang>:<name>" in `buf`, without the parts that the CONNECT lacks. */
 static slice describe_client(const struct codec_connect *o, uint8_t *buf, size_t size)
 {
     struct codec_out out = codec_out_on(buf, size);

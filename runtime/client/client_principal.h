@@ -25,8 +25,9 @@ static inline uint32_t client_max_payload(const struct client *c)
 bool client_within_rate(struct client *c, uint32_t size);
 
 struct pacing;
-/* Pauses a publisher that is ahead of a stream or of another server (delivery/pacing.h), and clears the
- * pause. */
+/* Pauses the client for the duration `p->pause`, because it publishes faster than a stream or another server
+ * takes its messages (delivery/pacing.h). Resets `p->pause` to 0, so that the request is applied only
+ * once. */
 void client_keep_pace(struct client *c, struct pacing *p);
 
 /* Returns whether the client may publish to the (mapped) subject, by the same rules as client_admit: reserved
@@ -71,8 +72,8 @@ static inline bool client_may_subscribe_part(const struct client *c, slice subje
     return permissions_subscribe_part(c->principal.perms, subject, queue);
 }
 
-/* Returns whether the client has no permissions at all, or an allow entry for this "$" subject that does not
- * begin with a wildcard. */
+/* Returns whether the client is unrestricted, or has an allow entry for this "$" subject that does not begin
+ * with a wildcard. */
 static inline bool client_is_granted_by_name(const struct client *c, bool publish, slice subject)
 {
     return permissions_names(c->principal.perms, publish, subject);

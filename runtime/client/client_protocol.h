@@ -51,7 +51,8 @@ struct pending_pub {
 /* The callbacks of a protocol other than NATS, such as MQTT. The client code calls them instead of writing
  * NATS protocol itself. */
 struct client_speech {
-    size_t (*bytes)(struct client *c, slice in); /* as net_conn_handler.bytes */
+    /* Parses received bytes, and returns how many it has consumed, like net_conn_handler.bytes. */
+    size_t (*bytes)(struct client *c, slice in);
     /* The login has succeeded, and the client is bound to its account. */
     void (*let_in)(struct client *c);
     void (*refused)(struct client *c); /* The login was refused. The client is closed next. */
@@ -71,7 +72,8 @@ struct client_speech {
 };
 
 struct client {
-    struct net_conn conn; /* first: a client is its connection */
+    /* It must be the first member, so that a pointer to the connection is also one to the client. */
+    struct net_conn conn;
     struct client_host *host;
     uint64_t cid;
     struct principal principal;
@@ -87,10 +89,12 @@ struct client {
     struct origin_client who;       /* Gives the delivery code the client's details on request. */
     /* The shadow subscriptions that stream imports create for this client in other accounts. */
     struct shadows shadows;
-    struct cert_identity *cert;        /* The identity in the peer's certificate, if that selects the user. */
-    struct auth_attempt *auth;         /* The authentication in progress, or NULL. */
-    struct last_request *last_request; /* client_retire.c; NULL: none */
-    int64_t retired_at;                /* when client_retire was first called; 0: never */
+    struct cert_identity *cert; /* The identity in the peer's certificate, if that selects the user. */
+    struct auth_attempt *auth;  /* The authentication in progress, or NULL. */
+    /* The state of the client's latest request, which client_retire.c tracks, or NULL. */
+    struct last_request *last_request;
+    /* The time of the first client_retire call, which prepares to close the client, or 0. */
+    int64_t retired_at;
     struct log_budget log_budget;
     uint32_t
         logged_rules[2];  /* hashes of the subscribe and publish rules that client_log_rule has named last */
@@ -103,7 +107,8 @@ struct client {
     char *proxy;           /* key of the trusted proxy that it came through; NULL: none */
     /* The label from before the first CONNECT. It is kept because another loop may still be reading it. */
     char *first_label;
-    struct net_timer auth_timer; /* auth timeout; before that TLS timeouts */
+    /* The timer for the authentication timeout. Before the login it serves for the TLS timeouts. */
+    struct net_timer auth_timer;
     struct net_timer ping_timer;
     int64_t start, last_active; /* monotonic ns */
     int64_t start_wall;         /* the same start in ns of Unix time */
@@ -111,17 +116,20 @@ struct client {
     int64_t rtt_start;          /* when the last PING was sent; 0: none yet */
     /* The ns for which the client may still be stalled as a fast producer, out of 10 ms for each read. */
     int64_t stall_budget;
-    uint64_t consumed; /* bytes of the stream that the parser is done with */
+    uint64_t consumed; /* The total number of input bytes that the parser has consumed. */
     uint64_t in_msgs, in_bytes;
     uint64_t stalls; /* how often it was held back as a fast producer */
     uint32_t pings_out;
     enum close_reason reason;
     uint8_t stage;
-    uint8_t kind;                       /* enum client_kind */
-    const struct client_speech *speech; /* NULL: NATS */
-    void *own;                          /* The state that the protocol in `speech` keeps for this client. */
-    struct client_cookies *cookies; /* of a WebSocket handshake, until CONNECT has used them; NULL: none */
-    _Atomic bool attention;         /* `expired` is not empty */
+    uint8_t kind; /* enum client_kind */
+    /* The callbacks of the client's protocol, such as MQTT, or NULL for a NATS client. */
+    const struct client_speech *speech;
+    void *own; /* The state that the protocol in `speech` keeps for this client. */
+    /* The cookies of a WebSocket handshake, until CONNECT has used them, or NULL. */
+    struct client_cookies *cookies;
+    /* The list `expired` has subscriptions that the client's loop must remove. */
+    _Atomic bool attention;
     bool verbose, pedantic, headers, no_responders;
     bool auth_required, connected, first_pong_sent, info_sent_after_connect;
     /* An authentication has bound the client to its account, as opposed to the default binding. */
@@ -148,7 +156,8 @@ static inline struct delivery *client_delivery(const struct client *c)
  * if the level is enabled. */
 __attribute__((format(printf, 3, 4))) void client_log_at(struct client *c, enum log_level level,
                                                          const char *fmt, ...);
-/* Takes a line from the log budgets of the client and of all clients. Debug and trace lines are free. */
+/* Returns whether a line about this client may be logged, and charges it to the log budgets of the client and
+ * of all clients. Debug and trace lines are not charged. */
 bool client_may_log(struct client *c, enum log_level level);
 #define client_log(c, level, ...)                     \
     do {                                              \
@@ -183,6 +192,7 @@ void client_begin_direct(struct client *c);
 const char *client_duration(int64_t ns, char buf[CODEC_DURATION_TEXT]);
 
 void client_make_nonce(struct client *c);
+/* Returns the options of the client's last CONNECT, or the defaults if it has sent none. */
 struct codec_connect client_options_so_far(const struct client *c);
 /* Authenticates the client as a CONNECT does. A callback of client_speech gets the result, perhaps before
  * this returns. */

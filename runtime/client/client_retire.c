@@ -19,7 +19,7 @@
 struct last_request {
     struct internal_sub box; /* must be first */
     struct client *client;
-    struct account *account; /* a reference */
+    struct account *account; /* A reference to the account in which the reply is expected. */
     struct sub *sub;
     struct net_timer timer;
     bool has_reply;
@@ -89,7 +89,9 @@ static void watch_reply(struct client *c, slice reply)
         client_forget_last_request(c);
 }
 
-/* A pull may wait for a long time, and changes nothing until it gets a message. */
+/* Returns whether the publish is a request whose reply the server waits for before it closes the client. A
+ * pull request does not count, because it may wait for a long time and changes nothing until it gets a
+ * message. */
 static bool is_request(const struct codec_client_pub *pub)
 {
     return pub->has_reply && codec_subject_is_literal(pub->reply) &&

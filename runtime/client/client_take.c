@@ -53,6 +53,7 @@ static inline void end_count(struct client *to, struct sub *sub, size_t count)
     queue_expired_sub(to, sub);
 }
 
+/* Asks the publisher to stall, because the recipient's outbox is full or nearly so. */
 static void note_stall(struct origin *from, const struct outbox *o)
 {
     int64_t wait = o->pending >= o->max_pending ? STALL_FULL_NS : STALL_NS;
@@ -60,8 +61,9 @@ static void note_stall(struct origin *from, const struct outbox *o)
         from->stall = wait;
 }
 
-/* A pull or a push consumer outlasts the grant by which it began. So the inbox of a user with grants receives
- * only those deliveries that the user may ack. */
+/* Returns true if the message is a consumer's delivery to an inbox, and the user has grants but may not
+ * publish its ack. A pull request or push consumer can outlast the grant that allowed it, so this is checked
+ * for each delivery. */
 static bool lacks_consumer(const struct permissions *p, const struct message *m)
 {
     const slice ack = reply_prefix_strip(m->reply);
@@ -70,8 +72,9 @@ static bool lacks_consumer(const struct permissions *p, const struct message *m)
            !permissions_publish(p, NULL, ack);
 }
 
-/* A consumer's delivery shows the stored subject. Only the deny list applies to that, so that a user who may
- * subscribe to nothing but its inboxes can consume. */
+/* Returns whether the client's permissions forbid this delivery. A consumer's delivery shows the stored
+ * message's subject (`shown`). Only the deny list applies to that subject, so that a user who may subscribe
+ * to nothing but its inboxes can consume. */
 static bool is_denied_by_permissions(const struct client *to, const struct sub *sub, const struct message *m)
 {
     const struct permissions *p = to->principal.perms;
@@ -88,7 +91,7 @@ void client_withhold(struct client *c, const struct delivery *d, struct account 
     if (!withheld_count(d, a, &c->principal.withheld_logged, permissions_deliver(p, subject, queue)) ||
         !client_may_log(c, LOG_WRN))
         return;
-    /* The label of such a client has no user name. */
+    /* The label of an MQTT client has no user name, so the log line adds it. */
     const struct codec_connect *said = c->speech != NULL ? client_said(c) : NULL;
     log_wrn(c->host->log, "%s%s%s - Withheld a message on %s (%s); further ones are only counted", c->label,
             said != NULL ? " - User " : "", said != NULL ? client_quote(said->user, user) : "",
@@ -177,6 +180,8 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     return DELIVERY_YES;
 }
 
+/* Delivers a batch of messages to one subscription under a single lock of the outbox. Returns how many it has
+ * delivered. */
 static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
 {
     struct client *to = (struct client *)sub->target;

@@ -33,7 +33,8 @@ void client_refuse(struct client *c, const struct auth_request *req, enum close_
     refuse_as(c, req, why, NULL);
 }
 
-/* Go reports the error of a CONNECT once more when the connection is closed. */
+/* Sends the error, closes the client and then logs the error, as the Go server does for an invalid
+ * CONNECT. */
 static void refuse_connect(struct client *c, const char *text, enum close_reason why)
 {
     client_err(c, "%s", text);
@@ -41,7 +42,8 @@ static void refuse_connect(struct client *c, const char *text, enum close_reason
     client_log(c, LOG_ERR, "%s", text);
 }
 
-/* Steps 9 to 12 of section 3.4, after the identity is settled. */
+/* Validates the remaining CONNECT options of an authenticated client, and accepts or refuses it (steps 9 to
+ * 12 of section 3.4 in docs/spec/client-protocol.md). */
 static void finish_connect(struct client *c, const struct auth_request *req, bool first)
 {
     const struct codec_connect *o = client_said(c);
@@ -86,7 +88,8 @@ void client_fill_implicit_user(const struct auth *a, struct codec_connect *o)
         o->pass = u->password;
 }
 
-/* The token names the user, whatever CONNECT has claimed beside it. One copy of the token is kept. */
+/* Replaces the user in the CONNECT options with the one that the OIDC token names. Clears `pass` and `jwt` if
+ * they only repeat the token. */
 static void name_bearer(slice user, struct codec_connect *o)
 {
     o->user = user;
@@ -140,9 +143,10 @@ static void on_expired(void *ctx, bool account)
     client_close(c, CLOSE_AUTH_EXPIRED);
 }
 
-/* The client may have a current token at its next attempt. Clients give up after two errors that they know to
- * be about authentication, so the first and the last error have other words. nats.js ends an attempt only at
- * an error that it knows, and counts that one only if it directly follows another. */
+/* Refuses a client whose token has expired, in such a way that it retries, because it may have a fresh token
+ * by then. Client libraries give up after two errors that they recognize as authentication errors, so the
+ * first and the last error have a text that they do not recognize. nats.js ends an attempt only at an error
+ * that it recognizes, and counts such an error only if it directly follows another. */
 static void refuse_expired(struct client *c, const struct auth_attempt *t)
 {
     if (t->reload) {
@@ -221,7 +225,8 @@ void client_apply_auth_result(struct client *c, struct auth_attempt *t)
     if (t->auth.verdict != AUTH_OK || (t->again && t->auth.account != c->principal.account)) {
         if (!t->reload)
             atomic_fetch_add(&c->host->refused_logins[t->auth.refusal], 1);
-        /* A signature cannot be guessed, and all tokens of an address would count as one user. */
+        /* Only a failed password or plain token counts as a guess. A signature cannot be guessed, and all
+         * OIDC tokens from one address would count as one user. */
         if (!t->reload && t->auth.reason != AUTH_OIDC && t->request.password.len + t->request.token.len > 0) {
             client_fill_request(c, &t->request); /* A reload may have replaced the settings. */
             guesses_add(&c->host->guesses, c->ip,
@@ -270,7 +275,8 @@ void client_apply_auth_result(struct client *c, struct auth_attempt *t)
     }
     if (t->reload || t->again) {
         recheck_subscriptions(c);
-        if (c->conn.closing) /* It has lost its account and its MQTT session. */
+        /* The recheck has closed the client, which has thereby lost its account and its MQTT session. */
+        if (c->conn.closing)
             return;
     }
     if (t->from_verb) {

@@ -131,7 +131,8 @@ struct client_view *client_view_new(const struct client *c)
     return v;
 }
 
-/* Frees `der`. Returns NULL if that is empty, and on allocation failure. */
+/* Returns a view of the DER certificate, and frees `der`. Returns NULL if `der` is empty, and on allocation
+ * failure. */
 static struct client_cert_view *view_of_cert(slice der)
 {
     struct cert_identity *id = der.len == 0 ? NULL : cert_identity_new(der);

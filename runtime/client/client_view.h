@@ -53,13 +53,14 @@ struct client_view {
     slice ip, name, mqtt_client, lang, version, tls_version, tls_cipher, user, account;
     /* Set in operator mode. Otherwise account_tag is the account's name. */
     slice jwt, issuer_key, account_tag;
-    slice oidc_issuer;             /* empty: no OIDC token has admitted it */
+    slice oidc_issuer;             /* The issuer of the OIDC token that admitted the client, or empty. */
     size_t oidc_rule;              /* The number, from 1, of the OIDC rule that admitted the client. */
     int64_t oidc_expires;          /* Unix seconds */
     slice tags;                    /* The tags of the user JWT as a JSON array, or empty. */
     slice proxy;                   /* key of the trusted proxy that it came through */
     struct client_sub_block *subs; /* The subscriptions that have been copied so far. */
-    struct client_cert_view *cert; /* client_view_add_cert; NULL: none */
+    /* The client's certificate chain, after client_view_add_cert has added it, or NULL. */
+    struct client_cert_view *cert;
     uint8_t strings[];
 };
 

@@ -36,7 +36,8 @@ struct codec_connect client_with_cookies(const struct client *c, struct codec_co
                          [WEBSOCKET_COOKIE_USER] = &o.user,
                          [WEBSOCKET_COOKIE_PASSWORD] = &o.pass,
                          [WEBSOCKET_COOKIE_TOKEN] = &o.auth_token};
-    /* An OIDC token decides alone, so one in a cookie must not override the credentials of the CONNECT. */
+    /* An OIDC token takes precedence over all other credentials, so a token in a cookie is ignored if the
+     * CONNECT has credentials of its own. */
     const struct oidc_config *oidc = accounts_oidc(accounts_now(&c->host->accounts));
     const bool has_own =
         o.pass.len + o.auth_token.len + o.nkey.len + o.jwt.len > 0 || oidc_issuer_of(oidc, o.user) != NULL;

@@ -8,7 +8,8 @@
 
 #include "client/client_view.h"
 
-#define CLOSED_SUBS_TOTAL (1 << 18) /* kept for all closed connections together */
+/* The most subscriptions that are kept for all closed connections together. */
+#define CLOSED_SUBS_TOTAL (1 << 18)
 
 struct closed_ring;
 

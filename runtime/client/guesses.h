@@ -24,7 +24,8 @@ static inline struct log_budget *guesses_slot(struct guesses *g, const char *add
     return &g->slots[hash_bytes(user, hash_bytes(slice_str(address), 0)) % GUESS_SLOTS];
 }
 
-/* Records a refused login. The debt is bounded, so the delay ends soon after the failures do. */
+/* Records a refused login. At most 2 * GUESSES_FREE failures are remembered, so the delay ends soon after the
+ * failures do. */
 static inline void guesses_add(struct guesses *g, const char *address, slice user, int64_t now)
 {
     (void)log_budget_take(guesses_slot(g, address, user), now, INT64_C(2) * GUESSES_FREE, 1);

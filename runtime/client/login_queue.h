@@ -17,7 +17,9 @@
 #define LOGIN_WAIT_MAX_NS (30 * NS_PER_SECOND)
 
 enum {
-    LOGIN_LANES = 256,   /* accounts share a lane if their auth_tenant is equal modulo this */
+    /* The number of per-account queues (lanes). Accounts share a lane if their auth_tenant values are equal
+     * modulo this number. */
+    LOGIN_LANES = 256,
     LOGIN_VERIFIED = 256 /* remembered passwords */
 };
 
@@ -29,7 +31,7 @@ struct login_entry {
     void (*done)(void *ctx);
     void *ctx;
     bool recheck;   /* the peer is already logged in: the entry has a lane of its own and never times out */
-    bool abandoned; /* the caller sets it when the connection has closed, which spares the check */
+    bool abandoned; /* The caller sets this when the connection has closed, so that the check is skipped. */
     bool timed_out; /* it has waited for LOGIN_WAIT_MAX_NS and was not checked */
 
     /* private */
@@ -53,6 +55,7 @@ struct login_verified {
 struct login_queue {
     struct net_loop *loop;
     struct net_timer retry, delay;
+    /* The index of the lane that is served next. */
     size_t waiting, running, turn;
     struct login_lane lanes[LOGIN_LANES + 1], delayed;
     struct login_verified verified[LOGIN_VERIFIED];

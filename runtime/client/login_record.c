@@ -15,19 +15,23 @@ struct stored_jwt {
     int64_t issued;
     uint64_t scope; /* a digest of the signing key's scope; 0: it has none */
     bool bearer;    /* the account must allow bearer JWTs */
-    bool defaults;  /* the account's default permissions apply */
+    bool defaults;  /* The user has no permissions of its own, so the account's default permissions apply. */
 };
 
 /* Every member is optional. */
 struct record {
-    struct stored_jwt jwt, presented; /* as `user` and `presented` of struct login */
+    /* The user JWT that applies to the connection, and the JWT that the client presented to an auth callout
+     * (`user` and `presented` of struct login). */
+    struct stored_jwt jwt, presented;
     bool has_jwt, has_presented;
     bool anonymous;    /* the server required no login */
     slice callout;     /* the issuer of the configured auth callout */
     uint64_t oidc;     /* the fingerprint of the rule that admitted an OIDC token */
-    slice nkey;        /* of a configured user */
+    slice nkey;        /* The public nkey, if the client logged in as an nkey user of the configuration. */
     uint64_t password; /* a keyed digest of the configured name, and password or token */
-    uint64_t key;      /* identifies that digest's key */
+    /* A digest of the key with which `password` was computed, by which a server recognizes whether it has
+     * that key. */
+    uint64_t key;
     uint64_t hashed; /* a digest of the name and the bcrypt hash, which any server with that hash can match */
     uint64_t site;   /* a digest of the site's name; 0: it has none */
 };
@@ -253,7 +257,8 @@ static const char *check_callout_user(struct login_record_check *c, const struct
                : refuse_unknown(c, r, "the auth callout was removed or has another issuer");
 }
 
-/* Only a server that has the digest's key can notice a change. */
+/* Returns a reason if the user's password has changed since the login, or NULL. Only a server that has the
+ * key of the record's digest can notice a change. Otherwise the check is marked incomplete. */
 static const char *check_password(struct login_record_check *c, const struct user *u, const struct record *r)
 {
     for (int bcrypt = 0; r->key != 0 && bcrypt < 2; bcrypt++) {

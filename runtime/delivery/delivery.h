@@ -47,9 +47,8 @@ enum delivery_kind {
 /* Bits 1 to 3 of sub.flags hold the kind, bit 4 is for remote subscriptions, and each kind may use bits 5
  * to 7. */
 #define DELIVERY_KIND_SHIFT 1
-#define DELIVERY_SUB_LEAF_ORIGIN                                                       \
-    0x10 /* a route's, for a leaf node of that server; the sid begins with its cluster \
-          */
+/* a route's, for a leaf node of that server; the sid begins with its cluster */
+#define DELIVERY_SUB_LEAF_ORIGIN 0x10
 
 static inline void delivery_set_kind(struct sub *s, enum delivery_kind kind)
 {

@@ -5,7 +5,7 @@
  * goes on, because clients have used it since. Two rules make that so:
  *
  *   1. A member that has had no leader since its start campaigns with at least `restart_term`, which comes
- * from the clock. So the new history reuses no term of the lost one, and outranks it in every election.
+ *      from the clock. So the new history reuses no term of the lost one, and outranks it in every election.
  *      That includes a stream or consumer that begins again because all its members have lost their logs.
  *      Only the chosen first leader of a new group knows that no history was lost.
  *   2. A member whose committed entries contradict its leader's log reports RAFT_NOTE_DIVERGED. */

@@ -98,7 +98,8 @@ enum store_rc tier_align_local_store(struct tier *t)
         return rc;
     rc = move_split(t, m->evicted);
     uint64_t last = local_state(t).last;
-    /* Only then is a failure fatal. Otherwise the stream can run, and tier_drop_evicted tries again. */
+    /* A failure is fatal only if the local store ends before the evicted sequence. Otherwise the stream can
+     * run, and tier_drop_evicted tries again. */
     if (last < m->evicted)
         return rc;
     rc = t->view.replicated || last >= m->uploaded
@@ -192,7 +193,8 @@ enum store_rc tier_install(struct tier *t, slice bytes, uint64_t first)
     enum store_rc rc = manifest_decode(&next, bytes);
     if (rc == STORE_OK && next.version < m->version && strcmp(next.prefix, m->prefix) == 0)
         rc = STORE_OLD_UPDATE;
-    /* This replica has missed a recall. A catch-up only appends, so it has to fetch everything. */
+    /* This replica has missed a recall, which moved messages from the bucket back to the local store. A
+     * catch-up only appends, so the local store is emptied and everything is fetched again. */
     if (rc == STORE_OK && next.evicted < m->split && first <= m->split)
         rc = store_truncate(t->local, 0, t->view.wall);
     if (rc != STORE_OK) {
@@ -244,8 +246,9 @@ static enum store_rc apply_trim(struct tier *t, struct tier_record record, slice
     return rc == STORE_OK ? apply_to_manifest(t, record, bytes, SAVE_LAZILY) : rc;
 }
 
-/* The manifest is saved at once, because a start drops the local messages that tier.db calls evicted.
- * Until that succeeds no later change is durable, because it may remove one of the recalled messages. */
+/* Applies a recall, which moves messages from the bucket back to the local store. The manifest is saved at
+ * once, because a start drops the local messages that tier.db calls evicted. Until that succeeds no later
+ * change is durable, because it may remove one of the recalled messages. */
 static enum store_rc apply_recall(struct tier *t, struct tier_record record)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
@@ -289,13 +292,15 @@ static enum store_rc apply_numbered(struct tier *t, struct tier_record record, s
     struct byte_reader fields = record.fields;
     if (kind == TIER_ADOPT && !t->options.take_facts(t->options.hooks.ctx, tier_record_facts(&fields)))
         rc = STORE_NO_MEMORY;
-    /* Later removals no longer reach retired segments, from which a start would get those messages back. */
+    /* Without a Raft log, a retirement is saved as urgently as a removal. Later removals do not update
+     * retired segments, so a start that still listed those segments would bring the removed messages back. */
     enum save_urgency urgency = kind == TIER_RETIRE && !t->view.replicated ? SAVE_REMOVAL : SAVE_SOON;
     if (rc == STORE_OK)
         rc = kind == TIER_RECALL ? apply_recall(t, record) : apply_to_manifest(t, record, bytes, urgency);
     if (rc == STORE_OK && (kind == TIER_ADOPT || (kind == TIER_EVICT && t->incomplete > 0)))
         rc = finish_evictions(t);
-    /* The record was not applied. If the version has changed it counts, even if it could not be saved yet. */
+    /* An unchanged version means that the record was not applied. With a changed version it counts as
+     * applied, even if it could not be saved yet. */
     if (t->manifest.version == before)
         return rc;
     t->changes += kind != TIER_BEGIN && kind != TIER_CHECKPOINT && kind != TIER_FORGET;

@@ -32,6 +32,8 @@ bool bucket_fail(struct bucket_error *e, const char *format, ...)
     return false;
 }
 
+/* Returns true if rc is 0. Otherwise writes an error with the verb, the path and the text of the negative
+ * errno. */
 static bool check(int rc, const char *verb, const char *path, struct bucket_error *e)
 {
     return rc == 0 ||
@@ -62,8 +64,9 @@ static bool is_mounted(const struct directory *d, bool *marked, struct bucket_er
                        d->root);
 }
 
-/* Returns true if the root may get its marker. At a server's first put no marker can be missing yet, so fstab
- * is checked instead. `midge tier init` has no witness, and accepts any directory. */
+/* Returns true if the marker file may be created in the root. Before a server's first put, a missing marker
+ * cannot reveal a missing mount, so fstab is checked instead. `midge tier init` has no witness directory, and
+ * accepts any root. */
 static bool may_mark(const struct directory *d, struct bucket_error *e)
 {
     char point[DISK_PATH_MAX];
@@ -151,7 +154,8 @@ static bool dir_get(struct bucket *b, const char *key, uint64_t offset, size_t l
     }
     rc = read_range(f, offset, len, out);
     disk_close(f);
-    bool is_unfinished = rc == 0 && offset == 0 && out->len == 0; /* See dir_create. */
+    /* An empty file is the leftover of a crash in dir_create, and counts as absent. */
+    bool is_unfinished = rc == 0 && offset == 0 && out->len == 0;
     bool ok = check(is_unfinished ? -ENOENT : rc, "read", path, e);
     e->absent = is_unfinished;
     return ok;

@@ -1,6 +1,7 @@
-/* Lists the subjects of a stream with folded segments. A *census* collects the matches of one filter, segment
- * by segment, and is kept for the next page or request. After a removal it begins again, but only once for
- * each result, so that it ends while a limit keeps removing messages. */
+/* Lists the subjects of a stream with folded segments, whose per-subject counts are not kept in memory. A
+ * *census* collects the matches of one filter, segment by segment, and is kept for the next page or request.
+ * After a removal it begins again, but only once for each result, so that it ends while a limit keeps
+ * removing messages. */
 #include "tier/tier_private.h"
 
 #include "base/turn_work.h"
@@ -17,6 +18,8 @@ struct census {
     uint64_t through;  /* `remote` covers the messages up to this sequence. */
     uint64_t removals; /* manifest.removals when the census began. */
     uint64_t requests; /* tier.requests when the census began. */
+    /* The census has already been restarted once for the pending result, so further removals do not restart
+     * it. */
     bool is_repeated;
     int64_t used_at;
     struct subject_index *all; /* `remote` merged with the local subjects, or NULL. */
@@ -34,6 +37,7 @@ static void reset(struct census *c)
     c->through = 0;
 }
 
+/* Frees the censuses (cached subject listings) that have been unused for CENSUS_TTL_NS, or all of them. */
 void census_sweep(struct tier *t, bool all)
 {
     for (struct census **link = &t->censuses, *c; (c = *link) != NULL;) {
@@ -118,7 +122,9 @@ static void load_ahead(struct tier *t, size_t i, struct store_filter f)
 
 static enum store_rc complete_census(struct tier *t, struct census *c, bool any_age)
 {
-    TURN_EXEMPT(); /* The rows' budget and the downloads in flight bound it. */
+    /* The work is bounded by the memory budget for per-subject rows and by the number of downloads in
+     * flight. */
+    TURN_EXEMPT();
     const struct manifest *m = &t->manifest;
     const struct store_filter f = {.subjects = &c->filter, .count = 1};
     struct tier_segment *s = manifest_find(m, c->through);

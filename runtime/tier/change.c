@@ -39,7 +39,8 @@ static enum store_rc op_update(struct store *s, const struct store_limits *all, 
     BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     struct tier *t = tier_of(s);
     const struct store_limits limits = local_limits(all, t->limits_are_local);
-    /* The new limits would not repeat the cuts of the old ones after a crash. */
+    /* Unsaved removals by the old limits are saved first, because after a crash the new limits would not
+     * repeat them. */
     enum store_rc rc = meta.len > 0 && has_unsaved(t) ? tier_save_now(t) : STORE_OK;
     if (rc == STORE_OK)
         rc = store_update_piece(t->local, &limits, meta, now, budget, c);
@@ -80,6 +81,8 @@ static void save_removal(struct tier *t, struct byte_buf *record)
     t->options.hooks.ready(t->options.hooks.ctx);
 }
 
+/* Builds a TIER_CUT record, which removes the messages below the sequence `below` that match the filter. The
+ * caller frees it. */
 static struct byte_buf cut_record(struct tier *t, slice filter, uint64_t below)
 {
     struct byte_buf record = tier_record_begin(&t->manifest, TIER_CUT);
@@ -261,7 +264,8 @@ static enum store_rc find_first_kept(struct tier *t, struct store_filter f, uint
     return rc;
 }
 
-/* Returns whether the count of a cut needs the segment's index. */
+/* Returns true if the segment's index is needed to count the matches below the sequence `below`, because a
+ * subject has messages on both sides of it. */
 static bool needs_index(const struct tier_segment *s, struct store_filter f, uint64_t below)
 {
     for (const struct tier_row *row = NULL; (row = segment_next_match(s, f, row)) != NULL;) {
@@ -271,8 +275,9 @@ static bool needs_index(const struct tier_segment *s, struct store_filter f, uin
     return false;
 }
 
-/* Loads what makes the count of a cut exact in the folded segments, and the stream's first sequence after it.
- */
+/* Before a purge of the matches below `below`, loads the data of the folded segments (those without
+ * per-subject counts in memory) that gives the exact number of purged messages and the stream's new first
+ * sequence. */
 static enum store_rc prepare_folded(struct tier *t, struct store_filter f, uint64_t below)
 {
     struct tier_segment *s;

@@ -58,19 +58,22 @@ struct tier_claim {
 enum claim_verdict {
     CLAIM_UNKNOWN, /* a request has failed */
     CLAIM_HOLDS,
-    CLAIM_MISSING,   /* the tip does not exist: the bucket is another one, or the stream is long outdated */
+    /* The stream's checkpoint does not exist: this is a different bucket, or this instance of the stream is
+     * long outdated. */
+    CLAIM_MISSING,
     CLAIM_OVERTAKEN, /* Another instance of the stream has linked a checkpoint to the tip. */
-    CLAIM_SUCCEEDED, /* a later recovery owns the objects */
+    CLAIM_SUCCEEDED, /* A later recovery of the stream has taken over the objects. */
 };
 
 /* Returns the claim of a manifest. The caller frees its `own`. After an allocation failure, the proof
  * fails. */
 struct tier_claim claim_of(const struct manifest *);
 enum claim_verdict claim_prove(struct tier_service *, struct tier_claim *, struct bucket_error *);
-/* Sets whether the tip has a marker with this suffix. */
+/* Sets *found to whether the bucket has a marker object with this suffix for the claim's checkpoint. */
 bool claim_find_marker(struct tier_service *, const struct tier_claim *, const char *suffix, bool *found,
                        struct bucket_error *);
-/* Makes a checkpoint that has been put the successor of a proven tip. */
+/* Links a newly uploaded checkpoint to the claim's present one as its successor. The claim must have been
+ * proved. */
 enum claim_verdict claim_link(struct tier_service *, const struct tier_claim *, struct tier_object checkpoint,
                               struct bucket_error *);
 /* Sets *found to whether another instance of the stream has disputed the claim. */
@@ -84,7 +87,7 @@ void claim_key(const struct tier_claim *, const char *suffix, char out[BUCKET_KE
 bool claim_seize(struct tier_service *, struct tier_claim *, struct bucket_error *);
 /* Deletes the claim's own marker N.owner, so that the previous claim holds again. */
 bool claim_yield(struct tier_service *, const struct tier_claim *, struct bucket_error *);
-/* Deletes an object, and then the link of a checkpoint. */
+/* Deletes an object from the bucket. For a checkpoint it then deletes the marker that names its successor. */
 bool claim_remove(struct tier_service *, const char *prefix, struct tier_object, struct bucket_error *);
 
 #endif

@@ -23,6 +23,8 @@ struct cached_part {
     struct table_item item;
     struct cached_part *older, *newer;
     struct part_id id;
+    /* file: the number that names the part's file in the cache directory. bytes: its size, rounded up to
+     * whole pages. */
     uint64_t file, bytes;
 };
 
@@ -31,7 +33,7 @@ static bool path_of(const struct tier_service *s, uint64_t file, char path[DISK_
     return (size_t)snprintf(path, DISK_PATH_MAX, "%s/cache/%" PRIu64, s->dir, file) < DISK_PATH_MAX;
 }
 
-/* ---- under the lock ---- */
+/* ---- the list of cached parts; the caller holds the service's lock ---- */
 
 static void list_part(struct tier_service *s, struct cached_part *p)
 {
@@ -97,6 +99,8 @@ static struct cached_part *unlist_forgotten(struct tier_service *s)
     return chain;
 }
 
+/* Returns true if the cache needs the periodic job disk_cache_tidy: to empty it after a start, to check its
+ * size against the free space, or to delete obsolete parts. */
 bool disk_cache_is_untidy(const struct disk_cache *c)
 {
     return !c->emptied || c->bytes > 0 || c->disk_room < c->limit || c->forgotten.len > 0 ||

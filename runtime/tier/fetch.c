@@ -42,6 +42,7 @@ struct resident {
     struct tier_segment *segment;
     int64_t used_at, copied_at;
     size_t index_size, copies_size;
+    /* Message bodies that tier_want_copy has copied out of their chunks, so that they outlive the chunks. */
     struct copy *copies;
     bool has_reader;       /* A reader that moves forward is inside this segment. */
     unsigned small_pieces; /* The number of small pieces that have been downloaded. */
@@ -60,6 +61,8 @@ struct load {
     struct load *next, **link; /* `link` is NULL once the result is no longer needed. */
     struct tier_segment *segment;
     uint32_t chunk;
+    /* runs: the job is in flight. announced: the readers have been woken, to retry or to take the pages.
+     * is_late: the readers have been woken because the job is slow. */
     bool runs, announced, is_late;
     int64_t wanted_at;
     struct backoff backoff;
@@ -71,9 +74,12 @@ struct load {
     struct segment_part part;
     struct byte_buf bytes;
     struct segment_index index;
-    /* Pages stay in their load until they are read. */
+    /* The summary pages that a load of PAGES wants. The result stays in the load until a reader releases
+     * it. */
     struct page_key page_key;
     struct summary_cursor pages;
+    /* has_pages: `pages` holds the result. whole: those are all pages of the summary. is_damaged: the summary
+     * is corrupt. */
     bool has_pages, whole, is_damaged;
     struct segment_part pieces[];
 };
@@ -111,7 +117,8 @@ void tier_take_index(struct tier *t, struct tier_segment *s, struct segment_inde
     bool was_stale = s->stale;
     t->changes += was_stale;
     manifest_attach(&t->manifest, s, &r->index);
-    if (was_stale) /* The next rollup may then be able to skip the segment. */
+    /* Remember which subjects the segment has, so that the next rollup may be able to skip it. */
+    if (was_stale)
         probe_learn(t, s);
     tier_report(t);
 }
@@ -448,6 +455,7 @@ static uint32_t part_for(const struct tier_segment *s, const struct index_entry 
     return bytes > chunk->plain_len / 5 ? e->chunk : piece;
 }
 
+/* Returns the index entry after the last one of the chunk or piece that holds `e`. */
 const struct index_entry *tier_run_end(const struct tier_segment *s, const struct index_entry *e)
 {
     return s->index->entries + s->index->chunks[has_chunk(s, e->chunk) ? e->chunk : piece_of(s, e)].end;
@@ -471,8 +479,8 @@ static void read_ahead(struct tier *t, struct tier_hit at, uint32_t part, struct
     t->stalled = stalled;
 }
 
-/* Starts loading the next small pieces. They lie between large messages, as the descriptions in an object
- * store do. A listing reads them by their sequences, so no filter announces the next ones. */
+/* Starts loading the next small pieces. Such pieces lie between large messages, as the metadata of an object
+ * store does. A listing reads them by sequence, so there is no filter from which to predict the next ones. */
 static void read_small_ahead(struct tier *t, struct tier_segment *s, uint32_t part)
 {
     bool stalled = t->stalled;
@@ -549,6 +557,8 @@ enum store_rc tier_want_backward(struct tier *t, struct tier_segment *s, const s
     return tier_want_message(t, s, e, NULL, m);
 }
 
+/* Works like tier_want_message, but keeps a separate copy of the message's body, which stays in memory after
+ * its chunk is freed. */
 enum store_rc tier_want_copy(struct tier *t, struct tier_segment *s, const struct index_entry *e,
                              struct store_msg *m)
 {
@@ -574,7 +584,7 @@ enum store_rc tier_want_copy(struct tier *t, struct tier_segment *s, const struc
     return STORE_OK;
 }
 
-/* ---- turns ---- */
+/* ---- periodic work ---- */
 
 static bool is_idle(const struct tier *t, int64_t *used_at, int64_t idle)
 {
@@ -601,6 +611,7 @@ static bool is_pinned(const struct tier *t, const struct tier_segment *s)
            (t->limits.max_msgs > 0 || t->limits.max_bytes > 0 || t->limits.max_age_ns > 0);
 }
 
+/* Frees the downloaded chunks, copied messages and indexes that have been unused for long enough. */
 static void sweep(struct tier *t)
 {
     int64_t waited = t->view.now - oldest_wait(t);
@@ -647,7 +658,8 @@ void tier_fetch_turn(struct tier *t)
         if (!l->runs && !l->announced && tier_is_time(t, l->backoff.retry_at))
             wakes = l->announced = true;
         if (l->runs && !l->is_late && tier_is_time(t, l->backoff.since + TIER_STALL_NS / 2))
-            wakes = l->is_late = true; /* See tier_store_is_unavailable. */
+            /* The readers are woken because tier_store_is_unavailable now returns true for this slow load. */
+            wakes = l->is_late = true;
         if (l->announced && tier_is_time(t, l->wanted_at + (l->has_pages ? IDLE : LOAD_KEPT)))
             forget_load(l);
         else

@@ -46,7 +46,7 @@ void fold_free(struct folding *f)
     free(f->spare);
 }
 
-/* ---- the ends ---- */
+/* ---- the ends: each subject's first and last folded sequence ---- */
 
 /* The hash is part of the stored format. The multiplication spreads the bits of a linear checksum. */
 bool fold_tracks(const struct manifest *m, slice subject)
@@ -413,7 +413,8 @@ bool fold_cut(struct manifest *m, slice filter, uint64_t below, uint64_t from)
         return false;
     const struct store_range gone = {0, below - 1};
     struct store_range range = fold_bounds(m, filter);
-    /* For a literal subject the ends are trimmed last, because the observer still needs them. */
+    /* For a literal subject the sequence bounds are narrowed only after the segments are cut, because the
+     * manifest's observer still reads the old bounds. */
     bool trims_first = !is_literal && m->folding.shift == 0;
     if (trims_first)
         range = trim(m, filter, false, gone);

@@ -27,29 +27,37 @@ struct tier_ends {
     uint8_t text[];
 };
 
-/* Folds the widest segment if the rows exceed their share of `budget` bytes. Returns STORE_EOF if nothing is
- * to be done now, STORE_NO_MEMORY, or STORE_AGAIN if *segment needs its index first. */
+/* Folds the segment with the largest rows (drops its per-subject counts from the manifest) if all rows
+ * together exceed their share of `budget` bytes. Returns STORE_EOF if nothing is to be done now,
+ * STORE_NO_MEMORY, or STORE_AGAIN if *segment needs its index first. */
 enum store_rc fold_next(struct manifest *, size_t budget, struct tier_segment **segment);
 
 bool fold_tracks(const struct manifest *, slice subject);
-/* Returns NULL if the subject is not tracked, or has no folded message. */
+/* Returns the bounds of the subject's sequences in the folded segments, or NULL if the subject is not in that
+ * table or has no folded message. */
 struct tier_ends *fold_ends(const struct manifest *, slice subject);
-/* Returns the ends that follow `after`, the first for NULL, and NULL at the end. */
+/* Iterates over the table of per-subject sequence bounds. Returns the entry after `after`, the first entry
+ * for NULL, and NULL at the end. */
 struct tier_ends *fold_next_ends(const struct manifest *, const struct tier_ends *after);
-/* Sets the exact last sequence of ends that were `unsure`. A `last` of 0 frees them. */
+/* Replaces an entry's upper bound by the subject's exact last folded sequence, and clears `unsure`. A `last`
+ * of 0 frees the entry. */
 void fold_set_exact_last(struct manifest *, struct tier_ends *, uint64_t last);
 /* Returns bounds of the folded messages that can match. The cost does not depend on the subjects. */
 struct store_range fold_bounds(const struct manifest *, slice filter);
 /* Returns true if the filter is known to match every folded message. */
 bool fold_all_match(const struct manifest *, struct store_filter);
 
-/* Returns the sequence below which cuts have removed the subject's messages. */
+/* Returns the sequence below which cuts (filtered purges and rollups) have removed the subject's messages, or
+ * 0. */
 uint64_t fold_cut_of(const struct manifest *, slice subject);
-/* Makes room for one cut. Returns false on allocation failure. */
+/* Allocates the entry for one more cut (a filtered purge or rollup), so that recording it cannot fail.
+ * Returns false on allocation failure. */
 bool fold_reserve_cut(struct manifest *, slice filter);
-/* Frees the cuts that hide nothing any more. */
+/* Frees the entries of the cuts (filtered purges and rollups) whose removed messages are no longer in any
+ * object. */
 void fold_retire_cuts(struct manifest *);
-/* Returns whether segments should be rewritten to free cuts. */
+/* Returns true if the table of cuts (filtered purges and rollups) is so large that segments should be
+ * rewritten, which lets its entries be freed. */
 bool fold_has_many_cuts(const struct manifest *);
 
 /* ---- for the manifest's other files ---- */
@@ -67,8 +75,8 @@ void fold_cut_front(struct manifest *, struct tier_segment *, uint64_t below);
 /* Records a filtered cut, and applies it to the folded segments. `from` is the first sequence at which the
  * cut has changed rows, or 0 if it has changed none. Returns whether it may have removed anything. */
 bool fold_cut(struct manifest *, slice filter, uint64_t below, uint64_t from);
-/* Updates the ends after a range of messages has left the manifest. `subject` is that of all its messages, or
- * empty. */
+/* Narrows the per-subject sequence bounds after a range of messages has left the manifest. `subject` is the
+ * subject of all those messages, or empty if they may have any. */
 void fold_note_removed_range(struct manifest *, slice subject, struct store_range);
 void fold_encode(const struct manifest *, struct byte_buf *);
 /* Returns false on allocation failure, and sets `bad` for malformed bytes. */

@@ -49,8 +49,8 @@ void frozen_add(struct frozen **f, struct tier_object name, uint64_t from, slice
         frozen_drop(f);
 }
 
-/* `midge tier prune` deletes the objects up to a checkpoint's version that it does not name. So the version
- * stays below the rewrites that the copy lacks. */
+/* `midge tier prune` deletes every object up to a checkpoint's version that the checkpoint does not name. So
+ * the frozen manifest gets a version below that of any rewritten segment that it does not list. */
 bool frozen_take_lineage(struct frozen *f, const struct manifest *live)
 {
     struct manifest *m = &f->manifest;

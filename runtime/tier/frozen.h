@@ -13,10 +13,11 @@
 
 struct frozen {
     struct manifest manifest;
-    /* The manifest version that was copied. A checkpoint of the copy releases no later garbage. */
+    /* The version of the live manifest that was copied. A checkpoint of the frozen manifest does not allow
+     * the deletion of objects that became garbage after that version. */
     uint64_t of;
     uint64_t known; /* The copy names every live object that was announced up to this version. */
-    bool is_news;   /* No checkpoint has the copy's last segment yet. */
+    bool is_news;   /* The frozen manifest has gained a segment that no checkpoint lists yet. */
 };
 
 /* Returns NULL on allocation failure. */

@@ -20,6 +20,7 @@ struct deletion {
     struct tier_job job;
     struct tier_claim claim;
     enum claim_verdict verdict;
+    /* The number of items, and the number of those that have been deleted. */
     size_t count, done;
     struct {
         struct tier_object object;
@@ -60,7 +61,7 @@ static void deletion_done(struct tier_job *job)
 }
 
 /* Returns true if the object is to be deleted now. If not even a checkpoint fits into the bucket, segments
- * without live messages are deleted before their release. */
+ * without live messages are deleted without waiting for a checkpoint that omits them. */
 static bool is_due(const struct tier *t, const struct tier_garbage *g, bool is_full)
 {
     if (g->deletions > 0)

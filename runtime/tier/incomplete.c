@@ -32,8 +32,8 @@ enum store_rc tier_compare_disk(struct tier *t)
     find_incomplete(t);
     if (t->incomplete <= m->confirmed)
         return STORE_OK;
-    /* Confirm the segment without removals here. The leader's usual confirmation would mistake the lost end
-     * of the local store for removals. */
+    /* The newest segment is confirmed here, with a record that lists no removed messages. The leader's usual
+     * confirmation would mistake the lost end of the local store for removals. */
     struct byte_buf record = tier_record_begin(m, TIER_CONFIRM);
     buf_u8(&record, false);
     enum store_rc rc = record.failed ? STORE_NO_MEMORY : tier_apply(t, buf_view(&record));
@@ -48,7 +48,8 @@ size_t tier_end_of_incomplete(const struct tier *t)
     return i + (i < m->count && m->segments[i]->first <= t->incomplete);
 }
 
-/* Returns the oldest segment that has yet to leave the disk because of an incomplete one, or NULL. */
+/* Returns the oldest segment that must still be evicted because the local store lacks messages of it or of a
+ * later segment, or NULL. */
 static const struct tier_segment *next_to_evict(const struct tier *t)
 {
     const struct manifest *m = &t->manifest;

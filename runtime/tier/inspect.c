@@ -8,6 +8,7 @@ enum { BATCH = 32 };
 struct inspection {
     struct tier_job job;
     char prefix[TIER_PREFIX_MAX];
+    /* The number of items, and the number of those that have been looked up in the bucket. */
     size_t count, done;
     struct {
         struct tier_object object;

@@ -3,7 +3,8 @@
 #include "store/files.h"
 #include "tier/tier_private.h"
 
-/* The client waits only a few seconds for the reply to the chunk that completes a segment. */
+/* Segments are small, because the restoring client waits only a few seconds for the reply to the chunk that
+ * completes one, and that reply follows the upload. */
 enum { INTAKE_BYTES = 8 << 20, ATTEMPTS = 3 };
 
 struct intake {
@@ -17,6 +18,8 @@ struct intake {
     struct bucket_error error;
 };
 
+/* Reserves the names of the next objects, and records them in a local note from which the reaper deletes them
+ * if the restore fails. */
 static enum store_rc announce_next_objects(struct intake *in)
 {
     struct manifest *m = &in->manifest;
@@ -84,7 +87,8 @@ static enum store_rc take_message(struct restore_outlet *outlet, const struct st
     return segment_is_full(&in->builder, INTAKE_BYTES) ? flush(in) : STORE_OK;
 }
 
-/* The counts stay upper bounds until the stream has loaded the indexes. */
+/* Removes a range of sequences from the uploaded segments. Their message counts stay upper bounds until the
+ * stream has loaded their indexes. */
 static enum store_rc remove_range(struct restore_outlet *outlet, uint64_t first, uint64_t last)
 {
     struct intake *in = (struct intake *)outlet;

@@ -196,6 +196,8 @@ static void find_first_unuploaded(struct tier *t)
     l->waiting_since = t->view.now - age_of(t, m.ts);
 }
 
+/* Returns true if the newest messages were removed before their upload, and no checkpoint has been requested
+ * yet to record the stream's last sequence. */
 bool tier_has_unnoted_last(const struct tier *t)
 {
     return t->settings.on && t->view.visible > max_u64(t->manifest.uploaded, t->leading.noted_last) &&
@@ -239,8 +241,9 @@ static bool is_upload_due(struct tier *t)
     return pending >= SMALL_UPLOAD || tier_is_time(t, t->leading.small_upload_at);
 }
 
-/* The part of a backlog that will leave the disk at once may go into larger segments. With a torn manifest,
- * the run has room for what arrives meanwhile, so that it can reach the stream's end. */
+/* Starts the upload of a run of consecutive segments. The part of the backlog that will be evicted at once
+ * may go into larger segments. If the manifest has a purge whose replacing messages are not uploaded yet
+ * (frozen.h), the run leaves room for new messages, so that it can reach the stream's end. */
 static void start_upload(struct tier *t)
 {
     const struct tier_settings *c = &t->settings;
@@ -280,8 +283,8 @@ static bool is_crowded(const struct manifest *m)
 }
 
 /* Returns how many segments from a position on are worth merging, or 0. The result is much larger than any of
- * its parts, so a message is rewritten only a few times. A crowded manifest merges pairs, even of full
- * segments. A segment leaves the disk whole, so it spans a small part of local_age. */
+ * its parts, so a message is rewritten only a few times. A manifest with very many segments merges pairs,
+ * even of full segments. A segment leaves the disk whole, so it spans a small part of local_age. */
 static size_t mergeable(const struct tier *t, size_t from)
 {
     const struct manifest *m = &t->manifest;
@@ -355,8 +358,9 @@ static bool shows_purges(const struct manifest *m)
     return any;
 }
 
-/* Returns true if the manifest is torn (frozen.h). After a restart or a snapshot, it is unknown when the
- * removals since the last checkpoint have happened, so they count as recent. */
+/* Returns true if the manifest is torn: it has a purge or rollup, but not yet the newer messages that replace
+ * the removed ones (frozen.h). After a restart or a snapshot, it is unknown when the removals since the last
+ * checkpoint have happened, so they count as recent. */
 static bool is_torn(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -396,7 +400,8 @@ static void start_checkpoint_or_upload(struct tier *t, bool needed)
         upload_start_checkpoint(t, needed);
         return;
     }
-    if (l->waiting_seq != 0) /* Otherwise the messages are not committed or not loaded yet. */
+    /* With a waiting_seq of 0, the messages to upload are not committed or not loaded yet. */
+    if (l->waiting_seq != 0)
         start_upload(t);
     tier_turn_in(t, NS_PER_SECOND);
 }
@@ -475,7 +480,8 @@ void tier_lead(struct tier *t)
     bool may_evict = !t->view.replicated || t->members.share_bucket;
     if (may_evict && t->incomplete > 0)
         evict(t, tier_end_of_incomplete(t));
-    /* The stream stays recoverable until a recall ends. */
+    /* With tiering turned off, the messages are being recalled to the local disk. Checkpoints may continue
+     * below, so that the stream stays recoverable until the recall ends. */
     if (!t->settings.on && (!is_understood || t->incomplete > 0 || !tier_recall_step(t)))
         return;
     if (t->settings.on)

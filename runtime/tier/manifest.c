@@ -437,7 +437,8 @@ static bool cut_rows(struct manifest *m, struct tier_segment *s, struct tier_row
     return any;
 }
 
-/* This function and the next return the start of the first segment that has changed, or 0. */
+/* Removes a literal subject's messages below `below` from the rows. Returns the first sequence of the first
+ * segment that has changed, or 0. cut_matches does the same for a wildcard or empty filter. */
 static uint64_t cut_subject(struct manifest *m, slice text, uint64_t below)
 {
     struct tier_subject *subject = table_get(&m->subjects, text);

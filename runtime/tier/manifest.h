@@ -37,10 +37,11 @@ struct tier_object {
 
 struct tier_subject {
     struct table_item item;
-    size_t rows;          /* The number of rows that point to this subject. */
-    uint64_t remote_msgs; /* The subject's messages in the segments up to the split. */
-    uint64_t low, high;   /* Bounds of the subject's live sequences. */
-    uint64_t pass;        /* The encoder's pass in which `number` was assigned. */
+    size_t rows; /* The number of rows that point to this subject. */
+    /* The number of the subject's messages that this server has only in the bucket (up to manifest.split). */
+    uint64_t remote_msgs;
+    uint64_t low, high; /* Bounds of the subject's live sequences. */
+    uint64_t pass;      /* The encoder's pass in which `number` was assigned. */
     uint32_t number;
     uint8_t text[];
 };
@@ -69,10 +70,12 @@ struct tier_segment {
     uint64_t first, last;   /* The range of sequences that the segment covers. */
     int64_t newest_ts;      /* the highest timestamp in the object */
     uint64_t written_bytes; /* The size of all messages in the object. */
+    /* The counts are only upper bounds, until the segment's index has been loaded. */
     bool stale;
     bool erased;    /* the object holds a message that must leave the bucket */
     bool shortened; /* the object holds messages after `last` */
     bool hides;     /* the object may hold messages that a filtered cut has removed */
+    /* The segment has no per-subject rows, only its totals (fold.h). */
     bool folded;
     /* The encoded size of the segment's rows and their subjects. Folding leaves it unchanged. */
     uint32_t rows_size;
@@ -80,8 +83,8 @@ struct tier_segment {
     size_t row_count;
     struct store_range *dead; /* The ranges of deleted messages, ascending and disjoint. */
     size_t dead_count, dead_cap;
-    /* The sequences, as varints, because of which `erased` is set. If it is empty, any dead range may hold an
-     * erased message. */
+    /* The sequences, as varints, of the erased messages that the object may still hold. If this is empty
+     * although `erased` is set, any dead range may hold an erased message. */
     struct byte_buf erasures;
 
     /* The fields below are derived from the rows, unless the segment is folded. */
@@ -95,10 +98,12 @@ struct tier_segment {
     int64_t inspected_at;
     bool lost;
 
-    /* For probe.c. */
+    /* The fields below serve the searches in folded segments (probe.c). */
     uint32_t removals; /* changes whenever the folded segment may have lost a message */
+    /* The number of times that a literal subject was looked up in this folded segment. */
     uint32_t probes;
     bool doubts_summary; /* A download of the summary was damaged. */
+    /* The sorted hashes of the segment's subjects, or NULL. */
     struct fingerprints *fingerprints;
 };
 
@@ -115,7 +120,8 @@ struct tier_garbage {
     int64_t released;         /* The wall time of the first checkpoint without the object, or 0. */
     bool urgent;              /* The object gets no grace period. */
     bool replaced;            /* its messages live on in another segment */
-    /* The leader's progress, which is not encoded. */
+    /* How often the leader has deleted the object, and when it last did so. These two fields are not
+     * encoded. */
     unsigned deletions;
     int64_t deleted_at;
 };
@@ -123,8 +129,8 @@ struct tier_garbage {
 /* The functions may be NULL. */
 struct manifest_observer {
     void *ctx;
-    /* Called when a subject's messages up to the split have changed. `seq` is set if exactly that message was
-     * removed. */
+    /* Called when a subject's remote messages (those up to manifest.split) have changed by `msgs` and
+     * `bytes`. `seq` is set if exactly that message was removed. */
     void (*changed)(void *ctx, const struct tier_subject *, int64_t msgs, int64_t bytes, uint64_t seq);
     /* Called before a record frees the segment. */
     void (*dropped)(void *ctx, struct tier_segment *);
@@ -144,15 +150,21 @@ enum tier_standing {
 
 /* The tables that replace the rows of the folded segments (fold.h). */
 struct folding {
+    /* The number of folded segments. */
     size_t segments;
+    /* For each tracked subject, the bounds of its sequences in the folded segments (struct tier_ends). */
     struct table ends;
     size_t ends_size;
     unsigned shift; /* `ends` tracks one in every 2^shift subjects. */
+    /* An entry of `ends` may have only an upper bound of its subject's last sequence. */
     bool has_unsure;
-    uint64_t floor;  /* ends below this sequence are obsolete */
+    uint64_t floor;  /* Entries of `ends` whose last sequence is below this one are obsolete. */
     char shape[128]; /* A filter that matches all subjects of the folded segments. */
+    /* The filtered purges and rollups that hide messages of folded segments, for literal and for wildcard
+     * filters. */
     struct table cuts, wildcard_cuts;
     size_t cuts_size;
+    /* The entry that fold_reserve_cut has allocated for the next cut, or NULL. */
     struct tier_cut *spare;
 };
 
@@ -161,9 +173,12 @@ struct manifest {
     enum tier_standing standing;
     /* The token of the stream's history: 0 at first, and after a recovery the token in its N.owner marker. */
     uint64_t owner;
-    uint64_t open_batch; /* so many sequences up to `uploaded` belong to an atomic batch that ends later */
+    /* The number of sequences at the end of the uploaded range that belong to an atomic batch whose rest is
+     * not uploaded yet. */
+    uint64_t open_batch;
     struct folding folding;
-    uint64_t version;             /* counts the numbered records (record.h) */
+    /* The number of the last applied record that changes the version (record.h). */
+    uint64_t version;
     char prefix[TIER_PREFIX_MAX]; /* The prefix of the stream's keys. It is empty at version 0. */
     /* The number of recoveries that have led to this stream. See tier_owner_key. */
     uint32_t recoveries;
@@ -193,6 +208,8 @@ struct manifest {
     size_t segments_size, rows_size; /* Estimates of the encoded sizes of all segments and of all rows. */
     uint64_t removals;               /* The number of changes that may have removed messages. */
     struct table subjects;
+    /* The number of encodings so far. It tells the encoder whether a subject's `number` is from the present
+     * one. */
     uint64_t passes;
     struct manifest_observer observer;
 };
@@ -217,7 +234,8 @@ static inline bool tier_object_eq(struct tier_object a, struct tier_object b)
 {
     return a.version == b.version && a.nonce == b.nonce;
 }
-/* Returns the name that stands for the parent of a history's first checkpoint. Only its link exists. */
+/* Returns a placeholder name for the predecessor of a stream's first checkpoint under the token `owner`. No
+ * such object exists, only the marker that links it to that checkpoint. */
 static inline struct tier_object tier_root(uint64_t owner)
 {
     return (struct tier_object){1, owner, true};
@@ -258,7 +276,8 @@ void manifest_drop(struct manifest *, size_t from, size_t to);
 void manifest_discard(struct manifest *, struct tier_object *, bool urgent);
 /* Turns all announced objects into garbage. There are at most TIER_RUN_MAX. */
 void manifest_discard_pending(struct manifest *);
-/* Begins the history of the n-th recovery, whose versions are above those of all earlier ones. */
+/* Switches the manifest to the stream's n-th recovery, with the token `owner`. The old checkpoint and the
+ * announced uploads become garbage, and the version rises above those of all earlier recoveries. */
 void manifest_branch(struct manifest *, uint32_t recovery, uint64_t owner);
 /* Notes that the message `seq` must leave the bucket, if the segment's object holds it. A `seq` of 0 stands
  * for any deleted message. */
@@ -266,7 +285,8 @@ void segment_note_erase(struct tier_segment *, uint64_t seq);
 /* Marks the objects that may hold an erased message, other than its live segment. Returns whether there is
  * such an object. */
 bool manifest_mark_erased_objects(struct manifest *, uint64_t seq);
-/* Raises the split to a sequence that no segment straddles. */
+/* Raises manifest.split, the sequence up to which this server's disk has dropped the messages. The new value
+ * must not lie inside a segment. */
 void manifest_raise_split(struct manifest *, uint64_t split);
 
 /* Removes the matches below a sequence. An empty filter matches all. Any other needs

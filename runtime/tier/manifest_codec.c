@@ -51,7 +51,8 @@ static unsigned flags_of(const struct encoder *e, const struct tier_segment *s)
            (s->erasures.len > 0 ? ERASURES : 0);
 }
 
-/* The differences are 0 in a segment without removals. */
+/* Encodes a folded segment's totals. The first three are written as differences, which are 0 in a segment
+ * without removals or gaps. */
 static void put_totals(struct byte_buf *out, const struct tier_segment *s)
 {
     buf_uv(out, s->last + 1 - s->first - s->msgs);

@@ -9,6 +9,7 @@
 
 struct member_check {
     struct tier_job job;
+    /* No member of the group is known to run release 0.3.0, which cannot read version 3 of the manifest. */
     bool are_modern;
     size_t count;
     uint64_t ids[];
@@ -46,6 +47,8 @@ bool members_announce(struct tier_service *s, struct bucket_error *e)
     return atomic_load(&s->member) == 0 || (put_marker(s, VERSION_3_SUFFIX, e) && put_marker(s, "", e));
 }
 
+/* Checks that this server's own marker is still in the bucket. Returns false, with the reason, if it is
+ * missing or the request fails. */
 bool members_watch(struct tier_service *s, struct bucket_error *e)
 {
     bool found;

@@ -23,9 +23,10 @@ struct tier_place {
     bool is_new, is_upgraded;
 };
 
-/* [before the loops start] `volume_file` is the path of the file with the volume's ID. */
+/* [before the loops start] Computes the two hashes that identify where this server's store is (struct
+ * tier_place). `volume_file` is the path of the file with the volume's ID. */
 void tier_service_locate(struct tier_service *, const char *volume_file, slice host, slice server);
-/* [control thread] Writes a new identity. */
+/* [control thread] Writes the file jetstream-tier/identity, if it does not exist yet. */
 void place_keep_identity(struct tier_service *);
 
 enum place_finding {
@@ -35,8 +36,10 @@ enum place_finding {
 };
 /* Compares the store's place with a recorded one. It does not block. */
 enum place_finding place_compare(const struct tier_place *, uint64_t volume, uint64_t location);
-/* Examines the directory of a stream that has a manifest. */
+/* Sets whether the directory of a stream that has a manifest is the stream's own or a copy from elsewhere, by
+ * comparing its tier.place with this store. */
 enum store_rc place_examine(struct tier_service *, const char *dir, enum place_finding *);
+/* Writes tier.place in `dir`, with this store's volume and location. */
 enum store_rc place_record(struct tier_service *, const char *dir);
 
 #endif

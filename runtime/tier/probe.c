@@ -1,7 +1,8 @@
 /* Finds the matches of a filter in folded segments (fold.h), from the cheapest source that knows them:
  *
  * 1. The ends of a tracked subject, or the segment's *fingerprints*, rule the segment out. Those are the
- * sorted hashes of its subjects. They are kept once single untracked subjects are looked up, as publishes do.
+ *    sorted hashes of its subjects. They are kept once single untracked subjects are looked up, as publishes
+ *    do.
  * 2. The filter's *tally* is in memory.
  * 3. The segment's index is in memory.
  * 4. Some pages of its summary are downloaded, or the index if it has no summary. */
@@ -193,6 +194,8 @@ static bool add_tally(void *ctx, slice subject, const struct tier_tally *x)
     return true;
 }
 
+/* Counts the live matches of a filter in a folded segment, and caches the result. Without `loads` it starts
+ * no download, and returns STORE_UNAVAILABLE if one is needed. */
 static enum store_rc tally(struct tier *t, struct tier_segment *s, struct store_filter f, bool loads,
                            struct tier_tally *out)
 {
@@ -277,7 +280,7 @@ enum store_rc probe_last(struct tier *t, slice filter, struct store_range range,
     return rc;
 }
 
-/* ---- turns ---- */
+/* ---- periodic work ---- */
 
 void tier_fold(struct tier *t)
 {
@@ -295,8 +298,8 @@ void tier_fold(struct tier *t)
     t->fold_at = rc == STORE_EOF ? TIER_NEVER : t->view.now + (rc == STORE_OK ? TIER_MS : RETRY_INTERVAL_NS);
 }
 
-/* Finds the exact last message of the subjects whose ends are unsure, as after the delete of a subject's last
- * message. */
+/* Finds the exact last folded sequence of the subjects for which only an upper bound is known, as after the
+ * delete of a subject's last message. */
 static void resolve_unsure_ends(struct tier *t)
 {
     struct manifest *m = &t->manifest;

@@ -36,7 +36,8 @@ void tier_state(struct store *s, struct store_state *st)
     const struct manifest *m = &t->manifest;
     store_state(t->local, st);
     if (m->uploaded > 0 && st->last == m->uploaded)
-        st->last_ts = m->uploaded_ts; /* This disk may never have had the message. */
+        /* The manifest supplies the timestamp, because the local store may never have had this message. */
+        st->last_ts = m->uploaded_ts;
     uint64_t lacking_bytes, lacking = tier_count_missing_locally(t, &lacking_bytes);
     if (m->remote_msgs == 0 && lacking == 0)
         return;
@@ -62,7 +63,7 @@ void tier_state(struct store *s, struct store_state *st)
 
 uint64_t tier_folded_subjects(struct tier *t)
 {
-    TURN_EXEMPT(); /* The size limit of the table of ends bounds the work. */
+    TURN_EXEMPT(); /* The work is bounded by the size limit of the table of folded subjects (folding.ends). */
     const struct manifest *m = &t->manifest;
     struct subject_index *local = local_index(t);
     uint64_t count = 0;
@@ -162,8 +163,8 @@ enum store_rc tier_filtered_state(struct store *s, slice filter, uint64_t from,
                : rc;
 }
 
-/* Returns the count and the ends of a subject's remote messages. It reads only the subject's first and last
- * rows, because a publish may call it. */
+/* Returns the number of a subject's remote messages, and their first and last sequences. It reads only the
+ * subject's first and last rows, because a publish may call it. */
 static struct store_subject_state remote_state(const struct manifest *m, struct tier_subject *subject)
 {
     const struct tier_row *first = NULL, *last = NULL;
@@ -192,7 +193,8 @@ enum store_rc tier_subject_state(struct store *s, slice subject, struct store_su
     return st->msgs > 0 ? STORE_OK : STORE_NOT_FOUND;
 }
 
-/* Adds the ends of a tracked subject, which count as one message. Returns whether `last` is then a bound. */
+/* Adds the bounds of the subject's sequences in folded segments to *st, where they count as one message.
+ * Returns true if st->last is then only an upper bound. */
 static bool add_ends(const struct manifest *m, slice subject, struct store_subject_state *st)
 {
     const struct tier_ends *e = fold_ends(m, subject);
@@ -202,8 +204,8 @@ static bool add_ends(const struct manifest *m, slice subject, struct store_subje
     return e->last >= st->last && (e->unsure || e->last > m->split);
 }
 
-/* Raises *last to the last match in the incomplete segments. Their rows know the messages that the local
- * store lacks, so a publish need not wait for the eviction. */
+/* Raises *last to the last match in the uploaded segments whose messages the local store partly lacks. The
+ * segments' rows know those messages, so a publish need not wait for their eviction. */
 static enum store_rc raise_by_incomplete(const struct tier *t, slice filter, uint64_t *last)
 {
     const struct manifest *m = &t->manifest;
@@ -239,8 +241,10 @@ enum store_rc tier_last_of(struct tier *t, slice filter, bool may_wait, uint64_t
     return rc == STORE_AGAIN && tier_store_is_unavailable(tier_store(t)) ? STORE_UNAVAILABLE : rc;
 }
 
-/* ---- the index of all subjects. Of folded segments it has only the ends, and no counts. ---- */
+/* ---- the index of all subjects. For folded segments it has only sequence bounds, and no counts. ---- */
 
+/* Adds a subject to t->merged, with its local state (`local`, which may be NULL) and its remote state
+ * combined. */
 static bool put_merged(void *ctx, slice subject, struct subject_entry *local)
 {
     struct tier *t = ctx;
@@ -414,7 +418,8 @@ static int ascending(const void *a, const void *b)
     return (get_u64(a) > get_u64(b)) - (get_u64(a) < get_u64(b));
 }
 
-/* The caller frees l->remote in any case. */
+/* Finds the last message of each subject that matches the filter. It counts the local ones, and lists the
+ * sequences of the remote ones in l->remote, which the caller frees in any case. */
 static enum store_rc find_lasts(struct tier *t, struct store_filter f, struct lasts *l)
 {
     enum store_rc rc = tier_may_read(t, 0)

@@ -1,4 +1,5 @@
-/* Reads messages: up to the split from the segments, and after it from the local store. */
+/* Reads messages: from the bucket's segments up to the sequence manifest.split, and from the local store
+ * after it. */
 #include "tier/tier_private.h"
 
 bool tier_may_read(struct tier *t, uint64_t from)

@@ -28,8 +28,8 @@
 /* The values are stored. */
 enum tag {
     TAG_TIP = '?',      /* The key of the stream's checkpoint. */
-    TAG_OWN = '+',      /* a nonce of tier_claim.own */
-    TAG_OWNER = '@',    /* tier_claim.owner */
+    TAG_OWN = '+',      /* The nonce of a checkpoint that the stream has announced (tier_claim.own). */
+    TAG_OWNER = '@',    /* The token that identifies the stream's present recovery (tier_claim.owner). */
     TAG_URGENT = '!',   /* a key that gets no grace period */
     TAG_BORROWED = '<', /* the stream was recovered, and has not taken the objects over */
     TAG_SHARED = '#',   /* other replicas may have a note too */
@@ -46,7 +46,7 @@ static bool note_path(const struct tier_service *s, const struct manifest *m, ch
     return files_path(dir, s->dir, "deleted") && files_path(path, dir, strrchr(m->prefix, '/') + 1);
 }
 
-/* Returns NULL at the end. */
+/* Takes the next NUL-terminated string from the front of the note. Returns NULL at the end. */
 static const char *take_text(slice *note)
 {
     const char *text = (const char *)slice_ptr(*note), *end = memchr(text, '\0', note->len);
@@ -92,8 +92,9 @@ static void put_tagged_key(struct byte_buf *note, enum tag tag, const struct man
     put_key(note, m, o);
 }
 
-/* Keeps the texts of an earlier note: a restore extends its note, and after a crash a deleted stream may run
- * once more, with the older manifest of a replica that was away. */
+/* Writes the note that lists a stream's objects for deletion. It keeps the entries of an earlier note, for
+ * two reasons: a restore extends its note, and after a crash a deleted stream may run once more with an older
+ * manifest. */
 static enum store_rc write_note(struct tier_service *s, const struct manifest *m, const char *stream_dir,
                                 const struct byte_buf *texts)
 {
@@ -244,6 +245,7 @@ struct reaping {
     int64_t time, wall;
     struct byte_buf bytes;
     const char *dir;
+    /* The note's NUL-terminated keys and tags, after its head. It points into `bytes`. */
     slice texts;
     bool has[UINT8_MAX + 1]; /* Indexed by tag: whether the note has it. */
     uint64_t volume, location;
@@ -315,8 +317,9 @@ static bool remove_bucket_marker(struct reaping *r, const char *key)
     return service_remove(r->service, key, &r->error);
 }
 
-/* These three mark a checkpoint as deleted, or remove the markers. mark_as_unsure leaves another replica's
- * marker as it is, because that replica may be sure that it is no clone. */
+/* Marks a checkpoint as deleted by a server that may be a clone, unless another replica has marked it
+ * already: that replica may be sure that it is no clone. mark_as_sure and unmark_both, below, confirm and
+ * remove those markers. */
 static bool mark_as_unsure(struct reaping *r, const char *deleted, const char *unsure)
 {
     bool found;
@@ -376,7 +379,9 @@ static bool delete_all(struct reaping *r)
     if (r->stage != '-' && !r->has[TAG_PROVEN]) {
         if (r->has[TAG_SHARED] && r->claim.tip.version != 0 && !put_bucket_marker(r, key))
             return false;
-        put_number(&r->bytes, TAG_PROVEN, 0); /* run_note has made room, so the texts stay in place. */
+        /* run_note has reserved room for this tag, so the buffer is not reallocated and the pointers into it
+         * stay valid. */
+        put_number(&r->bytes, TAG_PROVEN, 0);
         enum store_rc rc = files_write(r->service->env->disk, r->path, buf_view(&r->bytes), r->notes);
         if (rc != STORE_OK && !files_full(rc))
             return bucket_fail(&r->error, "write %s: %s", r->path, store_rc_text(rc));
@@ -386,7 +391,8 @@ static bool delete_all(struct reaping *r)
            each_marker(r, unmark_both) && (r->stage != '-' || remove_bucket_marker(r, key));
 }
 
-/* This function and the following ones return how long to wait until the note's next pass. */
+/* Deletes the note's file. Like the functions below, it returns how long to wait until the note's next
+ * pass. */
 static int64_t drop_note(const struct reaping *r)
 {
     return disk_unlink(r->service->env->disk, r->path) == 0 ? TIER_NEVER : RETRY_LONG;
@@ -408,6 +414,8 @@ static bool is_unmarked(const struct reaping *r)
     return r->stage == '\0' || strchr(r->name, '_') != NULL;
 }
 
+/* Returns true if the note is in the stage that waits in case this server is a clone, whose original would
+ * cancel the deletion with a new checkpoint. */
 static bool awaits_objections(const struct reaping *r)
 {
     return strchr(r->name, '~') != NULL;

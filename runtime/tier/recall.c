@@ -186,8 +186,9 @@ const char *tier_recall_obstacle(const struct tier *t)
                : "cannot turn its tier off: " TIER_NO_ROOM_TEXT;
 }
 
-/* While the recall has to wait, the tier stays on. Without uploads, new messages would fill the disk for
- * good. */
+/* Decides whether a recall (the download of all remote messages after tiering is turned off) has to wait for
+ * disk space or for an inspection. While it waits the tier stays on, because without uploads new messages
+ * would fill the disk for good. */
 void tier_review_recall(struct tier *t, bool leads)
 {
     bool is_off = !t->settings.on || t->recall_waits;
@@ -199,7 +200,7 @@ void tier_review_recall(struct tier *t, bool leads)
     t->changes++;
     if (!waits)
         return;
-    /* has_room may have reported the same obstacle. */
+    /* Clear the failure that has_room may have recorded for the same obstacle. */
     t->troubles[TIER_SAVING].backoff = (struct backoff){0};
     tier_log(t, 2, "%s", tier_recall_obstacle(t));
 }

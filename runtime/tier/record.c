@@ -247,8 +247,10 @@ static enum store_rc apply_replace(struct manifest *m, struct byte_reader *r)
     if (rc != STORE_OK)
         return rc;
     size_t from = manifest_position(m, s->first), to = manifest_position(m, s->last + 1);
+    /* The segments or the evicted range have changed since the upload began, so the new object no longer fits
+     * and becomes garbage. */
     if (s->last > m->confirmed || straddles(s, m->evicted) || straddles(manifest_find(m, s->last), s->last) ||
-        straddles(manifest_find(m, s->first), s->first - 1)) { /* Another record has overtaken the upload. */
+        straddles(manifest_find(m, s->first), s->first - 1)) {
         manifest_discard_pending(m);
     } else if (straddles(s, m->split)) {
         rc = STORE_BAD_STATE;
@@ -322,6 +324,8 @@ static enum store_rc apply_adopt(struct manifest *m, struct byte_reader *r)
     return rc;
 }
 
+/* Applies TIER_TAKE_OVER: the stream from which this one was recovered is gone, so this one may delete the
+ * objects that they shared. */
 static enum store_rc apply_take_over(struct manifest *m, struct byte_reader *r)
 {
     (void)r;
@@ -329,6 +333,8 @@ static enum store_rc apply_take_over(struct manifest *m, struct byte_reader *r)
     return STORE_OK;
 }
 
+/* Applies TIER_BRANCH: the stream has taken its objects from every other writer, under a new recovery number
+ * and owner token. */
 static enum store_rc apply_branch(struct manifest *m, struct byte_reader *r)
 {
     uint32_t recovery = (uint32_t)take_at_most(r, TIER_RECOVERIES_MAX);
@@ -340,6 +346,7 @@ static enum store_rc apply_branch(struct manifest *m, struct byte_reader *r)
     return STORE_OK;
 }
 
+/* Applies TIER_STANDING, which records why the stream may no longer change the bucket. */
 static enum store_rc apply_standing(struct manifest *m, struct byte_reader *r)
 {
     enum tier_standing standing = (enum tier_standing)take_at_most(r, TIER_DISPUTED);
@@ -376,7 +383,9 @@ static void end_at(struct manifest *m, uint64_t last)
 static enum store_rc apply_retire(struct manifest *m, struct byte_reader *r)
 {
     m->modern |= reader_left(r) > 0;
-    if (!m->modern) /* A modern manifest keeps its checkpoint, which has to prove the right to delete. */
+    /* In the present format the manifest keeps its checkpoint, which the stream needs to prove that it may
+     * delete its objects. */
+    if (!m->modern)
         manifest_discard(m, &m->checkpoint, false);
     manifest_discard_pending(m);
     end_at(m, m->evicted);

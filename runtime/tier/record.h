@@ -20,16 +20,21 @@ enum tier_record_kind {
     TIER_EVICT,   /* through: the local stores may drop the messages up to this sequence */
     TIER_REPLACE, /* segment: the announced object replaces the segments of its range */
     TIER_DROP,    /* position, count: these segments have no messages any more */
-    TIER_CHECKPOINT, /* version, digest, time, keeps the previous one: the announced object is the checkpoint
-                      */
-    TIER_FORGET,     /* count, or 0 and positions: this garbage has been deleted */
-    TIER_ADOPT,      /* manifest, or 0, facts and manifest: a recovered stream starts with this one */
-    TIER_RETIRE,     /* modern: the tier is off; drops the segments that the disks still have */
-    TIER_RECALL,     /* from, messages: the disks have the messages from this sequence on again */
-    TIER_TAKE_OVER,  /* the stream from which this one was recovered is gone for good */
-    TIER_BRANCH,     /* recovery, owner: the stream has taken its objects from every other writer */
-    TIER_STANDING,   /* standing: the stream may no longer change the bucket */
-    TIER_CLOSE,      /* the tier is off, and its last checkpoint can go */
+    /* version, digest, time, keep_previous: the announced object becomes the checkpoint. Without
+     * keep_previous, the previous one gets no grace period. */
+    TIER_CHECKPOINT,
+    /* count, or 0 and positions: removes deleted objects from the garbage list, either the first `count` or
+     * those at the positions */
+    TIER_FORGET,
+    /* manifest, or 0, facts (tier_options.put_facts) and manifest: a recovered stream starts with this
+     * manifest */
+    TIER_ADOPT,
+    TIER_RETIRE,    /* modern: the tier is off; drops the segments that the disks still have */
+    TIER_RECALL,    /* from, messages: the disks have the messages from this sequence on again */
+    TIER_TAKE_OVER, /* the stream from which this one was recovered is gone for good */
+    TIER_BRANCH,    /* recovery, owner: the stream has taken its objects from every other writer */
+    TIER_STANDING,  /* standing: the stream may no longer change the bucket */
+    TIER_CLOSE,     /* the tier is off, and its last checkpoint can go */
     TIER_RECORD_KINDS
 };
 

@@ -16,9 +16,12 @@ struct save_batch {
     struct byte_buf plain;
     size_t at, written; /* The batch's offset and size in tier.db. `at` is 0 for a whole manifest. */
     uint64_t generation;
+    /* local_mark: the local store's write position that must be durable before the batch is written.
+     * watermark_cap: the limit of the tier's durable watermark until the batch is saved. */
     uint64_t local_mark, watermark_cap;
     struct record_counts counts;
     uint64_t version, evicted, last;
+    /* started: the job has been submitted. records_place: the batch also writes tier.place (place.h). */
     bool started, records_place;
     enum store_rc rc;
 };
@@ -223,7 +226,8 @@ void tier_save_turn(struct tier *t)
     }
     if (v->batch == NULL || v->batch->started)
         return;
-    store_commit(t->local); /* A failure reaches tier_local_progress. */
+    /* The result is ignored here, because the store reports a failure to tier_local_progress. */
+    store_commit(t->local);
     store_progress(t->local, &p);
     v->batch->started = p.durable >= v->batch->local_mark && !v->rolled_back;
     if (v->batch->started)

@@ -32,6 +32,8 @@ struct index_entry {
     int64_t ts;
     uint32_t subject;
     uint32_t next; /* the subject's next entry, or UINT32_MAX */
+    /* The number of the chunk that holds the message's headers and data, and their offset in its plain
+     * content. */
     uint32_t chunk, offset;
     uint32_t hdr_len, data_len;
 };
@@ -55,7 +57,8 @@ struct segment_part {
 };
 
 struct segment_index {
-    struct byte_buf bytes; /* the slices point here */
+    /* The decoded index, into which `account`, `stream` and the subjects' texts point. */
+    struct byte_buf bytes;
     slice account, stream;
     struct index_subject *subjects;
     struct index_entry *entries;
@@ -90,6 +93,7 @@ struct index_span {
 };
 /* Returns the subjects that can match a filter: all of them, unless it is a literal. */
 struct index_span index_subjects_for(const struct segment_index *, slice filter);
+/* Returns the size of the entry's message, as the file store counts it. */
 static inline uint32_t index_size(const struct segment_index *x, const struct index_entry *e)
 {
     return tier_message_size(x->subjects[e->subject].text.len, e->hdr_len, e->data_len);
@@ -116,7 +120,7 @@ const struct index_entry *segment_entry(const struct tier_segment *, uint64_t se
 /* Initialize it with zeros and a random scratch.subjects.seed. */
 struct segment_builder {
     struct byte_buf bodies, heads;
-    struct manifest scratch; /* owns the subjects */
+    struct manifest scratch; /* A manifest that serves only to intern and own the subjects. */
     uint64_t msgs, bytes;
     /* The sequences of the messages. The caller may widen the range before segment_finish. */
     struct store_range range;

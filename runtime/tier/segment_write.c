@@ -108,7 +108,8 @@ static int by_subject(const void *a, const void *b)
                      ((const struct tier_row *)b)->subject->item.key);
 }
 
-/* Counts each subject's messages. A subject's number is the position of its row afterwards. */
+/* Builds one row for each subject, with its counts, sorted by subject. Afterwards each subject's `number` is
+ * the position of its row. */
 static bool make_rows(struct writer *w)
 {
     struct tier_segment *s = &w->segment;
@@ -165,7 +166,8 @@ static void list_part(const struct writer *w, struct byte_buf *list, size_t from
     buf_uv(list, (uint64_t)msgs);
 }
 
-/* This function and the next return the first message that they have not taken. */
+/* Writes one piece with the messages from `first` on, and returns the first message that it has not taken.
+ * put_chunk does the same for a whole chunk. */
 static const struct head *put_piece(struct writer *w, const struct head *first)
 {
     const struct head *h = first;

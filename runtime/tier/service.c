@@ -231,7 +231,7 @@ static void report_check(struct tier_service *s, const struct bucket_error *e, b
         log_err(s->log, "JetStream tier cannot be used: %s", e->text);
 }
 
-/* This function and the next return how long to wait for their next call, or TIER_NEVER. */
+/* Tests the bucket and logs the result. Returns how long to wait before the next test, or TIER_NEVER. */
 static int64_t check_bucket(struct tier_service *s)
 {
     struct bucket_error e = {0};
@@ -244,8 +244,8 @@ static int64_t check_bucket(struct tier_service *s)
     return ok ? TIER_NEVER : CHECK_AGAIN;
 }
 
-/* Checks that this server's marker still exists. A follower makes no other request that would reveal a lost
- * mount. */
+/* Checks that this server's marker object still exists in the bucket. A follower makes no other request that
+ * would reveal a lost mount. Returns how long to wait before the next check, or TIER_NEVER. */
 static int64_t watch_bucket(struct tier_service *s)
 {
     struct bucket_error e = {0};

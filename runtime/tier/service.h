@@ -25,8 +25,10 @@ struct tier_service *tier_service_new(struct env *, struct log *, const char *st
 
 struct tier_service_settings {
     uint64_t cache_bytes;
-    size_t subject_bytes; /* The budget of each manifest for its rows, and again for its ends (fold.h). */
-    int64_t grace;        /* how long an object stays after it has become garbage, in ns */
+    /* The memory budget of each manifest for its per-subject rows. The same budget applies again to the
+     * subjects' ends (fold.h). */
+    size_t subject_bytes;
+    int64_t grace; /* how long an object stays after it has become garbage, in ns */
     bool read_only;
 };
 /* [control thread] Takes over a bucket, or NULL, in place of the previous one. The next tick checks it and
@@ -44,7 +46,7 @@ int tier_service_count_flush(struct tier_service *, int change);
 bool tier_service_has_waiting_followers(struct tier_service *);
 /* Makes all requests fail, so that their jobs do not delay a shutdown. */
 void tier_service_stop(struct tier_service *);
-/* NULL is allowed. */
+/* Frees the service. NULL is allowed. */
 void tier_service_free(struct tier_service *);
 
 /* Records durably that the objects of a stream are to be deleted once its directory is gone. Call it before a

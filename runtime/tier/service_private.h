@@ -37,18 +37,21 @@ struct tier_service {
     atomic_bool stopped;
     _Atomic uint64_t member;    /* this server's id in its cluster, or 0 */
     struct ledger jobs;         /* The number of jobs that use the bucket, other than the loads. */
-    struct ledger fingerprints; /* bytes */
+    struct ledger fingerprints; /* The bytes of memory in use for subject fingerprints. */
     _Atomic int64_t grace;
     atomic_size_t subject_bytes;
     atomic_bool read_only;
-    atomic_bool is_unusable; /* see tier_service_is_unusable */
+    atomic_bool is_unusable; /* The server has no bucket, or the last two checks of the bucket have failed. */
     /* Until this time the bucket counts as full, and garbage has no grace period. */
     _Atomic int64_t full_until;
     _Atomic int64_t crowded_until; /* Until this time, a stream counts as waiting for room in `uploads`. */
     atomic_int flushes, intakes;   /* The numbers of flushes and of restores in progress. */
-    atomic_int escorts;            /* see struct tier_escort */
-    atomic_int tiers;              /* The number of open tiers. */
-    struct tier_place place;       /* its hashes are constant after the start */
+    /* The number of followers that delay their stop, so that their leader has a quorum for its last
+     * uploads. */
+    atomic_int escorts;
+    atomic_int tiers; /* The number of open tiers. */
+    /* The identity of this server's store directory (place.h). Its hashes are constant after the start. */
+    struct tier_place place;
 
     pthread_mutex_t lock; /* Guards the fields below. It is never held during I/O. */
     struct shared_bucket *bucket;
@@ -57,6 +60,8 @@ struct tier_service {
     struct byte_buf spare; /* The buffer of the last upload, kept for reuse until `spare_until`. */
     int64_t spare_until;
     bool upkeep_runs;
+    /* The monotonic times at which the bucket test, the check of this server's marker, and the deletion of
+     * deleted streams' objects are due. */
     int64_t check_at, watch_at, reap_at;
     char dir[];
 };
@@ -106,15 +111,15 @@ bool disk_cache_fill(struct tier_service *, const char *key, uint64_t nonce, str
 void disk_cache_forget(struct tier_service *, uint64_t nonce);
 /* [under the lock] Returns whether disk_cache_tidy has work. */
 bool disk_cache_is_untidy(const struct disk_cache *);
-/* [job] */
+/* [job] Removes the cache files that are obsolete or exceed the cache's limit. */
 void disk_cache_tidy(struct tier_service *);
 
 /* ---- reaper.c ---- */
 
 /* [job] Deletes the objects of deleted streams. Returns how long to wait for the next call, or TIER_NEVER. */
 int64_t reaper_run(struct tier_service *);
-/* [job] Notes that the announced objects are to be deleted unless a stream in `dir` has them. The note waits
- * while `intakes` is above 0. */
+/* [job] Writes a deletion note for a restore: the manifest's objects are to be deleted unless a stream in
+ * `dir` has them. The note is not acted on while any restore is in progress (`intakes` is above 0). */
 enum store_rc reaper_note_intake(struct tier_service *, const struct manifest *, const char *dir);
 /* Removes the deletion note of a stream that was not deleted after all. It blocks. */
 enum store_rc reaper_withdraw_note(struct tier_service *, const struct manifest *);

@@ -16,7 +16,8 @@ struct audit {
     bool is_marked; /* A clone has marked the stream as deleted. */
     bool is_disputed;
     bool is_brief;
-    /* For a skip. */
+    /* For the skip command: the segment that may be lost, the position of its index, and whether this stream
+     * may write to the bucket. */
     struct tier_object segment;
     struct segment_part index;
     bool is_writer;
@@ -60,7 +61,9 @@ bool tier_handle_refused_claim(struct tier *t, enum claim_verdict verdict)
     return refused;
 }
 
-/* A history that begins with this link cannot be a clone, so it need not wait for objections. */
+/* Sets the time until which other writers may object to a newly written checkpoint (a link in the stream's
+ * history). A history that begins with this checkpoint cannot be a clone, so it need not wait for
+ * objections. */
 void tier_note_link(struct tier *t, const struct tier_claim *claim)
 {
     if (claim->tip.version == 0)
@@ -69,7 +72,8 @@ void tier_note_link(struct tier *t, const struct tier_claim *claim)
         t->unopposed_at = env_mono_ns(t->service->env) + CLAIM_OBJECTION_NS;
 }
 
-/* Without a link of its own, the leader waits for objections to the links of its predecessors. */
+/* A leader that has written no checkpoint yet waits, from its first successful audit, for objections to the
+ * checkpoints of earlier leaders. */
 int64_t tier_objections_end(const struct tier *t)
 {
     return t->unopposed_at != 0 ? t->unopposed_at : t->leading.proven_since + CLAIM_OBJECTION_NS;
@@ -253,7 +257,9 @@ static void on_claim_seized(struct tier_job *job)
 
 /* ---- steps ---- */
 
-/* A dispute goes through the Raft log first, because a deposed leader also finds itself overtaken. */
+/* Proposes a record if the stream has lost its right to write to the bucket, or takes over borrowed objects.
+ * A dispute goes through the Raft log first, because a deposed leader also finds a newer checkpoint than its
+ * own. */
 static void propose_standing(struct tier *t)
 {
     const struct manifest *m = &t->manifest;

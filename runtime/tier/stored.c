@@ -21,6 +21,7 @@ static void random_bytes(void *env, void *buf, size_t len)
     env_random(env, buf, len);
 }
 
+/* Appends a new key file, followed by `plain` encrypted with that key. Returns false on failure. */
 static bool put_sealed(const struct store_keys *keys, struct env *env, slice plain, struct byte_buf *out)
 {
     struct crypt_key key;
@@ -177,7 +178,7 @@ void checkpoint_encode(const struct checkpoint *c, struct manifest *m, struct by
     buf_counted(out, c->stream);
     buf_counted(out, c->config);
     buf_sv(out, c->time);
-    buf_u8(out, 0); /* This byte announces the facts. No manifest begins with it. */
+    buf_u8(out, 0); /* This byte announces the stream's extra state (`facts`). No manifest begins with it. */
     buf_counted(out, c->facts);
     manifest_encode(m, out);
 }

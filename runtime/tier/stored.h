@@ -41,7 +41,7 @@ struct checkpoint {
     slice account, stream;
     slice config; /* the stream's configuration, as JSON */
     int64_t time;
-    slice facts; /* for tier_options.take_facts; may be empty */
+    slice facts; /* The stream's extra state, which tier_options.take_facts receives. It may be empty. */
     struct manifest manifest;
     struct byte_buf bytes; /* The plain bytes of a decoded checkpoint. The slices point here. */
 };

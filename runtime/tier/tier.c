@@ -149,6 +149,8 @@ void tier_drop_merged(struct tier *t)
     t->merged = NULL;
 }
 
+/* Passes a change in the numbers of messages and bytes to the owner's `changed` hook, and updates or drops
+ * the merged subject index. */
 static void report(struct tier *t, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
 {
     t->reported_msgs += (uint64_t)msgs;

@@ -5,9 +5,9 @@
  *
  * 1. Every read may return STORE_AGAIN, for as long as the bucket is unreachable. No write or removal does.
  * 2. While the manifest has segments, the local store has no limits. The leader's turn enforces them by
- * records.
+ *    records.
  * 3. A purge or delete reports the right count only after tier_prepare_purge or tier_prepare_remove. A purge
- * with `keep` needs that step to reach the bucket at all.
+ *    with `keep` needs that step to reach the bucket at all.
  * 4. store_encode_state and store_remove_range concern the local store alone, as catch-ups and repairs do.
  *
  * A tier belongs to the thread of its local store. Closing or destroying its store ends it.
@@ -167,7 +167,7 @@ struct tier_status {
     uint64_t segments, object_bytes, manifest_bytes, garbage;
     /* The number of garbage objects that are not deleted yet. During a reclaim, only those that it covers. */
     uint64_t retained;
-    uint64_t version, recoveries; /* of the manifest */
+    uint64_t version, recoveries; /* The manifest's version, and its count of recoveries. */
     bool read_only;
     uint64_t local_bytes, remote_bytes, remote_msgs;
     uint64_t uploaded;      /* the last sequence in the bucket */
@@ -178,7 +178,8 @@ struct tier_status {
     uint64_t cache_hits, cache_misses, errors; /* since the stream was opened */
     const char *error;                         /* The present error, or NULL. */
 };
-/* The texts are valid until the next call of the tier. The cost is proportional to the number of segments. */
+/* Fills in the status. Its texts are valid until the next call of the tier. The cost is proportional to the
+ * number of segments. */
 void tier_status(struct tier *, struct tier_status *);
 
 #endif

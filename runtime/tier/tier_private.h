@@ -98,9 +98,12 @@ struct tier_leading {
     int64_t trimmed_until, aged_at;
     struct upload *upload; /* The oldest upload of the current run, or NULL. */
     int64_t small_upload_at, checkpoint_at, rewrite_at, reviewed_at;
-    uint64_t reviewed, checkpointed; /* tier.changes when the segments were examined, and at the checkpoint */
-    uint64_t
-        noted_last; /* the last sequence that has counted as a change, although nothing was left to upload */
+    /* The values of tier.changes when the segments were last examined, and when the last checkpoint was
+     * started. */
+    uint64_t reviewed, checkpointed;
+    /* The stream's last sequence when the leader last counted a change because the newest messages were
+     * removed before their upload. */
+    uint64_t noted_last;
     struct frozen *frozen; /* The frozen clone of the manifest (frozen.h), or NULL. */
     bool knows_purges;     /* tier.purged_after also covers the purges from before this server started. */
     uint64_t review_from;  /* the sequence after the last rewrite that could not read its segments */
@@ -115,31 +118,41 @@ struct tier_leading {
     /* The size of the last segment if it reached the limit on messages or subjects, and otherwise 0. */
     uint64_t full_size;
     bool checkpoint_is_stuck; /* The put of the last checkpoint failed because the bucket is full. */
-    /* For the choice of the checkpoints that stay for the grace period. */
+    /* The message count, the value of tier.requests and the last sequence at the previous checkpoint. They
+     * decide which checkpoints stay for the grace period. */
     uint64_t checkpoint_msgs, checkpoint_requests, checkpoint_last;
     uint64_t kept_through; /* The last sequence of the newest checkpoint that is kept. */
     int64_t keep_at, keep_large_at;
-    /* standing.c */
+    /* The fields below belong to the audits of the stream's right to write to the bucket (standing.c). */
     /* The last audit has proven, or refused, this stream's claim to write to the bucket. */
     bool proven, refused;
-    int64_t proven_since;       /* The time of the first successful audit, or 0. */
-    bool disputes, is_disputed; /* another copy has overtaken this one, or the reverse */
-    bool revives;               /* a new checkpoint has to cancel the deletion by a copy */
+    int64_t proven_since; /* The time of the first successful audit, or 0. */
+    /* `disputes`: a clone of this stream has written a newer checkpoint. `is_disputed`: a clone has reported
+     * that this stream has overtaken it. */
+    bool disputes, is_disputed;
+    /* A clone has marked the stream as deleted in the bucket, and a new checkpoint must cancel that mark. */
+    bool revives;
     int64_t audit_at, full_audit_at;
     struct tier_object audited; /* the checkpoint at the last full audit */
-    int64_t seizing_since;      /* while a take-over inspects the segments; otherwise 0 */
-    struct tier_object parent;  /* as in tier_claim */
-    uint64_t skipped;           /* the skip that was refused */
-    struct tier_object lost;    /* the segment of a skip that was confirmed */
+    int64_t seizing_since;      /* The time at which a take-over began to inspect the segments, or 0. */
+    /* The checkpoint that preceded the first one that this leader wrote. It is passed on as
+     * tier_claim.parent. */
+    struct tier_object parent;
+    uint64_t skipped; /* The sequence of the operator's last skip command that was refused, or 0. */
+    /* The object that a skip command names, once the bucket has confirmed that it is lost. */
+    struct tier_object lost;
 };
 
 struct tier_members {
     struct byte_buf ids;
+    /* `checking`: a job is checking the replicas' markers in the bucket. `share_bucket`: all replicas use the
+     * same bucket. `are_modern`: all replicas know the current record formats. */
     bool checking, share_bucket, are_modern;
 };
 
 /* The state of a stopping follower, which stays up for as long as its leader keeps changing the manifest. */
 struct tier_escort {
+    /* True while the follower delays its stop. */
     bool runs;
     uint64_t version; /* The version of the manifest in the last turn. */
     int64_t until;    /* The deadline of the wait, or 0 before the first turn. */
@@ -155,8 +168,10 @@ struct tier {
      * meanwhile. */
     bool recall_waits;
     struct manifest manifest;
-    uint64_t changes;      /* Counts the changes that may outdate the checkpoint, starting at 1. */
-    uint64_t purged_after; /* the manifest is torn (frozen.h) until it has the messages up to here */
+    uint64_t changes; /* Counts the changes that may outdate the checkpoint, starting at 1. */
+    /* After a purge, a checkpoint of the manifest could show a state that the stream never had (frozen.h),
+     * until the messages up to this sequence are uploaded. */
+    uint64_t purged_after;
     struct store_limits limits;
     bool limits_are_local;
     struct tier_view view;
@@ -173,6 +188,7 @@ struct tier {
     uint64_t uncompared;     /* the disk may lack messages of the segments up to this sequence */
     /* The last sequence of the newest segment of which the disk lacks messages, or 0. */
     uint64_t incomplete;
+    /* True while this leader uploads its messages through `flush_through` for tier_flush. */
     bool flushes;
     uint64_t flush_through;
     struct tier_escort escort;
@@ -190,8 +206,11 @@ struct tier {
     uint64_t reports; /* counts the changes of the messages */
     struct census *censuses;
     struct table tallies;
-    int64_t tallies_at, settle_at, fold_at; /* the next sweep, search for unsure ends, and attempt to fold */
-    uint64_t cuts_reviewed;                 /* manifest.reshaped when cuts were last retired */
+    /* The times of the next sweep of idle `tallies`, of the next search for subjects whose last sequence is
+     * uncertain, and of the next attempt to fold segments (fold.h). */
+    int64_t tallies_at, settle_at, fold_at;
+    /* The value of manifest.reshaped when the purge bounds (cuts) were last checked for obsolete ones. */
+    uint64_t cuts_reviewed;
 
     struct resident *residents;
     struct load *loads;
@@ -240,8 +259,8 @@ static inline void tier_turn_in(struct tier *t, int64_t ns)
 
 __attribute__((format(printf, 3, 4))) void tier_log(const struct tier *, int level, const char *format, ...);
 void tier_drop_merged(struct tier *);
-/* Starts a job. A job for the bucket is queued until a turn ends with a free slot, unless it has set `slots`.
- * If the job cannot start, `done` runs at once with a failure. */
+/* Starts a job. A job for the bucket is queued until a turn ends with a free job slot, unless the caller has
+ * reserved a slot and set job->slots. If the job cannot start, `done` runs at once with a failure. */
 void tier_start_job(struct tier *, struct tier_job *, bool on_disk);
 void backoff_fail(struct tier *, struct backoff *);
 /* Records the outcome of an activity, and logs when it starts or stops failing. `error` is NULL for a
@@ -290,8 +309,8 @@ enum store_rc tier_want_index(struct tier *, struct tier_segment *);
  * read-ahead. */
 enum store_rc tier_want_message(struct tier *, struct tier_segment *, const struct index_entry *,
                                 const struct store_filter *forward, struct store_msg *);
-/* Does the same for a reader that moves backward through all messages. It loads whole chunks, and reads
- * ahead. */
+/* Works like tier_want_message for a reader that moves backward through all messages. It loads whole chunks,
+ * and reads ahead. */
 enum store_rc tier_want_backward(struct tier *, struct tier_segment *, const struct index_entry *,
                                  struct store_msg *);
 /* Gets a message, and keeps a copy that outlasts the chunk, for a reader that needs many messages at once. */
@@ -335,8 +354,8 @@ bool probe_tally_from_memory(struct tier *, struct tier_segment *, struct store_
 enum store_rc probe_tally(struct tier *, struct tier_segment *, struct store_filter, struct tier_tally *);
 /* Starts the downloads for the segments in the range that follow or precede a position. */
 void probe_ahead(struct tier *, size_t position, bool forward, struct store_filter, struct store_range);
-/* Sets the last folded match in the range, or 0. Without `loads` it returns STORE_UNAVAILABLE for
- * STORE_AGAIN. */
+/* Sets *last to the sequence of the filter's last match among the folded segments in the range, or 0. If that
+ * needs a download and `loads` is false, returns STORE_UNAVAILABLE instead of STORE_AGAIN. */
 enum store_rc probe_last(struct tier *, slice filter, struct store_range, bool loads, uint64_t *last);
 /* Remembers which subjects a segment with an index has, if the ends do not track them all. */
 void probe_learn(struct tier *, struct tier_segment *);
@@ -362,12 +381,13 @@ bool tier_is_writer(const struct tier *);
 const char *tier_standing_problem(const struct tier *);
 /* Returns whether the leader may upload, evict and delete in this turn. */
 bool tier_standing_step(struct tier *);
-/* The caller frees tier_claim.own. */
+/* Returns this stream's claim to write to the bucket (claim.h). The caller frees tier_claim.own. */
 struct tier_claim tier_claim(const struct tier *);
 /* Handles the claim verdict that a job other than an audit has got. Returns true if the claim was refused,
  * which an audit will then examine. */
 bool tier_handle_refused_claim(struct tier *, enum claim_verdict);
-/* Notes that this leader has linked a checkpoint to the tip of that claim. */
+/* Records that this leader has written a checkpoint as the successor of the claim's newest checkpoint (its
+ * tip). */
 void tier_note_link(struct tier *, const struct tier_claim *);
 /* Returns the time until which the leader deletes nothing, because it may be a clone. */
 int64_t tier_objections_end(const struct tier *);
@@ -468,21 +488,23 @@ void tier_end(struct tier *);
 
 /* ---- the leader: lead.c, trim.c, upload.c, garbage.c, recall.c ---- */
 
+/* Does the leader's work for one turn. */
 void tier_lead(struct tier *);
 /* Returns false while a numbered record is in flight. */
 bool tier_may_propose(struct tier *);
 /* Proposes a record, or applies it if there is no log. Frees the buffer. */
 void tier_propose(struct tier *, struct byte_buf *record);
 uint64_t tier_pending_bytes(const struct tier *);
-/* Returns whether the newest messages have gone without an upload, and that has not counted as a change yet.
- */
+/* Returns whether the newest messages were removed before their upload, and the leader has not counted that
+ * as a change that needs a checkpoint yet. */
 bool tier_has_unnoted_last(const struct tier *);
-/* Freezes the manifest if the purge or rollup that follows could tear it. */
+/* Clones the manifest (frozen.h) if the purge or rollup that follows could leave it unfit for a
+ * checkpoint. */
 void tier_before_purge(struct tier *);
 void tier_trim(struct tier *);
 
-/* Starts a segment of about `bytes` at most. If the range is uploaded already, the segment replaces the
- * others. Otherwise up to `more` segments of that size follow it. */
+/* Starts to upload a segment of about `bytes` at most. If the range is uploaded already, the new segment
+ * replaces the segments of that range. Otherwise up to `more` segments of that size follow it. */
 void upload_start_segment(struct tier *, struct store_range, uint64_t bytes, unsigned more);
 /* Starts a checkpoint, unless the last one says the same and `always` is false. It describes
  * tier_leading.frozen if there is one. */
@@ -494,12 +516,15 @@ void upload_step(struct tier *);
 void upload_check_recorded(struct tier *);
 void upload_abandon(struct tier *);
 
+/* Returns whether the operator's reclaim command covers this garbage object, which then has no grace
+ * period. */
 static inline bool tier_reclaims(const struct tier *t, const struct tier_garbage *g)
 {
     return max_u64(g->since, g->object.version) <= t->settings.reclaim;
 }
 void tier_collect_garbage(struct tier *);
 
+/* Advances a recovery: loads the checkpoint of the stream's origin, and proposes its manifest. */
 void tier_adopt_step(struct tier *);
 #define TIER_NO_ROOM_TEXT "its messages would exceed max_file_store, so they stay in the tier"
 /* Returns why recall_waits is set. */

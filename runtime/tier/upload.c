@@ -31,6 +31,7 @@ enum upload_stage { GATHERING, ENCODING, ANNOUNCING, PUTTING, RECORDING };
 
 struct upload {
     struct tier_job job;
+    /* The next upload of the same run, or NULL. */
     struct upload *after;
     unsigned more; /* The number of segments that may follow this upload in its run. */
     enum upload_stage stage;
@@ -43,7 +44,8 @@ struct upload {
     enum claim_verdict verdict;
     int64_t run_began;
     uint64_t open_batch;
-    bool is_first_link; /* no other checkpoint of this stream may have been linked to the same one */
+    /* This checkpoint is the stream's only attempt at a successor of the claim's newest checkpoint. */
+    bool is_first_link;
     struct byte_buf object, fields; /* The object's bytes, and the fields of the manifest record for it. */
     struct byte_buf checkpoint;     /* The checkpoint before it is encoded into `object`. */
 
@@ -180,7 +182,8 @@ static void job_done(struct tier_job *job)
         tier_note_link(t, &u->claim);
     if (was_put && u->kind == TIER_CHECKPOINT)
         t->leading.checkpoint_is_stuck = !job->ok && job->error.full;
-    if (t->leading.checkpoint_is_stuck) /* Segments may now go before their release. */
+    /* Drop the manifest's frozen clone, because segments that it names may now be deleted early. */
+    if (t->leading.checkpoint_is_stuck)
         frozen_drop(&t->leading.frozen);
     if (was_put || !job->ok)
         tier_record_outcome(t, TIER_UPLOADING, job->ok ? NULL : job->error.text);
@@ -290,6 +293,7 @@ bool upload_is_up_to_date(struct tier *t)
     return same;
 }
 
+/* Proposes the TIER_BEGIN record, which names the upload's object before the object is written. */
 static void announce(struct tier *t, const struct upload *u)
 {
     char prefix[TIER_PREFIX_MAX];
@@ -319,7 +323,7 @@ static uint64_t first_uploaded(const struct manifest *m)
  * - a new leader, or a large loss of messages;
  * - a limit removes a message that no kept checkpoint has;
  * - a client's removal or update. Once the checkpoints outweigh the stream, a series of those keeps only a
- * few. */
+ *   few. */
 static bool keeps_previous(struct tier *t, const struct manifest *next)
 {
     const struct manifest *m = &t->manifest;
@@ -554,7 +558,8 @@ void upload_step(struct tier *t)
         extend_run(t);
 }
 
-/* A record from before the tier was turned off or on may have overtaken the run. */
+/* Returns whether the manifest no longer expects the upload `u` or a later one of its run. That happens when
+ * the upload was recorded, or when a record from before the tier was turned off or on was applied. */
 static bool is_overtaken(const struct tier *t, const struct upload *u)
 {
     bool overtaken = u->kind == TIER_ADD && u->range.first != t->manifest.uploaded + 1;

@@ -1,8 +1,7 @@
 /* The order of an account's streams. They are backed up one at a time while messages travel between them, so:
  *
  *   1. A stream from which a message moves comes before the stream that receives it. The message is then in
- *      at least
- * one backup.
+ *      at least one backup.
  *   2. A mirror or sourcing stream comes before an origin that keeps its messages. It is then not ahead of
  *      that origin.
  *   3. A mirror that is ahead of its origin stops. So it comes first in case 1 too, if it has caught up.

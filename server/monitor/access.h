@@ -15,8 +15,10 @@ enum { ACCESS_WAITING_MAX = 32, ACCESS_DIGEST = 32 };
 
 struct access {
     pthread_mutex_t lock; /* Guards the members below. */
+    /* The digest of the last credentials that bcrypt has accepted. It is valid if has_accepted is set. */
     uint8_t accepted[ACCESS_DIGEST];
     bool has_accepted, verifying;
+    /* The number of requests that wait for a bcrypt check, including the running one. */
     unsigned waiting;
 };
 

@@ -24,6 +24,7 @@ enum { BY_STATE = SURVEY_NUMBER_COUNT, BY_NAME };
 struct clusterz {
     struct survey_waiter waiter; /* Must be the first member. */
     struct net_task task;
+    /* The monitoring request to reply to. */
     struct view_request *ask;
     struct survey *survey;
     int64_t now; /* monotonic */
@@ -171,7 +172,8 @@ static void put_totals(struct codec_json_writer *w, const struct survey *s)
     codec_json_object_end(w);
 }
 
-/* A configuration may be large, so it is written only for a request that names one item. */
+/* Returns whether the request names a single stream or consumer. Only then is the configuration written,
+ * because it may be large. */
 static bool names_one_item(const struct clusterz *z)
 {
     return z->account.len > 0 && z->stream.len > 0 && (z->list == STREAMS || z->consumer.len > 0);
@@ -211,7 +213,7 @@ static void put_page(struct codec_json_writer *w, const struct clusterz *z)
     free(found);
 }
 
-/* [job] Frees z. */
+/* [job] Writes the JSON reply, and frees the request state `ctx`. */
 static void write_clusterz(void *ctx)
 {
     struct clusterz *z = ctx;

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#define BATCH_SIZE 64 /* The most connections that a loop writes itself. A longer list is written in a job. \
-                       */
+/* The most connections that a loop writes itself. A longer list is written in a job. */
+#define BATCH_SIZE 64
 
 bool connz_passes_filters(const struct connz_options *o, uint64_t cid, slice user, slice mqtt_client)
 {

@@ -34,16 +34,21 @@ struct part {
     uint64_t total;
     size_t want;        /* The most picks to keep: offset + limit. */
     struct picks picks; /* A heap whose top is the pick that sorts last. */
+    /* The number of picks that have been processed, with or without a snapshot. */
     size_t copied;
-    struct client_view **views; /* The copies made so far, at most `copied`. */
+    /* The snapshots of the picked clients made so far. A client that has closed since it was picked gets
+     * none. */
+    struct client_view **views;
     size_t view_count;
     size_t sub_at; /* The position up to which the subscriptions of the last view are copied. */
+    /* The subscriptions of the last view are not completely copied yet. */
     bool in_subs;
 };
 
 struct gathering {
     struct connz *z;
     void (*done)(struct connz *z, struct net_loop *here);
+    /* The number of loops that have not finished their part yet. */
     atomic_uint left;
     unsigned count;
     struct part parts[];
@@ -58,6 +63,8 @@ static bool sorts_after(const struct pick *a, const struct pick *b)
 
 HEAP_FUNCTIONS(picks, sorts_after, HEAP_UNPLACED)
 
+/* Keeps the client if it is among the first `want` in the sort order. In a full heap it replaces the pick
+ * that sorts last. */
 static void offer_pick(struct part *p, const struct pick *one)
 {
     if (p->picks.count < p->want && picks_push(&p->picks, *one)) {

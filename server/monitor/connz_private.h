@@ -43,8 +43,9 @@ extern const struct view_option_parser connz_options;
 /* Fills in the defaults and validates the options. Returns false with a message in `error`. */
 bool connz_validate(struct connz_options *o, char error[QUERY_ERROR_MAX]);
 
-/* The result of all loops. */
+/* The state of one /connz request, with the connections collected from all loops. */
 struct connz {
+    /* The monitoring request to reply to. */
     struct view_request *ask;
     struct connz_options options;
     int64_t now;    /* ns of Unix time */

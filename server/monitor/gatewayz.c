@@ -45,10 +45,12 @@ static const struct view_option_parser gatewayz = {.table = &table, .query = rea
 /* The state of one /gatewayz request. `views` holds the gateway connections, sorted by cluster name. */
 struct gatewayz {
     struct view_request *ask;
+    /* The remote subscriptions that were collected for the reply, or NULL if it lists none. */
     struct remote_subs *wanted;
     struct gatewayz_options options;
     struct gateway_view *views;
     size_t count, cap;
+    /* The gateway connection whose accounts are being written. */
     const struct gateway_view *shown;
 };
 

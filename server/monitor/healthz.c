@@ -178,7 +178,7 @@ static void answer(struct view_request *a, const struct healthz_options *o, cons
 
 /* ---- the findings ---- */
 
-/* The state of one health check. It moves from loop to loop with its scan. */
+/* The state of one health check. It is passed from loop to loop along with the scan for problems. */
 struct search {
     struct view_request *ask;
     struct healthz_options options; /* The strings in the options belong to the request. */
@@ -187,6 +187,7 @@ struct search {
     enum js_view_missing missing;
     size_t ill;                /* The number of accounts, streams and consumers that fail the check. */
     char trouble[TROUBLE_MAX]; /* An error of JetStream as a whole, or an empty string. */
+    /* The error text of the first item that fails the check, and the text for midge_warning. */
     char first[TROUBLE_MAX], warning[TROUBLE_MAX];
     struct codec_out list;
 };

@@ -18,7 +18,7 @@ enum {
 };
 
 struct heap_sample {
-    size_t size; /* of the sampled allocation */
+    size_t size; /* The size of the sampled allocation, in bytes. */
     uint64_t frames[HEAP_FRAMES_MAX];
     unsigned depth;
 };

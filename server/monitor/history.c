@@ -17,7 +17,7 @@ struct history {
     struct history_samples samples;
 };
 
-/* [job] */
+/* [job] Measures the size and the free space of the file system that holds the JetStream store. */
 static void measure_store(void *ctx)
 {
     struct monitor *m = ((struct history *)ctx)->monitor;

@@ -45,6 +45,7 @@ struct http_conn {
     uint8_t *target;        /* A copy of the request target. request.path and request.query point into it. */
     uint8_t *authorization; /* A copy of the request's Authorization header. */
     uint64_t body;          /* bytes of the request's body so far */
+    /* The minor HTTP version of the request: 1 for HTTP/1.1. */
     uint8_t minor;
     bool has_host, keep_alive;
     /* Reading is paused, because a request is being handled or waits until the previous response is
@@ -379,7 +380,9 @@ static size_t on_bytes(struct net_conn *conn, slice in)
 
 static void on_sunk(struct net_conn *conn)
 {
-    (void)conn; /* HTTP connections never use a sink. */
+    /* HTTP connections never ask the network layer to read a payload directly into a buffer, so this callback
+     * has nothing to do. */
+    (void)conn;
 }
 
 static void on_secured(struct net_conn *conn, const char *error)
@@ -406,6 +409,7 @@ static void on_down(struct net_conn *conn, enum net_down why, int err)
     net_conn_close(conn, why == NET_DOWN_SHUTDOWN && !net_conn_idle_out(&c->conn) ? LINGER_NS : 0);
 }
 
+/* Handles a missed write deadline: closes the connection if nothing was written in that time. */
 static void on_late(struct net_conn *conn, size_t chunks, size_t bytes, bool wrote)
 {
     (void)chunks;

@@ -27,7 +27,7 @@ struct http_request {
     slice query;         /* not decoded, and without '?' */
     slice authorization; /* the value of that header; empty: none */
     bool head;           /* the method is HEAD, so no body is sent */
-    bool openmetrics;    /* the client accepts that format */
+    bool openmetrics;    /* The client's Accept header allows the OpenMetrics format. */
 };
 
 struct http_reply {

@@ -18,32 +18,37 @@ struct jsz_options {
 /* The totals, which /varz shows too. */
 struct jsz_stats {
     uint64_t memory, storage, reserved_memory, reserved_storage, accounts, requests, errors;
-    uint64_t ha_assets;  /* this server's Raft groups */
-    int64_t clock_ahead; /* see js_cluster_clock_ahead */
-    struct text *meta;   /* the JSON object of the meta group; NULL outside a cluster */
+    uint64_t ha_assets; /* this server's Raft groups */
+    /* How far this server's wall clock is ahead of the median of the online servers, in ns. */
+    int64_t clock_ahead;
+    struct text *meta; /* the JSON object of the meta group; NULL outside a cluster */
 };
 
 struct jsz_stream {
     struct jsz_stream *next;
     slice account, name;
     struct text document; /* its JSON, indented for its place in the response */
-    uint8_t bytes[];      /* account, name */
+    uint8_t bytes[];      /* The storage for the bytes of `account` and `name`. */
 };
 
 struct jsz {
+    /* The monitoring request to reply to. */
     struct view_request *ask;
     struct js_node *node;
     struct jsz_options options;
     int64_t now; /* ns of Unix time */
     struct jsz_stats stats;
-    struct js_account_view *accounts; /* by name; the names lie in `arena` */
+    struct js_account_view *accounts; /* The accounts, sorted by name. The names are allocated in `arena`. */
     size_t account_count, account_room;
     struct arena *arena;
-    size_t first, shown; /* the page of accounts */
-    bool refused;        /* leader_only is set, and this server is not the meta leader */
+    /* The index of the first account on the requested page, and the number of accounts on that page. */
+    size_t first, shown;
+    bool refused; /* leader_only is set, and this server is not the meta leader */
     uint64_t streams, consumers, messages, bytes, streams_led, consumers_led;
     struct jsz_stream *documents;
-    uint64_t unserved; /* the streams on the disk of `options.account`, if that has no JetStream */
+    /* The number of streams that the account `options.account` has on disk, if that account has no
+     * JetStream. */
+    uint64_t unserved;
 };
 
 /* Creates the state for a request, with a copy of the options. On allocation failure it ends the request and

@@ -25,6 +25,7 @@ struct gathering {
     struct net_task task; /* Must be the first member. */
     struct jsz *z;
     void (*done)(struct jsz *z, struct net_loop *here);
+    /* The number of loops that have not finished their part yet. */
     atomic_uint left;
     unsigned count;
     struct part parts[];
@@ -212,6 +213,7 @@ bool jsz_shows(const struct jsz *z, slice account)
     return false;
 }
 
+/* Counts a stream that is on disk but is not served, if it belongs to the requested account. */
 static void count_unserved(void *ctx, slice account, slice stream, const char *why)
 {
     struct jsz *z = ctx;

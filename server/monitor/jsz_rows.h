@@ -24,7 +24,7 @@ struct repair_row {
 struct group_row {
     /* The names of the cluster and of the group's leader. The leader is empty while none is known. */
     slice name, leader;
-    struct codec_json_array replicas; /* of struct replica_row */
+    struct codec_json_array replicas; /* The items are of type struct replica_row. */
     struct repair_row repair;
     bool has_repair;
 };
@@ -38,7 +38,9 @@ struct position_row {
 /* The state of a consumer that orders by key. Only the consumer's leader reports it. */
 struct ordering_row {
     double active_keys, blocked_keys, waiting;
-    bool full; /* the look-ahead is used up */
+    /* The consumer has reached its limit of messages that wait for their key, so they hold up the other
+     * keys. */
+    bool full;
 };
 
 /* The state of a consumer with a dead-letter subject. Only the consumer's leader reports it. */
@@ -96,6 +98,8 @@ struct tiering_row {
 
 struct state_row {
     double messages, bytes, first, last, subjects, consumers;
+    /* The number of republished or pushed messages that the stream has refused, and the number of sequences
+     * of new origin streams that opt_start_seq has skipped. */
     double refused_copies, skipped_by_start;
     struct tiering_row tier;
     bool has_tier;
@@ -114,26 +118,26 @@ struct stream_row {
     struct group_row group;
     struct state_row state;
     struct origin_row mirror;
-    struct codec_json_array sources;   /* of struct origin_row */
-    struct codec_json_array consumers; /* of struct consumer_row */
+    struct codec_json_array sources;   /* The items are of type struct origin_row. */
+    struct codec_json_array consumers; /* The items are of type struct consumer_row. */
     bool has_group, has_state, has_mirror;
 };
 
 struct account_row {
     slice id, name;
     double max_memory, max_storage;  /* 2^64 - 1: no limit */
-    struct codec_json_array streams; /* of struct stream_row */
+    struct codec_json_array streams; /* The items are of type struct stream_row. */
 };
 
 struct jsz_row {
-    struct codec_json_array accounts; /* of struct account_row */
+    struct codec_json_array accounts; /* The items are of type struct account_row. */
 };
 
 /* These return false if memory ran out or the JSON does not fit. Absent members are zero. `now` is in ns of
  * Unix time, by the clock of the server that wrote the JSON. */
 bool jsz_read_json(struct arena *arena, const struct codec_json_table *table, slice json, void *row);
 bool jsz_read_all(struct arena *arena, slice json, int64_t now, struct jsz_row *row);
-/* The caller sets account and account_name. */
+/* Reads the JSON of one stream. The caller sets row->account and row->account_name. */
 bool jsz_read_stream(struct arena *arena, slice json, int64_t now, struct stream_row *row);
 bool jsz_read_group(struct arena *arena, slice json, struct group_row *row);
 bool jsz_read_stream_config(struct arena *arena, slice json, struct stream_config_row *row);

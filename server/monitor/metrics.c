@@ -303,8 +303,10 @@ struct scrape {
     struct view_request *ask;
     struct metrics server, jetstream; /* The two writers differ in their default prefix. */
     slice server_name, domain;        /* copies, since a reload may free the settings */
+    /* The text that ends the page: "# EOF" for OpenMetrics, and otherwise empty. */
     const char *trailer;
     struct body *answers[VIEWS];
+    /* The number of views whose JSON replies are in `answers`. */
     size_t answered;
     struct jsz *jsz; /* NULL without JetStream */
 };
@@ -318,7 +320,7 @@ static void free_scrape(struct scrape *s)
     arena_free(s->arena);
 }
 
-/* [job] */
+/* [job] Converts the collected JSON replies and the JetStream data to metric series, and frees the scrape. */
 static void write_views(void *ctx)
 {
     struct scrape *s = ctx;
@@ -359,8 +361,9 @@ static void finish_without_jetstream(struct view_request *a)
 
 static void on_view(void *ctx, const struct monitor_result *answer);
 
-/* Requests the next view, or the JetStream data after the last view. Only then does the scrape become a heavy
- * request: /connz needs a heavy slot too, so scrapes that held every slot would deadlock. */
+/* Requests the next view, or the JetStream data after the last view. Only then does the scrape take one of
+ * the limited slots for expensive requests (view_begin_heavy): /connz needs such a slot too, so scrapes that
+ * held every slot would deadlock. */
 static void request_next(struct scrape *s)
 {
     struct view_request *a = s->ask;
@@ -392,7 +395,8 @@ static void on_view(void *ctx, const struct monitor_result *answer)
     view_fail(a, a->home, 500, "a monitoring view failed with status %d", answer->status);
 }
 
-/* Writes the series whose data only a loop may read. */
+/* Writes the series that come directly from the server's state, which only an event loop's thread may
+ * read. */
 static void put_local(const struct metrics *m, struct view_request *a)
 {
     struct client_host *h = a->monitor->config.host;

@@ -62,7 +62,7 @@ static void put_leader(const struct writer *w, const char *name, const char *fla
     metrics_put_label(w->m, flag, leads(w, g) ? SLICE_LIT("true") : SLICE_LIT("false"));
 }
 
-/* Declares the metric before its first sample. */
+/* Begins a sample with the labels of this server. It declares the metric before its first sample. */
 static void begin_server_sample(struct writer *w, const struct metric *metric)
 {
     if (w->declared != metric->name)
@@ -196,7 +196,7 @@ static void put_refused_and_skipped(struct writer *w)
     }
 }
 
-/* Only streams that have had damage have samples. */
+/* Writes the series about the repair of replicas. Only streams that have had damage have samples. */
 static void put_repairs(struct writer *w)
 {
     static const struct metric all[] = {
@@ -481,7 +481,8 @@ static void count_unhealthy(struct writer *w, const struct stream_row *r)
         w->leaderless_consumers += c[i].group.leader.len == 0;
 }
 
-/* Returns false when memory ran out. */
+/* Parses the configurations of a stream and its consumers into the row. Returns false on allocation
+ * failure. */
 static bool read_configs(struct arena *arena, struct stream_row *r)
 {
     struct consumer_row *c = r->consumers.items;
@@ -535,7 +536,8 @@ static void choose_rows(struct writer *w)
     w->omitted_streams = (size_t)z->streams - w->count;
 }
 
-/* Returns false when memory ran out. */
+/* Parses the JSON of the meta group and of all streams into the writer's rows. Returns false on allocation
+ * failure. */
 static bool read_rows(struct writer *w)
 {
     const struct jsz *z = w->z;

@@ -123,7 +123,7 @@ static bool read_gateways(struct arena *arena, slice json, struct gateway_row *l
     struct codec_json_token t;
     slice cluster = SLICE_EMPTY, raw;
     codec_json_init(&p, json);
-    codec_json_next(&p, &t); /* the outer object */
+    codec_json_next(&p, &t); /* Skips the opening brace of the outer object. */
     for (enum codec_json_event e; (e = codec_json_next(&p, &t)) != CODEC_JSON_END && e != CODEC_JSON_BAD;) {
         if (e == CODEC_JSON_KEY) {
             uint8_t *name = arena_alloc(arena, codec_json_decode(&t, NULL) + 1);

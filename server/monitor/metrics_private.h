@@ -8,7 +8,8 @@
 
 #include "server/monitor/view_request.h"
 
-#define METRICS_NAME_MAX 128 /* bytes of a name without its prefix, with the NUL */
+/* The maximum size of a metric name without its prefix, in bytes, including the NUL. */
+#define METRICS_NAME_MAX 128
 
 struct metrics {
     struct text *text;
@@ -22,7 +23,7 @@ struct metrics {
 void metrics_declare(const struct metrics *m, const char *name, const char *help);
 /* Writes the name and the label server_id. Further labels and metrics_end_sample follow. */
 void metrics_begin_sample(const struct metrics *m, const char *name);
-/* Escapes the value, which a client may have chosen. */
+/* Adds a label to the current sample. It escapes the value, which a client may have chosen. */
 void metrics_put_label(const struct metrics *m, const char *name, slice value);
 void metrics_end_sample(const struct metrics *m, double value);
 /* Writes a whole metric with one sample. */
@@ -39,8 +40,8 @@ void metrics_put_connz(const struct metrics *m, slice json);
 void metrics_put_routez(const struct metrics *m, slice json);
 void metrics_put_leafz(const struct metrics *m, slice json);
 void metrics_put_gatewayz(const struct metrics *m, slice json);
-/* Converts the reply of /healthz?js-server-only=true, and also writes it as that of js-enabled-only=true,
- * which is the same. */
+/* Converts the reply of /healthz?js-server-only=true to series. It writes them a second time under the name
+ * of js-enabled-only=true, because that check gives the same result. */
 void metrics_put_probe(const struct metrics *m, slice json);
 
 /* ---- metrics_problems.c [job] ---- */
@@ -55,8 +56,9 @@ void metrics_put_gateways(const struct metrics *m, slice gatewayz);
 /* ---- metrics_jetstream.c [job] ---- */
 
 struct jsz;
-/* `z` has all accounts, streams and consumers with their configuration and Raft groups. It is NULL for a
- * server without JetStream (not `enabled`), and while JetStream's threads are stalled. */
+/* Writes the JetStream series. `z` has all accounts, streams and consumers with their configuration and Raft
+ * groups. It is NULL for a server without JetStream (not `enabled`), and while JetStream's threads are
+ * stalled. */
 void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, bool enabled,
                            const struct jsz *z);
 

@@ -110,7 +110,8 @@ static const char *find_help(const char *const rows[][2], size_t count, const ch
 static void put_varz_number(const struct metrics *m, const char *name, const struct codec_json_token *t)
 {
     const char *help = find_help(number_help, COUNT(number_help), name);
-    if (strcmp(name, "varz_max_connections") != 0) /* metrics.c writes the limit that is in force */
+    /* This member is skipped, because metrics.c writes the connection limit that is in force. */
+    if (strcmp(name, "varz_max_connections") != 0)
         metrics_put_number(m, name, help != NULL ? help : "See /varz.", number_of(t));
 }
 

@@ -18,7 +18,8 @@
 #define PATH_MAX_LEN    1024
 #define PROBE_QUERY_MAX 512 /* bytes */
 
-/* Sorted by path, as http_req_stats shows them. */
+/* The HTTP endpoints. Those that http_req_stats in /varz lists come first, sorted by path as it shows
+ * them. */
 static const struct endpoint {
     const char *path;
     enum monitor_view view;
@@ -75,7 +76,8 @@ static void on_answer(void *ctx, const struct monitor_result *answer)
     http_respond(ctx, &reply);
 }
 
-/* /clusterz shows other servers too, so the scripts of other sites may not read it. */
+/* Sends the reply of /clusterz without the CORS header. It shows other servers too, so the scripts of other
+ * sites may not read it. */
 static void on_cluster_answer(void *ctx, const struct monitor_result *answer)
 {
     http_respond(ctx,

@@ -53,7 +53,8 @@ void monitor_peer_requests(struct monitor *m, monitor_request_fn fn, void *ctx);
  * the monitor takes a reference to `body`. With a NULL body it copies the data. */
 void monitor_peer_replied(struct monitor *m, slice token, slice data, struct body *body);
 struct fabric;
-/* Sets the fabric that the views show; NULL: none. It must live until the loops have ended. */
+/* Sets the routes, gateways and leaf nodes (the fabric) that the views show, or NULL for none. The fabric
+ * must live until the loops have ended. */
 void monitor_fabric(struct monitor *m, const struct fabric *fabric);
 /* [any] Returns the fabric that monitor_fabric has set, or NULL. */
 const struct fabric *monitor_peers(const struct monitor *m);
@@ -79,7 +80,8 @@ struct codec_json_writer;
  * causes. */
 void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice account);
 struct finding;
-/* [any loop] Calls problem_book_lookup on this server's book. */
+/* [any loop] Returns whether the finding has become an active problem of this server. Sets *age to the ns
+ * since a scan first reported the finding with its current stamp, or to 0. */
 bool monitor_recall_finding(struct monitor *m, const struct finding *, int64_t *age);
 /* [any] Return the bound monitoring port and profiling port, or 0 if there is none. */
 int monitor_port(const struct monitor *m);
@@ -96,7 +98,7 @@ enum monitor_view {
     MONITOR_SUBSZ,
     MONITOR_ACCOUNTZ,
     MONITOR_ACCOUNT_INFO, /* one account in detail; only for $SYS.REQ.ACCOUNT.A.INFO */
-    MONITOR_ACCSTATZ,     /* STATZ */
+    MONITOR_ACCSTATZ,     /* /accstatz, which also serves the accounts' STATZ requests. */
     MONITOR_JSZ,
     MONITOR_HEALTHZ,
     MONITOR_IPQUEUESZ,

@@ -2,7 +2,7 @@
 #include "base/path.h"
 #include "server/monitor/view_request.h"
 
-extern const unsigned char dashboard_html[]; /* dashboard.html, NUL-terminated */
+extern const unsigned char dashboard_html[]; /* The contents of dashboard.html, NUL-terminated. */
 
 static const char style[] =
     "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"

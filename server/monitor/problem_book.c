@@ -13,8 +13,8 @@ struct problem_record {
     struct finding finding; /* The finding's strings point into `bytes`. */
     /* The monotonic time at which the finding was first reported with its current stamp. */
     int64_t since;
-    /* For a problem that consists of events: the value of `since` at the first event after the last quiet
-     * period. */
+    /* For a problem that consists of repeated events: the monotonic time of the first event of the current
+     * series. A quiet period ends a series. */
     int64_t recurs_since;
     bool of_jetstream;
     bool is_carried; /* The last scan skipped JetStream, so this record is carried over unchanged. */
@@ -253,7 +253,8 @@ static bool is_chosen(const struct problem_record *r, const struct problem_filte
            (filter->stream.len == 0 || f->stream.len == 0 || slice_eq(filter->stream, f->stream));
 }
 
-/* The chosen problems of one row. Its records are those from `from` up to `to`. */
+/* The problems of one kind (one row of problem_table) that pass a filter. The records of that kind have the
+ * indexes `from` up to, but excluding, `to`. */
 struct choice {
     size_t from, to;
     int severity;

@@ -55,6 +55,7 @@ int64_t problem_book_update(struct problem_book *, struct problem_list *, bool h
 /* Chooses among the problems. A zeroed struct chooses all. */
 struct problem_filter {
     slice account, stream; /* If not empty, these exclude the problems of other accounts and streams. */
+    /* Whether the problems of the server and its cluster are shown, shown without their causes, or hidden. */
     enum { PROBLEMS_OF_SERVER_SHOWN, PROBLEMS_OF_SERVER_UNEXPLAINED, PROBLEMS_OF_SERVER_HIDDEN } of_server;
 };
 

@@ -15,17 +15,19 @@ struct problem_item_row {
 struct reported_row {
     slice name, severity, text, advice; /* A later version may have names that this one does not know. */
     double count;
-    struct codec_json_array items; /* of struct problem_item_row; there may be fewer than `count` */
+    /* The items are of type struct problem_item_row. There may be fewer than `count`. */
+    struct codec_json_array items;
 };
 
 struct health_row {
     slice status, error;
     /* The raw JSON of midge_problems, or empty if the reply lacks that member. */
     slice listed;
-    struct codec_json_array problems; /* of struct reported_row */
+    struct codec_json_array problems; /* The items are of type struct reported_row. */
 };
 
-/* Returns false if memory ran out or the JSON does not fit. */
+/* Parses the reply of /healthz into the row. Returns false on allocation failure, or if the JSON has another
+ * structure. */
 bool problem_rows_read(struct arena *, slice healthz, struct health_row *);
 
 #endif

@@ -8,8 +8,8 @@
 
 #include <stdlib.h>
 
-#define SCAN_INTERVAL_MIN_NS NS_PER_SECOND /* The minimum interval between two scans that the timer starts. \
-                                            */
+/* The minimum interval between two scans that the timer starts. */
+#define SCAN_INTERVAL_MIN_NS NS_PER_SECOND
 
 struct scan {
     struct net_task task;
@@ -129,7 +129,8 @@ static bool step_streams(struct work *w, struct net_loop *l)
     return false;
 }
 
-/* Takes the first step at once, which is the only one on most servers. */
+/* Runs `step` on this loop until it returns false. The first call happens at once, and is the only one on
+ * most servers. */
 static void run_steps(struct scan *s, struct net_loop *l, bool (*step)(struct work *, struct net_loop *))
 {
     s->work.step = step;
@@ -217,7 +218,8 @@ bool problem_scan(struct monitor *m, const struct problem_observer *observer)
     return true;
 }
 
-/* The timer is armed before the scan too, because a scan can hang on a loop that stalls after the check. */
+/* Starts a periodic scan. The timer is armed again before the scan too, because a scan can hang on a loop
+ * that stalls after the check for stalled loops. */
 static void on_timer(void *ctx)
 {
     struct monitor *m = ctx;

@@ -19,7 +19,8 @@
 struct js_node;
 struct monitor;
 
-/* The part of the monitor that scans share. The first loop owns all but the book. */
+/* The state that all scans for problems share. Only the first loop uses it, except that any loop may read
+ * `book`, the list of current problems. */
 struct problem_watch {
     struct problem_book book;
     struct net_timer timer;
@@ -42,7 +43,8 @@ struct problem_observer {
     /* [API loop] Called only with SCAN_ALL, after the API loop has reported its findings about this
      * server. */
     void (*on_api_loop)(void *ctx, const struct js_node *);
-    /* [`home`] Is called once, when the book has the result. The scan is incomplete if the server stops. */
+    /* Is called once on the loop `home`, after the results are recorded. The scan is incomplete if the server
+     * stops. */
     void (*done)(void *ctx, bool is_complete);
     struct net_loop *home;
 };

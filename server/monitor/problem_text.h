@@ -26,7 +26,8 @@ int finding_compare(const struct finding *, const struct finding *);
 
 /* These write a sentence about a group that is not empty, and return it. */
 
-/* For this server's own problems: with accounts, and with the cause of the first finding. */
+/* Writes the sentence for this server's own problems: with accounts, and with the cause of the first
+ * finding. */
 slice problem_text_full(const struct problem_group *, char text[PROBLEM_TEXT_MAX]);
 /* For the dashboard: it names the server, and leaves out the accounts and causes of streams and consumers. */
 slice problem_text_brief(const struct problem_group *, slice server, char text[PROBLEM_TEXT_MAX]);

@@ -1,4 +1,4 @@
-/* The process: its command line and memory. */
+/* /expvarz and /debug/vars: the command line and the memory use of the process. */
 #include "server/monitor/view_request.h"
 #include "server/monitor/heap.h"
 

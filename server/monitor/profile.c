@@ -18,8 +18,9 @@ struct profile {
     struct symbols *symbols;
     bool text, failed;
     struct text out;
-    uint32_t strings;                  /* The number of entries written to the profile's string table. */
-    struct table locations, functions; /* of struct number */
+    uint32_t strings; /* The number of entries written to the profile's string table. */
+    /* The ids of code addresses and of functions. The items are of type struct number. */
+    struct table locations, functions;
 };
 
 /* Fields of profile.proto. */

@@ -18,7 +18,8 @@ struct profile_kind {
     struct profile_unit values[PROFILE_VALUES_MAX];
     unsigned value_count;
     struct profile_unit period; /* the unit of the sampling period */
-    int64_t between;            /* the period; 0: the samples have none */
+    /* The sampling period, in the unit `period`, or 0 if the samples have no period. */
+    int64_t between;
 };
 
 struct profile;

@@ -20,7 +20,7 @@
 
 struct profilez_options {
     slice name;
-    int64_t debug, duration; /* ns */
+    int64_t debug, duration; /* `duration` is the length of a CPU profile, in ns. */
 };
 
 /* The profiles have the names that Go uses. Threads take the place of goroutines. */
@@ -129,7 +129,7 @@ static void put_answer(struct view_request *a, slice profile, const char *error)
     codec_json_object_end(&a->json);
 }
 
-/* [job] */
+/* [job] Writes the profile as the reply, and frees the request state `ctx`. */
 static void write_answer(void *ctx)
 {
     struct profilez *z = ctx;

@@ -35,6 +35,7 @@ struct raftz {
     struct view_request *ask;
     struct js_node *node;
     struct raftz_options options;
+    /* The number of loops that have not finished their part yet. */
     atomic_uint left;
     unsigned count;
     struct part parts[];

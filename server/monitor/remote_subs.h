@@ -12,9 +12,10 @@
 struct remote_subs;
 
 struct remote_subs_options {
-    enum delivery_kind kind; /* of the connections: DELIVERY_ROUTE or DELIVERY_GATEWAY */
-    slice account;           /* only this account; empty: all */
-    bool by_account;         /* each account has a list of its own */
+    /* The kind of connection whose subscriptions are listed: DELIVERY_ROUTE or DELIVERY_GATEWAY. */
+    enum delivery_kind kind;
+    slice account;   /* only this account; empty: all */
+    bool by_account; /* each account has a list of its own */
     bool detail;
     unsigned depth; /* the JSON nesting depth of the lists in the response */
     /* With `detail`, appends a subscription's sid, under the lock of its sublist. NULL leaves the sids
@@ -24,8 +25,8 @@ struct remote_subs_options {
     void (*write)(struct view_request *a, struct remote_subs *w);
 };
 
-/* [a->home] Serves the request as a heavy one: collects the lists, calls o->write and ends the request. `o`
- * must live as long as the request. */
+/* [a->home] Waits for one of the limited slots for expensive requests, collects the lists, calls o->write and
+ * ends the request. `o` must live as long as the request. */
 void remote_subs_serve(struct view_request *a, const struct remote_subs_options *o);
 
 /* [from o->write] Writes the member with that connection's list, unless it is empty. `account` is an

@@ -17,7 +17,8 @@
 
 #define THREADS_MAX 512
 #define SIZE        (STACKS_WORDS_MAX * sizeof(uint64_t))
-#define OWN_FRAMES  3 /* The sampler's own frames: note(), the signal handler, and the signal trampoline. */
+/* The sampler's own frames: record_stack(), the signal handler, and the signal trampoline. */
+#define OWN_FRAMES 3
 
 #ifndef sigev_notify_thread_id /* musl has the name; glibc has it since 2.41 */
 #define sigev_notify_thread_id _sigev_un._tid

@@ -56,7 +56,8 @@ void stepper_add(struct stepper *p, struct work *w)
         schedule(p, p->loop->now);
 }
 
-/* begin_due queues the delayed items that are due by `now`, and arms this callback for the next one. */
+/* The timer callback for delayed items. It calls begin_due, which queues the items that are due by `now`, and
+ * arms the timer for the next one. */
 static void on_clock(void *ctx);
 static void begin_due(struct stepper *p, int64_t now)
 {

@@ -22,7 +22,8 @@ struct work {
 struct stepper {
     struct net_loop *loop; /* set by the owner when the loop starts */
     struct work *first, *last;
-    struct work *later; /* the few delayed items, unsorted */
+    struct work *later; /* The items that wait for their start time, unsorted. There are only a few. */
+    /* `timer` runs the next steps. `clock` fires when the next delayed item is due. */
     struct net_timer timer, clock;
     bool ended; /* the loop is ending, so items run to completion at once */
 };

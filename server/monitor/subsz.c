@@ -23,6 +23,7 @@ struct subsz {
     int64_t now;
     struct sublist_stats stats;
     size_t account; /* The index of the next account to scan. */
+    /* The account that is being scanned, with a reference held, or NULL. */
     struct account *at;
     struct sublist_scan scan;
     uint64_t total;

@@ -32,16 +32,18 @@ struct surveyor {
     int64_t renew_at;
     struct net_timer expiry;
 
-    /* The survey that is being made. */
+    /* The fields from here on describe the survey that is in progress. */
     enum phase phase;
     /* The number of the current survey, which distinguishes its replies from late replies to earlier ones. */
     uint64_t round;
     struct survey *next;
     struct survey_replies *replies; /* one for each server */
+    /* The number of requests of this survey that have no reply yet. */
     size_t outstanding;
     struct net_timer deadline;
     /* A copy of the assignment table is in progress, possibly for a round that has stopped waiting for it. */
     bool copy_in_flight;
+    /* The job that merges the replies has succeeded. */
     bool merged;
 };
 
@@ -118,7 +120,7 @@ static void drop_last_survey(void *ctx)
     s->last = NULL;
 }
 
-/* Returns how many bytes the replies had. */
+/* Frees the servers' replies, and returns their total size in bytes. */
 static size_t drop_replies(struct surveyor *s)
 {
     size_t bytes = 0;
@@ -156,7 +158,7 @@ static void end_round(struct surveyor *s, bool succeeded)
     survey_drop(survey);
 }
 
-/* [job] */
+/* [job] Merges the servers' replies into the new survey. */
 static void merge(void *ctx)
 {
     struct surveyor *s = ctx;
@@ -170,7 +172,8 @@ static void on_merged(void *ctx)
     end_round(s, s->merged);
 }
 
-/* Tries again in a later step while the job queue is full. */
+/* Submits the job that merges the replies. While the job queue is full, it returns true to be called
+ * again. */
 static bool start_merging(struct work *w, struct net_loop *l)
 {
     struct surveyor *s = CONTAINER_OF(w, struct surveyor, work);
@@ -193,7 +196,8 @@ static void end_querying(void *ctx)
 
 /* ---- requests and replies ---- */
 
-/* Takes over the reference to the body. */
+/* Stores a server's reply, unless it is late or a duplicate, and takes over the reference to the body. The
+ * last outstanding reply starts the merge. */
 static void take_reply(struct surveyor *s, uint64_t round, size_t server, enum survey_request what,
                        struct body *body, slice json)
 {
@@ -331,7 +335,7 @@ static void start_round(struct surveyor *s)
     s->next->clustered = node != NULL && js_node_cluster(node) != NULL;
     s->next->local_only = monitor_is_local_only(s->monitor);
     s->round++;
-    net_disarm(s->loop, &s->expiry); /* end_round replaces the last survey */
+    net_disarm(s->loop, &s->expiry); /* The last survey must not expire now. end_round will replace it. */
     s->phase = COPYING;
     if (s->next->clustered && !s->copy_in_flight &&
         net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, start_querying, s) &&

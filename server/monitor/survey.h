@@ -26,7 +26,7 @@ enum {
     SURVEY_REPLICAS_ALL = 120000,
 };
 
-/* From the least to the most serious. */
+/* The state of a server, account, stream or consumer, from the least to the most serious. */
 enum survey_state {
     SURVEY_OK,
     SURVEY_PAUSED,
@@ -117,7 +117,7 @@ struct survey_item {
     slice leader;
     slice error;                     /* a sentence about the state; may be empty */
     slice config;                    /* JSON; may be empty */
-    struct survey_replica *replicas; /* the leader included */
+    struct survey_replica *replicas; /* The replicas, including the leader. */
     size_t replica_count;
     enum survey_state state;
     double numbers[SURVEY_NUMBER_COUNT]; /* NAN: unknown, or no limit */
@@ -132,6 +132,7 @@ struct survey_server {
     char peer[9];   /* its Raft ID */
     bool member;    /* The server is a member of the meta group. */
     bool jetstream; /* The server runs JetStream in this domain, perhaps without being a member yet. */
+    /* The survey has sent its requests to this server. */
     bool queried;
     /* The server's health reply lists its problems, so none are inferred from its statistics. */
     bool names_problems;
@@ -139,32 +140,36 @@ struct survey_server {
 };
 
 struct survey_list {
-    struct survey_item *items; /* by account, stream and name */
+    struct survey_item *items; /* The items, sorted by account, stream and name. */
     size_t count;
 };
 
 struct survey {
     atomic_uint refs;
-    struct arena *arena;        /* owns everything but the configurations from the table */
-    struct survey_table *table; /* may be NULL */
+    /* Owns all of the survey's memory, except the configurations, which belong to `table`. */
+    struct arena *arena;
+    struct survey_table *table; /* The snapshot of the meta group's assignments, or NULL. */
     /* When the requests were sent, in ns of Unix time and of monotonic time. */
     int64_t time, at;
-    bool clustered;                /* JetStream is clustered. */
-    bool local_only;               /* see monitor_is_local_only */
-    bool met_password;             /* another server has http_password */
+    bool clustered; /* JetStream is clustered. */
+    /* The survey was made while the monitoring port could show only this server's own data. */
+    bool local_only;
+    /* Another server has reported that its monitoring port has a password (http_password). */
+    bool met_password;
     struct survey_server *servers; /* this server, then the others by name */
     size_t server_count, omitted_servers;
     slice meta_leader;
     size_t meta_size, meta_quorum, meta_online;
     struct survey_list accounts, streams, consumers;
-    struct survey_problem *problems; /* survey_problems.h */
+    /* The problems of the cluster that the survey has found (survey_problems.h). */
+    struct survey_problem *problems;
     size_t problem_count, problem_room;
 };
 
 const char *survey_state_name(enum survey_state state);
 /* Returns the state that the problem gives an item, or SURVEY_OK. */
 enum survey_state survey_state_of(enum problem);
-/* [any] NULL is allowed. */
+/* [any] Releases a reference to the survey. NULL is allowed. */
 void survey_drop(struct survey *s);
 
 /* ---- the surveyor ---- */
@@ -177,7 +182,8 @@ struct survey_waiter {
     void (*done)(struct survey_waiter *w, struct survey *s);
 };
 
-/* Returns NULL on allocation failure. */
+/* Creates the surveyor, which runs the surveys and caches the last one. Returns NULL on allocation
+ * failure. */
 struct surveyor *surveyor_new(struct monitor *m);
 /* Both accept NULL. surveyor_stop completes the waiters. Call surveyor_free only after the loops are
  * joined. */

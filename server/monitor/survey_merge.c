@@ -16,7 +16,8 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define STARTING_NS (10 * NS_PER_SECOND) /* a younger group may still be electing its leader */
+/* A Raft group that is younger than this may still be electing its leader. */
+#define STARTING_NS (10 * NS_PER_SECOND)
 
 /* One mention of an item, in the assignment table or in a server's report. Exactly one of `assignment`,
  * `account`, `stream` and `consumer` is set. */
@@ -29,12 +30,15 @@ struct sighting {
     const struct survey_server *server; /* The server that reported the item, or NULL for an assignment. */
 };
 
-/* The sightings of one stream or consumer. */
+/* All mentions of one stream or consumer, in the assignment table and in the servers' reports. */
 struct evidence {
     const struct sighting *list;
     size_t count;
-    const struct survey_assignment *assignment; /* may be NULL */
-    const struct sighting *report;              /* The most authoritative report (see weigh), or NULL. */
+    /* The item's entry in the meta group's assignments, or NULL. */
+    const struct survey_assignment *assignment;
+    /* The most authoritative report (see collect_evidence), or NULL. */
+    const struct sighting *report;
+    /* `report` comes from the leader of the item's Raft group, or from a standalone server. */
     bool by_leader;
 };
 
@@ -213,7 +217,8 @@ static void list_reported_replicas(struct survey *s, const struct sighting *repo
  * and lacks no more than the entries in flight. */
 static bool keeps_up(const struct replica_row *r)
 {
-    const double in_flight = 1024, recently = 2e9; /* entries, and ns */
+    /* `in_flight` counts Raft entries, and `recently` is in ns. */
+    const double in_flight = 1024, recently = 2e9;
     return r->current || (r->active > 0 && r->active < recently && r->lag > 0 && r->lag <= in_flight);
 }
 
@@ -253,6 +258,7 @@ static void take_followers_view(const struct survey *s, const struct evidence *e
     worsen(item, e->report == NULL || item->leader.len > 0 ? SURVEY_UNKNOWN : SURVEY_NO_LEADER);
 }
 
+/* Returns whether the stream or consumer was created less than STARTING_NS before the survey. */
 static bool is_young(const struct survey *s, const struct evidence *e)
 {
     struct js_time t;
@@ -513,7 +519,8 @@ static void add_consumer(struct merger *m, const struct evidence *e)
     raise_to(&stream->numbers[SURVEY_PENDING], c->pending);
 }
 
-/* Returns the number of sightings of the item that begins at `at`. */
+/* Returns the number of consecutive sightings, from index `at` on, that mention the same account, stream or
+ * consumer. */
 static size_t run_length(const struct merger *m, size_t at)
 {
     size_t n = 1;

@@ -23,10 +23,10 @@ struct survey_load {
 };
 
 struct survey_table {
-    struct arena *arena; /* owns the table */
+    struct arena *arena; /* The arena in which the table itself and its contents are allocated. */
     struct survey_assignment *assignments;
     size_t count;
-    raft_id members[SURVEY_SERVERS_MAX]; /* of the meta group */
+    raft_id members[SURVEY_SERVERS_MAX]; /* The members of the meta group. */
     size_t member_count;
     struct survey_load loads[SURVEY_SERVERS_MAX];
     size_t load_count;

@@ -15,7 +15,8 @@
 
 struct survey_problem {
     struct finding finding;
-    const struct survey_server *server; /* NULL unless the row is about one server */
+    /* The server that has the problem, or NULL if this kind of problem is not about one server. */
+    const struct survey_server *server;
     /* The order of insertion. Of equal problems, the one that was added last is kept. */
     size_t order;
     /* The number of further items that the server has counted but not listed. */

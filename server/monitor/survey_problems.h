@@ -20,8 +20,8 @@ struct health_row;
 void survey_add_problem(struct survey *, const struct survey_server *server, const struct finding *);
 /* Adds copies of the problems that the server has named. */
 void survey_add_reported(struct survey *, const struct survey_server *, const struct health_row *);
-/* Adds the problems of the servers, removes repeated ones, and gives the items the states of their problems.
- */
+/* Adds the problems of the servers, removes duplicates, and sets the state of each account, stream and
+ * consumer according to its problems. */
 void survey_finish_problems(struct survey *);
 
 /* Writes an array of objects, errors before warnings before notes. Each has "severity", "kind" and "text",

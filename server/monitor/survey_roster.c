@@ -25,6 +25,7 @@ struct survey_route {
 struct noting {
     struct survey_routes *routes;
     int64_t now;
+    /* Servers that have no entry yet get one. Otherwise only the existing entries are refreshed. */
     bool adding;
 };
 
@@ -178,8 +179,9 @@ static void count_replicas(struct survey *s)
     }
 }
 
-/* A Go server cannot page the streams of an account, so the table's counts are used to bound the replies. The
- * budget goes to the streams of all servers first, and then to consumers. */
+/* Decides how much JetStream detail to request from each server. A Go server cannot page the streams of an
+ * account, so the counts in the assignment table are used to bound the replies. The budget goes to the
+ * streams of all servers first, and then to consumers. */
 void survey_choose_details(struct survey *s)
 {
     double budget = SURVEY_REPLICAS_ALL;

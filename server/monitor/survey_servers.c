@@ -84,7 +84,8 @@ static slice keep(struct survey *s, slice text)
     return arena_copy(s->arena, slice_first(text, TEXT_LIMIT));
 }
 
-/* Returns the view inside a reply; empty if none came, or if it is an error. */
+/* Returns the JSON of a server's reply without the system account's envelope. It is empty if no reply has
+ * arrived, or if the reply is an error. */
 static slice unwrap_reply(struct arena *scratch, const struct survey_replies *all, size_t server,
                           enum survey_request what)
 {

@@ -201,7 +201,7 @@ static void put_limits(struct view_request *a, const struct options *o)
     put_websocket(w, o, s);
 }
 
-/* `js`: NULL without JetStream. */
+/* Writes the member `jetstream`. It is an empty object if `js` is NULL, as it is without JetStream. */
 static void put_jetstream(struct view_request *a, const struct options *o, const struct jsz_stats *js)
 {
     struct codec_json_writer *w = &a->json;

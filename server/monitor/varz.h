@@ -11,7 +11,8 @@ struct varz {
     unsigned cores;
     int64_t connections;
     uint64_t total_connections;
-    uint64_t in_msgs, in_bytes, out_msgs, out_bytes; /* of clients, routes, gateways and leaf nodes */
+    /* The traffic of clients, routes, gateways and leaf nodes together. */
+    uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     uint64_t in_client_msgs, in_client_bytes, out_client_msgs, out_client_bytes;
     uint64_t slow_consumers, stale, stalled;
     uint64_t routes, remotes, leafs;

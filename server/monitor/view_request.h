@@ -16,20 +16,23 @@
 #include "server/monitor/text.h"
 #include "server/config/options.h"
 
-#define VIEW_ARENA_EXTRA 2048 /* bytes of the arena that a view may use besides the options' strings */
+/* The bytes of the request's arena that a view may use in addition to the options' strings. */
+#define VIEW_ARENA_EXTRA 2048
 
 struct view_request {
     struct net_task task;
     struct work work;
-    struct view_request *next; /* in the queue of heavy requests */
+    /* The next request in the queue of heavy requests that wait for a slot (view_begin_heavy). */
+    struct view_request *next;
     void (*begin)(struct view_request *a);
-    bool heavy; /* it counts towards MONITOR_HEAVY_MAX */
+    bool heavy; /* The request is an expensive one, and counts towards the limit MONITOR_HEAVY_MAX. */
     struct monitor *monitor;
     struct net_loop *home; /* the loop that made the request */
     enum monitor_form form;
     slice options, account;
-    struct codec_arena arena; /* for the options and their strings */
-    void *view_options;       /* for the view's own use */
+    struct codec_arena arena; /* Holds the parsed options and their strings. */
+    /* Any state that the view keeps between its steps, usually its parsed options. */
+    void *view_options;
     int status;
     const char *type;
     struct text text;
@@ -40,34 +43,43 @@ struct view_request {
 
 struct monitor {
     struct monitor_config config;
-    int64_t start, start_mono;      /* ns: wall clock and monotonic */
-    _Atomic int64_t loaded;         /* ns of Unix time: the last start or reload */
-    _Atomic bool reload_failed;     /* the last reload was refused */
-    _Atomic bool peer_has_password; /* a survey since the last reload has met a server with http_password */
-    _Atomic uint64_t asked[MONITOR_VIEWS]; /* counts the HTTP requests */
+    int64_t start, start_mono;  /* ns: wall clock and monotonic */
+    _Atomic int64_t loaded;     /* ns of Unix time: the last start or reload */
+    _Atomic bool reload_failed; /* the last reload was refused */
+    /* Since the last reload, a survey of the cluster has found another server that has http_password set. */
+    _Atomic bool peer_has_password;
+    _Atomic uint64_t asked[MONITOR_VIEWS]; /* The number of HTTP requests for each view. */
     struct http_server *http, *profiling;
-    _Atomic(struct js_node *) jetstream;         /* NULL: no JetStream */
-    const struct mqtt_host *mqtt;                /* NULL: no MQTT */
-    const struct fabric *_Atomic fabric;         /* NULL: no fabric */
-    struct mailbox *_Atomic requests;            /* the system account's request queue, or NULL */
-    pthread_mutex_t lock;                        /* guards the fields up to `cpu` */
-    struct net_tls_context *tls;                 /* of HTTPS */
-    struct view_request *waiting, *waiting_last; /* the heavy requests that wait, oldest first */
-    struct jsz_stats *last_sums;                 /* for /varz while the API loop is stalled; NULL: none yet */
-    unsigned heavy;                              /* the heavy requests that run */
+    _Atomic(struct js_node *) jetstream; /* NULL: no JetStream */
+    const struct mqtt_host *mqtt;        /* NULL: no MQTT */
+    /* The routes, gateways and leaf nodes, or NULL if the server has none. */
+    const struct fabric *_Atomic fabric;
+    struct mailbox *_Atomic requests; /* the system account's request queue, or NULL */
+    pthread_mutex_t lock;             /* guards the fields up to `cpu` */
+    struct net_tls_context *tls;      /* The TLS context of the HTTPS port, or NULL. */
+    /* The ends of the queue of expensive (heavy) requests that wait for a slot, oldest first. */
+    struct view_request *waiting, *waiting_last;
+    /* The latest JetStream totals, which /varz shows while the API loop is stalled, or NULL if there are none
+     * yet. */
+    struct jsz_stats *last_sums;
+    /* The number of heavy requests that are running, at most MONITOR_HEAVY_MAX. */
+    unsigned heavy;
     /* The monotonic time and the processor time of the last CPU sample, in ns. */
     int64_t cpu_at, cpu_used;
-    double cpu; /* percent between the last two samples */
+    double cpu; /* The CPU usage between the last two samples, in percent. */
     struct problem_watch problems;
-    _Atomic uint64_t logged_trouble; /* the hash of the last failed health check in the log; 0: none */
-    struct access access;            /* authenticates HTTP requests */
-    struct surveyor *surveyor;       /* The surveyor and the history exist only with a monitoring port. */
+    /* The hash of the text of the last failed health check that was logged as a warning, or 0. */
+    _Atomic uint64_t logged_trouble;
+    struct access access;      /* authenticates HTTP requests */
+    struct surveyor *surveyor; /* The surveyor and the history exist only with a monitoring port. */
     struct history *history;
-    _Atomic uint64_t store_free, store_size; /* bytes of the store's file system; size 0: not measured */
+    /* The free bytes and the size of the store's file system. The size is 0 if it has not been measured. */
+    _Atomic uint64_t store_free, store_size;
     _Atomic int port, profiling_port;
-    struct stepper *stepper; /* one for each loop, by slot */
-    struct arena *arena;     /* lives as long as the monitor */
-    slice base;              /* http_base_path: "" or "/a/b" */
+    /* The schedulers for long work, one for each loop, indexed by the loop's slot. */
+    struct stepper *stepper;
+    struct arena *arena; /* lives as long as the monitor */
+    slice base;          /* http_base_path: "" or "/a/b" */
 };
 
 /* Describes a view's options: `table` parses them from JSON, and `query` from a URL. */

@@ -59,8 +59,9 @@ static bool check_route_permission(const struct delivery *d, struct account *a, 
     return false;
 }
 
-/* The peer drops what it does not import. Checking that here too leaves the message to another queue member.
- */
+/* Returns whether both this server's export permissions and the peer's import permissions allow the subject.
+ * The peer would drop a message that it does not import, so checking that here lets another queue member
+ * receive the message. */
 static bool is_exported(const struct delivery *d, struct account *a, struct route *r, slice subject)
 {
     const struct peer_permissions *peer = atomic_load_explicit(&r->peer_permissions, memory_order_acquire);
@@ -69,8 +70,8 @@ static bool is_exported(const struct delivery *d, struct account *a, struct rout
             check_route_permission(d, a, r, PEER_IMPORT, &peer->in, subject));
 }
 
-/* Sends one message over the route, and returns whether it was queued. `mark` precedes the queue groups and
- * may be empty. */
+/* Sends one message over the route, and returns whether it was queued. `mark` is a marker that is put in
+ * front of the frame's list of queue groups, and may be empty. */
 static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
                        const struct delivery_frame *to, struct message *whole)
 {
@@ -106,6 +107,8 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
 
 #define MARK_MAX (sizeof PEERS_TRIED + ROUTE_TEXT)
 
+/* Returns the marker, written to `text`, that tells a peer that this server has already tried its queue
+ * members. */
 static slice own_mark(const struct delivery_frame *to, char text[MARK_MAX])
 {
     snprintf(text, MARK_MAX, PEERS_TRIED "%.*s",
@@ -119,7 +122,8 @@ static bool is_member(struct delivery *d, const struct origin *from, struct acco
     bool found = false;
     if (d->depth + 1 == DELIVERY_DEPTH_MAX)
         return true;
-    d->depth++; /* the match of the message itself is still in use */
+    /* The next depth has its own match result, so the result for the message being delivered stays intact. */
+    d->depth++;
     const struct sublist_result *r = delivery_match(d, a, subject);
     for (uint32_t i = 0; !found && i < r->group_count; i++) {
         for (uint32_t k = 0; !found && k < r->groups[i].count; k++)
@@ -129,7 +133,8 @@ static bool is_member(struct delivery *d, const struct origin *from, struct acco
     return found;
 }
 
-/* Sends a message that no queue member here has taken, with the servers that have failed so far (peers.h). */
+/* Forwards a message that no queue member on this server has taken. The frame lists the servers that have
+ * tried it so far, including this one (peers.h). */
 static bool requeue(struct delivery *d, struct origin *from, struct account *a,
                     const struct delivery_frame *to, struct message *m)
 {
@@ -207,7 +212,8 @@ static bool accepts(struct delivery *d, const struct delivery_peer *to, slice su
     return is_exported(d, d->account, route_of(link_of_peer(to)), subject);
 }
 
-/* With permissions, each message is checked by send_frame. */
+/* Sends a batch of messages over the route, and returns how many it has sent. Returns 0 if the messages need
+ * individual handling by send_frame, for example because of permissions. */
 static size_t send_run(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
                        struct message_run run)
 {

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define STRINGS(json) (4 * (json).len + 1024) /* room for the strings of a document */
+#define STRINGS(json) (4 * (json).len + 1024) /* The arena size for the strings of a JSON document. */
 
 static void copy_text(char *to, size_t size, slice text)
 {

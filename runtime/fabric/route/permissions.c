@@ -157,8 +157,8 @@ bool route_store_permissions(struct route *r, const struct codec_info *info)
 {
     struct peer_permissions *old = atomic_load_explicit(&r->peer_permissions, memory_order_relaxed);
     struct peer_permissions *new = new_peer_permissions(info);
-    /* Close the route, or the old import list would stay in force. The next connection receives the new
-     * list. */
+    /* On allocation failure the route is closed, or else the peer's old import list would stay in force. The
+     * next connection receives the new list. */
     if (new == NULL) {
         link_no_memory_here(&r->link);
         return false;

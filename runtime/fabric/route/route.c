@@ -5,7 +5,9 @@
 
 #include <stdlib.h>
 
-#define CROSSING_NS INT64_C(500000000) /* above the round trip between the servers of a cluster */
+/* Two routes that close within this time may be simultaneous dials (may_have_crossed). It exceeds the round
+ * trip between the servers of a cluster. */
+#define CROSSING_NS INT64_C(500000000)
 
 static void init(struct link *l)
 {
@@ -43,10 +45,10 @@ static void end(struct link *l)
 {
     struct route *r = route_of(l);
     net_disarm(l->conn.loop, &r->replay_timer);
-    /* After a crossing, and after the loss of a route learnt by gossip, only the dial's jitter delays the
-     * next attempt. The dial skips that attempt if the duplicate has survived. A peer's error gets the full
-     * wait: while it delays the refusal of a wrong password, this route displaces the one that the peer
-     * dials. */
+    /* Redial after only the jitter if both servers may have dialled at once and closed both connections, or
+     * if a route learnt by gossip was lost. The dial skips that attempt if the duplicate has survived. After
+     * an error from the peer the full wait applies: while the peer delays its refusal of a wrong password,
+     * this route displaces the one that the peer dials. */
     bool refused = l->reason != NULL && strcmp(l->reason, "Parse Error") == 0;
     if (l->dial != NULL && !refused && (may_have_crossed(r) || (r->registered && !route_explicit(r))))
         l->dial->hold = -l->dial->kind->wait;
@@ -103,6 +105,7 @@ static void renewed(struct link *l)
         route_apply_settings(route_of(l));
 }
 
+/* Passes a control message from the peer to the leaf node code. */
 static void on_note(struct link *l, slice verb, slice words)
 {
     if (route_of(l)->registered)

@@ -36,18 +36,21 @@ struct route_login;
 struct route_credentials;
 
 struct route {
-    struct link link; /* first; its owner is the fabric */
+    struct link link; /* It must be the first member. Its `owner` is the fabric. */
     struct route_credentials
         *said;              /* the credentials in its CONNECT, or NULL; set once, before registration */
     struct names accounts;  /* the peer's interest by account (route_subs.c) */
-    uint64_t seed;          /* hash seed of their maps */
+    uint64_t seed;          /* The hash seed of the subscription maps in `accounts`. */
     struct held_total held; /* the interest kept for accounts that are not loaded */
+    /* The timer that requests accounts again which the peer has interest in, but which are not loaded. */
     struct net_timer retry_timer;
-    _Atomic uint64_t interests; /* subscriptions in loaded accounts */
+    _Atomic uint64_t interests; /* The number of the peer's subscriptions in loaded accounts. */
     pthread_mutex_t lock;
-    struct adverts adverts;     /* under the lock */
-    bool advertising;           /* under the lock: interest is being advertised */
-    bool has_warned_of_sharing; /* under the lock */
+    struct adverts adverts; /* The interest that has been advertised to the peer. Guarded by `lock`. */
+    bool advertising;       /* under the lock: interest is being advertised */
+    /* The warning that the peer does not support MQTT shared subscriptions has been logged. Guarded by
+     * `lock`. */
+    bool has_warned_of_sharing;
     struct net_timer replay_timer;
     struct sublist_scan replay;     /* position of the walk that advertises existing interest */
     struct account_link *replay_at; /* the account that the walk is in */
@@ -70,9 +73,11 @@ struct route {
     bool duplicate;           /* this server has refused it as a duplicate */
     /* Monotonic ns, or 0: when this server last refused another route as a duplicate of this one. */
     _Atomic int64_t duplicated_at;
-    /* The peer's capabilities, from its INFO. Messages may be sent to it before that arrives. */
+    /* Whether the peer supports headers, and leaf node interest with an origin cluster, according to its
+     * INFO. Messages may be sent to the peer before its INFO arrives. */
     atomic_bool headers, leafs;
-    atomic_bool forgets_leafs; /* it can remove leaf interest by origin cluster */
+    /* The peer accepts an origin cluster in LS-, which removes leaf node interest. */
+    atomic_bool forgets_leafs;
     atomic_bool unnamed_leafs; /* The peer also accepts leaf interest of leaf nodes without a cluster. */
     char id[ROUTE_TEXT], name[ROUTE_NAME];
     char address[300];           /* the peer's route address */
@@ -121,7 +126,8 @@ struct account_link {
     atomic_uint slot;                   /* otherwise, its slot in the pool */
     struct leaf_account *_Atomic leafs; /* leaf_hooks.h; NULL without leaf nodes */
     struct gateway_account *gateways;   /* gateway_hooks.h; NULL without gateways */
-    /* The gateways have seen the existing remote interest; read by the thread that set it. */
+    /* The account's existing remote interest has been passed to the gateways. Only the thread that sets this
+     * flag reads it. */
     bool gateways_know;
 };
 
@@ -173,7 +179,7 @@ struct pinned_accounts {
 
 struct fabric {
     struct fabric_options options;
-    _Atomic(struct pinned_accounts *) own; /* never NULL */
+    _Atomic(struct pinned_accounts *) own; /* The accounts that are pinned to dedicated routes. Never NULL. */
     atomic_uint pool_number;               /* grows when the pool or `own` changes */
     /* The parameters for new connections. They point into `options` or `made`. */
     _Atomic(const struct link_params *) params;
@@ -190,16 +196,19 @@ struct fabric {
     struct compression compression; /* The compression settings for new connections. */
     atomic_uint pool_size;
     _Atomic(struct own_client_urls *) client_urls; /* NULL until the start; reading needs no lock */
+    /* The list of the per-account states. */
     struct account_link *links;
     struct route_login *login; /* The login that inbound routes must present. */
     char cluster[ROUTE_NAME];  /* the present name */
     bool cluster_dynamic;
+    /* The settings and callbacks that all route dials share. */
     struct dial_kind dialling;
-    struct known_server *servers; /* first loop */
-    bool stopped;                 /* first loop */
+    struct known_server *servers; /* The servers to dial. Only the first loop uses the list. */
+    bool stopped;                 /* Dialling has been stopped. Only the first loop uses this. */
     _Atomic uint64_t next_rid;
-    struct leaf_nodes *_Atomic leafs; /* NULL: none; a reload may bring the first */
-    struct gateways *gateways;        /* NULL: none */
+    /* The leaf node state, or NULL if no leaf nodes are configured. A reload may set it. */
+    struct leaf_nodes *_Atomic leafs;
+    struct gateways *gateways; /* NULL: none */
 };
 
 /* ---- route_login.c ---- */
@@ -355,7 +364,7 @@ void route_follow_accounts(struct route *r);
 void route_drop_unexported(struct route *r);
 /* The link_kind callback that adds (`gained`) or removes a subscription of the peer. */
 void route_on_interest(struct link *l, const struct codec_fabric_interest *in, bool gained);
-/* The link_kind callback for a line that route_on_interest will get soon. */
+/* The link_kind callback that prefetches the memory which route_on_interest will soon need for this line. */
 void route_prefetch_interest(struct link *l, const struct codec_fabric_interest *in);
 /* [the route's loop] Removes all of the peer's interest. */
 void route_drop_interest(struct route *r);
@@ -379,7 +388,8 @@ void route_leaf_interest(struct account_link *at, const struct epoch_reader *cal
 
 /* The link_kind callback that publishes a message from the peer. One for an unknown account is dropped. */
 void route_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
-/* The link_kind callback that admits a run. */
+/* The link_kind callback for a batch of received messages. Fills in *from and returns their account. Returns
+ * NULL if the account is unknown, or if import permissions require a check of each message. */
 struct account *route_account_of_run(struct link *l, slice account, struct origin *from);
 
 static inline struct route *route_of(struct link *l)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 struct route_login {
+    /* The credentials or certificate checks that an inbound route must pass. */
     struct peer_login asked;
     uint64_t number; /* A version that grows whenever the user or the password changes. */
     slice hosts[];   /* the texts follow */

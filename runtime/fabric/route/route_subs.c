@@ -51,7 +51,7 @@ static bool insert_or_hold_sub(struct route *r, struct route_account *a, struct 
     return placed;
 }
 
-/* Undoes `place` and frees the subscription. */
+/* Undoes insert_or_hold_sub and frees the subscription. */
 static void release(struct route *r, struct route_account *a, struct sub *sub)
 {
     if (a->account != NULL) {

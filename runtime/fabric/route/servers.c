@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* Returns true if the dial is unnecessary, because a route to that server exists already. */
 static bool needless(struct dial *d)
 {
     struct known_server *s = server_of(d);
@@ -233,7 +234,9 @@ void servers_add_dedicated(struct route *r)
     for (size_t i = 0; !s->extra && !s->dial.over && !f->stopped && i < own->count; i++) {
         if (fabric_knows(f, r->id, own->names[i]))
             continue;
-        if (s->explicit) /* The account's dial has stopped if the server had no pool before its restart. */
+        /* The dial for the pinned account has stopped if the peer ran without a pool before its restart, so
+         * start it again. */
+        if (s->explicit)
             add_explicit(f, &s->url, own->names[i]);
         else if (s->unpooled)
             servers_discovered(r, s->url.host, s->url.port, own->names[i], s->gossip);

@@ -266,8 +266,8 @@ bool js_api_is_change(slice subject, bool of_system, slice *stream);
 /* Handles a request. It ignores unknown subjects, and drops the request if too many are unfinished or an
  * allocation fails. */
 void js_api_request(struct js_api *, const struct js_api_request *, int64_t now);
-/* Replies to a request with the given error without handling it. It ignores and drops the same requests as
- * js_api_request. */
+/* Replies to a request with the given error without handling it. It ignores unknown subjects, and drops the
+ * request if an allocation fails. The limit on unfinished requests does not apply. */
 void js_api_refuse(struct js_api *, const struct js_api_request *, enum js_error, int64_t now);
 /* Replies to a request that the meta leader has decided and this server has carried out. The reply is
  * built from the given result. `consumer` names the consumer if

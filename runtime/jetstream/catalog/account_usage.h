@@ -19,13 +19,16 @@
 enum { USAGE_ALL = 0, USAGE_TIERS = JS_REPLICAS_MAX + 1, USAGE_KINDS = 2 /* enum store_kind */ };
 
 struct account_usage {
-    /* This server's share is the sum of what its streams had when they were opened, and all other changes. */
+    /* The bytes that this server's streams had when they were opened, and the net change since then. Their
+     * sum is this server's share of the usage. */
     _Atomic int64_t opened[USAGE_TIERS][USAGE_KINDS], changed[USAGE_TIERS][USAGE_KINDS];
-    /* USAGE_ALL includes the bytes that servers report without a tier. */
+    /* The bytes that the other servers have reported. The entry USAGE_ALL includes bytes that they report
+     * without a tier. */
     _Atomic int64_t remote[USAGE_TIERS][USAGE_KINDS];
     /* The growth of the streams that have no replica here, from account_usage_follow. */
     _Atomic int64_t grown_elsewhere[USAGE_TIERS][USAGE_KINDS];
-    /* [API loop] The size of those streams, as last estimated by account_usage_follow. */
+    /* [API loop] The size of the streams that have no replica on this server, as last estimated by
+     * account_usage_follow. */
     uint64_t elsewhere[USAGE_TIERS][USAGE_KINDS];
     /* The limit that applies to a stream with that many replicas. USAGE_ALL has the sum, for monitoring. */
     _Atomic int64_t limit[USAGE_TIERS][USAGE_KINDS];
@@ -81,7 +84,8 @@ struct usage_growth {
     /* A nonzero ID of the quota. Readings of `in_quota` can be compared only if it is equal. */
     unsigned quota;
 };
-/* Reads the counters without one stream of that tier, which has `bytes` on this server. */
+/* Returns the growth counters. They exclude the caller's own stream, which is in `tier` and has `bytes` on
+ * this server. */
 struct usage_growth account_usage_growth(const struct account_usage *, unsigned tier, enum store_kind,
                                          int64_t bytes);
 
@@ -90,18 +94,21 @@ struct usage_history {
     struct usage_seen {
         bool has_reported;
         uint64_t bytes; /* The bytes in the member's last report. */
-        uint64_t peak;  /* the most in any report, less what the replicated streams have lost since */
+        /* The highest usage that the member has reported, minus the bytes that this server's replicated
+         * streams have removed since. */
+        uint64_t peak;
         /* The bytes of this server's replicated streams at the time of the member's last report. */
         uint64_t replicated;
     } of[USAGE_TIERS][USAGE_KINDS];
 };
-/* [API loop] Updates the counters when `sender`, which is one of `members`, reports `now` bytes. Only what
- * exceeds its peak can be growth, and nothing in its first report. */
+/* [API loop] Updates the growth estimate when the cluster member `sender`, which is one of `members`, reports
+ * a usage of `now` bytes. Only bytes above the member's earlier peak count as growth, and its first report
+ * counts as none. */
 void account_usage_follow(struct account_usage *, unsigned tier, enum store_kind,
                           struct usage_history *sender, uint64_t now, struct usage_history *const *members,
                           size_t count);
 
-/* Returns a + b, or INT64_MAX if that is less. */
+/* Returns a + b, capped at INT64_MAX. */
 static inline uint64_t usage_sum(uint64_t a, uint64_t b)
 {
     return a > INT64_MAX || b > INT64_MAX - a ? INT64_MAX : a + b;

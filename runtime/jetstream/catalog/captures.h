@@ -7,7 +7,7 @@
 
 struct meta;
 
-/* Returns whether a stream of the account has the subject, and acknowledges what it stores. */
+/* Returns whether a stream of the account captures the subject and sends publish acks. */
 bool meta_captures(struct meta *, slice account, slice subject);
 
 #endif

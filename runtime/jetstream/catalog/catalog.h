@@ -32,7 +32,8 @@ struct meta_options {
     bool ignores_case; /* Names that differ only in case would share a directory. */
     /* Returns true if the subject has a subscriber in the account. Required. */
     bool (*has_interest)(void *ctx, slice account, slice subject);
-    /* Calls account_mappings_all with the account's mappings. May be NULL if there are none. */
+    /* Calls `fn` for each subject that the account's mappings can turn `subject` into, and returns whether
+     * all calls have returned true (account_mappings_all). May be NULL if there are no mappings. */
     bool (*all_mapped)(void *ctx, slice account, slice subject, bool (*fn)(void *fn_ctx, slice subject),
                        void *fn_ctx);
     void *ctx;
@@ -66,6 +67,7 @@ struct meta_account {
     struct subject_owners subject_owners;         /* the subjects of these streams */
     struct meta_totals sums[JS_REPLICAS_MAX + 1]; /* indexed by number of replicas */
     uint64_t requests;                            /* audited API requests */
+    /* The number of API requests that have failed. */
     uint64_t errors;
     uint64_t limit_refusals; /* API requests that a limit or a lack of resources has refused */
     const char *last_limit;  /* A static description of the limit that caused the last such refusal. */
@@ -79,8 +81,9 @@ struct meta_stream {
     uint64_t serial;        /* unique among all streams and consumers, past and present */
     uint64_t revision;      /* unique too, and changes with each configuration */
     struct names consumers; /* name -> struct meta_consumer */
-    char *offline;          /* why it cannot run here, such as a newer API level; or NULL */
-    bool hidden;            /* it is being restored: its name and subjects are taken, but the API hides it */
+    /* The reason why the stream cannot run on this server, such as a newer API level, or NULL if it can. */
+    char *offline;
+    bool hidden; /* it is being restored: its name and subjects are taken, but the API hides it */
 };
 
 struct meta_consumer {
@@ -88,8 +91,10 @@ struct meta_consumer {
     struct meta_stream *stream;
     struct consumer_config config; /* validated */
     int64_t created;
+    /* A number that is unique among all streams and consumers, past and present. */
     uint64_t serial;
     uint64_t revision;
+    /* The reason why the consumer cannot run on this server, or NULL if it can. */
     char *offline;
 };
 
@@ -177,7 +182,7 @@ void meta_consumer_revert(struct meta_consumer *, uint64_t revision, struct cons
 /* Sets the end of the pause, or clears it with STORE_TIME_NONE. *old receives the previous configuration,
  * as in an update. Returns false, with no change, on allocation failure. */
 bool meta_consumer_pause(struct meta_consumer *, int64_t until, struct consumer_config *old);
-/* These three work like the functions for streams. */
+/* These three work like meta_stream_drop, meta_stream_follow and meta_stream_load, for a consumer. */
 void meta_consumer_drop(struct meta_consumer *);
 void meta_consumer_follow(struct meta_consumer *, struct consumer_config *);
 struct meta_consumer *meta_consumer_load(struct meta_stream *, slice name, struct consumer_config *,
@@ -188,13 +193,15 @@ bool meta_consumer_is_public(const struct meta_consumer *);
 /* Returns whether the consumer counts against max_consumers: it is public, or its metadata has
  * JS_COUNTED_KEY. */
 bool meta_consumer_is_counted(const struct meta_consumer *);
-/* Returns the newest direct consumer that counts, if the stream exceeds max_consumers. Otherwise NULL. */
+/* If the stream exceeds max_consumers, returns the newest direct consumer that counts against that limit.
+ * Otherwise returns NULL. */
 struct meta_consumer *meta_surplus_consumer(const struct meta_stream *);
 /* Returns whether a former leader of the stream must delete the consumer, because the next leader cannot
  * count it. That holds if it is direct, it counts against max_consumers, and hardening.limit_consumers is
  * set. */
 bool meta_consumer_ends_with_lead(const struct meta_consumer *);
-/* Returns whether a leaf node counts as a client for JS_COUNTED_KEY (hardening.limit_consumers). */
+/* Returns whether the `direct` and `sourcing` consumers that are created through a leaf node count against
+ * max_consumers, as those of clients do (hardening.limit_consumers, JS_COUNTED_KEY). */
 bool meta_charges_leaf_nodes(const struct meta_stream *);
 
 #endif

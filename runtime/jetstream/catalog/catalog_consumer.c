@@ -93,7 +93,8 @@ static enum meta_verdict change(struct meta_consumer *c, struct consumer_config 
     slice to = c->config.deliver_subject;
     bool bound = to.len > 0 && !slice_eq(to, config->deliver_subject) && o->has_interest(o->ctx, a->name, to);
     if (action == ACTION_CREATE) {
-        if (o->clustered) /* a single Go server compares before it fills in the default threshold */
+        /* A standalone Go server compares before it fills in the default inactive_threshold. */
+        if (o->clustered)
             consumer_config_default_threshold(config);
         if (consumer_config_equal(&c->config, config))
             return META_SAME;

@@ -112,7 +112,8 @@ bool meta_check_dead_letter(const struct meta_stream *s, const struct consumer_c
     const struct meta_options *o = &s->account->meta->options;
     struct walk w = {.origin = s, .consumer = c};
     const struct consumer_settings settings = consumer_settings_of(c);
-    slice to = settings.dead_letter; /* a placeholder stands for a key of one token */
+    /* A placeholder in the subject is treated as one literal token, like the key that will replace it. */
+    slice to = settings.dead_letter;
     if (to.len == 0 || (o->all_mapped != NULL && !settings.keyed
                             ? o->all_mapped(o->ctx, s->account->name, to, is_loop_free, &w)
                             : is_loop_free(&w, to)))

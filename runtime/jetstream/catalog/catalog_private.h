@@ -8,8 +8,8 @@
 #include <pthread.h>
 
 struct meta {
-    /* For meta_captures. The catalog's thread holds it while it changes `accounts`, an account's
-     * `subject_owners`, or the configuration of a stream in that index. */
+    /* The lock that lets meta_captures run on any thread. The catalog's thread holds it while it changes
+     * `accounts`, an account's `subject_owners`, or the configuration of a stream in that index. */
     pthread_mutex_t lock;
     struct meta_options options;
     struct names accounts; /* name -> struct meta_account */
@@ -35,7 +35,8 @@ bool meta_check_new(const struct meta_account *, const struct stream_config *, s
 bool meta_check_growth(const struct meta_account *, const struct stream_config *old,
                        const struct stream_config *, struct js_failure *);
 
-/* Checks that a new name cannot share its directory with one of its siblings. */
+/* Refuses a new stream or consumer name that differs only in letter case from one in `siblings`, if the file
+ * system ignores case. The two would share a directory. */
 bool meta_check_twins(const struct meta *, const struct names *siblings, slice name, enum js_error,
                       struct js_failure *);
 /* Check the size of a requested configuration. `old` is NULL, or the configuration that it replaces, which an

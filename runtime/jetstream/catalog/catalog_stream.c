@@ -62,7 +62,8 @@ static bool check_overlap(const struct meta_account *a, const struct stream_conf
     return other == NULL || js_fail(f, JS_ERR_STREAM_SUBJECT_OVERLAP);
 }
 
-/* Checks what a standalone server cannot offer. In a cluster the placement does. */
+/* Refuses a configuration that a standalone server cannot serve: one with replicas, or with tiered storage if
+ * the server has no tier. In a cluster, placement makes these checks. */
 static bool check_server(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
 {
     if (!a->meta->options.clustered && !a->meta->options.limits.has_tier && stream_wants_tier(c))
@@ -71,7 +72,7 @@ static bool check_server(const struct meta_account *a, const struct stream_confi
            js_fail(f, JS_ERR_STREAM_REPLICAS_NOT_SUPPORTED);
 }
 
-/* Only requests are held to this limit: a stream that has more sources already keeps them. */
+/* Refuses more than SOURCES_MAX sources, unless the stream `had` at least that many before the update. */
 static bool check_source_count(const struct stream_config *c, size_t had, struct js_failure *f)
 {
     return c->sources.count <= SOURCES_MAX || c->sources.count <= had ||

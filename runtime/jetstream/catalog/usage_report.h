@@ -15,9 +15,9 @@ struct usage_report {
 
 /* Fills in a zeroed report. Returns false if the body, a tier's name or a record is cut off. */
 bool usage_report_read(slice body, struct usage_report *);
-/* Writes this server's report into a zeroed buffer and returns its length. The first record is that of flat
- * limits. A Go server remembers every tier that it has seen, so `all_tiers` must stay set for an account that
- * has had tiers. */
+/* Writes this server's report into a zeroed buffer and returns its length. The first record has the usage of
+ * an account without tiers, and `all_tiers` adds a record for each tier. A Go server remembers every tier
+ * that it has seen, so `all_tiers` must stay set for an account that has had tiers. */
 size_t usage_report_write(uint8_t body[USAGE_REPORT_MAX], const struct account_usage *,
                           const struct meta_account *, bool all_tiers);
 

@@ -9,7 +9,7 @@
 #include "base/turn_work.h"
 #include "store/repair.h"
 
-#define STEP 32768 /* The number of subjects that one step lists. */
+#define STEP 32768 /* The work budget that one step asks for. Visiting a subject costs 1. */
 
 void lasts_free(struct consumer *c)
 {

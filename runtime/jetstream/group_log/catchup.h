@@ -22,9 +22,8 @@
 /* The unacknowledged bytes for one replica follow its acks (base/ack_window.h), up to these bounds. */
 #define CATCHUP_WINDOW      (INT64_C(64) << 20)
 #define CATCHUP_WINDOW_MSGS 262144u
-#define CATCHUP_STEP_BYTES                                                          \
-    (INT64_C(256) << 10) /* A turn of a feed ends once it has sent this many bytes. \
-                          */
+/* A turn of a feed ends once it has sent this many bytes. */
+#define CATCHUP_STEP_BYTES (INT64_C(256) << 10)
 
 /* The first byte of a message that carries the sending leader's store state (store_encode_state). That leader
  * is ahead of the snapshot, so it sends gaps for messages that later log entries have removed. Without those

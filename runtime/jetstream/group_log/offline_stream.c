@@ -4,9 +4,8 @@
 #include "jetstream/group_log/stream_group_private.h"
 #include "jetstream/stream/history.h"
 
-#define TURNS_MAX                                                                             \
-    1000000 /* The most turns for applying one log index. Each turn takes thousands of steps. \
-             */
+/* The most turns for applying one log index. Each turn takes thousands of steps. */
+#define TURNS_MAX 1000000
 
 /* ---- the engines' callbacks ---- */
 

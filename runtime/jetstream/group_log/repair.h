@@ -15,7 +15,7 @@
  *  2. Messages are stored only if the requester has applied nothing since it asked (repair_holds_log).
  *  3. A missing message counts as deleted only if a peer lacks it and does not miss it.
  *  4. It counts as lost only after every member has answered, or the operator has given it up
- * (stream/loss.h). Until then the replica stays blocked, also across restarts.
+ *     (stream/loss.h). Until then the replica stays blocked, also across restarts.
  *
  * Only for file stores. Owner thread: the stream's. Times are monotonic nanoseconds unless named `wall`.
  *

@@ -69,6 +69,8 @@ static void free_ring(struct queue *q)
     q->listed_bytes = 0;
 }
 
+/* Adds a message to the end of the queue. It is listed in the ring if there is room, and otherwise only
+ * counted in `rest`. */
 static void append(const struct queues *t, struct queue *q, struct queue_item item)
 {
     uint32_t most = q->reader.link != NULL ? q->reader.sent + LISTED_UNSENT : LISTED_OFFLINE;
@@ -125,8 +127,8 @@ void queues_release(struct queues *t)
     buf_free(b);
 }
 
-/* If only this queue held the message, its removal from the stream records the queue's progress, so no entry
- * has to be written. */
+/* Removes the queue's oldest listed message. If only this queue held the message, its removal from the stream
+ * records the queue's progress, so the queue's entry need not be rewritten. */
 void queue_pop(struct queues *t, struct queue *q)
 {
     assert(q->listed > 0);
@@ -171,7 +173,8 @@ struct batch {
     uint64_t next; /* The sequence at which the next read starts. */
 };
 
-/* Appends a filter that covers the filters from `f` up to `end`: their common tokens, and ">". */
+/* Appends one filter that matches everything that the filters from `f` up to `end` match: their common
+ * leading tokens, followed by ">". */
 static void put_cover(const struct queue_filter *f, const struct queue_filter *end, struct byte_buf *out)
 {
     slice common = f->subject;
@@ -185,8 +188,9 @@ static void put_cover(const struct queue_filter *f, const struct queue_filter *e
     buf_u8(out, '>');
 }
 
-/* Fills `out` with filters that cover those of the queue, and returns their number. Too many are covered in
- * runs of neighbours, by filters in `text`. Returns 0, which selects everything, on allocation failure. */
+/* Fills `out` with at most SEARCHED_MAX filters that match at least what the queue's filters match, and
+ * returns their number. If the queue has more, groups of adjacent filters are each replaced by one wider
+ * filter, which is stored in `text`. Returns 0, which selects all messages, on allocation failure. */
 static size_t cover_filters(const struct queue *q, slice out[SEARCHED_MAX], struct byte_buf *text)
 {
     enum { RUNS = SEARCHED_MAX / 4 };
@@ -389,7 +393,8 @@ enum store_rc queue_refill(struct queues *t, struct queue *q)
     return rc;
 }
 
-/* Moves the paused filters to this position at least, and returns the lowest of their positions. */
+/* Raises the position of each paused filter to at least `position`, and returns the lowest of their
+ * positions. */
 static uint64_t advance_paused(struct queue *q, uint64_t position)
 {
     uint64_t lowest = q->withheld.newest;
@@ -457,8 +462,8 @@ static bool may_send(const struct queues *t, const struct queue_reader *r)
            r->used.bytes < r->credit.bytes;
 }
 
-/* A message that has left the stream is delivered without contents, so that an ack moves the floor past it.
- */
+/* Sends queued messages to the session while it has credit. A message that has left the stream is delivered
+ * without contents, so that its ack moves the queue past it. */
 enum store_rc queue_send(struct queues *t, struct queue *q)
 {
     struct queue_reader *r = &q->reader;

@@ -15,7 +15,9 @@
 #define ROUND_PAUSE           (2 * QUEUES_MS)
 #define NOTHING_TO_DROP_PAUSE (100 * QUEUES_MS)
 
-enum { SENT_MAX = 1 << 22 }; /* The most sent messages that a ring lists after an unacknowledged one. */
+/* The most sent messages that a queue keeps listed while the client has not acknowledged the oldest of
+ * them. */
+enum { SENT_MAX = 1 << 22 };
 
 /* A new message is written this many times: to the Raft log, the journal and the store. */
 enum { DISK_COPIES = 3 };
@@ -216,6 +218,7 @@ static uint64_t negligible(struct queues_room room)
     return room.is_disk && room.limit / NEGLIGIBLE < DISK_GAIN_MIN ? DISK_GAIN_MIN : room.limit / NEGLIGIBLE;
 }
 
+/* Returns whether less than a fifth of the storage limit is free. */
 static bool is_tight(struct queues_room room)
 {
     return room.free < room.limit / NEARLY_FULL * 2;
@@ -266,8 +269,9 @@ static uint64_t droppable_bytes(const struct queues *t)
     return largest_spared > largest && largest_spared > stream_bytes(t) / 2 ? 0 : sum;
 }
 
-/* Cuts the largest queues to one level, to free about `to_free` bytes. `sharing` is the average number of
- * queues that hold a message. Another round follows if that was too little. */
+/* Starts a round of drops that shrinks the largest queues to a common size, to free about `to_free` bytes.
+ * `sharing` is the average number of queues that hold a message. Another round follows if this one frees too
+ * little. */
 static void start_round(struct queues *t, uint64_t to_free, uint64_t sharing)
 {
     uint64_t largest = 0, planned = 0, wanted = to_free * sharing;
@@ -328,21 +332,22 @@ static uint64_t rise(int64_t before, int64_t now)
 }
 
 /* Returns the bytes that the stream may keep when the shortage of room is not its own account's doing. That
- * is its claim (queues_relief.claim), less what the account's other streams have added since. So other
- * accounts, other programs and a lowered limit cost it nothing, and it may grow as far as it could without
- * the growth of other accounts.
+ * is its claim, which is its size when it last fitted its allowance (queues_relief.claim), less what the
+ * account's other streams have added since. So other accounts, other programs and a lowered limit cost it
+ * nothing, and it may grow as far as it could without the growth of other accounts.
  *
- * New messages still displace old ones, so that an absent device does not fill the store. That ends when
- * other accounts hold more than they leave to this one: they have filled the store then, and publishers are
- * refused. It also ends in a full store whose limit the claim did not fit: only overdrafts have grown
- * there. */
+ * New messages still displace old ones, so that an absent device does not fill the store. The result is
+ * UINT64_MAX, which ends all drops, when other accounts hold more than they leave to this one: they have
+ * filled the store then, and publishers are refused. The same holds in a full store whose limit the claim
+ * already exceeded. */
 static uint64_t kept_from_others(const struct queues *t, struct queues_room room, bool is_remote)
 {
     const struct queues_relief *r = &t->term.relief;
     if (room.foreign > room.own + stream_bytes(t) + room.free)
         return UINT64_MAX;
-    /* The smaller of the two increases counts. `own` also rises when the server learns of old bytes, and
-     * `growth` also rises for bytes that a tier takes. */
+    /* The growth of the account's other streams is the smaller of two measures, because each can overstate
+     * it. `own` also rises when the server learns of existing bytes, and `growth` also counts bytes that move
+     * to tiered storage. */
     bool is_comparable = room.quota == r->claimed_in.quota;
     uint64_t added = increase(r->claimed_in.own, room.own), grown = rise(r->claimed_in.growth, room.growth);
     uint64_t here = grown < added ? grown : added,
@@ -356,9 +361,9 @@ static uint64_t kept_from_others(const struct queues *t, struct queues_room room
 }
 
 /* Returns the bytes that the stream may keep although the store is nearly full. Whichever streams grow, it
- * keeps its claim up to half of the limit. That guarantee does not apply to a disk, because a full disk stops
- * every stream and the Raft logs. `nearer` is another replica's share if that allows less than `room`, and
- * otherwise NULL. */
+ * keeps its claim (its size when it last fitted its allowance), up to half of the limit. That guarantee does
+ * not apply to a disk, because a full disk stops every stream and the Raft logs. `nearer` is the storage
+ * share of another replica's server if that allows less than `room`, and otherwise NULL. */
 static uint64_t kept_bytes(const struct queues *t, struct queues_room room, const struct queues_share *nearer)
 {
     uint64_t claim = t->term.relief.claim, half = nearer != NULL ? nearer->limit / 2
@@ -369,26 +374,30 @@ static uint64_t kept_bytes(const struct queues *t, struct queues_room room, cons
     return kept > half ? kept : half;
 }
 
-/* Returns whether the stream exceeds kept_from_others by only a small margin. Logins and subscriptions add a
- * few bytes to session records and queue entries, which must not cost a message. The margin is less than a
- * round frees, so that the claims of successive leaders do not creep up. */
+/* Returns whether the stream's size exceeds the result of kept_from_others by at most half of `little`.
+ * Logins and subscriptions add a few bytes to session records and queue entries, which must not cause a
+ * message to be dropped. The margin is less than a round of drops frees, so that the size which each new
+ * leader protects does not creep up. */
 static bool is_in_margin(const struct queues *t, struct queues_room room, bool is_remote, uint64_t little)
 {
     return !t->term.limits.give_way_to_all &&
            increase(kept_from_others(t, room, is_remote), stream_bytes(t)) <= little / 2;
 }
 
-/* The claim is taken now, because what publishers add until the first measurement is the account's own
- * growth. The room is recorded only at that measurement, because the other streams may still be opening. */
+/* Records the stream's current size as its claim: the size that is protected from drops caused by other
+ * accounts. This happens at once, because what publishers add until the first measurement is the account's
+ * own growth. The free storage is recorded only at that measurement, because the other streams may still be
+ * opening. */
 void queues_begin_claim(struct queues *t)
 {
     t->term.relief.claim = stream_bytes(t);
 }
 
-/* Renews the claim and the recorded room while the stream is within its allowance. Usage under two kinds of
- * limit cannot be compared, so a change of the kind renews only the room. What other accounts add in the last
- * fifth of the store always counts as their growth, because otherwise chance would decide whose message has
- * filled it. */
+/* While the stream is within its allowance, records its size as the claim (the size that is protected from
+ * other accounts' growth), together with the storage usage at that time. Usage under two kinds of limit
+ * cannot be compared, so a change of the kind renews only the recorded usage. What other accounts add in the
+ * last fifth of the store always counts as their growth, because otherwise chance would decide whose message
+ * has filled it. */
 static void note_claim(struct queues_relief *r, struct queues_room room, uint64_t bytes)
 {
     bool is_renewed = bytes <= r->allowance || !r->has_claim,

@@ -71,8 +71,8 @@ void queue_entry_stored(struct queues *t, struct queue *q, uint64_t seq)
     q->entry = is_last ? 0 : seq;
 }
 
-/* A removal fails on a full disk. The rest then waits for a later turn, in its order, and the queues are
- * served meanwhile. */
+/* Removes the obsolete queue entries and expired messages from the stream. A removal fails on a full disk.
+ * The remaining ones then wait for a later turn, in their order, and the queues are served meanwhile. */
 void queues_remove_obsolete(struct queues *t)
 {
     enum { OBSOLETE_MAX = 1 << 16 };
@@ -164,7 +164,9 @@ static void replace_missing_entries(struct queues *t)
     }
 }
 
-/* Only damage, or a purge that an earlier release has proposed, removes entries in bulk. */
+/* Brings the queues in line with the stream after a bulk removal: rewrites missing queue entries, and forgets
+ * messages that are gone. Only damage, or a purge that an earlier release has proposed, removes entries in
+ * bulk. */
 void queues_audit(struct queues *t)
 {
     const slice topics = SLICE_LIT(QUEUES_TOPICS ">");

@@ -11,8 +11,9 @@ enum { PREFIX = sizeof QUEUES_TOPICS - 1 };
 
 /* ---- matching ---- */
 
-/* A filter that begins with a wildcard does not match a topic that begins with "$", but a group's
- * consumer does. */
+/* Returns whether the filter holds this message, whose subject is known to match it. As MQTT requires, a
+ * filter that begins with a wildcard does not hold a topic that begins with "$". The filter of a group does,
+ * because the group's consumer delivers such topics. */
 bool queue_filter_holds(const struct queue_filter *f, uint64_t seq, slice subject)
 {
     return seq > f->position && (f->paused || seq > f->queue->floor) &&
@@ -85,7 +86,8 @@ struct queue_filter *queue_filter_find(const struct queue *q, const struct queue
 
 /* ---- changes ---- */
 
-/* The positions also move past messages that do not match, so that a later count need not read them. */
+/* Advances each filter that is not paused to just before the queue's oldest message. The positions thereby
+ * also pass messages that do not match, so that a later count need not read them. */
 void queue_settle_positions(const struct queues *t, struct queue *q)
 {
     uint64_t first = q->listed > 0        ? queue_item_at(q, 0)->seq

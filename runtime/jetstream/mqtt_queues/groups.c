@@ -68,7 +68,8 @@ void queues_find_groups(struct queues *t)
     }
 }
 
-/* Gives the queue the consumer's filter at its position, or no filter. */
+/* With `counts`, gives the queue the consumer's filter and position, so that it counts the undelivered
+ * messages. Otherwise removes the queue's filter. */
 static void set_counting(struct queues *t, struct queue *q, const struct holder_consumer *c, bool counts)
 {
     struct byte_buf b = {0};
@@ -87,11 +88,12 @@ static void set_counting(struct queues *t, struct queue *q, const struct holder_
     buf_free(&b);
 }
 
-/* Updates a group's queue with its consumer's progress. Acks can remove the messages that are counted but not
- * listed, and the queue then never finds them.
+/* Updates a group's queue with its consumer's progress. Acks can remove messages from the stream that the
+ * queue has counted but not yet listed in its ring. The queue would never find those, so `overcounted` tracks
+ * how many there may be.
  *
  * The queue learns of deliveries late, so new messages can arrive before it has seen the consumer catch up.
- * They begin a new backlog, which has its own time of grace. */
+ * They begin a new backlog, which gets its own grace period. */
 static void note_deliveries(const struct queues *t, struct queue *q, const struct holder_consumer *c)
 {
     struct queue_group *g = q->group;
@@ -111,8 +113,9 @@ static void note_deliveries(const struct queues *t, struct queue *q, const struc
     g->deliveries = c->deliveries;
 }
 
-/* A consumer that makes no progress may just have no messages. So its queue starts counting later, unless a
- * limit or a full store needs its size. */
+/* Updates a group's queue from its consumer, and deletes the queue if the consumer is gone. A consumer that
+ * makes no progress may just have no messages. So the queue waits longer before it counts the backlog, unless
+ * a limit or a full store needs the backlog's size. */
 void queue_follow_group(struct queues *t, struct queue *q)
 {
     struct queue_group *g = q->group;

@@ -69,8 +69,9 @@ static bool count_loss(void *loss, void *filter)
     return true;
 }
 
-/* The store applies max_msgs_per_subject itself. An evicted message that no queue holds has stayed in an
- * interest stream for a consumer. */
+/* Counts a message that a limit has removed as dropped by the queues that held it. This includes removals for
+ * max_msgs_per_subject, which the store applies itself. If no queue held an evicted message of an interest
+ * stream, a consumer must have needed it, so it counts as that consumer's loss. */
 void queues_note_removal(struct queues *t, uint64_t seq, slice subject)
 {
     const struct stream_config *c = stream_config(t->stream);
@@ -116,7 +117,9 @@ static void evict(struct queues *t, uint64_t seq)
         t->state = QUEUES_STALE;
 }
 
-/* With replicas, the totals are right again only after the last removal has come back through the log. */
+/* Removes the oldest messages of topics while the stream exceeds max_msgs, max_bytes or max_age. It waits
+ * until its previous removal has been applied, because with replicas the stream's totals are outdated until
+ * then. */
 enum store_rc queues_evict(struct queues *t)
 {
     const struct stream_config *c = stream_config(t->stream);

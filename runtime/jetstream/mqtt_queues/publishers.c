@@ -20,6 +20,8 @@ void queues_forget_publishers(struct queues *t)
     queue_numbers_sweep(&t->term.publishers);
 }
 
+/* Publishes the message to the stream, or refuses it if a limit is reached or, with `can_wait`, while queues
+ * drop messages to make room. Returns false if the caller must offer it again. */
 static bool store(struct queues *t, const struct stream_publish *publish, bool can_wait)
 {
     const struct stream_message *m = &publish->message;

@@ -61,11 +61,14 @@ void queue_watch(struct queues *t, struct queue *q)
         DLIST_PUSH(&t->term.watched, q, next_watched, watched_at);
 }
 
+/* Frees all state that the engine has built as the stream's leader, and makes it idle. */
 static void end_term(struct queues *t)
 {
     EACH_QUEUE(t, q)
     {
-        for (; q->reader.in_doubt > 0; q->reader.in_doubt--) /* The session discards what it has not sent. */
+        /* A message that was sent to the session and then dropped counts as lost, because the session
+         * discards what it has not yet passed to its client. */
+        for (; q->reader.in_doubt > 0; q->reader.in_doubt--)
             t->sink.dropped(t->sink.ctx);
         free(q->filters);
         free(q->ring);
@@ -131,6 +134,8 @@ static bool needs(struct stream_holder *h, uint64_t seq, slice subject)
     return !filter_index_each(t->term.filters, subject, filter_releases_message, &m, &failed) || failed;
 }
 
+/* Returns true if retention need not keep the message for this consumer, because the consumer's queue has
+ * dropped it. */
 static bool overrules(struct stream_holder *h, slice consumer, uint64_t seq)
 {
     const struct queues *t = of_holder(h);
@@ -186,6 +191,7 @@ static void on_interrupted(struct stream_holder *h)
     t->has_entries = t->must_look = true;
 }
 
+/* Has retention check the stream again, if messages were kept while the queues were unknown. */
 static void repeat_retention(struct queues *t)
 {
     if (t->kept_blindly)
@@ -231,6 +237,8 @@ static void write_state(struct stream_holder *h, struct codec_json_writer *w)
 
 /* ---- the tick ---- */
 
+/* Does the periodic work for one watched queue: writes its entry, logs its drops and probes its reader. Frees
+ * the queue if it was deleted. */
 static void visit(struct queues *t, struct queue *q, unsigned *lines)
 {
     if (q->deleted && q->writing == 0 && !q->ready) {
@@ -363,6 +371,8 @@ static int64_t next_turn(const struct queues *t)
     return earlier_if(term->flushes.first != NULL, t->now + FLUSH_TIMEOUT, due);
 }
 
+/* Does the leader's work of one turn: evicts, indexes new messages, frees storage, sends and replies. Returns
+ * when the next turn is due. */
 static int64_t serve(struct queues *t, struct queue_limits limits)
 {
     struct queues_term *term = &t->term;

@@ -25,7 +25,8 @@ struct queue_limits {
     bool give_way_to_all;
 };
 
-/* The storage limit that is nearest, and the bytes that one replica may still add. Limit 0: there is none. */
+/* The storage limit that is closest to being reached, and the bytes that one replica may still add. A `limit`
+ * of 0 means that there is none. */
 struct queues_room {
     uint64_t limit, free;
     bool is_disk;   /* the disk is the limit, and gets the space of removed messages back only later */
@@ -49,22 +50,24 @@ struct queues_sink {
     /* Sends a delivery. Returns false, and sends nothing, if the connection to the inbox is congested. */
     bool (*deliver)(void *ctx, slice inbox, const struct stream_message *);
     struct queues_room (*room)(void *ctx);
-    /* Returns the smallest share with at least so many usable bytes among the servers of the replicas. */
+    /* Among the servers of the stream's replicas, returns the smallest share that has at least `at_least`
+     * usable bytes. */
     struct queues_share (*smallest_share)(void *ctx, uint64_t at_least);
     /* Returns whether all servers of the JetStream domain know queues. */
     bool (*is_supported)(void *ctx);
     /* Returns the name of a running server that has announced no support, valid in this turn; or an empty
      * one. */
     slice (*older_server)(void *ctx);
-    /* Reports a new filter of a queue, with QUEUES_TOPICS. */
+    /* Reports the subject of a queue's new filter, including the prefix QUEUES_TOPICS. */
     void (*wants)(void *ctx, slice subject);
     /* Counts one message that a queue has dropped. */
     void (*dropped)(void *ctx);
     void (*warn)(void *ctx, const char *line);
 };
 
-/* Becomes the holder of a stream that is not open yet. `domain` is borrowed, `store` is that of struct
- * queue_order, and `seed` is random. Returns NULL on allocation failure. */
+/* Creates the engine and registers it as the retention hook (struct stream_holder) of a stream that is not
+ * open yet. `domain` is borrowed, `store` is the ID by which publishers' writes name this stream (struct
+ * queue_order), and `seed` is random. Returns NULL on allocation failure. */
 struct queues *queues_new(struct stream *, slice domain, uint32_t store, uint64_t seed,
                           const struct queues_sink *);
 /* Frees the engine before its stream. Waiting requests get no reply. */

@@ -40,6 +40,7 @@ enum {
 struct queue_filter {
     struct queue *queue;
     slice subject; /* The filter's subject, including the prefix QUEUES_TOPICS. */
+    /* The stream sequence after which the filter holds matching messages. */
     uint64_t position;
     bool parent, paused, restricted;
 };
@@ -56,6 +57,7 @@ struct queue_item {
 struct queue_link {
     struct table_item item; /* Must be the first member. The table's key is the inbox. */
     uint64_t id;            /* Identifies this link. A server that sees a new ID opens its queues again. */
+    /* The time of that server's last request, and the time until which no deliveries are sent to it. */
     int64_t heard_at, congested_until;
     uint8_t inbox[QUEUE_INBOX_MAX];
 };
@@ -63,15 +65,19 @@ struct queue_link {
 /* The connected session of a queue. */
 struct queue_reader {
     struct queue_link *link; /* The session's server, or NULL if no session is connected. */
+    /* The ID that this opening of the queue was given. Acks with another ticket are ignored. */
     uint64_t ticket;
+    /* The messages and bytes that the session allows to be sent, and those that have been sent. */
     struct queue_credit credit, used;
     int64_t heard_at;
     /* The time at which the reader last acknowledged a message, or had none to acknowledge. */
     int64_t progress_at;
-    bool answered; /* the session has been sent its ticket */
+    /* The reply to the session's open request, which has the ticket, has been sent, so deliveries may
+     * begin. */
+    bool answered;
     uint32_t sent; /* The number of items at the front of the ring that were sent. */
     uint64_t sent_bytes;
-    uint64_t sent_before; /* the queue's `newest_sent` when this ticket began */
+    uint64_t sent_before; /* The queue's `newest_sent` at the time when this reader opened the queue. */
     /* The number of messages that a limit has removed after they were sent, and the last one's sequence. They
      * count as dropped unless that last one is acknowledged. */
     uint64_t in_doubt, last_in_doubt;
@@ -88,7 +94,8 @@ struct queue_group {
     /* When the consumer was last seen to keep up, and the stream's last sequence then. */
     int64_t level_at;
     uint64_t level_end;
-    /* The queue's `rest` may include up to so many messages that the consumer has delivered since. */
+    /* The most messages in the queue's count `rest` that the consumer may have delivered since they were
+     * counted. */
     uint64_t overcounted;
     size_t consumer_len;
     uint8_t consumer[]; /* The consumer's name. */
@@ -100,6 +107,8 @@ struct queue {
     struct queue_filter *filters;
     slice label, rules;
     struct queue_group *group; /* NULL: the queue is that of a session */
+    /* The ID of the session that owns the queue, and the version of its session record. A request with a
+     * lower `fence` is refused, because the session was taken over. */
     uint64_t session, fence;
     uint64_t floor; /* A lower bound for the position of every filter that is not paused. */
     uint32_t filter_count;
@@ -107,13 +116,17 @@ struct queue {
     /* The oldest messages are listed in the ring. The rest are only counted, and found in the store later. */
     uint32_t head, listed, capacity;
     struct queue_item *ring;
+    /* The bytes of the listed messages; and the number, bytes and first sequence of the messages that are
+     * only counted. */
     uint64_t listed_bytes, rest, rest_bytes, rest_from;
     /* The next sequence of a running count of this queue's messages, which ends at the term's `indexed`. It
      * is 0 if no count is running. */
     uint64_t count_from;
+    /* The sequences of the queue's newest message, and of the newest one that was sent. */
     uint64_t newest, newest_sent;
     int64_t behind_at; /* The time since which the queue has had unsent messages. */
-    /* The latest expiry of its messages, and the earliest of those that expire before an older message. */
+    /* The latest expiry among the queue's messages, and the earliest expiry among those messages that expire
+     * before an older one, in seconds of Unix time. */
     uint32_t last_expiry, early_expiry;
     /* The messages that the queue's paused filters hold. The limits apply to them separately, so that they
      * displace no other messages. */
@@ -130,11 +143,13 @@ struct queue {
     bool deleted;        /* The queue is deleted, and stays in memory only until its writes are stored. */
     bool ready;          /* The queue is in the term's list `ready` or `congested`. */
     bool has_paused;
-    /* A limit has started the running count, so messages expire even if they were sent before. */
+    /* The running count was started to remove expired messages before a limit drops others. During it,
+     * messages expire even if they were sent before. */
     bool is_pruning;
 
     uint64_t excess;    /* The bytes that the queue must drop because the store is nearly full. */
     uint64_t last_lost; /* The last of the queue's messages that a limit of the stream has removed. */
+    /* The number of messages that the queue has dropped, and how many of them the log has reported. */
     uint64_t dropped, logged;
     int64_t log_at;
     const char *drop_reason;
@@ -193,26 +208,33 @@ struct queues_term {
     uint64_t evicted;
     int64_t log_evictions_at;
     bool has_named_older;   /* the log has named a server that does not know queues */
-    bool must_audit;        /* there was a bulk removal */
+    bool must_audit;        /* There was a bulk removal, so queues_audit must correct the queues' counts. */
     bool must_find_entries; /* A bulk removal may have removed queue entries. */
     /* Until this time retention keeps every message, because damage may have destroyed a queue's entry.
      * Otherwise 0. */
     int64_t spares_until;
-    bool incomplete; /* The replies to pings ask for queues to be restored from the session records. */
+    /* Queue entries may be missing. The replies to pings then ask the other servers to restore the queues
+     * from the session records. */
+    bool incomplete;
     struct queues_relief {
         uint64_t allowance; /* the bytes that the stream may have */
         /* The stream's size when it was last within the allowance, or when the term began. */
         uint64_t claim;
-        struct queues_room claimed_in; /* The room in the store at the time of the claim. */
+        /* The storage limit and usage at the time when `claim` was recorded. */
+        struct queues_room claimed_in;
         bool has_claim;
+        /* The time before which the allowance is not lowered, because freed space is reported late; and the
+         * time of the next check for a full store. */
         int64_t measure_at, next_at;
+        /* A round of drops is in progress. */
         bool dropping;
+        /* The name of the last queue that the current round of drops has chosen. */
         uint8_t victim[QUEUE_NAME];
         uint64_t awaited; /* the sequence after which the last round's removals have been applied */
     } relief;
 };
 
-/* The fence with which a queue was deleted. */
+/* The record of a deleted queue: its name, and the fence (version of the session record) at its deletion. */
 struct queue_tombstone {
     uint8_t name[QUEUE_NAME];
     uint64_t fence;
@@ -229,7 +251,9 @@ struct queues {
     /* `has_entries` says that the stream may have queue entries, and `must_look` that this has to be
      * checked. */
     bool has_entries, must_look;
-    bool has_warned_of_retries; /* the log has reported messages that nothing would retry */
+    /* The warning about messages from another domain or account, whose publishers do not retry, has been
+     * logged. */
+    bool has_warned_of_retries;
     /* Retention may have kept messages because the queues were not loaded, and must check the stream
      * again. */
     bool kept_blindly;
@@ -291,7 +315,8 @@ bool queue_delivers(struct queues *, const struct queue *, uint64_t seq, slice s
 bool queue_withholds(struct queues *, const struct queue *, uint64_t seq, slice subject);
 /* Returns the queue's filter for this spec, or NULL. */
 struct queue_filter *queue_filter_find(const struct queue *, const struct queue_filter_spec *);
-/* Moves the floor into the positions of the filters. */
+/* Raises the positions of the filters that are not paused to just before the queue's oldest message, and
+ * resets `floor`, which that makes redundant. */
 void queue_settle_positions(const struct queues *, struct queue *);
 /* Gives the queue, which may be deleted, the spec's session and filters. It must have nothing sent. Returns
  * whether the entry has to be written. An allocation failure makes the engine stale. */
@@ -310,7 +335,7 @@ void queues_remove_obsolete(struct queues *);
 /* After a bulk removal, writes the missing entries again and corrects the counts. */
 void queues_audit(struct queues *);
 
-/* ---- backlog.c. The functions that read return like queues_load. ---- */
+/* ---- backlog.c. Functions that read the store have the same results as queues_load. ---- */
 
 /* Gives the stream's new messages to their queues. */
 enum store_rc queues_index(struct queues *);
@@ -320,6 +345,8 @@ enum store_rc queue_count(struct queues *, struct queue *);
 enum store_rc queue_refill(struct queues *, struct queue *);
 /* Sends what the reader's credit and link allow. */
 enum store_rc queue_send(struct queues *, struct queue *);
+/* Sends the reader an empty delivery with the number of messages sent so far, so that it can detect lost
+ * ones. */
 void queue_probe(struct queues *, const struct queue *);
 /* Moves the queue past its first listed message. */
 void queue_pop(struct queues *, struct queue *);
@@ -333,7 +360,8 @@ void queue_forget(struct queues *, struct queue *);
 void queue_recount(struct queues *, struct queue *);
 /* Starts a new count of the unsent messages, which leaves out those that have expired or left the stream. */
 void queue_recount_unsent(struct queues *, struct queue *);
-/* Lets the sent messages expire before a limit drops others. Call it before the reader ends. */
+/* Includes the expiry times of the sent messages in `early_expiry`, so that expired ones are removed before a
+ * limit drops others. Call it before the reader is detached. */
 void queue_note_sent_expiries(struct queue *);
 /* Hands the shared messages that queues have released to retention. */
 void queues_release(struct queues *);
@@ -361,7 +389,8 @@ bool queues_make_room(struct queues *, uint64_t bytes);
 
 /* Removes the oldest messages that exceed the stream's limits. Returns like queues_load. */
 enum store_rc queues_evict(struct queues *);
-/* Counts a message that has left the stream as dropped, if a limit has taken it from its holders. */
+/* Counts a message that has left the stream as dropped, if a limit of the stream has removed it while a queue
+ * or consumer still needed it. */
 void queues_note_removal(struct queues *, uint64_t seq, slice subject);
 /* Logs how many messages the stream's limits have removed from consumers, if a log line is due. Queues log
  * their own losses. */

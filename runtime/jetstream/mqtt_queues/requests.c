@@ -13,7 +13,9 @@ enum { LINKS_MAX = 65536, REPLIES_MAX = 65536, BAD_REQUEST = 10003 };
 
 struct queue_reply {
     struct queue_reply *next;
+    /* The stream sequence that must be durable before the reply is sent. */
     uint64_t awaited;
+    /* The time at which the reply was queued. */
     int64_t came;
     uint64_t ticket; /* The ticket that this reply gives to the reader of the queue `name`, or 0. */
     slice name, to, data;
@@ -83,7 +85,8 @@ void queues_refuse(struct queues *t, slice to, unsigned code, const char *why)
     refuse(t, to, code, why, 0);
 }
 
-/* After an allocation failure the publisher repeats the write once more. */
+/* Sends a PubAck for a duplicate write. After an allocation failure none is sent, and the publisher repeats
+ * the write once more. */
 void queues_confirm_repeat(struct queues *t, slice to)
 {
     struct byte_buf b = {0};
@@ -332,6 +335,7 @@ static void on_delete(struct queues *t, const struct stream_message *m)
     }
 }
 
+/* Handles a request to delete a queue unless its session is connected. */
 static void on_sweep(struct queues *t, const struct stream_message *m)
 {
     const struct queue *q = queue_find(t, slice_first(m->data, QUEUE_NAME));

@@ -66,11 +66,13 @@ struct queue_filter_spec {
 /* The body of `open`, and of a stored entry. */
 struct queue_spec {
     slice name, label;
-    uint64_t session; /* Distinguishes successive sessions of one client ID. */
-    uint64_t fence;   /* the sequence of the session's record */
+    uint64_t session; /* A number that distinguishes successive sessions of one client ID. */
+    /* The stream sequence of the session's record. A queue that has seen a higher fence refuses the request
+     * with QUEUE_FENCED. */
+    uint64_t fence;
     uint64_t dropped; /* The number of dropped messages. Only a stored entry has it. */
     bool may_create;
-    slice inbox; /* empty: nothing is to be delivered */
+    slice inbox; /* The subject to which the queue delivers, or empty if nothing is to be delivered. */
     struct queue_credit credit;
     slice rules; /* The read permissions of the session's user (account/read_rules.h). */
     /* queue_spec_read sets these. */
@@ -80,9 +82,11 @@ struct queue_spec {
 
 struct queue_ack {
     slice name;
+    /* The ticket from the reply to `open`, which identifies the run of deliveries that is acknowledged. */
     uint64_t ticket;
     uint64_t floor; /* the session needs no delivered message up to this sequence any more */
     struct queue_credit credit;
+    /* The session stops receiving from the queue. */
     bool leaves;
     /* For a session that leaves, the first sequence that its client has not received, or 0 if that is
      * unknown. Earlier releases neither send nor read this field. */
@@ -97,7 +101,7 @@ struct queue_order {
     uint64_t publisher; /* A random ID of the publisher. */
     uint32_t number;    /* counts the publisher's messages, and wraps around */
     bool is_first;      /* All earlier writes of the publisher have been confirmed. */
-    bool was_refused;   /* an earlier attempt got an error */
+    bool was_refused;   /* An earlier attempt to write this message got an error reply. */
 };
 #define QUEUE_OUT_OF_ORDER "an earlier message of the publisher is missing"
 

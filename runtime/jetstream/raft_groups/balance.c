@@ -1,9 +1,8 @@
 #include "jetstream/raft_groups/manager_private.h"
 
 #define CALM_AFTER (120 * RAFT_S)
-#define TURN_EVERY                                                                           \
-    (4 * RAFT_S) /* The interval between turns, within which the reports show the last move. \
-                  */
+/* The interval between turns, within which the reports show the last move. */
+#define TURN_EVERY (4 * RAFT_S)
 #define TURN_LASTS RAFT_S
 
 enum {

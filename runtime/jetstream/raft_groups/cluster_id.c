@@ -2,8 +2,9 @@
  *
  * The *cluster ID* names the history of a meta log, and is stored beside it (owner.h). The Go server's Raft
  * messages have no room for it, so a server states it in a *hello*: before each vote request and append entry
- * of the meta group, and on request. A server is *foreign* while its latest hello has another ID than ours. A
- * server without an ID is foreign to no server, and no server is foreign to it.
+ * of the meta group once it has an ID or its group is founded, and on request. A server is *foreign* while
+ * its latest hello has another ID than ours. A server without an ID is foreign to no server, and no server is
+ * foreign to it.
  *
  *   1. The leader chooses the ID after every member has stated, in the leader's term, that it has none. If
  *      some have one and agree, the leader takes theirs. So a leader that crashes causes no second ID.
@@ -14,28 +15,29 @@
  *      when a quorum has its ID or the foreign servers have gone.
  *   6. An *outsider* is a server that is no member of our meta group. A foreign outsider's API requests are
  *      dropped, because its own cluster serves them. So are those of all servers with its cluster name,
- * unless one of them is a member.
+ *      unless one of them is a member.
  *   7. A member of a founded group is *blank* while it has neither an ID nor a stream. An outsider is a
- * *rival* if either it or we are blank, and the other has an ID that no member of the blank one's group has
- * stated. A rival's messages are dropped as in 3 and 6. A blank leader that meets one chooses an ID.
+ *      *rival* if either it or we are blank, and the other has an ID that no member of the blank one's group
+ *      has stated. A rival's messages are dropped as in 3 and 6. A blank leader that meets one chooses an ID.
  *   8. A group can have streams and no ID, because rule 1 waits for every member. So members of two founded
  *      groups are also rivals if the groups share no member, one of the two has no ID, and one is not blank.
  *   9. Members that have lost their volumes can found a group without the others. So a blank group *yields*
- * to an outsider that is not blank and lists it as members: each discards its log, and rejoins. Until then
- * they are rivals.
+ *      to an outsider that is not blank and lists it as members: each discards its log, and rejoins. Until
+ *      then they are rivals.
  *  10. A quorum has reached the term of every entry. So a server is also kept out if at its start a quorum
- * has a leader in an earlier term: its store has run elsewhere, as a clone or in another installation. So is
- * a clone of a running member. A follower that has lost its Raft state states the highest term, so that it
- * does not count here.
+ *      has a leader in an earlier term: its store has run elsewhere, as a clone or in another installation.
+ *      So is a clone of a running member. A follower that has lost its Raft state states the highest term, so
+ *      that it does not count here.
  *  11. A log without an ID may be any installation's. A server discards it before it joins, if a member with
- * an ID has last seen that server on another volume.
+ *      an ID has last seen that server on another volume.
  *  12. All members can found a group on empty volumes. So a member with an ID *recalls* a server that it has
  *      last seen on another volume. A server that is blank when a recall begins yields as in 9; an empty
  *      replacement has no log yet at that time. Blank members are rivals of a recalled server, and of a
  *      member with streams that recalls them.
  *
- * Otherwise the ID is a hash of the oldest stream's creation time. So blank groups that were founded apart
- * can still merge, and a cluster that has lost all copies of its ID usually gets the same again. */
+ * A leader that has a rival derives the ID from the current time. Otherwise the ID is a hash of the oldest
+ * stream's creation time. So blank groups that were founded apart can still merge, and a cluster that has
+ * lost all copies of its ID usually gets the same again. */
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "jetstream/config/document.h"

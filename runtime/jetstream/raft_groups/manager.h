@@ -121,8 +121,8 @@ static inline enum raft_rc js_group_event(struct raft_group *g, struct raft_even
 }
 /* [shard] Returns the account that carries the group's traffic. It is valid until the accounts change. */
 struct account *js_group_account(const struct js_cluster *, const struct raft_group *);
-/* [shard] Transfers leadership to the peer `preferred` or, if that is 0, to the best peer that is online.
- * Peers that can serve (fitness.h) are preferred. */
+/* [shard] Transfers leadership to the peer `preferred` or, if that is 0 or not live, to the best peer that is
+ * online, if there is one. Peers that can serve (fitness.h) are preferred. */
 enum raft_rc js_group_step_down(struct js_cluster *, struct raft_group *, raft_id preferred);
 /* [shard] Sets *next to the peer that a step-down request asks for, or to 0 if it names no target. Returns
  * false with the failure. A valid request pauses the balancing of leaders. */

@@ -3,7 +3,7 @@
  *
  * A stream has at most one, and continues it in its turns. Until it ends:
  *  1. The stream stores nothing, so a start after a crash repeats the removal. stream_keeps_up is false, and
- * a writer that does not check it completes the removal in one call.
+ *     a writer that does not check it completes the removal in one call.
  *  2. The stream's replies wait, so a publisher sees the whole rollup after its ack.
  *  3. A replica applies no entry and saves no snapshot.
  * A step is repeated after an allocation failure. Any other failure ends the removal as a failed write.

@@ -36,8 +36,8 @@ static bool find_zone(const struct stream *s, const struct headers *h, struct sc
     return name.len > 0 && s->options.find_zone != NULL && s->options.find_zone(s->options.zone_ctx, name, z);
 }
 
-/* Sets `*due` to the first firing of a message with these headers. For a message that is no schedule, returns
- * JS_OK with STORE_TIME_NONE. */
+/* Sets `*due` to the first firing of a message with these headers. For a message that is no schedule, `*due`
+ * is STORE_TIME_NONE, and the result is JS_OK unless its time zone header is invalid. */
 static enum js_error read_schedule(const struct stream *s, const struct headers *h, int64_t ts, int64_t wall,
                                    int64_t *due)
 {

@@ -79,9 +79,12 @@ struct mqtt_session;
 
 /* A request. Its slices need to be valid only during the call that sends it. */
 struct mqtt_request {
-    const char *kind; /* two letters for the reply subject: docs/spec/mqtt.md, 6.1 */
-    slice
-        hash; /* for the reply subject: with "SP" the hash of the client id, with "MS" a struct queue_order */
+    /* The two-letter code of the request's type, which becomes a token of the reply subject
+     * (docs/spec/mqtt.md, 6.1). */
+    const char *kind;
+    /* An optional token of the reply subject: the hash of the client ID for kind "SP" (save a session), or an
+     * encoded struct queue_order for kind "MS" (store a message). */
+    slice hash;
     slice subject, hdr, body;
     /* Above 0: the request is a probe. It is sent once, without admission, and fails after so many ns or at
      * once without responders. */
@@ -93,7 +96,9 @@ struct mqtt_request {
      * request with a handle and no timeout is neither retried nor timed out automatically: the caller retries
      * it by sending it again. */
     struct mqtt_pending_request **handle;
-    bool unwatched; /* "SP": the record needs nothing from the reapers of other servers */
+    /* For a request that saves a session's record: the record needs no action from other servers' reapers,
+     * which end expired sessions and publish wills. */
+    bool unwatched;
 };
 
 /* The retry timeout for a request that has a retry of its own, or that a client would not wait for. */
@@ -116,6 +121,7 @@ enum { MQTT_LANE_API, MQTT_LANE_WRITES, MQTT_LANES };
 struct mqtt_lane {
     struct mqtt_pending_request *first, *last; /* The queue of requests that wait for admission. */
     size_t open;                               /* The sum of the weights of the requests in flight. */
+    /* The monotonic time at which a request of this lane last ended with a reply. */
     int64_t replied_at;
 };
 
@@ -161,14 +167,16 @@ struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice
 slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME]);
 /* Returns whether a reply to STREAM.INFO comes from a replica that knows no leader. */
 bool mqtt_info_is_leaderless(slice info);
-/* Returns whether this is the reply subject of a request that was `unwatched`. */
+/* Returns whether this is the reply subject of a request with mqtt_request.unwatched set, whose session
+ * record other servers need not watch. */
 bool mqtt_reply_is_unwatched(slice subject);
 /* [loop] Fails the loop's pending requests, and refuses further ones. */
 void mqtt_requests_end(struct mqtt_host *h, struct net_loop *l);
-/* [any loop] Handles a message that is delivered to the account's `replies` service. */
+/* [any loop] Posts a reply to the loop that sent its request. The reply is a message that is delivered to the
+ * account's `replies` service. */
 enum delivery_verdict mqtt_take_reply(struct mqtt_account *a, struct origin *from, struct message *m);
-/* [loop of `r`] Subscribes `replies`, whose `take` the caller has set. Returns false on allocation failure.
- */
+/* [loop of `r`] Subscribes the account's `replies` service to this server's reply subjects. The caller must
+ * have set the service's `take` callback. Returns false on allocation failure. */
 bool mqtt_requests_open(struct mqtt_account *a, struct epoch_reader *r);
 
 /* The parts of a JetStream API response or PubAck that MQTT needs. Absent members are zero. */
@@ -220,8 +228,9 @@ slice mqtt_last_msg_body(slice subject, struct codec_out *out);
 /* Parses a reply into `a`. Returns false, with a->error set, if the request failed, the reply is malformed or
  * JetStream reports an error. The caller frees a->memory in either case. */
 bool mqtt_parse_response(const struct mqtt_reply *r, struct mqtt_js_response *a);
-/* Call this after mqtt_parse_response. Returns true if the response has no error and `there` is true. If only
- * `there` is false, it sets an "incomplete response" error. */
+/* Checks a response that mqtt_parse_response has parsed. `there` says whether the response has the members
+ * that the caller needs. Returns true if it has them and no error. If only the members are missing, it sets
+ * an "incomplete response" error. */
 bool mqtt_response_has(struct mqtt_js_response *a, bool there);
 /* Returns whether the error proves that the stream does not exist. In a cluster, a server that has just
  * started gives the same error for streams that it has not recovered yet. */
@@ -265,11 +274,14 @@ struct mqtt_link {
     _Atomic uint64_t address;
     /* The link ID under which all sessions on this server are known to have opened their queues. */
     _Atomic uint64_t id;
-    atomic_uint readers;       /* The number of sessions that hold a ticket for their queue. */
-    atomic_bool in_doubt;      /* a request got no reply, so the address is to be looked up again */
-    int64_t lookup_at;         /* [first loop] The earliest time of the next lookup of the address. */
-    _Atomic uint32_t store;    /* for struct queue_order; 0: the leader keeps no order */
-    _Atomic uint64_t restored; /* the link id under which no queue is left to restore; 0: none */
+    atomic_uint readers; /* The number of sessions that hold a ticket for their queue. */
+    /* A request to the queues got no reply, so their address is to be looked up again. */
+    atomic_bool in_doubt;
+    int64_t lookup_at; /* [first loop] The earliest time of the next lookup of the address. */
+    /* The stream's ID for queue_order.store, or 0 if the stream's leader does not keep publishers' writes in
+     * order. */
+    _Atomic uint32_t store;
+    _Atomic uint64_t restored; /* The value of `id` for which all lost queues have been restored, or 0. */
     atomic_bool restoring;
     char inbox[MQTT_NAME];
 };
@@ -299,11 +311,16 @@ struct mqtt_account {
     char error[MQTT_ERROR_MAX]; /* why the last attempt failed */
     struct mqtt_waiter *waiters;
     struct table sessions;          /* the sessions that are open here, by hash; under the lock */
-    struct mqtt_retained *retained; /* retained.h */
-    struct mqtt_reaper *reaper;     /* reaper.h */
+    struct mqtt_retained *retained; /* The account's retained messages (retained.h). */
+    /* The reaper, which ends expired sessions and publishes delayed wills (reaper.h). */
+    struct mqtt_reaper *reaper;
     struct mqtt_link link;
-    struct mqtt_sync *sync;   /* sync.h; NULL without leaf connections */
-    struct mqtt_relay *relay; /* [first loop] See relay.h. NULL without leaf connections. */
+    /* The exchange of retained messages with other JetStream domains (sync.h). NULL without leaf
+     * connections. */
+    struct mqtt_sync *sync;
+    /* [first loop] The relay, which stores the messages that come from other JetStream domains (relay.h).
+     * NULL without leaf connections. */
+    struct mqtt_relay *relay;
     atomic_bool was_ready, has_logins;
     /* [first loop] The time of the next attempt to open the account without a login, and the pause between
      * attempts. */
@@ -313,13 +330,15 @@ struct mqtt_account {
      * whether they are reached over a leaf link. */
     _Atomic uint64_t store_domain;
     atomic_bool store_is_remote;
-    atomic_uint subscribing; /* connections whose `subscribing` is set */
-    atomic_uint reaping;     /* sessions that the reaper has open */
+    /* The number of connections whose SUBSCRIBE is creating consumers (mqtt.subscribing). */
+    atomic_uint subscribing;
+    atomic_uint reaping; /* sessions that the reaper has open */
     atomic_bool had_records,
         had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
-    char domain[MQTT_DOMAIN_MAX + 1];     /* the JetStream domain of requests; "": the local one */
-    bool has_domain;                      /* a domain is configured, perhaps as "" */
-    char token[MQTT_DOMAIN_MAX + 2];      /* in the subjects of sessions: "" or "<domain>." */
+    char domain[MQTT_DOMAIN_MAX + 1]; /* the JetStream domain of requests; "": the local one */
+    bool has_domain;                  /* a domain is configured, perhaps as "" */
+    /* The domain's part of the subjects of session records: "" or "<domain>." */
+    char token[MQTT_DOMAIN_MAX + 2];
     struct mqtt_lane lanes[][MQTT_LANES]; /* by loop index; each belongs to its loop */
 };
 
@@ -372,16 +391,19 @@ struct mqtt_host {
     struct mqtt_account *accounts;
     struct mqtt_request_table calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */
     int64_t start;                                  /* the server's start time, in ns of Unix time */
-    uint64_t seed;                                  /* of hash tables */
+    uint64_t seed;                                  /* The seed of the hash tables. */
     bool alone;         /* no other server can have sessions in the same streams */
     atomic_bool ending; /* the server is shutting down: no session is opened for a client */
     atomic_uint open_sessions;
-    atomic_size_t retained_bytes;    /* of the payloads in the indexes of all accounts */
-    _Atomic uint64_t declined;       /* see mqtt_note_declined */
+    atomic_size_t retained_bytes; /* of the payloads in the indexes of all accounts */
+    /* How often a member of a shared subscription could not be sent a message, because of its permissions or
+     * its Maximum Packet Size. */
+    _Atomic uint64_t declined;
     _Atomic int64_t log_declined_at; /* The earliest time at which `declined` is logged again. */
-    struct net_timer discovery;      /* [first loop] */
-    size_t discovered;               /* The index of the next account that the `discovery` timer checks. */
-    struct mqtt_waiter prepare;      /* of mqtt_host_prepare */
+    /* [first loop] The timer that checks the accounts one after the other for existing MQTT streams. */
+    struct net_timer discovery;
+    size_t discovered;          /* The index of the next account that the `discovery` timer checks. */
+    struct mqtt_waiter prepare; /* The callback that mqtt_host_prepare posts to a loop. */
     struct mqtt_clock {
         struct net_timer timer;
         int64_t offset; /* An upper bound of the wall clock minus the monotonic clock at the last tick. */
@@ -390,8 +412,9 @@ struct mqtt_host {
         _Atomic int64_t late_from, late_at;
         /* How far the wall clock was ahead of the cluster's time when that was last known. */
         _Atomic int64_t ahead;
-    } clock;                    /* clock.h */
-    atomic_bool has_progressed; /* JetStream has served a closing session since the last poll of `end` */
+    } clock; /* The state that detects pauses of the process and steps of the wall clock (clock.h). */
+    /* JetStream has served a closing session since the shutdown (`end`) last checked for progress. */
+    atomic_bool has_progressed;
     struct mqtt_ending {
         struct net_timer timer;
         struct net_loop *loop;
@@ -444,7 +467,7 @@ struct mqtt_will {
     /* The login sets `configured`, `user` and `login`. */
     bool configured; /* The will's user is defined in the configuration. */
     char *user;
-    slice login; /* client/login_record.h */
+    slice login; /* The serialized login of the will's user (client/login_record.h). */
     slice subject, payload, properties;
     uint8_t bytes[];
 };
@@ -453,12 +476,14 @@ struct mqtt_will {
  * packets. */
 struct mqtt_ack {
     struct mqtt_ack *next;
-    struct client *client;        /* held while `waits` > 0 */
-    struct mqtt_session *session; /* for QoS 2, held likewise; otherwise NULL */
-    uint64_t staged;              /* the staged message to delete last; 0: none */
-    uint8_t type;                 /* enum codec_mqtt_type */
+    struct client *client; /* The connection, to which a reference is held while `waits` > 0. */
+    /* For QoS 2, the session, to which a reference is held while `waits` > 0; otherwise NULL. */
+    struct mqtt_session *session;
+    /* The sequence of the stored QoS 2 message that is to be deleted as the last step, or 0. */
+    uint64_t staged;
+    uint8_t type; /* enum codec_mqtt_type */
     uint16_t id;
-    uint8_t reason;    /* for MQTT 5 */
+    uint8_t reason;    /* The reason code of the acknowledgement, which only MQTT 5 sends. */
     uint8_t waits;     /* the number of outstanding replies */
     bool dropped;      /* the connection has closed, so the last reply frees it */
     bool is_loaded;    /* for PUBCOMP: `loaded` has the response */
@@ -482,7 +507,8 @@ struct mqtt {
     /* A reference to the session, for publishers on any loop. It is set before the first subscription, and
      * stays NULL if the session has consumers. */
     struct mqtt_session *receiver;
-    /* See crossing.h. It is changed under the outbox's lock, and is NULL if no check is due. */
+    /* The state of the checks for retained values that were published concurrently with a SUBSCRIBE
+     * (crossing.h). It is changed under the outbox's lock, and is NULL if no check is due. */
     struct mqtt_crossing *crossing;
     struct mqtt_will *will;
     /* When a message of this connection was last stored, if no flush has followed; otherwise 0. */
@@ -493,14 +519,17 @@ struct mqtt {
         struct mqtt_ack *first, *last;
     } releases;
     uint32_t ack_count;
-    bool greeted;                        /* CONNACK has been sent */
-    bool clean;                          /* Clean Start: an existing session is discarded */
-    bool ends;                           /* the session ends with the connection */
-    int64_t expiry;                      /* otherwise its expiry interval in ns; 0: never */
-    uint32_t receive_max, max_packet;    /* the client's limits; 0: none */
-    uint32_t alias_max;                  /* the highest alias that the client accepts */
-    struct mqtt_aliases *aliases;        /* inbound; NULL: none yet */
-    struct mqtt_aliases *own_aliases;    /* outbound; under the outbox lock */
+    bool greeted; /* CONNACK has been sent */
+    bool clean;   /* Clean Start: an existing session is discarded */
+    bool ends;    /* the session ends with the connection */
+    /* Unless `ends` is set, the session's expiry interval in ns, or 0 for never. */
+    int64_t expiry;
+    uint32_t receive_max, max_packet; /* the client's limits; 0: none */
+    uint32_t alias_max;               /* the highest alias that the client accepts */
+    /* The topic aliases that the client has defined, or NULL if it has none yet. */
+    struct mqtt_aliases *aliases;
+    /* The topic aliases that the server has defined for this client. The outbox's lock guards them. */
+    struct mqtt_aliases *own_aliases;
     struct mqtt_auth_exchange *exchange; /* the enhanced authentication in progress, or NULL */
     bool enhanced_auth;                  /* the client used enhanced authentication */
     bool named;                          /* the server assigned the client id */
@@ -513,13 +542,16 @@ struct mqtt {
     int64_t flush_began, flushes_repaid_at;
     uint8_t *staged; /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
     bool bridge;     /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
-    bool flushing;   /* parked by mqtt_wait_for_stored */
+    /* Reading is paused by mqtt_wait_for_stored, so that a QoS 0 PUBLISH does not overtake the client's
+     * stored messages. */
+    bool flushing;
     /* The session is being taken over, so the connection's packets are handled without further waiting. */
     bool hurried;
     bool store_failed;           /* a message could not be stored, so no later one may be */
     atomic_bool awaits_retained; /* a SUBSCRIBE has yet to look up its retained messages */
-    bool held_back;              /* parked because MQTT_ACK_WINDOW is exceeded */
-    uint8_t reason;              /* the MQTT 5 reason of the close; 0: derived from the close reason */
+    /* Reading is paused because more than MQTT_ACK_WINDOW acknowledgements are pending. */
+    bool held_back;
+    uint8_t reason; /* the MQTT 5 reason of the close; 0: derived from the close reason */
 };
 
 static inline struct mqtt *mqtt_of(const struct client *c)

@@ -70,6 +70,8 @@ struct mqtt_pending_request {
     void *ctx;
     struct mqtt_pending_request **handle;
     int64_t asked; /* When the request was first sent. */
+    /* How long after the first attempt, in ns, a refusal by a full store is still retried. It is 0 before
+     * such a refusal. */
     int64_t full_until;
     int64_t retry_timeout; /* 0 means no timeout: the caller ends the request. */
     struct net_timer timer;
@@ -79,7 +81,9 @@ struct mqtt_pending_request {
     struct mqtt_pending_request *prev, *next;
     struct byte_buf parts; /* The parts of the reply that have arrived so far. */
     struct byte_buf error; /* the last reply that called for a retry */
+    /* The request's share of its lane's limit on requests in flight. */
     size_t weight;
+    /* The flags that traits_of returns for the request's kind. */
     unsigned traits;
     unsigned attempts; /* The number of attempts that had a responder. */
     bool waits;        /* The request waits for admission. */
@@ -609,7 +613,8 @@ static slice reply_subject(const struct mqtt_host *h, const struct mqtt_request 
     return codec_out_slice(out);
 }
 
-/* Earlier releases end the subject with a hex digit. The records of Go servers never need a reaper. */
+/* Earlier releases end the subject with a hex digit. The session records that Go servers save never need to
+ * be watched for an expiry or a will. */
 bool mqtt_reply_is_unwatched(slice subject)
 {
     return subject.ptr[subject.len - 1] >= 'g';

@@ -139,6 +139,7 @@ bool mqtt_is_worth_retrying(const struct mqtt_account *a, const struct mqtt_js_r
             !slice_eq_str(answer->error.description, MQTT_NO_RESPONDERS));
 }
 
+/* Sets the response to a refusal with the text `why`, and returns false. */
 static bool fail(struct mqtt_js_response *a, const char *why)
 {
     a->outcome = MQTT_REFUSED;

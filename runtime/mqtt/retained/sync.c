@@ -9,9 +9,8 @@
 
 #define HUB_MARK   MQTT_SYNC "hub" /* A hub subscribes to it, so that its leaf nodes find the connection. */
 #define INDEX_POLL (NS_PER_SECOND / 200)
-#define STORE_DELAY                                                                         \
-    (2 * NS_PER_SECOND) /* The time after which a live write should have reached the index. \
-                         */
+/* The time after which a live write should have reached the index. */
+#define STORE_DELAY (2 * NS_PER_SECOND)
 #define WANT_RENEW  (60 * NS_PER_SECOND)
 #define FULL_RENEW  (3 * NS_PER_SECOND)
 #define WANT_LINGER (10 * WANT_RENEW)

@@ -70,6 +70,7 @@ static void send_consumer_request(struct mqtt_feed *f, const char *kind, const c
     mqtt_session_request(f->session, &q, fn, f);
 }
 
+/* Logs that a request for the feed's consumer has failed, and ends that request. */
 static void fail(struct mqtt_feed *f, const struct mqtt_js_response *answer)
 {
     struct mqtt_session *s = f->session;
@@ -133,7 +134,9 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
                        "JetStream consumer \"%s\" of the session is gone; creating it again",
                        f->consumer->durable);
         f->state = MQTT_FEED_CREATE;
-        f->was_lost = !s->queue_left; /* Otherwise a conversion has yet to create it. */
+        /* If the session's old queue is still left, the consumer was not lost: the conversion to consumers
+         * has yet to create it. */
+        f->was_lost = !s->queue_left;
         f->consumer->start = f->was_lost ? 0 : f->consumer->start;
     } else if (f->shared && answer->error.err_code == MQTT_JS_PENDING_LIMIT && f->consumer->max_pending > 1) {
         /* Halves the value until the limit of the account or the server allows it. */
@@ -299,14 +302,16 @@ static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         fail(ctx, answer);
 }
 
+/* Registers the session as a member of the shared subscription's group. The group's consumer is created
+ * afterwards. */
 static void join(struct mqtt_feed *f)
 {
     f->polls = 0;
     send_group_request(f, GROUP_WRITE, MEMBER, f->session->hash, on_joined);
 }
 
-/* Removes this session's notice. That is also needed if another member was found, because an earlier attempt
- * may have left a notice. */
+/* Removes this session's notice that it is about to delete the group's consumer. That is also needed if
+ * another member was found, because an earlier attempt may have left a notice. */
 static void withdraw_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     if (answer->has_error && answer->outcome != MQTT_ABSENT)

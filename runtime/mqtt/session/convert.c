@@ -34,6 +34,8 @@ bool mqtt_form_is_wanted(const struct mqtt_account *a, enum mqtt_form form)
     return form == MQTT_FORM_NONE || form == (mqtt_uses_queues(a) ? MQTT_FORM_QUEUE : MQTT_FORM_CONSUMERS);
 }
 
+/* Returns whether the session is to stay in this form (a queue, or consumers), so that no conversion is
+ * needed. */
 static bool is_final(const struct mqtt_session *s, enum mqtt_form form)
 {
     return s->keeps_queue ? form == MQTT_FORM_QUEUE : mqtt_form_is_wanted(s->account, form);
@@ -106,6 +108,7 @@ static void save(struct mqtt_session *s)
     mqtt_session_then(s, begin);
 }
 
+/* Deletes the session's old form, which is its former consumers or its former queue. */
 static void delete_leftover(struct mqtt_session *s)
 {
     while (s->strays != NULL)

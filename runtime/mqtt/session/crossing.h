@@ -14,12 +14,14 @@
 
 #include "mqtt/session/session.h"
 
-/* [loop] Schedules both checks for a filter whose retained messages have just been queued. An allocation
- * failure closes the connection. */
+/* [loop] Schedules two later checks for retained values that were published concurrently with the SUBSCRIBE
+ * of a filter, whose retained messages have just been queued. An allocation failure closes the connection. */
 void mqtt_crossing_watch(struct mqtt_session *, struct mqtt_filter *);
-/* [any loop, under the lock of the client's outbox] Notes a live message. */
+/* [any loop, under the lock of the client's outbox] Records that the client has had a live message on this
+ * subject, so that the checks do not send its retained value too. */
 void mqtt_crossing_note_live(struct mqtt_crossing *, slice subject);
-/* [loop] Cancels the pending checks, if there are any. Call it before the session releases its client. */
+/* [loop] Cancels the pending checks for retained values that were published concurrently with a SUBSCRIBE, if
+ * there are any. Call it before the session releases its client. */
 void mqtt_crossing_end(struct mqtt_session *);
 
 #endif

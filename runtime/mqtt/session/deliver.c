@@ -270,7 +270,8 @@ static bool sends_for_all_filters(struct mqtt_session *s, const struct sub *sub,
            (!all.stored || !has_copy);
 }
 
-/* A retained message is sent for each subscription, and any other once for the session. */
+/* Sends a message to the client with QoS 0, from the publisher's loop. A retained message is sent for each
+ * subscription, and any other once for the session. */
 static enum delivery_verdict send_direct(struct delivery *d, const struct origin *from, struct sub *sub,
                                          struct message *m, bool retained)
 {

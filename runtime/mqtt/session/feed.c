@@ -282,6 +282,8 @@ void mqtt_feeds_pull(struct mqtt_session *s, uint32_t room)
     }
 }
 
+/* Subtracts `used` from the number of messages that the feed's open pull request may still deliver, and wakes
+ * the session. */
 static void use_credit(struct mqtt_feed *f, uint32_t used)
 {
     f->credit -= used < f->credit ? used : f->credit;
@@ -365,7 +367,8 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
     free(a);
 }
 
-/* [any loop] */
+/* [any loop] Returns a queue entry for a consumer's delivery, or NULL on allocation failure. Beyond
+ * QUEUE_BYTES_MAX the entry holds only the sequence, and not the message. */
 static struct mqtt_entry *new_entry(struct mqtt_feed *f, const struct message *m, uint64_t seq)
 {
     const slice prefix = SLICE_LIT("$MQTT.msgs.");
@@ -385,7 +388,7 @@ static struct mqtt_entry *new_entry(struct mqtt_feed *f, const struct message *m
     return e;
 }
 
-/* [any loop] */
+/* [any loop] Posts a consumer's delivery or status message to the session's loop. */
 static enum delivery_verdict on_consumer_delivery(struct delivery_service *service, struct delivery *d,
                                                   struct origin *from, struct message *m)
 {

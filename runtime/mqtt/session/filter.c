@@ -120,8 +120,9 @@ static slice part_of(const struct mqtt_filter *f, size_t part)
     return part == 0 ? f->subject : mqtt_parent_of(f->subject);
 }
 
-/* Makes a part of `heir` take over the undelivered messages of a part of `old`, by moving its position back.
- * Returns false on allocation failure. */
+/* A part of a filter is its own subject (0) or its parent topic (1). This makes a part of `heir` take over
+ * the undelivered messages of a part of `old`, by moving its position back. Returns false on allocation
+ * failure. */
 static bool inherit(struct mqtt_session *s, struct mqtt_filter *heir, size_t part,
                     const struct mqtt_filter *old, size_t old_part)
 {
@@ -142,7 +143,8 @@ static bool inherit(struct mqtt_session *s, struct mqtt_filter *heir, size_t par
     return true;
 }
 
-/* Only filters that started later inherit messages. An older filter has them in its queue already. */
+/* Before a filter is removed, passes its undelivered messages on to the overlapping filters of the session.
+ * Only filters that started later inherit messages. An older filter has them in its queue already. */
 void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f)
 {
     enum { INHERITED_MAX = 128 << 10 }; /* bytes that one filter may add to the record */

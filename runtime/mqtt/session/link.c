@@ -91,7 +91,8 @@ static void on_lookup(void *ctx, const struct mqtt_reply *reply)
     free(answer.memory);
 }
 
-/* A request that cannot be sent is left to the next tick. */
+/* Pings the leader that serves the queues, and looks up their address if it is unknown or in doubt. A request
+ * that cannot be sent is left to the next call. */
 void mqtt_link_tick(struct mqtt_account *a, struct net_loop *l)
 {
     char subject[MQTT_NAME];

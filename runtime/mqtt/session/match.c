@@ -129,7 +129,8 @@ static bool add_options(struct search *s, uint32_t options)
     return true;
 }
 
-/* The oldest filter is chosen, because a publisher may not see the subscription of a new one yet. */
+/* Adds a matching filter to the result for a live message. The oldest filter is chosen to send it, because a
+ * publisher may not see the subscription of a new one yet. */
 static void consider_live(struct search *s, struct mqtt_filter *f, bool parent)
 {
     if (!f->live || !add_options(s, f->live_options))
@@ -149,6 +150,8 @@ void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqt
             .consider = consider_live, .subject = subject, .own = own, .found = found, .ids = ids});
 }
 
+/* Returns whether the subject matches one of the removed filters in `list`, each of which ends with a
+ * space. */
 static bool is_inherited(const char *list, slice subject)
 {
     for (const char *end; (end = strchr(list, ' ')) != NULL; list = end + 1) {
@@ -158,6 +161,8 @@ static bool is_inherited(const char *list, slice subject)
     return false;
 }
 
+/* Adds a matching filter to the result for a stored message. Of the filters that have yet to deliver it, the
+ * one with the highest QoS is chosen. */
 static void consider_stored(struct search *s, struct mqtt_filter *f, bool parent)
 {
     if (f->paused || !add_options(s, f->options) || !mqtt_filter_is_stored(f) ||

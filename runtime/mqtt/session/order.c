@@ -77,6 +77,8 @@ int64_t mqtt_order_send(struct mqtt_session *s)
     return o->first == NULL ? 0 : o->progress_at + STALL_TIMEOUT;
 }
 
+/* Appends a posted live message to the session's held messages, and sends those that need not wait any
+ * longer. */
 static void run_live(struct net_task *task, struct net_loop *l)
 {
     struct mqtt_live *m = CONTAINER_OF(task, struct mqtt_live, task);

@@ -43,8 +43,9 @@ void mqtt_pace_sent(struct mqtt_session *s, const struct mqtt_message *m)
     q->sent_at = s->loop->now;
 }
 
-/* A client that lets QoS 0 messages pile up and makes no progress is a slow consumer. A client with a
- * keep-alive may fall further behind, because the keep-alive detects a dead connection. */
+/* Returns whether the client is exempt from the write deadline, because its own progress sets the pace of its
+ * messages. A client that lets QoS 0 messages pile up and makes no progress is a slow consumer. A client with
+ * a keep-alive may fall further behind, because the keep-alive detects a dead connection. */
 bool mqtt_is_paced(struct client *c, bool wrote)
 {
     const struct mqtt_session *s = mqtt_of(c)->session;
@@ -72,8 +73,8 @@ void mqtt_pace_acked(struct mqtt_session *s, const struct mqtt_entry *e)
     }
 }
 
-/* While the connection is parked, the acknowledgement may have come and be unread. While the socket has
- * unsent bytes, the client may not have the packet yet. */
+/* While the server has paused reading from the connection, the acknowledgement may have come and be unread.
+ * While the socket has unsent bytes, the client may not have the packet yet. */
 bool mqtt_entry_is_overdue(const struct mqtt_session *s, const struct mqtt_entry *e, int64_t ack_wait)
 {
     const struct client *c = s->client;
@@ -105,7 +106,8 @@ static struct mqtt_entry *first_overdue(const struct mqtt_session *s)
 
 static void resend_next(struct mqtt_session *s);
 
-/* After a failure the timer tries again. */
+/* Resends the overdue PUBLISH whose message has just been loaded. After a failure the resend timer tries
+ * again. */
 static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_entry *e = first_overdue(s);

@@ -204,6 +204,8 @@ static void plan_checkpoint(struct mqtt_session *s)
         net_arm(s->loop, &s->queue.save_timer, s->loop->now + checkpoint_delay(s), on_checkpoint, s);
 }
 
+/* Saves the session's record if it lists a completed packet, or lacks one that has been unacknowledged for a
+ * while. */
 static void on_checkpoint(void *ctx)
 {
     struct mqtt_session *s = ctx;
@@ -274,6 +276,8 @@ void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e)
     mqtt_session_wake(s);
 }
 
+/* Moves a QoS 2 entry to the PUBREL stage: acknowledges its message to JetStream, and keeps only its packet
+ * id. */
 static void release(struct mqtt_session *s, struct mqtt_entry *e)
 {
     move(s, e, MQTT_ENTRY_RELEASED);
@@ -392,6 +396,7 @@ void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason)
 
 /* ---- deliveries of consumers ---- */
 
+/* Moves the JetStream ack subject of a new delivery to the entry that the session already has for it. */
 static void take_ack_subject(struct mqtt_entry *known, struct mqtt_entry *delivery)
 {
     free(known->ack);
@@ -597,6 +602,7 @@ static void nak_and_destroy(struct mqtt_session *s, struct mqtt_entry *e)
     destroy(s, e);
 }
 
+/* Sets an unacknowledged entry aside, without its message, while its filter is not permitted. */
 static void park(struct mqtt_session *s, struct mqtt_entry *e)
 {
     e->dup = e->restored = e->restored || e->sent_at != 0;
@@ -604,6 +610,7 @@ static void park(struct mqtt_session *s, struct mqtt_entry *e)
     move(s, e, MQTT_ENTRY_PARKED);
 }
 
+/* Returns an entry that was set aside to the list of PUBLISH packets to send. */
 static void unpark(struct mqtt_session *s, struct mqtt_entry *e)
 {
     move(s, e, MQTT_ENTRY_PUBLISH);

@@ -32,6 +32,8 @@ static void send_queue_request(struct mqtt_feed *f, const char *verb, const stru
     mqtt_session_request(f->session, &q, fn, f);
 }
 
+/* Returns the number by which the queue tells this session from earlier ones. It is the sequence of the
+ * session's record, or a higher number after the queue has refused that. */
 static uint64_t fence_of(const struct mqtt_session *s)
 {
     const struct mqtt_reading *r = &s->reading;
@@ -40,6 +42,7 @@ static uint64_t fence_of(const struct mqtt_session *s)
 
 /* ---- acknowledgements ---- */
 
+/* Returns how many messages and bytes the queue may deliver in total since it was opened. */
 static struct queue_credit credit_of(const struct mqtt_session *s)
 {
     const struct mqtt_queue *q = &s->queue;
@@ -51,7 +54,7 @@ static struct queue_credit credit_of(const struct mqtt_session *s)
     return credit;
 }
 
-/* Returns the sequence up to which all deliveries under this ticket are complete. */
+/* Returns the sequence up to which all deliveries since the queue was last opened are complete. */
 static uint64_t floor_of(const struct mqtt_session *s)
 {
     uint64_t floor = s->reader->waiting > 0 ? s->reader->cursor : s->reading.last;
@@ -70,8 +73,9 @@ static bool is_reading(const struct mqtt_session *s)
     return s->reader != NULL && s->reader->state == MQTT_FEED_READY && s->reading.ticket != 0;
 }
 
-/* Returns the first sequence under this ticket that the session has not sent, or 0 if that is unknown. A
- * close does not save an unchanged record, so the next login takes the DUP flags from the queue. */
+/* Returns the first sequence since the queue was last opened that the session has not sent, or 0 if that is
+ * unknown. A close does not save an unchanged record, so the next login takes the DUP flags from the
+ * queue. */
 static uint64_t first_unsent(const struct mqtt_session *s)
 {
     if (!is_reading(s))
@@ -150,7 +154,9 @@ static slice subject_of(const struct mqtt_filter *f, size_t part)
     return part == 0 ? f->subject : mqtt_parent_of(f->subject);
 }
 
-/* A filter that is forbidden altogether keeps its messages until it is allowed again. */
+/* Returns whether the user's permissions allow only some of the messages that this part of the filter
+ * matches. It returns false for a filter that is forbidden altogether, which keeps its messages until it is
+ * allowed again. */
 static bool is_restricted(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part)
 {
     slice rules = rules_of(s), subject = subject_of(f, part);
@@ -328,7 +334,8 @@ static void on_opened(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     mqtt_feed_request_ended(f, ok);
 }
 
-/* Lowers the floor below the reader's messages in the list. */
+/* Returns `floor`, lowered below the sequence of every entry in the list that comes from the session's
+ * queue. */
 static uint64_t floor_below(const struct mqtt_session *s, const struct mqtt_entries *list, uint64_t floor)
 {
     for (const struct mqtt_entry *e = list->first; e != NULL; e = e->next) {
@@ -419,7 +426,8 @@ static void end_delete(struct mqtt_feed *f)
     mqtt_feed_request_ended(f, true);
 }
 
-/* A queue with a higher fence belongs to a later session. */
+/* Handles the reply to the queue's deletion. A conflict is no failure: it means that the queue belongs to a
+ * later session. */
 static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];

@@ -156,6 +156,8 @@ static void write_flight(const struct mqtt_entries *list, struct codec_json_writ
     }
 }
 
+/* Writes an element of "retained" or "inherited": the filter's index, a subject or list of subjects, and a
+ * sequence. */
 static void put_resume_point(const struct mqtt_filter *f, slice from, uint64_t seq,
                              struct codec_json_writer *w)
 {
@@ -321,7 +323,8 @@ struct record {
         struct codec_json_ints cursors, flight, access;
         slice rules;
         struct codec_json_strings topics;
-        struct codec_json_array retained, inherited; /* of struct rest */
+        /* Arrays of struct rest, which says where a filter's retained or inherited messages resume. */
+        struct codec_json_array retained, inherited;
     } delivery;
     bool has_delivery;
     void *memory;
@@ -451,7 +454,8 @@ static bool read_consumer(struct record *r, slice json, enum mqtt_feed_kind kind
     return f != NULL;
 }
 
-/* `key` has two writable bytes after it, at least. */
+/* The callback of read_members, which gets the key and the JSON value of one member. At least two bytes after
+ * `key` are writable. */
 typedef bool member_reader(struct record *r, uint8_t *key, size_t len, slice value);
 
 static bool read_members(struct record *r, slice json, member_reader *read)

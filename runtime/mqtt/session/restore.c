@@ -16,7 +16,10 @@ struct pass {
     void (*done)(struct mqtt_account *);
     uint64_t link, stream_end; /* from the leader's reply to a ping */
     uint64_t scanned;          /* the sequence of the last record that was read */
+    /* The most session records that this pass may still read. */
     uint64_t reads_left;
+    /* `checks` counts the queues whose requests are in flight, and `created` those that this pass has
+     * recreated. */
     unsigned checks, created;
     bool reading, failed;
 };
@@ -68,7 +71,8 @@ static void on_deleted(void *ctx, const struct mqtt_reply *reply)
     end_check(ctx, ok);
 }
 
-/* The queue may have been missing because its session has just ended. */
+/* Handles the session's record, which was read again after its queue was recreated. The queue may have been
+ * missing because its session has just ended, and is then deleted again. */
 static void on_record_again(void *ctx, const struct mqtt_reply *reply)
 {
     struct check *c = ctx;

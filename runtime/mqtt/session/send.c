@@ -293,7 +293,8 @@ static bool waits_for_feeds(struct mqtt_session *s)
     return false;
 }
 
-/* Finds the filter of a message from the reader. Returns false if all its filters are past it. */
+/* Chooses the filter that delivers a message from the session's queue in $MQTT_msgs. Returns false if every
+ * matching filter has already passed that message. */
 static bool choose_filter(struct mqtt_session *s, struct mqtt_entry *e)
 {
     struct mqtt_match found;

@@ -1,4 +1,5 @@
-/* A session's claim, its steps, its saves and its close. */
+/* The life of an MQTT session: its claim (the exclusive use of its client id on this server), its
+ * asynchronous steps, the saves of its record, and its close. */
 #include "mqtt/session/crossing.h"
 #include "mqtt/session/session.h"
 
@@ -276,7 +277,8 @@ static void on_save_failed(struct mqtt_session *s, const struct mqtt_js_response
     s->abandoned = true;
     s->store_is_full = answer->outcome == MQTT_FULL;
     if (s->client == NULL || (conflict && !s->bound && s->tries > 0))
-        return; /* The reaper or the login starts again. */
+        /* The caller (the reaper, or a login) retries after this conflict, so the connection stays open. */
+        return;
     mqtt_quoted(id, "", slice_str(s->id));
     mqtt_error_text(&answer->error, why);
     if (s->closed)
@@ -338,7 +340,8 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
                  (unsigned long long)s->seq);
     struct codec_out body = {.grow = delivery_text_grow};
     struct mqtt_request q = {.kind = "SP", .hash = slice_str(s->hash), .hdr = slice_str(hdr)};
-    /* The login's save has shown the reapers of other servers that this one has the session. */
+    /* An unwatched save does not make the reapers of other servers watch the record. An open session needs no
+     * new watch, because the save at login has already shown them that this server has it. */
     q.unwatched = (s->active && !s->closed) ||
                   (!s->lifecycle.clean && mqtt_session_expiry(s) == 0 && !s->lifecycle.has_will);
     if (mqtt_record_write(s, &body)) { /* a request without a subject fails */
@@ -359,6 +362,8 @@ static void on_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
         s->abandoned = true;
 }
 
+/* Purges the session's staged messages: those of QoS 2 that the client has published but not yet released
+ * with PUBREL. */
 static void purge_staged(struct mqtt_session *s)
 {
     struct codec_out filter = {.grow = delivery_text_grow}, body = {.grow = delivery_text_grow};
@@ -393,7 +398,8 @@ static void end_close(struct mqtt_session *s)
     mqtt_session_finish(s);
 }
 
-/* A will leaves the record only now that its writes have ended. */
+/* Deletes the record of a clean session, or saves a changed record. This step runs after all writes have
+ * ended, so that a will is not removed from the record before it is stored. */
 static void save_or_delete_record(struct mqtt_session *s)
 {
     char body[MQTT_NAME];

@@ -73,15 +73,18 @@ struct mqtt_feed {
     bool shared;
     /* For a shared feed: how often it has found that another member is deleting the consumer. */
     uint8_t polls;
-    bool was_lost;    /* its consumer is created again, so the cursor may be of another stream */
-    bool requested;   /* a request for it is queued or under way */
-    bool fresh;       /* a SUBSCRIBE waits for its creation */
-    bool suspended;   /* the present user may not subscribe to it; its messages stay in the stream */
-    bool gap;         /* a delivery is missing */
-    bool backlog;     /* the consumer has more messages than it has delivered */
-    bool behind;      /* `backlog`, and none of its messages is waiting: counted in the queue's `behind` */
-    uint32_t waiting; /* its entries in the queue that have no packet id yet */
-    uint32_t credit;  /* shared: messages that the open pull request may still bring */
+    /* The consumer was lost and is being created again, so `cursor` may refer to an earlier stream. */
+    bool was_lost;
+    bool requested; /* a request for it is queued or under way */
+    bool fresh;     /* A SUBSCRIBE waits for the creation of the feed's consumer. */
+    bool suspended; /* the present user may not subscribe to it; its messages stay in the stream */
+    bool gap;       /* a delivery is missing */
+    bool backlog;   /* the consumer has more messages than it has delivered */
+    /* `backlog` is set, and none of the feed's messages is waiting in the delivery queue. mqtt_queue.behind
+     * counts such feeds. */
+    bool behind;
+    uint32_t waiting;       /* its entries in the queue that have no packet id yet */
+    uint32_t credit;        /* shared: messages that the open pull request may still bring */
     uint64_t next_delivery; /* the consumer sequence that is expected */
     uint64_t accepted;      /* the last stream sequence that entered the queue */
     uint64_t cursor;        /* The last stream sequence that left the waiting part of the queue. */
@@ -133,25 +136,28 @@ struct mqtt_filter {
     slice subject, group;       /* the two parts of the key */
     struct mqtt_feed *feeds[2]; /* The feeds of the filter and of its parent topic. Each may be NULL. */
     uint8_t qos;
-    uint32_t options;          /* MQTT_OPTIONS_ALL */
+    /* The filter's MQTT 5 subscription options, as the bits of MQTT_OPTIONS_ALL. */
+    uint32_t options;
     uint32_t retained_waiting; /* its entries in the queue's list of retained messages */
     uint32_t index;            /* The filter's position in "subs", valid while the record is written. */
     uint64_t retained_seq;     /* The last sequence of the retained stream at the last SUBSCRIBE. */
     uint64_t crossed_after,
-        /* For crossing.c: the retained index's sequence at the SUBSCRIBE, and at the first check. */
+        /* The retained index's last sequence at the SUBSCRIBE (`crossed_after`), and at the first check after
+         * it. Retained values in between may have been missed, and crossing.c sends them. */
         crossed_through;
     char *retained_from; /* from the record: the first retained subject that was not sent; NULL: all were */
-    /* With a queue: the filter and its parent are past these sequences, and past the reader's cursor unless
-     * they are paused. */
+    /* If the session has a queue: the stream sequences up to which the filter [0] and its parent topic [1]
+     * need no more messages. Unless the filter is paused, the reader's cursor applies if it is higher. */
     uint64_t positions[2];
     /* The subjects of removed filters whose backlog this filter has taken over, each followed by a space, or
      * NULL. Up to the sequence `own_from`, the filter delivers only messages that match one of them. */
     char *inherited;
     uint64_t own_from;
-    uint8_t looks_left; /* The checks that crossing.c has yet to make. */
-    uint8_t access;     /* MQTT_ACCESS_ flags, from the record or the last login */
-    bool refused;       /* the login could not subscribe to it, as at max_subscriptions */
-    bool paused;        /* the present user may not subscribe to it */
+    /* The checks for missed retained values that crossing.c has yet to make for this filter. */
+    uint8_t looks_left;
+    uint8_t access; /* MQTT_ACCESS_ flags, from the record or the last login */
+    bool refused;   /* the login could not subscribe to it, as at max_subscriptions */
+    bool paused;    /* the present user may not subscribe to it */
     /* A SUBSCRIBE has lowered the filter to QoS 0. It stays in the queue until the connection closes, so that
      * no message is lost or overtaken. */
     bool lowered;
@@ -231,14 +237,17 @@ struct mqtt_matcher {
 struct mqtt_match {
     struct mqtt_filter *filter; /* The filter that delivers the message, or NULL. */
     bool parent;                /* The message matches that filter's parent topic. */
-    bool stored;                /* live: one of the filters gets stored messages from the queue */
-    uint32_t count;             /* The number of matching filters. */
-    uint32_t options;           /* MQTT_AS_PUBLISHED if any of them has that */
+    /* For a live message: a matching filter also gets stored messages, from the session's queue. */
+    bool stored;
+    uint32_t count;   /* The number of matching filters. */
+    uint32_t options; /* MQTT_AS_PUBLISHED if any of them has that */
 };
 
+/* These add a filter to the session's matcher, and remove it. Shared filters are never added. */
 void mqtt_match_add(struct mqtt_session *s, struct mqtt_filter *f);
 void mqtt_match_remove(struct mqtt_session *s, struct mqtt_filter *f);
-/* Call this after the filter's subscription has changed. */
+/* Copies the state of the filter's NATS subscription into the fields that publishers read. Call it after that
+ * subscription has changed. */
 void mqtt_match_follow(struct mqtt_session *s, struct mqtt_filter *f);
 /* Both find the matching filters, and append their subscription identifiers to `ids` as properties, unless
  * that is NULL. mqtt_match_live runs on any loop that holds the outbox lock. mqtt_match_stored chooses the
@@ -251,7 +260,9 @@ void mqtt_match_stored(struct mqtt_session *s, uint64_t seq, const struct mqtt_m
 /* ---- the reader: reader.c ---- */
 
 struct mqtt_reading {
-    uint64_t ticket, link; /* from the last reply to `open`; 0: none */
+    /* The ticket that identifies this opening of the queue, and the leader's ID for its link to this server.
+     * Both come from the last reply to `open`, and 0 means none. */
+    uint64_t ticket, link;
     /* The credit that was used and granted under the current ticket. */
     struct queue_credit received, granted;
     uint64_t last, floor; /* the sequences that were last delivered and last acknowledged */
@@ -266,14 +277,16 @@ struct mqtt_reading {
     bool outdated;   /* the filters have changed since the request was sent */
 };
 
-/* A delivery or a probe: jetstream/mqtt_queues/wire.h. */
+/* A message that the session's queue has delivered, or a probe (`seq` is 0) that requests an ack.
+ * jetstream/mqtt_queues/wire.h describes the fields. */
 struct mqtt_delivery {
     uint64_t ticket, seq, number, newest;
     uint32_t size;                /* what the queue has counted against the credit */
     struct mqtt_message *message; /* NULL: there is none */
 };
 
-/* Like mqtt_consumer_request, for the reader. */
+/* Sends the request that the state of the session's queue feed needs, and calls mqtt_feed_request_ended with
+ * its outcome. */
 void mqtt_reader_request(struct mqtt_feed *f);
 /* Drops the reader's waiting messages and ignores its deliveries, until mqtt_feed_sync has opened the queue
  * again. Call it before a filter of QoS 1 or 2 changes. */
@@ -296,7 +309,8 @@ void mqtt_reader_on_delivery(struct mqtt_session *s, const struct mqtt_delivery 
 void mqtt_reader_acknowledge(struct mqtt_session *s);
 /* Reports that the session is offline. */
 void mqtt_reader_leave(struct mqtt_session *s);
-/* Takes the lowered filters out of the queue of a session whose connection is closing. */
+/* Removes the filters that a SUBSCRIBE has lowered to QoS 0 from the queue of a session whose connection is
+ * closing. */
 void mqtt_reader_end_lowered(struct mqtt_session *s);
 /* For part 0 (the filter) or 1 (its parent): mqtt_filter_position returns the sequence up to which all
  * messages have got a packet id, and mqtt_filter_floor the sequence up to which all are complete. */
@@ -309,7 +323,7 @@ uint64_t mqtt_filter_floor(const struct mqtt_session *s, const struct mqtt_filte
 struct mqtt_out {
     slice subject; /* The NATS subject, which is converted to the topic. */
     slice payload;
-    slice hdr, reply; /* for MQTT 5 */
+    slice hdr, reply; /* The message's NATS headers and reply subject, which become MQTT 5 properties. */
     bool stored;      /* it comes from one of MQTT's streams */
     uint32_t options; /* The MQTT 5 options of the subscription. */
     slice ids;        /* the identifiers of further subscriptions, as properties */
@@ -324,8 +338,9 @@ void mqtt_note_declined(struct client *member);
  * valid topic. On allocation failure the outbox closes itself. */
 bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct touched *t);
 
-/* [within a delivery] Implements mqtt_events.value_arrived. A fetched value goes out as a retained message of
- * QoS 0, although the SUBACK has been sent. */
+/* [within a delivery] Delivers a retained value from another JetStream domain to a subscription
+ * (mqtt_events.value_arrived). If the subscription has requested the value (`is_fetched`), it goes out as a
+ * retained message of QoS 0, although the SUBACK has been sent. */
 void mqtt_deliver_value(struct delivery *d, struct origin *from, struct sub *sub, struct message *m,
                         bool is_fetched);
 
@@ -335,8 +350,11 @@ uint8_t mqtt_retain_flag(uint32_t options, slice hdr);
 /* ---- live messages that wait for stored ones: order.c ---- */
 
 struct mqtt_order {
-    atomic_uint ahead; /* [any] the messages that are posted to the session, and 1 for `behind` */
-    bool behind;       /* the session has messages to send */
+    /* [any] The number of messages that are posted to the session's loop, plus 1 while `behind` is set.
+     * Publishers write directly to the outbox only while it is 0. */
+    atomic_uint ahead;
+    /* The session has messages left to send, which a new live message must not overtake. */
+    bool behind;
     struct mqtt_live *first, *last;
     size_t bytes;
     int64_t progress_at; /* When the session fell behind, or last sent a stored message. */
@@ -349,7 +367,8 @@ bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p);
 int64_t mqtt_order_send(struct mqtt_session *s);
 /* Returns whether a live message goes before the next stored one. */
 bool mqtt_order_is_next(const struct mqtt_session *s);
-/* Brings `behind` up to date. */
+/* Updates mqtt_order.behind, which says whether new live messages must wait for earlier messages of the
+ * session. */
 void mqtt_order_update(struct mqtt_session *s);
 
 /* ---- the delivery queue: queue.c ---- */
@@ -358,7 +377,9 @@ enum mqtt_entry_state {
     MQTT_ENTRY_WAITING,  /* Waits for room in the window. */
     MQTT_ENTRY_PUBLISH,  /* has its packet id; waits for PUBACK or PUBREC */
     MQTT_ENTRY_RELEASED, /* waits for PUBCOMP */
-    MQTT_ENTRY_PARKED,   /* like PUBLISH, but its feed is suspended */
+    /* The entry has its packet id, but is set aside because the user may no longer subscribe to its
+     * filter. */
+    MQTT_ENTRY_PARKED,
 };
 
 struct mqtt_entry {
@@ -469,13 +490,15 @@ void mqtt_entry_free(struct mqtt_session *s, struct mqtt_entry *e);
 /* Returns the next packet id that is not in use; 0: there is none. */
 uint16_t mqtt_queue_next_id(struct mqtt_queue *q);
 
-/* pace.c: client_speech.is_paced. */
+/* Returns whether the client is exempt from the write deadline, because its own progress sets the pace of its
+ * stored messages. It is the `is_paced` callback of struct client_speech. */
 bool mqtt_is_paced(struct client *c, bool wrote);
 
 /* ---- the messages that a session stores: writer.c ---- */
 
 enum mqtt_write_flags {
-    MQTT_WRITE_ORDERED = 1, /* to $MQTT_msgs, whose leader keeps the order */
+    /* The write goes to $MQTT_msgs, whose leader keeps a publisher's writes in order. */
+    MQTT_WRITE_ORDERED = 1,
     /* A retained message. It is written again if an earlier write had to be repeated. */
     MQTT_WRITE_REPLACES = 2,
     /* No client repeats the message, so the write also waits for room in a full store. */
@@ -536,7 +559,9 @@ struct mqtt_session {
     struct mqtt_waiter *waiters;
     char hash[MQTT_HASH + 1];
     /* The rest belongs to the loop. */
-    struct client *client; /* held until the session is finished; NULL: the reaper has opened it */
+    /* The connection, which is referenced until the session is finished. NULL if the session was opened
+     * without a client, as for its expiry. */
+    struct client *client;
     struct mqtt_waiter waiter;
     struct net_task task;
     struct net_timer timer;
@@ -560,9 +585,10 @@ struct mqtt_session {
     bool holds_note;  /* The reaper has handed its note about the will to this session. */
     bool is_wanted;   /* Another connection waits for this session to end. */
     bool store_is_full; /* The session was abandoned because the store is full. */
-    bool queued;        /* its filters use the reader, and no consumers */
-    bool queue_left;    /* a conversion has yet to delete its queue */
-    bool keeps_queue;   /* its consumers could not be created, so this connection does without them */
+    /* The session's filters get stored messages from one queue in $MQTT_msgs, and not from consumers. */
+    bool queued;
+    bool queue_left;  /* a conversion has yet to delete its queue */
+    bool keeps_queue; /* its consumers could not be created, so this connection does without them */
     bool saving, save_again, save_required;
     struct mqtt_lifecycle lifecycle;
     uint64_t seq;        /* The record's sequence in $MQTT_sess, or 0 if there is no record. */
@@ -629,7 +655,8 @@ struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *ha
 enum mqtt_outcome mqtt_session_ownership(const struct mqtt_session *s, struct mqtt_js_response *answer);
 /* subscribe.c: frees s->batch, if there is one. */
 void mqtt_batch_free(struct mqtt_session *s);
-/* Tells an edge server that the session's filters are in use (sync.h). */
+/* Registers the session's filters as being in use, so that an edge server fetches their retained values from
+ * the hub (sync.h). */
 void mqtt_filters_want(struct mqtt_session *s);
 /* Forgets what was loaded from the record. */
 void mqtt_session_unload(struct mqtt_session *s);
@@ -664,10 +691,14 @@ void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
 /* convert.c: gives a loaded session the feeds that its filters lack, before its record is saved. Returns
  * false on allocation failure. */
 bool mqtt_session_prepare(struct mqtt_session *s);
-/* Brings a session that is bound, and not active, into the wanted form if it can. `next` runs afterwards,
- * perhaps at once, and must check `abandoned`. */
+/* Converts a session to a queue or to consumers, whichever its account uses, if that is possible. This server
+ * must have saved the record, and not yet have sent CONNACK. `next` runs afterwards, perhaps at once, and
+ * must check `abandoned`. */
 void mqtt_session_convert(struct mqtt_session *s, mqtt_step *next);
+/* Returns whether the session's stored messages are kept by a queue, by consumers, by both, or by neither. */
 enum mqtt_form mqtt_session_form(const struct mqtt_session *s);
+/* Returns whether a session in this form needs no conversion, given whether the account uses queues or
+ * consumers. */
 bool mqtt_form_is_wanted(const struct mqtt_account *a, enum mqtt_form form);
 
 /* Returns how long the session lasts without a connection, in ns; 0: for ever, unless it is clean. */
@@ -683,7 +714,8 @@ enum mqtt_signal {
     MQTT_SIGNAL_REMOTE_SAVE,     /* another server has written the record with this sequence */
     /* Another server has considered this one dead, so the session must check that its record still exists. */
     MQTT_SIGNAL_VERIFY,
-    MQTT_SIGNAL_WANTS, /* call mqtt_filters_want */
+    /* The session must register its filters as being in use again, with mqtt_filters_want. */
+    MQTT_SIGNAL_WANTS,
     MQTT_SIGNAL_SHUTDOWN,
 };
 /* [any] takeover.c: posts a signal to the open session with this hash. `w`, if not NULL, is woken after that
@@ -727,7 +759,8 @@ int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struc
 
 /* [loop of `r`] Subscribes to the deliveries, unless that is done. Returns false on allocation failure. */
 bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r);
-/* Takes the address from the response to MQTT_LINK_LOOKUP. Returns false if the request has failed. */
+/* Records the address of the queues from the stream info that MQTT_LINK_LOOKUP has requested. Returns false
+ * if the request has failed. */
 bool mqtt_link_learn(struct mqtt_account *a, const struct mqtt_js_response *info);
 /* Writes the subject of a request and returns it. It is empty if no address is known. */
 slice mqtt_link_subject(const struct mqtt_account *a, const char *verb, char out[MQTT_NAME]);
@@ -758,7 +791,8 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
 
 /* Handles SUBSCRIBE. It joins the session's batch. */
 void mqtt_on_subscribe(struct client *c, const struct codec_mqtt_filters *p);
-/* Sets or clears `subscribing`, and keeps the account's count. */
+/* Records whether the connection's SUBSCRIBE is creating consumers, and updates the account's count of such
+ * connections. */
 void mqtt_set_subscribing(struct client *c, bool subscribing);
 /* Returns true, with the connection parked briefly, if the PUBLISH must be read again later because a
  * matching SUBSCRIBE on this server is still creating its consumers. */
@@ -770,7 +804,8 @@ bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p);
 void mqtt_end_wait_for_stored(struct client *c);
 /* Handles UNSUBSCRIBE. It joins the session's batch. */
 void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p);
-/* Returns whether the packet that begins with this byte may be read before the batch has been answered. */
+/* Returns whether the packet that begins with this byte may be read while the session's batch of SUBSCRIBE or
+ * UNSUBSCRIBE packets has not been answered. */
 bool mqtt_batch_admits(const struct client *c, uint8_t first);
 /* Parks the connection until its batch has been answered, if it has one. Call it after reading. */
 void mqtt_batch_start(struct client *c, slice unread);

@@ -37,7 +37,8 @@ bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w)
     size_t size = to.len + w->payload.len + w->properties.len;
     if (to.ptr[0] == '$' && (to.len < 2 || to.ptr[1] < 'a') && !slice_starts(to, SLICE_LIT("$SYS.broker.")))
         return false;
-    /* Between servers the filters may take two thirds of max_payload, and base64 makes the will longer. */
+    /* With other servers the record must fit into max_payload. The filters may take two thirds of it, and
+     * base64 makes the will longer. */
     return h == NULL ||
            (size <= STORED_WILL_MAX && (h->alone || 5 * (size + w->login.len) + RECORD_BYTES <=
                                                         (size_t)client_settings(h->clients)->max_payload));

@@ -26,7 +26,9 @@ enum {
 
 /* One filter of the packet. */
 struct item {
-    slice key; /* empty: the filter is not valid */
+    /* The filter as a NATS subject, with its share group if it has one. It is empty if the filter is not
+     * valid. */
+    slice key;
     uint32_t options;
     uint8_t qos;
     uint8_t retain_handling;
@@ -44,7 +46,10 @@ struct packet {
 struct mqtt_batch {
     struct packet *first, *last;
     enum codec_mqtt_type type;
+    /* The session record must be saved before the batch is acknowledged. */
     bool must_save;
+    /* has_started: the batch's steps have begun, so no packet can join it. has_parked: the batch has stopped
+     * the reading of the connection. */
     bool has_started, has_parked;
     struct net_timer timer; /* Resumes reading after PING_DELAY, so that pings get their replies. */
     int64_t since;          /* when the present wait began */
@@ -188,6 +193,7 @@ static struct mqtt_filter *filter_of(const struct mqtt_session *s, const struct 
     return item->code > 2 ? NULL : table_get(&s->filters, item->key);
 }
 
+/* Starts to receive from a feed, which is one of the session's JetStream consumers. `f` may be NULL. */
 static void start_feed(struct mqtt_feed *f)
 {
     if (f == NULL)
@@ -235,6 +241,8 @@ static void answer_subscribe(struct mqtt_session *s)
     }
 }
 
+/* Waits, for MQTT_HUB_WAIT at most, until the retained messages for the new filters have been fetched from
+ * the hub. */
 static void await_hub(struct mqtt_session *s)
 {
     if (waited(s) < MQTT_HUB_WAIT && !mqtt_sync_has_fetched(s->account->sync, s->batch->ticket)) {
@@ -245,7 +253,8 @@ static void await_hub(struct mqtt_session *s)
     answer_subscribe(s);
 }
 
-/* The filters are active by now, so a value that the index does not have yet arrives through them later. */
+/* Requests the retained messages that match the batch's filters. The filters are active by now, so a retained
+ * message that is not yet in the index arrives later as an ordinary message. */
 static void find_retained(struct mqtt_session *s)
 {
     struct mqtt_batch *b = s->batch;

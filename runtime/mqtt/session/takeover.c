@@ -88,7 +88,8 @@ static void run_signal(struct net_task *task, struct net_loop *l)
     free(signal);
 }
 
-/* The account's lock is held. */
+/* Posts a signal to the session's loop. Returns false if memory runs out. The caller holds the account's
+ * lock. */
 static bool post_signal(struct mqtt_session *s, enum mqtt_signal kind, uint64_t seq)
 {
     struct signal *signal = malloc(sizeof *signal);

@@ -34,7 +34,8 @@ static bool is_subscribing(const struct mqtt_host *h, const struct sub *sub)
            atomic_load(&mqtt_of((const struct client *)sub->target)->subscribing);
 }
 
-/* Nothing is known about the subscribers of other servers. */
+/* Returns true if the subscriber may receive its messages through a stored queue. That is assumed of any
+ * subscriber that is not a local MQTT client, unless this server runs alone. */
 static bool may_have_queue(const struct mqtt_host *h, const struct sub *sub)
 {
     return delivery_kind(sub) == DELIVERY_MQTT ? (sub->flags & MQTT_SUB_STORED) != 0 : !h->alone;
@@ -93,9 +94,9 @@ static int64_t retry_wait(const struct mqtt *m)
     return stall < MQTT_SHORT_RETRY_TIMEOUT ? stall : 0;
 }
 
-/* Ends a wait for stored messages, which must be repaid by as much time without waiting. A retry or a very
- * long wait indicates a fault rather than a fast publisher. So a retry does not count, and a long wait counts
- * only in part. */
+/* Ends a publisher's wait for its stored messages. The wait is charged to a budget (flushes_repaid_at), which
+ * the publisher regains by running equally long without waiting. A retry or a very long wait indicates a
+ * fault rather than a fast publisher. So a retry is not charged, and a long wait only in part. */
 static void on_waited(void *ctx, const struct mqtt_reply *reply)
 {
     struct client *c = ctx;
@@ -133,7 +134,8 @@ void mqtt_end_wait_for_stored(struct client *c)
     end_wait(c);
 }
 
-/* The reply to a flush follows the deliveries of all earlier messages, and order.c does the rest. */
+/* Sends a flush request to the store and stops reading until the reply. That reply arrives after the
+ * deliveries of all earlier stored messages, so the QoS 0 message cannot overtake them (see also order.c). */
 bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p)
 {
     struct mqtt *m = mqtt_of(c);

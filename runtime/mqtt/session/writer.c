@@ -34,7 +34,11 @@ struct write {
     mqtt_written_fn *fn;
     void *ctx;
     uint64_t seq; /* The stream sequence, once the write has ended. 0 then means MQTT_CONFLICT. */
+    /* since: the time at which the write was queued. full_until: how long the retries may have lasted before
+     * a full stream ends them, or 0 until the stream is first found full. */
     int64_t since, full_until;
+    /* The write's position among the session's ordered writes, by which the stream's leader detects gaps and
+     * repeats. */
     uint32_t number;
     unsigned flags;
     bool was_sent, has_ended, was_refused;
@@ -51,6 +55,7 @@ struct mqtt_writer {
     int64_t asked_at; /* when the record was last requested */
     size_t bytes;
     bool stalled; /* a write has failed, so new ones wait */
+    /* The session's next step waits until all writes have ended (mqtt_writes_await). */
     bool awaited;
 };
 
@@ -142,7 +147,8 @@ static void end_first(struct mqtt_writer *w, const struct mqtt_js_response *answ
     free(x);
 }
 
-/* Sends all writes again, or reads the record first. Returns false if not even that could be started. */
+/* Sends all unfinished writes again. If the session may have been taken over, it schedules a read of the
+ * session record instead. Returns false if neither could be started. */
 static bool resume(struct mqtt_writer *w)
 {
     struct mqtt_session *s = w->session;
@@ -238,7 +244,8 @@ static void retry(void *ctx, const struct mqtt_reply *unused)
     q.timeout = SILENCE;
     q.handle = &w->pause;
     w->asked_at = now_of(w);
-    if (s->account->host->alone || !s->claimed) /* The relay has no record. */
+    /* A session without a claim (the relay) has no record to check. */
+    if (s->account->host->alone || !s->claimed)
         repeat_first(w);
     else if (!mqtt_send_request(s->account, s->loop, &q, on_record, w))
         fail_and_advance(w, &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));

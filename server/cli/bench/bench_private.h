@@ -1,8 +1,8 @@
 /* bench_private.h: the parts of `midge bench`.
  *
- *   bench.c   the commands and rounds     loads.c     each load's streams and traffic    report.c  the tables
- *   traffic.c sends, counts and times     wire.c      a non-blocking connection          latency.c a
- * histogram
+ *   bench.c   the commands and rounds          traffic.c  sends, counts and times
+ *   loads.c   each load's streams and traffic  wire.c     a non-blocking connection
+ *   report.c  the tables                       latency.c  a histogram
  *
  * One thread drives all connections. A failure ends the process, after loads.c has deleted its stream.
  *

@@ -97,6 +97,8 @@ static struct js_disk_state disk_state(void *clustered)
                                   js_quota_is_reached(n, STORE_FILE) || js_quota_is_reached(n, STORE_MEMORY)};
 }
 
+/* Reviews the Raft groups of this loop's shard. On the API loop it also starts a handover of the meta group's
+ * leadership, if the review of that group calls for one. */
 static void review_groups(struct net_loop *l, void *clustered)
 {
     struct js_clustered *c = clustered;

@@ -48,7 +48,8 @@
 
 enum { CLUSTERED_TOKEN = 8 };
 
-/* What all files of this directory may read. clustered_meta.c changes the fields from `table` to `applied`:
+/* The state of a clustered server, which all files of this directory may read. clustered_meta.c changes the
+ * fields from `table` to `applied`:
  *
  *   state       settled  staging  rebuilt  the changes of `table`
  *   starting    no       any      NULL     are not acted on; they replay this server's own log
@@ -73,6 +74,7 @@ struct js_clustered {
     struct meta_engine *rebuilt;
     struct meta_lead *lead; /* NULL unless this server is the meta leader */
     bool settled;           /* The table has all that was committed before this server started. */
+    /* Changes of the table are collected during a catch-up, and are acted on only when the catch-up ends. */
     bool staging;
     bool failed;      /* An entry could not be applied, or not be acted on. */
     uint64_t applied; /* the index of the meta group's log that the table reflects */

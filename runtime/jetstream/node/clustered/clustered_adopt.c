@@ -33,7 +33,8 @@ struct clustered_adoption {
     struct byte_buf list;
     struct adopt_index index;
     char former[ID_LEN + 1]; /* the ID before a rename; empty: none */
-    bool undecided;          /* something is listed for an account with JetStream, or `former` is set */
+    /* Adoption is unfinished: an asset of an account with JetStream is still listed, or `former` is set. */
+    bool undecided;
     int64_t offer_at, offer_pause, warn_at;
 };
 
@@ -41,6 +42,8 @@ struct clustered_adoption {
 
 /* The parameters and the results of one step. */
 struct progress {
+    /* `current` says that the assignment table is up to date, and `offers` that this step sends offers to the
+     * meta leader. */
     bool current, offers;
     struct byte_buf left;      /* The entries that stay on the list. */
     struct byte_buf announced; /* the next announcement */

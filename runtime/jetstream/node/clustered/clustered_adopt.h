@@ -8,7 +8,7 @@
  * Until then /healthz fails, and no client may create a stream or consumer in the place of a listed one:
  *
  *   1. The server announces the undecided streams to all servers, four times a second. The meta leader
- * replies with error 10008 to requests that would create one, or be told that it does not exist.
+ *      replies with error 10008 to requests that would create one, or be told that it does not exist.
  *   2. A request can overtake the first announcement. So the server marks its own clients' requests
  *      (delivery_host.js_joining), and a leader without an announcement refuses them in the same way.
  *
@@ -24,11 +24,13 @@
 enum store_rc js_adopt_open(struct js_clustered *);
 /* [after the loops have ended] Frees the state, if there is any. */
 void js_adopt_free(struct js_clustered *);
-/* Announces what is undecided. With `current`, which says that the table may be trusted, it also takes the
- * decided assets off the list and offers the others. Returns true if it must be called again soon. */
+/* Announces the listed streams whose adoption is undecided. If `current` says that the assignment table is up
+ * to date, it also takes the decided assets off the list and offers the others to the meta leader. Returns
+ * true if it must be called again soon. */
 bool js_adopt_step(struct js_clustered *, bool current);
 /* Returns whether nothing is listed, and no rename is unfinished. */
 bool js_adopt_is_complete(const struct js_clustered *);
+/* Returns whether the stream or consumer is on this server's list of assets that await adoption. */
 bool js_adopt_is_listed(const struct js_clustered *, const struct asset_name *);
 /* Returns whether a stored stream has listed consumers that the stream of that name, which the cluster has
  * adopted, lacks. */

@@ -346,7 +346,8 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct js_clustered *c = ((struct clustered_api *)box)->owner;
-    if (js_clustered_is_excluded(c) || js_cluster_meta(c->node->cluster) == NULL) /* The start has failed. */
+    /* The meta group is NULL if its start has failed. */
+    if (js_clustered_is_excluded(c) || js_cluster_meta(c->node->cluster) == NULL)
         return true;
     switch (l->tag) {
     case TAG_API:

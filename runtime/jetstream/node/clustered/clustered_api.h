@@ -27,7 +27,10 @@ struct clustered_api {
     struct sub *subs[CLUSTERED_SUBS];
     struct sub *handover_sub;
     struct net_timer timer; /* sends the API's delayed replies */
+    /* Records which requests of the system account a meta leader has served, so that the next leader does not
+     * serve them again. */
     struct served served;
+    /* The requests that wait until this server's role in the meta group is decided. */
     struct leader_wait for_lead;
     struct leader_wait for_commit; /* Info requests for unknown assets, which the next commit may create. */
 

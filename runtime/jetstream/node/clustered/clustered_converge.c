@@ -51,8 +51,10 @@ struct converging {
     unsigned waits;   /* consecutive steps that only waited */
     int64_t pace;     /* The base interval between steps. */
     unsigned reports; /* The number of reports to the meta leader since the assignment last changed. */
+    /* The type of the current step, which the asset's info shows together with `text`. */
     const char *type;
-    char text[160]; /* the description for js_converge_status */
+    char text[160]; /* The description of the current step, for the asset's info. */
+    /* The servers that the current step concerns, for example the one to add or those to evict. */
     raft_id peers[PEER_SET_MAX];
     uint32_t peer_count;
     uint8_t bytes[];
@@ -115,6 +117,8 @@ static void inspect_group(struct converging *g, struct raft_group *group)
         add_peer(g, &s, &p, now);
 }
 
+/* Carries out the migration's current step on the Raft group: a change of members, a step-down or a
+ * heartbeat. */
 static void act(const struct converging *g, struct raft_group *group)
 {
     if (member_of(g)->handover.in.state != HANDOVER_NONE) /* The old leader still relays requests. */
@@ -214,6 +218,7 @@ static void post_step_to_stream(struct converging *g, int what)
     net_post(g->stream->shard->loop, &g->post);
 }
 
+/* Begins a step: has the stream's loop inspect the Raft group, unless a step is in flight. */
 static void begin(void *ctx)
 {
     struct converging *g = ctx;
@@ -272,6 +277,7 @@ bool js_converge_on_reply(struct js_clustered *c, slice token, slice body)
 
 /* ---- decisions ---- */
 
+/* Sends the step to the meta leader, which updates the assignment accordingly. */
 static void report(const struct converging *g, const struct converge_input *s,
                    const struct converge_step *step)
 {
@@ -319,6 +325,8 @@ static bool keeps_quorum_without(const struct converge_view *v, size_t removed)
     return members > 2 * removed;
 }
 
+/* On a replica that does not lead, evicts the members that migration_evictions selects from the Raft group.
+ * Without any, it schedules the next step. */
 static void evict(struct converging *g, const struct asset_group *group, const struct raft_status *meta)
 {
     const struct js_node *n = g->clustered->node;
@@ -392,6 +400,8 @@ static void reassign(struct converging *g, const struct asset_group *group)
     post_step_to_stream(g, CONVERGE_REASSIGN);
 }
 
+/* Chooses and starts the migration's next step, from the assignment and the inspected state of the Raft
+ * group. */
 static void decide(struct converging *g, const struct asset_stream *s, const struct consumer_assignment *a)
 {
     struct js_clustered *c = g->clustered;
@@ -465,6 +475,7 @@ static void step_done(struct net_task *task, struct net_loop *l)
 
 /* ---- lifecycle ---- */
 
+/* Returns the list link that points to the asset's migration. The link holds NULL if there is none. */
 static struct converging **find(struct js_clustered *c, slice account, slice stream, slice consumer)
 {
     struct converging **at = &c->converging;
@@ -474,6 +485,7 @@ static struct converging **find(struct js_clustered *c, slice account, slice str
     return at;
 }
 
+/* Unlinks the migration *at and frees it. If it is on the stream's loop, step_done frees it instead. */
 static void end(struct js_clustered *c, struct converging **at)
 {
     struct converging *g = *at;
@@ -489,6 +501,7 @@ static void end_early(struct converging *g)
     end(g->clustered, find(g->clustered, g->account, g->name, g->consumer));
 }
 
+/* Starts a migration of the asset. Returns false on allocation failure. */
 static bool add(struct js_clustered *c, slice account, slice stream, slice consumer)
 {
     struct converging *g = calloc(1, sizeof *g + account.len + stream.len + consumer.len);

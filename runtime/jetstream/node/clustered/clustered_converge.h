@@ -26,7 +26,7 @@ bool js_converge_on_query(struct js_clustered *, const struct asset_stream *, sl
 /* Adds the field `desired` to `cluster`, a complete JSON object of a stream's info, if the stream migrates.
  */
 void js_converge_add_info(struct js_clustered *, slice account, slice stream, struct codec_out *cluster);
-/* Does the same in the complete info of the task's consumer. */
+/* Adds the field `desired` to the complete JSON info of the task's consumer, if the consumer migrates. */
 void js_converge_add_consumer_info(struct js_clustered *, const struct js_task *, struct codec_out *info);
 /* Stops all migrations and scheduled reopens, when the API loop stops. */
 void js_converge_end(struct js_clustered *);

@@ -37,6 +37,7 @@ static bool propose_restore(struct js_clustered *c, const struct js_task *t, con
     return true;
 }
 
+/* Has the meta leader propose the change that the task requests. Returns false with the failure in `f`. */
 static bool decide(struct js_clustered *c, const struct js_task *t, const struct meta_request *ask,
                    struct js_failure *f)
 {
@@ -143,7 +144,8 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
     }
     client.joining = false;
     bool offline = (removes || creates) && is_offline(c, t);
-    if (offline && creates) { /* The watchers and ordered consumers of nats.go retry after 10023 alone. */
+    /* The watchers and ordered consumers of nats.go retry only after error 10023 (insufficient resources). */
+    if (offline && creates) {
         js_task_end(c->node, t,
                     t->kind == JS_STREAM_CREATE ? JS_ERR_STREAM_OFFLINE : JS_ERR_INSUFFICIENT_RESOURCES);
         return;
@@ -233,7 +235,9 @@ static void run_or_query(struct js_clustered *c, struct js_task *t)
     else if ((t->kind == JS_STREAM_INFO || t->kind == JS_CONSUMER_INFO) &&
              !slice_starts(t->subject, SLICE_LIT("$JS.API.STREAM.INFO.")))
         js_clustered_query(c, t);
-    else /* A query returns only an entry for a list. The leader has the request too. */
+    /* A query to another server yields only an entry for a list request. The asset's leader has received this
+     * request too, and replies to it. */
+    else
         answer(c, t, &(struct js_task_result){.elsewhere = true});
 }
 

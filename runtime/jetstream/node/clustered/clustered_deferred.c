@@ -43,7 +43,8 @@ static void complete_delete(const struct js_clustered *c, struct js_task *t, enu
     js_task_end(c->node, t, has_target(c->table, t) ? JS_ERR_CLUSTER_NOT_AVAIL : outcome);
 }
 
-/* The client gets no reply if the outcome is unknown. */
+/* Completes a task that has waited for its proposal. Unless the proposal is committed, the outcome is unknown
+ * and the client gets no reply. */
 static void complete_proposal(const struct js_clustered *c, struct js_task *t, bool committed)
 {
     js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, js_node_wall(c->node));
@@ -73,7 +74,7 @@ static void review(void *ctx)
     free(e);
 }
 
-/* Returns false on allocation failure. */
+/* Holds the task until `deadline` at the latest. Returns false on allocation failure. */
 static bool hold(struct js_clustered *c, struct js_task *t, int64_t deadline, enum js_error outcome)
 {
     JS_ASSERT_API_LOOP(c->node);

@@ -135,8 +135,8 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
     /* A sole founder counts as new, because no other server can have a longer log. */
     bool is_new = sole || (fresh && !predates_start);
     /* Until a restored stream's group has had a leader, all its logs are empty, and only one server has the
-     * messages. So the other servers are learners after a restart too. A learner whose log has entries is
-     * promoted at once. */
+     * messages. So the other servers are learners (members without a vote) after a restart too. A learner
+     * whose log has entries is promoted at once. */
     bool learner = !sole && !lingers && group_learner(g, self, !fresh && !restores);
     /* Only a preferred member begins in term 1. A restored disk may have lost an earlier log of this group,
      * whose terms must not be used again (raft/rollback.c). */
@@ -345,6 +345,7 @@ static void removal_ended(struct js_clustered *c, struct js_goal *g)
         js_clustered_name_freed(g->account, g->name, g->created);
 }
 
+/* Handles the result of a goal, which is either a removal or the running of an asset. */
 static void finished(struct js_goal *g)
 {
     struct js_clustered *c = g->account->node->clustered;

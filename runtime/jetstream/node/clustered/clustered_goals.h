@@ -12,8 +12,8 @@
 
 #include "jetstream/node/clustered/clustered.h"
 
-/* Posts the goal for a change with META_RUN. With `again` the assignment has run before, and no client waits.
- * Returns false on allocation failure. */
+/* Posts the goal that makes this server run the stream or consumer of a change with META_RUN. With `again`
+ * the assignment has run before, and no client waits. Returns false on allocation failure. */
 bool js_clustered_want(struct js_clustered *, const struct meta_change *, bool again);
 /* Like js_clustered_want, for a change that removes an asset from this server. */
 bool js_clustered_want_removal(struct js_clustered *, const struct meta_change *, enum js_removal_reason,

@@ -18,6 +18,7 @@ static bool serves(void *ctx)
     return ((struct js_clustered *)ctx)->lead != NULL;
 }
 
+/* Returns whether all proposals are committed, and no held task or server removal is pending. */
 static bool is_drained(void *ctx)
 {
     const struct js_clustered *c = ctx;
@@ -66,6 +67,7 @@ struct posted_request {
     struct held_request *request;
 };
 
+/* [stream's loop] Makes a posted request wait for the stream's leader, and frees the posted copy. */
 static void run_await(struct net_task *task, struct net_loop *l)
 {
     struct posted_request *p = (struct posted_request *)task;

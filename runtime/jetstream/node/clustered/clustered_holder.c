@@ -81,6 +81,7 @@ static bool has_only_copy(const struct js_clustered *c, const struct stream_assi
            (group_has_log(&s->group) ? group_founder : asset_group_has)(&s->group, slice_str(c->self));
 }
 
+/* Returns whether the stream has, or may have, the marker which says that its data is on another volume. */
 static bool may_be_away(const struct js_clustered *c, const struct stream_assignment *s)
 {
     return js_stored_find_mark(c, s, MARK_AWAY) != COPY_NO;
@@ -110,6 +111,8 @@ bool js_holder_awaits_copy(const struct js_clustered *c, const struct stream_ass
 
 /* ---- reports ---- */
 
+/* Returns whether this server must request the meta leader to record this volume as the holder of the
+ * stream's only copy. */
 static bool needs_claim(const struct js_clustered *c, const struct stream_assignment *s)
 {
     return !group_has_log(&s->group) && strlen(c->holder->id) == GROUP_HOLDER_LEN &&

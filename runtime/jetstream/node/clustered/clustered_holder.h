@@ -13,6 +13,7 @@
 
 struct clustered_holder {
     char id[GROUP_HOLDER_LEN + 1]; /* this server and its volume, as in asset_group.holder */
+    /* The servers' announcements of streams that are offline because their only copy is on another volume. */
     struct announcements away;
     /* The Raft group names of the streams whose loss js_holder_confirm_loss has confirmed. Each value is the
      * allocated name. */
@@ -30,9 +31,11 @@ bool js_holder_confirm_loss(struct js_clustered *, const struct stream_assignmen
 bool js_holder_accepts_loss(const struct js_clustered *, const struct stream_assignment *);
 /* Returns where the assignment says that the only copy is, whether or not its loss is confirmed. */
 enum copy_holder js_holder_of(const struct js_clustered *, const struct stream_assignment *);
-/* Call it for every change of the table. */
+/* Updates the stream's marker files after a change of its assignment, and schedules js_holder_report if
+ * needed. Call it for every change of the table. */
 void js_holder_note(struct js_clustered *, const struct meta_change *);
-/* Call it when a stream without a Raft group has been opened or updated. */
+/* Marks this volume as having the stream's only copy (MARK_HELD), if it has it. Call it when a stream without
+ * a Raft group has been opened or updated. */
 void js_holder_note_open(const struct js_clustered *, slice account, slice stream, int64_t created);
 /* Sends the claims and the announcement, and repeats them while there are any. The table must have been
  * current.
@@ -46,7 +49,8 @@ bool js_holder_has_left_group(const struct js_clustered *, const struct stream_a
 bool js_holder_awaits_copy(const struct js_clustered *, const struct stream_assignment *, bool is_new);
 /* Returns whether the server of the stream's only copy has recently announced that it lacks that copy. */
 bool js_holder_has_announced(const struct js_clustered *, const struct asset_stream *);
-/* Returns false with the failure if the task would change a stream that is away, or its consumers. */
+/* Returns false with the failure if the task would change a stream whose only copy is on another volume, or
+ * one of its consumers. */
 bool js_holder_allows(const struct js_clustered *, const struct js_task *, struct js_failure *);
 /* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
 bool js_holder_receive(struct js_clustered *, slice what, slice body);

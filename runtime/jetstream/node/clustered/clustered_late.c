@@ -34,9 +34,11 @@ struct late_origin {
     struct js_clustered *clustered;
     raft_id id;
     char name[9]; /* the id as text; the key in clustered_late.origins */
-    /* Requests that have arrived since `fresh_from` were sent after `sent_after`. Both are monotonic. */
+    /* A request that has arrived here since the time `fresh_from` is known to have left its origin after the
+     * time `sent_after`. Both times are monotonic. */
     int64_t fresh_from, sent_after;
     struct held_queue requests;
+    /* The first request in the queue that send_more_queries has not reached yet, or NULL. */
     struct late_request *unasked;
     size_t asked; /* The number of requests in the queue before `unasked`. */
     /* The time of the origin's last reply, or at which the queue last stopped being empty. */

@@ -51,6 +51,8 @@ static void announce(struct js_clustered *c)
     js_clustered_publish(c, SLICE_LIT("$SYS.JSC." LEAVING), SLICE_EMPTY, self_of(c)->server_id);
 }
 
+/* Announces again that this server leaves, if ephemeral consumers still have to move away, and schedules the
+ * next check. */
 static void repeat_notice(void *ctx)
 {
     struct js_clustered *c = ctx;

@@ -16,7 +16,7 @@ struct shard_marks {
     struct js_shard *shard;
     struct js_mark sent;
     bool in_flight;
-    bool owed; /* a goal was posted after `sent` */
+    bool owed; /* A goal was posted after the mark `sent`, so the shard needs another mark. */
 };
 
 struct clustered_marks {

@@ -15,7 +15,8 @@
 
 /* Allocates `marks`, which free() frees. Returns false on allocation failure. */
 bool js_marks_open(struct js_clustered *);
-/* Reports that the goals of all applied entries are posted. */
+/* Reports that the goals of all applied entries are posted, so that each shard soon gets a mark with the
+ * applied index. */
 void js_marks_report(struct js_clustered *);
 /* Returns the serial of the mark that will follow a goal which is posted to the shard now. */
 uint64_t js_marks_next(struct js_clustered *, const struct js_shard *);

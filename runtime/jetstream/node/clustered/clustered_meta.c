@@ -38,8 +38,8 @@ static void save_table(struct js_clustered *c, enum save_mode mode)
         return;
     int64_t began = env_mono_ns(l->env);
     js_deleted_save(c);
-    /* No snapshot is taken while a stream mark is not durable, because a restart must then derive that mark
-     * from the log again. */
+    /* No snapshot is taken while a stream's marker file is not durable, because a restart must then derive
+     * that marker from the log again. */
     if (!stream_marks_at_risk(c->node->stream_marks) && meta_engine_save(c->table, &block, &len)) {
         slice state = slice_make(block, len);
         rc = mode == SAVE_IN_BACKGROUND ? raft_node_snapshot_soon(raft_group_node(g), state)
@@ -50,7 +50,8 @@ static void save_table(struct js_clustered *c, enum save_mode mode)
         js_cluster_note_snapshot(c->node->cluster, env_mono_ns(l->env) - began);
     /* RAFT_NO_SNAPSHOT means that no entry is new since the last snapshot. */
     bool ok = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT;
-    /* The storage does not report a failed save, so the next period looks again. */
+    /* The storage does not report a failed background save, so the count stays, and the next period checks
+     * again. */
     if (rc == RAFT_NO_SNAPSHOT || (rc == RAFT_OK && mode != SAVE_IN_BACKGROUND))
         c->log->entries = 0;
     net_arm(l, &c->log->snapshot, l->now + (ok ? SNAPSHOT_EACH : RETRY), save, c);
@@ -190,17 +191,21 @@ static void follow(struct js_clustered *c)
 
 /* ---- the group ---- */
 
-/* A note that is handled in a later turn, because the group's callbacks must not call the group. */
+/* A Raft notification that is handled in a later turn, because the group's callbacks must not call the
+ * group. */
 struct queued_note {
     struct net_task post; /* Must be the first member. */
     struct js_clustered *clustered;
     enum raft_note note;
     raft_id peer;
-    bool was_current; /* The table can become current before this task runs. */
+    /* The table was current when the notification was queued. It is recorded because the table can become
+     * current before this task runs. */
+    bool was_current;
 };
 
 static void resign(void *ctx);
 
+/* Handles a Raft notification of the meta group that queue_note has postponed, and frees it. */
 static void run_note(struct net_task *t, struct net_loop *l)
 {
     struct queued_note *n = (struct queued_note *)t;
@@ -245,6 +250,8 @@ static bool queue_note(struct js_clustered *c, enum raft_note note, raft_id peer
     return true;
 }
 
+/* Wakes everything that waits for the meta log to be applied, and reports the applied index to the shards if
+ * the table is current. */
 static void publish_index(struct js_clustered *c)
 {
     bool reported = c->settled && !c->staging && !c->failed;
@@ -335,6 +342,8 @@ bool js_clustered_has_all_commits(const struct js_clustered *c)
            raft_term_at(raft_node_raft(raft_group_node(g)), s.commit) == s.term;
 }
 
+/* Ends a catch-up of the meta log: acts on the changes that were collected meanwhile, and wakes what has
+ * waited for them. */
 static void caught_up(struct js_clustered *c)
 {
     /* After an earlier failure, `recover` settles the table instead. */

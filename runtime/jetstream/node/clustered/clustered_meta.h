@@ -11,7 +11,9 @@
 
 /* The progress of the meta group's log. `lost_goal` implies js_clustered.failed. */
 struct clustered_meta {
-    bool lost_goal; /* see js_clustered_lost_goal */
+    /* A goal could not be posted, and the table will not report its change again, so the retry must run all
+     * assignments. */
+    bool lost_goal;
     /* The entries that are being applied cannot have been applied before this server's start. */
     bool entries_are_new;
     uint64_t refused_index; /* The last log index that was refused, and that Raft has to deliver again. */

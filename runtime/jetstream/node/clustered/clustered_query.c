@@ -163,7 +163,8 @@ static void serve_query(struct js_clustered *c, const struct internal_msg *l, bo
 {
     const struct asset_stream *s = meta_engine_stream(c->table, part[0], part[1]);
     const struct asset_consumer *a = s == NULL || !consumer ? NULL : names_get(&s->consumers, part[2]);
-    /* An asset that was removed during staging has no `now`. */
+    /* `now`, the current assignment, is NULL for an asset that was removed during a catch-up of the meta
+     * log. */
     if (s == NULL || s->now == NULL || (consumer && (a == NULL || a->now == NULL)) ||
         (!consumer && js_converge_on_query(c, s, l->reply, l->data)) ||
         js_clustered_role(c, s, a) != API_LEADS)

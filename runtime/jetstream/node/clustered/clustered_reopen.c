@@ -172,6 +172,8 @@ static void on_reopen_timer(void *ctx)
         repost_goals(c, s);
 }
 
+/* Schedules an attempt to reopen the stream, unless one is due already. `failed_again` doubles the delay.
+ * Returns the record, or NULL on allocation failure. */
 static struct clustered_reopen *schedule(struct js_account *a, slice stream, bool closes, bool failed_again)
 {
     struct js_clustered *c = a->node->clustered;

@@ -8,8 +8,8 @@
 
 #include "jetstream/node/clustered/clustered.h"
 
-/* Schedules an attempt to reopen the stream, unless `h` has ended. `h` may already be freed. With `closes`,
- * the attempt waits until the replica can write, and closes the replica first. */
+/* Schedules an attempt to reopen the stream, unless `h` has ended. `h` may already be freed. If `closes` is
+ * true, the attempt waits until the replica can write, and closes the replica first. */
 void js_reopen_schedule(struct js_account *, slice stream, const struct hosted_stream *h, bool closes);
 /* Handles JS_EVENT_DIVERGED: removes the replica's files, and runs it again. */
 void js_reopen_reset(const struct js_report *);

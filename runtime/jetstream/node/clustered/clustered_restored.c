@@ -10,9 +10,8 @@
 #include "jetstream/node/recovery/recovery.h"
 
 #define RESEND_INTERVAL NS_PER_SECOND
-#define ASSIGNMENT_ROOM                                                                \
-    ((size_t)64 << 10) /* bytes for the group and the client that the meta leader adds \
-                        */
+/* bytes for the group and the client that the meta leader adds */
+#define ASSIGNMENT_ROOM ((size_t)64 << 10)
 
 /* A consumer name that a restore has yet to settle: the backup has it, a client has asked for it, or both. An
  * entry without a name stands for a failed restore whose stream is still assigned. Its `request` is the name
@@ -46,7 +45,8 @@ static bool awaits_any(const struct js_clustered *c, const struct stream_assignm
     return false;
 }
 
-/* Ends a restore's marks if the table has all its consumers, and runs a stream that has waited for that. */
+/* If the table has all consumers of a restored stream, updates the stream's marker files to say that the
+ * restore is complete, and runs the stream if it has waited for that. */
 static void finish_restore_if_complete(struct js_account *a, slice none, const struct js_args *stream)
 {
     struct js_clustered *c = a->node->clustered;
@@ -91,7 +91,8 @@ static bool send_requests(struct js_clustered *c, struct clustered_restored_cons
     if (s == NULL || s->now == NULL || js_time_ns(s->now->created) != b->created)
         return false;
     if (b->consumer.len == 0) {
-        /* On a disk that was rolled back, the mark may belong to a stream that has moved since. */
+        /* On a disk that was rolled back, the marker of an interrupted restore may belong to a stream that
+         * has moved since. */
         if (!slice_eq(s->now->group.name, codec_out_slice(&b->request)))
             return false;
         if (!js_stored_is_current(c))
@@ -212,6 +213,7 @@ bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_c
     return false;
 }
 
+/* Returns whether a member of the meta group is unknown, or does not support large log entries. */
 static bool has_older_member(const struct js_clustered *c)
 {
     const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));

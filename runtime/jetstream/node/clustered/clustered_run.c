@@ -160,8 +160,9 @@ static bool replace_consumer(struct js_clustered *c, const struct meta_change *m
     return js_clustered_want(c, m, again);
 }
 
-/* Carries out the verdict on the change's stream or consumer. Here and in the following functions, `again`
- * and the return value mean the same as in js_clustered_want. */
+/* Carries out copy_judge's verdict on the change's stream or consumer. Here and in the following functions,
+ * `again` says that the assignment has run before and no client waits, and false is returned on allocation
+ * failure. */
 static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool again)
 {
     bool of_stream = m->consumer == NULL, runs = m->effect == META_RUN;
@@ -197,7 +198,8 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
                               : replace_consumer(c, m, v.removal, again);
 }
 
-/* An asset without a Raft log cannot hand its data over, so it does not linger. */
+/* An asset without a Raft log cannot hand its data over to its new servers, so it does not keep running here
+ * after its assignment has moved. */
 bool js_clustered_lingers(const struct js_clustered *c, const struct meta_change *m)
 {
     slice self = slice_str(c->self);
@@ -209,8 +211,8 @@ bool js_clustered_lingers(const struct js_clustered *c, const struct meta_change
            (old == NULL || !asset_group_has(old, self) || group_has_log(old));
 }
 
-/* Returns whether a lingering asset is new to this process and has files here, as after a restart. It must
- * then run again, because the new peers may need its data. */
+/* Returns whether an asset that is moving away from this server is new to this process and has files here, as
+ * after a restart. It must then run again, because the new peers may need its data. */
 static bool must_resume_after_restart(const struct js_clustered *c, const struct meta_change *m)
 {
     struct js_account *a = js_account_find(c->node, m->account);
@@ -220,8 +222,8 @@ static bool must_resume_after_restart(const struct js_clustered *c, const struct
     return a != NULL && !known && stored_created(js_stored(a), stream, consumer) == created;
 }
 
-/* [stream's loop] Flags a lingering stream as migrating, and as an extra replica for the quota. Such a stream
- * gets no goal, but may still lead after its consumers have left. */
+/* [stream's loop] Flags a stream that is moving away from this server as migrating, and as an extra replica
+ * for the quota. Such a stream gets no goal, but may still lead after its consumers have left. */
 static void note_lingering(struct hosted_stream *h, const struct js_args *none)
 {
     (void)none;
@@ -258,7 +260,8 @@ static bool run_change(struct js_clustered *c, const struct meta_change *m, bool
     if (m->consumer != NULL && js_clustered_restore_intercepts(c, m))
         return true;
     js_stored_note_group(c, m);
-    if (js_clustered_lacks_account(c, m->account)) { /* js_clustered_account runs it later. */
+    /* js_clustered_account runs the assignment when the account has been loaded. */
+    if (js_clustered_lacks_account(c, m->account)) {
         if (m->consumer == NULL && m->effect != META_RUN)
             review_stored(c, m);
         return true;
@@ -274,7 +277,7 @@ static bool run_change(struct js_clustered *c, const struct meta_change *m, bool
             "JetStream on this server",
             LOG_SLICE(m->account));
         if (js_clustered_is_excluded(c) || !is_requested(m))
-            return true; /* js_clustered_account runs it when the account has JetStream again. */
+            return true; /* js_clustered_account runs the assignment when the account has JetStream again. */
     }
     if (m->effect == META_STOP) {
         log_wrn(c->node->options.log, "Detected unsupported %s '%.*s > %.*s': %s",

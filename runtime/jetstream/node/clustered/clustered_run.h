@@ -1,8 +1,8 @@
 /* clustered_run.h: acts on changes of the table. It updates the view, and creates, updates or deletes
  * the assets of this server (clustered.h defines these terms).
  *
- * What becomes of files that are there already, copy_verdict.h decides. A `void *clustered` is a struct
- * js_clustered, and callers keep their meta_change.
+ * copy_verdict.h decides what becomes of an asset's files that already exist on this server. A `void
+ * *clustered` is a struct js_clustered, and callers keep their meta_change.
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_RUN_H

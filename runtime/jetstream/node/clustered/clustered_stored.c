@@ -16,6 +16,7 @@
 #define AFTER_ERROR    NS_PER_SECOND
 
 struct clustered_stored {
+    /* The assignment table has had all committed entries at some time since the start. */
     bool current;
     bool reviewed;            /* The first review_all has ended. */
     bool had_log;             /* the meta group had files at the start */
@@ -147,6 +148,7 @@ void js_stored_review_later(struct js_clustered *c)
         js_node_arm(c->node, &c->stored->review_timer, AFTER_ERROR, review_again, c);
 }
 
+/* Logs why a stored stream has to wait, and starts whatever can end that wait. */
 static void begin_wait(struct js_clustered *c, const struct stored_copy *copy, struct copy_verdict v)
 {
     const struct asset_name *name = &copy->name;
@@ -211,6 +213,8 @@ static bool review_found(void *ctx, slice account, slice stream)
     return true;
 }
 
+/* Removes the stored Raft groups that no assignment has named since the start, provided that the table is
+ * current. */
 static void review_unnamed_logs(struct js_clustered *c)
 {
     struct clustered_stored *d = c->stored;
@@ -272,7 +276,8 @@ static void step(void *ctx)
             js_stored_sync_marks(c);
         d->reviewed = true;
         if (was_replaced)
-            js_clustered_run_replicas_again(c); /* Their assignments are no longer incomplete. */
+            /* The replicas' assignments no longer count as incomplete, now that the review has ended. */
+            js_clustered_run_replicas_again(c);
         js_holder_report(c);
         for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);)
             js_clustered_sweep(c, w.stream);

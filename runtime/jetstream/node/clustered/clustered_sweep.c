@@ -34,7 +34,7 @@ static bool may_have_consumer_aside(const struct store_root *root, const struct 
     bool may = set_aside_list(root, &list) != STORE_OK;
     for (size_t i = 0; i < list.count; i++) {
         const struct set_aside_item *item = &list.items[i];
-        bool unknown = item->reason.len == 0; /* Its note is missing or damaged. */
+        bool unknown = item->reason.len == 0; /* The file that describes the item is missing or damaged. */
         may |= unknown || (item->consumer.len > 0 && slice_eq(item->account, s->account) &&
                            slice_eq(item->stream, s->name));
     }

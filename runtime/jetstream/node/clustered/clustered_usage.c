@@ -19,7 +19,7 @@ enum {
 struct report {
     struct usage_report usage;
     struct usage_history history;
-    uint8_t key[]; /* in js_clustered.usages: "ACCOUNT.PEER", as in the report's subject */
+    uint8_t key[]; /* The key in clustered_usage.reports: "ACCOUNT.PEER", as in the report's subject. */
 };
 
 /* ---- the reports of other servers ---- */
@@ -51,6 +51,8 @@ static struct usage_report sum_reports(const struct js_clustered *c, slice accou
     return sum;
 }
 
+/* Passes the bytes in a server's latest report, and the usage histories of all members, to
+ * account_usage_follow for each tier and kind of storage. */
 static void follow_growth(const struct js_clustered *c, struct js_account *a, struct report *latest)
 {
     const struct raft_status s = members_of(c);

@@ -18,6 +18,7 @@
 
 struct clustered_usage {
     struct names reports; /* The latest report of each other server about each account. */
+    /* The position, in steps of 250 ms, within the current round of 1.5 seconds. */
     unsigned step;
     struct net_timer timer;
 };

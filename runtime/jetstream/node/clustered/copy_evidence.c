@@ -195,6 +195,8 @@ static bool overlaps_other_stream(const struct js_clustered *c, const struct fou
            subject_owners_find_overlap(&a->subject_owners, &s->config.subjects, NULL);
 }
 
+/* Returns whether the stored stream is listed for adoption by the cluster, and how it relates to the table's
+ * streams. */
 static enum copy_adoption adoption_of(const struct js_clustered *c, const struct found_stream *s)
 {
     if (!js_adopt_is_listed(c, &s->copy->name))
@@ -262,6 +264,7 @@ static enum copy_fact differs_from_table(const struct js_clustered *c, const str
     return stored_consumers_differ(c, s);
 }
 
+/* Adds the facts about a stream whose meta.inf could be read to the evidence. */
 static void add_stored(const struct js_clustered *c, const struct found_stream *s, struct copy_evidence *e)
 {
     const struct asset_name *name = &s->copy->name;

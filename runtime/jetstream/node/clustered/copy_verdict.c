@@ -15,6 +15,7 @@ static struct copy_verdict offline(enum copy_reason reason)
     return (struct copy_verdict){.action = COPY_OFFLINE, .reason = reason};
 }
 
+/* Returns the verdict for files that must go: they are deleted or set aside, depending on `why`. */
 static struct copy_verdict obsolete(enum js_removal_reason why)
 {
     return (struct copy_verdict){js_removal_deletes(why) ? COPY_DELETE : COPY_SET_ASIDE, COPY_OBSOLETE, why};
@@ -27,6 +28,7 @@ static bool has_mark(const struct copy_evidence *e, enum stream_mark kind)
 
 /* ---- whether a copy belongs here ---- */
 
+/* Decides about a stored stream that is on this server's list for adoption by the cluster. */
 static struct copy_verdict judge_listed(const struct copy_evidence *e)
 {
     if (e->was_replica || e->has_tombstone)
@@ -54,6 +56,8 @@ static struct copy_verdict judge_unassigned(const struct copy_evidence *e)
     return obsolete(e->table.is_rebuilt ? JS_REMOVAL_OTHER_HISTORY : JS_REMOVAL_DELETED);
 }
 
+/* Decides whether the stream's files belong on this server, according to where the table assigns the
+ * stream. */
 static struct copy_verdict judge_place(const struct copy_evidence *e)
 {
     bool is_stored = e->state == COPY_STORED;
@@ -76,6 +80,7 @@ static struct copy_verdict judge_place(const struct copy_evidence *e)
     return (is_stored ? e->differs != COPY_NO : e->founds_group) ? wait_for(COPY_AWAITS_TABLE) : run;
 }
 
+/* Decides about a stream that is on the disk but not open. */
 static struct copy_verdict judge_stored(const struct copy_evidence *e)
 {
     const struct copy_verdict v = judge_place(e);
@@ -89,6 +94,7 @@ static struct copy_verdict judge_stored(const struct copy_evidence *e)
 
 /* ---- whether this volume has the stream's data ---- */
 
+/* Decides whether the stream must stay offline, because its only or newest data is not on this volume. */
 static struct copy_verdict judge_volume(const struct copy_evidence *e)
 {
     bool is_recorded =
@@ -113,6 +119,7 @@ bool copy_lacks_backup(const struct copy_evidence *e)
 
 /* ---- streams and consumers ---- */
 
+/* Decides about a stream that is open on this server. */
 static struct copy_verdict judge_open(const struct copy_evidence *e)
 {
     if (e->assignment == COPY_HERE && judge_volume(e).action == COPY_OFFLINE)
@@ -121,6 +128,7 @@ static struct copy_verdict judge_open(const struct copy_evidence *e)
     return v.action == COPY_RUN && e->backup == COPY_BACKUP_EXPECTED ? wait_for(COPY_AWAITS_RESTORE) : v;
 }
 
+/* Decides about a stream that is not open on this server, whether or not it has files here. */
 static struct copy_verdict judge_closed(const struct copy_evidence *e)
 {
     if (e->is_account_closing) /* The stream may still be open. */
@@ -166,6 +174,7 @@ static struct copy_verdict judge_consumer(const struct copy_evidence *e)
     return obsolete(was_deleted ? JS_REMOVAL_REQUESTED : JS_REMOVAL_NAME_TAKEN);
 }
 
+/* Decides about a stored consumer or Raft log that no assignment explains. */
 static struct copy_verdict judge_stray(const struct copy_evidence *e)
 {
     if (!e->table.is_current)

@@ -120,8 +120,9 @@ struct copy_evidence {
     enum copy_fact has_directory;
     bool is_account_closing;
     bool is_restoring;
+    /* The stream's marker files could be read, so `marks` is valid. */
     bool knows_marks;
-    unsigned marks; /* MARK_BIT of each mark of the assigned stream */
+    unsigned marks; /* The MARK_BIT of each marker file that this server has for the assigned stream. */
 
     /* These fields describe a copy that is stored or open. */
     enum copy_adoption adoption;
@@ -134,6 +135,7 @@ struct copy_evidence {
 
     /* These fields describe the assignment. */
     bool is_replicated;
+    /* The stream has file storage, and this server starts its Raft group as the only member. */
     bool founds_group;
     enum copy_holder holder;
     enum copy_backup backup;
@@ -142,7 +144,7 @@ struct copy_evidence {
     struct {
         bool is_judged;
         bool is_assigned;
-        bool is_new; /* A client waits for its creation. */
+        bool is_new; /* A client waits for the consumer's creation. */
         bool is_listed;
         /* The consumer has one replica with file storage, and its assignment was replayed from this server's
          * log. */
@@ -166,7 +168,9 @@ enum copy_outcome {
 enum copy_reason {
     COPY_AS_ASSIGNED, /* with COPY_RUN and COPY_IGNORE */
     COPY_OBSOLETE,    /* with COPY_SET_ASIDE and COPY_DELETE; `removal` has the details */
-    COPY_UNRESTORED,  /* with COPY_DELETE; the assignment has to go, and there are no files */
+    /* The stream's restore was interrupted. This goes with COPY_DELETE: the assignment has to be removed, and
+     * there are no files. */
+    COPY_UNRESTORED,
     /* The reasons for COPY_WAIT. */
     COPY_AWAITS_ACCOUNT,
     COPY_AWAITS_RESTORE,

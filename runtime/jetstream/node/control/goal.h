@@ -10,7 +10,7 @@
  *   3. A stream or consumer that runs as wanted takes the client, and replies when it leads. Any other result
  *      returns to the API loop with the client.
  *   4. CLOSED and REMOVED are final. The next stream of that name is another hosted stream, which starts
- * after this one has ended. */
+ *      after this one has ended. */
 #ifndef JETSTREAM_NODE_GOAL_H
 #define JETSTREAM_NODE_GOAL_H
 

@@ -17,9 +17,8 @@
  * so the numbers of the lost block files are enough for their messages. */
 #define FILL_MAX  ((uint64_t)STORE_BLOCK_MAX + STORE_BLOCK_MAX / 2)
 #define GROWN_MAX ((uint64_t)STORE_BLOCK_MAX + RECORD_SIZE_MAX) /* The largest block that load.c reads. */
-#define GAP_MAX                                                                                 \
-    65536u /* sequences between two messages that are worth a bit each in a block's deleted set \
-            */
+/* sequences between two messages that are worth a bit each in a block's deleted set */
+#define GAP_MAX 65536u
 
 /* Ascending messages that go into one block. */
 struct batch {

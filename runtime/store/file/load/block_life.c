@@ -7,7 +7,7 @@
 
 static bool reserve_cut(struct file_store *fs)
 {
-    /* The 2 are the new block and the placeholder. */
+    /* Reserve one more entry for the new block, and one for the store's placeholder block. */
     size_t needed = fs->cut_count + fs->blocks_allocated + 2;
     return ARRAY_RESERVE(fs->cuts, fs->cut_cap, needed, 1);
 }

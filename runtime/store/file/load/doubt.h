@@ -1,10 +1,11 @@
 /* doubt.h: tells the next start which blocks may have had a failed fsync.
  *
  * After a failed fsync the page cache may show bytes that will never be written, and the next fsync succeeds.
- * The storage remembers such blocks only while the process lives. A start therefore replaces by copies the
- * last block that has bytes, and each block N with an empty file N.sync. That marker exists from before an
- * fsync until the fsync has succeeded. It is not synced itself, because after a power cut the page cache
- * shows only what is on the disk.
+ * The storage remembers such blocks only while the process lives. A start therefore replaces by copies each
+ * block N with an empty file N.sync and, unless it loads from an index.db that fits, the last block that has
+ * bytes. Where fs_needs_marker demands that marker, it exists from before an fsync until the fsync has
+ * succeeded. It is not synced itself, because after a power cut the page cache shows only what is on the
+ * disk.
  *
  * All functions run on the store's thread. */
 #ifndef STORE_FILE_DOUBT_H

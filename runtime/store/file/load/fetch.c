@@ -27,7 +27,8 @@ struct fetch {
     /* For a read of the whole block: */
     bool image; /* The caller wants the block's image, and not only its places and tombstones. */
     struct block_file file;
-    /* Receives the block's places and tombstones. Its other fields are unused, except `hash`. */
+    /* A scratch block in which the job records the window positions and tombstones that it finds. Its other
+     * fields are unused, except `hash`. */
     struct block learned;
 };
 

@@ -34,14 +34,16 @@ void block_free(struct block *); /* Also frees the block's image, and releases i
 
 /* Gives the block the table of its compressed pieces. The block then owns the array. */
 void places_take_pieces(struct block *, struct envelope_piece *, size_t count);
-/* Returns false on allocation failure, or if the sequence is too far from the first. */
+/* Adds a place: the first sequence and the offset of a window, which is a part of a block that can be read
+ * alone. Returns false on allocation failure, or if the sequence is too far from the first. */
 bool places_add(struct places *, uint64_t seq, uint64_t at);
 void places_drop_signatures(struct places *);
 uint64_t place_seq(const struct places *, size_t i);
 /* Returns the index of the window that would hold the sequence. It is 0 for a sequence before the first
  * window. */
 size_t place_of(const struct places *, uint64_t seq);
-/* Finds the places in the block's whole content, whose checksums were verified. */
+/* Finds the places (where each separately readable window begins) in the block's whole content, whose
+ * checksums were verified. */
 void places_learn(struct block *, slice plain);
 /* Like places_learn, but leaves out the signatures, which a summary does not use. */
 void places_learn_without_signatures(struct block *, slice plain);
@@ -50,8 +52,10 @@ void places_learn_without_signatures(struct block *, slice plain);
 void places_learn_unverified(struct block *, struct byte_buf *plain);
 /* Updates the places after a message record was appended to the block at offset `at`. */
 void places_note(struct block *, uint64_t seq, uint64_t at, struct signature subject);
+/* Scans the block's whole plain content for tombstones (records of deleted messages), and updates the block's
+ * figures about them. */
 void tombstones_learn(struct block *, slice plain);
-void places_forget(struct block *); /* Also frees the cached windows. */
+void places_forget(struct block *); /* Frees the block's table of window positions, and its cached windows. */
 
 /* ---- part.c ---- */
 

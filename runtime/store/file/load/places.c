@@ -74,7 +74,8 @@ static inline void count_record_in_window(struct block *b, uint64_t seq, uint64_
     bool due =
         p->count == 0 || p->records >= WINDOW_RECORDS || at - p->place[p->count - 1].at >= WINDOW_BYTES;
     if (due && !places_add(p, seq, at)) {
-        /* The block is then read whole, and its places may be learned again at that read. */
+        /* Without its table of windows, the block is read whole next time, and that read may rebuild the
+         * table. */
         places_forget(b);
         return;
     }

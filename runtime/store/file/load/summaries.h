@@ -11,8 +11,8 @@
  *   1. A summary only saves work. Where it is missing or fails, the caller reads the records.
  *   2. It is used only if it names the size, the mtime and both ends of the block's file.
  *   3. It is removed before the block's file changes, and when the block is found damaged.
- *   4. It is never synced. A start after a crash trusts it only if it has the mark, which is written after
- * the block is durable.
+ *   4. It is never synced. A start after a crash trusts it only if it has its durability mark, which is
+ *      written after the block is durable.
  *
  * All functions run on the store's thread, unless they are marked [any]. No descriptor stays open. */
 #ifndef STORE_FILE_SUMMARIES_H
@@ -39,7 +39,7 @@ struct summary_file {
 
 /* Fails if the block's key cannot be loaded. The caller calls summary_file_end in any case. */
 enum store_rc summary_file_begin(struct block *, struct summary_file *);
-/* [any] */
+/* [any] Returns the callback through which the summary's decoder reads byte ranges of this file. */
 struct summary_source summary_file_source(struct summary_file *);
 /* [any] Identifies the block's file as it is now. */
 enum store_rc summary_file_origin(const struct summary_file *, struct summary_origin *);
@@ -53,16 +53,20 @@ void summary_file_end(struct summary_file *);
 /* Attaches a summary's head to a block of the store's list, or else frees it. Returns STORE_CORRUPT if the
  * summary lacks a live message of the block. */
 enum store_rc block_adopt_summary(struct block *, struct summary *);
-/* Sets block.summary, and may wait for the disk. Returns false if there is none that can be used. */
+/* Reads the head of the block's summary into block.summary, and may wait for the disk. Returns false if the
+ * block has no usable summary. */
 bool block_open_summary(struct block *);
 /* Handles the result of a read of the summary, and removes the summary if it is bad. Returns true for
  * STORE_OK. */
 bool block_check_summary_read(struct block *, enum store_rc);
-/* These two need block.summary, may wait for the disk, and end with block_check_summary_read. */
+/* block_summary_list reads one list of the open summary (block.summary), and block_summary_pages reads a
+ * range of its pages. Both may wait for the disk. On failure they return false, and remove the summary if it
+ * is bad. */
 bool block_summary_list(struct block *, enum summary_list, summary_pair_fn, void *ctx);
 bool block_summary_pages(struct block *, struct summary_pages, struct summary_cursor *);
 
-/* Frees the head and the selections. */
+/* Frees the summary's head and the block's selections, which are cached bitmaps of the messages that match a
+ * filter. */
 void block_close_summary(struct block *);
 /* Works like block_close_summary, and also unlinks the file, without syncing the directory. The summary is
  * out of use even after an error. */
@@ -79,11 +83,13 @@ enum store_rc fs_survey_summaries(struct file_store *, const struct files_list *
 struct draft {
     struct summary_builder *builder;
     struct byte_buf signatures; /* The signature of each subject, indexed by the subject's number. */
+    /* The bytes of this draft that are counted in the cache's draft_bytes. */
     size_t charged;
     uint64_t charge_at;
     bool exceeds_index; /* The draft may have a subject that the index no longer finds in this block. */
 };
 
+/* Frees the block's draft, which is the summary that was being built during the appends. */
 void draft_drop(struct block *);
 
 /* If this block should have a summary and has none open, makes maintenance check all blocks without delay,
@@ -99,9 +105,10 @@ static inline bool block_summary_is_unread(const struct block *b)
 
 /* These return STORE_OK, STORE_AGAIN, or STORE_NOT_FOUND if the caller has to read the records. */
 
-/* Makes the block's places known. */
+/* Reads from the summary where each of the block's windows begins (block.places). */
 enum store_rc summary_learn_places(struct block *);
-/* Takes a step of fs_learn_ends. The last one clears block.ends_unknown. */
+/* Reads some more pages of the summary, to make the first and last sequence of each subject exact in the
+ * subject index. The call that reads the last page clears block.ends_unknown. */
 enum store_rc summary_learn_ends(struct block *);
 /* Moves *at to the block's nearest live match, or just out of the block if there is none. */
 enum store_rc summary_seek(struct block *, const struct matcher *, bool up, uint64_t *at);
@@ -112,7 +119,7 @@ void block_forget_selections(struct block *);
 
 /* For fetch.c, whose job runs a query. */
 struct summary_query;
-/* [any] */
+/* [any] Reads what the query needs from the summary's file, and keeps the result in the query. */
 enum store_rc summary_query_run(struct summary_query *);
 enum store_rc summary_query_apply(struct summary_query *, struct block *, enum store_rc);
 /* Returns bytes that are equal for equal queries. */
@@ -124,9 +131,9 @@ bool fetch_query(struct block *, struct summary_query *);
 
 /* ---- summary_merge.c ---- */
 
-/* Adds the messages of the blocks that have an open summary to the subject index. Those up to `floor` or in
- * `removed` leave the counts instead, except the first of each block. If a summary fails, this sets
- * file_store.recount and returns STORE_CORRUPT. */
+/* Adds the messages of the blocks that have an open summary to the subject index. Messages up to `floor` or
+ * in `removed` are instead marked as deleted and subtracted from the counts, except the first message of each
+ * block. If a summary fails, this sets file_store.recount and returns STORE_CORRUPT. */
 enum store_rc fs_merge_summaries(struct file_store *, const struct seqset *removed, uint64_t floor);
 
 #endif

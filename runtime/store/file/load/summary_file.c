@@ -106,7 +106,7 @@ enum store_rc summary_file_head(struct summary_file *f, struct summary **out)
     return STORE_CORRUPT;
 }
 
-/* ---- the owner ---- */
+/* ---- on the store's thread ---- */
 
 enum store_rc block_adopt_summary(struct block *b, struct summary *s)
 {
@@ -135,7 +135,7 @@ bool block_check_summary_read(struct block *b, enum store_rc rc)
 {
     if (rc == STORE_CORRUPT || rc == STORE_NOT_FOUND || rc == STORE_IO) {
         fs_log(b->fs, 0, "Block %u: its summary is outdated or damaged, and is discarded", b->index);
-        (void)block_remove_summary(b); /* A file that stays is replaced by the next summary. */
+        (void)block_remove_summary(b); /* If the unlink fails, the next summary replaces the file. */
     }
     return rc == STORE_OK;
 }

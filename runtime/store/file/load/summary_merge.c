@@ -19,6 +19,7 @@ struct input {
     struct summary_cursor cursor;
     struct block *block;
     size_t page; /* The next page of the summary to read. */
+    /* The number of records in the summary entries that have been read so far. */
     uint64_t records;
     uint8_t *removed; /* One bit for each of the block's sequences, set if it is removed. NULL if none is. */
 };
@@ -82,7 +83,7 @@ static bool advance(struct input *in)
     return true;
 }
 
-/* Takes the cursor's record out of the counts. */
+/* Marks the cursor's message as deleted, and subtracts it from the counts of the block and the store. */
 static enum store_rc uncount(struct block *b, const struct summary_cursor *c)
 {
     if (!block_is_live(b, c->seq) || c->size > b->bytes)

@@ -22,7 +22,8 @@ enum query_kind { QUERY_PLACES, QUERY_ENDS, QUERY_SUBJECT, QUERY_FILTERS };
 
 struct summary_query {
     struct byte_buf key;
-    /* The block's summary while the owner runs the query. In a job it is `head`. */
+    /* The summary that the query reads. On the store's thread it is the block's own. A job reads a private
+     * one into `head` and points here to that. */
     const struct summary *summary;
     struct summary *head;
     struct places places;
@@ -158,6 +159,7 @@ enum store_rc summary_query_run(struct summary_query *q)
 
 /* ---- taking the result ---- */
 
+/* Moves the window positions that the query has read into the block, unless the block knows them already. */
 static void adopt_places(struct summary_query *q, struct block *b)
 {
     if (b->places.known)
@@ -208,6 +210,7 @@ static struct image *selection_of(const struct block *b, slice key)
     return CONTAINER_OF(item, struct image, selection);
 }
 
+/* Puts the query's result, a bitmap of the messages that match its filter, into the cache. */
 static enum store_rc adopt_selection(struct summary_query *q, struct block *b)
 {
     size_t first = 0, end = bits_size(b->summary), key_len = q->key.len;

@@ -19,7 +19,8 @@ static inline bool unreadable_is_damage(const struct file_store *fs, enum store_
 /* Works like files_read, page by page, and reads a bad page as zeros. It still fails if the file cannot be
  * opened, or on another error than EIO. */
 enum store_rc unreadable_read(struct file_store *, const char *path, uint64_t max, struct byte_buf *out);
-/* Works like files_renew for the file of a block, and copies bad pages as zeros. */
+/* Replaces a block's file by a newly written copy of its first `size` bytes, in which unreadable pages are
+ * zeros. */
 enum store_rc unreadable_renew(struct file_store *, const char *path, uint64_t size);
 
 #endif

@@ -21,7 +21,8 @@ struct span block_span(const struct block *b, size_t i)
                      .end = final ? (p->piece != NULL ? p->end : b->raw) : p->place[i + 1].at,
                      .since = i == 0 ? 0 : place_seq(p, i),
                      .until = final ? b->last : place_seq(p, i + 1) - 1};
-    if (tail != NULL && tail->base < s.end) { /* From tail->base on, the block is in its own image. */
+    /* The bytes from tail->base on are held in memory by the block's own image, so the window ends there. */
+    if (tail != NULL && tail->base < s.end) {
         s.end = tail->base;
         if (tail->count > 0 && image_seq(tail, 0) <= s.until)
             s.until = image_seq(tail, 0) - 1;
@@ -145,7 +146,7 @@ static enum store_rc read_window(struct block *b, size_t i, bool cached, struct 
     return rc;
 }
 
-/* ---- parts ---- */
+/* ---- finding the image that covers a sequence ---- */
 
 /* Returns true if the block's own image covers the sequence. */
 static bool own_image_covers(const struct block *b, uint64_t seq)

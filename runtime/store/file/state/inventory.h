@@ -5,15 +5,15 @@
  *
  * Invariants:
  *  1. The file is a lower bound. It lists a block with or after the job that makes its name durable, and
- * claims only durable bytes.
+ *     claims only durable bytes.
  *  2. It gives up its claim before or with the job that unlinks the block, and before a shorter file replaces
  *     the block.
  *  3. Its list is trusted only while the *witness* exists, an empty file among the blocks. The Go server and
- * earlier releases delete a file of that name whenever they open a store, so what they remove raises no
- * alarm.
+ *     earlier releases delete a file of that name whenever they open a store, so what they remove raises no
+ *     alarm.
  *  4. The journal never creates the witness. So the store can *withdraw* the list by unlinking the witness,
  *     which needs no space. It does so where it cannot keep invariant 2 by a write, and writes a new list
- * later.
+ *     later.
  *  5. At most one job changes the file at a time.
  *
  * Included by types.h. All functions run on the store's thread. A change takes one pass over the block

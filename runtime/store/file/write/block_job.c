@@ -133,7 +133,7 @@ static void on_done(void *ctx)
     request_maintenance(fs);
 }
 
-/* ---- the owner ---- */
+/* ---- on the store's thread ---- */
 
 bool block_jobs_possible(const struct file_store *fs)
 {
@@ -220,6 +220,8 @@ static bool removals_are_synced(const struct block_job *j)
     return (j->fs->sync == STORE_SYNC_ALWAYS ? j->fs->durable : j->fs->upkeep.synced) >= j->mark;
 }
 
+/* Returns true if the job's new file is written, and no write, sync, unlink or erase that must precede the
+ * replacement of the block's file is pending. */
 static bool is_replaceable(const struct block_job *j)
 {
     const struct file_store *fs = j->fs;
@@ -243,7 +245,7 @@ bool block_job_is_pending(const struct file_store *fs, enum block_job_kind kind)
 static void job_end(struct block_job *j)
 {
     j->fs->jobs[j->ops->kind] = NULL;
-    if (j->staged_path[0] != '\0') /* The next start removes a file that stays. */
+    if (j->staged_path[0] != '\0') /* If the unlink fails, the next start removes the file. */
         (void)disk_unlink(j->fs->host.disk, j->staged_path);
     if (is_in_queue(j))
         dequeue(j);
@@ -252,14 +254,16 @@ static void job_end(struct block_job *j)
         job_free(j);
 }
 
-/* Lowers the inventory's claim, but not while a crash could bring the block's later messages back. */
+/* Marks the block as about to shrink, so that the inventory stops requiring the file's present size. This
+ * waits until the removals are synced, because until then a crash could bring the removed messages back. */
 static void announce_swap(const struct block_job *j)
 {
     j->block->shrinks = removals_are_synced(j);
     j->block->staged_last = j->last;
 }
 
-/* Submits what block_job_can_swap still lacks. A failure may reload the store, which clears j->block. */
+/* Starts the commits and syncs that are still needed before the job's new file may replace the block's file
+ * (block_job_can_swap). A failure may reload the store, which clears j->block. */
 static enum store_rc prepare_swap(struct block_job *j)
 {
     struct file_store *fs = j->fs;
@@ -285,11 +289,13 @@ static enum store_rc prepare_swap(struct block_job *j)
     if (!is_replaceable(j) || block_job_can_swap(j))
         return upkeep_settle_block(j->block);
     upkeep_stage_key(j->block, slice_make(j->new_key_file, j->new_key_size));
-    j->key_is_staged = true; /* A failure reloads the store. */
+    /* The flag can be set before the write has finished, because a failed write reloads the store. */
+    j->key_is_staged = true;
     return STORE_OK;
 }
 
-/* Lets the inventory claim a block's size again if the block's job has ended without replacing the file. */
+/* Lets the inventory record a block's present size again if the block's job has ended without replacing the
+ * file. */
 static void restore_claims(struct file_store *fs)
 {
     for (size_t i = 0; i < fs->block_count; i++) {

@@ -8,7 +8,7 @@
  *   2. A void entry keeps the journal from writing the message again.
  *   3. The tombstone is committed. With a sync interval all blocks are synced then.
  *   4. The owner unlinks the block's summary and overwrites the record. The block and its directory are
- * synced.
+ *      synced.
  *
  * A compressed or damaged block is rewritten whole, and the owner waits for that. */
 #include "store/file/write/write.h"
@@ -21,6 +21,8 @@ struct erase {
     struct erase *next;
     /* Until the erase is complete, the block stays in the store's list and is not rewritten. */
     struct block *block;
+    /* mark: the write position that must be committed before the record is overwritten. seq: the message's
+     * sequence. at: the record's offset in the block. */
     uint64_t mark, seq, at;
     enum { ERASE_JOURNALED, ERASE_SETTLED, ERASE_OVERWRITTEN } state;
     size_t size;
@@ -95,7 +97,8 @@ static void finish_first_erase(struct file_store *fs)
     free(e);
 }
 
-/* Returns an erase that is ready for steps 1 and 2, or NULL. */
+/* Returns a queued erase whose record is durable, so that its block can be synced and its journal entries
+ * voided. Returns NULL if there is none. */
 static struct erase *next_to_settle(const struct file_store *fs)
 {
     struct erase *e = fs->erases;
@@ -104,6 +107,8 @@ static struct erase *next_to_settle(const struct file_store *fs)
     return e;
 }
 
+/* Takes the next step for a block that has entries in the journal: first it syncs the block, then it writes a
+ * void entry, which keeps a replay of the journal from restoring the message. */
 static enum store_rc sync_and_void_block(struct erase *e)
 {
     struct block *b = e->block;

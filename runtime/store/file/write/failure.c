@@ -32,7 +32,7 @@ bool store_has_room(struct store *s, uint64_t bytes)
 void fs_retry_full_disk(struct file_store *fs)
 {
     if (files_full(fs->failed) && fs->loaded && !fs->closed)
-        (void)fs_reload(fs); /* The caller's write reports a failure. */
+        (void)fs_reload(fs); /* If the reload fails, the caller's next write reports the error. */
 }
 
 enum store_rc fs_rollback_cause(const struct file_store *fs)

@@ -180,8 +180,9 @@ void inherited_accept(struct file_store *fs)
 
 /* ---- recovery ---- */
 
-/* Sets *same unless the blocks have reused a sequence that index.db covers. In that case their newest message
- * up to index.db's last sequence is later than index.db's last time. */
+/* Sets *same to true if the blocks hold the history that index.db describes. They do not if they have reused
+ * a sequence that index.db covers, which shows as a message in that range that is newer than index.db's last
+ * timestamp. */
 static enum store_rc has_same_history(struct file_store *fs, bool *same)
 {
     const struct inherited *h = &fs->inherited;
@@ -219,7 +220,8 @@ static bool add_removals_within_blocks(const struct file_store *fs, struct seqse
     return true;
 }
 
-/* An index.db that is ahead of the blocks may have removed a value whose replacement they lack. */
+/* The removals of index.db are accepted only if it is not ahead of the blocks. Otherwise it may have removed
+ * a value whose replacement the blocks lack. */
 enum store_rc inherited_apply(struct file_store *fs, uint64_t highest, struct seqset *removed)
 {
     const struct inherited *h = &fs->inherited;

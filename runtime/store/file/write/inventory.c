@@ -7,12 +7,13 @@
 
 /* The bytes of appended frames that any blocks.db may have before it is replaced. */
 #define APPENDED_MIN 4000u
-/* The listed size of a full block that a job replaces. Both files are larger, so a start reads the block, and
- * verifies that it reaches the listed last sequence. */
+/* The size that blocks.db lists for a sealed block while a job replaces its file. The old and the new file
+ * are both larger, so a start reads the block, and verifies that it reaches the listed last sequence. */
 #define SIZE_DURING_SWAP 1u
 
-/* ---- what can be claimed ---- */
+/* ---- what blocks.db may state about a block ---- */
 
+/* Returns true if the entry was written for a block whose file a job is about to replace. */
 static bool is_for_swap(const struct listed_block *e)
 {
     return e->sealed && e->size == SIZE_DURING_SWAP;
@@ -24,8 +25,8 @@ static bool survives_swap(const struct listed_block *e, uint64_t last)
     return e == NULL || e->size == 0 || (is_for_swap(e) && e->last <= last);
 }
 
-/* With a sync interval the upkeep clears needs_sync when it submits the fsync, so its job must not be in
- * flight. */
+/* Returns true if the block's name and bytes have been synced. With a sync interval the upkeep clears
+ * needs_sync when it submits the fsync, so the result holds only while no upkeep job is in flight. */
 static bool bytes_are_durable(const struct block *b)
 {
     return !b->new_name && (b->fs->sync == STORE_SYNC_ALWAYS || !b->needs_sync);
@@ -46,7 +47,7 @@ static struct listed_block describe_block(const struct block *b, const struct li
     if (is_last(b) && v->direct_block == b->index && e.size <= v->direct_at)
         e.size = v->direct_at + 1;
     if (old != NULL && old->sealed && e.size == old->size)
-        e.first = old->first; /* Removals from a block are not worth a record. */
+        e.first = old->first; /* A change of the first sequence alone is not worth a write to blocks.db. */
     if (b->shrinks) {
         e.size = e.sealed && e.size > 0 ? SIZE_DURING_SWAP : 0;
         e.last = b->staged_last < e.last ? b->staged_last : e.last;
@@ -173,7 +174,9 @@ void inventory_job_ended(struct file_store *fs, const struct storage_job *job, i
         return;
     v->job = NULL;
     files_path(path, fs->msgs, INVENTORY_WITNESS);
-    if (rc == 0 && v->size == v->first_frame) /* The directory's next fsync makes the witness durable. */
+    /* The witness is an empty file without which a start does not trust blocks.db. The next fsync of the
+     * directory makes it durable. */
+    if (rc == 0 && v->size == v->first_frame)
         rc = storage_write_at(fs->host.disk, path, DISK_CREATE, 0, SLICE_EMPTY);
     if (rc < 0)
         v->state = INVENTORY_FAILED;
@@ -271,7 +274,7 @@ struct store_applied store_applied(struct store *s)
     return s->kind == STORE_FILE ? fs_of(store_local(s))->inventory.applied : (struct store_applied){0};
 }
 
-/* ---- giving up claims ---- */
+/* ---- retracting entries of blocks.db before a file shrinks or is unlinked ---- */
 
 enum store_rc inventory_withdraw(struct file_store *fs)
 {
@@ -326,6 +329,8 @@ static bool contradicts_size(const struct block *b, uint64_t size)
     return e != NULL && (e->size > size || is_for_swap(e) || (e->sealed && e->size > 0 && e->size < size));
 }
 
+/* Returns true if blocks.db stays valid when the block's file is replaced by one that reaches the sequence
+ * `last`. */
 static bool allows_swap(const struct block *b, uint64_t last)
 {
     const struct inventory *v = &b->fs->inventory;

@@ -42,14 +42,17 @@ struct notes {
     /* `number` and `oldest` as of the last commit that has succeeded. Failed commits reuse the next number.
      */
     uint64_t safe_number, safe_oldest;
+    /* The next commit must write the waiting notes, even if it has no records. */
     bool due;
-    /* If not 0, only deferrable notes wait, and this is their first message. */
+    /* If all waiting notes may be deferred to a later commit, the sequence of the message that the first note
+     * concerns. Otherwise 0. */
     uint64_t deferrable_from;
     enum {
         LAG_NONE,
         LAG_WAITING, /* a commit has left notes out, or has lost such notes */
         LAG_TAKEN,   /* The commit in flight has the notes that were left out. */
     } lag;
+    /* The time, in seconds, at which deferred notes were last flushed. */
     int64_t caught_up_s;
 };
 
@@ -189,7 +192,8 @@ bool notes_are_due(const struct file_store *fs)
     return fs->notes != NULL && fs->notes->due;
 }
 
-/* On a disk that is filling up, a purge must not depend on the journal. */
+/* Returns true if a commit of `bytes` may leave the waiting notes for a later one. It may not on a disk that
+ * is filling up, where a purge must not depend on the journal. */
 static bool may_defer(const struct file_store *fs, size_t bytes)
 {
     const struct notes *n = fs->notes;
@@ -400,6 +404,8 @@ struct reader {
     uint64_t at, sum;       /* The offset and the chained checksum after the last intact frame. */
     struct byte_buf window; /* the bytes of the file from `window_at` on */
     uint64_t window_at;
+    /* continues: the file continues its predecessor, which must be read first. sealed: its frames are
+     * encrypted. */
     bool continues, sealed;
     bool foreign; /* the file is not encrypted as the store is configured */
     struct crypt_key key;
@@ -543,6 +549,8 @@ bool notes_may_exist(struct file_store *fs)
     return may;
 }
 
+/* Reads the store's notes (its records beside the messages) from the files notes.N at a start, and passes the
+ * content of each intact frame to `fn`. */
 enum store_rc store_notes_read(struct store *s, store_notes_fn fn, void *ctx)
 {
     struct file_store *fs = fs_of(s);

@@ -7,13 +7,15 @@
 #define TAIL_IMAGE_MAX ((size_t)1 << 20)
 /* The capacity of that new image, which then need not grow while writes are in flight. */
 #define TAIL_IMAGE_CAPACITY (4 * TAIL_IMAGE_MAX)
-#define BUSY_PART           16 /* A stream that fills this part of its first block will likely fill it all. */
-#define BUSY_SMALL_BLOCK    (UINT64_C(1024) * 1024)
-#define RESERVE_FIRST       (UINT64_C(16) * 1024)
-#define RESERVE_STEP_MAX    (UINT64_C(1024) * 1024)
+/* A stream that fills 1/BUSY_PART of its first block will likely fill it all. */
+#define BUSY_PART        16
+#define BUSY_SMALL_BLOCK (UINT64_C(1024) * 1024)
+#define RESERVE_FIRST    (UINT64_C(16) * 1024)
+#define RESERVE_STEP_MAX (UINT64_C(1024) * 1024)
 
-/* A commit writes one block. So the small block of a stream with a low max_bytes takes more while its writers
- * are ahead of the disk, which would otherwise get only 32 kB for each fsync. */
+/* Returns the size at which the last block is sealed. A commit writes only one block. So the small block of a
+ * stream with a low max_bytes may grow larger while writes are waiting for the disk, because each fsync would
+ * otherwise cover only 32 kB. */
 static uint64_t block_limit(const struct file_store *fs)
 {
     if (fs->block_size != STORE_BLOCK_SMALL || !fs_is_async(fs))
@@ -125,8 +127,9 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
         if (b->image != NULL && b->image->buf->cap >= TAIL_IMAGE_CAPACITY && n < TAIL_IMAGE_CAPACITY &&
             cache_affords(fs->host.cache, TAIL_IMAGE_CAPACITY))
             room = TAIL_IMAGE_CAPACITY;
-        /* A draft is begun only if the sealed block has kept most of its messages. Otherwise the next block
-         * is likely to be compacted, which discards the draft. */
+        /* The new block gets a draft (a summary that is built during the appends) only if the sealed block
+         * has kept most of its messages. Otherwise the new block is likely to be compacted, which discards
+         * the draft. */
         bool keeps_messages = b->msgs > 0 && (b->deleted.count == 0 || b->bytes >= b->raw / 2);
         b = last_block(fs);
         if (keeps_messages)

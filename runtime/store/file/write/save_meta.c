@@ -7,7 +7,7 @@ struct meta_save {
     struct storage_job job; /* It must be the first member. */
     struct file_store *fs;
     enum { SAVE_WAITING, SAVE_SUBMITTED, SAVE_DONE } state;
-    uint64_t mark; /* the changes that must be synced first */
+    uint64_t mark; /* The write position (fs->written) that must be synced before meta.inf is written. */
     unsigned generation;
     char dir[];
 };
@@ -98,7 +98,9 @@ enum store_rc fs_write_meta(struct file_store *fs, slice meta)
         return rc;
     fs_add_meta(fs, &edits, meta);
     rc = fs_edit(fs, &edits);
-    fs->meta_in_doubt = rc != STORE_OK; /* A success has replaced any document that was in doubt. */
-    (void)fs_settle_meta(fs);           /* If this fails, maintenance tries again. */
+    /* After a failure it is unknown which version of meta.inf is on the disk. A success ends any such
+     * doubt. */
+    fs->meta_in_doubt = rc != STORE_OK;
+    (void)fs_settle_meta(fs); /* If this fails, maintenance tries again. */
     return rc;
 }

@@ -76,7 +76,8 @@ struct signature draft_add(struct block *b, const struct record *r, struct summa
     return add_to_draft(b, r, notes);
 }
 
-/* [any thread] */
+/* [any thread] Returns what the summary records about this record: whether it is a floor tombstone, and its
+ * TTL and schedule. */
 static struct summary_notes notes_of(const struct record *r)
 {
     int64_t ttl = msg_ttl(r->hdr);
@@ -149,7 +150,8 @@ static void prepare(struct block_job *j)
     draft_drop(b);
 }
 
-/* [job] */
+/* [job] Adds all records of the block's plain content to the builder. Returns false if the builder refuses
+ * one. */
 static bool add_records(struct summary_builder *builder, slice plain)
 {
     struct record r;
@@ -161,7 +163,7 @@ static bool add_records(struct summary_builder *builder, slice plain)
     return true;
 }
 
-/* [job] */
+/* [job] Reads and verifies the block's file, and fills a new builder with its windows and records. */
 static enum store_rc build_from_file(struct summary_job *s)
 {
     struct block_job *j = &s->job;
@@ -205,6 +207,7 @@ static bool is_durable(const struct block *b)
     return fs->sync == STORE_SYNC_ALWAYS || (!b->needs_sync && !fs->upkeep.out);
 }
 
+/* Writes the encoded summary to the block's summary file, and attaches its head to the block. */
 static enum store_rc save(struct summary_job *s, struct block *b)
 {
     struct file_store *fs = b->fs;
@@ -305,9 +308,10 @@ static void write_mark(struct block *b)
 static void leave_journal(struct block *b)
 {
     struct file_store *fs = b->fs;
+    /* An error can be ignored, because this only speeds up a start and the next maintenance tries again. */
     if (b->in_journal && b->index + 1 < last_block(fs)->index && fs_is_async(fs) && !fs->upkeep.out &&
         is_at_rest(b))
-        (void)upkeep_settle_block(b); /* Nothing depends on it, and the next round tries again. */
+        (void)upkeep_settle_block(b);
 }
 
 /* Validates, marks or starts the block's summary as needed. Returns how much of a step's budget that has

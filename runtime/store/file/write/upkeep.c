@@ -15,6 +15,8 @@
 
 struct synced_block {
     uint32_t number;
+    /* The block's fsync runs under a marker file, which tells the next start if the fsync did not succeed
+     * (load/doubt.h). */
     bool marked;
 };
 
@@ -222,7 +224,8 @@ static void add_key_edit(struct block *b, enum journal_kind kind, const char *su
     storage_edits_add(&b->fs->upkeep.key_edits, kind, path, NULL, 0, bytes);
 }
 
-/* Keys change by edits, because the journal may still hold the block's first key. */
+/* Submits the changes to key files as journal edits. A direct write would be unsafe, because a replay of the
+ * journal could restore the block's first key. */
 static void submit_key_edits(struct file_store *fs)
 {
     struct upkeep *u = &fs->upkeep;
@@ -265,7 +268,8 @@ void upkeep_sync_name(struct block *b, slice key_file)
     storage_submit(b->fs->host.port, &u->job);
 }
 
-/* Afterwards, maintenance takes the next step for the blocks that have a summary. */
+/* Ends the job that has synced a block or voided its journal entries, and then requests another maintenance
+ * pass over the summaries. */
 static void on_settled(struct storage_job *job, int rc)
 {
     struct file_store *fs = store_of(job);
@@ -307,7 +311,7 @@ static void spare_path(const struct file_store *fs, char path[DISK_PATH_MAX])
     snprintf(path, DISK_PATH_MAX, "%s/%u.new", fs->msgs, fs->upkeep.spare.number);
 }
 
-/* [storage thread] */
+/* [storage thread] Writes the key that was prepared for the next block to a temporary file. */
 static int write_spare(struct storage_job *job)
 {
     char path[DISK_PATH_MAX];
@@ -334,7 +338,7 @@ void upkeep_drop_key(struct file_store *fs)
     char path[DISK_PATH_MAX];
     struct spare_key *k = &fs->upkeep.spare;
     spare_path(fs, path);
-    if (k->number != 0) /* The next start removes a file that stays. */
+    if (k->number != 0) /* If the unlink fails, the next start removes the file. */
         (void)disk_unlink(fs->host.disk, path);
     crypt_forget(&k->key);
     k->number = 0;

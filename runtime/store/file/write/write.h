@@ -48,7 +48,8 @@ static inline uint8_t *block_tail(const struct block *b)
  * one is full. */
 enum store_rc fs_room(struct file_store *, size_t n, struct block **);
 enum store_rc fs_new_block(struct file_store *);
-/* Appends a tombstone record as it is given: a floor if is_floor_time(ts). */
+/* Appends a tombstone record with exactly this sequence and timestamp. If is_floor_time(ts), it is a floor,
+ * which removes all sequences up to its own. */
 enum store_rc fs_put_tombstone(struct file_store *, uint64_t seq, int64_t ts);
 /* Appends a record without subject and body. *out is the last block. */
 enum store_rc fs_append_mark(struct file_store *, enum record_kind, uint64_t seq, int64_t ts,
@@ -59,11 +60,14 @@ enum store_rc fs_append_mark(struct file_store *, enum record_kind, uint64_t seq
 /* The tombstones of one block that must outlive it. */
 struct needed_tombstones {
     struct seqset seqs;
-    uint64_t oldest; /* The result of fs_oldest_record for the block. */
+    /* The lowest sequence that may have a message record in an older block's file, or 0
+     * (fs_oldest_record). */
+    uint64_t oldest;
 };
 /* Records the removal of one sequence, after the removals that are not recorded yet. */
 enum store_rc fs_tombstone(struct file_store *, uint64_t seq, int64_t ts);
-/* Writes the floor and the tombstones that are due. After a failure the rest stays due. */
+/* Writes the records for the removals that are not recorded yet: one floor (a tombstone for all sequences up
+ * to its own) and single tombstones. After a failure the rest stays unrecorded. */
 enum store_rc fs_record_removals(struct file_store *);
 /* [any thread] Adds the sequences of older blocks that the tombstones in a block's content name. Returns
  * false when out of memory. */
@@ -101,7 +105,8 @@ bool fs_may_retire_unwritten(const struct file_store *);
 /* Submits an fsync of the block's file. With `marked`, a marker file guards it (doubt.h). Returns
  * STORE_NOT_FOUND if there is no file. */
 enum store_rc fs_submit_sync(struct block *, bool marked);
-/* Submits a void entry for a block that is synced. */
+/* Submits a void entry for a block that is synced. That journal entry tells a replay to skip the block's
+ * earlier entries. */
 void fs_submit_void(struct block *);
 /* Hands the commit in flight over to the storage. The blocks have been freed, and the job holds its own
  * reference to the file. */
@@ -129,7 +134,8 @@ void fs_undo(struct file_store *, enum store_rc);
  * backlog is at its limit. */
 void fs_limit_backlog(struct file_store *);
 void fs_progress(struct store *, struct store_progress *);
-/* Returns true if only a marker could tell the next start that the block's fsync failed. */
+/* Returns true if the block's fsync must run under a marker file (doubt.h), because nothing else would tell
+ * the next start that it failed. */
 bool fs_needs_marker(const struct block *);
 /* Undoes all changes that are not durable, and reloads the store. Call it after a job has failed. */
 void fs_roll_back_and_reload(struct file_store *, enum store_rc);
@@ -190,13 +196,14 @@ enum store_rc doubt_renew_last(struct file_store *, const struct block_numbers *
 
 /* ---- inventory.c ---- */
 
-/* Adds the changes of blocks.db to a commit that goes through the journal. `named` is the block that the
- * commit writes. */
+/* Adds the pending changes of blocks.db to a commit that goes through the journal. `named` is the block that
+ * the commit writes, which is listed even if it is new. */
 enum store_rc inventory_join(struct file_store *, struct storage_job *, const struct block *named);
-/* Must follow every commit, also one that was not submitted after all. */
+/* Reports that a job which may have written blocks.db has ended. Call it after every commit, even one that
+ * was prepared but never submitted. */
 void inventory_job_ended(struct file_store *, const struct storage_job *, int rc);
-/* Makes blocks.db claim all bytes of the last block, which must be durable. No Raft log could restore the
- * tombstones of a repair. */
+/* Makes blocks.db list the last block with its full present size, so that a start detects a loss of those
+ * bytes. They must be durable. A repair needs this, because no Raft log could restore its tombstones. */
 void inventory_claim_last(struct file_store *);
 /* Notes that a commit has synced the block's own file from offset `at` on, without the journal. */
 void inventory_note_direct(const struct block *, uint64_t at);
@@ -204,8 +211,9 @@ void inventory_note_direct(const struct block *, uint64_t at);
 void inventory_submit(struct file_store *);
 /* Allows another write after a failure. Returns true if changes wait for the next commit. */
 bool inventory_maintain(struct file_store *);
-/* Gives up the claims to blocks that have left the store or have `shrinks` set. The upkeep job must not be in
- * flight. If it is in flight afterwards, the caller waits for it and calls again. */
+/* Updates blocks.db so that it no longer requires the blocks that have left the store, or the sizes of those
+ * with `shrinks` set. The upkeep job must not be in flight before the call. If this call starts that job, the
+ * caller waits for it and calls again. */
 enum store_rc inventory_release(struct file_store *);
 /* Returns true if a file of any size that reaches the sequence `last` may replace the block now. */
 bool inventory_has_released(const struct block *, uint64_t last);
@@ -214,19 +222,22 @@ bool inventory_has_released(const struct block *, uint64_t last);
 enum store_rc inventory_release_for_swap(const struct block *, uint64_t last);
 /* Lets a file of `size` bytes replace the block at once. The store must be idle. May wait for an fsync. */
 enum store_rc inventory_release_now(const struct block *, uint64_t size);
-/* Withdraws the list, which takes an fsync. No job may be changing the file. */
+/* Makes the next start ignore the list of blocks in blocks.db, by unlinking its witness file and syncing the
+ * directory. No job may be changing blocks.db. */
 enum store_rc inventory_withdraw(struct file_store *);
 /* Deletes blocks.db and waits for that. Call it before the store begins again without any block. */
 enum store_rc inventory_delete(struct file_store *);
 
 /* ---- inherited.c ---- */
 
-/* Reads the file, which a start has found. A damaged one is reported and deleted. */
+/* Reads the file of inherited removals (those that only another server's index.db had recorded), which a
+ * start has found. A damaged file is reported and deleted. */
 enum store_rc inherited_load(struct file_store *);
 /* Collects the gaps of a decrypted index.db in inherited.offered, unless other files record them or the file
  * is inconsistent. */
 enum store_rc inherited_offer(struct file_store *, slice index);
-/* Returns true if an index.db with that claim has to be passed to inherited_offer. */
+/* Returns true if an index.db must be passed to inherited_offer, given what it states about how its removals
+ * are recorded. */
 bool inherited_wants(const struct file_store *, enum index_removals);
 /* Replaces the list by the offered gaps, because their index.db matches the blocks. If the file cannot be
  * written, maintenance does it later. */
@@ -237,11 +248,13 @@ enum store_rc inherited_apply(struct file_store *, uint64_t highest, struct seqs
 /* Ends a recovery. It drops the listed sequences after the store's last one, or all of them if their blocks
  * are gone. */
 enum store_rc inherited_settle(struct file_store *);
-/* Takes rising ranges off the list. After a failure no message may get their sequences. */
+/* Removes the ranges, which are in ascending order, from the list of inherited removals. If this fails, no
+ * new message may get one of their sequences. */
 enum store_rc inherited_forget(struct file_store *, const struct store_range *, size_t count);
 /* Writes the file if that has failed before and the disk has room now. */
 void inherited_maintain(struct file_store *);
-/* Returns what an index.db of the present state may claim. */
+/* Returns what an index.db of the present state may say about its removals: that all are recorded in the
+ * blocks, that some are in the inherited list, or that this is unknown. */
 enum index_removals inherited_claim(const struct file_store *);
 
 /* ---- index_file.c ---- */
@@ -265,7 +278,8 @@ enum store_rc fs_drop_index_now(struct file_store *);
 bool ttl_add(struct file_store *, int64_t expires, uint64_t seq);
 enum store_rc fs_write_side_files(struct file_store *);
 void fs_encode_ttls(struct file_store *, struct byte_buf *out);
-enum store_rc fs_drop_side_files(struct file_store *); /* It does not sync the directory. */
+/* Unlinks the side files, such as thw.db, without syncing the directory. */
+enum store_rc fs_drop_side_files(struct file_store *);
 /* `trusted` says that thw.db was written together with the loaded state, so a message that it omits has no
  * TTL. */
 enum store_rc fs_recover_ttl(struct file_store *, bool trusted);
@@ -274,6 +288,7 @@ enum store_rc fs_recover_ttl(struct file_store *, bool trusted);
 
 /* Submits the new meta.inf, if there is one and the records before it are synced. */
 void fs_advance_meta(struct file_store *);
+/* Drops the pending write of meta.inf. A job that is already submitted finishes without the store. */
 void fs_abandon_meta(struct file_store *);
 void fs_add_meta(struct file_store *, struct storage_edits *, slice meta);
 /* Makes all records durable, and after them the new document. Waits for that. */
@@ -290,7 +305,8 @@ enum store_rc fs_save_meta(struct file_store *, slice meta);
 enum store_rc block_erase(struct block *, uint64_t seq);
 /* Repeats the erase of a removed message, in case a crash came between the tombstone and the overwriting. */
 enum store_rc fs_erase_again(struct file_store *, uint64_t seq);
-/* Returns the mark of the oldest incomplete erase, or UINT64_MAX. */
+/* Returns the write position (fs->written) at which the oldest incomplete erase was requested, or
+ * UINT64_MAX. */
 uint64_t fs_erase_mark(const struct file_store *);
 /* Returns true if a step of an erase comes before the next records. */
 bool fs_erase_is_due(const struct file_store *);
@@ -301,7 +317,8 @@ void fs_forget_erases(struct file_store *);
 
 /* ---- block_job.c ---- */
 
-/* Returns false if the owner has to do all work itself. */
+/* Returns true if the store can hand work on a block to a pool thread now. Otherwise the store's own thread
+ * has to do it. */
 bool block_jobs_possible(const struct file_store *);
 /* Returns true if jobs rewrite the store's blocks of any size, so that the owner waits for no fsync. That
  * ends while garbage piles up, because the writers then have to wait. Visits every block. */
@@ -312,7 +329,8 @@ bool block_jobs_cover_small_blocks(const struct file_store *);
 enum store_rc block_job_start(struct block *, const struct block_job_ops *);
 /* [job] Reads the plain content and sets learned.raw. Returns STORE_CORRUPT unless all records are intact. */
 enum store_rc block_job_read(struct block_job *, struct byte_buf *plain);
-/* Opens the staged file, if the block can be replaced by one. Without it the owner writes the content. */
+/* Opens the staged file, the temporary file to which the job writes the block's new content, if the block can
+ * be replaced that way. Otherwise the store's thread writes the content later. */
 void block_job_open_staged(struct block_job *);
 /* [job] Writes and syncs the staged file, if there is one. */
 void block_job_stage(struct block_job *, slice content);
@@ -322,8 +340,8 @@ bool block_job_can_swap(const struct block_job *);
 bool block_job_is_pending(const struct file_store *, enum block_job_kind);
 /* Applies and frees the store's job of this kind if it has finished. */
 enum store_rc block_job_continue(struct file_store *, enum block_job_kind);
-/* Makes maintenance check the settling jobs again. Call it when the storage has completed a job of the
- * store. */
+/* Makes maintenance check again the finished block jobs that wait for a sync before they can replace their
+ * file. Call it when the storage has completed a job of the store. */
 void block_jobs_wake(struct file_store *);
 /* Abandons the store's jobs. One that still runs frees itself later. */
 void block_jobs_end(struct file_store *);
@@ -365,14 +383,16 @@ enum store_rc compression_start(struct block *);
 
 /* ---- summary_build.c ---- */
 
-/* Starts the draft of a new block. A block without a draft is read again after it is sealed. */
+/* Starts the draft of a new block: its summary, built while the records are appended. A block without a draft
+ * is read again after it is sealed. */
 void draft_begin(struct block *);
 /* Starts the draft of a last block that already has records, if all of them are live and in the cache. */
 void draft_begin_late(struct block *);
 /* Adds an appended record to the block's draft, and returns the signature of its subject. A message
  * must be the last that was added to the subject index. */
 struct signature draft_add(struct block *, const struct record *, struct summary_notes);
-/* Call it after the removal of a message from the block that was the last of its subject. */
+/* Notes that the subject index no longer finds a subject that the block's draft may have. Call it after
+ * removing a subject's last message from the block. */
 void draft_note_lost_subject(struct block *);
 /* Takes a step of maintenance: validates or marks a few summaries, or starts or completes one. */
 void fs_maintain_summaries(struct file_store *);
