@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define IDLE_TICKS    3
-#define SCARCE_TICKS  60
-#define CLOSES_A_TICK 2048
-#define PAUSE_MS      2
-#define PAUSES_MAX    500 /* The limit on pauses, counted over all threads. */
+#define IDLE_TICKS          3
+#define SCARCE_TICKS        60
+#define MAX_CLOSES_PER_TICK 2048
+#define PAUSE_MS            2
+#define PAUSES_MAX          500 /* The limit on pauses, counted over all threads. */
 
 static const struct disk_ops budgeted_ops;
 
@@ -67,7 +67,7 @@ static bool halve_budget(struct budgeted_disk *d)
     d->scarce_at = d->tick;
     pthread_mutex_unlock(&d->lock);
     unsigned closed = 0;
-    while (closed < CLOSES_A_TICK && close_oldest(d, most, 0))
+    while (closed < MAX_CLOSES_PER_TICK && close_oldest(d, most, 0))
         closed++;
     return closed > 0;
 }
@@ -532,7 +532,7 @@ void descriptors_close_idle(struct disk *disk)
     if (++d->tick - d->scarce_at >= SCARCE_TICKS)
         d->budget = d->full_budget;
     pthread_mutex_unlock(&d->lock);
-    for (unsigned n = 0; n < CLOSES_A_TICK && close_oldest(d, 0, IDLE_TICKS); n++) {
+    for (unsigned n = 0; n < MAX_CLOSES_PER_TICK && close_oldest(d, 0, IDLE_TICKS); n++) {
     }
     kept_wake(d);
 }

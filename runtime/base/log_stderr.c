@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PIECE 4096 /* A writable pipe accepts this many bytes without blocking. */
-_Static_assert(LOG_JSON_MAX <= PIECE, "A reader that stops must not cut a JSON line");
+#define PIPE_CHUNK_BYTES 4096 /* A writable pipe accepts this many bytes without blocking. */
+_Static_assert(LOG_JSON_MAX <= PIPE_CHUNK_BYTES, "A reader that stops must not cut a JSON line");
 
 struct stderr_sink {
     struct log_sink sink;
@@ -29,11 +29,11 @@ static bool is_writable(void)
 
 /* Writes the text in chunks that a writable pipe accepts without blocking. Returns false on a timeout or an
  * error. */
-static bool send_pieces(slice text)
+static bool write_in_chunks(slice text)
 {
-    for (; text.len > 0; text = slice_from(text, PIECE)) {
-        if (!is_writable() ||
-            !log_write_fd(STDERR_FILENO, false, slice_first(text, PIECE), SLICE_EMPTY, SLICE_EMPTY))
+    for (; text.len > 0; text = slice_from(text, PIPE_CHUNK_BYTES)) {
+        if (!is_writable() || !log_write_fd(STDERR_FILENO, false, slice_first(text, PIPE_CHUNK_BYTES),
+                                            SLICE_EMPTY, SLICE_EMPTY))
             return false;
     }
     return true;
@@ -45,12 +45,12 @@ static bool send_line(struct log_sink *sink, const struct log_line *line)
     struct stderr_sink *s = CONTAINER_OF(sink, struct stderr_sink, sink);
     char buf[LOG_PREFIX_MAX], object[LOG_JSON_MAX];
     slice prefix = log_prefix(buf, line, s->colour), body = log_body(object, line);
-    if (s->cut && !send_pieces(end))
+    if (s->cut && !write_in_chunks(end))
         return false;
     s->cut = false;
-    if (prefix.len + body.len + end.len <= PIECE)
+    if (prefix.len + body.len + end.len <= PIPE_CHUNK_BYTES)
         return is_writable() && log_write_fd(STDERR_FILENO, false, prefix, body, end);
-    s->cut = !(send_pieces(prefix) && send_pieces(body) && send_pieces(end));
+    s->cut = !(write_in_chunks(prefix) && write_in_chunks(body) && write_in_chunks(end));
     return !s->cut;
 }
 

@@ -69,7 +69,7 @@ static void prefetch_ahead(const struct table_buckets *from, struct table_link *
 
 /* Moves the hashes of one bucket of the smaller array. The new buckets are cleared only now, so that starting
  * a resize touches no memory. */
-static void move_next(struct table *t)
+static void migrate_next_bucket(struct table *t)
 {
     uint64_t first = t->moved,
              last = last_hash_in_bucket(t->now.bits < t->next.bits ? &t->now : &t->next, first);
@@ -96,7 +96,7 @@ static void start_resize(struct table *t, unsigned bits)
     if (at == NULL)
         return;
     t->next = (struct table_buckets){.at = at, .bits = bits};
-    move_next(t);
+    migrate_next_bucket(t);
 }
 
 /* Starts or continues a resize, or frees the buckets of an empty table. Call it after each change. */
@@ -108,7 +108,7 @@ static void resize_step(struct table *t)
         t->moved = 0;
     } else if (t->moved != 0) {
         for (unsigned i = 0; i < MOVE_STEP && t->moved != 0; i++)
-            move_next(t);
+            migrate_next_bucket(t);
     } else if (t->count > CHAIN_MAX && t->count > size_of(&t->now)) {
         start_resize(t, t->now.bits == 0 ? BITS_MIN : t->now.bits + 1);
     } else if (t->now.bits >= BITS_MIN + 2 && t->count < size_of(&t->now) / 8) {

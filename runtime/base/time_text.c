@@ -57,7 +57,7 @@ slice time_text_tm(const struct tm *tm, int32_t nanos, char buf[TIME_TEXT_MAX])
     return slice_make(buf, (size_t)(at - buf));
 }
 
-static slice text_in(struct tm *zone(const time_t *, struct tm *), int64_t ns, char buf[TIME_TEXT_MAX])
+static slice format_in_zone(struct tm *zone(const time_t *, struct tm *), int64_t ns, char buf[TIME_TEXT_MAX])
 {
     int64_t rest = ns % NS_PER_SECOND;
     time_t seconds = (time_t)(ns / NS_PER_SECOND);
@@ -72,7 +72,7 @@ static slice text_in(struct tm *zone(const time_t *, struct tm *), int64_t ns, c
 
 /* Fills in the date and time as gmtime_r does, which takes a lock that all threads share. Every direct get
  * formats a time. Years are counted from 1 March 1600, so that each period ends with its leap day. */
-static struct tm *in_utc(const time_t *seconds, struct tm *tm)
+static struct tm *gmtime_without_lock(const time_t *seconds, struct tm *tm)
 {
     enum {
         DAY = 86400,
@@ -104,7 +104,7 @@ static struct tm *in_utc(const time_t *seconds, struct tm *tm)
 
 slice time_text(int64_t ns, char buf[TIME_TEXT_MAX])
 {
-    return text_in(in_utc, ns, buf);
+    return format_in_zone(gmtime_without_lock, ns, buf);
 }
 
 slice time_text_optional(int64_t ns, char buf[TIME_TEXT_MAX])
@@ -115,7 +115,7 @@ slice time_text_optional(int64_t ns, char buf[TIME_TEXT_MAX])
 
 slice time_text_local(int64_t ns, char buf[TIME_TEXT_MAX])
 {
-    return text_in(localtime_r, ns, buf);
+    return format_in_zone(localtime_r, ns, buf);
 }
 
 slice time_text_http(int64_t ns, char buf[TIME_TEXT_MAX])

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define RELOAD_AGAIN_NS   20000000 /* The delay until a postponed check after a reload is retried. */
+#define RELOAD_RETRY_NS   20000000 /* The delay until a postponed check after a reload is retried. */
 #define RELOAD_CHECKS_MAX 64       /* The most checks after a reload that run at once. */
 /* The most signatures that a loop verifies itself in one turn. More would delay other clients. */
 #define TURN_CHECKS_MAX 4
@@ -305,7 +305,7 @@ static bool fetch_account(struct client *c, struct auth_attempt *t)
     return accounts_fetch(&c->host->accounts, slice_str(t->auth.wanted), &t->wish, t->loop, account_fetched);
 }
 
-static void end_delay(void *ctx);
+static void retry_login_after_delay(void *ctx);
 
 /* Returns true if a refused OIDC token is checked again after a delay, because newer keys are coming. The
  * issuer may have added the token's key since the last fetch, so the token may be valid and the client is
@@ -316,7 +316,7 @@ static bool await_keys(struct client *c, struct auth_attempt *t)
     struct oidc_key_source *source = c->host->oidc_keys;
     if (t->auth.verdict != AUTH_REFUSED || o->stale == NULL || o->keys_time >= t->began)
         return false;
-    t->entry = (struct login_entry){.done = end_delay, .ctx = t};
+    t->entry = (struct login_entry){.done = retry_login_after_delay, .ctx = t};
     bool is_remote = o->stale->keys.file.len == 0;
     /* An open connection would keep its old permissions while it waited for an issuer. */
     bool may_wait = !t->reload || !is_remote;
@@ -389,7 +389,7 @@ static void recheck_later(struct client *c, struct auth_attempt *t)
 {
     struct net_loop *l = c->conn.loop;
     auth_cancel(&t->auth, &l->reader);
-    if (!net_arm(l, &c->auth_timer, l->now + RELOAD_AGAIN_NS, on_recheck_timer, c))
+    if (!net_arm(l, &c->auth_timer, l->now + RELOAD_RETRY_NS, on_recheck_timer, c))
         close_unchecked(c, t);
     free(t);
 }
@@ -470,7 +470,7 @@ static struct auth_attempt *new_attempt(struct client *c)
     return t;
 }
 
-static void end_delay(void *ctx)
+static void retry_login_after_delay(void *ctx)
 {
     struct auth_attempt *t = ctx;
     struct client *c = t->client;
@@ -491,7 +491,7 @@ static void attempt_login(struct client *c, struct auth_attempt *t)
     struct net_loop *l = c->conn.loop;
     client_fill_request(c, &t->request);
     slice name = auth_guessed_name(accounts_now(&c->host->accounts), &t->request);
-    t->entry = (struct login_entry){.done = end_delay, .ctx = t};
+    t->entry = (struct login_entry){.done = retry_login_after_delay, .ctx = t};
     if (!guesses_must_wait(&c->host->guesses, c->ip, name, l->now) ||
         auth_has_bearer(accounts_now(&c->host->accounts), &t->request) ||
         !login_queue_delay(&client_loop(c)->logins, l, &t->entry)) {

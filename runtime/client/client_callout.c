@@ -22,7 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ANSWERS_BYTES ((size_t)64 << 20)
+#define RESPONSE_QUEUE_BYTES ((size_t)64 << 20)
 enum {
     CALLOUTS_MAX = 16384,
     SERVICE_CALLOUTS_MAX = 4096 /* The most callouts in flight to one account's service. */,
@@ -371,7 +371,7 @@ static void put_claims(struct callout *q, const struct callout_guest *g)
 }
 
 /* [job] Signs the claims as a JWT, and encrypts that if the service has an xkey. */
-static void make_request(void *ctx)
+static void sign_request_job(void *ctx)
 {
     struct callout *q = ctx;
     struct codec_out token = {.grow = delivery_text_grow};
@@ -428,7 +428,7 @@ static struct client_callouts *callouts_on(struct client_host *h, struct net_loo
     if (cl->callouts == NULL &&
         (cl->callouts = aligned_alloc(alignof(struct client_callouts), sizeof *cl->callouts)) != NULL) {
         memset(cl->callouts, 0, sizeof *cl->callouts);
-        internal_sub_init(&cl->callouts->box, delivery_on(h->delivery, l), CALLOUTS_MAX, ANSWERS_BYTES,
+        internal_sub_init(&cl->callouts->box, delivery_on(h->delivery, l), CALLOUTS_MAX, RESPONSE_QUEUE_BYTES,
                           on_internal_msg);
     }
     return cl->callouts;
@@ -530,7 +530,7 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
                                 .issued = now,
                                 .expires = now + (timeout + INT64_C(999999999)) / NS_PER_SECOND};
     put_claims(q, g);
-    const struct env_job job = {.work = make_request, .done = publish_request, .ctx = q};
+    const struct env_job job = {.work = sign_request_job, .done = publish_request, .ctx = q};
     if (net_arm(q->loop, &q->timer, q->loop->now + timeout, on_timeout, q) && env_job(q->loop->el, &job) >= 0)
         return true;
     q->done = client_callout_ignore;

@@ -64,7 +64,7 @@ static void note_stall(struct origin *from, const struct outbox *o)
 /* Returns true if the message is a consumer's delivery to an inbox, and the user has grants but may not
  * publish its ack. A pull request or push consumer can outlast the grant that allowed it, so this is checked
  * for each delivery. */
-static bool lacks_consumer(const struct permissions *p, const struct message *m)
+static bool may_not_ack_delivery(const struct permissions *p, const struct message *m)
 {
     const slice ack = reply_prefix_strip(m->reply);
     return slice_starts(ack, SLICE_LIT("$JS.ACK.")) && permissions_have_grants(p) &&
@@ -80,7 +80,7 @@ static bool is_denied_by_permissions(const struct client *to, const struct sub *
     const struct permissions *p = to->principal.perms;
     return !permissions_receive(p, m->subject, sub_queue(sub)) ||
            (m->shown.len > 0 && !permissions_deliver(p, m->shown, sub_queue(sub))) ||
-           permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || lacks_consumer(p, m);
+           permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || may_not_ack_delivery(p, m);
 }
 
 void client_withhold(struct client *c, const struct delivery *d, struct account *a, slice subject,
@@ -113,7 +113,7 @@ static __attribute__((noinline)) bool withhold_if_denied(const struct delivery *
 {
     if (!is_denied_by_permissions(to, sub, m))
         return false;
-    if (lacks_consumer(to->principal.perms, m)) {
+    if (may_not_ack_delivery(to->principal.perms, m)) {
         withhold_delivery(to, d, m);
         return true;
     }
@@ -141,7 +141,8 @@ static inline enum delivery_verdict judge(const struct delivery *d, struct clien
 }
 
 /* Adds a delivery to the counters of the publisher's loop. */
-static inline void count_out(const struct client *to, const struct delivery *d, uint64_t count, uint64_t size)
+static inline void count_outbound(const struct client *to, const struct delivery *d, uint64_t count,
+                                  uint64_t size)
 {
     struct client_counters *n = &to->host->per_loop[d->slot].counters;
     counter_add(&n->out_msgs, count);
@@ -174,7 +175,7 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     end_count(to, sub, 1);
     principal_note_reply(&to->principal, m->reply, d->loop->now);
     outbox_unlock(o);
-    count_out(to, d, 1, message_size(m));
+    count_outbound(to, d, 1, message_size(m));
     if (client_tracing(to))
         client_trace_delivery(to, sub, m, hmsg);
     return DELIVERY_YES;
@@ -199,7 +200,7 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
         run.count = (size_t)(sub->max - sub->delivered);
     for (size_t i = 1; (sub->flags & CLIENT_SUB_FILTERED) && i < run.count; i++) {
         const struct message m = message_of_run(run, i);
-        if (slice_eq(m.subject, run.items[0].subject) ? lacks_consumer(to->principal.perms, &m)
+        if (slice_eq(m.subject, run.items[0].subject) ? may_not_ack_delivery(to->principal.perms, &m)
                                                       : is_denied_by_permissions(to, sub, &m))
             run.count = i;
     }
@@ -215,7 +216,7 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     if (o->stalls && !client_settings(to->host)->no_stall)
         note_stall(from, o);
     outbox_unlock(o);
-    count_out(to, d, taken, bytes);
+    count_outbound(to, d, taken, bytes);
     return taken;
 }
 
@@ -242,8 +243,8 @@ static const char *non_delivery_reason(const struct client *to, const struct ori
     return NULL;
 }
 
-static enum delivery_verdict take_traced(struct delivery *d, struct origin *from, struct sub *sub,
-                                         struct message *m)
+static enum delivery_verdict deliver_traced(struct delivery *d, struct origin *from, struct sub *sub,
+                                            struct message *m)
 {
     struct client *to = (struct client *)sub->target;
     struct msg_trace *t = d->trace;
@@ -257,4 +258,4 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
     return t->start.only ? DELIVERY_YES : client_take(d, from, sub, m);
 }
 
-const struct delivery_ops client_traced_ops = {.take = take_traced};
+const struct delivery_ops client_traced_ops = {.take = deliver_traced};

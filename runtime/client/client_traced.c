@@ -29,7 +29,7 @@ static bool is_sampled(struct client *c, const struct share *share)
 
 /* Decides how to handle the trace request. If the request names no destination, sets ask->dest to the
  * account's. */
-static enum plan make_plan(struct client *c, struct msg_trace_request *ask)
+static enum plan choose_trace_action(struct client *c, struct msg_trace_request *ask)
 {
     char q[CLIENT_QUOTE_MAX];
     const struct share *share = account_share(c->principal.account);
@@ -75,7 +75,7 @@ static void begin_trace(struct client *c, const struct codec_client_pub *pub, sl
 }
 
 /* Publishes the message with a header that disables tracing. */
-static void publish_silenced(struct client *c, const struct codec_client_pub *pub, slice payload)
+static void publish_with_tracing_disabled(struct client *c, const struct codec_client_pub *pub, slice payload)
 {
     struct codec_out text = {.grow = delivery_text_grow};
     struct codec_client_pub p = *pub;
@@ -110,7 +110,7 @@ static void publish_with_trace_request(struct client *c, const struct codec_clie
                                        struct body *body, struct msg_trace_request *ask)
 {
     struct msg_trace t;
-    switch (make_plan(c, ask)) {
+    switch (choose_trace_action(c, ask)) {
     case TRACE:
         begin_trace(c, pub, slice_first(payload, pub->hdr_size), ask, &t);
         client_publish_now(c, pub, payload, body);
@@ -120,7 +120,7 @@ static void publish_with_trace_request(struct client *c, const struct codec_clie
         client_publish_now(c, pub, payload, body);
         break;
     case SILENCE:
-        publish_silenced(c, pub, payload);
+        publish_with_tracing_disabled(c, pub, payload);
         break;
     case DROP:
         break;
@@ -141,7 +141,7 @@ void client_trace_oversized(struct client *c, const struct codec_client_pub *pub
 {
     struct msg_trace t;
     struct msg_trace_request ask;
-    if (hdr.len == 0 || !requests_trace(c, hdr, &ask) || make_plan(c, &ask) != TRACE)
+    if (hdr.len == 0 || !requests_trace(c, hdr, &ask) || choose_trace_action(c, &ask) != TRACE)
         return;
     begin_trace(c, pub, hdr, &ask, &t);
     msg_trace_refused(&t, SLICE_LIT("maximum payload exceeded"));

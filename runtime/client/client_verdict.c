@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-static enum close_reason reason_of(const struct auth *a)
+static enum close_reason close_reason_of_refusal(const struct auth *a)
 {
     return a->reason == AUTH_PROXY_NOT_TRUSTED ? CLOSE_PROXY_NOT_TRUSTED
            : a->reason == AUTH_PROXY_REQUIRED  ? CLOSE_PROXY_REQUIRED
@@ -90,7 +90,7 @@ void client_fill_implicit_user(const struct auth *a, struct codec_connect *o)
 
 /* Replaces the user in the CONNECT options with the one that the OIDC token names. Clears `pass` and `jwt` if
  * they only repeat the token. */
-static void name_bearer(slice user, struct codec_connect *o)
+static void set_user_from_oidc_token(slice user, struct codec_connect *o)
 {
     o->user = user;
     o->nkey = SLICE_EMPTY;
@@ -107,7 +107,7 @@ static bool adopt_identity(struct client *c, const struct auth *a)
     struct codec_connect o = client_options_so_far(c);
     client_fill_implicit_user(a, &o);
     if (a->reason == AUTH_OIDC)
-        name_bearer(auth_oidc_user(a), &o);
+        set_user_from_oidc_token(auth_oidc_user(a), &o);
     return (a->unnamed == NULL && a->reason != AUTH_OIDC) || client_keep_options(c, &o);
 }
 
@@ -237,7 +237,7 @@ void client_apply_auth_result(struct client *c, struct auth_attempt *t)
         if (t->auth.refusal == AUTH_TOKEN_EXPIRED && !t->again)
             refuse_expired(c, t);
         else if (!close_if_revoked(c, t))
-            refuse_as(c, &t->request, reason_of(&t->auth), t->refusal);
+            refuse_as(c, &t->request, close_reason_of_refusal(&t->auth), t->refusal);
         auth_cancel(&t->auth, &c->conn.loop->reader);
         return;
     }

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-static slice keep(struct codec_arena *arena, slice s)
+static slice copy_to_arena(struct codec_arena *arena, slice s)
 {
     void *p = s.len == 0 ? NULL : codec_arena_take(arena, s.len, 1);
     if (p == NULL)
@@ -43,7 +43,7 @@ static slice keep_tags(struct codec_arena *arena, const struct codec_json_string
     for (size_t i = 0; i < tags->count; i++)
         codec_json_string(&w, tags->items[i]);
     codec_json_array_end(&w);
-    slice kept = codec_out_ok(&out) ? keep(arena, codec_out_slice(&out)) : SLICE_EMPTY;
+    slice kept = codec_out_ok(&out) ? copy_to_arena(arena, codec_out_slice(&out)) : SLICE_EMPTY;
     free(out.ptr);
     return kept;
 }
@@ -53,18 +53,18 @@ static void copy_strings(struct client_view *v, const struct client *c, struct c
 {
     const struct codec_connect *said = client_said(c);
     const struct account *account = c->principal.account != NULL ? c->principal.account : c->turned_away;
-    v->ip = keep(arena, slice_str(c->ip));
-    v->user = keep(arena, user_of(c));
-    v->proxy = keep(arena, c->proxy != NULL ? slice_str(c->proxy) : SLICE_EMPTY);
-    v->account = keep(arena, account != NULL ? account->name : SLICE_EMPTY);
-    v->account_tag =
-        keep(arena, account != NULL ? accounts_tag(accounts_now(&c->host->accounts), account) : SLICE_EMPTY);
+    v->ip = copy_to_arena(arena, slice_str(c->ip));
+    v->user = copy_to_arena(arena, user_of(c));
+    v->proxy = copy_to_arena(arena, c->proxy != NULL ? slice_str(c->proxy) : SLICE_EMPTY);
+    v->account = copy_to_arena(arena, account != NULL ? account->name : SLICE_EMPTY);
+    v->account_tag = copy_to_arena(
+        arena, account != NULL ? accounts_tag(accounts_now(&c->host->accounts), account) : SLICE_EMPTY);
     if (client_login_of(c) != NULL && !client_login_of(c)->called_out) {
         /* A bearer JWT is a secret, because it is enough to log in. */
         bool secret = client_login_of(c)->bearer;
-        v->jwt = keep(arena, said == NULL || secret ? SLICE_EMPTY : said->jwt);
+        v->jwt = copy_to_arena(arena, said == NULL || secret ? SLICE_EMPTY : said->jwt);
         v->tags = keep_tags(arena, &client_login_of(c)->user->tags);
-        v->issuer_key = keep(arena, client_login_of(c)->user->issuer);
+        v->issuer_key = copy_to_arena(arena, client_login_of(c)->user->issuer);
     }
     const struct login *bearer = principal_oidc_login(&c->principal);
     const struct oidc_issuer *issuer =
@@ -72,19 +72,19 @@ static void copy_strings(struct client_view *v, const struct client *c, struct c
                        : oidc_find_fingerprint(accounts_oidc(accounts_now(&c->host->accounts)),
                                                bearer->oidc_rule, &v->oidc_rule);
     if (issuer != NULL) {
-        v->oidc_issuer = keep(arena, issuer->name);
+        v->oidc_issuer = copy_to_arena(arena, issuer->name);
         v->oidc_rule++;
         v->oidc_expires = bearer->expires;
     }
     if (said != NULL) {
         slice *name = c->speech != NULL ? &v->mqtt_client : &v->name;
-        *name = keep(arena, said->name);
-        v->lang = keep(arena, said->lang);
-        v->version = keep(arena, said->version);
+        *name = copy_to_arena(arena, said->name);
+        v->lang = copy_to_arena(arena, said->lang);
+        v->version = copy_to_arena(arena, said->version);
     }
     if (c->conn.tls != NULL && net_tls_ready(c->conn.tls)) {
-        v->tls_version = keep(arena, slice_str(net_tls_version(c->conn.tls)));
-        v->tls_cipher = keep(arena, slice_str(net_tls_cipher(c->conn.tls)));
+        v->tls_version = copy_to_arena(arena, slice_str(net_tls_version(c->conn.tls)));
+        v->tls_cipher = copy_to_arena(arena, slice_str(net_tls_cipher(c->conn.tls)));
         v->tls_first = c->tls_first;
     }
 }
@@ -172,9 +172,9 @@ static struct client_sub_block *new_block(struct sub *const *subs, size_t count)
     *b = (struct client_sub_block){.count = count};
     for (size_t i = 0; i < count; i++) {
         b->subs[i] = (struct client_sub_view){
-            .subject = keep(&arena, sub_subject(subs[i])),
-            .queue = keep(&arena, shared_queue_name(sub_queue(subs[i]))),
-            .sid = keep(&arena, sub_sid(subs[i])),
+            .subject = copy_to_arena(&arena, sub_subject(subs[i])),
+            .queue = copy_to_arena(&arena, shared_queue_name(sub_queue(subs[i]))),
+            .sid = copy_to_arena(&arena, sub_sid(subs[i])),
         };
     }
     return b;

@@ -48,7 +48,7 @@ struct codec_connect client_with_cookies(const struct client *c, struct codec_co
     return o;
 }
 
-static unsigned code_of(enum close_reason why)
+static unsigned websocket_close_code(enum close_reason why)
 {
     switch (why) {
     case CLOSE_CLIENT:
@@ -85,7 +85,7 @@ static unsigned code_of(enum close_reason why)
 
 void client_queue_websocket_close(struct client *c, enum close_reason why)
 {
-    websocket_queue_close(c->conn.layer, code_of(why), slice_str(close_reason_text(why)));
+    websocket_queue_close(c->conn.layer, websocket_close_code(why), slice_str(close_reason_text(why)));
 }
 
 void client_accept_websocket(struct client_host *h, struct websocket_upgrade *d,

@@ -9,7 +9,7 @@
 
 #define PERIOD_NS NS_PER_SECOND
 
-static void report(struct client_host *h)
+static void log_suppressed_counts(struct client_host *h)
 {
     struct log_summary *s = &h->log_summary;
     struct log_summary_row rows[LOG_SUMMARY_ADDRESSES + 1];
@@ -29,7 +29,7 @@ static void schedule(struct client_host *h);
 static void end_period(void *host)
 {
     struct client_host *h = host;
-    report(h);
+    log_suppressed_counts(h);
     if (log_report_repeats(h->log, false))
         schedule(h);
 }
@@ -38,7 +38,7 @@ static void begin_period(struct net_task *task, struct net_loop *l)
 {
     struct client_host *h = CONTAINER_OF(task, struct client_host, log_summary.task);
     if (l->stopping || !net_arm(l, &h->log_summary.timer, l->now + PERIOD_NS, end_period, h))
-        report(h);
+        log_suppressed_counts(h);
 }
 
 /* Has the first loop write the summary in a second, unless it will do that already. */
@@ -98,5 +98,5 @@ void log_summary_stop(struct client_host *h)
     if (!net_timer_armed(&h->log_summary.timer))
         return;
     net_disarm(&h->loops->loops[0], &h->log_summary.timer);
-    report(h);
+    log_suppressed_counts(h);
 }

@@ -15,14 +15,14 @@ static void unlink_entry(struct login_queue *q, struct login_lane *lane, struct 
     q->waiting--;
 }
 
-static struct login_verified *slot_of(struct login_queue *q, const struct login_entry *e)
+static struct login_verified *verified_cache_slot(struct login_queue *q, const struct login_entry *e)
 {
     return &q->verified[e->digest[0] % LOGIN_VERIFIED];
 }
 
 static bool was_verified(struct login_queue *q, const struct login_entry *e)
 {
-    const struct login_verified *v = slot_of(q, e);
+    const struct login_verified *v = verified_cache_slot(q, e);
     return e->is_password && v->until > q->loop->now && memcmp(v->digest, e->digest, AUTH_DIGEST) == 0;
 }
 
@@ -42,7 +42,7 @@ static void job_done(void *ctx)
     net_enter(q->loop);
     q->running--;
     if (e->runs && e->is_password && auth_work_passed(e->auth)) {
-        struct login_verified *v = slot_of(q, e);
+        struct login_verified *v = verified_cache_slot(q, e);
         memcpy(v->digest, e->digest, AUTH_DIGEST);
         v->until = q->loop->now + VERIFIED_NS;
     }
@@ -50,7 +50,7 @@ static void job_done(void *ctx)
     e->done(e->ctx);
 }
 
-static struct login_entry *next_of(const struct login_lane *lane, int64_t now)
+static struct login_entry *next_entry_to_check(const struct login_lane *lane, int64_t now)
 {
     int64_t waited = now - lane->oldest->since;
     return lane->oldest->recheck || waited < IN_ORDER_NS || waited >= LOGIN_WAIT_MAX_NS ? lane->oldest
@@ -76,7 +76,7 @@ static void start_jobs(void *ctx)
         while (q->lanes[q->turn].oldest == NULL)
             q->turn = (q->turn + 1) % (LOGIN_LANES + 1);
         struct login_lane *lane = &q->lanes[q->turn];
-        struct login_entry *e = next_of(lane, q->loop->now);
+        struct login_entry *e = next_entry_to_check(lane, q->loop->now);
         if (!start_job(q, e)) {
             /* If the timer cannot be armed, the next login or the next finished job tries again. */
             net_arm(q->loop, &q->retry, q->loop->now + RETRY_NS, start_jobs, q);

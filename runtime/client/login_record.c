@@ -198,7 +198,8 @@ bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *
 
 /* ---- checking ---- */
 
-static const char *check_defaults(const struct login_record_check *c, const struct account_claims *a)
+static const char *check_default_permissions(const struct login_record_check *c,
+                                             const struct account_claims *a)
 {
     bool none;
     uint64_t seed;
@@ -235,7 +236,7 @@ static const char *check_jwt_user(struct login_record_check *c, const struct acc
         return "its user's signing key was removed or has another scope";
     if (j->bearer && account->account.limits.disallow_bearer)
         return "its account no longer allows bearer JWTs";
-    return gives_permissions && j->defaults ? check_defaults(c, &account->account) : NULL;
+    return gives_permissions && j->defaults ? check_default_permissions(c, &account->account) : NULL;
 }
 
 /* Returns `why` for a user or issuer that this server lacks, unless the login was at another site. */

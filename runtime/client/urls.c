@@ -102,7 +102,7 @@ bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluste
     return changed == 0 || net_gather(h->loops, notify_loop_clients, NULL, &changes[changed]) == 0;
 }
 
-static void put(const struct client_url_list *list, bool lame_duck, struct codec_json_strings *out)
+static void set_info_urls(const struct client_url_list *list, bool lame_duck, struct codec_json_strings *out)
 {
     size_t skip = lame_duck ? list->own : 0;
     if (list->count > skip)
@@ -115,8 +115,8 @@ void client_urls_fill(const struct client_host *h, bool lame_duck, struct codec_
     if (u == NULL)
         return;
     info->cluster = u->cluster;
-    put(&u->plain, lame_duck, &info->connect_urls);
-    put(&u->websocket, lame_duck, &info->ws_connect_urls);
+    set_info_urls(&u->plain, lame_duck, &info->connect_urls);
+    set_info_urls(&u->websocket, lame_duck, &info->ws_connect_urls);
 }
 
 void client_free_urls(struct client_host *h)

@@ -37,15 +37,15 @@ uint64_t tier_local_gaps(struct tier *t, struct store_range range, store_range_f
     return range.last - range.first + 1 - g.missing;
 }
 
-static bool has_front(const struct tier *t, uint64_t through)
+static bool has_local_messages_through(const struct tier *t, uint64_t through)
 {
     return through > 0 && local_state(t).first <= through;
 }
 
-static enum store_rc drop_front(struct tier *t, uint64_t through)
+static enum store_rc drop_local_messages_through(struct tier *t, uint64_t through)
 {
     uint64_t dropped;
-    if (!has_front(t, through))
+    if (!has_local_messages_through(t, through))
         return STORE_OK;
     store_reserve_front(t->local);
     return store_compact(t->local, through + 1, &dropped);
@@ -58,7 +58,7 @@ static enum store_rc move_split(struct tier *t, uint64_t through)
     assert(through <= t->saving.saved_evicted);
     t->muted = true;
     manifest_raise_split(&t->manifest, through);
-    enum store_rc rc = drop_front(t, through);
+    enum store_rc rc = drop_local_messages_through(t, through);
     t->muted = false;
     tier_report(t);
     return rc;
@@ -77,7 +77,7 @@ void tier_drop_evicted(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     uint64_t goal = min_u64(m->evicted, t->saving.saved_evicted);
-    if ((m->split >= goal && !has_front(t, m->split)) ||
+    if ((m->split >= goal && !has_local_messages_through(t, m->split)) ||
         !tier_is_time(t, t->troubles[TIER_SAVING].backoff.retry_at))
         return;
     size_t next = manifest_position(m, m->split + 1);
@@ -93,7 +93,7 @@ enum store_rc tier_align_local_store(struct tier *t)
     if (rc == STORE_OK && t->saving.saved_evicted < m->evicted)
         rc = tier_save_now(t);
     if (rc == STORE_OK && tier_is_recovering(t) && local_state(t).msgs == 0)
-        rc = drop_front(t, t->settings.origin.last);
+        rc = drop_local_messages_through(t, t->settings.origin.last);
     if (rc != STORE_OK)
         return rc;
     rc = move_split(t, m->evicted);
@@ -174,7 +174,7 @@ void tier_encode(struct tier *t, struct byte_buf *out)
         manifest_encode(&t->manifest, out);
 }
 
-static bool is_current(struct tier *t, slice bytes)
+static bool equals_own_manifest(struct tier *t, slice bytes)
 {
     struct byte_buf own = {0};
     tier_encode(t, &own);
@@ -188,7 +188,7 @@ enum store_rc tier_install(struct tier *t, slice bytes, uint64_t first)
     BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
     const struct manifest *m = &t->manifest;
     struct manifest next = {.subjects.seed = m->subjects.seed};
-    if (is_current(t, bytes))
+    if (equals_own_manifest(t, bytes))
         return finish_evictions(t);
     enum store_rc rc = manifest_decode(&next, bytes);
     if (rc == STORE_OK && next.version < m->version && strcmp(next.prefix, m->prefix) == 0)
@@ -242,7 +242,8 @@ static enum store_rc apply_trim(struct tier *t, struct tier_record record, slice
         return STORE_BAD_STATE;
     if (below > t->manifest.split)
         cut_remote_durably(t, below > t->manifest.uploaded ? below : t->manifest.split + 1);
-    enum store_rc rc = has_front(t, below - 1) ? store_compact(t->local, below, &dropped) : STORE_OK;
+    enum store_rc rc =
+        has_local_messages_through(t, below - 1) ? store_compact(t->local, below, &dropped) : STORE_OK;
     return rc == STORE_OK ? apply_to_manifest(t, record, bytes, SAVE_LAZILY) : rc;
 }
 
@@ -283,7 +284,7 @@ static bool has_discarded_erased(const struct manifest *m, size_t from)
     return from < m->garbage_count;
 }
 
-static enum store_rc apply_numbered(struct tier *t, struct tier_record record, slice bytes)
+static enum store_rc apply_versioned_record(struct tier *t, struct tier_record record, slice bytes)
 {
     enum tier_record_kind kind = record.kind;
     uint64_t before = t->manifest.version;
@@ -324,7 +325,7 @@ enum store_rc tier_apply(struct tier *t, slice bytes)
         return rc == STORE_OLD_UPDATE ? STORE_OK : rc;
     rc = record.kind == TIER_CUT      ? apply_trim(t, record, bytes)
          : record.kind == TIER_DELETE ? STORE_BAD_STATE
-                                      : apply_numbered(t, record, bytes);
+                                      : apply_versioned_record(t, record, bytes);
     tier_report(t);
     return rc;
 }

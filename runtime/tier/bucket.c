@@ -161,7 +161,7 @@ static bool dir_get(struct bucket *b, const char *key, uint64_t offset, size_t l
     return ok;
 }
 
-static int unless_absent(int rc)
+static int ignore_enoent(int rc)
 {
     return rc == -ENOENT ? 0 : rc;
 }
@@ -176,11 +176,11 @@ static bool dir_remove(struct bucket *b, const char *key, struct bucket_error *e
         !check(disk_stat(d->disk, d->root, &st), "open", d->root, e))
         return false;
     snprintf(temporary, sizeof temporary, "%s.tmp", path);
-    if (!check(unless_absent(disk_unlink(d->disk, temporary)), "delete", temporary, e) ||
-        !check(unless_absent(disk_unlink(d->disk, path)), "delete", path, e))
+    if (!check(ignore_enoent(disk_unlink(d->disk, temporary)), "delete", temporary, e) ||
+        !check(ignore_enoent(disk_unlink(d->disk, path)), "delete", path, e))
         return false;
     *strrchr(path, '/') = '\0';
-    if (!check(unless_absent(disk_sync_dir(d->disk, path)), "fsync", path, e))
+    if (!check(ignore_enoent(disk_sync_dir(d->disk, path)), "fsync", path, e))
         return false;
     while (strlen(path) > strlen(d->root) && disk_rmdir(d->disk, path) == 0)
         *strrchr(path, '/') = '\0';

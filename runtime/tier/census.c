@@ -28,7 +28,7 @@ struct census {
     uint8_t text[];
 };
 
-static void reset(struct census *c)
+static void reset_census(struct census *c)
 {
     TURN_EXEMPT(); /* SUBJECTS_MAX bounds it. */
     subject_index_free(c->remote);
@@ -46,7 +46,7 @@ void census_sweep(struct tier *t, bool all)
             continue;
         }
         *link = c->next;
-        reset(c);
+        reset_census(c);
         free(c);
     }
 }
@@ -104,7 +104,7 @@ static bool has_room(struct tier *t, const struct census *own)
         uint64_t count = c != own && c->remote != NULL ? subject_index_count(c->remote) : 0;
         if (count > 0 && all + count > SUBJECTS_MAX &&
             (c->all != NULL || own->used_at - c->used_at > ABANDONED_AFTER_NS))
-            reset(c);
+            reset_census(c);
         else
             all += count;
     }
@@ -136,7 +136,7 @@ static enum store_rc complete_census(struct tier *t, struct census *c, bool any_
     if (is_merged || c->through > m->split ||
         (c->removals != m->removals && !any_age && (!c->is_repeated || is_abandoned))) {
         c->is_repeated = c->remote != NULL && !is_abandoned;
-        reset(c);
+        reset_census(c);
     }
     c->used_at = now;
     if (c->through == 0) {
@@ -152,7 +152,7 @@ static enum store_rc complete_census(struct tier *t, struct census *c, bool any_
         if (rc == STORE_AGAIN)
             load_ahead(t, i + 1, f);
         else if (rc != STORE_OK && rc != STORE_TOO_MANY)
-            reset(c);
+            reset_census(c);
         if (rc != STORE_OK)
             return rc;
         c->through = s->last;
@@ -183,7 +183,7 @@ static enum store_rc add_local(struct tier *t, struct census *c)
         subject_loader_end(&loader);
     }
     if (!ok)
-        reset(c);
+        reset_census(c);
     return ok ? STORE_OK : STORE_NO_MEMORY;
 }
 

@@ -28,7 +28,7 @@ enum store_rc tier_update_local_limits(struct tier *t)
     return store_update(t->local, &limits, SLICE_EMPTY, BEFORE_ALL_MESSAGES);
 }
 
-static bool has_unsaved(const struct tier *t)
+static bool has_unsaved_manifest_changes(const struct tier *t)
 {
     return t->saving.saved.all != t->saving.made.all;
 }
@@ -41,7 +41,7 @@ static enum store_rc op_update(struct store *s, const struct store_limits *all, 
     const struct store_limits limits = local_limits(all, t->limits_are_local);
     /* Unsaved removals by the old limits are saved first, because after a crash the new limits would not
      * repeat them. */
-    enum store_rc rc = meta.len > 0 && has_unsaved(t) ? tier_save_now(t) : STORE_OK;
+    enum store_rc rc = meta.len > 0 && has_unsaved_manifest_changes(t) ? tier_save_now(t) : STORE_OK;
     if (rc == STORE_OK)
         rc = store_update_piece(t->local, &limits, meta, now, budget, c);
     if (rc == STORE_OK || rc == STORE_MORE) {
@@ -96,7 +96,7 @@ static struct byte_buf cut_record(struct tier *t, slice filter, uint64_t below)
  * only a Raft log would. The record is a cut that removes nothing and holds the durable watermark back. */
 static void save_earlier_cuts(struct tier *t)
 {
-    if (t->view.replicated || !has_unsaved(t) || t->manifest.count == 0 ||
+    if (t->view.replicated || !has_unsaved_manifest_changes(t) || t->manifest.count == 0 ||
         (t->limits.max_msgs <= 0 && t->limits.max_bytes <= 0))
         return;
     struct byte_buf record = cut_record(t, SLICE_EMPTY, 1);
@@ -119,7 +119,7 @@ static bool may_be_live(const struct tier_segment *s, uint64_t seq)
 
 /* Returns true if the local store no longer has the message. A local removal can fail after the message has
  * gone, as when its bytes cannot be overwritten. */
-static bool has_left_the_disk(struct tier *t, uint64_t seq)
+static bool is_gone_from_local_store(struct tier *t, uint64_t seq)
 {
     return !t->saving.rolled_back && seq > t->manifest.split &&
            tier_local_gaps(t, (struct store_range){seq, seq}, NULL, NULL) == 0;
@@ -143,7 +143,7 @@ static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_rem
         return STORE_NO_MEMORY;
     enum store_rc rc = store_remove(t->local, seq, how, removed);
     t->leading.no_erase &= !erase;
-    bool is_gone = rc == STORE_OK || has_left_the_disk(t, seq);
+    bool is_gone = rc == STORE_OK || is_gone_from_local_store(t, seq);
     if (erase && is_gone && manifest_mark_erased_objects(&t->manifest, seq))
         save_removal(t, &(struct byte_buf){0});
     /* An erase also takes an already removed message out of its object. Without the segment's index, a
@@ -323,7 +323,7 @@ enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, 
 
 static enum store_rc op_sync(struct store *s)
 {
-    return has_unsaved(tier_of(s)) ? tier_save_now(tier_of(s)) : store_sync_now(local_of(s));
+    return has_unsaved_manifest_changes(tier_of(s)) ? tier_save_now(tier_of(s)) : store_sync_now(local_of(s));
 }
 
 /* Replaying a record can make a segment stale, so tier.db is left with exact counts and without records. */

@@ -58,7 +58,7 @@ struct tier_claim claim_of(const struct manifest *m)
     return c;
 }
 
-static bool is_own(const struct tier_claim *c, struct tier_object o)
+static bool is_own_checkpoint(const struct tier_claim *c, struct tier_object o)
 {
     for (struct byte_reader r = byte_reader_of(buf_view(&c->own)); reader_left(&r) > 0;) {
         if (take_u64(&r) == o.nonce)
@@ -115,7 +115,7 @@ static enum claim_verdict follow_links(struct tier_service *s, const struct tier
             return CLAIM_UNKNOWN;
         if (next.version == 0)
             return CLAIM_HOLDS;
-        if (next.version <= at->version || !is_own(c, next))
+        if (next.version <= at->version || !is_own_checkpoint(c, next))
             return fail_as_overtaken(key, e);
     }
 }

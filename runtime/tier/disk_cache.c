@@ -35,7 +35,7 @@ static bool path_of(const struct tier_service *s, uint64_t file, char path[DISK_
 
 /* ---- the list of cached parts; the caller holds the service's lock ---- */
 
-static void list_part(struct tier_service *s, struct cached_part *p)
+static void add_part_to_lru(struct tier_service *s, struct cached_part *p)
 {
     struct disk_cache *c = &s->cache;
     p->older = c->newest;
@@ -48,8 +48,8 @@ static void list_part(struct tier_service *s, struct cached_part *p)
 }
 
 /* Takes the part out of the cache, puts it in front of `chain`, and returns the new chain. */
-static struct cached_part *unlist_part(struct tier_service *s, struct cached_part *p,
-                                       struct cached_part *chain)
+static struct cached_part *remove_part_from_lru(struct tier_service *s, struct cached_part *p,
+                                                struct cached_part *chain)
 {
     struct disk_cache *c = &s->cache;
     *(p->older != NULL ? &p->older->newer : &c->oldest) = p->newer;
@@ -61,7 +61,7 @@ static struct cached_part *unlist_part(struct tier_service *s, struct cached_par
     return p;
 }
 
-static uint64_t room_of(struct tier_service *s)
+static uint64_t cache_capacity(struct tier_service *s)
 {
     int64_t limit = atomic_load(s->disk_limit),
             left = limit - (atomic_load(s->disk_used) - (int64_t)s->cache.bytes);
@@ -69,31 +69,31 @@ static uint64_t room_of(struct tier_service *s)
     return limit < 0 ? room : left <= 0 ? 0 : min_u64(room, (uint64_t)left / 2);
 }
 
-static struct cached_part *unlist_excess(struct tier_service *s, struct cached_part *chain)
+static struct cached_part *evict_excess_parts(struct tier_service *s, struct cached_part *chain)
 {
-    while (s->cache.bytes > room_of(s))
-        chain = unlist_part(s, s->cache.oldest, chain);
+    while (s->cache.bytes > cache_capacity(s))
+        chain = remove_part_from_lru(s, s->cache.oldest, chain);
     return chain;
 }
 
-static int by_bytes(const void *a, const void *b)
+static int compare_nonces(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(uint64_t));
 }
 
-static struct cached_part *unlist_forgotten(struct tier_service *s)
+static struct cached_part *evict_parts_of_forgotten_objects(struct tier_service *s)
 {
     struct byte_buf *nonces = &s->cache.forgotten;
     struct cached_part *chain = NULL;
     size_t count = nonces->len / sizeof(uint64_t);
     if (count > 0)
-        qsort(nonces->ptr, count, sizeof(uint64_t), by_bytes);
+        qsort(nonces->ptr, count, sizeof(uint64_t), compare_nonces);
     for (struct cached_part *p = count > 0 || nonces->failed ? s->cache.oldest : NULL, *next; p != NULL;
          p = next) {
         next = p->newer;
-        if (nonces->failed ||
-            (count > 0 && bsearch(&p->id.nonce, nonces->ptr, count, sizeof(uint64_t), by_bytes) != NULL))
-            chain = unlist_part(s, p, chain);
+        if (nonces->failed || (count > 0 && bsearch(&p->id.nonce, nonces->ptr, count, sizeof(uint64_t),
+                                                    compare_nonces) != NULL))
+            chain = remove_part_from_lru(s, p, chain);
     }
     buf_free(nonces);
     return chain;
@@ -134,7 +134,7 @@ static bool write_file(struct tier_service *s, uint64_t file, slice bytes)
 static void add_to_cache(struct tier_service *s, struct part_id id, slice bytes)
 {
     pthread_mutex_lock(&s->lock);
-    uint64_t file = s->cache.emptied && bytes.len <= room_of(s) ? ++s->cache.files : 0;
+    uint64_t file = s->cache.emptied && bytes.len <= cache_capacity(s) ? ++s->cache.files : 0;
     pthread_mutex_unlock(&s->lock);
     struct cached_part *p = file != 0 ? malloc(sizeof *p) : NULL, *gone = p;
     if (p == NULL)
@@ -143,9 +143,9 @@ static void add_to_cache(struct tier_service *s, struct part_id id, slice bytes)
     if (write_file(s, file, bytes)) {
         pthread_mutex_lock(&s->lock);
         struct cached_part *same = table_get(&s->cache.parts, slice_make(&id, sizeof id));
-        gone = same != NULL ? unlist_part(s, same, NULL) : NULL;
-        list_part(s, p);
-        gone = unlist_excess(s, gone);
+        gone = same != NULL ? remove_part_from_lru(s, same, NULL) : NULL;
+        add_part_to_lru(s, p);
+        gone = evict_excess_parts(s, gone);
         pthread_mutex_unlock(&s->lock);
     }
     delete_chain(s, gone);
@@ -159,7 +159,7 @@ bool disk_cache_read(struct tier_service *s, uint64_t nonce, struct segment_part
     struct cached_part *p = table_get(&s->cache.parts, slice_make(&id, sizeof id));
     uint64_t file = p != NULL ? p->file : 0;
     if (p != NULL)
-        list_part(s, unlist_part(s, p, NULL));
+        add_part_to_lru(s, remove_part_from_lru(s, p, NULL));
     s->stats.cache_hits += p != NULL;
     s->stats.cache_misses += p == NULL;
     pthread_mutex_unlock(&s->lock);
@@ -211,7 +211,7 @@ void disk_cache_tidy(struct tier_service *s)
     s->cache.disk_room = known ? left / 2 + s->cache.bytes / 2 : UINT64_MAX;
     s->cache.disk_room -= known ? min_u64(s->cache.disk_room, min_u64(total / 16, RESERVE)) : 0;
     s->cache.emptied = true;
-    struct cached_part *gone = unlist_excess(s, unlist_forgotten(s));
+    struct cached_part *gone = evict_excess_parts(s, evict_parts_of_forgotten_objects(s));
     pthread_mutex_unlock(&s->lock);
     delete_chain(s, gone);
 }

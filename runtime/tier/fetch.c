@@ -89,7 +89,7 @@ static struct resident *resident_of(const struct tier_segment *s)
     return (struct resident *)s->index;
 }
 
-static size_t parts_of(const struct segment_index *x)
+static size_t part_count(const struct segment_index *x)
 {
     return (size_t)x->chunk_count + x->piece_count;
 }
@@ -101,7 +101,8 @@ static size_t parts_of(const struct segment_index *x)
 
 void tier_take_index(struct tier *t, struct tier_segment *s, struct segment_index *x)
 {
-    struct resident *r = s->index == NULL ? calloc(1, sizeof *r + parts_of(x) * sizeof(struct chunk)) : NULL;
+    struct resident *r =
+        s->index == NULL ? calloc(1, sizeof *r + part_count(x) * sizeof(struct chunk)) : NULL;
     if (r == NULL) {
         index_free(x);
         return;
@@ -110,7 +111,7 @@ void tier_take_index(struct tier *t, struct tier_segment *s, struct segment_inde
     r->segment = s;
     r->used_at = JUST_USED;
     r->index_size = x->bytes.cap + x->count * sizeof *x->entries + x->subject_count * sizeof *x->subjects +
-                    parts_of(x) * (sizeof(struct chunk) + 2 * sizeof *x->chunks);
+                    part_count(x) * (sizeof(struct chunk) + 2 * sizeof *x->chunks);
     *x = (struct segment_index){0};
     ledger_take(&t->service->memory, (int64_t)r->index_size);
     DLIST_PUSH(&t->residents, r, next, link);
@@ -139,7 +140,7 @@ static void free_copies(struct tier *t, struct resident *r)
 
 static void free_resident(struct tier *t, struct resident *r)
 {
-    for (size_t i = 0; i < parts_of(&r->index); i++)
+    for (size_t i = 0; i < part_count(&r->index); i++)
         free_chunk(t, &r->chunks[i]);
     free_copies(t, r);
     ledger_release(&t->service->memory, (int64_t)r->index_size);
@@ -235,7 +236,7 @@ static bool run_load(struct tier_job *job)
     return ok || bucket_fail(&job->error, "%s cannot be decoded", l->key);
 }
 
-static void take_result(struct tier *t, struct load *l)
+static void adopt_load_result(struct tier *t, struct load *l)
 {
     struct resident *r = resident_of(l->segment);
     t->cache_hits += l->cached;
@@ -267,7 +268,7 @@ static void load_done(struct tier_job *job)
     if (!needed) {
         disk_cache_forget(t->service, l->nonce);
     } else if (job->ok) {
-        take_result(t, l);
+        adopt_load_result(t, l);
     } else {
         l->segment->doubts_summary |= l->is_damaged;
         backoff_fail(t, &l->backoff);
@@ -484,7 +485,7 @@ static void read_ahead(struct tier *t, struct tier_hit at, uint32_t part, struct
 static void read_small_ahead(struct tier *t, struct tier_segment *s, uint32_t part)
 {
     bool stalled = t->stalled;
-    for (unsigned n = 0; n < PIECES_AHEAD && ++part < parts_of(s->index);) {
+    for (unsigned n = 0; n < PIECES_AHEAD && ++part < part_count(s->index);) {
         n += s->index->chunks[part].plain_len < SMALL_PIECE;
         if (s->index->chunks[part].plain_len < SMALL_PIECE && !has_chunk(s, part))
             (void)request_part(t, s, part);
@@ -621,7 +622,7 @@ static void sweep(struct tier *t)
         int64_t idle = ledger_used(&t->service->memory) > budget ? IDLE_OVER_BUDGET : IDLE;
         bool has_chunks = false;
         next = r->next;
-        for (struct chunk *c = r->chunks; c < r->chunks + parts_of(&r->index); c++) {
+        for (struct chunk *c = r->chunks; c < r->chunks + part_count(&r->index); c++) {
             if (c->bytes.ptr != NULL && is_idle(t, &c->used_at, c->left ? IDLE_AFTER_READ : idle))
                 free_chunk(t, c);
             has_chunks |= c->bytes.ptr != NULL;

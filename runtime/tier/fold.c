@@ -137,7 +137,8 @@ static bool keep_trimmed(void *ctx, struct table_link *link)
            free_item(&e->item, &x->folding->ends_size);
 }
 
-static struct store_range trim(struct manifest *m, slice filter, bool is_literal, struct store_range gone)
+static struct store_range apply_removal_to_ends(struct manifest *m, slice filter, bool is_literal,
+                                                struct store_range gone)
 {
     struct trimming x = {&m->folding, filter, gone, {UINT64_MAX, 0}};
     struct tier_ends *e = is_literal ? fold_ends(m, filter) : NULL;
@@ -150,7 +151,7 @@ static struct store_range trim(struct manifest *m, slice filter, bool is_literal
 
 void fold_note_removed_range(struct manifest *m, slice subject, struct store_range gone)
 {
-    (void)trim(m, subject, subject.len > 0, gone);
+    (void)apply_removal_to_ends(m, subject, subject.len > 0, gone);
 }
 
 /* ---- the shape: a filter that matches all folded subjects ---- */
@@ -248,7 +249,7 @@ static void add_cut(struct manifest *m, struct table *t, slice filter, uint64_t 
     c->hit |= hit;
 }
 
-static bool keep_cut(void *manifest, struct table_link *link)
+static bool keep_cut_if_still_needed(void *manifest, struct table_link *link)
 {
     struct manifest *m = manifest;
     struct tier_cut *c = (struct tier_cut *)link;
@@ -265,8 +266,8 @@ void fold_retire_cuts(struct manifest *m)
 {
     if (m->stale_count > 0)
         return;
-    table_sweep(&m->folding.cuts, keep_cut, m);
-    table_sweep(&m->folding.wildcard_cuts, keep_cut, m);
+    table_sweep(&m->folding.cuts, keep_cut_if_still_needed, m);
+    table_sweep(&m->folding.wildcard_cuts, keep_cut_if_still_needed, m);
 }
 
 bool fold_has_many_cuts(const struct manifest *m)
@@ -417,7 +418,7 @@ bool fold_cut(struct manifest *m, slice filter, uint64_t below, uint64_t from)
      * manifest's observer still reads the old bounds. */
     bool trims_first = !is_literal && m->folding.shift == 0;
     if (trims_first)
-        range = trim(m, filter, false, gone);
+        range = apply_removal_to_ends(m, filter, false, gone);
     range = (struct store_range){max_u64(range.first, earlier != NULL ? earlier->below : 0),
                                  min_u64(range.last, gone.last)};
     for (size_t i = manifest_position(m, range.first);
@@ -432,7 +433,7 @@ bool fold_cut(struct manifest *m, slice filter, uint64_t below, uint64_t from)
         from = from == 0 ? s->first : min_u64(from, s->first);
     }
     if (!trims_first)
-        (void)trim(m, filter, is_literal, gone);
+        (void)apply_removal_to_ends(m, filter, is_literal, gone);
     if (from != 0)
         add_cut(m, cuts, filter, from, below, hit);
     return from != 0;

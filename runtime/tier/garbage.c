@@ -62,7 +62,7 @@ static void deletion_done(struct tier_job *job)
 
 /* Returns true if the object is to be deleted now. If not even a checkpoint fits into the bucket, segments
  * without live messages are deleted without waiting for a checkpoint that omits them. */
-static bool is_due(const struct tier *t, const struct tier_garbage *g, bool is_full)
+static bool is_due_for_deletion(const struct tier *t, const struct tier_garbage *g, bool is_full)
 {
     if (g->deletions > 0)
         return g->deletions < DELETIONS && t->view.now / SECOND_DELETION_ROUND_NS >
@@ -84,7 +84,8 @@ static void start_deletion(struct tier *t)
     bool is_full = service_is_full(t->service);
     for (size_t n = 0; n < 2 * m->garbage_count && batch.count < BATCH; n++) {
         size_t i = n < m->garbage_count ? n : n - m->garbage_count;
-        if (m->garbage[i].object.is_checkpoint == (i == n) && is_due(t, &m->garbage[i], is_full)) {
+        if (m->garbage[i].object.is_checkpoint == (i == n) &&
+            is_due_for_deletion(t, &m->garbage[i], is_full)) {
             batch.items[batch.count].object = m->garbage[i].object;
             batch.items[batch.count++].position = i;
         }

@@ -47,7 +47,7 @@ static enum store_rc put_segment_object(struct intake *in, slice object)
     return ok ? STORE_OK : STORE_UNAVAILABLE;
 }
 
-static enum store_rc flush(struct intake *in)
+static enum store_rc upload_built_segment(struct intake *in)
 {
     struct manifest *m = &in->manifest;
     struct byte_buf object = {0}, fields = {0};
@@ -84,7 +84,7 @@ static enum store_rc take_message(struct restore_outlet *outlet, const struct st
         service_begin_segment(in->service, &in->builder, INTAKE_BYTES, in->compress);
     }
     segment_add(&in->builder, m);
-    return segment_is_full(&in->builder, INTAKE_BYTES) ? flush(in) : STORE_OK;
+    return segment_is_full(&in->builder, INTAKE_BYTES) ? upload_built_segment(in) : STORE_OK;
 }
 
 /* Removes a range of sequences from the uploaded segments. Their message counts stay upper bounds until the
@@ -93,7 +93,7 @@ static enum store_rc remove_range(struct restore_outlet *outlet, uint64_t first,
 {
     struct intake *in = (struct intake *)outlet;
     struct manifest *m = &in->manifest;
-    enum store_rc rc = last >= in->builder.range.first ? flush(in) : STORE_OK;
+    enum store_rc rc = last >= in->builder.range.first ? upload_built_segment(in) : STORE_OK;
     if (first <= 1) {
         (void)manifest_cut(m, SLICE_EMPTY, last + 1);
         return rc;
@@ -109,12 +109,12 @@ static enum store_rc remove_range(struct restore_outlet *outlet, uint64_t first,
     return rc;
 }
 
-static enum store_rc finish(struct restore_outlet *outlet, const char *dir)
+static enum store_rc finish_intake(struct restore_outlet *outlet, const char *dir)
 {
     struct intake *in = (struct intake *)outlet;
     struct byte_buf plain = {0}, frame = {0};
     char path[DISK_PATH_MAX];
-    enum store_rc rc = flush(in);
+    enum store_rc rc = upload_built_segment(in);
     if (rc != STORE_OK || in->manifest.version == 0)
         return rc;
     in->manifest.pending = (struct tier_object){0};
@@ -140,7 +140,7 @@ struct restore_outlet *tier_intake_new(struct tier_service *s, slice account, sl
     if (in == NULL)
         return NULL;
     env_random(s->env, random, sizeof random);
-    *in = (struct intake){{take_message, remove_range, finish},
+    *in = (struct intake){{take_message, remove_range, finish_intake},
                           s,
                           account,
                           stream,

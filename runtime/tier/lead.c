@@ -81,7 +81,7 @@ static bool is_empty(struct tier *t, const struct tier_segment *s)
 }
 
 /* Drops the empty segments from a position on. */
-static void drop_from(struct tier *t, size_t from)
+static void drop_empty_segments(struct tier *t, size_t from)
 {
     const struct manifest *m = &t->manifest;
     size_t to = from;
@@ -118,7 +118,7 @@ void tier_watch_disk(struct tier *t)
 
 /* Returns the position after the last segment that should leave the disks. A stale one whose index cannot be
  * read counts too, so that it is inspected. */
-static size_t end_of_excess(struct tier *t)
+static size_t end_of_segments_to_evict(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     const struct tier_settings *c = &t->settings;
@@ -147,7 +147,7 @@ static void evict(struct tier *t, size_t end)
     for (; i < end; i++) {
         const struct tier_segment *s = m->segments[i];
         if (s->stale && s->first <= t->incomplete && is_empty(t, s)) {
-            drop_from(t, i);
+            drop_empty_segments(t, i);
             return;
         }
         if ((s->stale && s->first > t->incomplete) || tier_can_repair(t, s))
@@ -205,7 +205,7 @@ bool tier_has_unnoted_last(const struct tier *t)
 }
 
 /* The newest messages may be removed before their upload. A checkpoint then has to record their sequences. */
-static void note_last(struct tier *t)
+static void note_last_sequence(struct tier *t)
 {
     if (!tier_has_unnoted_last(t))
         return;
@@ -277,7 +277,7 @@ static bool needs_rewrite(const struct tier *t, const struct tier_segment *s)
            (t->service->keys.key.len > 0 && (s->layout.flags & SEGMENT_SEALED) == 0);
 }
 
-static bool is_crowded(const struct manifest *m)
+static bool has_many_segments(const struct manifest *m)
 {
     return m->segments_size > MANIFEST_SIZE_MAX / 2;
 }
@@ -285,10 +285,10 @@ static bool is_crowded(const struct manifest *m)
 /* Returns how many segments from a position on are worth merging, or 0. The result is much larger than any of
  * its parts, so a message is rewritten only a few times. A manifest with very many segments merges pairs,
  * even of full segments. A segment leaves the disk whole, so it spans a small part of local_age. */
-static size_t mergeable(const struct tier *t, size_t from)
+static size_t count_mergeable_segments(const struct tier *t, size_t from)
 {
     const struct manifest *m = &t->manifest;
-    bool remote = m->segments[from]->last <= m->evicted, pairs = is_crowded(m);
+    bool remote = m->segments[from]->last <= m->evicted, pairs = has_many_segments(m);
     uint64_t room = !remote ? segment_size(&t->settings) : pairs ? DOUBLE_BYTES : SEGMENT_BYTES;
     int64_t span = remote || t->settings.local_age == 0 ? INT64_MAX : t->settings.local_age / 8;
     uint64_t bytes = 0, msgs = 0, rows_size = 0, largest = 0;
@@ -330,14 +330,14 @@ static void review_segments(struct tier *t, bool may_merge)
         size_t i = (first + n) % m->count;
         const struct tier_segment *s = m->segments[i];
         if (is_empty(t, s)) {
-            drop_from(t, i);
+            drop_empty_segments(t, i);
             return;
         }
         size_t count = !may_rewrite            ? 0
                        : tier_can_repair(t, s) ? 1
                        : s->stale              ? 0
                        : needs_rewrite(t, s)   ? 1
-                       : may_merge             ? mergeable(t, i)
+                       : may_merge             ? count_mergeable_segments(t, i)
                                                : 0;
         if (count > 0) {
             start_rewrite(t, &m->segments[i], count);
@@ -350,7 +350,7 @@ static void review_segments(struct tier *t, bool may_merge)
 
 /* ---- choosing the next upload ---- */
 
-static bool shows_purges(const struct manifest *m)
+static bool manifest_may_have_purges(const struct manifest *m)
 {
     bool any = m->folding.cuts_size > 0 || (m->count > 0 && m->msgs == 0);
     for (size_t i = 0; i < m->garbage_count; i++)
@@ -364,7 +364,7 @@ static bool shows_purges(const struct manifest *m)
 static bool is_torn(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
-    if (!t->leading.knows_purges && shows_purges(m) && !upload_is_up_to_date(t))
+    if (!t->leading.knows_purges && manifest_may_have_purges(m) && !upload_is_up_to_date(t))
         t->purged_after = local_state(t).last;
     t->leading.knows_purges = true;
     return tier_may_be_torn(t) &&
@@ -437,7 +437,7 @@ static void choose_upload(struct tier *t)
     if (!t->settings.on || !t->manifest.modern)
         return;
     if (l->upload == NULL && !t->flushes && (!due || !l->rewrote))
-        review_segments(t, !due || is_crowded(&t->manifest));
+        review_segments(t, !due || has_many_segments(&t->manifest));
     if (l->upload != NULL || !due)
         return;
     if (manifest_size(&t->manifest) < MANIFEST_SIZE_MAX) {
@@ -476,7 +476,7 @@ void tier_lead(struct tier *t)
         upload_step(t);
     confirm_newest_segment(t);
     tier_trim(t);
-    drop_from(t, 0);
+    drop_empty_segments(t, 0);
     bool may_evict = !t->view.replicated || t->members.share_bucket;
     if (may_evict && t->incomplete > 0)
         evict(t, tier_end_of_incomplete(t));
@@ -486,12 +486,12 @@ void tier_lead(struct tier *t)
         return;
     if (t->settings.on)
         find_first_unuploaded(t);
-    note_last(t);
+    note_last_sequence(t);
     if (!writes)
         return;
     tier_collect_garbage(t);
     if (t->settings.on && may_evict && t->incomplete == 0)
-        evict(t, end_of_excess(t));
+        evict(t, end_of_segments_to_evict(t));
     if (t->leading.upload == NULL)
         choose_upload(t);
 }

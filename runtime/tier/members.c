@@ -57,7 +57,7 @@ bool members_watch(struct tier_service *s, struct bucket_error *e)
             bucket_fail(e, "this server's marker is gone, so the tier is not mounted or was emptied"));
 }
 
-static bool are_members(const struct tier *t, const uint64_t *ids, size_t count)
+static bool equals_known_members(const struct tier *t, const uint64_t *ids, size_t count)
 {
     return !t->members.ids.failed &&
            slice_eq(buf_view(&t->members.ids), slice_make(ids, count * sizeof *ids));
@@ -65,7 +65,7 @@ static bool are_members(const struct tier *t, const uint64_t *ids, size_t count)
 
 void tier_set_members(struct tier *t, const uint64_t *ids, size_t count)
 {
-    if (t == NULL || count == 0 || are_members(t, ids, count))
+    if (t == NULL || count == 0 || equals_known_members(t, ids, count))
         return;
     buf_free(&t->members.ids);
     buf_bytes(&t->members.ids, ids, count * sizeof *ids);
@@ -98,7 +98,7 @@ static void check_done(struct tier_job *job)
     struct member_check *c = (struct member_check *)job;
     struct tier *t = job->tier;
     t->members.checking = false;
-    if (!t->closed && are_members(t, c->ids, c->count)) {
+    if (!t->closed && equals_known_members(t, c->ids, c->count)) {
         t->members.share_bucket = job->ok;
         t->members.are_modern = c->are_modern;
         tier_record_outcome(t, TIER_SHARING, job->ok ? NULL : job->error.text);

@@ -110,7 +110,7 @@ bool probe_may_match(const struct tier *t, const struct tier_segment *s, struct 
 
 /* ---- subjects ---- */
 
-static void count_one(struct tier_tally *x, uint64_t seq, uint64_t size)
+static void add_message_to_tally(struct tier_tally *x, uint64_t seq, uint64_t size)
 {
     x->first = x->msgs++ == 0 ? seq : x->first;
     x->last = seq;
@@ -126,7 +126,7 @@ static enum store_rc visit_index(const struct tier_segment *s, struct store_filt
         for (uint32_t i = store_filter_matches(f, u->text) ? u->first : UINT32_MAX; i < x->count;
              i = x->entries[i].next) {
             if (segment_has(s, &x->entries[i]))
-                count_one(&one, x->entries[i].seq, index_size(x, &x->entries[i]));
+                add_message_to_tally(&one, x->entries[i].seq, index_size(x, &x->entries[i]));
         }
         if (one.msgs > 0 && !fn(ctx, u->text, &one))
             return STORE_NO_MEMORY;
@@ -144,7 +144,7 @@ static enum store_rc visit_pages(const struct tier *t, const struct tier_segment
             continue;
         for (uint64_t cut = fold_cut_of(&t->manifest, subject); summary_next_record(c);) {
             if (c->seq >= cut && segment_may_have(s, c->seq))
-                count_one(&one, c->seq, c->size);
+                add_message_to_tally(&one, c->seq, c->size);
         }
         if (one.msgs > 0 && !fn(ctx, subject, &one))
             return STORE_NO_MEMORY;

@@ -360,10 +360,11 @@ static enum store_rc list_remote(struct tier *t, struct store_filter f, struct s
 
 struct lasts {
     uint64_t min_seq, max_seq;
-    size_t allowed;         /* The most subjects that the result may have, or 0 for no limit. */
-    uint64_t all;           /* The number of subjects that have a message up to max_seq. */
-    uint64_t local;         /* The number of local results from min_seq on. */
-    struct byte_buf remote; /* The sequences of the remote results. find_lasts sorts them at its end. */
+    size_t allowed; /* The most subjects that the result may have, or 0 for no limit. */
+    uint64_t all;   /* The number of subjects that have a message up to max_seq. */
+    uint64_t local; /* The number of local results from min_seq on. */
+    struct byte_buf
+        remote; /* The sequences of the remote results. find_last_per_subject sorts them at its end. */
 };
 
 static size_t remote_count(const struct lasts *l)
@@ -420,7 +421,7 @@ static int ascending(const void *a, const void *b)
 
 /* Finds the last message of each subject that matches the filter. It counts the local ones, and lists the
  * sequences of the remote ones in l->remote, which the caller frees in any case. */
-static enum store_rc find_lasts(struct tier *t, struct store_filter f, struct lasts *l)
+static enum store_rc find_last_per_subject(struct tier *t, struct store_filter f, struct lasts *l)
 {
     enum store_rc rc = tier_may_read(t, 0)
                            ? store_last_seqs(t->local, f, l->max_seq, l->allowed, count_local, l)
@@ -444,7 +445,7 @@ enum store_rc tier_last_seqs(struct store *s, struct store_filter f, uint64_t ma
                              store_range_fn fn, void *ctx)
 {
     struct lasts l = {.max_seq = max_seq, .allowed = allowed};
-    enum store_rc rc = find_lasts(tier_of(s), f, &l);
+    enum store_rc rc = find_last_per_subject(tier_of(s), f, &l);
     bool go_on = rc == STORE_OK;
     for (size_t i = 0; go_on && i < remote_count(&l); i++)
         go_on = fn(ctx, remote_seq(&l, i), remote_seq(&l, i));
@@ -452,7 +453,7 @@ enum store_rc tier_last_seqs(struct store *s, struct store_filter f, uint64_t ma
     return go_on ? store_last_seqs(tier_of(s)->local, f, max_seq, 0, fn, ctx) : rc;
 }
 
-static enum store_rc copy_of(struct tier *t, uint64_t seq, struct store_msg *m)
+static enum store_rc load_remote_message(struct tier *t, uint64_t seq, struct store_msg *m)
 {
     struct tier_hit hit;
     enum store_rc rc = tier_find_first(t, STORE_ALL, (struct store_range){seq, seq}, &hit);
@@ -460,12 +461,12 @@ static enum store_rc copy_of(struct tier *t, uint64_t seq, struct store_msg *m)
 }
 
 /* Requests all remote messages of the result, so that their downloads overlap. */
-static enum store_rc want_all(struct tier *t, const struct lasts *l)
+static enum store_rc request_all_remote_results(struct tier *t, const struct lasts *l)
 {
     struct store_msg m;
     enum store_rc all = STORE_OK;
     for (size_t i = 0; i < remote_count(l) && (all == STORE_OK || all == STORE_AGAIN); i++) {
-        enum store_rc rc = copy_of(t, remote_seq(l, i), &m);
+        enum store_rc rc = load_remote_message(t, remote_seq(l, i), &m);
         all = rc != STORE_OK ? rc : all;
     }
     return all;
@@ -478,13 +479,14 @@ enum store_rc tier_last_msgs(struct store *s, struct store_filter f, uint64_t mi
     struct tier *t = tier_of(s);
     struct lasts l = {.min_seq = min_seq, .max_seq = max_seq, .allowed = allowed};
     struct store_msg m;
-    enum store_rc rc = find_lasts(t, f, &l);
+    enum store_rc rc = find_last_per_subject(t, f, &l);
     if (rc == STORE_OK)
-        rc = want_all(t, &l);
+        rc = request_all_remote_results(t, &l);
     bool go_on = rc == STORE_OK;
     *total = go_on ? remote_count(&l) + l.local : 0;
     for (size_t i = 0; go_on && i < remote_count(&l); i++)
-        go_on = (rc = copy_of(t, remote_seq(&l, i), &m)) == STORE_OK && fn(ctx, &m, *total - i - 1);
+        go_on =
+            (rc = load_remote_message(t, remote_seq(&l, i), &m)) == STORE_OK && fn(ctx, &m, *total - i - 1);
     buf_free(&l.remote);
     return go_on ? store_last_msgs(t->local, f, min_seq, max_seq, 0, fn, ctx, &l.local) : rc;
 }
@@ -500,7 +502,7 @@ enum store_rc tier_pending(struct store *s, struct store_filter f, uint64_t from
     struct store_subject_state remote = {0};
     if (last_per_subject) {
         struct lasts l = {.min_seq = from};
-        enum store_rc rc = find_lasts(t, f, &l);
+        enum store_rc rc = find_last_per_subject(t, f, &l);
         c->count = remote_count(&l) + l.local;
         buf_free(&l.remote);
         return rc;

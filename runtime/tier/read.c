@@ -315,7 +315,7 @@ struct gap_walk {
 };
 
 /* Reports the gap before a run of live messages. Returns false if the callback has stopped the walk. */
-static bool pass_live(struct gap_walk *w, uint64_t first, uint64_t last)
+static bool report_gap_before(struct gap_walk *w, uint64_t first, uint64_t last)
 {
     bool go_on = first <= w->next || w->fn(w->ctx, w->next, first - 1);
     w->next = max_u64(w->next, last + 1);
@@ -323,16 +323,16 @@ static bool pass_live(struct gap_walk *w, uint64_t first, uint64_t last)
 }
 
 /* Reports the gaps in a segment. Returns STORE_EOF if the callback has stopped the walk. */
-static enum store_rc pass_segment(struct tier *t, struct tier_segment *s, struct gap_walk *w)
+static enum store_rc report_gaps_in_segment(struct tier *t, struct tier_segment *s, struct gap_walk *w)
 {
     if (!s->stale && s->msgs == s->last - s->oldest + 1)
-        return pass_live(w, s->oldest, s->last) ? STORE_OK : STORE_EOF;
+        return report_gap_before(w, s->oldest, s->last) ? STORE_OK : STORE_EOF;
     enum store_rc rc = tier_want_index(t, s);
     if (rc != STORE_OK)
         return rc;
     for (size_t i = index_position(s->index, w->next); i < s->index->count; i++) {
         const struct index_entry *e = &s->index->entries[i];
-        if (segment_has(s, e) && !pass_live(w, e->seq, e->seq))
+        if (segment_has(s, e) && !report_gap_before(w, e->seq, e->seq))
             return STORE_EOF;
     }
     return STORE_OK;
@@ -349,9 +349,9 @@ enum store_rc tier_deleted(struct store *store, uint64_t from, store_range_fn fn
     enum store_rc rc = tier_may_read(t, from) ? STORE_OK : STORE_AGAIN;
     for (size_t i = manifest_position(&t->manifest, w.next); rc == STORE_OK && (s = remote_at(t, i)) != NULL;
          i++)
-        rc = s->msgs > 0 ? pass_segment(t, s, &w) : STORE_OK;
+        rc = s->msgs > 0 ? report_gaps_in_segment(t, s, &w) : STORE_OK;
     if (rc != STORE_OK)
         return rc == STORE_EOF ? STORE_OK : rc;
     uint64_t first = local_state(t).first;
-    return pass_live(&w, first, first) ? store_deleted_from(t->local, from, fn, ctx) : STORE_OK;
+    return report_gap_before(&w, first, first) ? store_deleted_from(t->local, from, fn, ctx) : STORE_OK;
 }

@@ -254,13 +254,13 @@ struct reaping {
     struct bucket_error error;
 };
 
-static const char *name_in(const char *key)
+static const char *key_basename(const char *key)
 {
     const char *slash = strrchr(key, '/');
     return slash != NULL ? slash + 1 : key;
 }
 
-static bool parse(struct reaping *r)
+static bool parse_note(struct reaping *r)
 {
     slice rest = buf_view(&r->bytes);
     r->dir = take_text(&rest);
@@ -268,7 +268,7 @@ static bool parse(struct reaping *r)
     if (r->dir == NULL || prefix == NULL || successor == NULL || !tier_prefix_is_valid(slice_str(prefix)))
         return false;
     snprintf(r->claim.prefix, sizeof r->claim.prefix, "%s", prefix);
-    r->claim.recoveries = (uint32_t)strtoul(name_in(successor), NULL, 10) - 1;
+    r->claim.recoveries = (uint32_t)strtoul(key_basename(successor), NULL, 10) - 1;
     r->texts = rest;
     for (const char *text; (text = take_text(&rest)) != NULL;) {
         struct tier_object o;
@@ -281,7 +281,7 @@ static bool parse(struct reaping *r)
             r->volume = strtoull(text + 1, NULL, 16);
         else if (text[0] == TAG_LOCATION)
             r->location = strtoull(text + 1, NULL, 16);
-        else if (text[0] == TAG_TIP && tier_object_parse(slice_str(name_in(text)), &o) &&
+        else if (text[0] == TAG_TIP && tier_object_parse(slice_str(key_basename(text)), &o) &&
                  o.version > r->claim.tip.version)
             r->claim.tip = o;
     }
@@ -291,7 +291,7 @@ static bool parse(struct reaping *r)
 
 /* Proves the note's claim. The first replica to delete removes the checkpoint that the others look for, so
  * its TOKEN.deleting marker counts as proof too. */
-static enum claim_verdict prove(struct reaping *r)
+static enum claim_verdict prove_note_claim(struct reaping *r)
 {
     char key[BUCKET_KEY_MAX];
     struct bucket_error e;
@@ -348,7 +348,8 @@ static bool each_marker(struct reaping *r,
         char deleted[BUCKET_KEY_MAX], unsure[BUCKET_KEY_MAX];
         struct tier_object o;
         if (!slice_starts(slice_str(text), slice_str(r->claim.prefix)) ||
-            !tier_object_parse(slice_str(name_in(text)), &o) || !o.is_checkpoint || o.version < r->recorded)
+            !tier_object_parse(slice_str(key_basename(text)), &o) || !o.is_checkpoint ||
+            o.version < r->recorded)
             continue;
         tier_marker_key(r->claim.prefix, o, CLAIM_DELETED, deleted);
         tier_marker_key(r->claim.prefix, o, CLAIM_UNSURE, unsure);
@@ -365,7 +366,7 @@ static bool remove_keys(struct reaping *r, bool only_urgent)
         struct tier_object o;
         const char *key = !only_urgent ? text : text[0] == TAG_URGENT ? text + 1 : "";
         if (slice_starts(slice_str(key), slice_str(r->claim.prefix)))
-            ok = tier_object_parse(slice_str(name_in(key)), &o)
+            ok = tier_object_parse(slice_str(key_basename(key)), &o)
                      ? claim_remove(r->service, r->claim.prefix, o, &r->error)
                      : service_remove(r->service, key, &r->error);
     }
@@ -451,7 +452,7 @@ static int64_t execute_note(struct reaping *r, int64_t grace)
     }
     if ((r->has[TAG_INTAKE] && atomic_load(&s->intakes) > 0) || !is_gone(s, r->dir, r->claim.prefix))
         return r->stage == '+' ? drop_note(r) : RETRY;
-    enum claim_verdict v = prove(r);
+    enum claim_verdict v = prove_note_claim(r);
     int64_t pause = v == CLAIM_HOLDS ? take_next_deletion_step(r, grace) : -1;
     if (pause >= 0)
         return pause;
@@ -486,7 +487,7 @@ static int64_t run_note(struct tier_service *s, const char *dir, const char *nam
         buf_room(&r.bytes, TIER_ID_LEN + 2) == NULL)
         pause = RETRY_LONG;
     else
-        pause = parse(&r) ? execute_note(&r, grace) : drop_note(&r);
+        pause = parse_note(&r) ? execute_note(&r, grace) : drop_note(&r);
     buf_free(&r.bytes);
     buf_free(&r.claim.own);
     return pause;

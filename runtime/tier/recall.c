@@ -147,7 +147,7 @@ void tier_recall_abandon(struct tier *t)
     t->leading.recall = NULL;
 }
 
-static enum store_rc gather(struct tier *t, struct recall *r)
+static enum store_rc gather_recall_messages(struct tier *t, struct recall *r)
 {
     struct tier_hit hit;
     struct store_msg m;
@@ -215,7 +215,7 @@ static bool has_room(struct tier *t)
     return false;
 }
 
-static void recall_some(struct tier *t)
+static void propose_next_recall(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     if (t->leading.recall != NULL && t->leading.recall->evicted != m->evicted)
@@ -223,7 +223,7 @@ static void recall_some(struct tier *t)
     struct recall *r = t->leading.recall;
     if (r == NULL && (r = t->leading.recall = calloc(1, sizeof *r)) != NULL)
         *r = (struct recall){.evicted = m->evicted, .from = m->evicted + 1};
-    enum store_rc rc = r != NULL ? gather(t, r) : STORE_NO_MEMORY;
+    enum store_rc rc = r != NULL ? gather_recall_messages(t, r) : STORE_NO_MEMORY;
     if (rc != STORE_OK && rc != STORE_AGAIN)
         tier_record_outcome(t, TIER_SAVING, store_rc_text(rc));
     if (rc != STORE_OK)
@@ -249,7 +249,7 @@ bool tier_recall_step(struct tier *t)
     if (!tier_may_propose(t) || !has_room(t))
         return false;
     if (retired) {
-        recall_some(t);
+        propose_next_recall(t);
         return false;
     }
     struct byte_buf record = tier_record_begin(m, TIER_RETIRE);

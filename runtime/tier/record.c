@@ -371,7 +371,7 @@ static enum store_rc apply_close(struct manifest *m, struct byte_reader *r)
 }
 
 /* Drops the segments after a sequence, whose messages the disks have. */
-static void end_at(struct manifest *m, uint64_t last)
+static void drop_segments_after(struct manifest *m, uint64_t last)
 {
     manifest_drop(m, manifest_position(m, last + 1), m->count);
     fold_note_removed_range(m, SLICE_EMPTY, (struct store_range){last + 1, STORE_SEQUENCE_MAX});
@@ -388,7 +388,7 @@ static enum store_rc apply_retire(struct manifest *m, struct byte_reader *r)
     if (!m->modern)
         manifest_discard(m, &m->checkpoint, false);
     manifest_discard_pending(m);
-    end_at(m, m->evicted);
+    drop_segments_after(m, m->evicted);
     return STORE_OK;
 }
 
@@ -400,7 +400,7 @@ static enum store_rc apply_recall(struct manifest *m, struct byte_reader *r)
         return STORE_BAD_STATE;
     if (straddles(s, from - 1))
         manifest_shorten(m, s, from);
-    end_at(m, from - 1);
+    drop_segments_after(m, from - 1);
     m->split = m->split < from ? m->split : from - 1;
     return STORE_OK;
 }

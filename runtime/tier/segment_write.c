@@ -46,7 +46,7 @@ bool segment_is_full(const struct segment_builder *b, uint64_t bytes)
            b->scratch.rows_size + ROW_COST * b->scratch.subjects.count >= SEGMENT_ROWS_SIZE;
 }
 
-static uint64_t place_in_batch(slice hdr)
+static uint64_t batch_sequence_of(slice hdr)
 {
     char text[12] = "";
     slice value = slice_first(msg_header(hdr, SLICE_LIT("Nats-Batch-Sequence")), sizeof text - 1);
@@ -61,9 +61,9 @@ uint64_t segment_open_batch(const struct segment_builder *b, const struct store_
     const slice hdr = slice_make(b->bodies.ptr + b->last_at, b->last_hdr_len),
                 name = SLICE_LIT("Nats-Batch-Id");
     const slice id = msg_header(hdr, name);
-    uint64_t place = place_in_batch(hdr);
+    uint64_t place = batch_sequence_of(hdr);
     bool continues = id.len > 0 && slice_eq(id, msg_header(next->hdr, name)) && place <= b->range.last &&
-                     place_in_batch(next->hdr) == place + (next->seq - b->range.last);
+                     batch_sequence_of(next->hdr) == place + (next->seq - b->range.last);
     return continues ? place : 0;
 }
 
@@ -74,7 +74,7 @@ void segment_builder_free(struct segment_builder *b)
     manifest_free(&b->scratch);
 }
 
-static uint32_t size_of(const struct head *h)
+static uint32_t message_size_of(const struct head *h)
 {
     return tier_message_size(h->subject->item.key.len, h->hdr_len, h->data_len);
 }
@@ -90,7 +90,8 @@ static bool make_summary(struct writer *w)
     struct summary_builder *b = summary_builder_new(w->builder->scratch.subjects.seed);
     bool ok = b != NULL;
     for (const struct head *h = w->heads; ok && h < w->end; h++) {
-        const struct record r = {RECORD_MESSAGE, size_of(h), h->seq, h->ts, .subject = h->subject->item.key};
+        const struct record r = {RECORD_MESSAGE, message_size_of(h), h->seq, h->ts,
+                                 .subject = h->subject->item.key};
         const struct summary_notes notes = {.is_new = h->subject->high == 0, .previous = h->subject->high};
         ok = summary_add(b, &r, notes, &(uint32_t){0});
         h->subject->high = h->seq;
@@ -126,7 +127,7 @@ static bool make_rows(struct writer *w)
         struct tier_row *row = &s->rows[h->subject->number];
         row->last = h->seq;
         row->msgs++;
-        row->bytes += size_of(h);
+        row->bytes += message_size_of(h);
         s->newest_ts = h == w->heads || h->ts > s->newest_ts ? h->ts : s->newest_ts;
     }
     qsort(s->rows, s->row_count, sizeof *s->rows, by_subject);
@@ -158,7 +159,8 @@ static slice put_part(struct writer *w, slice plain)
 
 /* Appends to `list` the length, checksum and number of messages of the bytes stored since `from`. Without
  * layout flags, `bodies` itself becomes the object. */
-static void list_part(const struct writer *w, struct byte_buf *list, size_t from, ptrdiff_t msgs)
+static void append_part_description(const struct writer *w, struct byte_buf *list, size_t from,
+                                    ptrdiff_t msgs)
 {
     const struct byte_buf *object = w->builder->layout.flags == 0 ? &w->builder->bodies : w->object;
     buf_uv(list, w->stored_at - from);
@@ -178,7 +180,7 @@ static const struct head *put_piece(struct writer *w, const struct head *first)
     slice plain = slice_make(w->builder->bodies.ptr + w->plain_at, len);
     w->plain_at += len;
     w->stored_at += w->builder->layout.flags == 0 ? len : put_part(w, plain).len;
-    list_part(w, &w->pieces, from, h - first);
+    append_part_description(w, &w->pieces, from, h - first);
     return h;
 }
 
@@ -189,7 +191,7 @@ static const struct head *put_chunk(struct writer *w, const struct head *first)
     for (w->pieces.len = 0; h < w->end && w->plain_at < end; pieces++)
         h = put_piece(w, h);
     assert(pieces <= CHUNK_PIECES_MAX);
-    list_part(w, &w->chunks, from, h - first);
+    append_part_description(w, &w->chunks, from, h - first);
     buf_uv(&w->chunks, pieces);
     buf_slice(&w->chunks, buf_view(&w->pieces));
     return h;

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <sys/mman.h>
 
-#define DIRECTORY   "/" TIER_DIRECTORY
-#define SPARE_KEPT  (2 * NS_PER_SECOND)
-#define CHECK_AGAIN (10 * NS_PER_SECOND)
-#define WATCH_AGAIN (20 * NS_PER_SECOND)
+#define DIRECTORY                "/" TIER_DIRECTORY
+#define SPARE_BUFFER_LIFETIME_NS (2 * NS_PER_SECOND)
+#define CHECK_RETRY_NS           (10 * NS_PER_SECOND)
+#define MARKER_CHECK_INTERVAL_NS (20 * NS_PER_SECOND)
 /* How long the bucket counts as full after a refused put. It is longer than the pause between two attempts of
  * an upload. */
 #define FULL_TIMEOUT_NS (15 * NS_PER_SECOND)
@@ -74,7 +74,7 @@ void service_return_buffer(struct tier_service *s, struct byte_buf *b)
     pthread_mutex_lock(&s->lock);
     if (b->cap > s->spare.cap) {
         swap_spare(s, b);
-        s->spare_until = env_mono_ns(s->env) + SPARE_KEPT;
+        s->spare_until = env_mono_ns(s->env) + SPARE_BUFFER_LIFETIME_NS;
     }
     pthread_mutex_unlock(&s->lock);
     buf_free(b);
@@ -119,7 +119,7 @@ static bool end_request(struct tier_service *s, struct shared_bucket *b, bool ok
     return ok;
 }
 
-static struct shared_bucket *begin_change(struct tier_service *s, struct bucket_error *e)
+static struct shared_bucket *begin_write_request(struct tier_service *s, struct bucket_error *e)
 {
     if (!atomic_load(&s->read_only))
         return begin_request(s, e);
@@ -140,13 +140,13 @@ static bool end_write(struct tier_service *s, struct shared_bucket *b, bool ok, 
 
 bool service_put(struct tier_service *s, const char *key, slice bytes, struct bucket_error *e)
 {
-    struct shared_bucket *b = begin_change(s, e);
+    struct shared_bucket *b = begin_write_request(s, e);
     return b != NULL && end_write(s, b, b->bucket->ops->put(b->bucket, key, bytes, e), bytes.len, e);
 }
 
 bool service_create(struct tier_service *s, const char *key, slice bytes, struct bucket_error *e)
 {
-    struct shared_bucket *b = begin_change(s, e);
+    struct shared_bucket *b = begin_write_request(s, e);
     return b != NULL && end_write(s, b, b->bucket->ops->create(b->bucket, key, bytes, e), bytes.len, e);
 }
 
@@ -160,7 +160,7 @@ bool service_get(struct tier_service *s, const char *key, uint64_t offset, size_
 
 bool service_remove(struct tier_service *s, const char *key, struct bucket_error *e)
 {
-    struct shared_bucket *b = begin_change(s, e);
+    struct shared_bucket *b = begin_write_request(s, e);
     return b != NULL && end_request(s, b, b->bucket->ops->remove(b->bucket, key, e), 0, 0);
 }
 
@@ -183,7 +183,7 @@ bool service_find(struct tier_service *s, const char *key, bool *found, struct b
 /* ---- upkeep ---- */
 
 /* Reads the test object, and sets *same to whether its content is its own key. */
-static bool read_check(struct tier_service *s, const char *key, bool *same, struct bucket_error *e)
+static bool read_test_object(struct tier_service *s, const char *key, bool *same, struct bucket_error *e)
 {
     struct byte_buf back = {0};
     bool ok = service_get(s, key, 0, strlen(key), &back, e);
@@ -207,10 +207,10 @@ static bool try_bucket(struct tier_service *s, bool *has_conditions, struct buck
         return true;
     if (!service_put(s, key, slice_str(key), e))
         return false;
-    bool ok = read_check(s, key, &same, e) &&
+    bool ok = read_test_object(s, key, &same, e) &&
               (same || bucket_fail(e, "it returns other bytes than it was given")) &&
               members_announce(s, e) && service_create(s, key, SLICE_LIT("replaced"), e) &&
-              read_check(s, key, has_conditions, e);
+              read_test_object(s, key, has_conditions, e);
     return service_remove(s, key, ok ? e : &later) && ok;
 }
 
@@ -241,7 +241,7 @@ static int64_t check_bucket(struct tier_service *s)
                 "JetStream tier has no conditional writes, so two copies of a stream may both write one "
                 "checkpoint. Both then keep all objects");
     report_check(s, ok ? NULL : &e, true);
-    return ok ? TIER_NEVER : CHECK_AGAIN;
+    return ok ? TIER_NEVER : CHECK_RETRY_NS;
 }
 
 /* Checks that this server's marker object still exists in the bucket. A follower makes no other request that
@@ -253,7 +253,7 @@ static int64_t watch_bucket(struct tier_service *s)
         return TIER_NEVER;
     bool ok = members_watch(s, &e);
     report_check(s, ok ? NULL : &e, false);
-    return ok ? WATCH_AGAIN : CHECK_AGAIN;
+    return ok ? MARKER_CHECK_INTERVAL_NS : CHECK_RETRY_NS;
 }
 
 /* Runs the task if its time has come. Other threads may set the time again meanwhile. */
@@ -275,7 +275,7 @@ static void tidy(void *ctx)
     disk_cache_tidy(ctx);
 }
 
-static void tidy_done(void *ctx)
+static void on_cache_tidied(void *ctx)
 {
     struct tier_service *s = ctx;
     pthread_mutex_lock(&s->lock);
@@ -316,8 +316,8 @@ void tier_service_tick(struct tier_service *s, struct env_loop *loop)
     s->upkeep_runs |= starts;
     pthread_mutex_unlock(&s->lock);
     buf_free(&unused);
-    if (tidies && env_job(loop, &(struct env_job){tidy, tidy_done, s, .disk = true}) != 0)
-        tidy_done(s);
+    if (tidies && env_job(loop, &(struct env_job){tidy, on_cache_tidied, s, .disk = true}) != 0)
+        on_cache_tidied(s);
     if (starts && env_job(loop, &(struct env_job){upkeep, upkeep_done, s, .waits = true}) != 0)
         upkeep_done(s);
 }

@@ -3,9 +3,9 @@
  * look only for the two markers of a clone. The commands take-over and skip are carried out here too. */
 #include "tier/tier_private.h"
 
-#define AUDIT_PAUSE           (100 * TIER_MS) /* The delay of the next audit after a refusal. */
-#define FULL_AUDIT_LATEST     (3600 * NS_PER_SECOND)
-#define DISPUTED_PROBLEM_TEXT "keeps all objects in its tier, because " CLAIM_DISPUTE_TEXT
+#define AUDIT_PAUSE             (100 * TIER_MS) /* The delay of the next audit after a refusal. */
+#define FULL_AUDIT_INTERVAL_MAX (3600 * NS_PER_SECOND)
+#define DISPUTED_PROBLEM_TEXT   "keeps all objects in its tier, because " CLAIM_DISPUTE_TEXT
 
 struct audit {
     struct tier_job job;
@@ -139,12 +139,12 @@ static bool run_audit(struct tier_job *job)
             claim_find_marker(s, &a->claim, CLAIM_DELETED, &a->is_marked, &job->error));
 }
 
-static void take_full_audit(struct tier *t, const struct audit *a)
+static void apply_full_audit_result(struct tier *t, const struct audit *a)
 {
     struct tier_leading *l = &t->leading;
     l->audited = a->checkpoint;
-    l->full_audit_at =
-        t->view.now + (int64_t)min_u64((uint64_t)atomic_load(&t->service->grace) / 4, FULL_AUDIT_LATEST);
+    l->full_audit_at = t->view.now + (int64_t)min_u64((uint64_t)atomic_load(&t->service->grace) / 4,
+                                                      FULL_AUDIT_INTERVAL_MAX);
     if (l->proven_since == 0)
         l->proven_since = env_mono_ns(t->service->env) | 1;
     if (a->claim.owner != t->manifest.owner)
@@ -174,7 +174,7 @@ static void on_audit_done(struct tier_job *job)
     l->disputes = l->proven_since != 0 && a.verdict == CLAIM_OVERTAKEN;
     l->revives |= a.is_marked;
     if (a.job.ok && !a.is_brief)
-        take_full_audit(t, &a);
+        apply_full_audit_result(t, &a);
     tier_record_outcome(t, TIER_CLAIMING, a.job.ok ? NULL : a.job.error.text);
     if (a.job.ok)
         l->audit_at = t->view.now + CLAIM_WATCH_NS;

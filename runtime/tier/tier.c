@@ -164,7 +164,7 @@ static void report(struct tier *t, int64_t msgs, int64_t bytes, uint64_t seq, sl
     t->options.hooks.changed(t->options.hooks.ctx, msgs, bytes, seq, subject);
 }
 
-static void report_remote(struct tier *t, uint64_t bytes)
+static void account_remote_bytes(struct tier *t, uint64_t bytes)
 {
     atomic_fetch_sub(t->service->disk_used, (int64_t)(bytes - t->reported_remote));
     atomic_fetch_add(&t->service->remote_bytes, (int64_t)(bytes - t->reported_remote));
@@ -177,7 +177,7 @@ void tier_report(struct tier *t)
     const struct store_state st = local_state(t);
     int64_t msgs = (int64_t)(st.msgs + m->remote_msgs - t->reported_msgs);
     int64_t bytes = (int64_t)(st.bytes + m->remote_bytes - t->reported_bytes);
-    report_remote(t, m->remote_bytes);
+    account_remote_bytes(t, m->remote_bytes);
     if (msgs != 0 || bytes != 0) {
         report(t, msgs, bytes, 0, SLICE_EMPTY);
         t->options.wake(t->options.hooks.ctx);
@@ -292,7 +292,7 @@ static struct tier *tier_new(const struct tier_options *o)
     return t;
 }
 
-static bool has_plain_segment(const struct manifest *m)
+static bool has_unencrypted_segment(const struct manifest *m)
 {
     size_t i = 0;
     while (i < m->count && (m->segments[i]->layout.flags & SEGMENT_SEALED) != 0)
@@ -351,7 +351,7 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
         tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
     if (rc == STORE_OK && tier_standing_problem(t) != NULL)
         tier_log(t, 2, "%s", tier_standing_problem(t));
-    if (rc == STORE_OK && t->service->keys.key.len > 0 && has_plain_segment(&t->manifest))
+    if (rc == STORE_OK && t->service->keys.key.len > 0 && has_unencrypted_segment(&t->manifest))
         tier_log(
             t, 2,
             "has objects in its tier from before encryption was turned on. They are rewritten after its next "
@@ -375,7 +375,7 @@ void tier_end(struct tier *t)
     tier_drop_merged(t);
     manifest_free(&t->manifest);
     buf_free(&t->members.ids);
-    report_remote(t, 0);
+    account_remote_bytes(t, 0);
     atomic_fetch_sub(&t->service->tiers, 1);
     t->closed = true;
     for (struct tier_job *job; (job = t->queued) != NULL; complete_job(job))

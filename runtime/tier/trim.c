@@ -72,7 +72,7 @@ static uint64_t trim_part_of_segment(const struct tier_segment *s, struct excess
 }
 
 /* Returns the bound of the cut, or 0 if nothing must go. */
-static uint64_t find_bound(struct tier *t, struct excess x)
+static uint64_t find_trim_sequence(struct tier *t, struct excess x)
 {
     const struct manifest *m = &t->manifest;
     uint64_t below = 0;
@@ -100,7 +100,7 @@ static uint64_t find_bound(struct tier *t, struct excess x)
 void tier_trim(struct tier *t)
 {
     struct tier_leading *l = &t->leading;
-    uint64_t below = t->limits_are_local ? 0 : find_bound(t, excess_of(t));
+    uint64_t below = t->limits_are_local ? 0 : find_trim_sequence(t, excess_of(t));
     uint64_t last = local_state(t).last, due = t->view.visible >= l->excess_of ? l->excess_below : 0;
     if (below == 0 || t->view.visible >= l->excess_of) {
         l->excess_below = below;

@@ -13,8 +13,9 @@
 
 #define REWRITE_RETRY_NS \
     (30 * NS_PER_SECOND) /* The pause after a rewrite that could not read its segments. */
-#define UPLOAD_RETRY_NS (100 * TIER_MS)
-#define RUN_LONGEST     (30 * NS_PER_SECOND) /* On a slow line a checkpoint must not wait for a whole run. */
+#define UPLOAD_RETRY_NS  (100 * TIER_MS)
+#define RUN_DURATION_MAX (30 * NS_PER_SECOND) /* On a slow line a checkpoint must not wait for a whole run. \
+                                               */
 
 enum {
     BATCH = 128,
@@ -115,7 +116,7 @@ static bool encode(struct tier_job *job)
 }
 
 /* Reading the index back shows that the object is complete and that this server may read it. */
-static bool read_back(struct tier_service *service, struct upload *u)
+static bool read_back_index(struct tier_service *service, struct upload *u)
 {
     const struct segment_layout *layout = &u->builder.layout;
     struct byte_buf bytes = {0};
@@ -155,7 +156,8 @@ static bool put(struct tier_job *job)
         return !atomic_load(&u->abandoned) && link_checkpoint(service, u);
     /* Delete an abandoned object here, because the next leader or the stream's deletion may have cleaned up
      * before the put. */
-    return atomic_load(&u->abandoned) ? service_remove(service, u->key, &job->error) : read_back(service, u);
+    return atomic_load(&u->abandoned) ? service_remove(service, u->key, &job->error)
+                                      : read_back_index(service, u);
 }
 
 /* Returns whether a segment whose put has failed should make way for a checkpoint or for other streams. */
@@ -229,7 +231,8 @@ static struct upload *upload_new(struct tier *t, enum tier_record_kind kind, uin
     return u;
 }
 
-static struct upload *segment_new(struct tier *t, struct store_range range, uint64_t bytes, unsigned more)
+static struct upload *segment_upload_new(struct tier *t, struct store_range range, uint64_t bytes,
+                                         unsigned more)
 {
     struct upload *u = upload_new(t, range.first > t->manifest.uploaded ? TIER_ADD : TIER_REPLACE,
                                   min_u64(bytes, SEGMENT_PART_MAX));
@@ -249,12 +252,12 @@ static struct upload *segment_new(struct tier *t, struct store_range range, uint
 void upload_start_segment(struct tier *t, struct store_range range, uint64_t bytes, unsigned more)
 {
     assert(t->leading.upload == NULL && more < TIER_RUN_MAX);
-    t->leading.upload = segment_new(t, range, bytes, more);
+    t->leading.upload = segment_upload_new(t, range, bytes, more);
 }
 
 /* Returns the sequence before the first message that waits for its upload, or else the stream's last one. The
  * segments have all live messages up to there, so a recovery can continue after it. */
-static uint64_t last_complete(struct tier *t, const struct manifest *m)
+static uint64_t last_seq_covered_by_segments(struct tier *t, const struct manifest *m)
 {
     struct store_msg next;
     if (m != &t->manifest || !m->modern || !t->settings.on || t->view.visible <= m->uploaded)
@@ -276,7 +279,7 @@ static uint32_t digest_of(struct tier *t, struct manifest *m, slice config)
     buf_counted(&all, t->options.account);
     buf_slice(&all, config);
     manifest_encode_segments(m, &all);
-    uint64_t last = last_complete(t, m);
+    uint64_t last = last_seq_covered_by_segments(t, m);
     if (last > m->uploaded)
         buf_uv(&all, last);
     uint32_t digest = crc32c(buf_view(&all)) + fold_digest(m);
@@ -324,7 +327,7 @@ static uint64_t first_uploaded(const struct manifest *m)
  * - a limit removes a message that no kept checkpoint has;
  * - a client's removal or update. Once the checkpoints outweigh the stream, a series of those keeps only a
  *   few. */
-static bool keeps_previous(struct tier *t, const struct manifest *next)
+static bool should_keep_previous_checkpoint(struct tier *t, const struct manifest *next)
 {
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
@@ -353,7 +356,8 @@ static bool keeps_previous(struct tier *t, const struct manifest *next)
  * earlier releases know no record that could raise `uploaded` in the manifest itself. */
 static void encode_checkpoint(struct tier *t, struct manifest *m, slice config, struct byte_buf *out)
 {
-    const uint64_t uploaded = m->uploaded, open_batch = m->open_batch, last = last_complete(t, m);
+    const uint64_t uploaded = m->uploaded, open_batch = m->open_batch,
+                   last = last_seq_covered_by_segments(t, m);
     const int64_t uploaded_ts = m->uploaded_ts;
     struct byte_buf facts = {0};
     if (last > uploaded && (open_batch == 0 || last == local_state(t).last)) {
@@ -394,7 +398,7 @@ void upload_start_checkpoint(struct tier *t, bool always)
         buf_uv(&u->fields, frozen != NULL ? frozen->of : m->version);
         buf_u32(&u->fields, digest);
         buf_sv(&u->fields, t->view.wall | 1);
-        buf_u8(&u->fields, keeps_previous(t, m));
+        buf_u8(&u->fields, should_keep_previous_checkpoint(t, m));
         start_job(t, u, ENCODING);
     }
     buf_free(&config);
@@ -531,11 +535,11 @@ static void extend_run(struct tier *t)
     if (last->more == 0 || last->frozen != NULL || last->stage == GATHERING || count == IN_FLIGHT_MAX ||
         rest.first > rest.last || t->troubles[TIER_UPLOADING].backoff.failures > 0 ||
         manifest_size(&t->manifest) >= MANIFEST_SIZE_MAX || t->flushes ||
-        t->view.now - last->run_began > RUN_LONGEST ||
+        t->view.now - last->run_began > RUN_DURATION_MAX ||
         t->view.now < atomic_load(&t->service->crowded_until) ||
         ledger_used(room) + (int64_t)last->size + SEGMENT_BYTES > ledger_limit(room))
         return;
-    last->after = segment_new(t, rest, last->size, last->more - 1);
+    last->after = segment_upload_new(t, rest, last->size, last->more - 1);
     if (last->after == NULL)
         return;
     last->after->nonce = last->nonce + 1;

@@ -132,8 +132,8 @@ static void refuse(struct monitor *m, struct http_request *r)
 
 /* ---- bcrypt ---- */
 
-static void check_now(struct monitor *m, struct http_request *r,
-                      void (*serve)(struct monitor *m, struct http_request *r));
+static void check_credentials(struct monitor *m, struct http_request *r,
+                              void (*serve)(struct monitor *m, struct http_request *r));
 
 enum outcome { CHECK_AGAIN, WRONG, BUSY };
 
@@ -150,7 +150,7 @@ static void finish_attempt(struct attempt *t, enum outcome outcome)
     m->access.waiting--;
     pthread_mutex_unlock(&m->access.lock);
     if (outcome == CHECK_AGAIN)
-        check_now(m, r, serve);
+        check_credentials(m, r, serve);
     else if (outcome == WRONG)
         refuse(m, r);
     else
@@ -237,8 +237,8 @@ static void start_attempt(struct monitor *m, struct http_request *r, const struc
     stepper_add(&m->stepper[http_loop(r)->slot], &t->work);
 }
 
-static void check_now(struct monitor *m, struct http_request *r,
-                      void (*serve)(struct monitor *m, struct http_request *r))
+static void check_credentials(struct monitor *m, struct http_request *r,
+                              void (*serve)(struct monitor *m, struct http_request *r))
 {
     const struct options *o = client_settings(m->config.host)->owner;
     struct credentials given;
@@ -262,13 +262,13 @@ static void check_now(struct monitor *m, struct http_request *r,
         refuse(m, r);
 }
 
-static bool end_delay(struct work *w, struct net_loop *l)
+static bool check_after_guess_delay(struct work *w, struct net_loop *l)
 {
     struct attempt *t = CONTAINER_OF(w, struct attempt, work);
     if (l->stopping)
         reply(t->request, 503, "503 the server is stopping");
     else
-        check_now(t->monitor, t->request, t->serve);
+        check_credentials(t->monitor, t->request, t->serve);
     free(t);
     return false;
 }
@@ -281,9 +281,10 @@ void access_check(struct monitor *m, struct http_request *r,
                  guesses_must_wait(&m->config.host->guesses, GUESS_COUNT_KEY, SLICE_EMPTY, l->now);
     struct attempt *t = waits ? malloc(sizeof *t) : NULL;
     if (t == NULL) {
-        check_now(m, r, serve);
+        check_credentials(m, r, serve);
         return;
     }
-    *t = (struct attempt){.work = {.step = end_delay}, .monitor = m, .request = r, .serve = serve};
+    *t = (struct attempt){
+        .work = {.step = check_after_guess_delay}, .monitor = m, .request = r, .serve = serve};
     stepper_add_at(&m->stepper[l->slot], &t->work, l->now + GUESS_DELAY_NS);
 }

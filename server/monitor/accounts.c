@@ -41,7 +41,7 @@ static bool has_jetstream(const struct view_request *a, const struct account *ac
     return false;
 }
 
-static void put_own_mappings(struct view_request *a, slice name)
+static void put_configured_mappings(struct view_request *a, slice name)
 {
     const struct options *o = view_server_options(a);
     if (slice_eq_str(name, ACCOUNT_GLOBAL))
@@ -86,7 +86,7 @@ static void put_jwt(struct codec_json_writer *w, const struct jwt *claims)
     free(text.ptr);
 }
 
-static void put_detail(struct view_request *a, const struct account *acc)
+static void put_account_detail(struct view_request *a, const struct account *acc)
 {
     struct codec_json_writer *w = &a->json;
     struct sublist_stats stats;
@@ -102,7 +102,7 @@ static void put_detail(struct view_request *a, const struct account *acc)
     codec_json_put_int(w, "leafnode_connections", ledger_used(&acc->leafnodes));
     codec_json_put_int(w, "client_connections", account_clients(acc));
     codec_json_put_uint(w, "subscriptions", stats.count);
-    put_own_mappings(a, acc->name);
+    put_configured_mappings(a, acc->name);
     put_sharing(w, account_share(acc));
     if (claims != NULL && claims->json.len > 0)
         put_jwt(w, claims);
@@ -140,7 +140,7 @@ void view_accountz(struct view_request *a)
     put_string_if(w, "system_account", system == NULL ? SLICE_EMPTY : system->name);
     if (one != NULL) {
         put_object(w, "account_detail");
-        put_detail(a, one);
+        put_account_detail(a, one);
         codec_json_object_end(w);
     } else {
         put_array(w, "accounts");
@@ -162,7 +162,7 @@ void view_account_info(struct view_request *a)
         return;
     }
     codec_json_object(&a->json);
-    put_detail(a, acc);
+    put_account_detail(a, acc);
     codec_json_object_end(&a->json);
     view_end(a, a->home);
 }

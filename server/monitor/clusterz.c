@@ -44,7 +44,7 @@ static uint8_t lower(uint8_t c)
     return c >= 'A' && c <= 'Z' ? (uint8_t)(c + ('a' - 'A')) : c;
 }
 
-static bool contains(slice text, slice part)
+static bool contains_ignoring_case(slice text, slice part)
 {
     for (size_t at = 0; at + part.len <= text.len; at++) {
         size_t i = 0;
@@ -69,8 +69,8 @@ static bool matches(const struct clusterz *z, const struct survey_item *i)
     return placed && (z->state == SURVEY_STATES || z->state == (int)i->state) &&
            is_wanted(z->account, i->account) && is_wanted(z->stream, i->stream) &&
            is_wanted(z->consumer, i->name) &&
-           (contains(i->name, z->search) || contains(i->stream, z->search) ||
-            contains(i->account_name, z->search) || slice_eq(i->account, z->search));
+           (contains_ignoring_case(i->name, z->search) || contains_ignoring_case(i->stream, z->search) ||
+            contains_ignoring_case(i->account_name, z->search) || slice_eq(i->account, z->search));
 }
 
 struct ranked {
@@ -263,7 +263,7 @@ static void on_survey(struct survey_waiter *waiter, struct survey *s)
     view_end_in_job(a, l, write_clusterz, z);
 }
 
-static void on_first_loop(struct net_task *task, struct net_loop *l)
+static void request_survey_on_first_loop(struct net_task *task, struct net_loop *l)
 {
     struct clusterz *z = CONTAINER_OF(task, struct clusterz, task);
     (void)l;
@@ -319,7 +319,7 @@ void view_clusterz(struct view_request *a)
         return;
     }
     z->waiter.done = on_survey;
-    z->task.fn = on_first_loop;
+    z->task.fn = request_survey_on_first_loop;
     z->ask = a;
     net_post(&a->monitor->config.host->loops->loops[0], &z->task);
 }

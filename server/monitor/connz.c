@@ -31,7 +31,7 @@ static bool closed_conn_matches(const struct connz *z, const struct client_view 
     return !found && connz_passes_filters(o, v->cid, v->user, v->mqtt_client);
 }
 
-static void add_closed(struct connz *z)
+static void add_closed_connections(struct connz *z)
 {
     size_t count;
     struct closed_ring *ring = z->ask->monitor->config.host->closed;
@@ -66,7 +66,7 @@ static void on_gathered(struct connz *z, struct net_loop *here)
     if (z->options.state != CONNZ_CLOSED)
         connz_add_leafs(z);
     if (z->options.state != CONNZ_OPEN)
-        add_closed(z);
+        add_closed_connections(z);
     if (z->count > BATCH_SIZE) {
         view_end_in_job(a, here, write_in_job, z);
         return;
@@ -93,7 +93,7 @@ static void reply_unknown_account(struct view_request *a, const struct connz_opt
     view_end(a, a->home);
 }
 
-static void begin(struct view_request *a)
+static void start_connz(struct view_request *a)
 {
     struct connz *z = calloc(1, sizeof *z);
     if (z == NULL) {
@@ -126,6 +126,6 @@ void view_connz(struct view_request *a)
         reply_unknown_account(a, o);
     } else {
         a->view_options = o;
-        view_begin_heavy(a, begin);
+        view_begin_heavy(a, start_connz);
     }
 }

@@ -127,7 +127,7 @@ static void copy_subs(struct part *p)
         net_conn_unhold(conn);
 }
 
-static void copy_next(struct part *p)
+static void copy_next_client(struct part *p)
 {
     const struct connz_options *o = &p->g->z->options;
     struct net_conn *conn = p->picks.items[p->copied++].conn;
@@ -157,12 +157,12 @@ static void copy(struct part *p)
         return;
     }
     for (int i = 0; i < COPIES_PER_STEP && p->copied < p->picks.count && !p->in_subs; i++)
-        copy_next(p);
+        copy_next_client(p);
 }
 
 /* ---- merging the results of the loops ---- */
 
-static void collect(struct gathering *g)
+static void merge_loop_results(struct gathering *g)
 {
     struct connz *z = g->z;
     size_t count = 0;
@@ -202,13 +202,13 @@ static bool on_step(struct work *w, struct net_loop *l)
     }
     if (atomic_fetch_sub(&g->left, 1) != 1)
         return false;
-    collect(g);
+    merge_loop_results(g);
     g->done(g->z, l);
     free(g);
     return false;
 }
 
-static void on_loop(struct net_task *task, struct net_loop *l)
+static void start_scan_on_loop(struct net_task *task, struct net_loop *l)
 {
     struct part *p = CONTAINER_OF(task, struct part, task);
     net_walk_begin(l, &p->walk);
@@ -233,7 +233,7 @@ void connz_gather(struct connz *z, void (*done)(struct connz *z, struct net_loop
     atomic_init(&g->left, loops->count);
     for (unsigned i = 0; i < loops->count; i++)
         g->parts[i] = (struct part){.work = {.step = on_step},
-                                    .task = {.fn = on_loop},
+                                    .task = {.fn = start_scan_on_loop},
                                     .g = g,
                                     .want = want > SIZE_MAX ? SIZE_MAX : (size_t)want};
     /* The count is kept in `n`, because the last loop to finish frees g. */

@@ -54,7 +54,7 @@ struct gatewayz {
     const struct gateway_view *shown;
 };
 
-static void collect(void *ctx, const struct gateway_view *v)
+static void collect_gateway_view(void *ctx, const struct gateway_view *v)
 {
     struct gatewayz *z = ctx;
     if (z->options.name.len > 0 && !slice_eq(z->options.name, v->cluster))
@@ -198,7 +198,7 @@ static void write_gatewayz(struct gatewayz *z)
         codec_json_put_string(w, "name", name);
         codec_json_put_string(w, "host", host);
         codec_json_put_int(w, "port", port);
-        fabric_each_gateway(a->monitor->fabric, collect, z);
+        fabric_each_gateway(a->monitor->fabric, collect_gateway_view, z);
         if (z->count > 1)
             qsort(z->views, z->count, sizeof *z->views, by_cluster);
         put_outbound(z, now);
@@ -216,7 +216,7 @@ struct listing {
     struct gatewayz_options options;
 };
 
-static void write_with_lists(struct view_request *a, struct remote_subs *wanted)
+static void write_with_subscriptions(struct view_request *a, struct remote_subs *wanted)
 {
     const struct listing *l = a->view_options;
     struct gatewayz z = {.ask = a, .wanted = wanted, .options = l->options};
@@ -237,7 +237,7 @@ void view_gatewayz(struct view_request *a)
                                                  .by_account = true,
                                                  .detail = o->subs_detail,
                                                  .depth = 5,
-                                                 .write = write_with_lists};
+                                                 .write = write_with_subscriptions};
         remote_subs_serve(a, &l->wanted);
         return;
     }
@@ -253,7 +253,7 @@ static void put_url(void *ctx, slice url)
     codec_json_string(ctx, url);
 }
 
-static void put_configured(struct codec_json_writer *w, const struct gateway_remote *remote)
+static void put_configured_urls(struct codec_json_writer *w, const struct gateway_remote *remote)
 {
     char text[300];
     for (size_t i = 0; i < remote->url_count; i++) {
@@ -277,7 +277,7 @@ static void put_remotes(struct codec_json_writer *w, const struct opt_gateway *g
             remote->tls_block != NULL && remote->tls_block->timeout_s > 0 ? remote->tls_block->timeout_s : 2);
         put_array(w, "urls");
         if (slice_eq(remote->name, g->name)) /* No server advertises URLs for this server's own cluster. */
-            put_configured(w, remote);
+            put_configured_urls(w, remote);
         else
             gateway_each_url(f, remote->name, put_url, w);
         codec_json_array_end(w);

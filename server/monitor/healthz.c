@@ -52,7 +52,7 @@ static void read_query(struct query *q, void *into)
 
 static const struct view_option_parser options = {.table = &table, .query = read_query};
 
-#define TROUBLE_MAX 2048 /* The maximum size of an error text, in bytes. */
+#define ERROR_TEXT_MAX 2048 /* The maximum size of an error text, in bytes. */
 
 struct trouble {
     int status; /* The HTTP status, which is 200 for a healthy server. */
@@ -92,7 +92,8 @@ static struct trouble check_before_scan(const struct view_request *a, const stru
     return t;
 }
 
-static void put_trouble(struct codec_json_writer *w, const struct trouble *t, const struct healthz_options *o)
+static void put_health_errors(struct codec_json_writer *w, const struct trouble *t,
+                              const struct healthz_options *o)
 {
     if (!o->details) {
         codec_json_put_string(w, "error", slice_str(t->text));
@@ -118,10 +119,10 @@ static void put_trouble(struct codec_json_writer *w, const struct trouble *t, co
 
 /* Logs a failed check in the Go server's words. Only a real problem with a new text is a warning, because
  * checks also fail during a start, a stop or an election. */
-static void log_trouble(const struct view_request *a, const struct trouble *t, bool details)
+static void log_failed_check(const struct view_request *a, const struct trouble *t, bool details)
 {
     struct monitor *m = a->monitor;
-    char text[TROUBLE_MAX + 256];
+    char text[ERROR_TEXT_MAX + 256];
     struct codec_out out = codec_out_on(text, sizeof text - 1);
     codec_quote(&out, slice_str(t->text));
     text[codec_out_ok(&out) ? out.len : 0] = '\0';
@@ -147,7 +148,8 @@ static void put_warning(struct view_request *a, const struct healthz_options *o,
                   needs_one ? problem_book_worst(&a->monitor->problems.book, &filter, text) : t->warning);
 }
 
-static void answer(struct view_request *a, const struct healthz_options *o, const struct trouble *t)
+static void send_health_reply(struct view_request *a, const struct healthz_options *o,
+                              const struct trouble *t)
 {
     struct codec_json_writer *w = &a->json;
     bool ok = t->status == 200;
@@ -162,8 +164,8 @@ static void answer(struct view_request *a, const struct healthz_options *o, cons
         codec_json_put_int(w, "status_code", t->status);
     put_warning(a, o, t);
     if (!ok) {
-        put_trouble(w, t, o);
-        log_trouble(a, t, o->details);
+        put_health_errors(w, t, o);
+        log_failed_check(a, t, o->details);
     } else if (t->lists_problems) {
         atomic_store(&a->monitor->logged_trouble, 0);
     }
@@ -185,10 +187,10 @@ struct search {
     enum problem_depth depth;
     bool is_clustered, has_failing_issuer;
     enum js_view_missing missing;
-    size_t ill;                /* The number of accounts, streams and consumers that fail the check. */
-    char trouble[TROUBLE_MAX]; /* An error of JetStream as a whole, or an empty string. */
+    size_t ill;                   /* The number of accounts, streams and consumers that fail the check. */
+    char trouble[ERROR_TEXT_MAX]; /* An error of JetStream as a whole, or an empty string. */
     /* The error text of the first item that fails the check, and the text for midge_warning. */
-    char first[TROUBLE_MAX], warning[TROUBLE_MAX];
+    char first[ERROR_TEXT_MAX], warning[ERROR_TEXT_MAX];
     struct codec_out list;
 };
 
@@ -220,11 +222,11 @@ static void add_error(struct search *s, const struct finding *n, const char *tex
 
 /* Writes the error text for a finding about an account, stream or consumer. */
 static void format_finding(const struct search *s, const struct finding *f, bool fails,
-                           char text[TROUBLE_MAX])
+                           char text[ERROR_TEXT_MAX])
 {
     bool is_consumer = f->consumer.len > 0;
     if (f->stream.len > 0)
-        snprintf(text, TROUBLE_MAX, "JetStream %s '%.*s > %.*s%s%.*s' %s%.*s",
+        snprintf(text, ERROR_TEXT_MAX, "JetStream %s '%.*s > %.*s%s%.*s' %s%.*s",
                  is_consumer ? "consumer" : "stream", LOG_SLICE(f->account), LOG_SLICE(f->stream),
                  is_consumer ? " > " : "", LOG_SLICE(f->consumer),
                  problem_table[f->problem].probe == PROBE_FAILS_NAMED && !f->is_predicate ? "is offline: "
@@ -232,10 +234,10 @@ static void format_finding(const struct search *s, const struct finding *f, bool
                                                                                           : "",
                  LOG_SLICE(f->detail));
     else if (fails && s->is_clustered && f->problem == PROBLEM_ACCOUNT_MISSING)
-        snprintf(text, TROUBLE_MAX, "JetStream can not lookup account \"%.*s\": account missing",
+        snprintf(text, ERROR_TEXT_MAX, "JetStream can not lookup account \"%.*s\": account missing",
                  LOG_SLICE(f->account));
     else
-        snprintf(text, TROUBLE_MAX, "JetStream account '%.*s' %.*s", LOG_SLICE(f->account),
+        snprintf(text, ERROR_TEXT_MAX, "JetStream account '%.*s' %.*s", LOG_SLICE(f->account),
                  LOG_SLICE(f->detail));
 }
 
@@ -247,7 +249,7 @@ static void on_finding(void *ctx, const struct finding *f)
     struct search *s = ctx;
     const struct healthz_options *o = &s->options;
     const struct problem_row *row = &problem_table[f->problem];
-    char text[TROUBLE_MAX];
+    char text[ERROR_TEXT_MAX];
     if (row->probe == PROBE_PASSES || f->passes_probe || s->missing != JS_VIEW_ALL_THERE)
         return;
     if (f->problem == PROBLEM_OIDC_ISSUER_FAILING) {
@@ -268,7 +270,7 @@ static void on_finding(void *ctx, const struct finding *f)
     }
 }
 
-static void look_for_missing(void *ctx, const struct js_node *node)
+static void check_named_items_exist(void *ctx, const struct js_node *node)
 {
     struct search *s = ctx;
     s->missing = js_view_missing(node, s->options.account, s->options.stream, s->options.consumer);
@@ -284,13 +286,13 @@ static void reply_unhealthy(struct search *s)
                               .list = codec_out_ok(&s->list) ? codec_out_slice(&s->list) : SLICE_EMPTY,
                               .count = s->ill,
                               .lists_problems = true};
-    answer(s->ask, &s->options, &t);
+    send_health_reply(s->ask, &s->options, &t);
 }
 
 static void reply_ok_or_not_found(struct search *s)
 {
     const struct healthz_options *o = &s->options;
-    char text[TROUBLE_MAX];
+    char text[ERROR_TEXT_MAX];
     struct codec_out out = codec_out_on(text, sizeof text - 1);
     struct trouble t = {.status = s->missing == JS_VIEW_ALL_THERE ? 200 : 404,
                         .text = text,
@@ -316,7 +318,7 @@ static void reply_ok_or_not_found(struct search *s)
         codec_quote(&out, o->account);
     }
     text[codec_out_ok(&out) ? out.len : 0] = '\0';
-    answer(s->ask, o, &t);
+    send_health_reply(s->ask, o, &t);
 }
 
 static void on_scanned(void *ctx, bool is_complete)
@@ -329,9 +331,9 @@ static void on_scanned(void *ctx, bool is_complete)
         snprintf(s->warning + len, sizeof s->warning - len, "%sThe keys of an OIDC issuer cannot be fetched",
                  len > 0 ? "; " : "");
     if (!is_complete)
-        answer(s->ask, &s->options, &not_ready);
+        send_health_reply(s->ask, &s->options, &not_ready);
     else if (s->trouble[0] != '\0')
-        answer(s->ask, &s->options, &whole);
+        send_health_reply(s->ask, &s->options, &whole);
     else if (s->ill > 0)
         reply_unhealthy(s);
     else
@@ -352,7 +354,7 @@ void view_healthz(struct view_request *a)
                 "Healthcheck: js-enabled deprecated, use js-enabled-only instead");
     const struct trouble t = check_before_scan(a, &o);
     if (t.status != 200) {
-        answer(a, &o, &t);
+        send_health_reply(a, &o, &t);
         return;
     }
     bool is_clustered = node != NULL && js_node_cluster(node) != NULL;
@@ -366,7 +368,8 @@ void view_healthz(struct view_request *a)
                              .depth = depth,
                              .is_clustered = is_clustered,
                              .list = {.grow = delivery_text_grow}};
-    const struct problem_observer observer = {depth, {on_finding, s}, look_for_missing, on_scanned, a->home};
+    const struct problem_observer observer = {
+        depth, {on_finding, s}, check_named_items_exist, on_scanned, a->home};
     if (s == NULL || !problem_scan(a->monitor, &observer)) {
         free(s);
         view_fail(a, a->home, 500, "out of memory");

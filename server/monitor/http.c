@@ -194,7 +194,7 @@ static void forget_request(struct http_conn *c)
     c->poll = 0;
 }
 
-static void after_answer(struct http_conn *c)
+static void await_next_request_or_close(struct http_conn *c)
 {
     if (!c->keep_alive) {
         schedule_write_poll(c, close_when_written);
@@ -214,7 +214,7 @@ static void continue_response(void *ctx)
     struct http_conn *c = ctx;
     size_t sent = c->sending.sent;
     if (!sending_step(&c->sending, &c->conn)) {
-        after_answer(c);
+        await_next_request_or_close(c);
         return;
     }
     if (c->sending.sent != sent)
@@ -385,7 +385,7 @@ static void on_sunk(struct net_conn *conn)
     (void)conn;
 }
 
-static void on_secured(struct net_conn *conn, const char *error)
+static void on_tls_handshake_done(struct net_conn *conn, const char *error)
 {
     struct http_conn *c = conn_of(conn);
     if (error == NULL) {
@@ -449,7 +449,7 @@ static void on_free(struct net_conn *conn)
 static const struct net_conn_handler handler = {
     .bytes = on_bytes,
     .sunk = on_sunk,
-    .secured = on_secured,
+    .secured = on_tls_handshake_done,
     .down = on_down,
     .late = on_late,
     .caught_up = on_caught_up,

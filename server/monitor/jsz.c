@@ -107,16 +107,16 @@ struct jsz *jsz_new(struct view_request *a, const struct jsz_options *which)
     return z;
 }
 
-static void begin(struct view_request *a)
+static void start_jsz(struct view_request *a)
 {
     struct jsz *z = jsz_new(a, a->view_options);
     if (z != NULL)
         jsz_gather(z, on_gathered);
 }
 
-static void begin_heavy(struct view_request *a)
+static void start_jsz_as_heavy_request(struct view_request *a)
 {
-    view_begin_heavy(a, begin);
+    view_begin_heavy(a, start_jsz);
 }
 
 void view_jsz(struct view_request *a)
@@ -132,7 +132,7 @@ void view_jsz(struct view_request *a)
     o->accounts = o->accounts || (o->streams && o->account.len == 0);
     a->view_options = o;
     if (a->monitor->jetstream != NULL)
-        stall_check(a, STALL_ALL_LOOPS, begin_heavy, stall_refuse);
+        stall_check(a, STALL_ALL_LOOPS, start_jsz_as_heavy_request, stall_refuse);
     else if (o->leader_only)
         view_fail(a, a->home, 400, "filtered response: not leader");
     else if (a->account.len > 0)

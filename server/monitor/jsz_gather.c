@@ -33,8 +33,8 @@ struct gathering {
 
 /* ---- streams ---- */
 
-static struct jsz_stream *new_document(const struct jsz *z, struct hosted_stream *h,
-                                       const struct js_stream_view *v)
+static struct jsz_stream *new_stream_json(const struct jsz *z, struct hosted_stream *h,
+                                          const struct js_stream_view *v)
 {
     const struct jsz_options *o = &z->options;
     struct jsz_stream *d = calloc(1, sizeof *d + v->account.len + v->name.len);
@@ -67,14 +67,14 @@ static void add_stream(struct part *p, struct hosted_stream *h)
     p->messages += v.messages;
     p->bytes += v.bytes;
     bool wanted = z->options.streams && (v.leads || !z->options.stream_leader_only);
-    struct jsz_stream *d = wanted && jsz_shows(z, v.account) ? new_document(z, h, &v) : NULL;
+    struct jsz_stream *d = wanted && jsz_shows(z, v.account) ? new_stream_json(z, h, &v) : NULL;
     if (d == NULL)
         return;
     d->next = p->documents;
     p->documents = d;
 }
 
-static void collect(struct gathering *g)
+static void merge_loop_results(struct gathering *g)
 {
     struct jsz *z = g->z;
     for (unsigned i = 0; i < g->count; i++) {
@@ -106,13 +106,13 @@ static bool on_step(struct work *w, struct net_loop *l)
     js_view_end(g->z->node, l, &p->walk);
     if (atomic_fetch_sub(&g->left, 1) != 1)
         return false;
-    collect(g);
+    merge_loop_results(g);
     g->done(g->z, l);
     free(g);
     return false;
 }
 
-static void on_loop(struct net_task *task, struct net_loop *l)
+static void start_stream_walk(struct net_task *task, struct net_loop *l)
 {
     struct part *p = CONTAINER_OF(task, struct part, task);
     js_view_begin(p->g->z->node, l, &p->walk);
@@ -162,7 +162,7 @@ static void add_stats(struct jsz_stats *s, const struct js_account_view *a)
 
 /* Corrects `storage` to the use of the local disk, by which peers place streams. The accounts count whole
  * streams, so bytes in the remote tier are subtracted and the tier's cache is added. */
-static void count_disk(const struct js_node *node, struct jsz_stats *s)
+static void adjust_storage_for_tier(const struct js_node *node, struct jsz_stats *s)
 {
     struct tier_service_stats tier;
     tier_service_stats(js_view_options(node)->tier, &tier);
@@ -223,7 +223,7 @@ static void count_unserved(void *ctx, slice account, slice stream, const char *w
 }
 
 /* [API loop] Lists the accounts, chooses the page, and then starts the walk of the streams on every loop. */
-static void on_accounts(struct net_task *task, struct net_loop *l)
+static void list_accounts_on_api_loop(struct net_task *task, struct net_loop *l)
 {
     struct gathering *g = CONTAINER_OF(task, struct gathering, task);
     struct jsz *z = g->z;
@@ -235,7 +235,7 @@ static void on_accounts(struct net_task *task, struct net_loop *l)
         return;
     }
     js_view_accounts(z->node, add_account, z);
-    count_disk(z->node, &z->stats);
+    adjust_storage_for_tier(z->node, &z->stats);
     describe_meta(z->ask, &z->stats, 1);
     if (z->account_count > 1)
         qsort(z->accounts, z->account_count, sizeof *z->accounts, by_name);
@@ -256,13 +256,13 @@ void jsz_gather(struct jsz *z, void (*done)(struct jsz *z, struct net_loop *here
         done(z, z->ask->home);
         return;
     }
-    g->task.fn = on_accounts;
+    g->task.fn = list_accounts_on_api_loop;
     g->z = z;
     g->done = done;
     g->count = count;
     atomic_init(&g->left, count);
     for (unsigned i = 0; i < count; i++)
-        g->parts[i] = (struct part){.work = {.step = on_step}, .task = {.fn = on_loop}, .g = g};
+        g->parts[i] = (struct part){.work = {.step = on_step}, .task = {.fn = start_stream_walk}, .g = g};
     net_post(js_view_api_loop(z->node), &g->task);
 }
 
@@ -296,7 +296,7 @@ static void add_sum(void *ctx, const struct js_account_view *a)
     add_stats(ctx, a);
 }
 
-static void remember_sums(struct monitor *m, const struct jsz_stats *stats)
+static void cache_totals(struct monitor *m, const struct jsz_stats *stats)
 {
     pthread_mutex_lock(&m->lock);
     if (m->last_sums != NULL || (m->last_sums = malloc(sizeof *m->last_sums)) != NULL) {
@@ -306,7 +306,7 @@ static void remember_sums(struct monitor *m, const struct jsz_stats *stats)
     pthread_mutex_unlock(&m->lock);
 }
 
-static void use_last_sums(struct view_request *a)
+static void finish_with_cached_totals(struct view_request *a)
 {
     struct summing *s = a->view_options;
     pthread_mutex_lock(&a->monitor->lock);
@@ -322,18 +322,18 @@ static void on_summed(struct net_task *task, struct net_loop *l)
 {
     struct summing *s = CONTAINER_OF(task, struct summing, task);
     (void)l;
-    remember_sums(s->ask->monitor, &s->stats);
+    cache_totals(s->ask->monitor, &s->stats);
     s->done(s->ask, &s->stats);
     free_meta_json(&s->stats);
     free(s);
 }
 
-static void on_sum(struct net_task *task, struct net_loop *l)
+static void sum_accounts_on_api_loop(struct net_task *task, struct net_loop *l)
 {
     struct summing *s = CONTAINER_OF(task, struct summing, task);
     (void)l;
     js_view_accounts(s->node, add_sum, &s->stats);
-    count_disk(s->node, &s->stats);
+    adjust_storage_for_tier(s->node, &s->stats);
     describe_meta(s->ask, &s->stats, 2);
     task->fn = on_summed;
     net_post(s->ask->home, task);
@@ -354,8 +354,11 @@ void jsz_sum(struct view_request *a, void (*done)(struct view_request *a, const 
         done(a, NULL);
         return;
     }
-    *s = (struct summing){
-        .task = {.fn = on_sum}, .ask = a, .node = node, .view_options = a->view_options, .done = done};
+    *s = (struct summing){.task = {.fn = sum_accounts_on_api_loop},
+                          .ask = a,
+                          .node = node,
+                          .view_options = a->view_options,
+                          .done = done};
     a->view_options = s;
-    stall_check(a, STALL_API_LOOP, begin_sum, use_last_sums);
+    stall_check(a, STALL_API_LOOP, begin_sum, finish_with_cached_totals);
 }

@@ -185,7 +185,7 @@ static void put_accounts(const struct metrics *m, const struct view_request *ask
 /* ---- the disk ---- */
 
 /* Writes the histogram of fsync durations, for which streams and Raft groups wait. */
-static void put_syncs(const struct metrics *m, struct disk *disk)
+static void put_fsync_histogram(const struct metrics *m, struct disk *disk)
 {
     static const char name[] = "disk_sync_seconds";
     struct disk_sync_times t;
@@ -397,7 +397,7 @@ static void on_view(void *ctx, const struct monitor_result *answer)
 
 /* Writes the series that come directly from the server's state, which only an event loop's thread may
  * read. */
-static void put_local(const struct metrics *m, struct view_request *a)
+static void put_in_process_series(const struct metrics *m, struct view_request *a)
 {
     struct client_host *h = a->monitor->config.host;
     struct sublist_stats stats;
@@ -406,14 +406,14 @@ static void put_local(const struct metrics *m, struct view_request *a)
                        (double)view_server_options(a)->max_connections);
     put_subsz(m, &stats, subsz_cached(h));
     put_accounts(m, a, accounts_now(&h->accounts));
-    put_syncs(m, h->env->disk);
+    put_fsync_histogram(m, h->env->disk);
     put_budgets(m, h->env);
     put_refused_logins(m, h);
     for (size_t row = 0; row < COUNT(issuer_rows); row++)
         oidc_service_each(h->oidc_keys, put_issuer, &(struct issuer_row){m, row, false});
 }
 
-static bool is_prefix(slice s)
+static bool is_valid_metric_prefix(slice s)
 {
     for (size_t i = 0; i < s.len; i++) {
         uint8_t c = s.ptr[i];
@@ -428,7 +428,7 @@ static void scrape(struct view_request *a, const char *trailer)
 {
     struct query q = {.text = a->options, .arena = &a->arena};
     slice prefix = query_string(&q, "prefix");
-    if (q.error[0] != '\0' || !is_prefix(prefix)) {
+    if (q.error[0] != '\0' || !is_valid_metric_prefix(prefix)) {
         view_fail(a, a->home, 400,
                   "prefix must be at most %d letters, digits and underscores, and not begin with a digit",
                   PREFIX_MAX);
@@ -459,7 +459,7 @@ static void scrape(struct view_request *a, const char *trailer)
         return;
     }
     a->view_options = s;
-    put_local(&s->server, a);
+    put_in_process_series(&s->server, a);
     request_next(s);
 }
 

@@ -41,7 +41,7 @@ static void put_number_label(const struct metrics *m, const char *name, double v
     metrics_put_label(m, name, slice_str(text));
 }
 
-static void fail_text(const struct metrics *m)
+static void mark_output_failed(const struct metrics *m)
 {
     codec_out_room(&m->text->out, TEXT_MAX + 1);
 }
@@ -91,7 +91,7 @@ void metrics_put_leafs(const struct metrics *m, slice leafz)
         metrics_put_number(m, "leafz_omitted_connections", "Leaf node connections without series.",
                            (double)(z.leafs.count - shown));
     } else {
-        fail_text(m);
+        mark_output_failed(m);
     }
     arena_free(arena);
 }
@@ -206,6 +206,6 @@ void metrics_put_gateways(const struct metrics *m, slice gatewayz)
 {
     struct arena *arena = arena_new(0);
     if (arena == NULL || !put_gateways(m, arena, gatewayz))
-        fail_text(m);
+        mark_output_failed(m);
     arena_free(arena);
 }

@@ -39,7 +39,7 @@ static void put_items(const struct metrics *m, const struct problem_row *row, co
     }
 }
 
-static void put_all(const struct metrics *m, const struct health_row *health)
+static void put_problem_series(const struct metrics *m, const struct health_row *health)
 {
     const struct reported_row *reported[PROBLEMS + 1] = {NULL}, *r = health->problems.items;
     for (size_t i = 0; i < health->problems.count; i++)
@@ -64,7 +64,7 @@ void metrics_put_problems(const struct metrics *m, slice healthz)
     struct arena *arena = arena_new(0);
     struct health_row health;
     if (arena != NULL && problem_rows_read(arena, healthz, &health))
-        put_all(m, &health);
+        put_problem_series(m, &health);
     else
         codec_out_room(&m->text->out, TEXT_MAX + 1); /* Marks the output as failed. */
     arena_free(arena);

@@ -71,7 +71,7 @@ static const char *const number_help[][2] = {
 };
 
 /* The strings that become the label "value" of a gauge that is always 1. */
-static const char *const word_help[][2] = {
+static const char *const string_metric_help[][2] = {
     {"varz_server_id", "ID of the server."},
     {"varz_server_name", "Name of the server."},
     {"varz_version", "Version of nats-server that midge is compatible with."},
@@ -118,7 +118,7 @@ static void put_varz_number(const struct metrics *m, const char *name, const str
 static void put_varz_string(const struct metrics *m, const char *name, const struct codec_json_token *t)
 {
     struct js_time time;
-    const char *help = find_help(word_help, COUNT(word_help), name);
+    const char *help = find_help(string_metric_help, COUNT(string_metric_help), name);
     if (help != NULL)
         put_string(m, name, help, t, 1);
     help = find_help(time_help, COUNT(time_help), name);

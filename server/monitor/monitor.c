@@ -67,7 +67,7 @@ void monitor_put_requests(const struct monitor *m, struct codec_json_writer *w)
 
 /* ---- HTTP ---- */
 
-static void on_answer(void *ctx, const struct monitor_result *answer)
+static void send_view_result(void *ctx, const struct monitor_result *answer)
 {
     struct http_reply reply = {.status = answer->status,
                                .type = answer->type,
@@ -92,7 +92,7 @@ static struct body *body_of(slice text)
     return b;
 }
 
-static void answer_text(struct http_request *r, int status, const char *type, const char *text)
+static void respond_with_text(struct http_request *r, int status, const char *type, const char *text)
 {
     http_respond(r, &(struct http_reply){.status = status, .type = type, .body = body_of(slice_str(text))});
 }
@@ -101,10 +101,10 @@ static void answer_text(struct http_request *r, int status, const char *type, co
 static void on_probe_answer(void *ctx, const struct monitor_result *answer)
 {
     body_drop(answer->text);
-    answer_text(ctx, answer->status, "application/json",
-                answer->status == 200   ? "{\"status\":\"ok\"}"
-                : answer->status == 503 ? "{\"status\":\"unavailable\"}"
-                                        : "{\"status\":\"error\"}");
+    respond_with_text(ctx, answer->status, "application/json",
+                      answer->status == 200   ? "{\"status\":\"ok\"}"
+                      : answer->status == 503 ? "{\"status\":\"unavailable\"}"
+                                              : "{\"status\":\"error\"}");
 }
 
 static const struct endpoint *find_endpoint(slice path)
@@ -161,17 +161,17 @@ static bool redirect(struct monitor *m, struct http_request *r)
     return moved;
 }
 
-static void serve(struct monitor *m, struct http_request *r)
+static void route_request(struct monitor *m, struct http_request *r)
 {
     slice path = r->path;
     const struct endpoint *e = strip_base_path(m, &path) ? find_endpoint(path) : NULL;
     if (e == NULL) {
         if (!redirect(m, r))
-            answer_text(r, 404, "text/plain; charset=utf-8", "404 page not found\n");
+            respond_with_text(r, 404, "text/plain; charset=utf-8", "404 page not found\n");
         return;
     }
     struct monitor_query q = {
-        .view = e->view, .form = MONITOR_QUERY, .options = r->query, .done = on_answer, .ctx = r};
+        .view = e->view, .form = MONITOR_QUERY, .options = r->query, .done = send_view_result, .ctx = r};
     if (q.view == MONITOR_METRICS && r->openmetrics)
         q.view = MONITOR_OPENMETRICS;
     if (q.view == MONITOR_CLUSTERZ)
@@ -205,7 +205,7 @@ static void on_request(struct http_request *r, void *ctx)
                                             .done = on_probe_answer,
                                             .ctx = r});
     else
-        access_check(m, r, serve);
+        access_check(m, r, route_request);
 }
 
 /* ---- listening ---- */

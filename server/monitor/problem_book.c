@@ -27,7 +27,7 @@ struct problem_record {
 
 /* ---- lists ---- */
 
-static slice keep(uint8_t **at, slice s)
+static slice copy_slice_to(uint8_t **at, slice s)
 {
     slice copy = slice_make(*at, s.len);
     memcpy(*at, slice_ptr(s), s.len);
@@ -52,11 +52,11 @@ void problem_list_add(struct problem_list *l, const struct finding *f, bool of_j
     }
     uint8_t *at = r->bytes;
     *r = (struct problem_record){.finding = *f, .of_jetstream = of_jetstream};
-    r->finding.account = keep(&at, f->account);
-    r->finding.stream = keep(&at, f->stream);
-    r->finding.consumer = keep(&at, f->consumer);
-    r->finding.subject = keep(&at, f->subject);
-    r->finding.detail = keep(&at, f->detail);
+    r->finding.account = copy_slice_to(&at, f->account);
+    r->finding.stream = copy_slice_to(&at, f->stream);
+    r->finding.consumer = copy_slice_to(&at, f->consumer);
+    r->finding.subject = copy_slice_to(&at, f->subject);
+    r->finding.detail = copy_slice_to(&at, f->detail);
     l->records[l->count++] = r;
 }
 
@@ -193,7 +193,7 @@ static void log_changes(struct problem_record **records, size_t count, size_t om
 
 /* Logs the changes of all problems, within the rate limit. Returns the time at which a postponed line is due,
  * or INT64_MAX. It needs no lock, because only the first loop uses `is_logged`. */
-static int64_t log_all(struct problem_book *b, int64_t now, struct log *log)
+static int64_t log_problem_changes(struct problem_book *b, int64_t now, struct log *log)
 {
     struct problem_record **records = b->list.records;
     int64_t due = INT64_MAX;
@@ -236,13 +236,13 @@ int64_t problem_book_update(struct problem_book *b, struct problem_list *fresh, 
     }
     pthread_mutex_unlock(&b->lock);
     problem_list_free(fresh);
-    int64_t line_due = log_all(b, now, log);
+    int64_t line_due = log_problem_changes(b, now, log);
     return line_due < due ? line_due : due;
 }
 
 /* ---- reading ---- */
 
-static bool is_chosen(const struct problem_record *r, const struct problem_filter *filter)
+static bool record_passes_filter(const struct problem_record *r, const struct problem_filter *filter)
 {
     const struct finding *f = &r->finding;
     if (!r->is_active)
@@ -270,7 +270,7 @@ static bool next_row(const struct problem_list *l, const struct problem_filter *
             bool is_wanted = (int)problem_table[p].severity == c->severity;
             c->group = (struct problem_group){0};
             for (; c->to < l->count && l->records[c->to]->finding.problem == p; c->to++) {
-                if (is_wanted && is_chosen(l->records[c->to], filter))
+                if (is_wanted && record_passes_filter(l->records[c->to], filter))
                     problem_group_add(&c->group, &l->records[c->to]->finding);
             }
             if (c->group.count >= PROBLEM_NAMES_SHOWN && filter->account.len == 0)
@@ -313,7 +313,7 @@ static void write_row(struct codec_json_writer *w, const struct problem_list *l,
     codec_json_put_string(w, "advice", slice_str(row->advice));
     put_array(w, "items");
     for (size_t i = c->from; is_explained && i < c->to && items > 0; i++) {
-        if (!is_chosen(l->records[i], filter))
+        if (!record_passes_filter(l->records[i], filter))
             continue;
         write_item(w, &l->records[i]->finding, accounts);
         items--;

@@ -79,7 +79,7 @@ static bool end_if_stopping(struct scan *s, struct net_loop *l)
 
 static void on_timer(void *ctx);
 
-static void arm(struct monitor *m, int64_t due)
+static void arm_scan_timer(struct monitor *m, int64_t due)
 {
     struct net_loop *l = first_loop(m);
     int64_t soonest = l->now + SCAN_INTERVAL_MIN_NS, latest = l->now + PROBLEM_SCAN_EVERY_NS;
@@ -103,7 +103,7 @@ static void record_results(struct net_task *task, struct net_loop *l)
         int64_t due = problem_book_update(&w->book, &s->list, s->has_jetstream, l->now, m->config.host->log);
         if (s->observer.depth == SCAN_ALL) {
             w->entered = s->number;
-            arm(m, due);
+            arm_scan_timer(m, due);
         }
     }
     finish_scan(s, l);
@@ -111,7 +111,7 @@ static void record_results(struct net_task *task, struct net_loop *l)
 
 /* ---- JetStream ---- */
 
-static void on_shard(struct net_task *task, struct net_loop *l);
+static void begin_shard_scan(struct net_task *task, struct net_loop *l);
 
 static bool step_streams(struct work *w, struct net_loop *l)
 {
@@ -125,7 +125,7 @@ static bool step_streams(struct work *w, struct net_loop *l)
     if (s->has_jetstream)
         continue_on_loop(s, first_loop(s->monitor), record_results);
     else
-        continue_on_loop(s, &l->group->loops[l->index + 1], on_shard);
+        continue_on_loop(s, &l->group->loops[l->index + 1], begin_shard_scan);
     return false;
 }
 
@@ -138,7 +138,7 @@ static void run_steps(struct scan *s, struct net_loop *l, bool (*step)(struct wo
         stepper_add(&s->monitor->stepper[l->slot], &s->work);
 }
 
-static void on_shard(struct net_task *task, struct net_loop *l)
+static void begin_shard_scan(struct net_task *task, struct net_loop *l)
 {
     struct scan *s = CONTAINER_OF(task, struct scan, task);
     if (end_if_stopping(s, l))
@@ -154,7 +154,7 @@ static bool step_assignments(struct work *w, struct net_loop *l)
         return false;
     if (js_find_offline_assets(s->node, &s->cursor, &s->sink))
         return true;
-    continue_on_loop(s, &l->group->loops[0], on_shard);
+    continue_on_loop(s, &l->group->loops[0], begin_shard_scan);
     return false;
 }
 
@@ -187,7 +187,7 @@ static void on_stall_checked(void *ctx, bool is_stalled)
 
 /* ---- the start ---- */
 
-static void on_first_loop(struct net_task *task, struct net_loop *l)
+static void begin_scan_on_first_loop(struct net_task *task, struct net_loop *l)
 {
     struct scan *s = CONTAINER_OF(task, struct scan, task);
     if (end_if_stopping(s, l))
@@ -214,7 +214,7 @@ bool problem_scan(struct monitor *m, const struct problem_observer *observer)
     if (s == NULL)
         return false;
     *s = (struct scan){.monitor = m, .observer = *observer, .sink = {on_finding, s}};
-    continue_on_loop(s, first_loop(m), on_first_loop);
+    continue_on_loop(s, first_loop(m), begin_scan_on_first_loop);
     return true;
 }
 
@@ -224,7 +224,7 @@ static void on_timer(void *ctx)
 {
     struct monitor *m = ctx;
     bool serves = healthz_ok(m);
-    arm(m, serves ? INT64_MAX : 0);
+    arm_scan_timer(m, serves ? INT64_MAX : 0);
     if (serves)
         /* After an allocation failure, the timer tries again later. */
         (void)problem_scan(m, &(struct problem_observer){.depth = SCAN_ALL});
@@ -232,7 +232,7 @@ static void on_timer(void *ctx)
 
 void problem_watch_start(struct monitor *m)
 {
-    arm(m, 0);
+    arm_scan_timer(m, 0);
 }
 
 void problem_watch_stop(struct monitor *m)

@@ -21,7 +21,7 @@ int finding_compare(const struct finding *a, const struct finding *b)
     return c != 0 ? c : slice_cmp(a->subject, b->subject);
 }
 
-static void put(struct sentence *s, const char *before, slice part, const char *after)
+static void append_sanitized(struct sentence *s, const char *before, slice part, const char *after)
 {
     const slice parts[] = {slice_str(before), part, slice_str(after)};
     for (size_t k = 0; k < 3; k++) {
@@ -38,15 +38,15 @@ static slice name(slice s)
     return slice_first(s, NAME_BYTES);
 }
 
-static void put_asset(struct sentence *s, const struct finding *f, enum style style)
+static void put_account_stream_consumer(struct sentence *s, const struct finding *f, enum style style)
 {
     bool has_account = style != BRIEF || f->stream.len == 0 || !slice_eq_str(f->account, "$G");
-    put(s, style == BRIEF ? "" : "'", has_account ? name(f->account) : SLICE_EMPTY, "");
+    append_sanitized(s, style == BRIEF ? "" : "'", has_account ? name(f->account) : SLICE_EMPTY, "");
     if (f->stream.len > 0)
-        put(s, has_account ? " > " : "", name(f->stream), "");
+        append_sanitized(s, has_account ? " > " : "", name(f->stream), "");
     if (f->consumer.len > 0)
-        put(s, " > ", name(f->consumer), "");
-    put(s, style == BRIEF ? "" : "'", SLICE_EMPTY, "");
+        append_sanitized(s, " > ", name(f->consumer), "");
+    append_sanitized(s, style == BRIEF ? "" : "'", SLICE_EMPTY, "");
 }
 
 static void put_list(struct sentence *s, const struct problem_group *g, enum style style)
@@ -57,17 +57,17 @@ static void put_list(struct sentence *s, const struct problem_group *g, enum sty
         const char *gap = i > 0 ? ", " : s->len > 0 ? ": " : "";
         bool has_cause = i == 0 && f->detail.len > 0 && (style == FULL || (style == BRIEF && !is_asset));
         if (is_asset) {
-            put(s, gap, SLICE_EMPTY, "");
-            put_asset(s, f, style);
+            append_sanitized(s, gap, SLICE_EMPTY, "");
+            put_account_stream_consumer(s, f, style);
         } else if (f->subject.len > 0) {
-            put(s, gap, name(f->subject), "");
+            append_sanitized(s, gap, name(f->subject), "");
         }
         if (has_cause && (is_asset || f->subject.len > 0))
-            put(s, " (", f->detail, ")");
+            append_sanitized(s, " (", f->detail, ")");
         else if (has_cause)
-            put(s, gap, f->detail, "");
+            append_sanitized(s, gap, f->detail, "");
     }
-    put(s, g->count > PROBLEM_NAMES_SHOWN ? " and more" : "", SLICE_EMPTY, "");
+    append_sanitized(s, g->count > PROBLEM_NAMES_SHOWN ? " and more" : "", SLICE_EMPTY, "");
 }
 
 static void put_count(struct sentence *s, const struct problem_group *g)
@@ -80,7 +80,7 @@ static void put_count(struct sentence *s, const struct problem_group *g)
     char count[32];
     snprintf(count, sizeof count, "%zu ", g->count);
     if (noun != NULL)
-        put(s, count, slice_str(noun), g->count == 1 ? "" : "s");
+        append_sanitized(s, count, slice_str(noun), g->count == 1 ? "" : "s");
 }
 
 static slice describe(const struct problem_group *g, slice server, enum style style, char *text)
@@ -89,19 +89,19 @@ static slice describe(const struct problem_group *g, slice server, enum style st
     bool is_one_peer = row->scope == PROBLEM_OF_PEER && g->count == 1;
     struct sentence s = {text, 0};
     if (row->scope == PROBLEM_OF_CLUSTER)
-        put(&s, "JetStream", SLICE_EMPTY, "");
+        append_sanitized(&s, "JetStream", SLICE_EMPTY, "");
     else if (is_one_peer)
-        put(&s, "Server ", name(g->first[0]->subject), "");
+        append_sanitized(&s, "Server ", name(g->first[0]->subject), "");
     else if (row->scope == PROBLEM_OF_SERVER)
-        put(&s, style == BRIEF ? "Server " : "This server", name(server), "");
+        append_sanitized(&s, style == BRIEF ? "Server " : "This server", name(server), "");
     else
         put_count(&s, g);
-    put(&s, " ", slice_str(g->count == 1 || row->several == NULL ? row->one : row->several), "");
+    append_sanitized(&s, " ", slice_str(g->count == 1 || row->several == NULL ? row->one : row->several), "");
     if (!is_one_peer)
         put_list(&s, g, style);
     else if (g->first[0]->detail.len > 0)
-        put(&s, ": ", g->first[0]->detail, "");
-    put(&s, ".", SLICE_EMPTY, "");
+        append_sanitized(&s, ": ", g->first[0]->detail, "");
+    append_sanitized(&s, ".", SLICE_EMPTY, "");
     return slice_make(text, s.len);
 }
 

@@ -13,10 +13,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REQUEST_MAX  (15 * NS_PER_SECOND) /* The longest CPU profile that a PROFILEZ request may ask for. */
-#define HTTP_DEFAULT (30 * NS_PER_SECOND)
-#define HTTP_MAX     (300 * NS_PER_SECOND)
-#define HEAP_ROOM    8192
+#define REQUEST_MAX      (15 * NS_PER_SECOND) /* The longest CPU profile that a PROFILEZ request may ask for. */
+#define HTTP_DEFAULT     (30 * NS_PER_SECOND)
+#define HTTP_MAX         (300 * NS_PER_SECOND)
+#define HEAP_SAMPLES_MAX 8192
 
 struct profilez_options {
     slice name;
@@ -79,8 +79,8 @@ static void add_stacks(struct profile *p, const struct row *row, struct stacks *
  * bytes. */
 static void add_heap(struct profile *p)
 {
-    struct heap_sample *all = heap_samples == NULL ? NULL : malloc(HEAP_ROOM * sizeof *all);
-    size_t n = all == NULL ? 0 : heap_samples(all, HEAP_ROOM);
+    struct heap_sample *all = heap_samples == NULL ? NULL : malloc(HEAP_SAMPLES_MAX * sizeof *all);
+    size_t n = all == NULL ? 0 : heap_samples(all, HEAP_SAMPLES_MAX);
     for (size_t i = 0; i < n; i++) {
         int64_t size = all[i].size > 0 ? (int64_t)all[i].size : 1;
         int64_t count = size < HEAP_STEP ? HEAP_STEP / size : 1;
@@ -111,7 +111,7 @@ static bool write_profile(const struct row *row, bool text, int64_t began, struc
 
 /* ---- the answer ---- */
 
-static void put_answer(struct view_request *a, slice profile, const char *error)
+static void put_profile_json(struct view_request *a, slice profile, const char *error)
 {
     codec_json_object(&a->json);
     codec_json_key(&a->json, SLICE_LIT("profile"));
@@ -130,7 +130,7 @@ static void put_answer(struct view_request *a, slice profile, const char *error)
 }
 
 /* [job] Writes the profile as the reply, and frees the request state `ctx`. */
-static void write_answer(void *ctx)
+static void write_profile_reply(void *ctx)
 {
     struct profilez *z = ctx;
     struct view_request *a = z->ask;
@@ -139,7 +139,7 @@ static void write_answer(void *ctx)
     bool json = a->form == MONITOR_JSON;
     bool ok = write_profile(z->row, z->text, z->began, a, json ? &profile : &a->text);
     if (json)
-        put_answer(a, ok ? codec_out_slice(&profile.out) : SLICE_EMPTY, ok ? "" : "out of memory");
+        put_profile_json(a, ok ? codec_out_slice(&profile.out) : SLICE_EMPTY, ok ? "" : "out of memory");
     else if (!ok)
         a->status = 500;
     text_free(&profile);
@@ -149,7 +149,7 @@ static void write_answer(void *ctx)
 static bool end_recording(struct work *w, struct net_loop *l)
 {
     struct profilez *z = CONTAINER_OF(w, struct profilez, work);
-    view_end_in_job(z->ask, l, write_answer, z);
+    view_end_in_job(z->ask, l, write_profile_reply, z);
     return false;
 }
 
@@ -161,11 +161,11 @@ static void refuse(struct view_request *a, int status, const char *why)
         view_fail(a, a->home, status, "%s\n", why);
         return;
     }
-    put_answer(a, SLICE_EMPTY, why);
+    put_profile_json(a, SLICE_EMPTY, why);
     view_end(a, a->home);
 }
 
-static void begin(struct view_request *a, const struct row *row, const struct profilez_options *o)
+static void start_profile(struct view_request *a, const struct row *row, const struct profilez_options *o)
 {
     struct net_loop *l = a->home;
     struct profilez *z = malloc(sizeof *z);
@@ -178,7 +178,7 @@ static void begin(struct view_request *a, const struct row *row, const struct pr
     if (a->form == MONITOR_QUERY)
         a->type = z->text ? "text/plain; charset=utf-8" : "application/octet-stream";
     if (row->source != SOURCE_CPU) {
-        view_end_in_job(a, l, write_answer, z);
+        view_end_in_job(a, l, write_profile_reply, z);
     } else if (stacks_record()) {
         stepper_add_at(&a->monitor->stepper[l->slot], &z->work, l->now + o->duration);
     } else {
@@ -237,7 +237,7 @@ void view_profilez(struct view_request *a)
         snprintf(why, sizeof why, "Duration %s should be between 0s and 15s", span);
         refuse(a, 400, why);
     } else {
-        begin(a, row, &o);
+        start_profile(a, row, &o);
     }
 }
 

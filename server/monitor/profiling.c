@@ -10,13 +10,13 @@
 
 #define PROFILES "/debug/pprof/"
 
-static void on_answer(void *ctx, const struct monitor_result *answer)
+static void send_view_result(void *ctx, const struct monitor_result *answer)
 {
     http_respond(ctx,
                  &(struct http_reply){.status = answer->status, .type = answer->type, .body = answer->text});
 }
 
-static void answer_text(struct http_request *r, int status, const char *type, const char *text)
+static void respond_with_text(struct http_request *r, int status, const char *type, const char *text)
 {
     struct text t;
     text_init(&t);
@@ -39,11 +39,11 @@ static const char index_page[] =
 static void run_view(struct monitor *m, struct http_request *r, enum monitor_view view, slice options)
 {
     struct monitor_query q = {
-        .view = view, .form = MONITOR_QUERY, .options = options, .done = on_answer, .ctx = r};
+        .view = view, .form = MONITOR_QUERY, .options = options, .done = send_view_result, .ctx = r};
     monitor_run(m, http_loop(r), &q);
 }
 
-static void serve(struct monitor *m, struct http_request *r)
+static void route_profiling_request(struct monitor *m, struct http_request *r)
 {
     char options[512];
     slice name =
@@ -51,10 +51,10 @@ static void serve(struct monitor *m, struct http_request *r)
     if (slice_eq_str(r->path, "/debug/vars")) {
         run_view(m, r, MONITOR_EXPVARZ, SLICE_EMPTY);
     } else if (slice_eq_str(r->path, PROFILES)) {
-        answer_text(r, 200, "text/html; charset=utf-8", index_page);
+        respond_with_text(r, 200, "text/html; charset=utf-8", index_page);
     } else if (name.len == 0 || name.len > 32 || r->query.len > 400 ||
                memchr(name.ptr, '&', name.len) != NULL) {
-        answer_text(r, 404, "text/plain; charset=utf-8", "404 page not found\n");
+        respond_with_text(r, 404, "text/plain; charset=utf-8", "404 page not found\n");
     } else {
         if (slice_eq_str(name, "profile"))
             name = SLICE_LIT("cpu");
@@ -65,7 +65,7 @@ static void serve(struct monitor *m, struct http_request *r)
 
 static void on_request(struct http_request *r, void *ctx)
 {
-    access_check(ctx, r, serve);
+    access_check(ctx, r, route_profiling_request);
 }
 
 static bool cannot_listen(struct monitor *m, const char *why)

@@ -41,7 +41,7 @@ static void put_queue(struct queues *q, const char *name, size_t pending, unsign
     codec_json_object_end(w);
 }
 
-static void put_system(struct queues *q, struct mailbox *requests)
+static void put_system_queues(struct queues *q, struct mailbox *requests)
 {
     /* A request that came through the system account counts itself as in progress. */
     unsigned asking = q->ask->form == MONITOR_JSON;
@@ -63,13 +63,13 @@ static void write_queues(struct net_task *task, struct net_loop *l)
         put_queue(q, "JetStream API queue", js_view_queued_requests(q->node), 0);
     }
     if (requests != NULL)
-        put_system(q, requests);
+        put_system_queues(q, requests);
     put_queue(q, "delayed API responses", 0, 0);
     codec_json_object_end(&a->json);
     view_end(a, l);
 }
 
-static void begin(struct view_request *a)
+static void start_ipqueuesz(struct view_request *a)
 {
     struct queues *q = a->view_options;
     if (q->node != NULL)
@@ -91,5 +91,5 @@ void view_ipqueuesz(struct view_request *a)
                            &q->options))
         return;
     a->view_options = q;
-    stall_check(a, STALL_API_LOOP, begin, stall_refuse);
+    stall_check(a, STALL_API_LOOP, start_ipqueuesz, stall_refuse);
 }

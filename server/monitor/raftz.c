@@ -94,7 +94,7 @@ static void write_answer(struct raftz *z)
     free(list);
 }
 
-static void end(struct raftz *z, struct net_loop *here)
+static void reply_and_free(struct raftz *z, struct net_loop *here)
 {
     struct view_request *a = z->ask;
     write_answer(z);
@@ -146,11 +146,11 @@ static bool on_step(struct work *w, struct net_loop *l)
     }
     js_view_end(z->node, l, &p->walk);
     if (atomic_fetch_sub(&z->left, 1) == 1)
-        end(z, l);
+        reply_and_free(z, l);
     return false;
 }
 
-static void on_loop(struct net_task *task, struct net_loop *l)
+static void start_stream_walk(struct net_task *task, struct net_loop *l)
 {
     struct part *p = CONTAINER_OF(task, struct part, task);
     js_view_begin(p->z->node, l, &p->walk);
@@ -159,7 +159,7 @@ static void on_loop(struct net_task *task, struct net_loop *l)
 
 /* [API loop] Adds the meta group, which belongs to the system account, and then starts the walk on every
  * loop. */
-static void on_home(struct net_task *task, struct net_loop *l)
+static void start_on_api_loop(struct net_task *task, struct net_loop *l)
 {
     struct raftz *z = CONTAINER_OF(task, struct raftz, task);
     struct net_loops *loops = l->group;
@@ -172,7 +172,7 @@ static void on_home(struct net_task *task, struct net_loop *l)
         net_post(&loops->loops[i], &z->parts[i].task);
 }
 
-static void begin(struct view_request *a)
+static void start_raftz(struct view_request *a)
 {
     unsigned count = net_workers(a->home->group)->count;
     struct raftz *z = calloc(1, sizeof *z + count * sizeof z->parts[0]);
@@ -180,20 +180,20 @@ static void begin(struct view_request *a)
         view_fail(a, a->home, 500, "out of memory");
         return;
     }
-    z->task.fn = on_home;
+    z->task.fn = start_on_api_loop;
     z->ask = a;
     z->node = a->monitor->jetstream;
     z->options = *(const struct raftz_options *)a->view_options;
     z->count = count;
     atomic_init(&z->left, count);
     for (unsigned i = 0; i < count; i++)
-        z->parts[i] = (struct part){.work = {.step = on_step}, .task = {.fn = on_loop}, .z = z};
+        z->parts[i] = (struct part){.work = {.step = on_step}, .task = {.fn = start_stream_walk}, .z = z};
     net_post(js_view_api_loop(z->node), &z->task);
 }
 
-static void begin_heavy(struct view_request *a)
+static void start_raftz_as_heavy_request(struct view_request *a)
 {
-    view_begin_heavy(a, begin);
+    view_begin_heavy(a, start_raftz);
 }
 
 /* Copies an account's name into the request's arena, because a reload may remove the account during the
@@ -222,5 +222,5 @@ void view_raftz(struct view_request *a)
     else if (o->account.len == 0)
         view_fail(a, a->home, 404, "No Raft nodes returned, check supplied filters");
     else
-        stall_check(a, STALL_ALL_LOOPS, begin_heavy, stall_refuse);
+        stall_check(a, STALL_ALL_LOOPS, start_raftz_as_heavy_request, stall_refuse);
 }

@@ -39,7 +39,7 @@ static uint64_t hash_of(const struct remote_subs *w, uint64_t connection, uint64
     return table_hash(&w->lists, slice_make(key, sizeof key));
 }
 
-static struct list *find(const struct remote_subs *w, uint64_t connection, uint64_t account)
+static struct list *find_list(const struct remote_subs *w, uint64_t connection, uint64_t account)
 {
     struct table_link *link = table_first(&w->lists, hash_of(w, connection, account));
     for (; link != NULL; link = table_next(link)) {
@@ -50,7 +50,7 @@ static struct list *find(const struct remote_subs *w, uint64_t connection, uint6
     return NULL;
 }
 
-static struct list *add(struct remote_subs *w, uint64_t connection, uint64_t account)
+static struct list *add_list(struct remote_subs *w, uint64_t connection, uint64_t account)
 {
     struct list *l = malloc(sizeof *l);
     if (l == NULL)
@@ -91,9 +91,9 @@ static void on_sub(void *ctx, struct sub *s)
     if (p == NULL || p->kind != w->options->kind || p->answers || sub_closed(s) || w->failed)
         return;
     uint64_t account = w->options->by_account ? w->account->id : 0;
-    struct list *l = find(w, p->number, account);
+    struct list *l = find_list(w, p->number, account);
     if (l == NULL)
-        l = add(w, p->number, account);
+        l = add_list(w, p->number, account);
     if (l == NULL) {
         w->failed = true;
         return;
@@ -126,7 +126,7 @@ static struct account *next_account(struct remote_subs *w)
 
 void remote_subs_put(struct remote_subs *w, uint64_t connection, uint64_t account)
 {
-    struct list *l = w == NULL ? NULL : find(w, connection, account);
+    struct list *l = w == NULL ? NULL : find_list(w, connection, account);
     if (l == NULL)
         return;
     struct codec_json_writer *json = &w->ask->json;
@@ -198,7 +198,7 @@ static bool on_step(struct work *work, struct net_loop *l)
     return true;
 }
 
-static void begin(struct view_request *a)
+static void start_subscription_scan(struct view_request *a)
 {
     struct remote_subs *w = malloc(sizeof *w);
     if (w == NULL) {
@@ -214,7 +214,7 @@ static void begin(struct view_request *a)
 void remote_subs_serve(struct view_request *a, const struct remote_subs_options *o)
 {
     a->view_options = (void *)(uintptr_t)o;
-    view_begin_heavy(a, begin);
+    view_begin_heavy(a, start_subscription_scan);
 }
 
 bool remote_subs_are_shown(const struct view_request *a)

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-static void put(struct sending *s, struct net_conn *c, size_t len)
+static void queue_body_bytes(struct sending *s, struct net_conn *c, size_t len)
 {
     struct outbox *o = &c->out;
     if (len > 0) {
@@ -17,7 +17,7 @@ static void put(struct sending *s, struct net_conn *c, size_t len)
 static void put_part(struct sending *s, struct net_conn *c)
 {
     size_t left = s->body->len - s->sent;
-    put(s, c, left < SENDING_PART ? left : SENDING_PART);
+    queue_body_bytes(s, c, left < SENDING_PART ? left : SENDING_PART);
 }
 
 void sending_begin(struct sending *s, struct net_conn *c, struct body *body)
@@ -30,13 +30,13 @@ void sending_begin(struct sending *s, struct net_conn *c, struct body *body)
 
 /* ---- releasing the body ---- */
 
-struct giving_back {
+struct body_release {
     struct body *body;
 };
 
 static void drop_body_job(void *ctx)
 {
-    struct giving_back *g = ctx;
+    struct body_release *g = ctx;
     body_drop(g->body);
     g->body = NULL;
 }
@@ -49,7 +49,7 @@ static void on_drop_job_done(void *ctx)
 
 static void drop_in_job(struct sending *s, struct net_conn *c)
 {
-    struct giving_back *g = malloc(sizeof *g);
+    struct body_release *g = malloc(sizeof *g);
     struct env_job job = {.work = drop_body_job, .done = on_drop_job_done, .ctx = g};
     if (g != NULL) {
         g->body = s->body;
@@ -79,7 +79,7 @@ bool sending_step(struct sending *s, struct net_conn *c)
 void sending_finish(struct sending *s, struct net_conn *c)
 {
     if (s->body != NULL)
-        put(s, c, s->body->len - s->sent);
+        queue_body_bytes(s, c, s->body->len - s->sent);
     sending_drop(s);
 }
 

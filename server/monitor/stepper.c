@@ -20,7 +20,7 @@ static void step_first(struct stepper *p)
         append(p, w);
 }
 
-static void finish(struct stepper *p)
+static void run_all_to_completion(struct stepper *p)
 {
     while (p->first != NULL)
         step_first(p);
@@ -31,7 +31,7 @@ static void on_turn(void *ctx);
 static void schedule(struct stepper *p, int64_t at)
 {
     if (p->ended || !net_arm(p->loop, &p->timer, at, on_turn, p))
-        finish(p);
+        run_all_to_completion(p);
 }
 
 static void on_turn(void *ctx)
@@ -56,10 +56,10 @@ void stepper_add(struct stepper *p, struct work *w)
         schedule(p, p->loop->now);
 }
 
-/* The timer callback for delayed items. It calls begin_due, which queues the items that are due by `now`, and
- * arms the timer for the next one. */
-static void on_clock(void *ctx);
-static void begin_due(struct stepper *p, int64_t now)
+/* The timer callback for delayed items. It calls queue_due_items, which queues the items that are due by
+ * `now`, and arms the timer for the next one. */
+static void on_delayed_item_due(void *ctx);
+static void queue_due_items(struct stepper *p, int64_t now)
 {
     int64_t next = INT64_MAX;
     for (struct work **at = &p->later; *at != NULL;) {
@@ -72,14 +72,14 @@ static void begin_due(struct stepper *p, int64_t now)
             at = &w->next;
         }
     }
-    if (p->later != NULL && !net_arm(p->loop, &p->clock, next, on_clock, p))
-        begin_due(p, INT64_MAX); /* If no timer can be allocated, the items start early. */
+    if (p->later != NULL && !net_arm(p->loop, &p->clock, next, on_delayed_item_due, p))
+        queue_due_items(p, INT64_MAX); /* If no timer can be allocated, the items start early. */
 }
 
-static void on_clock(void *ctx)
+static void on_delayed_item_due(void *ctx)
 {
     struct stepper *p = ctx;
-    begin_due(p, p->loop->now);
+    queue_due_items(p, p->loop->now);
 }
 
 void stepper_add_at(struct stepper *p, struct work *w, int64_t at)
@@ -87,7 +87,7 @@ void stepper_add_at(struct stepper *p, struct work *w, int64_t at)
     w->at = at;
     w->next = p->later;
     p->later = w;
-    begin_due(p, p->ended ? INT64_MAX : p->loop->now);
+    queue_due_items(p, p->ended ? INT64_MAX : p->loop->now);
 }
 
 void stepper_end(struct stepper *p)
@@ -95,6 +95,6 @@ void stepper_end(struct stepper *p)
     p->ended = true;
     net_disarm(p->loop, &p->timer);
     net_disarm(p->loop, &p->clock);
-    begin_due(p, INT64_MAX);
-    finish(p);
+    queue_due_items(p, INT64_MAX);
+    run_all_to_completion(p);
 }

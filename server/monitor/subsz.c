@@ -133,7 +133,7 @@ static void write_answer(struct subsz *s)
     codec_json_object_end(w);
 }
 
-static void end(struct subsz *s, struct net_loop *here)
+static void reply_and_free(struct subsz *s, struct net_loop *here)
 {
     struct view_request *a = s->ask;
     write_answer(s);
@@ -191,7 +191,7 @@ static bool on_step(struct work *work, struct net_loop *l)
     if (s->at == NULL) {
         s->at = next_account(s);
         if (s->at == NULL) {
-            end(s, l);
+            reply_and_free(s, l);
             return false;
         }
         add_stats(&s->stats, s->at);
@@ -207,7 +207,7 @@ static bool on_step(struct work *work, struct net_loop *l)
     return true;
 }
 
-static void begin(struct view_request *a)
+static void start_subsz(struct view_request *a)
 {
     struct subsz *s = calloc(1, sizeof *s);
     if (s == NULL) {
@@ -247,5 +247,5 @@ void view_subsz(struct view_request *a)
         return;
     }
     a->view_options = o;
-    view_begin_heavy(a, begin);
+    view_begin_heavy(a, start_subsz);
 }

@@ -306,7 +306,7 @@ static void start_querying(void *ctx)
 
 /* ---- the start of a round ---- */
 
-static void on_table(void *ctx, struct survey_table *t)
+static void on_assignments_copied(void *ctx, struct survey_table *t)
 {
     struct surveyor *s = ctx;
     s->copy_in_flight = false;
@@ -339,7 +339,7 @@ static void start_round(struct surveyor *s)
     s->phase = COPYING;
     if (s->next->clustered && !s->copy_in_flight &&
         net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, start_querying, s) &&
-        survey_copy_table(s->monitor, !s->next->local_only, on_table, s))
+        survey_copy_table(s->monitor, !s->next->local_only, on_assignments_copied, s))
         s->copy_in_flight = true;
     else
         start_querying(s);

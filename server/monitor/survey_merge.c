@@ -54,7 +54,7 @@ struct merger {
 /* ---- sightings ---- */
 
 /* Appends a sighting. In the first pass, before the array is allocated, it only counts. */
-static void add(struct merger *m, struct sighting s)
+static void add_sighting(struct merger *m, struct sighting s)
 {
     if (m->sightings != NULL)
         m->sightings[m->count] = s;
@@ -66,24 +66,25 @@ static void add_stream_row(struct merger *m, const struct survey_server *server,
     const struct consumer_row *c = r->consumers.items;
     if (r->name.len == 0)
         return;
-    add(m, (struct sighting){{r->account, r->name, SLICE_EMPTY}, .stream = r, .server = server});
+    add_sighting(m, (struct sighting){{r->account, r->name, SLICE_EMPTY}, .stream = r, .server = server});
     for (size_t i = 0; i < r->consumers.count; i++) {
         if (c[i].name.len > 0)
-            add(m, (struct sighting){{r->account, r->name, c[i].name}, .consumer = &c[i], .server = server});
+            add_sighting(
+                m, (struct sighting){{r->account, r->name, c[i].name}, .consumer = &c[i], .server = server});
     }
 }
 
-static void add_all(struct merger *m, const struct jsz_row *reports)
+static void add_all_sightings(struct merger *m, const struct jsz_row *reports)
 {
     const struct survey *s = m->survey;
     m->count = 0;
     for (const struct survey_assignment *a = s->table == NULL ? NULL : s->table->assignments; a != NULL;
          a = a->next)
-        add(m, (struct sighting){a->name, .assignment = a});
+        add_sighting(m, (struct sighting){a->name, .assignment = a});
     for (size_t i = 0; i < s->server_count; i++) {
         for (size_t k = 0; k < reports[i].accounts.count; k++) {
             const struct account_row *a = (const struct account_row *)reports[i].accounts.items + k;
-            add(m, (struct sighting){{.account = a->id}, .account = a, .server = &s->servers[i]});
+            add_sighting(m, (struct sighting){{.account = a->id}, .account = a, .server = &s->servers[i]});
             for (size_t n = 0; n < a->streams.count; n++)
                 add_stream_row(m, &s->servers[i], (const struct stream_row *)a->streams.items + n);
         }
@@ -132,7 +133,7 @@ static struct evidence collect_evidence(const struct survey *survey, const struc
 
 /* ---- Raft groups ---- */
 
-static void worsen(struct survey_item *item, enum survey_state state)
+static void raise_state_severity(struct survey_item *item, enum survey_state state)
 {
     item->state = state > item->state ? state : item->state;
 }
@@ -222,7 +223,7 @@ static bool keeps_up(const struct replica_row *r)
     return r->current || (r->active > 0 && r->active < recently && r->lag > 0 && r->lag <= in_flight);
 }
 
-static void take_leaders_view(const struct sighting *report, struct survey_item *item)
+static void apply_leader_report(const struct sighting *report, struct survey_item *item)
 {
     const struct group_row *g = group_of(report);
     const struct replica_row *rows = g->replicas.items;
@@ -240,14 +241,15 @@ static void take_leaders_view(const struct sighting *report, struct survey_item 
         if (r->lag > item->numbers[SURVEY_LAG])
             item->numbers[SURVEY_LAG] = r->lag;
         if (!r->current)
-            worsen(item, SURVEY_DEGRADED);
+            raise_state_severity(item, SURVEY_DEGRADED);
     }
 }
 
 /* Sets the state of an item that no leader has reported. It is SURVEY_UNKNOWN if no server has reported the
  * item, or if a follower names a live leader that did not send this detail. Otherwise it is
  * SURVEY_NO_LEADER. */
-static void take_followers_view(const struct survey *s, const struct evidence *e, struct survey_item *item)
+static void set_state_without_leader_report(const struct survey *s, const struct evidence *e,
+                                            struct survey_item *item)
 {
     enum survey_detail needed = e->list->name.consumer.len > 0 ? SURVEY_EVERYTHING : SURVEY_ONLY_STREAMS;
     for (const struct sighting *at = e->list; at < e->list + e->count; at++) {
@@ -255,7 +257,7 @@ static void take_followers_view(const struct survey *s, const struct evidence *e
         if (v != NULL && v->item.state != SURVEY_OFFLINE && v->reported < needed)
             item->leader = v->item.name;
     }
-    worsen(item, e->report == NULL || item->leader.len > 0 ? SURVEY_UNKNOWN : SURVEY_NO_LEADER);
+    raise_state_severity(item, e->report == NULL || item->leader.len > 0 ? SURVEY_UNKNOWN : SURVEY_NO_LEADER);
 }
 
 /* Returns whether the stream or consumer was created less than STARTING_NS before the survey. */
@@ -316,11 +318,11 @@ static void set_group_state(struct survey *s, const struct evidence *e, struct s
         return;
     }
     if (e->report != NULL && e->by_leader)
-        take_leaders_view(e->report, item);
+        apply_leader_report(e->report, item);
     else
-        take_followers_view(s, e, item);
+        set_state_without_leader_report(s, e, item);
     if (online < item->replica_count)
-        worsen(item, SURVEY_DEGRADED);
+        raise_state_severity(item, SURVEY_DEGRADED);
     else if (item->state != SURVEY_OK && is_young(s, e))
         item->state = SURVEY_STARTING;
     if (online < item->replica_count || !reports_own_problems(e) || has_unreported_lag(s, item))
@@ -475,7 +477,7 @@ static void take_consumer_report(struct survey_item *item, const struct consumer
     n[SURVEY_PENDING] = c->pending;
     n[SURVEY_WAITING] = c->waiting;
     if (c->paused)
-        worsen(item, SURVEY_PAUSED);
+        raise_state_severity(item, SURVEY_PAUSED);
     if (c->has_ordering) {
         n[SURVEY_BLOCKED_KEYS] = c->ordering.blocked_keys;
         n[SURVEY_WAITING_MESSAGES] = c->ordering.waiting;
@@ -585,11 +587,11 @@ static bool merge(struct merger *m, const struct survey_replies *replies)
     if (reports == NULL)
         return false;
     survey_read_servers(s, replies, m->scratch, reports);
-    add_all(m, reports);
+    add_all_sightings(m, reports);
     m->sightings = arena_array(m->scratch, m->count + 1, sizeof *m->sightings);
     if (m->sightings == NULL)
         return false;
-    add_all(m, reports);
+    add_all_sightings(m, reports);
     qsort(m->sightings, m->count, sizeof *m->sightings, by_name);
     if (!allocate_lists(m))
         return false;

@@ -43,7 +43,7 @@ void survey_add_problem(struct survey *s, const struct survey_server *server, co
     s->problem_count++;
 }
 
-static slice keep(struct survey *s, slice text, size_t most)
+static slice copy_truncated(struct survey *s, slice text, size_t most)
 {
     return arena_copy(s->arena, slice_first(text, most));
 }
@@ -60,18 +60,19 @@ void survey_add_reported(struct survey *s, const struct survey_server *server,
         if (problem == PROBLEMS) {
             survey_add_problem(s, server,
                                &(struct finding){.problem = PROBLEM_SERVER_UNHEALTHY,
-                                                 .subject = keep(s, r[i].name, NAME_BYTES),
-                                                 .detail = keep(s, r[i].text, FINDING_DETAIL_MAX)});
+                                                 .subject = copy_truncated(s, r[i].name, NAME_BYTES),
+                                                 .detail = copy_truncated(s, r[i].text, FINDING_DETAIL_MAX)});
             continue;
         }
         for (size_t k = 0; k < count; k++)
-            survey_add_problem(s, server,
-                               &(struct finding){.problem = problem,
-                                                 .account = keep(s, items[k].account, NAME_BYTES),
-                                                 .stream = keep(s, items[k].stream, NAME_BYTES),
-                                                 .consumer = keep(s, items[k].consumer, NAME_BYTES),
-                                                 .subject = keep(s, items[k].subject, NAME_BYTES),
-                                                 .detail = keep(s, items[k].detail, FINDING_DETAIL_MAX)});
+            survey_add_problem(
+                s, server,
+                &(struct finding){.problem = problem,
+                                  .account = copy_truncated(s, items[k].account, NAME_BYTES),
+                                  .stream = copy_truncated(s, items[k].stream, NAME_BYTES),
+                                  .consumer = copy_truncated(s, items[k].consumer, NAME_BYTES),
+                                  .subject = copy_truncated(s, items[k].subject, NAME_BYTES),
+                                  .detail = copy_truncated(s, items[k].detail, FINDING_DETAIL_MAX)});
         /* Record the number of unlisted items, except for errors: several servers count the same offline or
          * leaderless items, so those counts cannot be added up. */
         if (count == PROBLEM_ITEMS_MAX && problem_table[problem].severity != PROBLEM_ERROR &&
@@ -86,8 +87,8 @@ static void add_server_problem(struct survey *s, const struct survey_server *v, 
     survey_add_problem(s, v, &(struct finding){.problem = problem, .detail = detail});
 }
 
-static void add_limit(struct survey *s, const struct survey_server *v, enum problem problem, double used,
-                      double limit)
+static void add_problem_if_near_limit(struct survey *s, const struct survey_server *v, enum problem problem,
+                                      double used, double limit)
 {
     if (problem_is_near_limit(used, limit))
         add_server_problem(s, v, problem, arena_printf(s->arena, "%.0f%% is in use", 100 * used / limit));
@@ -99,10 +100,12 @@ static void infer_server_problems(struct survey *s, const struct survey_server *
     const double *n = v->item.numbers;
     if (v->item.state == SURVEY_UNHEALTHY)
         add_server_problem(s, v, PROBLEM_SERVER_UNHEALTHY, v->item.error);
-    add_limit(s, v, PROBLEM_STORAGE_NEAR_LIMIT, n[SURVEY_STORAGE], n[SURVEY_MAX_STORAGE]);
-    add_limit(s, v, PROBLEM_MEMORY_NEAR_LIMIT, n[SURVEY_MEMORY], n[SURVEY_MAX_MEMORY]);
-    add_limit(s, v, PROBLEM_DISK_ALMOST_FULL, n[SURVEY_DISK_SIZE] - n[SURVEY_DISK_FREE], n[SURVEY_DISK_SIZE]);
-    add_limit(s, v, PROBLEM_CONNECTIONS_NEAR_LIMIT, n[SURVEY_CONNECTIONS], n[SURVEY_MAX_CONNECTIONS]);
+    add_problem_if_near_limit(s, v, PROBLEM_STORAGE_NEAR_LIMIT, n[SURVEY_STORAGE], n[SURVEY_MAX_STORAGE]);
+    add_problem_if_near_limit(s, v, PROBLEM_MEMORY_NEAR_LIMIT, n[SURVEY_MEMORY], n[SURVEY_MAX_MEMORY]);
+    add_problem_if_near_limit(s, v, PROBLEM_DISK_ALMOST_FULL, n[SURVEY_DISK_SIZE] - n[SURVEY_DISK_FREE],
+                              n[SURVEY_DISK_SIZE]);
+    add_problem_if_near_limit(s, v, PROBLEM_CONNECTIONS_NEAR_LIMIT, n[SURVEY_CONNECTIONS],
+                              n[SURVEY_MAX_CONNECTIONS]);
     if (n[SURVEY_SET_ASIDE_ITEMS] > 0)
         add_server_problem(s, v, PROBLEM_DATA_SET_ASIDE,
                            SLICE_LIT("`midge store set-aside` lists the items"));

@@ -125,7 +125,8 @@ static void set_online(struct survey *s, struct survey_server *v, slice id)
 
 /* Adds the other servers, from the routes, JetStream's peers and the meta group. Routes come first, because
  * after a restart they have a server's new ID before its first STATSZ arrives. */
-static void add_others(struct survey *s, const struct js_peers *peers, const struct survey_routes *routes)
+static void add_other_servers(struct survey *s, const struct js_peers *peers,
+                              const struct survey_routes *routes)
 {
     for (size_t i = 0; i < routes->count; i++) {
         const struct survey_route *r = &routes->list[i];
@@ -224,7 +225,7 @@ bool survey_list_servers(struct survey *s, const struct monitor *m, const struct
     s->servers[0].jetstream = node != NULL;
     s->servers[0].queried = true;
     s->servers[0].requested = node != NULL ? SURVEY_EVERYTHING : SURVEY_NOTHING;
-    add_others(s, peers, r);
+    add_other_servers(s, peers, r);
     qsort(s->servers + 1, s->server_count - 1, sizeof *s->servers, by_name);
     for (size_t i = 1; i < s->server_count; i++)
         s->servers[i].queried = can_query && !s->local_only && is_server_id(s->servers[i].id);

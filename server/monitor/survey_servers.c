@@ -79,7 +79,7 @@ ROW_TABLE(varz, ROW_STRING(varz_row, now, "now"), ROW_STRING(varz_row, version, 
           ROW_OBJECT(varz_row, websocket, "websocket", listener_table),
           ROW_OBJECT(varz_row, jetstream, "jetstream", jetstream_table));
 
-static slice keep(struct survey *s, slice text)
+static slice copy_truncated(struct survey *s, slice text)
 {
     return arena_copy(s->arena, slice_first(text, TEXT_LIMIT));
 }
@@ -115,10 +115,10 @@ static double certificate_seconds(const struct varz_row *v, int64_t now)
 static void take_varz(struct survey *s, struct survey_server *server, const struct varz_row *v)
 {
     double *n = server->item.numbers;
-    server->cluster = keep(s, v->cluster.name);
-    server->version = keep(s, v->version);
-    server->midge_version = keep(s, v->midge_version);
-    server->uptime = keep(s, v->uptime);
+    server->cluster = copy_truncated(s, v->cluster.name);
+    server->version = copy_truncated(s, v->version);
+    server->midge_version = copy_truncated(s, v->midge_version);
+    server->uptime = copy_truncated(s, v->uptime);
     n[SURVEY_CONNECTIONS] = v->connections;
     n[SURVEY_MAX_CONNECTIONS] = survey_limit(v->max_connections);
     n[SURVEY_SUBSCRIPTIONS] = v->subscriptions;
@@ -151,7 +151,7 @@ static void take_health(struct survey *s, struct survey_server *server, struct a
     if (json.len == 0 || !problem_rows_read(scratch, json, &h))
         h = (struct health_row){.error = SLICE_LIT("its health check did not complete")};
     server->item.state = slice_eq_str(h.status, "ok") ? SURVEY_OK : SURVEY_UNHEALTHY;
-    server->item.error = keep(s, h.error);
+    server->item.error = copy_truncated(s, h.error);
     server->names_problems = h.listed.len > 0;
     survey_add_reported(s, server, &h);
 }

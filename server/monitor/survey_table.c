@@ -63,7 +63,7 @@ static bool copy_entry(struct survey_table *t, const struct js_assignment_view *
     return !arena_failed(t->arena);
 }
 
-static void on_first_loop(struct net_task *task, struct net_loop *l)
+static void deliver_table(struct net_task *task, struct net_loop *l)
 {
     struct copying *c = CONTAINER_OF(task, struct copying, task);
     (void)l;
@@ -86,7 +86,7 @@ static bool on_step(struct work *w, struct net_loop *l)
     }
     if (!c->failed)
         c->table->member_count = js_view_meta_members(node, c->table->members, SURVEY_SERVERS_MAX);
-    c->task.fn = on_first_loop;
+    c->task.fn = deliver_table;
     net_post(&c->monitor->config.host->loops->loops[0], &c->task);
     return false;
 }

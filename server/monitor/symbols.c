@@ -79,7 +79,7 @@ static void read_table(struct symbols *s, const ElfW(Shdr) * table, const ElfW(S
 }
 
 /* Stores the load address of the first object that dl_iterate_phdr reports, which is the program. */
-static int take_base(struct dl_phdr_info *info, size_t size, void *base)
+static int store_load_address(struct dl_phdr_info *info, size_t size, void *base)
 {
     (void)size;
     *(uint64_t *)base = info->dlpi_addr;
@@ -107,7 +107,7 @@ struct symbols *symbols_new(void)
     struct symbols *s = calloc(1, sizeof *s);
     if (s == NULL)
         return NULL;
-    dl_iterate_phdr(take_base, &s->base);
+    dl_iterate_phdr(store_load_address, &s->base);
     map_program(s);
     if (s->file == NULL)
         return s;

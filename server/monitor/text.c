@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FIRST 4096
+#define INITIAL_CAPACITY 4096
 
 static bool grow(struct codec_out *out, size_t need)
 {
     struct text *t = CONTAINER_OF(out, struct text, out);
-    size_t cap = out->cap == 0 ? FIRST : 2 * out->cap;
+    size_t cap = out->cap == 0 ? INITIAL_CAPACITY : 2 * out->cap;
     if (cap < need)
         cap = need;
     if (need > TEXT_MAX)

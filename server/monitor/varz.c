@@ -178,7 +178,7 @@ static void put_cluster(struct view_request *a, const struct options *o)
     codec_json_object_end(w);
 }
 
-static void put_limits(struct view_request *a, const struct options *o)
+static void put_limits_and_listeners(struct view_request *a, const struct options *o)
 {
     struct codec_json_writer *w = &a->json;
     codec_json_put_int(w, "max_connections", o->max_connections_given);
@@ -336,7 +336,7 @@ static void write_varz(struct view_request *a, const struct jsz_stats *js)
     varz_gather(a->monitor, &v);
     codec_json_object(w);
     put_identity(a, o);
-    put_limits(a, o);
+    put_limits_and_listeners(a, o);
     put_jetstream(a, o, js);
     put_timeouts(w, o);
     put_process(a, &v);

@@ -27,7 +27,7 @@ static struct stepper *stepper_of(const struct view_request *a)
 
 /* ---- the beginning ---- */
 
-static slice keep(struct codec_arena *arena, slice s)
+static slice copy_to_arena(struct codec_arena *arena, slice s)
 {
     void *p = codec_arena_take(arena, s.len, 1);
     if (s.len > 0)
@@ -63,8 +63,8 @@ void monitor_run(struct monitor *m, struct net_loop *l, const struct monitor_que
                                .type = "application/json",
                                .done = q->done,
                                .ctx = q->ctx};
-    a->options = keep(&a->arena, q->options);
-    a->account = keep(&a->arena, q->account);
+    a->options = copy_to_arena(&a->arena, q->options);
+    a->account = copy_to_arena(&a->arena, q->account);
     text_init(&a->text);
     a->json = codec_json_writer_on(&a->text.out);
     /* The Go server indents these two views by three spaces. */
@@ -159,7 +159,7 @@ static void deliver_result(struct view_request *a)
         release_heavy_slot(m);
 }
 
-static void on_home(struct net_task *task, struct net_loop *l)
+static void deliver_on_home_loop(struct net_task *task, struct net_loop *l)
 {
     (void)l;
     deliver_result(CONTAINER_OF(task, struct view_request, task));
@@ -171,7 +171,7 @@ void view_end(struct view_request *a, struct net_loop *here)
         deliver_result(a);
         return;
     }
-    a->task.fn = on_home;
+    a->task.fn = deliver_on_home_loop;
     net_post(a->home, &a->task);
 }
 

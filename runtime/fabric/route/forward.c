@@ -32,15 +32,15 @@ static struct route *route_serving_account(struct route *r, const struct account
  * takes twice as long. So a client that publishes faster than the other server reads is paused briefly. There
  * is no pause when that server is far behind, because it would only delay the other subscribers of these
  * messages. */
-#define AHEAD_FROM ((size_t)512 << 10)
-#define AHEAD_TO   ((size_t)16 << 20)
+#define PACE_BACKLOG_MIN ((size_t)512 << 10)
+#define PACE_BACKLOG_MAX ((size_t)16 << 20)
 /* Smaller messages are not paced, because their cost does not depend mainly on their bytes. */
-#define AHEAD_SIZE 256
+#define PACE_MESSAGE_MIN 256
 
 static void pace(struct origin *from, size_t waits, size_t size)
 {
-    if (from->from == FROM_CLIENT && from->stall == 0 && size >= AHEAD_SIZE && waits >= AHEAD_FROM &&
-        waits < AHEAD_TO)
+    if (from->from == FROM_CLIENT && from->stall == 0 && size >= PACE_MESSAGE_MIN &&
+        waits >= PACE_BACKLOG_MIN && waits < PACE_BACKLOG_MAX)
         from->stall = ORIGIN_PACING_NS;
 }
 
@@ -117,7 +117,8 @@ static slice own_mark(const struct delivery_frame *to, char text[MARK_MAX])
 }
 
 /* Returns whether the publisher is itself a member of a queue group for the subject. */
-static bool is_member(struct delivery *d, const struct origin *from, struct account *a, slice subject)
+static bool publisher_is_queue_member(struct delivery *d, const struct origin *from, struct account *a,
+                                      slice subject)
 {
     bool found = false;
     if (d->depth + 1 == DELIVERY_DEPTH_MAX)
@@ -201,7 +202,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     /* The publisher wants no echo, but a message that was requeued back here would not be recognized as its
      * own. This server's mark at the start of the list prevents that, without making the frame a requeued
      * one. */
-    if (marks && from->no_echo && is_member(d, from, a, m->subject))
+    if (marks && from->no_echo && publisher_is_queue_member(d, from, a, m->subject))
         return send_numbered(d, from, a, own_mark(to, own), to, m);
     return send_numbered(d, from, a, frame_via(from), to, m);
 }

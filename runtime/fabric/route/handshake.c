@@ -217,7 +217,7 @@ static bool check_cluster_name(struct route *r, slice theirs, bool dynamic, bool
 
 /* ---- CONNECT ---- */
 
-static void on_result(struct link *l, const struct codec_route_connect *c, bool welcome)
+static void on_login_checked(struct link *l, const struct codec_route_connect *c, bool welcome)
 {
     struct route *r = route_of(l);
     if (!welcome) {
@@ -238,7 +238,7 @@ static void on_result(struct link *l, const struct codec_route_connect *c, bool 
 
 void route_on_connect(struct link *l, slice json)
 {
-    peer_authenticate(l, json, route_check_login, on_result);
+    peer_authenticate(l, json, route_check_login, on_login_checked);
 }
 
 /* ---- INFO ---- */

@@ -122,7 +122,7 @@ static void replay_interest(void *ctx, struct epoch_reader *caller, slice subjec
 
 /* Advertises one page of one account's interest a turn. The walk follows the fabric's list, which only grows
  * at its head: accounts that are loaded meanwhile advertise themselves, and none is skipped. */
-static void replay_some(void *ctx)
+static void advertise_next_page(void *ctx)
 {
     struct route *r = ctx;
     struct net_loop *l = r->link.conn.loop;
@@ -139,7 +139,7 @@ static void replay_some(void *ctx)
         r->replay = (struct sublist_scan){0};
     }
     if (!r->link.conn.closing)
-        net_arm(l, &r->replay_timer, l->now, replay_some, r);
+        net_arm(l, &r->replay_timer, l->now, advertise_next_page, r);
 }
 
 void route_begin_interest(struct route *r)
@@ -155,7 +155,7 @@ void route_readvertise(struct route *r, bool all)
     r->readvertises = r->readvertises || all;
     r->replay_at = fabric_first_link(fabric_of(r));
     r->replay = (struct sublist_scan){0};
-    replay_some(r);
+    advertise_next_page(r);
 }
 
 void route_end_interest(struct route *r)

@@ -50,7 +50,8 @@ static size_t size_of(const struct codec_json_strings *from)
 
 /* Clones a list of strings into one buffer. The slices grow from its front (`*items`), their texts from its
  * end (`*end`). */
-static struct codec_json_strings put_copy(const struct codec_json_strings *from, slice **items, uint8_t **end)
+static struct codec_json_strings clone_strings(const struct codec_json_strings *from, slice **items,
+                                               uint8_t **end)
 {
     struct codec_json_strings to = {.items = *items, .count = from->count};
     for (size_t i = 0; i < from->count; i++) {
@@ -75,9 +76,10 @@ struct route_permissions *route_permissions_new(const struct codec_permission *i
         return NULL;
     slice *items = r->room;
     uint8_t *end = (uint8_t *)r->room + size;
-    *r = (struct route_permissions){
-        .in = {.allow = put_copy(&in->allow, &items, &end), .deny = put_copy(&in->deny, &items, &end)},
-        .out = {.allow = put_copy(&out->allow, &items, &end), .deny = put_copy(&out->deny, &items, &end)}};
+    *r = (struct route_permissions){.in = {.allow = clone_strings(&in->allow, &items, &end),
+                                           .deny = clone_strings(&in->deny, &items, &end)},
+                                    .out = {.allow = clone_strings(&out->allow, &items, &end),
+                                            .deny = clone_strings(&out->deny, &items, &end)}};
     r->import = import == NULL ? NULL : &r->in;
     r->export = export == NULL ? NULL : &r->out;
     return r;
@@ -122,7 +124,7 @@ bool fabric_set_permissions(struct fabric *f, const struct codec_permission *imp
 
 /* ---- the peer's permissions ---- */
 
-static void put(struct codec_out *to, bool has, const struct codec_permission *p)
+static void write_permission_json(struct codec_out *to, bool has, const struct codec_permission *p)
 {
     struct codec_json_writer w = codec_json_writer_on(to);
     to->grow = delivery_text_grow;
@@ -133,8 +135,8 @@ static void put(struct codec_out *to, bool has, const struct codec_permission *p
 static struct peer_permissions *new_peer_permissions(const struct codec_info *info)
 {
     struct codec_out import = {0}, export = {0};
-    put(&import, info->has_import, &info->may_import);
-    put(&export, info->has_export, &info->may_export);
+    write_permission_json(&import, info->has_import, &info->may_import);
+    write_permission_json(&export, info->has_export, &info->may_export);
     const struct codec_permission *in = &info->may_import;
     size_t lists = size_of(&in->allow) + size_of(&in->deny);
     struct peer_permissions *s = !codec_out_ok(&import) || !codec_out_ok(&export)
@@ -143,8 +145,8 @@ static struct peer_permissions *new_peer_permissions(const struct codec_info *in
     if (s != NULL) {
         slice *items = s->room;
         uint8_t *end = (uint8_t *)s->room + lists, *json = end;
-        s->in.allow = put_copy(&in->allow, &items, &end);
-        s->in.deny = put_copy(&in->deny, &items, &end);
+        s->in.allow = clone_strings(&in->allow, &items, &end);
+        s->in.deny = clone_strings(&in->deny, &items, &end);
         s->import = bytes_keep(&json, codec_out_slice(&import));
         s->export = bytes_keep(&json, codec_out_slice(&export));
     }

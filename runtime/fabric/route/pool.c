@@ -84,7 +84,7 @@ unsigned pool_free_slot(const struct route_set *set, const struct route *r)
 #define NOT_POSSIBLE "Not possible to have a dedicated route for account \"%.*s\" between those servers"
 #define NO_ROUTE     "No route for account \"%.*s\""
 
-static bool agree_dedicated(struct route *r, slice account)
+static bool negotiate_dedicated_route(struct route *r, slice account)
 {
     struct fabric *f = fabric_of(r);
     if (r->pooled && pool_is_dedicated(f, account) && account.len < sizeof r->account) {
@@ -109,7 +109,7 @@ bool pool_negotiate(struct route *r, const struct codec_info *info)
     r->slots = !r->pooled ? 0 : theirs > own ? (theirs < ROUTE_SLOTS ? (unsigned)theirs : ROUTE_SLOTS) : own;
     slice account = r->link.dial != NULL ? server_of(r->link.dial)->account : info->route_account;
     if (account.len > 0)
-        return agree_dedicated(r, account);
+        return negotiate_dedicated_route(r, account);
     if (!r->pooled)
         return true;
     if (r->link.dial != NULL && info->route_pool_idx != 0) {

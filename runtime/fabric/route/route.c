@@ -99,7 +99,7 @@ void route_apply_settings(struct route *r)
 }
 
 /* Applies a reload to a registered route. An unregistered route applies it at the end of its handshake. */
-static void renewed(struct link *l)
+static void on_reload(struct link *l)
 {
     if (route_of(l)->registered)
         route_apply_settings(route_of(l));
@@ -131,7 +131,7 @@ static const struct link_kind kind = {.name = "Route",
                                       .account_of_run = route_account_of_run,
                                       .on_pong = pool_on_pong,
                                       .on_note = on_note,
-                                      .renewed = renewed,
+                                      .renewed = on_reload,
                                       .end = end,
                                       .free = destroy};
 

@@ -89,7 +89,7 @@ static bool add_sub(struct route *r, struct route_account *a, struct sub *sub, s
 /* ---- accounts ---- */
 
 /* Requests the accounts that are still missing, for as long as there are any. */
-static void retry(void *ctx)
+static void retry_missing_accounts(void *ctx)
 {
     struct route *r = ctx;
     struct net_loop *l = r->link.conn.loop;
@@ -102,7 +102,7 @@ static void retry(void *ctx)
         }
     }
     if (missing)
-        net_arm(l, &r->retry_timer, l->now + ACCOUNTS_RETRY_NS, retry, r);
+        net_arm(l, &r->retry_timer, l->now + ACCOUNTS_RETRY_NS, retry_missing_accounts, r);
 }
 
 static void bind_account(struct route *r, struct route_account *a, struct account *account)
@@ -113,7 +113,7 @@ static void bind_account(struct route *r, struct route_account *a, struct accoun
         return;
     r->held.names++;
     if (r->retry_timer.slot == 0)
-        net_arm(l, &r->retry_timer, l->now + ACCOUNTS_RETRY_NS, retry, r);
+        net_arm(l, &r->retry_timer, l->now + ACCOUNTS_RETRY_NS, retry_missing_accounts, r);
 }
 
 /* Removes all of the peer's subscriptions in the account and drops the reference to the account. */
@@ -156,7 +156,7 @@ static void remove_account(struct route *r, struct route_account *a)
 
 /* Moves the interest to the account that has its name now, if that has changed. Returns false when it has
  * closed the route. */
-static bool follow_account(struct route *r, struct route_account *a)
+static bool rebind_account_if_changed(struct route *r, struct route_account *a)
 {
     struct account *now = accounts_find(accounts_now(r->link.params->accounts), a->name);
     if (now == a->account)
@@ -181,7 +181,7 @@ static bool follow_account(struct route *r, struct route_account *a)
 void route_follow_accounts(struct route *r)
 {
     size_t i = 0;
-    while (i < r->accounts.count && follow_account(r, r->accounts.items[i].value))
+    while (i < r->accounts.count && rebind_account_if_changed(r, r->accounts.items[i].value))
         i++;
 }
 
@@ -204,7 +204,7 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
     struct route_account *a = names_get(&r->accounts, in.account);
     if (a == NULL && gained)
         a = add_account(r, in.account);
-    if (a == NULL || !follow_account(r, a))
+    if (a == NULL || !rebind_account_if_changed(r, a))
         return;
     struct interest_key made;
     interest_key_make(&made, CODEC_ROUTE, &in);

@@ -184,7 +184,7 @@ void servers_free(struct fabric *f)
 
 /* Returns whether a gossiped server is being dialled already. If so, that dial gets a fresh allowance of
  * attempts. */
-static bool dials_already(const struct fabric *f, const struct known_server *new)
+static bool refresh_existing_dial(const struct fabric *f, const struct known_server *new)
 {
     struct known_server *s = f->servers;
     while (s != NULL &&
@@ -195,22 +195,22 @@ static bool dials_already(const struct fabric *f, const struct known_server *new
     return s != NULL;
 }
 
-static void run_add(struct net_task *task, struct net_loop *l)
+static void add_server_task(struct net_task *task, struct net_loop *l)
 {
     struct known_server *s = server_of(CONTAINER_OF(task, struct dial, task));
     struct fabric *f = s->dial.owner;
     (void)l;
-    if (f->stopped || (!s->extra && dials_already(f, s)))
+    if (f->stopped || (!s->extra && refresh_existing_dial(f, s)))
         free(s);
     else
         add_server(f, s);
 }
 
-static void post(struct known_server *s)
+static void post_to_first_loop(struct known_server *s)
 {
     if (s == NULL)
         return; /* After an allocation failure, the next gossip about that server tries again. */
-    s->dial.task.fn = run_add;
+    s->dial.task.fn = add_server_task;
     net_post(&s->dial.kind->loops->loops[0], &s->dial.task);
 }
 
@@ -223,7 +223,7 @@ void servers_discovered(const struct route *by, slice host, uint16_t port, slice
         s->gossip = gossip;
         s->unpooled = !by->pooled;
     }
-    post(s);
+    post_to_first_loop(s);
 }
 
 void servers_add_dedicated(struct route *r)
@@ -253,5 +253,5 @@ void servers_dial_next(struct route *r)
         s->explicit = route_explicit(r);
         s->dial.tries = s->explicit ? 0 : s->dial.tries;
     }
-    post(s);
+    post_to_first_loop(s);
 }

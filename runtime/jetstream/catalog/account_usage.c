@@ -63,7 +63,7 @@ void account_usage_add_opened(struct account_usage *u, unsigned tier, enum store
     atomic_fetch_add_explicit(&u->opened[tier][kind], bytes, memory_order_relaxed);
 }
 
-static uint64_t local_of(const struct account_usage *u, unsigned tier, enum store_kind kind)
+static uint64_t local_tier_bytes(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
     int64_t n = get(&u->opened[tier][kind]) + get(&u->changed[tier][kind]);
     return n > 0 ? (uint64_t)n : 0;
@@ -72,20 +72,20 @@ static uint64_t local_of(const struct account_usage *u, unsigned tier, enum stor
 uint64_t account_usage_local(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
     if (tier != USAGE_ALL)
-        return local_of(u, tier, kind);
+        return local_tier_bytes(u, tier, kind);
     uint64_t all = 0;
     for (tier = 1; tier < USAGE_TIERS; tier++)
-        all = usage_sum(all, local_of(u, tier, kind));
+        all = usage_sum(all, local_tier_bytes(u, tier, kind));
     return all;
 }
 
 /* Returns the usage of a tier, or of USAGE_ALL, in the cluster. The other replicas of this server's streams
  * hold what it holds, so these count even before their servers have reported them. */
-static uint64_t in_cluster(const struct account_usage *u, unsigned tier, enum store_kind kind)
+static uint64_t cluster_wide_usage(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
     uint64_t reported = bytes_of(&u->remote[tier][kind]), replicated = 0;
     for (unsigned r = 1; r < USAGE_TIERS; r++) {
-        uint64_t here = tier == USAGE_ALL || tier == r ? local_of(u, r, kind) : 0;
+        uint64_t here = tier == USAGE_ALL || tier == r ? local_tier_bytes(u, r, kind) : 0;
         reported = usage_sum(reported, here);
         replicated = usage_sum(replicated, times(here, r));
     }
@@ -106,7 +106,7 @@ enum js_error account_usage_check_overdraft(const struct account_usage *u, unsig
     if (limit < 0)
         return limit == UNLIMITED ? JS_OK : JS_ERR_NO_LIMITS;
     bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
-    uint64_t after = usage_sum(in_cluster(u, tiered ? tier : USAGE_ALL, kind), times(bytes, tier));
+    uint64_t after = usage_sum(cluster_wide_usage(u, tiered ? tier : USAGE_ALL, kind), times(bytes, tier));
     return after <= usage_sum(times((uint64_t)limit, tiered ? tier : 1), times(overdraft, tier))
                ? JS_OK
                : JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
@@ -134,7 +134,8 @@ int64_t account_usage_limit(const struct account_usage *u, enum store_kind kind)
 uint64_t account_usage_toward_limit(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
-    return in_cluster(u, atomic_load_explicit(&u->tiered, memory_order_relaxed) ? tier : USAGE_ALL, kind) /
+    return cluster_wide_usage(u, atomic_load_explicit(&u->tiered, memory_order_relaxed) ? tier : USAGE_ALL,
+                              kind) /
            tier;
 }
 
@@ -188,7 +189,7 @@ static uint64_t replicated_here(const struct account_usage *u, unsigned tier, en
 {
     uint64_t all = *copies = 0;
     for (unsigned r = 2; r < USAGE_TIERS; r++) {
-        uint64_t here = tier == USAGE_ALL || tier == r ? local_of(u, r, kind) : 0;
+        uint64_t here = tier == USAGE_ALL || tier == r ? local_tier_bytes(u, r, kind) : 0;
         all = usage_sum(all, here);
         *copies = usage_sum(*copies, times(here, r - 1));
     }

@@ -72,8 +72,8 @@ void meta_consumer_follow(struct meta_consumer *c, struct consumer_config *confi
 
 /* --------------------------------------------------------------------------------------- decisions */
 
-static bool check(const struct meta_account *a, const struct stream_config *stream,
-                  struct consumer_config *config, bool pedantic, struct js_failure *f)
+static bool validate_config(const struct meta_account *a, const struct stream_config *stream,
+                            struct consumer_config *config, bool pedantic, struct js_failure *f)
 {
     const struct js_account_limits *limits = meta_account_limits(a, consumer_config_replicas(config, stream));
     if (config->num_replicas > 1 && !a->meta->options.clustered)
@@ -85,8 +85,8 @@ static bool check(const struct meta_account *a, const struct stream_config *stre
     return consumer_config_check(config, &rules, f);
 }
 
-static enum meta_verdict change(struct meta_consumer *c, struct consumer_config *config,
-                                enum consumer_action action, struct js_failure *f)
+static enum meta_verdict update_existing_consumer(struct meta_consumer *c, struct consumer_config *config,
+                                                  enum consumer_action action, struct js_failure *f)
 {
     const struct meta_account *a = c->stream->account;
     const struct meta_options *o = &a->meta->options;
@@ -139,11 +139,12 @@ enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct co
     *consumer = meta_consumer(s, name);
     if (*consumer != NULL)
         consumer_config_keep_pause(config, &(*consumer)->config);
-    if (!check(s->account, &s->config, config, pedantic, f) || !meta_check_dead_letter(s, config, f) ||
+    if (!validate_config(s->account, &s->config, config, pedantic, f) ||
+        !meta_check_dead_letter(s, config, f) ||
         !meta_check_consumer_size(*consumer != NULL ? &(*consumer)->config : NULL, config, f))
         return META_REFUSED;
     if (*consumer != NULL)
-        return change(*consumer, config, action, f);
+        return update_existing_consumer(*consumer, config, action, f);
     if (action == ACTION_UPDATE) {
         js_fail(f, JS_ERR_CONSUMER_DOES_NOT_EXIST);
         return META_REFUSED;
@@ -159,7 +160,7 @@ struct meta_consumer *meta_consumer_restore(struct meta_stream *s, slice name, s
     struct stream_config stream = s->config;
     stream.consumer_limits = (struct stream_consumer_limits){0};
     stream.subjects.count = 0;
-    bool ok = check(s->account, &stream, config, false, f) && meta_check_rejoin(s, config, f);
+    bool ok = validate_config(s->account, &stream, config, false, f) && meta_check_rejoin(s, config, f);
     return ok ? create(s, name, config, created, f) : NULL;
 }
 

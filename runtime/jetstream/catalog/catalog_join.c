@@ -5,14 +5,14 @@
 
 #include <midge/subject.h>
 
-static bool is_marked(const struct consumer_config *c)
+static bool has_counted_key(const struct consumer_config *c)
 {
     return js_metadata_get(&c->metadata, JS_COUNTED_KEY).len > 0;
 }
 
 bool meta_consumer_is_counted(const struct meta_consumer *c)
 {
-    return meta_consumer_is_public(c) || is_marked(&c->config);
+    return meta_consumer_is_public(c) || has_counted_key(&c->config);
 }
 
 /* Counts the consumers that do not feed mirrors or sources. With `claimed`, it also counts those marked with
@@ -77,8 +77,8 @@ bool meta_check_filters(const struct meta_stream *s, slice name, const struct co
     return ok;
 }
 
-static bool check_room(const struct meta_stream *s, int64_t max_consumers, uint64_t count,
-                       struct js_failure *f)
+static bool check_max_consumers(const struct meta_stream *s, int64_t max_consumers, uint64_t count,
+                                struct js_failure *f)
 {
     int64_t most = consumer_limit(s, max_consumers);
     return most <= 0 || count < (uint64_t)most || js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
@@ -92,7 +92,7 @@ struct meta_consumer *meta_surplus_consumer(const struct meta_stream *s)
         return NULL;
     for (size_t i = 0; i < s->consumers.count; i++) {
         struct meta_consumer *c = s->consumers.items[i].value;
-        if (c->config.direct && is_marked(&c->config) && (newest == NULL || c->serial > newest->serial))
+        if (c->config.direct && has_counted_key(&c->config) && (newest == NULL || c->serial > newest->serial))
             newest = c;
     }
     return newest != NULL && count_public(s, true) > (uint64_t)most ? newest : NULL;
@@ -101,7 +101,7 @@ struct meta_consumer *meta_surplus_consumer(const struct meta_stream *s)
 bool meta_consumer_ends_with_lead(const struct meta_consumer *c)
 {
     return c->stream->account->meta->options.limits.limit_consumers && c->config.direct &&
-           is_marked(&c->config);
+           has_counted_key(&c->config);
 }
 
 bool meta_charges_leaf_nodes(const struct meta_stream *s)
@@ -112,7 +112,7 @@ bool meta_charges_leaf_nodes(const struct meta_stream *s)
 static bool check_count_and_policies(const struct meta_stream *s, const struct consumer_config *c,
                                      int64_t max_consumers, struct js_failure *f)
 {
-    if (!check_room(s, max_consumers, count_public(s, true), f))
+    if (!check_max_consumers(s, max_consumers, count_public(s, true), f))
         return false;
     if (s->config.retention != RETENTION_WORKQUEUE)
         return true;
@@ -125,7 +125,8 @@ bool meta_check_rejoin(const struct meta_stream *s, const struct consumer_config
 {
     int64_t of_stream = s->config.max_consumers > 0 ? INT64_MAX : 0;
     /* A client can edit a backup, so a hardened server counts all its consumers. */
-    if (s->account->meta->options.limits.limit_consumers && !check_room(s, of_stream, s->consumers.count, f))
+    if (s->account->meta->options.limits.limit_consumers &&
+        !check_max_consumers(s, of_stream, s->consumers.count, f))
         return false;
     return c->direct || c->sourcing || check_count_and_policies(s, c, of_stream, f);
 }
@@ -134,7 +135,8 @@ bool meta_check_join(const struct meta_stream *s, slice name, const struct consu
                      struct js_failure *f)
 {
     if (c->direct || c->sourcing)
-        return !is_marked(c) || check_room(s, s->config.max_consumers, count_public(s, true), f);
+        return !has_counted_key(c) ||
+               check_max_consumers(s, s->config.max_consumers, count_public(s, true), f);
     if (!check_count_and_policies(s, c, s->config.max_consumers, f))
         return false;
     if (s->config.retention == RETENTION_WORKQUEUE && filters_of(c).count == 0 && count_public(s, false) > 0)

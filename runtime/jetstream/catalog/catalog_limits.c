@@ -5,13 +5,13 @@
 #include "account/accounts.h"
 #include "identity/claims.h"
 
-static int64_t or_none(int64_t n)
+static int64_t limit_or_unlimited(int64_t n)
 {
     return n > 0 ? n : -1;
 }
 
 /* Copies a JWT's tiers. "R3" is for streams with three replicas; a tier with another name has no effect. */
-static void take_tiers(const struct claim_account_limits *from, struct meta_limits *to)
+static void copy_jwt_tiers(const struct claim_account_limits *from, struct meta_limits *to)
 {
     *to = (struct meta_limits){.tiered = true};
     for (size_t i = 0; i < from->tier_count; i++) {
@@ -21,14 +21,15 @@ static void take_tiers(const struct claim_account_limits *from, struct meta_limi
         if (r < 1 || r > JS_REPLICAS_MAX)
             continue;
         to->has[r] = true;
-        to->tier[r] = (struct js_account_limits){.max_memory = l->memory,
-                                                 .max_storage = l->disk,
-                                                 .max_streams = or_none(l->streams),
-                                                 .max_consumers = or_none(l->consumers),
-                                                 .max_ack_pending = or_none(l->max_ack_pending),
-                                                 .memory_max_stream_bytes = or_none(l->memory_max_stream),
-                                                 .storage_max_stream_bytes = or_none(l->disk_max_stream),
-                                                 .max_bytes_required = l->max_bytes_required};
+        to->tier[r] =
+            (struct js_account_limits){.max_memory = l->memory,
+                                       .max_storage = l->disk,
+                                       .max_streams = limit_or_unlimited(l->streams),
+                                       .max_consumers = limit_or_unlimited(l->consumers),
+                                       .max_ack_pending = limit_or_unlimited(l->max_ack_pending),
+                                       .memory_max_stream_bytes = limit_or_unlimited(l->memory_max_stream),
+                                       .storage_max_stream_bytes = limit_or_unlimited(l->disk_max_stream),
+                                       .max_bytes_required = l->max_bytes_required};
     }
 }
 
@@ -44,7 +45,7 @@ struct meta_limits meta_limits_of(const struct account_jetstream *js)
                                            .storage_max_stream_bytes = js->storage_max_stream_bytes,
                                            .max_bytes_required = js->max_bytes_required}}};
     if (js->tiered != NULL)
-        take_tiers(js->tiered, &limits);
+        copy_jwt_tiers(js->tiered, &limits);
     return limits;
 }
 
@@ -56,14 +57,14 @@ const struct js_account_limits *meta_account_limits(const struct meta_account *a
 
 /* ---- totals ---- */
 
-static size_t sum_of(int64_t replicas)
+static size_t totals_index(int64_t replicas)
 {
     return replicas < 1 ? 1 : replicas > JS_REPLICAS_MAX ? JS_REPLICAS_MAX : (size_t)replicas;
 }
 
 void meta_count(const struct meta_stream *s, int sign)
 {
-    struct meta_totals *t = &s->account->sums[sum_of(s->config.num_replicas)];
+    struct meta_totals *t = &s->account->sums[totals_index(s->config.num_replicas)];
     uint64_t one = (uint64_t)(int64_t)sign,
              bytes = s->config.max_bytes > 0 ? (uint64_t)s->config.max_bytes : 0;
     t->streams += one;
@@ -78,7 +79,7 @@ struct meta_totals meta_account_totals(const struct meta_account *a, int64_t rep
 {
     struct meta_totals all = {0};
     if (replicas != 0)
-        return a->sums[sum_of(replicas)];
+        return a->sums[totals_index(replicas)];
     for (size_t r = 1; r <= JS_REPLICAS_MAX; r++) {
         all.streams += a->sums[r].streams;
         all.consumers += a->sums[r].consumers;
@@ -98,7 +99,7 @@ static int64_t add(int64_t a, int64_t b)
 }
 
 /* Returns the bytes that a stream counts against its account's limits. Flat limits count each replica. */
-static int64_t counted(const struct meta_account *a, int64_t replicas, int64_t bytes)
+static int64_t charged_bytes(const struct meta_account *a, int64_t replicas, int64_t bytes)
 {
     int64_t all;
     if (bytes <= 0 || a->limits.tiered || replicas <= 1)
@@ -118,15 +119,15 @@ static struct others count_others(const struct meta_account *a, const struct str
     struct others o = {0, 0};
     for (size_t r = 1; r <= JS_REPLICAS_MAX; r++) {
         uint64_t streams = a->sums[r].streams, bytes = a->sums[r].reserved[c->storage];
-        if (a->limits.tiered && r != sum_of(c->num_replicas))
+        if (a->limits.tiered && r != totals_index(c->num_replicas))
             continue;
-        if (same != NULL && sum_of(same->config.num_replicas) == r) {
+        if (same != NULL && totals_index(same->config.num_replicas) == r) {
             streams--;
             if (same->config.storage == c->storage && same->config.max_bytes > 0)
                 bytes -= (uint64_t)same->config.max_bytes;
         }
         o.streams += (int64_t)streams;
-        o.bytes = add(o.bytes, counted(a, (int64_t)r, bytes > INT64_MAX ? INT64_MAX : (int64_t)bytes));
+        o.bytes = add(o.bytes, charged_bytes(a, (int64_t)r, bytes > INT64_MAX ? INT64_MAX : (int64_t)bytes));
     }
     return o;
 }
@@ -142,7 +143,7 @@ static bool check_bytes(const struct meta_account *a, const struct js_account_li
     int64_t most = memory ? limits->max_memory : limits->max_storage, here = bytes < 0 ? 1 : bytes;
     uint64_t server = (uint64_t)(memory ? o->max_memory : o->max_storage),
              reserved = a->meta->reserved[c->storage];
-    bool fits = most < 0 || (taken <= most && counted(a, c->num_replicas, here) <= most - taken);
+    bool fits = most < 0 || (taken <= most && charged_bytes(a, c->num_replicas, here) <= most - taken);
     if (fits && o->clustered) /* In a cluster, placement checks the limits of the servers. */
         return true;
     if (fits && reserved <= server && (uint64_t)(bytes < 0 ? 1 : on_disk) <= server - reserved)
@@ -178,10 +179,10 @@ bool meta_check_growth(const struct meta_account *a, const struct stream_config 
     if (limits == NULL)
         return js_fail(f, JS_ERR_NO_LIMITS);
     struct others others = count_others(a, c);
-    bool new_tier = a->limits.tiered && sum_of(c->num_replicas) != sum_of(old->num_replicas);
+    bool new_tier = a->limits.tiered && totals_index(c->num_replicas) != totals_index(old->num_replicas);
     if (new_tier && limits->max_streams > 0 && others.streams >= limits->max_streams)
         return js_fail(f, JS_ERR_MAXIMUM_STREAMS_LIMIT);
-    int64_t taken = add(others.bytes, counted(a, c->num_replicas, c->max_bytes - more));
+    int64_t taken = add(others.bytes, charged_bytes(a, c->num_replicas, c->max_bytes - more));
     int64_t on_disk = stream_reserved_bytes(c) - stream_reserved_bytes(old);
     /* An update that takes nothing more passes, so that an account can shrink toward a lowered limit. */
     bool grows = more > 0 || on_disk > 0 || (now == 0 && before > 0) || new_tier ||

@@ -86,8 +86,8 @@ static size_t place_of(const struct subject_owners *c, slice start)
 
 /* Returns another owner whose subject overlaps `subject`, or NULL. It searches the entries whose literal
  * prefix starts with `start` or, with `exactly`, equals it. */
-static const void *clash_among(const struct subject_owners *c, slice start, bool exactly, slice subject,
-                               const void *owner)
+static const void *find_overlap_by_prefix(const struct subject_owners *c, slice start, bool exactly,
+                                          slice subject, const void *owner)
 {
     for (size_t i = place_of(c, start); i < c->count; i++) {
         const struct owned_subject *owned_subject = &c->items[i];
@@ -100,19 +100,20 @@ static const void *clash_among(const struct subject_owners *c, slice start, bool
     return NULL;
 }
 
-static const void *clash_of_one(const struct subject_owners *c, slice subject, const void *owner)
+static const void *find_overlap_of_subject(const struct subject_owners *c, slice subject, const void *owner)
 {
     size_t fixed = literal_prefix_len(subject);
     /* First search the patterns that share leading tokens with this subject and continue with a wildcard. */
     for (size_t i = 0; i < fixed; i++) {
         bool boundary = i == 0 || subject.ptr[i - 1] == '.';
-        const void *other = boundary ? clash_among(c, slice_first(subject, i), true, subject, owner) : NULL;
+        const void *other =
+            boundary ? find_overlap_by_prefix(c, slice_first(subject, i), true, subject, owner) : NULL;
         if (other != NULL)
             return other;
     }
     /* Then search the entries that start with its whole literal prefix. For a literal subject, only an equal
      * prefix can match. */
-    return clash_among(c, slice_first(subject, fixed), fixed == subject.len, subject, owner);
+    return find_overlap_by_prefix(c, slice_first(subject, fixed), fixed == subject.len, subject, owner);
 }
 
 const void *subject_owners_find_overlap(const struct subject_owners *c,
@@ -123,7 +124,7 @@ const void *subject_owners_find_overlap(const struct subject_owners *c,
     size_t work = 0;
     if (subjects->count <= FEW_SUBJECTS || !overlap_index_init(&set, subjects->items, subjects->count)) {
         for (size_t i = 0; other == NULL && i < subjects->count; i++)
-            other = clash_of_one(c, subjects->items[i], owner);
+            other = find_overlap_of_subject(c, subjects->items[i], owner);
         return other;
     }
     for (size_t i = 0; other == NULL && i < c->count; i++) {

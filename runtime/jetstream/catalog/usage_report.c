@@ -7,7 +7,7 @@
 /* The sizes of the head of a report with tiers, and of the head of each further tier. */
 enum { HEAD = 44, RECORD = 24 };
 
-static uint64_t number(slice s, size_t at, size_t size)
+static uint64_t read_little_endian(slice s, size_t at, size_t size)
 {
     uint64_t v = 0;
     for (size_t i = size; i-- > 0;)
@@ -21,7 +21,7 @@ static void add_record(struct usage_report *r, slice record, slice name)
 {
     unsigned tier = name.len == 2 && name.ptr[0] == 'R' ? (unsigned)(name.ptr[1] - '0') : USAGE_ALL;
     for (unsigned kind = 0; kind < USAGE_KINDS; kind++) {
-        uint64_t bytes = number(record, kind == STORE_MEMORY ? 0 : 8, 8);
+        uint64_t bytes = read_little_endian(record, kind == STORE_MEMORY ? 0 : 8, 8);
         if (bytes > INT64_MAX)
             continue;
         r->bytes[USAGE_ALL][kind] = usage_sum(r->bytes[USAGE_ALL][kind], bytes);
@@ -34,17 +34,17 @@ bool usage_report_read(slice body, struct usage_report *r)
 {
     if (body.len < USAGE_REPORT_MIN)
         return false;
-    r->requests = number(body, 16, 8);
-    r->errors = number(body, 24, 8);
+    r->requests = read_little_endian(body, 16, 8);
+    r->errors = read_little_endian(body, 24, 8);
     if (body.len < HEAD) {
         add_record(r, body, SLICE_EMPTY);
         return true;
     }
     size_t head = HEAD;
-    for (uint64_t left = number(body, 32, 4) + 1; left > 0; left--, head = RECORD) {
+    for (uint64_t left = read_little_endian(body, 32, 4) + 1; left > 0; left--, head = RECORD) {
         if (body.len < head)
             return false;
-        uint64_t name_len = number(body, head - 8, 8);
+        uint64_t name_len = read_little_endian(body, head - 8, 8);
         if (name_len > body.len - head)
             return false;
         add_record(r, body, slice_make(body.ptr + head, (size_t)name_len));

@@ -13,7 +13,7 @@ enum {
     LISTED_UNSENT = 1024, /* The most unsent messages that the ring lists while the queue has a reader. */
     /* The most filters that are passed to the store, which uses them to skip messages without reading
      * them. */
-    SEARCHED_MAX = 64,
+    STORE_FILTERS_MAX = 64,
 };
 
 /* ---- the ring ---- */
@@ -175,7 +175,8 @@ struct batch {
 
 /* Appends one filter that matches everything that the filters from `f` up to `end` match: their common
  * leading tokens, followed by ">". */
-static void put_cover(const struct queue_filter *f, const struct queue_filter *end, struct byte_buf *out)
+static void append_covering_filter(const struct queue_filter *f, const struct queue_filter *end,
+                                   struct byte_buf *out)
 {
     slice common = f->subject;
     while (++f < end) {
@@ -188,19 +189,19 @@ static void put_cover(const struct queue_filter *f, const struct queue_filter *e
     buf_u8(out, '>');
 }
 
-/* Fills `out` with at most SEARCHED_MAX filters that match at least what the queue's filters match, and
+/* Fills `out` with at most STORE_FILTERS_MAX filters that match at least what the queue's filters match, and
  * returns their number. If the queue has more, groups of adjacent filters are each replaced by one wider
  * filter, which is stored in `text`. Returns 0, which selects all messages, on allocation failure. */
-static size_t cover_filters(const struct queue *q, slice out[SEARCHED_MAX], struct byte_buf *text)
+static size_t cover_filters(const struct queue *q, slice out[STORE_FILTERS_MAX], struct byte_buf *text)
 {
-    enum { RUNS = SEARCHED_MAX / 4 };
+    enum { RUNS = STORE_FILTERS_MAX / 4 };
     size_t count = q->filter_count, ends[RUNS + 1] = {0};
-    for (size_t i = 0; count <= SEARCHED_MAX && i < count; i++)
+    for (size_t i = 0; count <= STORE_FILTERS_MAX && i < count; i++)
         out[i] = q->filters[i].subject;
-    if (count <= SEARCHED_MAX)
+    if (count <= STORE_FILTERS_MAX)
         return count;
     for (size_t i = 0; i < RUNS; i++) {
-        put_cover(q->filters + i * count / RUNS, q->filters + (i + 1) * count / RUNS, text);
+        append_covering_filter(q->filters + i * count / RUNS, q->filters + (i + 1) * count / RUNS, text);
         ends[i + 1] = text->len;
     }
     for (size_t i = 0; i < RUNS; i++)
@@ -212,7 +213,7 @@ static size_t cover_filters(const struct queue *q, slice out[SEARCHED_MAX], stru
 static enum store_rc read_batch(struct queues *t, const struct queue *q, uint64_t from, uint64_t last,
                                 struct batch *b)
 {
-    slice subjects[SEARCHED_MAX];
+    slice subjects[STORE_FILTERS_MAX];
     struct byte_buf text = {0};
     b->count = 0;
     b->next = from;

@@ -110,7 +110,7 @@ static const char *exceeded(const struct queues *t, const struct queue *q, uint6
     return q->excess > 0 ? "the store is nearly full" : NULL;
 }
 
-static bool has_passed(const struct queues *t, uint32_t expiry)
+static bool expiry_has_passed(const struct queues *t, uint32_t expiry)
 {
     return expiry != 0 && expiry <= stream_wall(t->stream, t->now) / QUEUES_TICK &&
            stream_may_expire(t->stream);
@@ -118,7 +118,7 @@ static bool has_passed(const struct queues *t, uint32_t expiry)
 
 bool queue_item_has_expired(const struct queues *t, const struct queue *q, const struct queue_item *item)
 {
-    return (item->seq > q->newest_sent || q->is_pruning) && has_passed(t, item->expires);
+    return (item->seq > q->newest_sent || q->is_pruning) && expiry_has_passed(t, item->expires);
 }
 
 static bool withholds_too_much(const struct queues *t, const struct queue *q)
@@ -135,14 +135,14 @@ static bool has_expired_behind_front(const struct queues *t, const struct queue 
 {
     uint32_t sent = q->reader.sent;
     return queue_messages(q) > sent &&
-           (has_passed(t, q->early_expiry) ||
+           (expiry_has_passed(t, q->early_expiry) ||
             (sent < q->listed && queue_item_has_expired(t, q, queue_item_at(q, sent))));
 }
 
 /* Moves a group's queue past the messages that its consumer has delivered. If a limit seems exceeded and over
  * a quarter of the count may be such messages, the queue counts again. That costs at most four reads for each
  * delivery. */
-static enum store_rc pass_delivered(struct queues *t, struct queue *q)
+static enum store_rc skip_delivered_messages(struct queues *t, struct queue *q)
 {
     struct queue_group *g = q->group;
     enum store_rc rc;
@@ -164,7 +164,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
     if (q->group != NULL && q->filter_count == 0)
         return STORE_OK;
     enum store_rc rc =
-        q->group != NULL ? pass_delivered(t, q) : queue_drop_withheld(t, q, withholds_too_much);
+        q->group != NULL ? skip_delivered_messages(t, q) : queue_drop_withheld(t, q, withholds_too_much);
     if (rc != STORE_OK)
         return rc;
     if (!is_offline_or_slow(t, q))
@@ -272,7 +272,7 @@ static uint64_t droppable_bytes(const struct queues *t)
 /* Starts a round of drops that shrinks the largest queues to a common size, to free about `to_free` bytes.
  * `sharing` is the average number of queues that hold a message. Another round follows if this one frees too
  * little. */
-static void start_round(struct queues *t, uint64_t to_free, uint64_t sharing)
+static void start_drop_round(struct queues *t, uint64_t to_free, uint64_t sharing)
 {
     uint64_t largest = 0, planned = 0, wanted = to_free * sharing;
     EACH_QUEUE(t, q)
@@ -298,7 +298,7 @@ static void start_round(struct queues *t, uint64_t to_free, uint64_t sharing)
 /* Ends a round of drops. The stream's size is outdated until the round's removals are applied, so a queue
  * entry is written after them, and queues_relieve waits for its sequence. A group has no entry, so the
  * deletion of a nonexistent queue is written instead. */
-static void end_round(struct queues *t)
+static void end_drop_round(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
     struct queue *q = queue_find(t, slice_make(r->victim, QUEUE_NAME));
@@ -340,7 +340,7 @@ static uint64_t rise(int64_t before, int64_t now)
  * UINT64_MAX, which ends all drops, when other accounts hold more than they leave to this one: they have
  * filled the store then, and publishers are refused. The same holds in a full store whose limit the claim
  * already exceeded. */
-static uint64_t kept_from_others(const struct queues *t, struct queues_room room, bool is_remote)
+static uint64_t bytes_protected_from_others(const struct queues *t, struct queues_room room, bool is_remote)
 {
     const struct queues_relief *r = &t->term.relief;
     if (room.foreign > room.own + stream_bytes(t) + room.free)
@@ -369,19 +369,19 @@ static uint64_t kept_bytes(const struct queues *t, struct queues_room room, cons
     uint64_t claim = t->term.relief.claim, half = nearer != NULL ? nearer->limit / 2
                                                   : room.is_disk ? 0
                                                                  : room.limit / 2;
-    uint64_t kept = t->term.limits.give_way_to_all ? 0 : kept_from_others(t, room, nearer != NULL);
+    uint64_t kept = t->term.limits.give_way_to_all ? 0 : bytes_protected_from_others(t, room, nearer != NULL);
     half = claim < half ? claim : half;
     return kept > half ? kept : half;
 }
 
-/* Returns whether the stream's size exceeds the result of kept_from_others by at most half of `little`.
- * Logins and subscriptions add a few bytes to session records and queue entries, which must not cause a
- * message to be dropped. The margin is less than a round of drops frees, so that the size which each new
- * leader protects does not creep up. */
+/* Returns whether the stream's size exceeds the result of bytes_protected_from_others by at most half of
+ * `little`. Logins and subscriptions add a few bytes to session records and queue entries, which must not
+ * cause a message to be dropped. The margin is less than a round of drops frees, so that the size which each
+ * new leader protects does not creep up. */
 static bool is_in_margin(const struct queues *t, struct queues_room room, bool is_remote, uint64_t little)
 {
     return !t->term.limits.give_way_to_all &&
-           increase(kept_from_others(t, room, is_remote), stream_bytes(t)) <= little / 2;
+           increase(bytes_protected_from_others(t, room, is_remote), stream_bytes(t)) <= little / 2;
 }
 
 /* Records the stream's current size as its claim: the size that is protected from drops caused by other
@@ -398,7 +398,7 @@ void queues_begin_claim(struct queues *t)
  * cannot be compared, so a change of the kind renews only the recorded usage. What other accounts add in the
  * last fifth of the store always counts as their growth, because otherwise chance would decide whose message
  * has filled it. */
-static void note_claim(struct queues_relief *r, struct queues_room room, uint64_t bytes)
+static void update_protected_size(struct queues_relief *r, struct queues_room room, uint64_t bytes)
 {
     bool is_renewed = bytes <= r->allowance || !r->has_claim,
          is_comparable = r->has_claim && room.quota == r->claimed_in.quota;
@@ -414,11 +414,12 @@ static void note_claim(struct queues_relief *r, struct queues_room room, uint64_
 /* Returns the smallest storage share among the replicas' servers that the stream can be made to fit by
  * dropping messages. A server with a still smaller share, as after its limit was lowered, would be full even
  * without the account's growth. Its replica stops following instead. */
-static struct queues_share share_in_reach(const struct queues *t, struct queues_room room, uint64_t bytes)
+static struct queues_share smallest_attainable_share(const struct queues *t, struct queues_room room,
+                                                     uint64_t bytes)
 {
     const struct queues_relief *r = &t->term.relief;
     uint64_t kept = t->term.limits.give_way_to_all ? 0
-                    : r->has_claim                 ? kept_from_others(t, room, true)
+                    : r->has_claim                 ? bytes_protected_from_others(t, room, true)
                                                    : r->claim;
     return t->sink.smallest_share(t->sink.ctx, kept < bytes ? kept : bytes);
 }
@@ -432,18 +433,18 @@ void queues_relieve(struct queues *t)
         return;
     if (r->dropping) {
         r->next_at = t->now + ROUND_PAUSE;
-        end_round(t);
+        end_drop_round(t);
         return;
     }
     const struct queues_room room = t->sink.room(t->sink.ctx);
     uint64_t bytes = stream_bytes(t),
              usable = room.is_disk || bytes + room.free < room.limit ? bytes + room.free : room.limit;
     uint64_t here = allowance_of((struct queues_share){room.limit, usable});
-    const struct queues_share smallest = share_in_reach(t, room, bytes);
+    const struct queues_share smallest = smallest_attainable_share(t, room, bytes);
     uint64_t allowance = here < allowance_of(smallest) ? here : allowance_of(smallest);
     if (t->now >= r->measure_at || allowance > r->allowance)
         r->allowance = allowance;
-    note_claim(r, room, bytes);
+    update_protected_size(r, room, bytes);
     uint64_t kept = kept_bytes(t, room, allowance == here ? NULL : &smallest);
     uint64_t target = r->allowance > kept ? r->allowance : kept;
     uint64_t little = allowance == here ? negligible(room) : smallest.limit / NEGLIGIBLE;
@@ -458,7 +459,7 @@ void queues_relieve(struct queues *t)
     if ((config->num_replicas > 1 || room.is_disk) && t->now >= r->measure_at)
         r->measure_at = t->now + (room.is_disk ? DISK_DELAY : USAGE_DELAY);
     r->next_at = t->now + ROUND_PAUSE;
-    start_round(t, bytes - target + target / NEGLIGIBLE, 1 + held / bytes);
+    start_drop_round(t, bytes - target + target / NEGLIGIBLE, 1 + held / bytes);
 }
 
 bool queues_make_room(struct queues *t, uint64_t bytes)

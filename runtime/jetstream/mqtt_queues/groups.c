@@ -11,7 +11,7 @@
 
 /* Returns true if the consumer belongs to a shared subscription or to a session. A session names its
  * consumers by its hash, "_" and a token of 22 characters. */
-static bool is_bounded(slice consumer)
+static bool is_mqtt_consumer(slice consumer)
 {
     return slice_starts(consumer, SLICE_LIT(QUEUES_GROUPS)) ||
            (consumer.len == QUEUE_NAME + 23 && consumer.ptr[QUEUE_NAME] == '_' &&
@@ -63,7 +63,7 @@ void queues_find_groups(struct queues *t)
     char room[QUEUE_NAME];
     for (size_t i = 0; stream_consumer_from(t->stream, SLICE_EMPTY, i, &c); i++) {
         slice name = name_for(c.name, room);
-        if (is_bounded(c.name) && queue_find(t, name) == NULL)
+        if (is_mqtt_consumer(c.name) && queue_find(t, name) == NULL)
             add_group(t, name, &c);
     }
 }
@@ -139,7 +139,7 @@ void queue_follow_group(struct queues *t, struct queue *q)
 bool queues_group_dropped(const struct queues *t, slice consumer, uint64_t seq)
 {
     char room[QUEUE_NAME];
-    if (t->term.dropped == 0 || !is_bounded(consumer))
+    if (t->term.dropped == 0 || !is_mqtt_consumer(consumer))
         return false;
     const struct queue *q = queue_find(t, name_for(consumer, room));
     return q != NULL && q->group != NULL && slice_eq(consumer_of(q), consumer) && seq > q->group->delivered &&

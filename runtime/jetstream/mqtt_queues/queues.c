@@ -120,7 +120,7 @@ static bool filter_releases_message(void *message, void *filter)
 
 /* Returns true if a queue holds the message. A server that has not read the queue entries keeps every
  * message, unless the stream has no entries. */
-static bool needs(struct stream_holder *h, uint64_t seq, slice subject)
+static bool is_message_needed(struct stream_holder *h, uint64_t seq, slice subject)
 {
     struct queues *t = of_holder(h);
     struct store_msg m = {.seq = seq, .subject = subject};
@@ -239,7 +239,7 @@ static void write_state(struct stream_holder *h, struct codec_json_writer *w)
 
 /* Does the periodic work for one watched queue: writes its entry, logs its drops and probes its reader. Frees
  * the queue if it was deleted. */
-static void visit(struct queues *t, struct queue *q, unsigned *lines)
+static void tick_queue(struct queues *t, struct queue *q, unsigned *lines)
 {
     if (q->deleted && q->writing == 0 && !q->ready) {
         table_drop(&t->term.queues, &q->item);
@@ -294,7 +294,7 @@ static void tick(struct queues *t)
     for (struct queue *q = list, *next; q != NULL; q = next) {
         next = q->next_watched;
         q->watched_at = NULL;
-        visit(t, q, &lines);
+        tick_queue(t, q, &lines);
     }
     queues_expire_links(t);
     queues_find_groups(t);
@@ -373,7 +373,7 @@ static int64_t next_turn(const struct queues *t)
 
 /* Does the leader's work of one turn: evicts, indexes new messages, frees storage, sends and replies. Returns
  * when the next turn is due. */
-static int64_t serve(struct queues *t, struct queue_limits limits)
+static int64_t leader_turn(struct queues *t, struct queue_limits limits)
 {
     struct queues_term *term = &t->term;
     uint64_t visible = stream_visible(t->stream);
@@ -416,7 +416,7 @@ static int64_t serve(struct queues *t, struct queue_limits limits)
 
 /* The turn of a follower. Entries are removed all the time, so it checks only every ten ticks whether any
  * remain. Returns when the next turn is due. */
-static int64_t follow(struct queues *t)
+static int64_t follower_turn(struct queues *t)
 {
     if (t->must_look && t->now >= t->term.tick_at) {
         look_for_entries(t);
@@ -451,7 +451,7 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
     if (t->state == QUEUES_STALE || (!leads && t->state != QUEUES_IDLE))
         end_term(t);
     if (!leads)
-        return follow(t);
+        return follower_turn(t);
     if (t->state == QUEUES_IDLE && now < t->load_at)
         return t->load_at;
     if (t->state == QUEUES_IDLE && (t->term.filters = filter_index_new(t->seed)) != NULL) {
@@ -470,7 +470,7 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
         t->term.relief.next_at = t->term.count > 0 ? now + REOPEN_DELAY : 0;
         repeat_retention(t);
     }
-    return t->state == QUEUES_SERVING ? serve(t, limits) : now + QUEUES_TICK;
+    return t->state == QUEUES_SERVING ? leader_turn(t, limits) : now + QUEUES_TICK;
 }
 
 /* ---- lifetime ---- */
@@ -481,14 +481,15 @@ struct queues *queues_new(struct stream *s, slice domain, uint32_t store, uint64
     struct queues *t = malloc(sizeof *t);
     if (t == NULL)
         return NULL;
-    *t = (struct queues){.holder = {needs, overrules, on_stored, on_removed, on_interrupted, write_state},
-                         .stream = s,
-                         .sink = *sink,
-                         .domain = domain,
-                         .store = store,
-                         .seed = seed,
-                         .last_id = hash_bytes(SLICE_LIT("tickets"), seed) >> 16,
-                         .address = QUEUES_ADDRESS};
+    *t = (struct queues){
+        .holder = {is_message_needed, overrules, on_stored, on_removed, on_interrupted, write_state},
+        .stream = s,
+        .sink = *sink,
+        .domain = domain,
+        .store = store,
+        .seed = seed,
+        .last_id = hash_bytes(SLICE_LIT("tickets"), seed) >> 16,
+        .address = QUEUES_ADDRESS};
     hash_name8(domain, t->address + sizeof QUEUES_ADDRESS - 1);
     end_term(t);
     stream_set_holder(s, &t->holder);

@@ -154,7 +154,7 @@ static void go_offline(struct queues *t, struct queue *q)
     queue_wake(t, q);
 }
 
-static bool keep_link(void *queues, struct table_link *item)
+static bool keep_link_unless_expired(void *queues, struct table_link *item)
 {
     struct queues *t = queues;
     struct queue_link *l = CONTAINER_OF(item, struct queue_link, item.link);
@@ -183,7 +183,7 @@ void queues_notify_links(struct queues *t)
 
 void queues_expire_links(struct queues *t)
 {
-    table_sweep(&t->term.links, keep_link, t);
+    table_sweep(&t->term.links, keep_link_unless_expired, t);
 }
 
 /* ---- deleted queues ---- */

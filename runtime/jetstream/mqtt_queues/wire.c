@@ -174,7 +174,7 @@ bool queue_order_read(slice reply, struct queue_order *o)
 
 enum { MARK = 10 };
 
-static slice mark_of(uint32_t store, uint8_t out[MARK])
+static slice write_relay_mark(uint32_t store, uint8_t out[MARK])
 {
     out[0] = '.';
     out[1] = '_';
@@ -187,7 +187,7 @@ void queue_order_mark_relayed(slice reply, uint32_t store, struct byte_buf *out)
 {
     uint8_t mark[MARK];
     buf_slice(out, slice_first(reply, reply.len - TAIL));
-    buf_slice(out, mark_of(store, mark));
+    buf_slice(out, write_relay_mark(store, mark));
     buf_slice(out, slice_from(reply, reply.len - TAIL));
 }
 
@@ -195,5 +195,5 @@ bool queue_order_is_relayed(slice reply, uint32_t store)
 {
     uint8_t mark[MARK];
     return reply.len >= TAIL + MARK &&
-           slice_starts(slice_from(reply, reply.len - TAIL - MARK), mark_of(store, mark));
+           slice_starts(slice_from(reply, reply.len - TAIL - MARK), write_relay_mark(store, mark));
 }

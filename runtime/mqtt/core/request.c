@@ -119,7 +119,7 @@ static bool is_kind(const struct mqtt_pending_request *call, const char *kind)
     return memcmp(call->kind, kind, 2) == 0;
 }
 
-static bool is_repeated_here(const struct mqtt_pending_request *call)
+static bool is_retried_automatically(const struct mqtt_pending_request *call)
 {
     return call->lane != NULL && call->retry_timeout > 0;
 }
@@ -143,7 +143,7 @@ static void wake_after(struct mqtt_pending_request *call, int64_t delay)
 /* Returns for how long a reply is awaited. Within a single server only an allocation failure loses one. */
 static int64_t reply_timeout_of(const struct mqtt_pending_request *call)
 {
-    if (!is_repeated_here(call))
+    if (!is_retried_automatically(call))
         return call->retry_timeout;
     return (call->traits & SLOW || call->attempts > 1 || call->account->host->alone ? MQTT_SHORT_RETRY_TIMEOUT
                                                                                     : 2 * NS_PER_SECOND) +
@@ -152,11 +152,12 @@ static int64_t reply_timeout_of(const struct mqtt_pending_request *call)
 
 static void pause_after_failure(struct mqtt_pending_request *call)
 {
-    wake_after(call,
-               is_repeated_here(call) ? REFUSAL_PAUSE + mqtt_backoff(call->loop->now - call->asked) : 0);
+    wake_after(call, is_retried_automatically(call)
+                         ? REFUSAL_PAUSE + mqtt_backoff(call->loop->now - call->asked)
+                         : 0);
 }
 
-static void attempt(struct mqtt_pending_request *call, struct message *m)
+static void send_attempt(struct mqtt_pending_request *call, struct message *m)
 {
     call->unheard = publish(call->account, call->loop, m, true) == 0;
     call->attempts += !call->unheard;
@@ -166,7 +167,7 @@ static void attempt(struct mqtt_pending_request *call, struct message *m)
         wake_after(call, reply_timeout_of(call));
 }
 
-static void attempt_from_saved(struct mqtt_pending_request *call)
+static void send_saved_attempt(struct mqtt_pending_request *call)
 {
     if (call->attempts > 0 && (call->traits & LAST_COUNTS)) {
         struct codec_out id = codec_out_on(call->bytes + call->reply.len - MQTT_TOKEN + 2, 16);
@@ -175,8 +176,9 @@ static void attempt_from_saved(struct mqtt_pending_request *call)
         table_put(&table_of(call)->open, &call->link, slice_make(&call->id, sizeof call->id));
         put_hex(&id, call->id, 16);
     }
-    attempt(call, &(struct message){
-                      .subject = call->subject, .reply = call->reply, .hdr = call->hdr, .data = call->data});
+    send_attempt(call,
+                 &(struct message){
+                     .subject = call->subject, .reply = call->reply, .hdr = call->hdr, .data = call->data});
 }
 
 /* ---- admission ---- */
@@ -211,7 +213,7 @@ static void admit_waiting(struct mqtt_lane *lane)
         leave_lane(call);
         lane->open += call->weight;
         call->asked = env_mono_ns(call->loop->env);
-        attempt_from_saved(call);
+        send_saved_attempt(call);
     }
 }
 
@@ -276,13 +278,13 @@ static void on_timer(void *ctx)
     if (mqtt_admission_progress(call) > call->asked)
         call->asked = mqtt_admission_progress(call);
     int64_t lasted = call->loop->now - call->asked;
-    if (!is_repeated_here(call) || lasted >= call->retry_timeout ||
+    if (!is_retried_automatically(call) || lasted >= call->retry_timeout ||
         (call->unheard && !mqtt_is_worth_retrying(call->account, &unheard, lasted, &call->full_until)))
         time_out(call);
     else if (call->waits)
         wake_after(call, call->retry_timeout);
     else
-        attempt_from_saved(call);
+        send_saved_attempt(call);
 }
 
 /* The table is searched from its start each time, because a callback may cancel other requests. */
@@ -344,7 +346,7 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
     if ((call->traits & PREFERS_LEADER) && call->retry_timeout <= MQTT_SHORT_RETRY_TIMEOUT &&
         mqtt_info_is_leaderless(r->data))
         return true;
-    if (!is_repeated_here(call) ||
+    if (!is_retried_automatically(call) ||
         memmem(r->data.ptr, slice_first(r->data, ERROR_WITHIN).len, "\"error\"", 7) == NULL)
         return false;
     mqtt_parse_response(r, &answer);
@@ -364,7 +366,7 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
 static bool defers_refusal(struct mqtt_pending_request *call, const struct mqtt_reply *r)
 {
     struct mqtt_js_response answer;
-    if (!call->account->store_is_remote || !is_kind(call, "MS") || is_repeated_here(call) ||
+    if (!call->account->store_is_remote || !is_kind(call, "MS") || is_retried_automatically(call) ||
         slice_starts(r->data, SLICE_LIT("{\"stream\"")))
         return false;
     mqtt_parse_response(r, &answer);
@@ -384,7 +386,7 @@ static bool add_part(struct mqtt_pending_request *call, const struct came *k)
         buf_free(&call->parts);
     if (k->offset == call->parts.len && k->offset + k->len <= k->total && k->total <= REPLY_MAX)
         buf_bytes(&call->parts, k->data, k->len);
-    if (is_repeated_here(call))
+    if (is_retried_automatically(call))
         wake_after(call, reply_timeout_of(call) + (int64_t)(k->len / BYTES_PER_WEIGHT) * TIMEOUT_PER_WEIGHT);
     return call->parts.len == k->total;
 }
@@ -622,10 +624,10 @@ bool mqtt_reply_is_unwatched(slice subject)
 
 /* Returns a pending request with the fields of `wanted` and a copy of the message, or NULL on allocation
  * failure. */
-static struct mqtt_pending_request *open_call(const struct mqtt_pending_request *wanted,
-                                              const struct message *m)
+static struct mqtt_pending_request *new_pending_request(const struct mqtt_pending_request *wanted,
+                                                        const struct message *m)
 {
-    bool keeps = wanted->waits || is_repeated_here(wanted);
+    bool keeps = wanted->waits || is_retried_automatically(wanted);
     struct mqtt_pending_request *call =
         malloc(sizeof *call + m->reply.len + m->subject.len + (keeps ? message_size(m) : 0));
     if (call == NULL)
@@ -666,7 +668,7 @@ static bool submit(struct mqtt_pending_request *wanted, const struct mqtt_reques
         wanted->weight = wanted->traits & HEAVY ? CONSUMER_WEIGHT : 1 + message_size(m) / BYTES_PER_WEIGHT;
         wanted->waits = lane->first != NULL || !has_room(wanted);
     }
-    struct mqtt_pending_request *call = open_call(wanted, m);
+    struct mqtt_pending_request *call = new_pending_request(wanted, m);
     if (call == NULL)
         return false;
     if (call->waits) {
@@ -675,7 +677,7 @@ static bool submit(struct mqtt_pending_request *wanted, const struct mqtt_reques
         lane->last = call;
     } else {
         lane->open += call->weight;
-        attempt(call, m);
+        send_attempt(call, m);
     }
     return true;
 }
@@ -701,7 +703,7 @@ bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct 
             &(struct mqtt_pending_request){.id = id, .loop = l, .account = a, .answer = fn, .ctx = ctx}, q,
             &m);
     else if (sent && !again->waits)
-        attempt(again, &m);
+        send_attempt(again, &m);
     free(hdr.ptr);
     if (subject.len > 0 && subject.ptr != q->subject.ptr)
         free((void *)(uintptr_t)subject.ptr);
@@ -721,7 +723,7 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
                                                 .retry_timeout = delay,
                                                 .traits = PIPELINED,
                                                 .unheard = true};
-    return !list->stopped && open_call(&wanted, &(struct message){.subject = SLICE_EMPTY}) != NULL;
+    return !list->stopped && new_pending_request(&wanted, &(struct message){.subject = SLICE_EMPTY}) != NULL;
 }
 
 /* The server does not repeat a message that a stream without a leader has missed. This short timeout lets the
@@ -747,6 +749,6 @@ slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, bool is_publ
     struct codec_out out = codec_out_on(room, sizeof room);
     const struct message m = {.reply = reply_subject(a->host, &(struct mqtt_request){.kind = wanted.kind},
                                                      l->index, wanted.id, &out)};
-    const struct mqtt_pending_request *call = list->stopped ? NULL : open_call(&wanted, &m);
+    const struct mqtt_pending_request *call = list->stopped ? NULL : new_pending_request(&wanted, &m);
     return call != NULL ? call->reply : SLICE_EMPTY;
 }

@@ -261,20 +261,20 @@ static void send_group_request(struct mqtt_feed *f, enum group_verb verb, const 
     mqtt_session_request(f->session, &q, fn, f);
 }
 
-static void on_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer);
+static void on_deletion_notice_reply(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer);
 
 static void poll_deletion_notice(void *ctx, const struct mqtt_reply *unused)
 {
     struct mqtt_feed *f = ctx;
     struct mqtt_session *s = f->session;
     (void)unused;
-    send_group_request(f, GROUP_FIND, NOTICE, "*", on_notice);
+    send_group_request(f, GROUP_FIND, NOTICE, "*", on_deletion_notice_reply);
     mqtt_session_settle(s);
 }
 
 /* Creates the group's consumer once no member has announced its deletion. A notice that stays for five
  * seconds was left by a crash, and is purged. */
-static void on_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_deletion_notice_reply(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     enum { POLLS_MAX = 100 };
     struct mqtt_feed *f = ctx;
@@ -285,7 +285,7 @@ static void on_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     else if (!answer->has_message)
         create(f);
     else if (++f->polls >= POLLS_MAX)
-        send_group_request(f, GROUP_PURGE, NOTICE, "*", on_notice);
+        send_group_request(f, GROUP_PURGE, NOTICE, "*", on_deletion_notice_reply);
     else if (mqtt_pause(s->account, s->loop, MQTT_SHORT_RETRY_TIMEOUT / POLLS_MAX, poll_deletion_notice, f,
                         NULL))
         mqtt_session_hold(s);
@@ -297,7 +297,7 @@ static void on_joined(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 {
     (void)s;
     if (mqtt_response_has(answer, answer->seq > 0))
-        send_group_request(ctx, GROUP_FIND, NOTICE, "*", on_notice);
+        send_group_request(ctx, GROUP_FIND, NOTICE, "*", on_deletion_notice_reply);
     else
         fail(ctx, answer);
 }
@@ -347,7 +347,7 @@ static void on_first_member_check(struct mqtt_session *s, void *ctx, struct mqtt
         withdraw_notice(s, ctx, answer);
 }
 
-static void on_left(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_membership_purged(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     (void)s;
     if (answer->has_error)
@@ -366,7 +366,7 @@ void mqtt_consumer_request(struct mqtt_feed *f)
     } else if (f->state == MQTT_FEED_CREATE) {
         (f->shared ? join : create)(f);
     } else if (f->shared) {
-        send_group_request(f, GROUP_PURGE, MEMBER, f->session->hash, on_left);
+        send_group_request(f, GROUP_PURGE, MEMBER, f->session->hash, on_membership_purged);
     } else {
         send_consumer_request(f, "CD", "DELETE", SLICE_EMPTY, on_deleted);
     }

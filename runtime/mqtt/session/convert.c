@@ -100,12 +100,12 @@ static bool switch_to_consumers(struct mqtt_session *s)
 
 /* ---- the steps ---- */
 
-static void begin(struct mqtt_session *s);
+static void continue_conversion(struct mqtt_session *s);
 
-static void save(struct mqtt_session *s)
+static void save_and_continue(struct mqtt_session *s)
 {
     mqtt_session_save(s, true);
-    mqtt_session_then(s, begin);
+    mqtt_session_then(s, continue_conversion);
 }
 
 /* Deletes the session's old form, which is its former consumers or its former queue. */
@@ -160,7 +160,7 @@ static void return_to_queue(struct mqtt_session *s)
     s->keeps_queue = true;
     s->queue_left = false;
     s->abandoned |= !switch_to_queue(s);
-    mqtt_session_then(s, save);
+    mqtt_session_then(s, save_and_continue);
 }
 
 /* Chooses the next step of the conversion. A Go server keeps open PUBRELs only in their consumer, so such a
@@ -182,7 +182,7 @@ static void choose_conversion_step(struct mqtt_session *s)
             delete_leftover(s);
         else
             s->abandoned |= !(s->queued ? switch_to_consumers(s) : switch_to_queue(s));
-        mqtt_session_then(s, save);
+        mqtt_session_then(s, save_and_continue);
     }
 }
 
@@ -192,7 +192,7 @@ static void sync_unless_shared(struct mqtt_feed *f)
         mqtt_feed_sync(f);
 }
 
-static void begin(struct mqtt_session *s)
+static void continue_conversion(struct mqtt_session *s)
 {
     bool exists = s->lifecycle.form != MQTT_FORM_LOST;
     if (s->abandoned || (exists && is_final(s, mqtt_session_form(s)))) {
@@ -219,5 +219,5 @@ bool mqtt_session_prepare(struct mqtt_session *s)
 void mqtt_session_convert(struct mqtt_session *s, mqtt_step *next)
 {
     s->converted = next;
-    begin(s);
+    continue_conversion(s);
 }

@@ -23,7 +23,7 @@ void mqtt_crossing_note_live(struct mqtt_crossing *x, slice subject)
         x->live[hash % BITS / 8] |= (uint8_t)(1u << hash % 8);
 }
 
-static bool has_had_live(struct client *c, slice subject)
+static bool has_had_live_message(struct client *c, slice subject)
 {
     const struct mqtt_crossing *x = mqtt_of(c)->crossing;
     uint64_t hash = hash_bytes(subject, x->seed);
@@ -52,16 +52,18 @@ void mqtt_crossing_end(struct mqtt_session *s)
     free(x);
 }
 
-static bool has_crossed(struct mqtt_session *s, const struct mqtt_filter *f, const struct mqtt_message *m)
+static bool is_missed_retained_value(struct mqtt_session *s, const struct mqtt_filter *f,
+                                     const struct mqtt_message *m)
 {
     return m->seq > f->crossed_after && m->seq <= f->crossed_through &&
            (m->qos == 0 || !mqtt_filter_is_stored(f)) &&
            !(mqtt_starts_with_wildcard(f->subject) && m->subject.ptr[0] == '$') &&
-           !mqtt_retained_is_from_here(s->account->host, m->hdr) && !has_had_live(s->client, m->subject);
+           !mqtt_retained_is_from_here(s->account->host, m->hdr) &&
+           !has_had_live_message(s->client, m->subject);
 }
 
 /* Returns false on allocation failure. */
-static bool send_crossed(struct mqtt_session *s, struct mqtt_filter *f)
+static bool queue_missed_retained_values(struct mqtt_session *s, struct mqtt_filter *f)
 {
     struct mqtt_matches found;
     if (f->crossed_through <= f->crossed_after)
@@ -69,14 +71,14 @@ static bool send_crossed(struct mqtt_session *s, struct mqtt_filter *f)
     mqtt_retained_match(s->account->retained, f->subject, &found);
     bool ok = !found.failed;
     for (size_t i = 0; ok && i < found.count; i++)
-        ok = !has_crossed(s, f, found.items[i]) || mqtt_queue_add_retained(s, f, found.items[i]);
+        ok = !is_missed_retained_value(s, f, found.items[i]) || mqtt_queue_add_retained(s, f, found.items[i]);
     mqtt_matches_free(&found);
     mqtt_order_update(s);
     mqtt_session_wake(s);
     return ok;
 }
 
-static void check_crossed_values(void *ctx)
+static void check_missed_retained_values(void *ctx)
 {
     struct mqtt_session *s = ctx;
     bool ok = true, goes_on = false;
@@ -88,7 +90,7 @@ static void check_crossed_values(void *ctx)
         if (f->looks_left == 0)
             continue;
         if (--f->looks_left == 0)
-            ok = ok && send_crossed(s, f);
+            ok = ok && queue_missed_retained_values(s, f);
         f->crossed_through = last;
         goes_on |= f->looks_left > 0;
     }
@@ -96,7 +98,7 @@ static void check_crossed_values(void *ctx)
         mqtt_crossing_end(s);
     else
         ok = ok && net_arm(s->loop, &mqtt_of(s->client)->crossing->timer, s->loop->now + CHECK_INTERVAL_NS,
-                           check_crossed_values, s);
+                           check_missed_retained_values, s);
     if (!ok)
         mqtt_fail(s->client, "out of memory");
 }
@@ -113,7 +115,7 @@ void mqtt_crossing_watch(struct mqtt_session *s, struct mqtt_filter *f)
         return;
     struct mqtt_crossing *x = calloc(1, sizeof *x);
     if (x == NULL ||
-        !net_arm(s->loop, &x->timer, s->loop->now + CHECK_INTERVAL_NS, check_crossed_values, s)) {
+        !net_arm(s->loop, &x->timer, s->loop->now + CHECK_INTERVAL_NS, check_missed_retained_values, s)) {
         free(x);
         mqtt_fail(s->client, "out of memory");
         return;

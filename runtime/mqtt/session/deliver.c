@@ -318,13 +318,13 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     return sent ? DELIVERY_YES : DELIVERY_NO;
 }
 
-static enum delivery_verdict direct_take(struct delivery *d, struct origin *from, struct sub *sub,
-                                         struct message *m)
+static enum delivery_verdict deliver_live_message(struct delivery *d, struct origin *from, struct sub *sub,
+                                                  struct message *m)
 {
     return send_direct(d, from, sub, m, false);
 }
 
-const struct delivery_ops mqtt_delivery_ops = {.take = direct_take};
+const struct delivery_ops mqtt_delivery_ops = {.take = deliver_live_message};
 
 void mqtt_deliver_value(struct delivery *d, struct origin *from, struct sub *sub, struct message *m,
                         bool is_fetched)

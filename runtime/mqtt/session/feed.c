@@ -320,7 +320,7 @@ static bool is_in_order(struct mqtt_feed *f, const struct arrival *a)
 
 /* Settles a message that a leaf connection has withheld. A member of the group elsewhere may still read it.
  */
-static void skip(struct mqtt_feed *f, struct mqtt_entry *e, uint64_t delivered)
+static void skip_withheld_message(struct mqtt_feed *f, struct mqtt_entry *e, uint64_t delivered)
 {
     enum { DOUBLINGS_MAX = 8 };
     struct mqtt_session *s = f->session;
@@ -352,7 +352,7 @@ static void handle_arrival(struct mqtt_feed *f, const struct arrival *a)
         else if (a->delivered == 1)
             mqtt_queue_set_backlog(f, a->pending > 0 && (f->kind != MQTT_FEED_PUBREL || f->backlog));
         if (a->withheld)
-            skip(f, e, a->delivered);
+            skip_withheld_message(f, e, a->delivered);
         else
             mqtt_queue_accept(s, e, a->delivered);
     }

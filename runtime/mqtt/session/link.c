@@ -134,7 +134,7 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
     free(a);
 }
 
-static void run_notice(struct net_task *task, struct net_loop *l)
+static void run_step_down_notice(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
     mqtt_link_tick(a->account, l);
@@ -143,12 +143,12 @@ static void run_notice(struct net_task *task, struct net_loop *l)
 
 /* [any loop] Handles the notice that the leader has stepped down. If the notice is dropped, the next tick
  * detects the change. */
-static enum delivery_verdict take_notice(struct mqtt_account *account)
+static enum delivery_verdict post_step_down_notice(struct mqtt_account *account)
 {
     struct arrival *a = malloc(sizeof *a);
     if (a == NULL)
         return DELIVERY_NO;
-    *a = (struct arrival){.task = {.fn = run_notice}, .account = account};
+    *a = (struct arrival){.task = {.fn = run_step_down_notice}, .account = account};
     net_post(&account->host->clients->loops->loops[0], &a->task);
     return DELIVERY_YES;
 }
@@ -173,7 +173,7 @@ static enum delivery_verdict on_queue_delivery(struct delivery_service *service,
     slice subject = message_shown(m);
     (void)from;
     if (m->reply.len == 0)
-        return take_notice(account);
+        return post_step_down_notice(account);
     struct arrival *a =
         codec_ack_reply_read(m->reply, &ack) && ack.consumer.len == QUEUE_NAME ? malloc(sizeof *a) : NULL;
     if (a == NULL)

@@ -101,7 +101,7 @@ static bool on_match(void *search, void *filter)
     return true;
 }
 
-static void run(const struct mqtt_matcher *m, struct search *s)
+static void search_filters(const struct mqtt_matcher *m, struct search *s)
 {
     bool failed = m->index == NULL;
     *s->found = (struct mqtt_match){.filter = NULL};
@@ -145,7 +145,8 @@ static void consider_live(struct search *s, struct mqtt_filter *f, bool parent)
 void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqtt_match *found,
                      struct codec_out *ids)
 {
-    run(&s->matcher,
+    search_filters(
+        &s->matcher,
         &(struct search){
             .consider = consider_live, .subject = subject, .own = own, .found = found, .ids = ids});
 }
@@ -181,6 +182,6 @@ void mqtt_match_stored(struct mqtt_session *s, uint64_t seq, const struct mqtt_m
     bool own =
         codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) && slice_eq_str(publisher, s->hash);
     lock(s);
-    run(&s->matcher, &(struct search){consider_stored, m->subject, seq, own, found, ids});
+    search_filters(&s->matcher, &(struct search){consider_stored, m->subject, seq, own, found, ids});
     unlock(s);
 }

@@ -25,7 +25,7 @@ struct mqtt_live {
 };
 
 /* Returns the sequence up to which no stored message waits for a packet id or is yet to arrive. */
-static uint64_t passed(const struct mqtt_session *s)
+static uint64_t stored_sent_through(const struct mqtt_session *s)
 {
     return s->reader != NULL && s->reader->waiting > 0 ? s->queue.heap.items[0]->source.seq - 1
                                                        : s->reading.last;
@@ -35,7 +35,8 @@ void mqtt_order_update(struct mqtt_session *s)
 {
     struct mqtt_order *o = &s->order;
     bool behind = o->first != NULL || s->queue.retained.first != NULL ||
-                  (s->reader != NULL && (s->queue.publishes.unsent != NULL || passed(s) < s->reading.newest));
+                  (s->reader != NULL &&
+                   (s->queue.publishes.unsent != NULL || stored_sent_through(s) < s->reading.newest));
     if (behind && !o->behind) {
         o->progress_at = s->loop->now;
         atomic_fetch_add(&o->ahead, 1);
@@ -63,7 +64,7 @@ static void send_first_held(struct mqtt_session *s)
 
 bool mqtt_order_is_next(const struct mqtt_session *s)
 {
-    return s->order.first != NULL && s->order.first->after <= passed(s) &&
+    return s->order.first != NULL && s->order.first->after <= stored_sent_through(s) &&
            (!s->order.first->follows_retained || s->queue.retained.first == NULL);
 }
 

@@ -198,7 +198,7 @@ static int64_t checkpoint_delay(const struct mqtt_session *s)
 
 static void on_checkpoint(void *ctx);
 
-static void plan_checkpoint(struct mqtt_session *s)
+static void schedule_checkpoint(struct mqtt_session *s)
 {
     if (!s->lifecycle.clean && !s->closed && s->queue.save_timer.slot == 0)
         net_arm(s->loop, &s->queue.save_timer, s->loop->now + checkpoint_delay(s), on_checkpoint, s);
@@ -219,7 +219,7 @@ static void on_checkpoint(void *ctx)
     if (due && !s->closed)
         mqtt_session_save(s, false);
     else if (unsaved)
-        plan_checkpoint(s);
+        schedule_checkpoint(s);
 }
 
 /* ---- changes of state ---- */
@@ -257,7 +257,7 @@ bool mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e)
     if (e->qos == 2)
         s->queue.must_save = e->change;
     else
-        plan_checkpoint(s);
+        schedule_checkpoint(s);
     return true;
 }
 
@@ -268,7 +268,7 @@ void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e)
     bool is_in_queue = e->qos == 1 && s->reader != NULL && e->source.feed == s->reader;
     if (e->id != 0 && e->change <= s->saving_changes && !is_in_queue && !mqtt_entry_is_shared(e)) {
         s->queue.outdated = s->changes;
-        plan_checkpoint(s);
+        schedule_checkpoint(s);
     }
     remove_from_list_or_heap(&s->queue, e);
     acknowledge(s, e);
@@ -460,7 +460,7 @@ static void accept_redelivery(struct mqtt_session *s, struct mqtt_entry *known, 
 
 /* Sends in-progress acks for the messages of shared subscriptions, so that their consumer does not redeliver
  * them to another member. */
-static void on_hold_timer(void *ctx)
+static void send_in_progress_acks(void *ctx)
 {
     struct mqtt_session *s = ctx;
     struct mqtt_queue *q = &s->queue;
@@ -474,7 +474,7 @@ static void on_hold_timer(void *ctx)
         wait = e->source.feed->consumer->ack_wait;
     }
     if (wait > 0)
-        net_arm(s->loop, &q->hold_timer, s->loop->now + wait / 2, on_hold_timer, s);
+        net_arm(s->loop, &q->hold_timer, s->loop->now + wait / 2, send_in_progress_acks, s);
     /* This server may have missed a takeover while it was cut off. The save then fails and closes the
      * session. */
     if (wait > 0 && !s->account->host->alone)
@@ -498,7 +498,7 @@ static void accept_new(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
     f->waiting++;
     update_lagging_count(f);
     if (f->shared && q->hold_timer.slot == 0)
-        net_arm(s->loop, &q->hold_timer, s->loop->now + f->consumer->ack_wait / 2, on_hold_timer, s);
+        net_arm(s->loop, &q->hold_timer, s->loop->now + f->consumer->ack_wait / 2, send_in_progress_acks, s);
 }
 
 void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered)
@@ -642,7 +642,7 @@ void mqtt_queue_pause(struct mqtt_session *s, struct mqtt_filter *f)
 /* Detaches an entry from its feed and filter. An exchange that has begun is still completed after an
  * UNSUBSCRIBE. Only a QoS 1 message of MQTT 3.1.1 can be dropped, because such a client neither keeps state
  * for it nor counts it. */
-static void orphan(struct mqtt_session *s, struct mqtt_entry *e)
+static void detach_entry(struct mqtt_session *s, struct mqtt_entry *e)
 {
     bool shared = mqtt_entry_is_shared(e);
     if (e->state == MQTT_ENTRY_PARKED ||
@@ -665,8 +665,8 @@ static void orphan(struct mqtt_session *s, struct mqtt_entry *e)
 void mqtt_queue_forget_feed(struct mqtt_feed *f)
 {
     mqtt_queue_drop_waiting(f);
-    each_entry_of_feed(&f->session->queue.publishes, f, orphan);
-    each_entry_of_feed(&f->session->queue.parked, f, orphan);
+    each_entry_of_feed(&f->session->queue.publishes, f, detach_entry);
+    each_entry_of_feed(&f->session->queue.parked, f, detach_entry);
 }
 
 void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f)
@@ -691,7 +691,7 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
             if (e->overlaps && !parked) /* The entry also serves other matching filters, so it stays. */
                 e->filter = NULL;
             else
-                orphan(s, e);
+                detach_entry(s, e);
         }
     }
 }

@@ -271,7 +271,7 @@ static bool take_positions(struct mqtt_session *s, const struct mqtt_js_response
 /* After a failed save, the record lists packets that the client has acknowledged since. The queue is past
  * their messages and no longer keeps them, so sending them again would begin an exchange that may not be
  * resumable. */
-static void skip_released(struct mqtt_session *s, const struct codec_json_ints *positions)
+static void skip_acknowledged_packets(struct mqtt_session *s, const struct codec_json_ints *positions)
 {
     int64_t lowest = positions->count > 0 ? INT64_MAX : 0;
     for (size_t i = 0; i < positions->count; i++)
@@ -325,7 +325,7 @@ static void on_opened(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         if (s->uncertain && !s->active && answer->delivered.stream_seq > f->maybe_sent)
             f->maybe_sent = answer->delivered.stream_seq;
         if (!s->active && !answer->did_create)
-            skip_released(s, &answer->positions);
+            skip_acknowledged_packets(s, &answer->positions);
         f->state = MQTT_FEED_READY;
         s->reading.opened = s->changes;
         s->reading.newest = 0;
@@ -391,7 +391,7 @@ static void open_queue(struct mqtt_session *s)
     buf_free(&body);
 }
 
-static void on_lowered_ended(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+static void on_qos0_filters_removed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
     (void)ctx;
@@ -414,7 +414,7 @@ void mqtt_reader_end_lowered(struct mqtt_session *s)
         return;
     mqtt_reader_leave(s);
     mqtt_reader_write_spec(s, (struct queue_spec){.fence = fence_of(s)}, &body);
-    send_queue_request(s->reader, "open", &body, on_lowered_ended);
+    send_queue_request(s->reader, "open", &body, on_qos0_filters_removed);
     buf_free(&body);
 }
 

@@ -141,7 +141,7 @@ static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
     return ok;
 }
 
-static void write_flight(const struct mqtt_entries *list, struct codec_json_writer *w)
+static void write_packets_in_flight(const struct mqtt_entries *list, struct codec_json_writer *w)
 {
     for (const struct mqtt_entry *e = list->first; e != NULL; e = e->next) {
         const struct mqtt_feed *feed = e->source.feed;
@@ -248,9 +248,9 @@ static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
     codec_json_array_end(w);
     codec_json_key(w, SLICE_LIT("flight"));
     codec_json_array(w);
-    write_flight(&s->queue.releases, w);
-    write_flight(&s->queue.parked, w);
-    write_flight(&s->queue.publishes, w);
+    write_packets_in_flight(&s->queue.releases, w);
+    write_packets_in_flight(&s->queue.parked, w);
+    write_packets_in_flight(&s->queue.publishes, w);
     codec_json_array_end(w);
     write_retained(s, w);
     write_inherited(s, w);
@@ -511,7 +511,7 @@ static bool read_options(struct record *r, uint8_t *key, size_t len, slice value
     return true;
 }
 
-static bool read_cons(struct record *r, uint8_t *key, size_t len, slice value)
+static bool read_consumer_member(struct record *r, uint8_t *key, size_t len, slice value)
 {
     bool parent = len > 4 && memcmp(key + len - 4, " fwc", 4) == 0;
     if (parent) {
@@ -531,7 +531,7 @@ static void set_cursor(struct mqtt_feed *f, int64_t cursor)
         f->cursor = f->accepted = (uint64_t)cursor;
 }
 
-static bool read_entry(struct record *r, size_t at, size_t *topics)
+static bool read_packet_in_flight(struct record *r, size_t at, size_t *topics)
 {
     const int64_t *n = r->delivery.flight.items + at;
     int64_t flags = n[1];
@@ -596,7 +596,7 @@ static bool read_delivery(struct record *r)
         r->filters[i / 2]->positions[i % 2] = r->session->queued && cursor > 0 ? (uint64_t)cursor : 0;
     }
     for (size_t i = 0; i < d->flight.count; i += FLIGHT_NUMBERS) {
-        if (!read_entry(r, i, &topics))
+        if (!read_packet_in_flight(r, i, &topics))
             return false;
     }
     return read_access(r) && read_resume_points(r, &d->retained, true) &&
@@ -638,7 +638,8 @@ static bool apply(struct record *r, struct mqtt_session *s)
     bool ok = r->filters != NULL && read_will(r) &&
               (!s->queued || mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL) != NULL) &&
               read_members(r, r->subs, read_sub) && read_members(r, r->options, read_options) &&
-              read_members(r, r->cons, read_cons) && read_consumer(r, r->pubrel, MQTT_FEED_PUBREL, NULL);
+              read_members(r, r->cons, read_consumer_member) &&
+              read_consumer(r, r->pubrel, MQTT_FEED_PUBREL, NULL);
     MQTT_EACH_FILTER(s, f)
     {
         if (f->group.len > 0)

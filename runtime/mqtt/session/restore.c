@@ -31,7 +31,7 @@ struct check {
     char hash[MQTT_HASH + 1];
 };
 
-static void advance(struct pass *p);
+static void advance_restore_pass(struct pass *p);
 
 static bool needs_queue(const struct mqtt_lifecycle *lifecycle)
 {
@@ -54,13 +54,13 @@ static bool send_leader_request(struct pass *p, const char *verb, struct byte_bu
     return sent;
 }
 
-static void end_check(struct check *c, bool ok)
+static void end_queue_check(struct check *c, bool ok)
 {
     struct pass *p = c->pass;
     free(c);
     p->checks--;
     p->failed |= !ok;
-    advance(p);
+    advance_restore_pass(p);
 }
 
 static void on_deleted(void *ctx, const struct mqtt_reply *reply)
@@ -68,7 +68,7 @@ static void on_deleted(void *ctx, const struct mqtt_reply *reply)
     struct mqtt_js_response answer;
     bool ok = mqtt_parse_response(reply, &answer) || answer.outcome == MQTT_CONFLICT;
     free(answer.memory);
-    end_check(ctx, ok);
+    end_queue_check(ctx, ok);
 }
 
 /* Handles the session's record, which was read again after its queue was recreated. The queue may have been
@@ -86,13 +86,13 @@ static void on_record_again(void *ctx, const struct mqtt_reply *reply)
     free(answer.memory);
     if (!ended) {
         c->pass->created++;
-        end_check(c, !answer.has_error);
+        end_queue_check(c, !answer.has_error);
         return;
     }
     buf_slice(&body, slice_str(c->hash));
     buf_uv(&body, 0);
     if (!send_leader_request(c->pass, "delete", &body, on_deleted, c))
-        end_check(c, false);
+        end_queue_check(c, false);
 }
 
 static void on_opened(void *ctx, const struct mqtt_reply *reply)
@@ -105,12 +105,12 @@ static void on_opened(void *ctx, const struct mqtt_reply *reply)
     bool ok = mqtt_parse_response(reply, &answer) || answer.outcome == MQTT_CONFLICT;
     free(answer.memory);
     if (!answer.did_create)
-        end_check(c, ok);
+        end_queue_check(c, ok);
     else if (!mqtt_send_request(p->account, p->loop, &q, on_record_again, c))
-        end_check(c, false);
+        end_queue_check(c, false);
 }
 
-static bool start_check(struct pass *p, struct mqtt_session *s)
+static bool start_queue_check(struct pass *p, struct mqtt_session *s)
 {
     struct byte_buf body = {0};
     struct check *c = malloc(sizeof *c);
@@ -144,10 +144,10 @@ static bool has_position_past_end(const struct mqtt_session *s, uint64_t stream_
 static void end_rewind(struct mqtt_session *s)
 {
     struct pass *p = s->waiter.ctx;
-    p->failed |= s->abandoned || (s->bound && !start_check(p, s));
+    p->failed |= s->abandoned || (s->bound && !start_queue_check(p, s));
     mqtt_session_close(s);
     p->checks--;
-    advance(p);
+    advance_restore_pass(p);
 }
 
 /* Resets the record's positions if the queue is missing, because a session that had read further would have a
@@ -198,7 +198,7 @@ static void restore_queue_of_record(struct pass *p, struct mqtt_js_response *ans
     }
     bool is_read = mqtt_record_read(s, answer->message.data) == NULL;
     if (is_read && !has_position_past_end(s, p->stream_end))
-        p->failed |= !start_check(p, s);
+        p->failed |= !start_queue_check(p, s);
     else if (is_read && rewind_session(p, s, answer->message.seq))
         return;
     mqtt_session_finish(s);
@@ -218,7 +218,7 @@ static void on_record(void *ctx, const struct mqtt_reply *reply)
         p->failed |= answer.outcome != MQTT_ABSENT;
     }
     free(answer.memory);
-    advance(p);
+    advance_restore_pass(p);
 }
 
 static void end_pass(struct pass *p)
@@ -255,7 +255,7 @@ static void report_pass_complete(struct pass *p)
     }
 }
 
-static void advance(struct pass *p)
+static void advance_restore_pass(struct pass *p)
 {
     if (!p->reading && p->reads_left > 0 && !p->failed && p->checks < CHECKS_MAX) {
         p->reading = mqtt_request_next_record(p->account, p->loop, p->scanned, on_record, p);
@@ -274,7 +274,7 @@ static void on_stream_info(void *ctx, const struct mqtt_reply *reply)
     p->failed = !mqtt_parse_response(reply, &answer) || !answer.has_state;
     p->reads_left = 2 * answer.state.messages;
     free(answer.memory);
-    advance(p);
+    advance_restore_pass(p);
 }
 
 bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struct mqtt_js_response *pong,

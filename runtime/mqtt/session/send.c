@@ -260,7 +260,7 @@ static bool send_next(struct mqtt_session *s)
     return true;
 }
 
-static void send_releases(struct mqtt_session *s)
+static void send_pubrels(struct mqtt_session *s)
 {
     struct mqtt_entries *list = &s->queue.releases;
     const struct mqtt_entry *e;
@@ -387,7 +387,7 @@ static bool has_work(const struct mqtt_queue *q)
 void mqtt_queue_pump(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;
-    send_releases(s);
+    send_pubrels(s);
     for (unsigned budget = TURN_BUDGET; !s->closed && has_work(q); budget--) {
         if (budget == 0 || mqtt_socket_is_full(s)) {
             wake_at(s, s->loop->now + (budget < TURN_BUDGET ? 0 : mqtt_backoff(s->loop->now - q->sent_at)));

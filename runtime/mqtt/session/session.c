@@ -55,7 +55,7 @@ void mqtt_session_unload(struct mqtt_session *s)
     s->present = s->adopted = s->uncertain = s->abandoned = false;
 }
 
-static void on_woken(void *ctx)
+static void on_claim_released(void *ctx)
 {
     mqtt_session_settle(ctx);
 }
@@ -72,7 +72,7 @@ enum mqtt_claim mqtt_session_claim(struct mqtt_session *s, bool evict)
     pthread_mutex_unlock(&a->lock);
     if (s->claimed || other_id)
         return s->claimed ? MQTT_CLAIMED : MQTT_CLAIM_OTHER_ID;
-    s->waiter = (struct mqtt_waiter){.loop = s->loop, .fn = on_woken, .ctx = s};
+    s->waiter = (struct mqtt_waiter){.loop = s->loop, .fn = on_claim_released, .ctx = s};
     if (evict && mqtt_signal(a, slice_str(s->hash), MQTT_SIGNAL_TAKEOVER, 0, &s->waiter))
         mqtt_session_hold(s);
     return MQTT_CLAIM_BUSY;
@@ -137,7 +137,7 @@ void mqtt_session_wake(struct mqtt_session *s)
     net_soon(s->loop, &mqtt_session_ref(s)->task);
 }
 
-static void set_next(struct mqtt_session *s, mqtt_step *step)
+static void schedule_step(struct mqtt_session *s, mqtt_step *step)
 {
     s->next = step;
     mqtt_session_wake(s);
@@ -146,7 +146,7 @@ static void set_next(struct mqtt_session *s, mqtt_step *step)
 void mqtt_session_then(struct mqtt_session *s, mqtt_step *step)
 {
     if (!s->closed)
-        set_next(s, step);
+        schedule_step(s, step);
 }
 
 static void on_timer(void *ctx)
@@ -181,7 +181,7 @@ struct request {
     void *ctx;
 };
 
-static void answer_request(const struct request *r, const struct mqtt_reply *reply)
+static void finish_request(const struct request *r, const struct mqtt_reply *reply)
 {
     struct mqtt_js_response answer;
     mqtt_parse_response(reply, &answer);
@@ -194,7 +194,7 @@ static void answer_request(const struct request *r, const struct mqtt_reply *rep
 
 static void on_reply(void *ctx, const struct mqtt_reply *reply)
 {
-    answer_request(ctx, reply);
+    finish_request(ctx, reply);
     free(ctx);
 }
 
@@ -213,7 +213,7 @@ void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, 
             return;
     }
     free(r);
-    answer_request(&wanted,
+    finish_request(&wanted,
                    &(struct mqtt_reply){.failed = s->loop->stopping ? "server shutdown" : "out of memory"});
 }
 
@@ -414,7 +414,7 @@ static void save_or_delete_record(struct mqtt_session *s)
                              : s->lifecycle.has_will && s->will == NULL)) {
         mqtt_session_save(s, true);
     }
-    set_next(s, end_close);
+    schedule_step(s, end_close);
 }
 
 static void begin_close(struct mqtt_session *s)
@@ -425,7 +425,7 @@ static void begin_close(struct mqtt_session *s)
     else if (s->lifecycle.left == 0)
         s->lifecycle.left = mqtt_wall_ns(s->account->host);
     mqtt_writes_await(s);
-    set_next(s, save_or_delete_record);
+    schedule_step(s, save_or_delete_record);
 }
 
 void mqtt_session_close(struct mqtt_session *s)
@@ -434,7 +434,7 @@ void mqtt_session_close(struct mqtt_session *s)
     net_disarm(s->loop, &s->timer);
     mqtt_each_feed(s, mqtt_feed_mute);
     mqtt_reader_end_lowered(s);
-    set_next(s, begin_close);
+    schedule_step(s, begin_close);
 }
 
 #define STAGE_ID_MAX 2048

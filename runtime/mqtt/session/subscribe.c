@@ -125,7 +125,7 @@ void mqtt_batch_free(struct mqtt_session *s)
     s->batch = NULL;
 }
 
-static void send_codes(struct client *c, const struct packet *b, enum codec_mqtt_type type)
+static void send_reason_codes(struct client *c, const struct packet *b, enum codec_mqtt_type type)
 {
     size_t room = b->count + CODEC_MQTT_HEAD_MAX + 3;
     uint8_t *codes = malloc(b->count + room);
@@ -163,7 +163,7 @@ static bool check_not_abandoned(struct mqtt_session *s)
     return !s->abandoned;
 }
 
-static int64_t waited(const struct mqtt_session *s)
+static int64_t batch_wait_time(const struct mqtt_session *s)
 {
     return s->loop->now - s->batch->since;
 }
@@ -175,7 +175,7 @@ static bool queue_is_current(struct mqtt_session *s, mqtt_step *again)
 {
     if (s->reader == NULL || s->reader->state == MQTT_FEED_READY)
         return true;
-    if (waited(s) >= s->account->host->api_timeout) {
+    if (batch_wait_time(s) >= s->account->host->api_timeout) {
         mqtt_fail_for(s->client, MQTT_BUSY, "unable to store the filters of the session");
     } else if (s->reader->timer.slot != 0 || s->reader->state == MQTT_FEED_FAILED) {
         mqtt_session_after(s, READER_POLL, again);
@@ -202,9 +202,9 @@ static void start_feed(struct mqtt_feed *f)
     mqtt_feed_listen(f);
 }
 
-static void answer_packet(struct mqtt_session *s, const struct packet *b)
+static void send_suback_and_retained(struct mqtt_session *s, const struct packet *b)
 {
-    send_codes(s->client, b, CODEC_MQTT_SUBACK);
+    send_reason_codes(s->client, b, CODEC_MQTT_SUBACK);
     start_feed(s->pubrel);
     for (size_t i = 0; i < b->count && !s->closed; i++) {
         const struct item *item = &b->items[i];
@@ -231,11 +231,11 @@ static void answer_subscribe(struct mqtt_session *s)
     if (mqtt_retained_is_current(s->account, s->loop, s->batch->ticket)) {
         mqtt_of(s->client)->awaits_retained = false;
         for (const struct packet *p = s->batch->first; p != NULL && !s->closed; p = p->next)
-            answer_packet(s, p);
+            send_suback_and_retained(s, p);
         end_batch(s);
-    } else if (waited(s) < s->account->host->api_timeout ||
+    } else if (batch_wait_time(s) < s->account->host->api_timeout ||
                mqtt_retained_loading(s->account->retained, s->loop->now)) {
-        mqtt_session_after(s, mqtt_backoff(waited(s)), answer_subscribe);
+        mqtt_session_after(s, mqtt_backoff(batch_wait_time(s)), answer_subscribe);
     } else {
         mqtt_fail_for(s->client, MQTT_BUSY, "unable to read the retained messages");
     }
@@ -245,8 +245,8 @@ static void answer_subscribe(struct mqtt_session *s)
  * the hub. */
 static void await_hub(struct mqtt_session *s)
 {
-    if (waited(s) < MQTT_HUB_WAIT && !mqtt_sync_has_fetched(s->account->sync, s->batch->ticket)) {
-        mqtt_session_after(s, mqtt_backoff(waited(s)), await_hub);
+    if (batch_wait_time(s) < MQTT_HUB_WAIT && !mqtt_sync_has_fetched(s->account->sync, s->batch->ticket)) {
+        mqtt_session_after(s, mqtt_backoff(batch_wait_time(s)), await_hub);
         return;
     }
     s->batch->ticket = mqtt_retained_ticket(s->account->retained, s->loop->now);
@@ -438,7 +438,7 @@ static void answer_unsubscribe(struct mqtt_session *s)
         return;
     for (const struct packet *p = s->batch->first; p != NULL; p = p->next) {
         if (mqtt_is_v5(s->client))
-            send_codes(s->client, p, CODEC_MQTT_UNSUBACK);
+            send_reason_codes(s->client, p, CODEC_MQTT_UNSUBACK);
         else
             mqtt_send_id(s->client, CODEC_MQTT_UNSUBACK, p->id, MQTT_OK);
     }

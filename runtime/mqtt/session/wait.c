@@ -120,7 +120,7 @@ static void on_flushed(void *ctx, const struct mqtt_reply *reply)
     on_waited(ctx, reply);
 }
 
-static bool is_releasing(const struct mqtt *m)
+static bool has_pending_pubcomp(const struct mqtt *m)
 {
     const struct mqtt_ack *a = m->acks;
     while (a != NULL && a->type != CODEC_MQTT_PUBCOMP)
@@ -151,7 +151,7 @@ bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p)
                                        .subject = mqtt_link_subject(m->account, "flush", subject)};
     /* A released QoS 2 message is loaded before it is stored, so a flush would come too early. */
     m->flushing =
-        is_releasing(m) || retry_wait(m) > 0
+        has_pending_pubcomp(m) || retry_wait(m) > 0
             ? mqtt_pause(m->account, l, mqtt_backoff(retry_wait(m)) + WAIT_POLL / 2, on_waited, c, NULL)
             : recent && mqtt_send_request(m->account, l, &flush, on_flushed, c);
     if (!m->flushing)

@@ -63,12 +63,12 @@ static void on_reply(void *ctx, const struct mqtt_reply *r);
 static void on_timer(void *ctx);
 static void retry(void *ctx, const struct mqtt_reply *unused);
 
-static int64_t now_of(const struct mqtt_writer *w)
+static int64_t writer_now(const struct mqtt_writer *w)
 {
     return w->session->loop->now;
 }
 
-static size_t size_of(const struct write *x)
+static size_t write_memory_size(const struct write *x)
 {
     return sizeof *x + x->message->subject.len + mqtt_message_size(x->message);
 }
@@ -102,7 +102,7 @@ static bool send_write(struct write *x)
     return mqtt_send_request(s->account, s->loop, &q, on_reply, x);
 }
 
-static void warn_of_late_value(const struct write *x)
+static void warn_of_late_retained_write(const struct write *x)
 {
     const struct mqtt_account *a = x->writer->session->account;
     slice subject = slice_from(x->message->subject, sizeof MQTT_RETAINED_PREFIX - 1);
@@ -125,21 +125,21 @@ static void cancel_later_writes(struct mqtt_writer *w)
 /* ---- the end of writes ---- */
 
 /* Ends the first write and runs its callback, which may add writes. */
-static void end_first(struct mqtt_writer *w, const struct mqtt_js_response *answer)
+static void end_first_write(struct mqtt_writer *w, const struct mqtt_js_response *answer)
 {
     struct write *x = w->first;
     mqtt_cancel(&x->call);
     mqtt_cancel(&w->pause);
     w->first = x->next;
-    w->bytes -= size_of(x);
-    w->progress_at = w->tried_at = now_of(w);
+    w->bytes -= write_memory_size(x);
+    w->progress_at = w->tried_at = writer_now(w);
     if (x->flags & MQTT_WRITE_ORDERED)
         w->session->confirmed = x->number;
     /* The reply to the write can arrive after the request for a handover, and before this server learns of
      * the takeover. */
     if ((x->flags & MQTT_WRITE_REPLACES) && x->was_sent && w->session->is_wanted &&
-        !w->session->account->host->alone && now_of(w) - x->since >= MQTT_HANDOVER_TIMEOUT)
-        warn_of_late_value(x);
+        !w->session->account->host->alone && writer_now(w) - x->since >= MQTT_HANDOVER_TIMEOUT)
+        warn_of_late_retained_write(x);
     if (answer->outcome == MQTT_DONE && w->session->account->host->ending)
         w->session->account->host->has_progressed = true;
     x->fn(x->ctx, x->message, answer);
@@ -168,7 +168,7 @@ static void fail_first(struct mqtt_writer *w, const struct mqtt_js_response *fai
     bool spreads = (w->first->flags & MQTT_WRITE_ACKED) || failure->outcome == MQTT_TRANSIENT;
     w->stalled = true;
     do
-        end_first(w, failure);
+        end_first_write(w, failure);
     while (spreads && w->first != NULL && !(w->first->flags & MQTT_WRITE_WILL));
 }
 
@@ -178,8 +178,8 @@ static void advance(struct mqtt_writer *w)
     struct mqtt_session *s = w->session;
     for (const struct write *x; (x = w->first) != NULL;) {
         if (x->has_ended)
-            end_first(w, &(struct mqtt_js_response){.outcome = x->seq > 0 ? MQTT_DONE : MQTT_CONFLICT,
-                                                    .seq = x->seq});
+            end_first_write(w, &(struct mqtt_js_response){.outcome = x->seq > 0 ? MQTT_DONE : MQTT_CONFLICT,
+                                                          .seq = x->seq});
         else if (x->call != NULL || resume(w))
             return;
         else
@@ -203,7 +203,7 @@ static void fail_and_advance(struct mqtt_writer *w, const struct mqtt_js_respons
 static void repeat_first(struct mqtt_writer *w)
 {
     w->stalled = true;
-    w->tried_at = now_of(w);
+    w->tried_at = writer_now(w);
     cancel_later_writes(w);
     if (!send_write(w->first))
         fail_and_advance(w, &MQTT_FAILURE(w->session->loop->stopping ? "server shutdown" : "out of memory"));
@@ -226,7 +226,7 @@ static void on_record(void *ctx, const struct mqtt_reply *r)
     } else {
         w->stalled = true;
         while (w->first != NULL)
-            end_first(w, &MQTT_FAILURE("the session was taken over"));
+            end_first_write(w, &MQTT_FAILURE("the session was taken over"));
         advance(w);
     }
     free(answer.memory);
@@ -243,7 +243,7 @@ static void retry(void *ctx, const struct mqtt_reply *unused)
     (void)unused;
     q.timeout = SILENCE;
     q.handle = &w->pause;
-    w->asked_at = now_of(w);
+    w->asked_at = writer_now(w);
     /* A session without a claim (the relay) has no record to check. */
     if (s->account->host->alone || !s->claimed)
         repeat_first(w);
@@ -254,7 +254,7 @@ static void retry(void *ctx, const struct mqtt_reply *unused)
 static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *failure)
 {
     struct mqtt_session *s = w->session;
-    int64_t lasted = now_of(w) - w->progress_at;
+    int64_t lasted = writer_now(w) - w->progress_at;
     bool waits_for_room = (w->first->flags & MQTT_WRITE_WILL) && failure->outcome == MQTT_FULL;
     int64_t pause = waits_for_room ? NS_PER_SECOND : REFUSAL_PAUSE + mqtt_backoff(lasted);
     /* Only $MQTT_msgs reports that offline queues are making room. So the write of a staged QoS 2 message
@@ -292,13 +292,13 @@ static bool reply_is_overdue(const struct mqtt_writer *w)
 {
     const struct mqtt_account *a = w->session->account;
     int64_t most = (a->link.store != 0 && !a->host->alone ? SILENCE : MQTT_SHORT_RETRY_TIMEOUT) +
-                   (int64_t)size_of(w->first) * REPLY_TIMEOUT_PER_BYTE;
-    return now_of(w) - w->tried_at >= most;
+                   (int64_t)write_memory_size(w->first) * REPLY_TIMEOUT_PER_BYTE;
+    return writer_now(w) - w->tried_at >= most;
 }
 
 static bool arm_timer(struct mqtt_writer *w)
 {
-    return net_arm(w->session->loop, &w->timer, now_of(w) + SILENCE / 4, on_timer, w);
+    return net_arm(w->session->loop, &w->timer, writer_now(w) + SILENCE / 4, on_timer, w);
 }
 
 static void on_timer(void *ctx)
@@ -308,7 +308,8 @@ static void on_timer(void *ctx)
     (void)arm_timer(w); /* A timer that has just fired needs no allocation. */
     if (mqtt_admission_progress(w->first->call) > w->progress_at)
         w->progress_at = w->tried_at = mqtt_admission_progress(w->first->call);
-    if (w->pause != NULL || (!reply_is_overdue(w) && now_of(w) - w->progress_at < retry_timeout_of(w->first)))
+    if (w->pause != NULL ||
+        (!reply_is_overdue(w) && writer_now(w) - w->progress_at < retry_timeout_of(w->first)))
         return;
     snprintf(text, sizeof text, "no JetStream ack within %s",
              client_duration(retry_timeout_of(w->first), after));
@@ -357,7 +358,7 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
     }
     s->writer = w;
     s->numbered += (flags & MQTT_WRITE_ORDERED) != 0;
-    w->bytes += size_of(x);
+    w->bytes += write_memory_size(x);
     QUEUE_APPEND(w, x, next);
     if (w->first == x && may_be_stale(s, flags) && x->call == NULL)
         (void)resume(w); /* If this fails, the timer notices the missing reply. */
@@ -379,7 +380,7 @@ void mqtt_writes_warn_of_takeover(const struct mqtt_session *s)
 {
     for (const struct write *x = s->writer != NULL ? s->writer->first : NULL; x != NULL; x = x->next) {
         if ((x->flags & MQTT_WRITE_REPLACES) && x->was_sent) {
-            warn_of_late_value(x);
+            warn_of_late_retained_write(x);
             return;
         }
     }

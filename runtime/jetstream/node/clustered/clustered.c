@@ -82,7 +82,7 @@ static bool make_clustered(struct js_node *n)
     return true;
 }
 
-static void follow_time(struct net_loop *l, void *clustered)
+static void follow_cluster_time(struct net_loop *l, void *clustered)
 {
     if (!l->stopping)
         js_clock_follow(&((struct js_clustered *)clustered)->node->shards[l->index]);
@@ -145,7 +145,7 @@ bool js_clustered_open(struct js_node *n)
         .has_hub = o->clustering.has_hub,
         .meta = &js_clustered_upper,
         .meta_ctx = n->clustered,
-        .time_is_known = follow_time,
+        .time_is_known = follow_cluster_time,
         .disk_state = disk_state,
         .review = review_groups,
     };

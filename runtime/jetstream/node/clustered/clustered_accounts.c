@@ -30,7 +30,7 @@ static bool is_missing(const struct js_clustered *c, slice account)
 /* ---- requests ---- */
 
 /* Frees the account's requests, serving each first if `serve` is set. */
-static void release(struct js_clustered *c, struct awaited_account *a, bool serve)
+static void release_held_requests(struct js_clustered *c, struct awaited_account *a, bool serve)
 {
     names_take(&c->accounts->fetching, slice_str(a->wish.account));
     for (; a->requests.first != NULL; held_drop_first(&a->requests)) {
@@ -44,10 +44,10 @@ static void on_fetched(struct net_task *task, struct net_loop *l)
 {
     struct awaited_account *a = (struct awaited_account *)task;
     net_enter(l);
-    release(a->clustered, a, !a->clustered->ended && !js_clustered_is_excluded(a->clustered));
+    release_held_requests(a->clustered, a, !a->clustered->ended && !js_clustered_is_excluded(a->clustered));
 }
 
-static struct awaited_account *fetch(struct js_clustered *c, slice account)
+static struct awaited_account *start_account_fetch(struct js_clustered *c, slice account)
 {
     struct awaited_account *a = c->accounts->fetching.count < HELD_ACCOUNTS_MAX ? calloc(1, sizeof *a) : NULL;
     if (a == NULL)
@@ -60,7 +60,7 @@ static struct awaited_account *fetch(struct js_clustered *c, slice account)
     }
     if (accounts_fetch(accounts_of(c), account, &a->wish, c->node->api_loop, on_fetched))
         return a;
-    release(c, a, false);
+    release_held_requests(c, a, false);
     return NULL;
 }
 
@@ -71,7 +71,7 @@ bool js_clustered_hold_request(struct js_clustered *c, slice account, const stru
     if (a == NULL && !is_missing(c, account))
         return false;
     if (a == NULL)
-        a = fetch(c, account);
+        a = start_account_fetch(c, account);
     if (a == NULL || held_add(&a->requests, &c->accounts->budget, HELD_FOR_ACCOUNTS,
                               sizeof(struct held_request), l) == NULL)
         log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("held requests"),
@@ -82,7 +82,7 @@ bool js_clustered_hold_request(struct js_clustered *c, slice account, const stru
 
 /* ---- assignments ---- */
 
-static void retry(void *ctx)
+static void retry_unresolved_accounts(void *ctx)
 {
     struct js_clustered *c = ctx;
     for (size_t i = c->accounts->unresolved.count; i-- > 0;) {
@@ -92,7 +92,7 @@ static void retry(void *ctx)
             free(names_take(&c->accounts->unresolved, account));
     }
     if (c->accounts->unresolved.count > 0)
-        js_node_arm(c->node, &c->accounts->timer, ACCOUNTS_RETRY_NS, retry, c);
+        js_node_arm(c->node, &c->accounts->timer, ACCOUNTS_RETRY_NS, retry_unresolved_accounts, c);
 }
 
 static void keep_requesting(struct js_clustered *c, slice account)
@@ -106,7 +106,7 @@ static void keep_requesting(struct js_clustered *c, slice account)
     if (name == NULL || !names_put(&c->accounts->unresolved, slice_make(name, account.len), name))
         free(name); /* the next request or assignment of the account tries again */
     if (c->accounts->timer.slot == 0)
-        js_node_arm(c->node, &c->accounts->timer, ACCOUNTS_RETRY_NS, retry, c);
+        js_node_arm(c->node, &c->accounts->timer, ACCOUNTS_RETRY_NS, retry_unresolved_accounts, c);
 }
 
 bool js_clustered_lacks_account(struct js_clustered *c, slice account)
@@ -122,7 +122,7 @@ bool js_clustered_lacks_account(struct js_clustered *c, slice account)
 void js_clustered_accounts_free(struct js_clustered *c)
 {
     while (c->accounts->fetching.count > 0)
-        release(c, c->accounts->fetching.items[c->accounts->fetching.count - 1].value, false);
+        release_held_requests(c, c->accounts->fetching.items[c->accounts->fetching.count - 1].value, false);
     for (size_t i = 0; i < c->accounts->unresolved.count; i++)
         free(c->accounts->unresolved.items[i].value);
     free(c->accounts->fetching.items);

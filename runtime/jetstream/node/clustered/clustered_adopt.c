@@ -186,7 +186,7 @@ static void advance_consumers(struct js_clustered *c, struct js_account *a, cons
 
 /* Advances the list entries of one stream. An account without JetStream keeps its entries, and does not count
  * as undecided. js_clustered_account triggers another step when the account arrives. */
-static void advance(struct js_clustered *c, const struct adopt_group *g, struct progress *p)
+static void advance_adoption(struct js_clustered *c, const struct adopt_group *g, struct progress *p)
 {
     struct js_account *a =
         js_clustered_lacks_account(c, g->account) ? NULL : js_account_find(c->node, g->account);
@@ -235,7 +235,7 @@ static enum store_rc advance_list(struct js_clustered *c, struct progress *p)
         struct adopt_group g;
         bool read = adopt_list_next(&rest, &g);
         if (read)
-            advance(c, &g, p);
+            advance_adoption(c, &g, p);
         free(g.consumers.items);
         if (!read)
             return STORE_NO_MEMORY;

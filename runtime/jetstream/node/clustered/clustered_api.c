@@ -77,7 +77,7 @@ bool js_clustered_on_midge(const struct js_clustered *c, slice account, slice st
 
 /* Returns true if a group that has had no leader from the time `since` on has waited too long for one. The
  * limit depends on whether a quorum is online. A `since` of 0 means that the group has a leader. */
-static bool has_waited(const struct js_clustered *c, int64_t since, bool quorum)
+static bool is_leaderless_too_long(const struct js_clustered *c, int64_t since, bool quorum)
 {
     return since != 0 &&
            c->node->api_loop->now - since > (quorum ? HOSTED_LEADERLESS_NS : CLUSTERED_NO_QUORUM_NS);
@@ -90,7 +90,7 @@ static bool is_leaderless(const struct js_clustered *c)
     const struct js_cluster *cluster = c->node->cluster;
     const struct raft_group *meta = js_cluster_meta(cluster);
     return c->lead == NULL && c->log->leaderless != 0 &&
-           has_waited(c, c->log->leaderless, js_cluster_quorum_is_online(cluster, meta)) &&
+           is_leaderless_too_long(c, c->log->leaderless, js_cluster_quorum_is_online(cluster, meta)) &&
            !(js_clustered_has_failed(c) && js_group_has_sound_peer(cluster, meta));
 }
 
@@ -129,7 +129,7 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
     int64_t since = h == NULL ? 0 : atomic_load(&h->role.leaderless);
     size_t members = s->now->group.peers.count;
     /* A stream without a leader makes its consumers count as leaderless too. */
-    if (has_waited(c, since, js_clustered_online(c, &s->now->group) > members / 2))
+    if (is_leaderless_too_long(c, since, js_clustered_online(c, &s->now->group) > members / 2))
         return API_LEADERLESS;
     /* Only the stream's loop knows whether this replica leads the consumer, and a follower does not reply. */
     if (a != NULL)
@@ -244,13 +244,13 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
 
 /* ---- requests ---- */
 
-static void tick(void *ctx)
+static void send_due_replies(void *ctx)
 {
     struct js_clustered *c = ctx;
     int64_t next = js_api_tick(c->node->api, js_node_wall(c->node), c->node->api_loop->now);
     net_disarm(c->node->api_loop, &c->api->timer);
     if (next != INT64_MAX)
-        net_arm(c->node->api_loop, &c->api->timer, next, tick, c);
+        net_arm(c->node->api_loop, &c->api->timer, next, send_due_replies, c);
 }
 
 /* Returns true for the system account's own API requests that every server must consider. Its other requests
@@ -340,7 +340,7 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
         leader_wait_add(&c->api->for_commit, c->node->api_shard, l);
     else if (c->api->needs_stream != NULL)
         js_clustered_await_stream_leader(c->api->needs_stream, l);
-    tick(c);
+    send_due_replies(c);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
@@ -409,7 +409,7 @@ void js_clustered_send(struct js_clustered *c, slice subject, struct codec_out *
     free(body->ptr);
 }
 
-static void send_notice(void *ctx, slice notice)
+static void publish_served_notice(void *ctx, slice notice)
 {
     js_clustered_publish(ctx, SLICE_LIT(SERVED_SUBJECT), SLICE_EMPTY, notice);
 }
@@ -434,7 +434,7 @@ bool js_clustered_listen(struct js_clustered *c)
                                     .channel = SLICE_LIT("_meta_")};
     env_random(c->node->options.env, &c->late->serial, sizeof c->late->serial);
     c->api->served = (struct served){
-        .send = send_notice, .ctx = c, .since = c->node->api_loop->now, .last_id = c->late->serial};
+        .send = publish_served_notice, .ctx = c, .since = c->node->api_loop->now, .last_id = c->late->serial};
     internal_sub_init(&c->api->box, c->node->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES,
                       on_internal_msg);
     c->api->owner = c;

@@ -33,7 +33,7 @@ static void drop_dispensable(struct js_saved_consumer **at, const struct asset_s
 }
 
 /* Starts the backup with the states that are known by now. */
-static void run(void *ctx)
+static void start_backup(void *ctx)
 {
     struct clustered_query *b = ctx;
     struct js_clustered *c = b->clustered;
@@ -68,14 +68,14 @@ void js_clustered_backup(struct js_clustered *c, struct js_task *t)
     JS_ASSERT_API_LOOP(c->node);
     const struct asset_stream *s =
         t->snapshot.no_consumers ? NULL : meta_engine_stream(c->table, t->account, t->stream);
-    struct clustered_query *b = js_clustered_query_new(c, t, run);
+    struct clustered_query *b = js_clustered_query_new(c, t, start_backup);
     bool ok = b != NULL;
     for (size_t i = 0; ok && s != NULL && i < s->consumers.count; i++)
         ok = query_consumer_state(b, s, s->consumers.items[i].value);
     if (!ok && b != NULL)
         js_task_end(c->node, js_clustered_query_free(b), JS_ERR_INSUFFICIENT_RESOURCES);
     else if (ok && b->missing == 0)
-        run(b);
+        start_backup(b);
 }
 
 void js_clustered_backup_on_reply(struct clustered_query *b, slice body)
@@ -92,7 +92,7 @@ void js_clustered_backup_on_reply(struct clustered_query *b, slice body)
     k->known = true;
     k->state = state;
     if (--b->missing == 0)
-        run(b);
+        start_backup(b);
 }
 
 /* ---- the consumer's leader ---- */

@@ -61,7 +61,7 @@ struct converging {
 };
 
 static void step_done(struct net_task *, struct net_loop *);
-static void end_early(struct converging *);
+static void end_finished_migration(struct converging *);
 
 /* ---- on the stream's loop ---- */
 
@@ -73,8 +73,8 @@ static struct group_member *member_of(const struct converging *g)
     return r == NULL ? NULL : &r->member;
 }
 
-static void add_peer(struct converging *g, const struct raft_status *s, const struct raft_peer_status *p,
-                     int64_t now)
+static void add_peer_to_view(struct converging *g, const struct raft_status *s,
+                             const struct raft_peer_status *p, int64_t now)
 {
     struct converge_view *v = &g->view;
     struct converge_peer *to = &v->peers[v->count];
@@ -108,13 +108,13 @@ static void inspect_group(struct converging *g, struct raft_group *group)
     g->view.changing = s.changing || stream_awaits_sync(g->stream->engine);
     for (uint32_t i = 0; i < s.peers.count; i++) {
         if (s.peers.ids[i] == self)
-            add_peer(
+            add_peer_to_view(
                 g, &s,
                 &(struct raft_peer_status){.id = self, .current = true, .caught_up = true, .last_heard = now},
                 now);
     }
     for (size_t i = 0; raft_peer_at(raft_node_raft(raft_group_node(group)), i, &p); i++)
-        add_peer(g, &s, &p, now);
+        add_peer_to_view(g, &s, &p, now);
 }
 
 /* Carries out the migration's current step on the Raft group: a change of members, a step-down or a
@@ -290,7 +290,8 @@ static void report(const struct converging *g, const struct converge_input *s,
                       &out);
 }
 
-static void take_step(struct converging *g, const struct converge_input *s, const struct converge_step *step)
+static void dispatch_step(struct converging *g, const struct converge_input *s,
+                          const struct converge_step *step)
 {
     g->peers[0] = step->peer.len == 8 ? raft_id_of((const char *)step->peer.ptr) : 0;
     log_dbg(g->clustered->node->options.log, "JetStream cluster '%.*s > %.*s%s%.*s': %s %.*s",
@@ -424,7 +425,7 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
     }
     if (!converge_needed(in.group, in.replicas) && g->view.group[0] != '\0' &&
         (g->view.term == 0 || !has_other_members(&g->view, in.group))) {
-        end_early(g);
+        end_finished_migration(g);
         return;
     }
     if (g->view.term == 0) {
@@ -441,7 +442,7 @@ static void decide(struct converging *g, const struct asset_stream *s, const str
         js_clustered_send_query(c, g->token, &(struct asset_name){g->account, g->name, SLICE_EMPTY},
                                 SLICE_LIT(STATE_QUERY));
     converge_next(&in, &step);
-    take_step(g, &in, &step);
+    dispatch_step(g, &in, &step);
 }
 
 /* Decides or schedules the next step. */
@@ -496,7 +497,7 @@ static void end(struct js_clustered *c, struct converging **at)
         free(g);
 }
 
-static void end_early(struct converging *g)
+static void end_finished_migration(struct converging *g)
 {
     end(g->clustered, find(g->clustered, g->account, g->name, g->consumer));
 }

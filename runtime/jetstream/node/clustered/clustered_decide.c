@@ -18,7 +18,7 @@
 #include "jetstream/node/clustered/clustered_system.h"
 #include "jetstream/node/requests/requests.h"
 
-static void answer(const struct js_clustered *c, struct js_task *t, const struct js_task_result *a)
+static void complete_task(const struct js_clustered *c, struct js_task *t, const struct js_task_result *a)
 {
     js_api_done(t, a, js_node_wall(c->node));
 }
@@ -169,7 +169,7 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
     if (ok && (t->kind == JS_CONSUMER_PAUSE || t->kind == JS_REPLACE_PEER))
         js_clustered_confirm(c, t);
     else
-        answer(c, t, &(struct js_task_result){.elsewhere = ok, .failure = ok ? NULL : &why});
+        complete_task(c, t, &(struct js_task_result){.elsewhere = ok, .failure = ok ? NULL : &why});
 }
 
 /* The reply follows the commit of the deletes. The servers remove the files after that. */
@@ -186,7 +186,7 @@ static void purge_account(struct js_clustered *c, struct js_task *t)
     }
     js_deleted_purge(c, t->account);
     if (why.error != JS_OK)
-        answer(c, t, &(struct js_task_result){.failure = &why});
+        complete_task(c, t, &(struct js_task_result){.failure = &why});
     else
         js_clustered_confirm(c, t);
 }
@@ -198,14 +198,14 @@ static void step_down(struct js_clustered *c, struct js_task *t)
     raft_id next;
     bool ok = js_group_choose_successor(c->node->cluster, meta, &t->step_down, &next, &why) &&
               handover_begin(&c->handover, next);
-    answer(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
+    complete_task(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
 }
 
 static void begin_again(struct js_clustered *c, struct js_task *t)
 {
     struct js_failure why = {0};
     bool ok = js_clustered_begin_again(c, t->account, t->stream, &why);
-    answer(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
+    complete_task(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
 }
 
 /* Returns true if this server can run the task itself. Otherwise the asset's server is queried. List requests
@@ -238,7 +238,7 @@ static void run_or_query(struct js_clustered *c, struct js_task *t)
     /* A query to another server yields only an entry for a list request. The asset's leader has received this
      * request too, and replies to it. */
     else
-        answer(c, t, &(struct js_task_result){.elsewhere = true});
+        complete_task(c, t, &(struct js_task_result){.elsewhere = true});
 }
 
 void js_clustered_task(void *node, struct js_task *t)

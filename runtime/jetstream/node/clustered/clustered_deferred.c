@@ -50,7 +50,7 @@ static void complete_proposal(const struct js_clustered *c, struct js_task *t, b
     js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, js_node_wall(c->node));
 }
 
-static void review(void *ctx)
+static void review_held_task(void *ctx)
 {
     struct clustered_deferred *e = ctx;
     struct js_clustered *c = e->clustered;
@@ -61,7 +61,7 @@ static void review(void *ctx)
     bool uncommitted = deletes ? has_target(c->table, t) && !has_target(js_clustered_table(c), t)
                                : leads && c->log->committed < e->proposal;
     if (uncommitted && l->now < e->deadline) {
-        net_arm(l, &e->timer, e->deadline, review, e);
+        net_arm(l, &e->timer, e->deadline, review_held_task, e);
         return;
     }
     SLIST_UNLINK(&c->deferred, e, next);
@@ -84,7 +84,7 @@ static bool hold(struct js_clustered *c, struct js_task *t, int64_t deadline, en
     *e = (struct clustered_deferred){
         .next = c->deferred, .clustered = c, .task = t, .deadline = deadline, .outcome = outcome};
     c->deferred = e;
-    net_arm(c->node->api_loop, &e->timer, deadline, review, e);
+    net_arm(c->node->api_loop, &e->timer, deadline, review_held_task, e);
     return true;
 }
 
@@ -124,7 +124,7 @@ void js_clustered_wake_deferred(void *clustered)
     struct js_clustered *c = clustered;
     struct net_loop *l = c->node->api_loop;
     for (struct clustered_deferred *e = c->deferred; e != NULL; e = e->next) {
-        net_arm(l, &e->timer, l->now, review, e);
+        net_arm(l, &e->timer, l->now, review_held_task, e);
     }
 }
 

@@ -360,7 +360,7 @@ static void finished(struct js_goal *g)
 }
 
 /* Refuses the client of a goal whose stream or account is not here, unless another server can reply. */
-static void refuse(struct js_clustered *c, slice account, struct js_goal *g)
+static void refuse_goal(struct js_clustered *c, slice account, struct js_goal *g)
 {
     if (g->shared || (g->client == NULL && !g->revocable))
         return;
@@ -417,7 +417,7 @@ static bool post_goal(struct js_clustered *c, const struct meta_change *m, enum 
     bool had_memory = g->failure.error != JS_ERR_INSUFFICIENT_RESOURCES;
     explain_absence(c, m, &g->failure);
     if (had_memory)
-        refuse(c, m->account, g);
+        refuse_goal(c, m->account, g);
     js_goal_free(g);
     return had_memory;
 }

@@ -13,7 +13,7 @@ static struct raft_group *group_of(void *ctx)
     return js_cluster_meta(((struct js_clustered *)ctx)->node->cluster);
 }
 
-static bool serves(void *ctx)
+static bool leads_meta_group(void *ctx)
 {
     return ((struct js_clustered *)ctx)->lead != NULL;
 }
@@ -25,7 +25,7 @@ static bool is_drained(void *ctx)
     return c->log->committed == c->log->proposed && c->deferred == NULL && c->removal->task == NULL;
 }
 
-static bool serve(void *ctx, const struct internal_msg *m)
+static bool serve_handed_over_request(void *ctx, const struct internal_msg *m)
 {
     js_clustered_request(ctx, m, REQUEST_HANDED_OVER);
     return true;
@@ -37,13 +37,13 @@ static void changed(void *ctx)
     (void)ctx;
 }
 
-static void refuse(void *ctx, const struct internal_msg *m)
+static void refuse_overdue_request(void *ctx, const struct internal_msg *m)
 {
     js_clustered_request(ctx, m, REQUEST_OVERDUE);
 }
 
-const struct handover_ops js_clustered_handover_ops = {group_of, serves,  is_drained, serve,
-                                                       refuse,   changed, true};
+const struct handover_ops js_clustered_handover_ops = {
+    group_of, leads_meta_group, is_drained, serve_handed_over_request, refuse_overdue_request, changed, true};
 
 /* ---- requests that wait for a leader ---- */
 

@@ -66,7 +66,7 @@ bool js_holder_confirm_loss(struct js_clustered *c, const struct stream_assignme
     return false;
 }
 
-static bool save_id(const struct js_clustered *c)
+static bool save_holder_id(const struct js_clustered *c)
 {
     char path[DISK_PATH_MAX], line[OWNER_ID_LINE];
     return path_of_id(c, path) &&
@@ -120,7 +120,7 @@ static bool needs_claim(const struct js_clustered *c, const struct stream_assign
            (is_recorded_holder(c, s) || (js_holder_accepts_loss(c, s) && may_be_away(c, s)));
 }
 
-static void claim(struct js_clustered *c, const struct asset_stream *s)
+static void send_holder_claim(struct js_clustered *c, const struct asset_stream *s)
 {
     const slice names[] = {s->account, s->name, s->now->group.name};
     struct codec_out body = js_out();
@@ -149,9 +149,9 @@ void js_holder_report(void *clustered)
                 adopt_list_add(&away, s->account, s->now->group.name, SLICE_EMPTY);
         } else if (needs_claim(c, s->now)) {
             claims = true;
-            saved = saved || save_id(c);
+            saved = saved || save_holder_id(c);
             if (saved)
-                claim(c, s);
+                send_holder_claim(c, s);
         }
     }
     bool any_away = away.len > sizeof c->self;
@@ -194,7 +194,8 @@ static bool returns_after_rollback(const struct js_clustered *c, const struct me
             js_holder_has_left_group(c, m->stream));
 }
 
-static void mark(const struct js_clustered *c, const struct stream_assignment *s, enum stream_mark kind)
+static void set_mark_durably(const struct js_clustered *c, const struct stream_assignment *s,
+                             enum stream_mark kind)
 {
     if (js_stored_find_mark(c, s, kind) == COPY_YES)
         return;
@@ -207,13 +208,13 @@ void js_holder_note(struct js_clustered *c, const struct meta_change *m)
     if (m->consumer != NULL || m->effect != META_RUN || c->ended)
         return;
     if (returns_after_rollback(c, m))
-        mark(c, m->stream, MARK_AWAY);
+        set_mark_durably(c, m->stream, MARK_AWAY);
     if (!has_only_copy(c, m->stream))
         return;
     if (js_holder_accepts_loss(c, m->stream))
         js_stored_set_mark(c, m->stream, MARK_PARTIAL, false);
     else if (has_skipped_its_fetch(c, m))
-        mark(c, m->stream, MARK_PARTIAL);
+        set_mark_durably(c, m->stream, MARK_PARTIAL);
     if (js_stored_is_current(c) && c->holder->timer.slot == 0 &&
         (is_recorded_holder(c, m->stream) || may_be_away(c, m->stream)))
         js_node_arm(c->node, &c->holder->timer, SOON, js_holder_report, c);

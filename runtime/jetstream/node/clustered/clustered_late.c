@@ -72,7 +72,8 @@ static void send_query(const struct late_request *r)
     js_clustered_publish(c, slice_str(subject), slice_str(reply), import_reply_subject(r->held.msg.reply));
 }
 
-static bool is_fresh(const struct late_origin *o, const struct internal_msg *m, int64_t led_since)
+static bool was_sent_after_election(const struct late_origin *o, const struct internal_msg *m,
+                                    int64_t led_since)
 {
     return o->sent_after >= led_since && m->came >= o->fresh_from;
 }
@@ -93,7 +94,7 @@ static void send_more_queries(struct late_origin *o)
 
 /* ---- the queue of an origin ---- */
 
-static void decide(struct late_request *r, enum verdict verdict)
+static void set_request_verdict(struct late_request *r, enum verdict verdict)
 {
     if (r->verdict == UNKNOWN && r->asked_at != 0)
         pending_end(&r->origin->clustered->late->queries, &r->query, r->origin->clustered->node->api_loop);
@@ -101,7 +102,7 @@ static void decide(struct late_request *r, enum verdict verdict)
 }
 
 /* Serves or drops the decided requests at the head of the queue. */
-static void release(struct late_origin *o)
+static void release_decided_requests(struct late_origin *o)
 {
     struct js_clustered *c = o->clustered;
     for (struct late_request *r; (r = first_of(o)) != NULL && r->verdict != UNKNOWN;) {
@@ -123,8 +124,8 @@ static void release(struct late_origin *o)
 static void drop_all(struct late_origin *o)
 {
     for (struct late_request *r = first_of(o); r != NULL; r = next_of(r))
-        decide(r, DROP);
-    release(o);
+        set_request_verdict(r, DROP);
+    release_decided_requests(o);
 }
 
 /* Repeats the open queries, or drops the held requests after TIMEOUT without a reply. By then any delayed
@@ -225,7 +226,7 @@ bool js_clustered_hold_late(struct js_clustered *c, slice account, slice origin,
     if (p == NULL || !p->pending_requests)
         return false;
     struct late_origin *o = origin_of(c, p->id);
-    bool fresh = o != NULL && is_fresh(o, m, since);
+    bool fresh = o != NULL && was_sent_after_election(o, m, since);
     if (fresh && first_of(o) == NULL)
         return false;
     if (o == NULL || !enqueue(o, m, fresh ? SERVE : UNKNOWN))
@@ -252,8 +253,8 @@ bool js_clustered_late_on_reply(struct js_clustered *c, const struct internal_ms
         o->sent_after = r->asked_at;
         o->fresh_from = m->came;
     }
-    decide(r, pending ? SERVE : DROP);
-    release(o);
+    set_request_verdict(r, pending ? SERVE : DROP);
+    release_decided_requests(o);
     return true;
 }
 

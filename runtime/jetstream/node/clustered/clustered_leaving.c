@@ -46,7 +46,7 @@ static bool meta_group_can_move(const struct js_clustered *c, const struct raft_
     return able && js_cluster_quorum_is_online(c->node->cluster, meta);
 }
 
-static void announce(struct js_clustered *c)
+static void announce_leaving(struct js_clustered *c)
 {
     js_clustered_publish(c, SLICE_LIT("$SYS.JSC." LEAVING), SLICE_EMPTY, self_of(c)->server_id);
 }
@@ -60,7 +60,7 @@ static void repeat_notice(void *ctx)
     bool moves = meta != NULL && meta_group_can_move(c, meta) && has_consumers_to_move(c);
     atomic_store(&c->leaving->moves_consumers, moves);
     if (moves)
-        announce(c);
+        announce_leaving(c);
     js_node_arm(c->node, &c->leaving->timer, moves ? REPEAT : NS_PER_SECOND, repeat_notice, c);
 }
 
@@ -72,7 +72,7 @@ void js_leaving_begin(struct js_clustered *c)
     if (c->system == NULL || c->ended)
         return;
     atomic_store(&c->leaving->moves_consumers, true);
-    announce(c);
+    announce_leaving(c);
     handover_leave(&c->handover, false);
     js_node_arm(c->node, &c->leaving->timer, REPEAT, repeat_notice, c);
 }

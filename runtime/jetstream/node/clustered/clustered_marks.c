@@ -49,7 +49,7 @@ static void flush_soon(struct js_clustered *c)
     net_soon(c->node->api_loop, &c->marks->flush);
 }
 
-static void returned(struct net_task *task, struct net_loop *l)
+static void on_mark_delivered(struct net_task *task, struct net_loop *l)
 {
     struct shard_marks *m = (struct shard_marks *)task;
     (void)l;
@@ -66,7 +66,7 @@ static void receive(struct net_task *task, struct net_loop *l)
     m->shard->mark = m->sent;
     for (const struct js_mark_watcher *w = m->shard->mark_watchers; w != NULL; w = w->next)
         hosted_stream_wake(w->stream);
-    task->fn = returned;
+    task->fn = on_mark_delivered;
     net_post(m->shard->node->api_loop, task);
 }
 

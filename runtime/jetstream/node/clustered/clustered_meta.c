@@ -22,7 +22,7 @@ const struct meta_engine *js_clustered_table(const struct js_clustered *c)
 
 /* ---- snapshots ---- */
 
-static void save(void *ctx);
+static void on_snapshot_timer(void *ctx);
 
 /* The periodic snapshot goes through the storage, because the API loop also watches for a disk that hangs. */
 enum save_mode { SAVE_IN_BACKGROUND, SAVE_NOW, SAVE_FORCED };
@@ -54,7 +54,7 @@ static void save_table(struct js_clustered *c, enum save_mode mode)
      * again. */
     if (rc == RAFT_NO_SNAPSHOT || (rc == RAFT_OK && mode != SAVE_IN_BACKGROUND))
         c->log->entries = 0;
-    net_arm(l, &c->log->snapshot, l->now + (ok ? SNAPSHOT_EACH : RETRY), save, c);
+    net_arm(l, &c->log->snapshot, l->now + (ok ? SNAPSHOT_EACH : RETRY), on_snapshot_timer, c);
 }
 
 /* Returns whether the log has passed the configured size for a snapshot. */
@@ -69,13 +69,13 @@ static bool log_needs_snapshot(const struct js_clustered *c)
            (bytes > 0 && s.log_bytes > (uint64_t)bytes);
 }
 
-static void save(void *ctx)
+static void on_snapshot_timer(void *ctx)
 {
     struct js_clustered *c = ctx;
     if (c->log->entries > 0 && log_needs_snapshot(c))
         save_table(c, SAVE_IN_BACKGROUND);
     else
-        js_node_arm(c->node, &c->log->snapshot, SNAPSHOT_EACH, save, c);
+        js_node_arm(c->node, &c->log->snapshot, SNAPSHOT_EACH, on_snapshot_timer, c);
 }
 
 /* ---- the leader's view ---- */
@@ -151,7 +151,7 @@ static void lead_failed(void *ctx)
     js_clustered_out_of_memory(ctx);
 }
 
-static void lead(struct js_clustered *c)
+static void become_meta_leader(struct js_clustered *c)
 {
     const struct meta_lead_options o = {.table = c->table,
                                         .ctx = c,
@@ -216,7 +216,7 @@ static void run_note(struct net_task *t, struct net_loop *l)
         if (n->note == RAFT_NOTE_LEADER && s.leading && c->failed)
             resign(c);
         else if (n->note == RAFT_NOTE_LEADER && s.leading && c->settled && c->rebuilt == NULL)
-            lead(c);
+            become_meta_leader(c);
         if (n->note == RAFT_NOTE_CAUGHT_UP || n->note == RAFT_NOTE_MEMBERS) {
             save_table(c, SAVE_FORCED);
             js_clustered_members_changed(c);
@@ -275,7 +275,7 @@ static void recover(void *ctx)
         return;
     }
     c->failed = false;
-    js_node_arm(c->node, &c->log->snapshot, SNAPSHOT_EACH, save, c);
+    js_node_arm(c->node, &c->log->snapshot, SNAPSHOT_EACH, on_snapshot_timer, c);
     js_clustered_rebuild_view(c, c->table);
     if (!meta_engine_settle(c->table))
         js_clustered_out_of_memory(c);
@@ -381,7 +381,7 @@ static void end_rebuild(void *ctx)
     c->rebuilt = NULL;
 }
 
-static bool begin_again(void *ctx)
+static bool begin_table_rebuild(void *ctx)
 {
     struct js_clustered *c = ctx;
     struct meta_engine *empty =
@@ -545,7 +545,7 @@ const struct js_meta_upper js_clustered_upper = {
     .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused},
     .peers_changed = js_clustered_wake_deferred,
     .has_compared = has_compared,
-    .begin_again = begin_again,
+    .begin_again = begin_table_rebuild,
     .oldest_stream = oldest_stream,
     .kept_out_changed = js_clustered_exclusion_changed};
 
@@ -560,7 +560,7 @@ bool js_clustered_open_table(struct js_clustered *c)
         return false;
     meta_engine_stage(c->table, true);
     c->log->leaderless = c->node->api_loop->now;
-    js_node_arm(c->node, &c->log->snapshot, SNAPSHOT_EACH, save, c);
+    js_node_arm(c->node, &c->log->snapshot, SNAPSHOT_EACH, on_snapshot_timer, c);
     return true;
 }
 

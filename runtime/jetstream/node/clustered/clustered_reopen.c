@@ -141,7 +141,7 @@ static void probe(struct hosted_stream *h, const struct js_args *none)
 
 /* ---- the schedule ---- */
 
-static bool has_to_wait(const struct js_clustered *c, const struct asset_stream *s)
+static bool must_postpone_open(const struct js_clustered *c, const struct asset_stream *s)
 {
     const struct copy_evidence e = js_copy_of_assignment(c, s->account, s->now);
     return copy_judge(&e).action == COPY_WAIT;
@@ -165,7 +165,7 @@ static void on_reopen_timer(void *ctx)
     js_node_arm(c->node, &r->timer, FORGET, on_reopen_timer, r);
     if (postponed.identity != NULL)
         reset(r->account, name, &postponed);
-    else if (table_may_be_ahead_of_goals(c) || (!closes && has_to_wait(c, s)) ||
+    else if (table_may_be_ahead_of_goals(c) || (!closes && must_postpone_open(c, s)) ||
              (closes && !js_call_stream(h->shard, h, probe, (struct js_args){.in_order = true})))
         schedule(r->account, name, closes, false);
     else if (!closes)

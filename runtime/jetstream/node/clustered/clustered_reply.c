@@ -21,7 +21,7 @@ static bool amend_failure(const struct js_clustered *c, const struct js_task *t,
 
 /* Replies for a waiter that holds a clone of its task. No info is sent while a change of the table has
  * failed, because an info needs the catalog, which is then out of date. */
-static void reply_to_copy(const struct js_clustered *c, const struct js_waiter *w)
+static void reply_for_cloned_task(const struct js_clustered *c, const struct js_waiter *w)
 {
     struct js_node *n = c->node;
     const struct js_task *t = w->task;
@@ -51,7 +51,7 @@ void js_clustered_complete(struct js_clustered *c, struct js_waiter *w)
         js_waiter_complete(w);
         return;
     }
-    reply_to_copy(c, w);
+    reply_for_cloned_task(c, w);
     js_waiter_free(w);
 }
 

@@ -36,7 +36,7 @@ static void drop(struct clustered_restored_consumer **at)
     free(b);
 }
 
-static bool awaits_any(const struct js_clustered *c, const struct stream_assignment *s)
+static bool awaits_restored_consumers(const struct js_clustered *c, const struct stream_assignment *s)
 {
     for (const struct clustered_restored_consumer *b = c->restored->consumers; b != NULL; b = b->next) {
         if (b->created == js_time_ns(s->created) && b->request.len > 0 && slice_eq(b->stream, s->config.name))
@@ -57,7 +57,7 @@ static void finish_restore_if_complete(struct js_account *a, slice none, const s
         js_restore_is_running(c->node, s->account, s->name))
         return;
     enum copy_fact marked = js_stored_find_mark(c, s->now, MARK_CONSUMERS);
-    if (awaits_any(c, s->now) || marked == COPY_NO)
+    if (awaits_restored_consumers(c, s->now) || marked == COPY_NO)
         return;
     if (marked == COPY_YES) {
         js_stored_set_mark(c, s->now, MARK_RESTORED, true);
@@ -78,7 +78,7 @@ static void queue_restore_check(struct js_clustered *c, slice account, slice str
         js_clustered_lost_goal(c);
 }
 
-static void finish(struct js_clustered *c, struct clustered_restored_consumer **at)
+static void finish_restored_consumer(struct js_clustered *c, struct clustered_restored_consumer **at)
 {
     queue_restore_check(c, (*at)->account, (*at)->stream, (*at)->created);
     drop(at);
@@ -125,7 +125,7 @@ static void send_all_requests(void *ctx)
         if (send_requests(c, *at))
             at = &(*at)->next;
         else
-            finish(c, at);
+            finish_restored_consumer(c, at);
     }
     net_disarm(c->node->api_loop, &c->restored->timer);
     if (c->restored->consumers != NULL)
@@ -194,7 +194,8 @@ bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_c
     bool awaited = *at != NULL && (*at)->request.len > 0;
     /* The meta leader could not check a work queue's new consumer for an overlap with the backup's. */
     awaited |= m->stream->config.retention == RETENTION_WORKQUEUE && m->old_consumer == NULL &&
-               !k->recovered && !k->config.direct && !k->config.sourcing && awaits_any(c, m->stream);
+               !k->recovered && !k->config.direct && !k->config.sourcing &&
+               awaits_restored_consumers(c, m->stream);
     bool refused = *at != NULL && (*at)->refused == js_time_ns(k->created);
     /* Only a client's request has a subject. The assignment of a restored consumer has none. */
     if (!removed && (refused || (restoring && !k->recovered) || (awaited && k->subject.len > 0))) {
@@ -209,7 +210,7 @@ bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_c
         return true;
     }
     if (*at != NULL)
-        finish(c, at);
+        finish_restored_consumer(c, at);
     return false;
 }
 
@@ -283,8 +284,8 @@ static void drop_all_of(struct js_clustered *c, const struct asset_stream *s)
 
 /* Lets a restored, open stream join its Raft group, and requests its consumers. Returns false if it cannot.
  * It sets *why unless an allocation has failed. */
-static bool announce(struct js_clustered *c, struct js_account *a, slice name,
-                     const struct found_consumer *consumers, struct js_failure *why)
+static bool announce_restored_stream(struct js_clustered *c, struct js_account *a, slice name,
+                                     const struct found_consumer *consumers, struct js_failure *why)
 {
     JS_ASSERT_API_LOOP(c->node);
     const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, name);
@@ -307,8 +308,8 @@ static bool announce(struct js_clustered *c, struct js_account *a, slice name,
     return true;
 }
 
-static void check_consumers(const struct js_clustered *c, const struct js_restore_report *r,
-                            struct js_failure *why)
+static void check_consumer_settings(const struct js_clustered *c, const struct js_restore_report *r,
+                                    struct js_failure *why)
 {
     for (const struct found_consumer *f = r->consumers; f != NULL && why->error == JS_OK; f = f->next) {
         if (consumer_needs_midge(&f->config) &&
@@ -326,10 +327,10 @@ void js_clustered_on_restore(const struct js_restore_report *r, struct js_failur
                                  .created = r->created};
     switch (r->stage) {
     case JS_RESTORE_UNPACKED:
-        check_consumers(c, r, why);
+        check_consumer_settings(c, r, why);
         return;
     case JS_RESTORE_OPENED:
-        if (!announce(c, r->account, r->stream, r->consumers, why) && why->error == JS_OK)
+        if (!announce_restored_stream(c, r->account, r->stream, r->consumers, why) && why->error == JS_OK)
             js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES); /* The meta leader deletes the stream. */
         return;
     case JS_RESTORE_FAILED:

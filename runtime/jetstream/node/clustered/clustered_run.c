@@ -335,7 +335,7 @@ void js_clustered_run_with_consumers(struct js_clustered *c, const struct asset_
 }
 
 /* Returns whether the consumer had to wait while the table was not current. */
-static bool has_waited(const struct js_clustered *c, struct meta_change m)
+static bool consumer_awaited_current_table(const struct js_clustered *c, struct meta_change m)
 {
     m.effect = META_RUN;
     m.old_consumer = m.consumer; /* No directory needs to be compared. */
@@ -354,8 +354,8 @@ void js_clustered_run_missing_consumers(struct js_clustered *c)
             const struct consumer_assignment *k =
                 ((const struct asset_consumer *)s->consumers.items[i].value)->now;
             const struct meta_change m = {.account = s->account, .stream = s->now, .consumer = k};
-            if (k != NULL && asset_group_has(&k->group, slice_str(c->self)) && has_waited(c, m) &&
-                !run_assignment(c, m, &k->group, false))
+            if (k != NULL && asset_group_has(&k->group, slice_str(c->self)) &&
+                consumer_awaited_current_table(c, m) && !run_assignment(c, m, &k->group, false))
                 js_clustered_lost_goal(c);
         }
     }

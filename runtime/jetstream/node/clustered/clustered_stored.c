@@ -187,7 +187,7 @@ bool js_stored_review(struct js_clustered *c, const struct asset_name *name,
 
 /* ---- all stored streams ---- */
 
-static bool review_found(void *ctx, slice account, slice stream)
+static bool review_stream_directory(void *ctx, slice account, slice stream)
 {
     struct js_clustered *c = ctx;
     const struct js_account *a = js_account_find(c->node, account);
@@ -233,7 +233,7 @@ static void review_unnamed_logs(struct js_clustered *c)
 static void review_all(struct js_clustered *c)
 {
     review_unnamed_logs(c);
-    enum store_rc rc = root_each(&c->node->root, "streams", review_found, c);
+    enum store_rc rc = root_each(&c->node->root, "streams", review_stream_directory, c);
     if (rc != STORE_OK)
         log_err(c->node->options.log, "JetStream could not read the directory \"%s\": %s", c->node->dir,
                 store_rc_text(rc));
@@ -259,7 +259,7 @@ void js_stored_note_group(struct js_clustered *c, const struct meta_change *m)
     js_holder_note(c, m);
 }
 
-static void step(void *ctx)
+static void advance_startup_review(void *ctx)
 {
     struct js_clustered *c = ctx;
     struct clustered_stored *d = c->stored;
@@ -289,7 +289,7 @@ static void step(void *ctx)
     }
     /* The timer repeats requests and announcements that may have been lost. */
     if (waits && d->timer.slot == 0)
-        net_arm(l, &d->timer, l->now + RETRY_INTERVAL, step, c);
+        net_arm(l, &d->timer, l->now + RETRY_INTERVAL, advance_startup_review, c);
 }
 
 void js_stored_wake(struct js_clustered *c)
@@ -299,7 +299,7 @@ void js_stored_wake(struct js_clustered *c)
     struct net_loop *l = c->node->api_loop;
     if (d == NULL || c->ended || (d->current && js_adopt_is_complete(c)))
         return;
-    net_arm(l, &d->timer, l->now, step, c);
+    net_arm(l, &d->timer, l->now, advance_startup_review, c);
 }
 
 bool js_stored_is_current(const struct js_clustered *c)

@@ -8,7 +8,7 @@
 
 /* ---- removal and evacuation of a server ---- */
 
-static raft_id find(struct js_clustered *c, const struct js_replace_request *r)
+static raft_id find_requested_member(struct js_clustered *c, const struct js_replace_request *r)
 {
     const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     /* An id is the hash of the name, so a dead server is found even if this leader has never met it. */
@@ -18,7 +18,7 @@ static raft_id find(struct js_clustered *c, const struct js_replace_request *r)
     return js_group_has_member(&s, id) ? id : 0;
 }
 
-static void answer(struct js_clustered *c, struct js_task *t, const struct js_failure *why)
+static void complete_task(struct js_clustered *c, struct js_task *t, const struct js_failure *why)
 {
     js_api_done(t, &(struct js_task_result){.failure = why->error == JS_OK ? NULL : why},
                 js_node_wall(c->node));
@@ -37,7 +37,7 @@ static void evacuate(struct js_clustered *c, struct js_task *t, raft_id id)
         js_fail(&why, JS_ERR_CLUSTER_SERVER_NOT_MEMBER);
     else if (meta_lead_leave_server(c->lead, slice_str(text), true, js_node_wall(c->node), &why))
         js_leaving_note_evacuation(c, js_node_peer(c->node, id));
-    answer(c, t, &why);
+    complete_task(c, t, &why);
 }
 
 static bool removal_keeps_replicas(struct js_clustered *c, raft_id id, bool wait, struct js_failure *why)
@@ -52,7 +52,7 @@ void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
-    raft_id id = find(c, &t->replace);
+    raft_id id = find_requested_member(c, &t->replace);
     bool loses_copies = id != 0 && !removal_keeps_replicas(c, id, t->replace.wait, &why);
     bool by_default =
         c->node->options.keeps_last_copies && !t->replace.gives_up_copies && !t->replace.keep_copies;
@@ -62,7 +62,7 @@ void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
                 "`midge cluster evacuate` can override that",
                 why.text);
     if (loses_copies && (t->replace.keep_copies || by_default)) {
-        answer(c, t, &why);
+        complete_task(c, t, &why);
         return;
     }
     if (loses_copies && c->lead != NULL)
@@ -89,7 +89,7 @@ void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
         else
             js_fail_text(&why, JS_ERR_RAFT_GENERAL, "%s", raft_rc_text(rc));
     }
-    answer(c, t, &why);
+    complete_task(c, t, &why);
 }
 
 static bool is_member(const struct js_clustered *c)
@@ -101,7 +101,7 @@ static bool is_member(const struct js_clustered *c)
 /* Closes this server's streams, unless it has been admitted again since its removal. A meta leader that has
  * forgotten the removal adds any server that responds to it. So a server that was removed while it was active
  * stops responding, and only a restart by an operator brings it back. */
-static void leave(struct js_clustered *c, bool was_current)
+static void disable_after_removal(struct js_clustered *c, bool was_current)
 {
     if (c->expelled || is_member(c))
         return;
@@ -125,7 +125,7 @@ void js_clustered_exclusion_changed(void *clustered)
 
 void js_clustered_note_old_name(struct js_clustered *c, slice name)
 {
-    bool counts = find(c, &(struct js_replace_request){.peer = name}) != 0;
+    bool counts = find_requested_member(c, &(struct js_replace_request){.peer = name}) != 0;
     enum store_rc rc = owner_note_old_name(&c->node->root, counts ? name : SLICE_EMPTY);
     if (rc != STORE_OK)
         log_wrn(c->node->options.log, "JetStream could not note a server's rename: %s", store_rc_text(rc));
@@ -156,7 +156,7 @@ void js_clustered_server_removed(struct js_clustered *c, raft_id id, bool was_cu
     struct js_failure why = {0};
     struct js_task *t = c->removal->task;
     if (id == js_cluster_self(c->node->cluster))
-        leave(c, was_current);
+        disable_after_removal(c, was_current);
     if (id != 0 && c->lead != NULL) {
         char text[9];
         raft_id_text(id, text);
@@ -169,7 +169,7 @@ void js_clustered_server_removed(struct js_clustered *c, raft_id id, bool was_cu
     c->removal->task = NULL;
     if (id == 0) /* This server has lost the leadership, so the outcome of the removal is unknown. */
         js_fail(&why, JS_ERR_CLUSTER_NOT_AVAIL);
-    answer(c, t, &why);
+    complete_task(c, t, &why);
 }
 
 /* ---- rescue of a cluster that has lost its quorum ---- */

@@ -172,12 +172,13 @@ struct found_stream {
     const struct asset_stream *known;
 };
 
-static bool is_stream(const struct stream_assignment *a, const struct found_stream *s)
+static bool is_assignment_of_stored(const struct stream_assignment *a, const struct found_stream *s)
 {
     return a != NULL && js_time_ns(a->created) == s->copy->created;
 }
 
-static enum copy_assignment place_of(const struct js_clustered *c, const struct stream_assignment *s)
+static enum copy_assignment classify_assignment(const struct js_clustered *c,
+                                                const struct stream_assignment *s)
 {
     if (s == NULL)
         return COPY_UNASSIGNED;
@@ -203,7 +204,7 @@ static enum copy_adoption adoption_of(const struct js_clustered *c, const struct
         return COPY_NOT_LISTED;
     if (s->known == NULL)
         return overlaps_other_stream(c, s) ? COPY_LISTED_OVERLAPS : COPY_LISTED;
-    if (!is_stream(s->known->now, s))
+    if (!is_assignment_of_stored(s->known->now, s))
         return COPY_LISTED;
     const struct asset_group *g = &s->known->now->group;
     if ((group_has_log(g) ? group_founder : asset_group_has)(g, slice_str(c->self)))
@@ -214,7 +215,7 @@ static enum copy_adoption adoption_of(const struct js_clustered *c, const struct
 static bool was_handed_over(const struct js_clustered *c, const struct found_stream *s)
 {
     const struct stream_assignment *old = s->copy->old;
-    if (!is_stream(old, s) || !group_has_log(&old->group))
+    if (!is_assignment_of_stored(old, s) || !group_has_log(&old->group))
         return false;
     return asset_group_has(&old->group, slice_str(c->self)) ||
            (s->config.num_replicas > 1 && js_clustered_runs_here(c, &old->group));
@@ -258,7 +259,7 @@ static enum copy_fact stored_consumers_differ(const struct js_clustered *c, cons
 static enum copy_fact differs_from_table(const struct js_clustered *c, const struct found_stream *s)
 {
     const struct stream_assignment *a = s->known->now;
-    if (is_stream(s->copy->old, s) ||
+    if (is_assignment_of_stored(s->copy->old, s) ||
         (!group_has_log(&a->group) && retention_rules_differ(&s->config, &a->config)))
         return COPY_YES;
     return stored_consumers_differ(c, s);
@@ -268,7 +269,7 @@ static enum copy_fact differs_from_table(const struct js_clustered *c, const str
 static void add_stored(const struct js_clustered *c, const struct found_stream *s, struct copy_evidence *e)
 {
     const struct asset_name *name = &s->copy->name;
-    bool is_assigned = s->known != NULL && is_stream(s->known->now, s);
+    bool is_assigned = s->known != NULL && is_assignment_of_stored(s->known->now, s);
     e->state = COPY_STORED;
     e->has_directory = COPY_YES;
     if (s->known != NULL && !is_assigned)
@@ -291,7 +292,7 @@ struct copy_evidence js_copy_of_directory(const struct js_clustered *c, struct s
     const struct asset_stream *known = meta_engine_stream(c->table, name->account, name->stream);
     struct found_stream s = {.copy = copy, .known = known != NULL && known->now != NULL ? known : NULL};
     struct copy_evidence e = describe_server(c, name->account, name->stream);
-    e.assignment = place_of(c, s.known != NULL ? known->now : NULL);
+    e.assignment = classify_assignment(c, s.known != NULL ? known->now : NULL);
     if (s.known != NULL)
         add_assignment(c, known->now, &e);
     copy->rc = e.is_account_closing || e.is_restoring /* Another thread may use the files. */

@@ -8,7 +8,7 @@
 
 /* Returns the distance from the lowest message to the highest record. A tombstone counts, because the next
  * append follows it. */
-static uint64_t span_of(struct byte_buf *plain, const struct hash_key *key)
+static uint64_t sequence_span_of_block(struct byte_buf *plain, const struct hash_key *key)
 {
     struct salvage s = salvage_of(plain->ptr, plain->len, key);
     struct record r;
@@ -44,7 +44,7 @@ static enum store_rc check_directory(struct disk *disk, const char *dir, const c
         plain.len = 0;
         rc = files_path(path, msgs, list.names[i]) ? block_file_plain(&file, &plain) : STORE_INVALID;
         free(file.piece);
-        uint64_t span = rc == STORE_OK ? span_of(&plain, &key) : 0;
+        uint64_t span = rc == STORE_OK ? sequence_span_of_block(&plain, &key) : 0;
         excess += span > FULL_SPAN ? span - FULL_SPAN : 0;
         rc = excess > EXCESS_MAX ? STORE_TOO_MANY : rc == STORE_CORRUPT ? STORE_OK : rc;
     }

@@ -39,7 +39,7 @@ void summary_file_end(struct summary_file *f)
     crypt_forget(&f->keys.crypt);
 }
 
-static enum store_rc open_once(struct summary_file *f)
+static enum store_rc open_if_closed(struct summary_file *f)
 {
     return f->file != NULL ? STORE_OK : files_rc(disk_open(f->disk, f->path, DISK_READ, &f->file));
 }
@@ -48,7 +48,7 @@ static enum store_rc read_range(void *ctx, uint64_t at, uint8_t *to, size_t len)
 {
     turn_spend(len / ENTRY_BYTES);
     struct summary_file *f = ctx;
-    enum store_rc rc = open_once(f);
+    enum store_rc rc = open_if_closed(f);
     return rc == STORE_OK ? part_read_exactly(f->file, f->cached, at, to, len) : rc;
 }
 
@@ -89,7 +89,7 @@ enum store_rc summary_file_head(struct summary_file *f, struct summary **out)
     *out = NULL;
     enum store_rc rc = summary_file_origin(f, &now);
     if (rc == STORE_OK)
-        rc = open_once(f);
+        rc = open_if_closed(f);
     if (rc == STORE_OK)
         rc = files_rc(disk_file_stat(f->file, &st));
     if (rc == STORE_OK)

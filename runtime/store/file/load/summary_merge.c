@@ -30,7 +30,7 @@ struct ranked {
     struct input *input;
 };
 
-static struct ranked rank(struct input *in)
+static struct ranked make_heap_entry(struct input *in)
 {
     const struct byte_buf *subject = &in->cursor.subject;
     uint8_t bytes[8 * KEY_WORDS] = {0};
@@ -84,7 +84,7 @@ static bool advance(struct input *in)
 }
 
 /* Marks the cursor's message as deleted, and subtracts it from the counts of the block and the store. */
-static enum store_rc uncount(struct block *b, const struct summary_cursor *c)
+static enum store_rc mark_record_deleted(struct block *b, const struct summary_cursor *c)
 {
     if (!block_is_live(b, c->seq) || c->size > b->bytes)
         return STORE_CORRUPT;
@@ -108,7 +108,7 @@ static bool add_entry(struct merge *m, struct input *in)
     while (in->removed != NULL && c->rc == STORE_OK && summary_next_record(c)) {
         uint64_t bit = c->seq - c->base;
         if (bit > 0 && (in->removed[bit / 8] >> bit % 8 & 1) != 0)
-            c->rc = uncount(in->block, c);
+            c->rc = mark_record_deleted(in->block, c);
         else
             subject_entry_count(&e, c->seq, (uint32_t)c->size);
     }
@@ -135,7 +135,7 @@ static bool add_input(struct merge *m, struct input *in, struct block *b)
         if (!mark_removed(in, first, last))
             return false;
     }
-    return !advance(in) || inputs_push(&m->heap, rank(in));
+    return !advance(in) || inputs_push(&m->heap, make_heap_entry(in));
 }
 
 /* Returns false on allocation failure. */
@@ -149,7 +149,7 @@ static bool merge_blocks(struct merge *m, struct block *const *blocks, size_t co
         struct input *least = m->heap.items[0].input;
         ok = add_entry(m, least);
         if (advance(least)) {
-            m->heap.items[0] = rank(least);
+            m->heap.items[0] = make_heap_entry(least);
             inputs_fix(&m->heap, 0);
         } else {
             inputs_pop(&m->heap);

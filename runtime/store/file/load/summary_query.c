@@ -87,7 +87,7 @@ static enum store_rc read_places(struct summary_query *q)
     return rc == STORE_OK ? summary_read_list(q->summary, source, SUMMARY_PIECES, add_piece, q) : rc;
 }
 
-static enum store_rc read_ends(struct summary_query *q)
+static enum store_rc read_next_subject_pages(struct summary_query *q)
 {
     size_t pages = q->summary->pages;
     if (q->pages.first >= pages)
@@ -152,7 +152,9 @@ enum store_rc summary_query_run(struct summary_query *q)
     }
     uint8_t kind = q->key.ptr[0];
     if (rc == STORE_OK)
-        rc = kind == QUERY_PLACES ? read_places(q) : kind == QUERY_ENDS ? read_ends(q) : read_selection(q);
+        rc = kind == QUERY_PLACES ? read_places(q)
+             : kind == QUERY_ENDS ? read_next_subject_pages(q)
+                                  : read_selection(q);
     summary_file_close(&q->file);
     return rc;
 }
@@ -176,7 +178,7 @@ static void adopt_places(struct summary_query *q, struct block *b)
 
 /* Makes the first and last sequence of the entry's subject exact in the subject index, as far as this entry
  * alone proves them. */
-static void adopt_ends_of(const struct block *b, struct summary_cursor *c)
+static void update_subject_first_last(const struct block *b, struct summary_cursor *c)
 {
     turn_spend(2);
     struct subject_entry here = {0};
@@ -195,10 +197,10 @@ static void adopt_ends_of(const struct block *b, struct summary_cursor *c)
     }
 }
 
-static enum store_rc adopt_ends(struct summary_query *q, struct block *b)
+static enum store_rc apply_subject_pages(struct summary_query *q, struct block *b)
 {
     while (summary_next_entry(&q->cursor))
-        adopt_ends_of(b, &q->cursor);
+        update_subject_first_last(b, &q->cursor);
     b->ends_page = (uint32_t)q->pages.end;
     b->ends_unknown &= q->pages.end < b->summary->pages;
     return q->cursor.rc;
@@ -255,7 +257,7 @@ enum store_rc summary_query_apply(struct summary_query *q, struct block *b, enum
     if (rc == STORE_OK && kind == QUERY_PLACES)
         adopt_places(q, b);
     else if (rc == STORE_OK)
-        rc = kind == QUERY_ENDS ? adopt_ends(q, b) : adopt_selection(q, b);
+        rc = kind == QUERY_ENDS ? apply_subject_pages(q, b) : adopt_selection(q, b);
     return block_check_summary_read(b, rc) ? STORE_OK : STORE_NOT_FOUND;
 }
 

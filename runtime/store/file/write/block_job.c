@@ -256,7 +256,7 @@ static void job_end(struct block_job *j)
 
 /* Marks the block as about to shrink, so that the inventory stops requiring the file's present size. This
  * waits until the removals are synced, because until then a crash could bring the removed messages back. */
-static void announce_swap(const struct block_job *j)
+static void mark_block_as_shrinking(const struct block_job *j)
 {
     j->block->shrinks = removals_are_synced(j);
     j->block->staged_last = j->last;
@@ -272,7 +272,7 @@ static enum store_rc prepare_swap(struct block_job *j)
         return rc;
     if (j->mark == UINT64_MAX)
         j->mark = fs->written;
-    announce_swap(j);
+    mark_block_as_shrinking(j);
     if (j->ops->kind == BLOCK_JOB_COMPACT)
         fs_drop_index(fs);
     if (block_job_can_swap(j))
@@ -282,7 +282,7 @@ static enum store_rc prepare_swap(struct block_job *j)
         rc = fs_commit(&fs->base);
     if (rc != STORE_OK || j->block == NULL || fs->upkeep.out || fs->commit.block == j->block)
         return rc;
-    announce_swap(j); /* The commit may have found nothing to sync. */
+    mark_block_as_shrinking(j); /* The commit may have found nothing to sync. */
     rc = fs->unlink_count == 0 ? inventory_release(fs) : STORE_OK; /* The queued unlinks must come first. */
     if (rc != STORE_OK || fs->upkeep.out)
         return rc;
@@ -296,7 +296,7 @@ static enum store_rc prepare_swap(struct block_job *j)
 
 /* Lets the inventory record a block's present size again if the block's job has ended without replacing the
  * file. */
-static void restore_claims(struct file_store *fs)
+static void clear_stale_shrink_flags(struct file_store *fs)
 {
     for (size_t i = 0; i < fs->block_count; i++) {
         struct block *b = fs->blocks[i];
@@ -339,7 +339,7 @@ enum store_rc block_job_continue(struct file_store *fs, enum block_job_kind kind
     bool was_staged = j->is_staged;
     job_end(j);
     if (was_staged)
-        restore_claims(fs);
+        clear_stale_shrink_flags(fs);
     return rc;
 }
 

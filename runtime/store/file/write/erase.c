@@ -61,7 +61,7 @@ static void drop_cached(const struct erase *e)
     }
 }
 
-static enum store_rc overwrite(struct erase *e)
+static enum store_rc overwrite_record(struct erase *e)
 {
     char path[DISK_PATH_MAX];
     struct block *b = e->block;
@@ -135,7 +135,7 @@ enum store_rc fs_erase_step(struct file_store *fs)
     if (unsettled != NULL)
         return sync_and_void_block(unsettled);
     struct block *b = next_to_sync(fs);
-    return b != NULL ? fs_submit_sync(b, fs_needs_marker(b)) : overwrite(fs->erases);
+    return b != NULL ? fs_submit_sync(b, fs_needs_marker(b)) : overwrite_record(fs->erases);
 }
 
 uint64_t fs_erase_mark(const struct file_store *fs)
@@ -169,7 +169,7 @@ static size_t find_record(const struct image *m, uint64_t seq, size_t *at)
     return get_u32(image_record(m, i)) & 0x7fffffff;
 }
 
-static enum store_rc rewrite_without(struct block *b, uint64_t seq)
+static enum store_rc rewrite_block_erasing(struct block *b, uint64_t seq)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
     struct image *m;
@@ -221,7 +221,7 @@ enum store_rc block_erase(struct block *b, uint64_t seq)
     if (rc != STORE_OK || (size = find_record(m, seq, &at)) == 0)
         return rc;
     if (b->compressed || b->damaged)
-        return rewrite_without(b, seq);
+        return rewrite_block_erasing(b, seq);
     rc = enqueue(b, seq, slice_make(m->buf->bytes + at, size), m->base + at);
     if (rc == STORE_OK)
         rc = fs_is_async(fs) ? fs_commit(&fs->base) : fs_commit_and_wait(fs);

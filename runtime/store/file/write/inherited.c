@@ -13,7 +13,7 @@ static enum store_rc delete_file(struct file_store *fs, const char *path)
     return files_rc(rc == 0 || rc == -ENOENT ? disk_sync_dir(fs->host.disk, fs->msgs) : rc);
 }
 
-static enum store_rc save(struct file_store *fs, const struct removed_list *l)
+static enum store_rc save_removed_list(struct file_store *fs, const struct removed_list *l)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     char path[DISK_PATH_MAX];
@@ -53,7 +53,7 @@ void inherited_maintain(struct file_store *fs)
     struct inherited *h = &fs->inherited;
     if (h->unsaved && fs->failure == STORE_OK &&
         storage_has_room(storage_of(fs->host.port), h->list.ranges.len))
-        h->unsaved = save(fs, &h->list) != STORE_OK;
+        h->unsaved = save_removed_list(fs, &h->list) != STORE_OK;
 }
 
 static bool are_equal(const struct removed_list *a, const struct removed_list *b)
@@ -79,10 +79,10 @@ enum store_rc inherited_forget(struct file_store *fs, const struct store_range *
     removed_list_subtract(&rest, &h->list, ranges, count);
     enum store_rc rc = rest.ranges.failed ? STORE_NO_MEMORY : STORE_OK;
     if (rc == STORE_OK && !are_equal(&rest, &h->list)) {
-        rc = save(fs, &rest);
+        rc = save_removed_list(fs, &rest);
         h->unsaved = rc != STORE_OK;
         if (files_full(rc))
-            rc = save(fs, &none);
+            rc = save_removed_list(fs, &none);
         if (rc == STORE_OK)
             replace_list(h, &rest);
     }
@@ -171,7 +171,7 @@ void inherited_accept(struct file_store *fs)
     if (h->offered.last == 0 || are_equal(&h->offered, &h->list))
         return;
     replace_list(h, &h->offered);
-    enum store_rc rc = save(fs, &h->list);
+    enum store_rc rc = save_removed_list(fs, &h->list);
     h->unsaved = rc != STORE_OK;
     if (h->unsaved)
         fs_log(fs, 2, "The removals that only index.db records could not be saved yet: %s",

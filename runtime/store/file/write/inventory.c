@@ -92,7 +92,7 @@ static bool list_blocks(const struct file_store *fs, const struct block *named, 
     return out->items != NULL;
 }
 
-static bool claims_too_much(const struct file_store *fs)
+static bool lists_removed_or_shrinking_block(const struct file_store *fs)
 {
     const struct inventory *v = &fs->inventory;
     if (v->state != INVENTORY_CURRENT)
@@ -188,7 +188,7 @@ enum store_rc inventory_join(struct file_store *fs, struct storage_job *job, con
     if (fs->inventory.job == NULL && may_write(fs) &&
         add_changes(fs, job, named->raw > 0 ? named : NULL, false))
         return STORE_OK;
-    return job->unlink_count > 0 && claims_too_much(fs) ? inventory_withdraw(fs) : STORE_OK;
+    return job->unlink_count > 0 && lists_removed_or_shrinking_block(fs) ? inventory_withdraw(fs) : STORE_OK;
 }
 
 void inventory_note_direct(const struct block *b, uint64_t at)
@@ -223,7 +223,7 @@ static void on_written(struct storage_job *job, int rc)
     fs_resume(fs);
 }
 
-static void submit(struct file_store *fs, bool releases)
+static void submit_inventory_write(struct file_store *fs, bool releases)
 {
     struct inventory *v = &fs->inventory;
     struct upkeep *u = &fs->upkeep;
@@ -242,7 +242,7 @@ static void submit(struct file_store *fs, bool releases)
 
 void inventory_submit(struct file_store *fs)
 {
-    submit(fs, false);
+    submit_inventory_write(fs, false);
 }
 
 bool inventory_maintain(struct file_store *fs)
@@ -310,10 +310,10 @@ enum store_rc inventory_delete(struct file_store *fs)
 enum store_rc inventory_release(struct file_store *fs)
 {
     assert(!fs->upkeep.out);
-    if (fs->inventory.job != NULL || !claims_too_much(fs))
+    if (fs->inventory.job != NULL || !lists_removed_or_shrinking_block(fs))
         return STORE_OK;
     fs->inventory.due = true;
-    submit(fs, true);
+    submit_inventory_write(fs, true);
     return fs->upkeep.out ? STORE_OK : inventory_withdraw(fs);
 }
 

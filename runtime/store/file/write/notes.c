@@ -56,12 +56,12 @@ struct notes {
     int64_t caught_up_s;
 };
 
-static void name_file(const struct file_store *fs, uint64_t number, char path[DISK_PATH_MAX])
+static void notes_file_path(const struct file_store *fs, uint64_t number, char path[DISK_PATH_MAX])
 {
     snprintf(path, DISK_PATH_MAX, "%s/" NOTES_PREFIX "%" PRIu64, fs->dir, number);
 }
 
-static bool allocate(struct file_store *fs)
+static bool ensure_notes_allocated(struct file_store *fs)
 {
     if (fs->notes == NULL && (fs->notes = calloc(1, sizeof *fs->notes)) != NULL)
         fs->notes->oldest = fs->notes->safe_oldest = 1;
@@ -102,7 +102,7 @@ static void add_frame(struct notes *n, const struct byte_buf *body)
     n->size += n->frames.len - start;
 }
 
-static void frame_waiting(struct file_store *fs)
+static void move_waiting_notes_to_frame(struct file_store *fs)
 {
     struct notes *n = fs->notes;
     struct byte_buf sealed = {0};
@@ -124,7 +124,7 @@ static void remove_obsolete(struct file_store *fs)
     struct notes *n = fs->notes;
     char path[DISK_PATH_MAX];
     for (; n->oldest < n->needed; n->oldest++) {
-        name_file(fs, n->oldest, path);
+        notes_file_path(fs, n->oldest, path);
         storage_edits_add(&n->edits, JOURNAL_REMOVE, path, NULL, 0, SLICE_EMPTY);
     }
 }
@@ -138,7 +138,7 @@ static void frames_to_edits(struct file_store *fs)
     uint64_t at = n->size - n->frames.len;
     if (n->frames.len == 0)
         return;
-    name_file(fs, n->number, path);
+    notes_file_path(fs, n->number, path);
     if (at == FIRST_FRAME)
         storage_edits_add(&n->edits, JOURNAL_WRITE, path, NULL, 0, SLICE_EMPTY);
     storage_edits_add(&n->edits, JOURNAL_WRITE, path, NULL, at, buf_view(&n->frames));
@@ -164,7 +164,7 @@ static enum store_rc write_frames(struct file_store *fs)
     slice rest = slice_from(buf_view(&n->frames), n->written);
     if (rest.len == 0)
         return STORE_OK;
-    name_file(fs, n->number, path);
+    notes_file_path(fs, n->number, path);
     int rc = storage_write_at(fs->host.disk, path, DISK_CREATE, n->size - rest.len, rest);
     if (rc < 0)
         return files_rc(rc);
@@ -178,7 +178,7 @@ static enum store_rc write_frames(struct file_store *fs)
 /* Passes the waiting notes on to `edits`, or with a sync interval to the file. */
 static enum store_rc flush_waiting_notes(struct file_store *fs)
 {
-    frame_waiting(fs);
+    move_waiting_notes_to_frame(fs);
     if (fs->notes->frames.failed)
         return STORE_NO_MEMORY;
     if (fs->sync != STORE_SYNC_ALWAYS)
@@ -300,7 +300,7 @@ bool store_notes_start(struct store *s, slice checkpoint, bool continues)
 {
     struct file_store *fs = fs_of(s);
     struct byte_buf first = {0}, head = {0};
-    if (!allocate(fs))
+    if (!ensure_notes_allocated(fs))
         return false;
     struct notes *n = fs->notes;
     assert(checkpoint.len > 0 && (!continues || n->state == NOTES_OPEN));
@@ -467,7 +467,7 @@ static enum store_rc open_reader(struct file_store *fs, uint64_t number, struct 
     char path[DISK_PATH_MAX];
     struct disk_stat st = {0};
     close_reader(r);
-    name_file(fs, number, path);
+    notes_file_path(fs, number, path);
     enum store_rc rc = files_rc(disk_open(fs->host.disk, path, DISK_READ, &r->file));
     if (rc == STORE_OK)
         rc = files_rc(disk_file_stat(r->file, &st));
@@ -533,7 +533,7 @@ static enum store_rc find_files(struct file_store *fs)
     files_free_list(&list);
     if (highest == 0)
         return rc;
-    if (!allocate(fs))
+    if (!ensure_notes_allocated(fs))
         return STORE_NO_MEMORY;
     struct notes *n = fs->notes;
     n->state = NOTES_STALE;

@@ -7,7 +7,7 @@
 
 /* Replaces the block's file by a copy. A missing file is reported elsewhere. On a full disk the copy is
  * skipped, and a plain fsync must suffice. */
-static enum store_rc renew(struct file_store *fs, uint32_t block)
+static enum store_rc replace_block_by_copy(struct file_store *fs, uint32_t block)
 {
     enum store_rc rc = fs_renew_block(fs, block, UINT64_MAX);
     if (files_full(rc) && fs->sync != STORE_SYNC_ALWAYS)
@@ -24,7 +24,7 @@ enum store_rc doubt_renew_marked(struct file_store *fs, const struct files_list 
     for (size_t i = 0; rc == STORE_OK && i < l->count; i++) {
         uint32_t block = l->is_dir[i] ? 0 : fs_block_number(l->names[i], DOUBT_SUFFIX);
         if (block != 0)
-            rc = renew(fs, block);
+            rc = replace_block_by_copy(fs, block);
     }
     return rc;
 }
@@ -39,7 +39,7 @@ enum store_rc doubt_renew_last(struct file_store *fs, const struct block_numbers
         if (rc < 0 && rc != -ENOENT)
             return files_rc(rc);
         if (rc == 0 && st.size > 0)
-            return renew(fs, n->numbers[i]);
+            return replace_block_by_copy(fs, n->numbers[i]);
     }
     return STORE_OK;
 }

@@ -132,7 +132,7 @@ static bool add_places(struct summary_builder *builder, const struct places *p, 
     return p->known && compressed == (p->piece != NULL);
 }
 
-static void prepare(struct block_job *j)
+static void prepare_summary_job(struct block_job *j)
 {
     struct summary_job *s = summary_job_of(j);
     struct block *b = j->block;
@@ -280,7 +280,7 @@ static void start_summary_job(struct block *b)
 {
     static const struct block_job_ops ops = {.kind = BLOCK_JOB_SUMMARY,
                                              .size = sizeof(struct summary_job),
-                                             .prepare = prepare,
+                                             .prepare = prepare_summary_job,
                                              .work = build_summary,
                                              .apply = apply_summary,
                                              .free = free_result};
@@ -291,7 +291,7 @@ static void start_summary_job(struct block *b)
         note_failure(b, rc);
 }
 
-static void write_mark(struct block *b)
+static void write_durability_mark(struct block *b)
 {
     char path[DISK_PATH_MAX];
     struct summary *s = b->summary;
@@ -323,7 +323,7 @@ static size_t maintain_summary(struct block *b)
         leave_journal(b);
         bool marks = !b->summary->is_marked && is_durable(b);
         if (marks)
-            write_mark(b);
+            write_durability_mark(b);
         return opens || marks;
     }
     if (!is_last(b) && !block_deserves_summary(b))

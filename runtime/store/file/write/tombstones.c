@@ -15,7 +15,7 @@
  * A tombstone is needed as long as an older file holds the record that it removes. */
 #include "store/file/write/write.h"
 
-static bool holds_record_up_to(const struct file_store *fs, uint64_t seq)
+static bool has_message_record_up_to(const struct file_store *fs, uint64_t seq)
 {
     uint64_t oldest = fs_oldest_record(last_block(fs));
     return (oldest != 0 ? oldest : last_block(fs)->base) <= seq;
@@ -26,7 +26,7 @@ enum store_rc fs_record_removals(struct file_store *fs)
     /* The last sequence gets a tombstone of its own, which keeps its timestamp. */
     uint64_t seq = fs->floor_due > 0 && fs->floor_due >= fs->last ? fs->last - 1 : fs->floor_due;
     enum store_rc rc = STORE_OK;
-    if (seq > 0 && holds_record_up_to(fs, seq))
+    if (seq > 0 && has_message_record_up_to(fs, seq))
         rc = fs_put_tombstone(fs, seq, FLOOR_TIME);
     if (rc == STORE_OK)
         fs->floor_due = 0;

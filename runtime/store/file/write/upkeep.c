@@ -56,7 +56,8 @@ void upkeep_cancel_index(struct file_store *fs)
     buf_free(&u->ttls);
 }
 
-static enum store_rc write_named(const struct file_store *fs, const char *name, const struct byte_buf *bytes)
+static enum store_rc write_file_in_msgs_dir(const struct file_store *fs, const char *name,
+                                            const struct byte_buf *bytes)
 {
     char path[DISK_PATH_MAX];
     files_path(path, fs->msgs, name);
@@ -72,15 +73,15 @@ static int write_index(struct storage_job *job)
     int rc = job->new_names != NULL ? disk_sync_dir(fs->host.disk, fs->msgs) : 0;
     if (rc < 0)
         return rc;
-    u->index_rc = write_named(fs, "index.db", &u->index);
+    u->index_rc = write_file_in_msgs_dir(fs, "index.db", &u->index);
     if (u->index_rc == STORE_OK && (u->ttls.len > 0 || u->ttls.failed))
-        u->index_rc = write_named(fs, "thw.db", &u->ttls);
+        u->index_rc = write_file_in_msgs_dir(fs, "thw.db", &u->ttls);
     return 0;
 }
 
 /* ---- the job ---- */
 
-static void end_index(struct file_store *fs, int rc)
+static void finish_index_write(struct file_store *fs, int rc)
 {
     struct upkeep *u = &fs->upkeep;
     u->has_index = false;
@@ -138,7 +139,7 @@ static void on_done(struct storage_job *job, int rc)
 {
     struct file_store *fs = store_of(job);
     if (fs->upkeep.has_index)
-        end_index(fs, rc);
+        finish_index_write(fs, rc);
     finish_upkeep_job(fs, job->safe, rc);
     if (rc < 0)
         fs_roll_back_and_reload(fs, files_rc(rc));
@@ -312,7 +313,7 @@ static void spare_path(const struct file_store *fs, char path[DISK_PATH_MAX])
 }
 
 /* [storage thread] Writes the key that was prepared for the next block to a temporary file. */
-static int write_spare(struct storage_job *job)
+static int write_spare_key(struct storage_job *job)
 {
     char path[DISK_PATH_MAX];
     const struct file_store *fs = store_of(job);
@@ -357,7 +358,7 @@ void upkeep_prepare_key(struct file_store *fs)
     if (!keyring_make(&fs->keys, ctx, fs->host.random, fs->host.random_ctx, &u->spare.key, u->spare.file))
         return;
     u->spare.number = next.index;
-    u->job = (struct storage_job){.direct = true, .then = write_spare, .done = on_spare_written};
+    u->job = (struct storage_job){.direct = true, .then = write_spare_key, .done = on_spare_written};
     u->out = true;
     storage_submit(fs->host.port, &u->job);
 }
