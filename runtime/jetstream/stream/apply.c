@@ -81,7 +81,7 @@ static int64_t window_start(const struct stream *s, const struct incoming *d)
                                                                                                   : d->ts;
 }
 
-/* Allocates what `accepted` needs for the message's ID. Returns false on allocation failure. */
+/* Allocates what `record_msg_id` needs for the message's ID. Returns false on allocation failure. */
 static bool reserve_id(struct stream *s, const struct incoming *d)
 {
     slice id = header_value(&d->headers, HEADER_MSG_ID);
