@@ -112,17 +112,18 @@ static void find_client(struct system *s, const struct internal_msg *l, bool kic
 struct reloading {
     struct net_task back; /* Must be the first member. */
     struct pending_response *answer;
-    char *error; /* The error text, or NULL if the reload has succeeded. */
+    bool has_failed;
+    char *error; /* The text of the failure, or NULL if there was no memory for it. */
 };
 
 static void end_reload(struct net_task *task, struct net_loop *l)
 {
     struct reloading *r = CONTAINER_OF(task, struct reloading, back);
     (void)l;
-    if (r->error == NULL)
+    if (!r->has_failed)
         system_respond_plain(r->answer);
     else
-        system_respond_error(r->answer, 500, slice_str(r->error));
+        system_respond_error(r->answer, 500, slice_str(r->error != NULL ? r->error : "reload failed"));
     free(r->error);
     free(r);
 }
@@ -131,6 +132,7 @@ static void end_reload(struct net_task *task, struct net_loop *l)
 static void reloaded(void *arg, const char *error)
 {
     struct reloading *r = arg;
+    r->has_failed = error != NULL;
     r->error = error == NULL ? NULL : strdup(error);
     r->back.fn = end_reload;
     net_post(r->answer->system->loop, &r->back);
