@@ -13,9 +13,9 @@
 
 #define REWRITE_RETRY_NS \
     (30 * NS_PER_SECOND) /* The pause after a rewrite that could not read its segments. */
-#define UPLOAD_RETRY_NS  (100 * TIER_MS)
-#define RUN_DURATION_MAX (30 * NS_PER_SECOND) /* On a slow line a checkpoint must not wait for a whole run. \
-                                               */
+#define UPLOAD_RETRY_NS (100 * TIER_MS)
+/* On a slow line a checkpoint must not wait for a whole run. */
+#define RUN_DURATION_MAX (30 * NS_PER_SECOND)
 
 enum {
     BATCH = 128,
