@@ -42,6 +42,7 @@ struct callout_answer {
     struct jwt *response, *user; /* `user` may be NULL. */
     bool sealed;                 /* The response was encrypted with the service's curve key. */
     char reason[JWT_ERROR_MAX];  /* The reason why the response was rejected, or empty. */
+    /* Why the user JWT inside the response could not be read. */
     char user_fault[JWT_ERROR_MAX];
 };
 

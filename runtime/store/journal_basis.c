@@ -70,6 +70,8 @@ uint64_t basis_of_log(slice content)
     return in.bad ? BASIS_ABSENT : sum;
 }
 
+/* Returns the checksum that follows the file's first length-prefixed record, or BASIS_ABSENT or
+ * BASIS_UNKNOWN. */
 static uint64_t read_log(struct disk_file *f)
 {
     uint8_t length[sizeof(uint32_t)], sum[STORE_SUM_SIZE];

@@ -530,8 +530,8 @@ static bool has_late_ack(const struct consumer *c, const struct dead_letter_view
     return ack.a != 0 && ack.b == v->ts && !v->terminated;
 }
 
-/* Deletes the dead letter of a message that was acknowledged late. If the message is held, this settles it,
- * which releases its key. */
+/* Deletes the dead letter of a message that was acknowledged late. If the consumer still holds the message,
+ * this also acknowledges it, so that later messages with its ordering key can be delivered. */
 static void skip_letter(struct consumer *c, uint64_t seq, bool is_held, int64_t now)
 {
     if (is_held)

@@ -143,8 +143,8 @@ struct queue {
     bool deleted;        /* The queue is deleted, and stays in memory only until its writes are stored. */
     bool ready;          /* The queue is in the term's list `ready` or `congested`. */
     bool has_paused;
-    /* The running count was started to remove expired messages before a limit drops others. During it,
-     * messages expire even if they were sent before. */
+    /* queue_recount_unsent has started the running count, to leave out expired or already delivered messages
+     * before a limit drops others. During it, messages expire even if they were sent before. */
     bool is_pruning;
 
     uint64_t excess;    /* The bytes that the queue must drop because the store is nearly full. */
@@ -204,7 +204,8 @@ struct queues_term {
     /* The number of messages that the stream's limits have removed although consumers needed them, and that
      * are not logged yet. */
     uint64_t taken_from_consumers;
-    /* The last message that the stream's limits have removed. Its loss is already counted. */
+    /* The last message that max_msgs, max_bytes or max_age has evicted. The losses up to it are already
+     * counted. */
     uint64_t evicted;
     int64_t log_evictions_at;
     bool has_named_older;   /* the log has named a server that does not know queues */

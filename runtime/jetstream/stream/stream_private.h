@@ -133,7 +133,9 @@ struct stream {
     /* The last timestamp from a snapshot, for stream_last_time. It is 0 again after the next sourced
      * message. */
     int64_t snapshot_last_ts;
-    struct source_table *search;   /* The running search for source positions that have no fact, or NULL. */
+    /* The running search through the stored messages, for the positions of sources that the stream has not
+     * recorded as facts (docs/internals/history.md). NULL if there is none. */
+    struct source_table *search;
     struct byte_buf saved_sources; /* sources.db, until the first search has ended */
     struct byte_buf source_names;  /* The names of the tracked sources, each after a u32 length. */
 
@@ -532,7 +534,7 @@ void purges_free(struct stream *);
 /* ---- bulk_removal.c ---- */
 
 /* Removes the messages before `seq` on the subject, or on all subjects if it is empty. A large removal
- * continues in steps. */
+ * continues in steps, except in a tiered stream. */
 enum store_rc bulk_removal_roll_up(struct stream *, slice subject, uint64_t seq);
 /* Notes a message of an atomic batch, whose rollup and limit per subject wait for the batch's end. */
 enum store_rc bulk_removal_after_batch(struct stream *, uint64_t seq, enum rollup, slice subject);

@@ -73,6 +73,7 @@ struct replica_reads {
     struct held_budget held;
     struct read_index point;
     struct sub *leader_sub, *answers;
+    /* Asks the group's members for their Raft terms. The replies go to `point`. */
     struct term_probe terms;
     char inbox[8]; /* the random token in the subject of `answers` */
 };

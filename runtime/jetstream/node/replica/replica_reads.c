@@ -207,8 +207,9 @@ static bool pass_to_peer(void *ctx, struct held_request *held)
            js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES;
 }
 
-/* Serves a read while the group has no leader: a get is flagged as stale or refused. A consumer's request
- * cannot be flagged, so it waits while a leader can be elected. Returns false if the read stays queued. */
+/* Serves a read while the group has no leader: a get is flagged as stale or refused, and a `confirmed`
+ * callback gets false. A consumer's request cannot be flagged, so it is served only if no leader can be
+ * elected and stale reads are allowed. Returns false if the read stays queued. */
 static bool serve_without_leader(void *ctx, struct held_request *held)
 {
     struct replica_reads *r = ctx;
