@@ -138,11 +138,6 @@ static void on_fetch_done(void *ctx)
 
 /* ---- starting a fetch ---- */
 
-void fs_allow_async_reads(struct file_store *fs, bool may)
-{
-    fs->async_reads_allowed = may && fs->loop != NULL;
-}
-
 bool fetch_possible(const struct block *b)
 {
     return b->fs->async_reads_allowed && !b->must_read_inline && !b->damaged && b->fs->cut_count == 0;

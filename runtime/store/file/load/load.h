@@ -138,7 +138,10 @@ bool fetch_yield(struct file_store *);
 void fetch_forget(const struct block *);
 void fetch_forget_all(struct file_store *);
 /* Sets whether the following reads may start a job and return STORE_AGAIN. */
-void fs_allow_async_reads(struct file_store *, bool);
+static inline void fs_allow_async_reads(struct file_store *fs, bool may)
+{
+    fs->async_reads_allowed = may && fs->loop != NULL;
+}
 
 /* ---- summary_file.c ---- */
 
