@@ -194,7 +194,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
         log_wrn(b->cluster->options.log,
                 "JetStream peer \"%.*s\" is a Go server or an earlier midge. Until it is upgraded, do not "
                 "scale or move streams, remove servers, change volumes or add clusters: see "
-                "docs/older-servers.md",
+                "docs/go-servers.md",
                 LOG_SLICE(peer.name));
     if (before.told != NULL)
         epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_retired_event);

@@ -145,7 +145,7 @@ static void warn_of_unconfirmed_mqtt(struct hosted_stream *h, slice hdr, slice r
         return;
     log_wrn(h->shard->node->options.log,
             "Stream '%.*s' > '%s' captures MQTT messages that are acknowledged before it has stored them. "
-            "To lose none, list its subjects in mqtt.confirmed_subjects: see docs/mqtt-websocket.md",
+            "To lose none, list its subjects in mqtt.confirmed_subjects: see docs/mqtt-reference.md",
             LOG_SLICE(h->account->name), h->name);
 }
 
