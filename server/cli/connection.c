@@ -25,6 +25,8 @@ enum {
 #define RECONNECT_PAUSE (NS_PER_SECOND / 2)
 #define PLAIN_SLEEP     (NS_PER_SECOND / 100)
 #define ABSENCE_MAX     NS_PER_SECOND
+/* This is shorter than the default timeout of a server's handshake. */
+#define TLS_FIRST_GUESS NS_PER_SECOND
 /* After this time without input, a PING checks that the server is still there. */
 #define SILENCE_MAX (30 * NS_PER_SECOND)
 
@@ -229,13 +231,50 @@ static void queue_sub(unsigned sid)
                                                      .sid = cli_format("%u", sid)}});
 }
 
-static const char *start_tls(const struct server_url *url, bool verifies)
+static const char *start_tls(const struct server_url *url, bool verifies, int64_t deadline)
 {
     if (nc.at < nc.in.len)
         return "the server has sent more than its INFO before TLS";
-    current_socket()->deadline = connection_deadline();
+    current_socket()->deadline = deadline;
     return cli_socket_start_tls(current_socket(), dial_tls(verifies), url->host) ? NULL
                                                                                  : current_socket()->error;
+}
+
+/* Ends a check without a login, so that a server which waits for a handshake logs no error. Without a client
+ * certificate the handshake would fail, but a server takes bytes that are no TLS for a probe. */
+static const char *end_probe(const struct server_url *url)
+{
+    if (current_socket()->tls != NULL || !nc.info.tls_required)
+        return NULL;
+    if (url->tls || !nc.info.tls_verify)
+        return start_tls(url, url->tls, connection_deadline());
+    queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PING});
+    return write_queued() ? NULL : current_socket()->error;
+}
+
+static bool connect_socket(const struct server_url *url, int64_t deadline)
+{
+    connection_close();
+    codec_server_init(&nc.parser);
+    nc.in.grow = nc.out.grow = grow;
+    nc.in.len = nc.out.len = nc.at = 0;
+    nc.open = true;
+    nc.refused = nc.logged_in = false;
+    return cli_socket_connect(current_socket(), cli_env(), deadline, url->host, url->port);
+}
+
+/* Waits for the INFO of a server that may begin with TLS. If the handshake fails, the server was only slow,
+ * and gets the rest of the time on a new connection. */
+static enum outcome receive_info_or_start_tls(const struct server_url *url, int64_t deadline)
+{
+    struct nats_message m;
+    int64_t soon = cli_now() + TLS_FIRST_GUESS;
+    enum outcome o = receive(&m, soon < deadline ? soon : deadline);
+    if (o != TIMED_OUT || soon >= deadline)
+        return o;
+    if (start_tls(url, url->tls, deadline) != NULL && cli_now() < deadline && !connect_socket(url, deadline))
+        return broken(current_socket()->error);
+    return receive(&m, deadline);
 }
 
 /* Returns NULL, or why the server cannot be used. */
@@ -247,26 +286,22 @@ static const char *open_server(const struct server_url *url, bool login)
     int64_t deadline = connection_deadline();
     struct nats_message m;
     const char *why = NULL;
-    codec_server_init(&nc.parser);
-    nc.in.grow = nc.out.grow = grow;
-    nc.in.len = nc.out.len = nc.at = 0;
-    nc.open = true;
     snprintf(nc.address, sizeof nc.address, "%s", url->shown);
-    nc.refused = nc.logged_in = false;
-    if (!cli_socket_connect(current_socket(), cli_env(), deadline, url->host, url->port))
+    if (!connect_socket(url, deadline))
         return current_socket()->error;
-    if (tls_first && (why = start_tls(url, true)) != NULL)
+    if (tls_first && (why = start_tls(url, true, connection_deadline())) != NULL)
         return why;
-    enum outcome o = receive(&m, deadline);
+    enum outcome o = login || tls_first ? receive(&m, deadline) : receive_info_or_start_tls(url, deadline);
     if (o != GOT_INFO)
         return o == BROKEN ? nc.error : "no INFO came; if the server begins with TLS, use --tlsfirst";
-    if (!login && (nc.info.auth_required || nc.info.tls_required))
-        return !tls_first && nc.info.tls_required && (url->tls || !nc.info.tls_verify)
-                   ? start_tls(url, url->tls)
-                   : NULL;
+    /* Nothing may be sent over TLS that has not verified the server. */
+    if (!login &&
+        (nc.info.auth_required || nc.info.tls_required || (!tls_first && current_socket()->tls != NULL)))
+        return end_probe(url);
     if (wants_tls && !tls_first && !nc.info.tls_required && !nc.info.tls_available)
         return "the server does not offer TLS";
-    if ((wants_tls || nc.info.tls_required) && !tls_first && (why = start_tls(url, true)) != NULL)
+    if ((wants_tls || nc.info.tls_required) && !tls_first &&
+        (why = start_tls(url, true, connection_deadline())) != NULL)
         return why;
     codec_out_put(&nc.out, dial_connect_line(url, &nc.info, current_socket()->tls != NULL));
     queue_event(&(struct codec_client_event){.kind = CODEC_CLIENT_PING});
@@ -303,7 +338,6 @@ const char *connection_try(bool login)
     const char *why = "no server is named", *refusal = NULL;
     for (slice rest = slice_str(nc.urls != NULL ? nc.urls : settings_get()->urls); rest.len > 0;) {
         struct server_url url = dial_parse_url(cli_split(&rest, ','));
-        connection_close();
         why = open_server(&url, login);
         if (why == NULL)
             return NULL;

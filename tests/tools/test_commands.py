@@ -1062,11 +1062,13 @@ def test_user_with_rights_to_some_keys(p):
 def test_health_completes_the_handshake(p):
     p.program = MIDGE
     subprocess.run([ROOT / "tests/certs.sh", p.dir / "certs", "few"], check=True)
-    p.serve("debug: true\ntls { cert_file: certs/server.pem, key_file: certs/server-key.pem, timeout: 60 }")
-    p.run("health")
-    while "connection closed" not in (log := (p.dir / "s.log").read_text()):
-        time.sleep(0.02)
-    assert "[ERR]" not in log
+    for n, more in enumerate(("", "handshake_first: true", "verify: true, ca_file: certs/ca.pem")):
+        p.serve("debug: true\ntls { cert_file: certs/server.pem, key_file: certs/server-key.pem, timeout: 60\n"
+                f"{more} }}", f"s{n}")
+        p.run("health")
+        while "connection closed" not in (log := (p.dir / f"s{n}.log").read_text()):
+            time.sleep(0.02)
+        assert "[ERR]" not in log, log
 
 
 def test_blocked_output(p):
