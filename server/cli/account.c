@@ -125,6 +125,8 @@ static struct account_streams list_account(void)
 static void run_account_backup(void)
 {
     slice began = json_of_time(0);
+    if (!path_exists(operand(0)))
+        account_files_refuse_inside(operand(0));
     struct account_streams all = list_account();
     const char *writing = account_files_begin(operand(0));
     size_t step = 0, saved = 0;

@@ -254,6 +254,8 @@ def test_a_streams_backup_stays_out_of_an_accounts(p):
     p.run("account", "backup", "all/b")
     for directory in "all/b", "all/b/S", "all/b/new/", p.dir / "all/b/new/deeper":
         assert "backup of an account" in p.run("stream", "backup", "S", directory, "-f", code=REFUSED)
+    for directory in "all/b/new", "all/b/S/new":
+        assert "backup of an account" in p.run("account", "backup", directory, "-f", code=REFUSED)
     p.run("stream", "backup", "S", "all/beside")
     assert "intact" in p.run("account", "verify", "all/b")
 
