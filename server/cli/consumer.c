@@ -246,12 +246,12 @@ static slice put_consumer(slice before, slice config, const char *action)
     return info;
 }
 
-static void note_mistakes(slice before, slice after)
+static void note_mistakes(slice info, slice after)
 {
     slice stream = flag_given("filter") || flag_given("config")
                        ? api_optional(api_subject(cli_format("STREAM.INFO.%s", operand(0))), SLICE_EMPTY)
                        : SLICE_EMPTY;
-    mistakes_of_consumer(consumer_label(), before, after, json_get(stream, "config"), mistakes_server_stores);
+    mistakes_of_consumer(consumer_label(), info, after, json_get(stream, "config"), mistakes_server_stores);
 }
 
 static void print_result(slice info, const char *done)
@@ -315,16 +315,15 @@ static void run_edit(void)
         const struct risks risks = risks_of(&changes, info);
         if (flag_on("dry-run")) {
             risks_warn(&risks, consumer_label());
-            note_mistakes(before, after);
+            note_mistakes(info, after);
             return;
         }
         if (risks_confirm(&risks, "change", consumer_label(), RISKS_STOP))
             api_check_unchanged(operand(0), operand(1), before);
     }
-    info = put_consumer(before, after, "update");
-    slice again = pin_repeat_removal(before, after, info);
-    print_result(again.len > 0 ? put_consumer(again, again, "update") : info, "updated");
-    note_mistakes(before, after);
+    slice updated = put_consumer(before, after, "update"), again = pin_repeat_removal(before, after, updated);
+    print_result(again.len > 0 ? put_consumer(again, again, "update") : updated, "updated");
+    note_mistakes(info, after);
 }
 
 static void run_info(void)

@@ -287,6 +287,23 @@ def test_likely_mistakes_get_a_warning(p):
         p.run("apply", "-", "--dry-run", stdin=b'streams { N { max_age: "168h" } }')
 
 
+def test_a_setting_without_its_effect_gets_a_warning(p):
+    p.serve(JETSTREAM)
+    file = 'streams { Q { subjects: "q.*", retention: workqueue, consumers { C { %s } } } }'
+    backoff = 'filter_subject: "q.a", backoff: ["1s", "5s"]'
+    assert attempt(p, "apply", "-", stdin=file % f'{backoff}, ack_wait: "1s"').stderr == ""
+    for settings in backoff, 'filter_subject: "q.a"':
+        assert "replaces its ack_wait" in attempt(p, "apply", "-", stdin=file % f'{settings}, ack_wait: "9s"').stderr
+    assert attempt(p, "consumer", "edit", "Q", "C", "--filter", "q.a,q.b").stderr.count("warning") == 0
+    for subject in "q.c", "q.a", "q.d":
+        p.run("pub", "-J", subject, "job")
+    p.run("consumer", "next", "Q", "C")
+    for filters, warns in ("q.a,q.d", False), ("q.a,q.c", True):
+        run = attempt(p, "consumer", "edit", "Q", "C", "--filter", filters, "--dry-run")
+        assert ("does not go back" in run.stderr) == warns, run
+    assert "does not go back" in attempt(p, "apply", "-", stdin=file % 'filter_subjects: ["q.*"]').stderr
+
+
 def test_check_and_several_files(p):
     p.serve(JETSTREAM)
     (p.dir / "a").write_text("streams { COPY { mirror: S } }")

@@ -5,6 +5,8 @@
 #include "server/cli/declare/subjects.h"
 #include "server/cli/json.h"
 
+enum { PROBES_MAX = 16 }; /* Further filters are assumed to have older jobs. */
+
 static void check_spelling(slice title, slice subjects)
 {
     for (struct json_walk w = json_walk_of(subjects); json_next(&w);) {
@@ -42,14 +44,47 @@ static bool has_only_own_subjects(slice stream)
            json_get(stream, "subject_transform").len == 0;
 }
 
-void mistakes_of_consumer(slice title, slice before, slice after, slice stream,
+void mistakes_of_ack_wait(slice title, slice declared, slice after)
+{
+    struct json_walk waits = json_walk_of(json_get(after, "backoff"));
+    int64_t wait = json_get_int(declared, "ack_wait");
+    if (wait > 0 && json_next(&waits) && json_get_int(waits.value, "") != wait)
+        cli_note("warning: %.*s: the first wait of its backoff replaces its ack_wait; change the backoff",
+                 CLI_S(title));
+}
+
+/* Warns if a work queue has a job of a gained filter that the consumer has passed already. */
+static void check_passed_jobs(slice title, slice info, slice filters)
+{
+    slice get = api_subject(cli_format("STREAM.MSG.GET.%.*s", CLI_S(json_get_text(info, "stream_name"))));
+    struct json_walk w =
+        json_walk_of(subjects_outside(filters, subjects_filters_of(json_get(info, "config"))));
+    for (int probes = 0; json_next(&w); probes++) {
+        int64_t first =
+            probes < PROBES_MAX
+                ? json_get_int(api_optional(get, json_set(SLICE_LIT("{\"seq\":1}"), "next_by_subj", w.value)),
+                               "message.seq")
+                : 1;
+        if (first > 0 && first <= json_get_int(info, "delivered.stream_seq")) {
+            cli_note("warning: %.*s: it does not go back for the older jobs of its new subjects, which may "
+                     "stay in "
+                     "the queue; delete it and create it again to get them",
+                     CLI_S(title));
+            return;
+        }
+    }
+}
+
+void mistakes_of_consumer(slice title, slice info, slice after, slice stream,
                           bool (*is_stored)(slice subject))
 {
-    slice filters = subjects_filters_of(after),
+    slice before = json_get(info, "config"), filters = subjects_filters_of(after),
           dead = json_get_text(json_get_key(json_get(after, "metadata"), SLICE_LIT("midge.dead_letter")), "");
     if (before.len == 0 ||
         !slice_eq(json_get_list(filters, ""), json_get_list(subjects_filters_of(before), ""))) {
         check_spelling(title, filters);
+        if (before.len > 0 && slice_eq_str(json_get_text(stream, "retention"), "workqueue"))
+            check_passed_jobs(title, info, filters);
         bool compares = has_only_own_subjects(stream) && !slice_eq_str(filters, "[\">\"]");
         for (struct json_walk w =
                  json_walk_of(compares ? subjects_apart(filters, json_get(stream, "subjects")) : SLICE_EMPTY);

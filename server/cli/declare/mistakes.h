@@ -9,9 +9,11 @@
 
 /* Warns of the mistakes in a stream's configuration. `before` is empty for a creation. */
 void mistakes_of_stream(slice title, slice before, slice after);
-/* `stream` is the configuration of the consumer's stream, or empty if it is unknown. `is_stored` returns
- * whether a stream takes a subject. */
-void mistakes_of_consumer(slice title, slice before, slice after, slice stream,
+/* Warns if a consumer's backoff overrides the ack_wait in `declared`, also if nothing else changes. */
+void mistakes_of_ack_wait(slice title, slice declared, slice after);
+/* `info` is the consumer's before the change, or empty for a creation. `stream` is the configuration of its
+ * stream, or empty if it is unknown. `is_stored` returns whether a stream takes a subject. */
+void mistakes_of_consumer(slice title, slice info, slice after, slice stream,
                           bool (*is_stored)(slice subject));
 /* Queries the server whether a stream stores the subject. Returns true if the query fails. */
 bool mistakes_server_stores(slice subject);

@@ -119,9 +119,9 @@ static void note_mistakes(const struct item *s)
     note_absent_origins(s);
     for (const struct item *c = s->consumers; c != NULL; c = c->next) {
         created = c->info.len == 0 ? c : created;
+        mistakes_of_ack_wait(item_title(c), c->declared, c->wanted);
         if (item_is_changed(c))
-            mistakes_of_consumer(item_title(c), json_get(c->info, "config"), c->wanted, s->changes.after,
-                                 is_planned_subject);
+            mistakes_of_consumer(item_title(c), c->info, c->wanted, s->changes.after, is_planned_subject);
     }
     for (const struct item *c = s->omitted; c != NULL && created != NULL; c = c->next) {
         if (json_get_text(c->wanted, "durable_name").len > 0)

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JetStream, mapSome } from '../../../server/console/page/nats/jetstream.js';
 import { ObjectStore } from '../../../server/console/page/nats/objects.js';
-import { consumerRisks, loadOrigins, streamRisks, withSafeguards } from '../../../server/console/page/nats/risks.js';
+import { consumerRisks, leavesJobsBehind, loadOrigins, streamRisks, withSafeguards } from '../../../server/console/page/nats/risks.js';
 import { Peer, runAll } from '../peer.mjs';
 import { expectWarnings } from '../warnings.mjs';
 
@@ -66,6 +66,14 @@ await runAll({
             const { stderr } = midge(['consumer', 'edit', 'I', 'C', '--config', '-', '--dry-run'], JSON.stringify(after));
             assert.deepEqual([consumerRisks(info, after, 'interest').length, stderr.split('warning:').length - 1], [risks, risks], stderr);
         }
+        await js.call('STREAM.CREATE.Q', { name: 'Q', subjects: ['q.*'], retention: 'workqueue' });
+        await js.call('CONSUMER.CREATE.Q.C', { stream_name: 'Q', config: { durable_name: 'C', ack_policy: 'explicit', filter_subject: 'q.a' } });
+        for (const subject of ['q.before', 'q.a', 'q.after'])
+            await nc.request(subject, '', { timeout: 60000 });
+        assert.equal(midge(['consumer', 'next', 'Q', 'C']).status, 0);
+        const worker = await js.consumerInfo('Q', 'C');
+        for (const filter of ['q.before', 'q.after'])
+            assert.equal(await leavesJobsBehind(js, worker, { filter_subjects: ['q.a', filter] }), filter === 'q.before');
         await nc.close();
         return peer;
     },

@@ -282,6 +282,24 @@ export function consumerRisks({ config: before, num_pending: pending, num_ack_pe
 }
 
 /**
+ * Returns whether a work queue may have a job of a gained filter that the consumer has passed already.
+ * @type {(js: Context['js'], info: ConsumerInfo, after: Config) => Promise<boolean>}
+ */
+export async function leavesJobsBehind(js, { stream_name: name, config: before, delivered }, after) {
+    const gained = filtersIn(after).filter((filter) => !filtersIn(before).some((old) => includes(old, filter)));
+    if (gained.length > PROBES_MAX) return delivered.stream_seq > 0;
+    const firsts = await Promise.all(
+        gained.map((filter) =>
+            js.call(`STREAM.MSG.GET.${name}`, { seq: 1, next_by_subj: filter }).then(
+                ({ message }) => message.seq,
+                () => Infinity,
+            ),
+        ),
+    );
+    return firsts.some((seq) => seq <= delivered.stream_seq);
+}
+
+/**
  * Pins a new setting of midge's. With `expires`, a new dead-letter subject also gets the jobs that would expire.
  * @type {(before: Config, after: Config, expires?: boolean) => Config}
  */

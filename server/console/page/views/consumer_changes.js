@@ -1,6 +1,6 @@
 // The dialogs that create, edit, pause, reset and delete a consumer, and free it of a message.
 import { ApiError, token } from '../nats/jetstream.js';
-import { consumerRisks, HEADLINES, withSafeguards } from '../nats/risks.js';
+import { consumerRisks, HEADLINES, leavesJobsBehind, withSafeguards } from '../nats/risks.js';
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
 import { localTime, readDuration, readInteger, writeDuration } from '../text/units.js';
@@ -172,8 +172,11 @@ export async function editConsumer({ js }, info) {
                         throw new Error(
                             'Another client has changed this consumer meanwhile. Cancel, and edit it again.',
                         );
+                    const leaves = retention === 'workqueue' && (await leavesJobsBehind(js, info, config));
                     await put(js, stream, before, config, 'update');
-                    return `Consumer ${name} was updated`;
+                    return leaves
+                        ? `Consumer ${name} was updated. It does not go back for the older jobs of its new subjects: delete it and create it again to get them.`
+                        : `Consumer ${name} was updated`;
                 },
             };
         },
