@@ -435,7 +435,8 @@ static int64_t take_next_deletion_step(struct reaping *r, int64_t grace)
         return each_marker(r, mark_as_sure) && remove_keys(r, true)
                    ? rename_to_stage(r, '+', is_new ? r->wall : r->time, "")
                    : -1;
-    if (!delete_all(r))
+    /* Without a grace period, the markers still tell the commands why the checkpoint is gone. */
+    if ((is_new && !r->has[TAG_INTAKE] && !each_marker(r, mark_as_sure)) || !delete_all(r))
         return -1;
     return r->stage == '-' ? drop_note(r) : rename_to_stage(r, '-', r->wall + BUCKET_LATE_NS, "");
 }

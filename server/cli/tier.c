@@ -95,6 +95,11 @@ static const char *state_of(const struct listed_stream *s, const struct listed_c
                                         : "current";
 }
 
+static const char *why_no_checkpoint(const struct listed_stream *s)
+{
+    return tier_is_being_deleted(s) ? "its objects are being deleted" : "it has no checkpoint";
+}
+
 /* Returns the JSON of one row of `tier ls`. `k` is NULL if the stream has no checkpoint. */
 static slice describe(const struct listed_stream *s, const struct listed_checkpoint *k)
 {
@@ -115,7 +120,7 @@ static slice describe(const struct listed_stream *s, const struct listed_checkpo
     codec_json_put_uint(&w, "objects", objects);
     codec_json_put_uint(&w, "object_bytes", stored);
     if (c == NULL) {
-        codec_json_put_string(&w, "problem", slice_str(k != NULL ? k->problem : "it has no checkpoint"));
+        codec_json_put_string(&w, "problem", slice_str(k != NULL ? k->problem : why_no_checkpoint(s)));
     } else {
         codec_json_put_uint(&w, "messages", c->manifest.msgs);
         codec_json_put_uint(&w, "bytes", c->manifest.bytes);
@@ -266,9 +271,9 @@ static size_t verify_history(const struct tier_listing *l, const struct listed_s
 static size_t verify(const struct tier_listing *l, const struct listed_stream *s)
 {
     const struct listed_checkpoint *owner = sole_owner(s);
-    size_t faults = s->heads == NULL;
+    size_t faults = s->heads == NULL && !tier_is_being_deleted(s);
     if (s->heads == NULL)
-        output_line("%s: it has no checkpoint", s->prefix);
+        output_line("%s: %s", s->prefix, why_no_checkpoint(s));
     print_histories(s);
     for (size_t i = 0; i < s->count; i++) {
         if (is_orphan(owner, s->objects[i].object))
@@ -291,7 +296,7 @@ static void run_verify(void)
     bool forked = false;
     for (size_t i = 0; i < l->count; i++) {
         faults += verify(l, &l->streams[i]);
-        forked |= l->streams[i].current == NULL;
+        forked |= l->streams[i].heads != NULL && l->streams[i].current == NULL;
     }
     if (l->count == 0 && (flag_given("account") || flag_given("id")))
         cli_fail(CLI_NOT_FOUND, "the tier has no stream with that --%s", flag_given("id") ? "id" : "account");
@@ -619,7 +624,7 @@ static struct choice choose_current(const struct tier_listing *l, const char *na
                  "the tier has %zu streams %s: choose with --account or --id, which `midge tier ls` shows",
                  l->count, name);
     if (s->heads == NULL)
-        cli_fail(CLI_FAILED, "stream %s: it has no checkpoint", name);
+        cli_fail(CLI_FAILED, "stream %s: %s", name, why_no_checkpoint(s));
     if (s->current == NULL) {
         print_histories(s);
         cli_fail(CLI_USAGE, "stream %s has more than one history: choose with --checkpoint", name);

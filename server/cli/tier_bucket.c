@@ -117,6 +117,16 @@ bool tier_deletion_is_unsure(const struct listed_stream *s, const struct listed_
     return k->deleted && has_with_suffix(s, k->object, CLAIM_UNSURE);
 }
 
+bool tier_is_being_deleted(const struct listed_stream *s)
+{
+    for (size_t i = 0; s->heads == NULL && i < s->count; i++) {
+        const char *suffix = strrchr(s->objects[i].key, '.');
+        if (suffix != NULL && strcmp(suffix, CLAIM_DELETED) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool tier_segment_is_missing(const struct listed_stream *s, const struct tier_segment *segment)
 {
     return segment->msgs > 0 && !has_with_suffix(s, segment->object, ".seg");

@@ -61,6 +61,8 @@ bool tier_has_owner(const struct listed_stream *, uint32_t recovery);
 bool tier_is_disputed(const struct listed_stream *, const struct listed_checkpoint *);
 /* Returns whether the stream was deleted by a server that may be a clone, whose original can still object. */
 bool tier_deletion_is_unsure(const struct listed_stream *, const struct listed_checkpoint *);
+/* Returns whether the stream has no checkpoint because a server has begun to delete its objects. */
+bool tier_is_being_deleted(const struct listed_stream *);
 /* tier_segment_is_missing returns whether a segment has messages but no object in the listing.
  * tier_count_lacking counts such segments of a checkpoint. */
 bool tier_segment_is_missing(const struct listed_stream *, const struct tier_segment *);

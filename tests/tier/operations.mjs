@@ -275,6 +275,23 @@ await runAll({
         return peer;
     },
 
+    async 'verify passes over a stream whose objects are being deleted'() {
+        const { peer, tier } = await start('', { deletion_grace: '0s' });
+        const verify = () => midge(peer, 'tier', 'verify', '-c', peer.config);
+        // A directory in the place of a segment stops the deletion there, and the renamed segment stays.
+        const segment = join(tier.folder, files(tier.folder, '.seg')[0]);
+        renameSync(segment, segment.replace(/\w{16}\.seg$/, `${'0'.repeat(16)}.seg`));
+        mkdirSync(join(segment, 'obstacle'), { recursive: true });
+        await command(peer, 'stream', 'rm', 'S', '--force');
+        await until('the checkpoints are deleted', async () => files(tier.folder, '.ckpt').length === 0);
+        assert.match(await command(peer, 'tier', 'verify', '-c', peer.config), /its objects are being deleted/);
+        assert.equal((await listed(peer, 'S')).problem, 'its objects are being deleted');
+        await peer.stop();
+        files(tier.folder, '.deleted').forEach((name) => rmSync(join(tier.folder, name)));
+        assert.match((await verify()).text, /it has no checkpoint.*1 object cannot be read/s);
+        return peer;
+    },
+
     async 'prune spares a stream while a running copy can object, or has objected'() {
         const { peer, tier } = await start();
         const prune = () => midge(peer, 'tier', 'prune', '-c', peer.config, '--force');
