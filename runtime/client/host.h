@@ -155,6 +155,8 @@ struct client_host {
      * log: before there ever was a connection, and after one ended. */
     _Atomic uint32_t dial_reports[2];
     _Atomic(struct link_settings *) link_settings[PEER_KINDS]; /* fabric/link/link.h */
+    /* How often a link of each kind has been a slow consumer, and how many were closed as stale. */
+    _Atomic uint64_t slow_links[PEER_KINDS], stale_links[PEER_KINDS];
     const uint8_t *seed, *xseed;       /* of the server's own keys: Ed25519 and X25519 */
     _Atomic int callouts;              /* logins that the auth callout service is asked about */
     _Atomic uint64_t callout_timeouts; /* since the last reply of that service */

@@ -75,6 +75,10 @@ void varz_gather(struct monitor *m, struct varz *v)
         v->stale += load(&n->stale);
         v->stalled += load(&n->stalled);
     }
+    for (unsigned kind = 0; kind < PEER_KINDS; kind++) {
+        v->slow_consumers += v->slow_links[kind] = load(&h->slow_links[kind]);
+        v->stale += v->stale_links[kind] = load(&h->stale_links[kind]);
+    }
     const struct accounts *t = accounts_now(&h->accounts);
     const struct account *a;
     for (size_t i = 0; (a = accounts_at(t, i)) != NULL; i++) {
@@ -261,13 +265,14 @@ static void put_traffic(struct codec_json_writer *w, const struct varz *v)
 }
 
 /* Writes a counter by kind of connection. Only the count for clients is filled in; the others are 0. */
-static void put_counts_by_kind(struct codec_json_writer *w, const char *key, uint64_t clients)
+static void put_counts_by_kind(struct codec_json_writer *w, const char *key, uint64_t all,
+                               const uint64_t links[PEER_KINDS])
 {
     put_object(w, key);
-    codec_json_put_uint(w, "clients", clients);
-    codec_json_put_uint(w, "routes", 0);
-    codec_json_put_uint(w, "gateways", 0);
-    codec_json_put_uint(w, "leafs", 0);
+    codec_json_put_uint(w, "clients", all - links[PEER_ROUTES] - links[PEER_GATEWAYS] - links[PEER_LEAFS]);
+    codec_json_put_uint(w, "routes", links[PEER_ROUTES]);
+    codec_json_put_uint(w, "gateways", links[PEER_GATEWAYS]);
+    codec_json_put_uint(w, "leafs", links[PEER_LEAFS]);
     codec_json_object_end(w);
 }
 
@@ -343,8 +348,8 @@ static void write_varz(struct view_request *a, const struct jsz_stats *js)
     put_traffic(w, &v);
     put_config(a, o);
     put_ocsp(w, a->monitor->config.host->ocsp);
-    put_counts_by_kind(w, "slow_consumer_stats", v.slow_consumers);
-    put_counts_by_kind(w, "stale_connection_stats", v.stale);
+    put_counts_by_kind(w, "slow_consumer_stats", v.slow_consumers, v.slow_links);
+    put_counts_by_kind(w, "stale_connection_stats", v.stale, v.stale_links);
     put_object(w, "disk_io_wait_stats");
     codec_json_put_uint(w, "waiters", 0);
     codec_json_put_uint(w, "waits", 0);

@@ -15,6 +15,8 @@ struct varz {
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     uint64_t in_client_msgs, in_client_bytes, out_client_msgs, out_client_bytes;
     uint64_t slow_consumers, stale, stalled;
+    /* The parts of `slow_consumers` and `stale` that are not clients. */
+    uint64_t slow_links[PEER_KINDS], stale_links[PEER_KINDS];
     uint64_t routes, remotes, leafs;
     uint64_t subscriptions;
 };

@@ -8,5 +8,7 @@ struct link_params peer_terms(struct client_host *h, unsigned kind)
                                 .delivery = h->delivery,
                                 .accounts = &h->accounts,
                                 .dial_reports = h->dial_reports,
+                                .slow_count = &h->slow_links[kind],
+                                .stale_count = &h->stale_links[kind],
                                 .watch = &h->link_settings[kind]};
 }

@@ -131,7 +131,7 @@ static void on_hub_timeout(void *ctx)
 {
     struct leaf *f = ctx;
     if (f->received_info)
-        link_refuse(&f->link, "Stale Connection", "Stale Leaf Node Connection - Closing");
+        link_refuse_stale(&f->link, "Stale Leaf Node Connection - Closing");
     else
         link_close(&f->link, "Read Error");
 }

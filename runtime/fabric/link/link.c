@@ -160,6 +160,13 @@ void link_refuse(struct link *l, const char *reason, const char *fmt, ...)
     link_close(l, reason);
 }
 
+void link_refuse_stale(struct link *l, const char *text)
+{
+    if (!l->conn.closing)
+        atomic_fetch_add(l->params->stale_count, 1);
+    link_refuse(l, "Stale Connection", "%s", text);
+}
+
 void link_refuse_login(struct link *l, slice user)
 {
     const struct auth_request who = {.user = user};
@@ -224,7 +231,7 @@ static void on_ping_due(void *ctx)
         return;
     }
     if (l->silent || l->pings_out >= link_settings_of(l->params)->ping_max) {
-        link_refuse(l, "Stale Connection", "Stale Connection");
+        link_refuse_stale(l, "Stale Connection");
         return;
     }
     link_ping(l);
@@ -794,6 +801,7 @@ static void on_write_deadline(struct net_conn *conn, size_t chunks, size_t bytes
     (void)chunks;
     (void)bytes;
     struct link *l = link_of(conn);
+    atomic_fetch_add(l->params->slow_count, 1);
     if (!wrote || l->late_closes)
         link_close(l, "Slow Consumer (Write Deadline)");
 }
@@ -838,7 +846,7 @@ static void end_liveness_check(void *ctx)
 {
     struct link *l = ctx;
     if (atomic_load_explicit(&l->last, memory_order_relaxed) == l->last_when_doubted)
-        link_refuse(l, "Stale Connection", "Stale Connection");
+        link_refuse_stale(l, "Stale Connection");
     else
         arm_ping(l, ping_interval(l));
     l->last_when_doubted = 0;

@@ -52,6 +52,7 @@ struct link_params {
     const struct accounts_ref *accounts;
     const _Atomic uint32_t *dial_reports;         /* the two values of dial_kind.reports */
     const _Atomic(struct link_settings *) *watch; /* the current settings; never NULL */
+    _Atomic uint64_t *slow_count, *stale_count;   /* the server's counters for this kind */
     int64_t auth_timeout;                         /* ns; 0: that of the settings */
     struct compression compression;               /* all zero: this kind does not support compression */
     struct net_tls_context *tls;                  /* NULL: none */
@@ -232,6 +233,8 @@ void link_may_ping(struct link *l);
 /* Logs the formatted text, sends it as -ERR, and closes the link with `reason`. */
 __attribute__((format(printf, 3, 4))) void link_refuse(struct link *l, const char *reason, const char *fmt,
                                                        ...);
+/* Like link_refuse, for a peer that no longer replies. Counts the link as stale. */
+void link_refuse_stale(struct link *l, const char *text);
 /* Logs an authentication error, sends -ERR 'Authorization Violation' and closes the link. `user` is the
  * name that the peer gave, or empty. */
 void link_refuse_login(struct link *l, slice user);
