@@ -89,8 +89,10 @@ const likeGo = {
             const cid = nc.info.client_id;
             const shows = (state) => until(state, async () => (await peer.get(`connz?auth=1&state=${state}&cid=${cid}`)).connections[0].jwt === shown);
             await shows('open');
+            assert.equal((await peer.get(`connz?cid=${cid}`)).connections[0].jwt, undefined, 'only auth=1 shows it');
             await nc.close();
             await shows('closed');
+            assert.equal((await peer.get(`connz?state=closed&cid=${cid}`)).connections[0].jwt, shown);
         }
         const detail = (await peer.get(`accountz?acc=${key}`)).account_detail;
         assert.deepEqual([detail.jwt, detail.decoded_jwt.sub], [jwt, key]);
