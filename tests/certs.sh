@@ -16,6 +16,9 @@
 #   old-middle-ca.pem            middle-ca as it was before a renewal: expired
 #   chain.pem                    below, followed by middle-ca
 #   signer.pem, signed.pem       a certificate with keyCertSign but without basic constraints, and a client of it
+#   narrow-ca.pem                an authority that may sign only DNS names and addresses in example.com
+#   dotted.pem                   its client CN=jane.doe, with a permitted address and no DNS names
+#   outside.pem, stranger.pem    its clients with a DNS name in other.org; like dotted, with an address there
 #   false-ca.pem, false.pem      an authority with the name of ca and a key of its own, and a client of it
 #   old.pem, young.pem           clients whose certificate has expired, and is not valid yet
 #   any.pem, odd.pem             clients: for any purpose; for TLS clients, but with a key usage and a Netscape type of servers
@@ -96,6 +99,12 @@ make_others() {
     printf 'keyUsage=digitalSignature,keyCertSign\n' >signer.ext
     openssl x509 -req -in signer.csr -signkey signer-key.pem -days 3650 -extfile signer.ext -out signer.pem 2>/dev/null
     certificate signed signer "/CN=signed" clientAuth ""
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 -subj "/CN=narrow" \
+        -addext 'nameConstraints=critical,permitted;DNS:example.com,permitted;email:example.com' \
+        -keyout narrow-ca-key.pem -out narrow-ca.pem 2>/dev/null
+    certificate dotted narrow-ca "/CN=jane.doe" clientAuth "email:jane@example.com"
+    certificate outside narrow-ca "/CN=outside" clientAuth "DNS:other.org"
+    certificate stranger narrow-ca "/CN=jane.doe" clientAuth "email:jane@other.org"
     authority false-ca "midge test authority"
     certificate false false-ca "/CN=client" clientAuth ""
     certificate any ca "/CN=any" anyExtendedKeyUsage ""

@@ -56,7 +56,9 @@ static bool load_chain(SSL_CTX *ssl, const char *path)
         ok = SSL_CTX_add1_chain_cert(ssl, cert) == 1;
         X509_free(cert);
     }
-    ok = ok && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE; /* the end of the file */
+    /* As in Go, the file may end within a further certificate. */
+    int reason = ERR_GET_REASON(ERR_peek_last_error());
+    ok = ok && (reason == PEM_R_NO_START_LINE || (reason == PEM_R_BAD_END_LINE && BIO_eof(in)));
     if (ok)
         ERR_clear_error();
     BIO_free(in);

@@ -362,6 +362,8 @@ bool tls_verify_peer(struct net_tls *t, X509_STORE_CTX *store)
 {
     X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(store);
     X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_ANY);
+    /* As in Go, the common name is no host name, so name constraints do not apply to it. */
+    X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     X509_VERIFY_PARAM_set_time(param, (time_t)(env_wall_ns(t->transport.env) / NS_PER_SECOND));
     int error =
         X509_STORE_CTX_set_app_data(store, t) == 1 ? check_peer_chain(store, t) : X509_V_ERR_OUT_OF_MEM;
