@@ -571,6 +571,21 @@ const tests = {
         return peer;
     },
 
+    async 'a reload keeps the retained message of a token\'s user who has the name of a configured one'() {
+        const peer = await startThings({ more: oidc('{ account: APP }')
+            .replace('{user: admin', '{user: ada, password: unused, permissions { publish: a }}, {user: admin') });
+        const login = { username: 'ada', password: token() };
+        const client = await device(`mqtt://${peer.mqtt}`, login);
+        await client.publishAsync('state', 'kept', { qos: 1, retain: true });
+        await reload(peer, 'publish: a', 'publish: b');
+        const first = once(client, 'message');
+        await client.subscribeAsync('state');
+        await client.publishAsync('state', 'later');
+        assert.equal(`${(await within(first, 'a message'))[1]}`, 'kept');
+        await client.endAsync();
+        return peer;
+    },
+
     async 'a delayed will is discarded after its rule has changed'() {
         const peer = await startThings({ more: oidc('{ match { sub: kept }, account: APP }, { account: APP, permissions { publish: "will.*" } }') });
         const nc = await admin(peer);

@@ -204,6 +204,7 @@ static void on_keep_alive(void *ctx)
 static void on_authenticated(struct client *c)
 {
     struct mqtt *m = mqtt_of(c);
+    m->has_token = principal_login(&c->principal) != NULL || principal_oidc_login(&c->principal) != NULL;
     if (m->session != NULL) {
         mqtt_send_reauthenticated(c);
         return;

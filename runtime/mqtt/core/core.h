@@ -533,6 +533,9 @@ struct mqtt {
     struct mqtt_auth_exchange *exchange; /* the enhanced authentication in progress, or NULL */
     bool enhanced_auth;                  /* the client used enhanced authentication */
     bool named;                          /* the server assigned the client id */
+    /* A JWT, an OIDC token or an auth callout has given the permissions, whatever user name the client sent.
+     */
+    bool has_token;
     atomic_bool subscribing; /* a SUBSCRIBE is creating consumers; read by publishers on any loop */
     /* When this publisher began to wait for such a SUBSCRIBE (0: it is not waiting), and when it may wait
      * again. */

@@ -179,7 +179,8 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
         codec_out_put(&hdr, slice_str(flags));
         codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-ROrigin:"));
         codec_out_put(&hdr, slice_str(s->account->host->node));
-        if (s->user.len > 0 && mqtt_fits_header(s->user)) {
+        /* A reload applies the permissions of the configured user with this name to the message. */
+        if (s->user.len > 0 && !s->has_token && mqtt_fits_header(s->user)) {
             codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-RSource:"));
             codec_out_put(&hdr, s->user);
         }

@@ -155,6 +155,7 @@ struct mqtt_publisher mqtt_publisher_of(struct client *c)
                                    .loop = c->conn.loop,
                                    .from = &c->origin,
                                    .user = said != NULL ? said->user : SLICE_EMPTY,
+                                   .has_token = m->has_token,
                                    .session = m->session,
                                    .is_named = mqtt_is_v5(c) || m->bridge,
                                    .client = c};

@@ -29,7 +29,8 @@ struct mqtt_publisher {
     struct mqtt_account *account;
     struct net_loop *loop;
     struct origin *from;
-    slice user; /* empty: not known */
+    slice user;     /* empty: not known */
+    bool has_token; /* No configured user with the name `user` has given the permissions. */
     struct mqtt_session *session;
     bool is_named;         /* The stored message names its session, for the No Local option. */
     struct client *client; /* NULL: the connection has closed */

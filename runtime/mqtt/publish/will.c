@@ -171,6 +171,7 @@ void mqtt_will_settle(struct mqtt_session *s)
                                              .loop = s->loop,
                                              .from = &from,
                                              .user = slice_str(w->user),
+                                             .has_token = !w->configured,
                                              .session = s,
                                              .is_named = true};
     if (is_still_allowed(s, w)) {
