@@ -43,6 +43,21 @@ static enum codec_mqtt_error read_connect_flags(uint8_t flags, struct codec_mqtt
     return c->has_password && !c->has_user && c->level != 5 ? CODEC_MQTT_PASSWORD_NO_USER : CODEC_MQTT_OK;
 }
 
+/* MQTT 3.1 does not require that the reserved flag and the flags of an absent will are 0. */
+static uint8_t without_unused_flags(uint8_t flags)
+{
+    bool keeps_will_flags = (flags & 0x04) || (flags & 0x18) == 0x18;
+    return flags & (keeps_will_flags ? 0xfe : 0xc6);
+}
+
+/* In MQTT 3.1 the packet's length overrules the flags of the user name and the password. */
+static void clear_login_flags(struct codec_mqtt_connect *c, uint8_t absent)
+{
+    c->flags &= (uint8_t)~absent;
+    c->has_user = c->flags & 0x80;
+    c->has_password = c->flags & 0x40;
+}
+
 /* The first n bytes of what is left of the body are properties. */
 static enum codec_mqtt_error take_properties(struct mqtt_reader *r, slice left, uint32_t n, unsigned where, slice *out)
 {
@@ -115,7 +130,11 @@ static enum codec_mqtt_error take_properties(struct mqtt_reader *r, slice left, 
         }
         e->version = *p == 5 ? 5 : 4;
     }
-    action flags      { error = read_connect_flags(*p, c, &r->fault.value); if (error != CODEC_MQTT_OK) fbreak; }
+    action flags {
+        error = read_connect_flags(r->old_name ? without_unused_flags(*p) : *p, c, &r->fault.value);
+        if (error != CODEC_MQTT_OK)
+            fbreak;
+    }
     action keep_alive { c->keep_alive = bytes_u16be(p - 1); }
     action client_id  { c->client_id = text; }
     action will_topic { c->will_topic = text; }
@@ -196,16 +215,22 @@ static enum codec_mqtt_error take_properties(struct mqtt_reader *r, slice left, 
     action after_keep_alive { if (e->version == 5) fgoto connect_5; else fgoto connect_4; }
     action after_client_id {
         if (c->has_will) { if (e->version == 5) fgoto will_5; else fgoto will_4; }
+        if (r->old_name && p + 1 == pe) clear_login_flags(c, 0xc0);
         if (c->has_user) fgoto user_part;
         if (c->has_password) fgoto password_part;
         fgoto nothing;
     }
     action after_will {
+        if (r->old_name && p + 1 == pe) clear_login_flags(c, 0xc0);
         if (c->has_user) fgoto user_part;
         if (c->has_password) fgoto password_part;
         fgoto nothing;
     }
-    action after_user { if (c->has_password) fgoto password_part; else fgoto nothing; }
+    action after_user {
+        if (r->old_name && p + 1 == pe) clear_login_flags(c, 0x40);
+        if (c->has_password) fgoto password_part;
+        fgoto nothing;
+    }
 
     connect   := protocol level flags keep_alive @after_keep_alive;
     connect_4 := client_id @after_client_id;

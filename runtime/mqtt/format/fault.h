@@ -17,6 +17,7 @@ enum mqtt_reason {
     MQTT_UNSPECIFIED = 0x80,
     MQTT_MALFORMED = 0x81,
     MQTT_PROTOCOL_ERROR = 0x82,
+    MQTT_NOT_ACCEPTED = 0x83, /* The packet is valid, but this server cannot take it. */
     MQTT_BAD_VERSION = 0x84,
     MQTT_BAD_CLIENT_ID = 0x85,
     MQTT_BAD_USER = 0x86,

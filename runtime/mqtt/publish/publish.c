@@ -11,6 +11,8 @@
 #define HDR_SIZE 25 /* Bytes of the header block with "NATS/1.0", Nmqtt-Pub and the empty line. */
 
 enum { CONFLICTS_MAX = 8 };
+/* Bytes of the header block that a stream stores, and of midge's own lines in it without their names. */
+enum { STORED_HDR_MAX = 65535, OWN_LINES_MAX = 256 };
 
 /* ---- acknowledgements, in order ---- */
 
@@ -327,6 +329,17 @@ static bool may_stage(struct client *c, const struct codec_mqtt_publish *p, slic
     return false;
 }
 
+/* Queues the PUBACK or PUBREC of a message that needs no write. */
+static void ack_without_write(struct client *c, const struct codec_mqtt_publish *p, enum mqtt_reason reason)
+{
+    struct mqtt_ack *a =
+        p->qos == 0 ? NULL : add_ack(c, p->qos == 1 ? CODEC_MQTT_PUBACK : CODEC_MQTT_PUBREC, p->packet_id);
+    if (a == NULL)
+        return;
+    a->reason = (uint8_t)reason;
+    send_acks(c);
+}
+
 /* Stores a QoS 2 message until its PUBREL, and queues the PUBREC. `said` is the subject before the account's
  * mappings. */
 static void stage(struct client *c, const struct codec_mqtt_publish *p, slice said, slice subject,
@@ -334,16 +347,11 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
 {
     char *to;
     if (!may_stage(c, p, subject, lines, reply)) {
-        struct mqtt_ack *refusal = add_ack(c, CODEC_MQTT_PUBREC, p->packet_id);
-        if (refusal != NULL) {
-            refusal->reason = MQTT_NOT_AUTHORIZED;
-            send_acks(c);
-        }
+        ack_without_write(c, p, MQTT_NOT_AUTHORIZED);
         return;
     }
     if (swap_staged(mqtt_of(c), p->packet_id, true)) { /* a retransmission */
-        if (add_ack(c, CODEC_MQTT_PUBREC, p->packet_id) != NULL)
-            send_acks(c);
+        ack_without_write(c, p, MQTT_OK);
         return;
     }
     mqtt_of(c)->session->has_staged = true;
@@ -548,20 +556,29 @@ static slice topic_of(struct client *c, const struct codec_mqtt_publish *p)
     return topic;
 }
 
-/* Acknowledges a message that a weighted subject mapping has dropped. The publisher does not notice the
- * loss. */
-static void ack_dropped_message(struct client *c, const struct codec_mqtt_publish *p)
+/* Returns whether the streams can store the header lines of the message's properties. A staged or retained
+ * message has its subject in the header block too. */
+static bool properties_fit(struct client *c, const struct mqtt_publication *p, slice said)
 {
-    enum codec_mqtt_type answer = p->qos == 1 ? CODEC_MQTT_PUBACK : CODEC_MQTT_PUBREC;
-    if (p->qos > 0 && add_ack(c, answer, p->packet_id) != NULL)
-        send_acks(c);
+    size_t staged = p->qos < 2 ? 0 : p->subject.len + (said.ptr != p->subject.ptr ? said.len : 0);
+    size_t retained = !p->retain ? 0 : p->subject.len + mqtt_publisher_of(c).user.len;
+    return p->lines.len == 0 || p->qos == 0 ||
+           p->lines.len + (staged > retained ? staged : retained) + OWN_LINES_MAX <= STORED_HDR_MAX;
+}
+
+static void refuse_properties(struct client *c, const struct codec_mqtt_publish *p)
+{
+    log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("mqtt properties"),
+                    "%s - A message is refused, because its properties are too large to be stored", c->label);
+    ack_without_write(c, p, MQTT_NOT_ACCEPTED);
 }
 
 static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p, slice said)
 {
     slice subject = client_map_subject(c, said);
-    if (subject.len == 0) {
-        ack_dropped_message(c, p);
+    if (subject.len ==
+        0) { /* A weighted mapping has dropped the message, which its publisher does not notice. */
+        ack_without_write(c, p, MQTT_OK);
         return;
     }
     if (!check_max_payload(c, p, said, subject))
@@ -576,11 +593,14 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
                                          .msg_id = "",
                                          .lines = codec_out_slice(&lines),
                                          .reply = codec_out_slice(&reply)};
-    struct mqtt_ack *a = p->qos == 1 ? add_ack(c, CODEC_MQTT_PUBACK, p->packet_id) : NULL;
+    bool fits = properties_fit(c, &pub, said);
+    struct mqtt_ack *a = fits && p->qos == 1 ? add_ack(c, CODEC_MQTT_PUBACK, p->packet_id) : NULL;
     if (!codec_out_ok(&lines) || !codec_out_ok(&reply))
         mqtt_fail(c, "out of memory");
     else if (!mqtt_fits_link(mqtt_of(c)->host, subject, pub.reply))
         mqtt_fail_for(c, MQTT_BAD_TOPIC, MQTT_TOPIC_TOO_LONG);
+    else if (!fits)
+        refuse_properties(c, p);
     else if (p->qos == 2)
         stage(c, p, said, subject, pub.lines, pub.reply);
     else if (p->qos == 0 || a != NULL)
