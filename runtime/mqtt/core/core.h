@@ -550,6 +550,8 @@ struct mqtt {
     bool flushing;
     /* The session is being taken over, so the connection's packets are handled without further waiting. */
     bool hurried;
+    /* The client has closed this connection and opened another, which waits until this one is read. */
+    bool is_draining;
     bool store_failed;           /* a message could not be stored, so no later one may be */
     atomic_bool awaits_retained; /* a SUBSCRIBE has yet to look up its retained messages */
     /* Reading is paused because more than MQTT_ACK_WINDOW acknowledgements are pending. */

@@ -619,7 +619,8 @@ void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p)
         return;
     }
     slice topic = topic_of(c, p);
-    if (topic.len == 0)
+    /* A client sends its unacknowledged messages again on its new connection. */
+    if (topic.len == 0 || (mqtt_of(c)->is_draining && p->qos > 0))
         return;
     if (MQTT_SUBJECT_ROOM(topic.len) > sizeof room)
         out = malloc(MQTT_SUBJECT_ROOM(topic.len));

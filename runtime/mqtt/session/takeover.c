@@ -20,6 +20,19 @@ struct signal {
     uint64_t seq;
 };
 
+/* Returns true if the client has closed the connection, which then ends by itself after its last messages and
+ * its DISCONNECT. A rate limit or the store may be holding them back. */
+static bool finish_input(struct client *c)
+{
+    struct mqtt *m = mqtt_of(c);
+    if (principal_finish_input(&c->principal, &c->conn))
+        return true;
+    m->is_draining = m->greeted && env_pipe_peer_closed(c->conn.pipe);
+    if (m->is_draining && c->principal.rate != NULL)
+        rate_gate_grant_credit(c->principal.rate);
+    return m->is_draining;
+}
+
 static void evict(struct mqtt_session *s, bool remote)
 {
     struct client *c = s->client;
@@ -29,9 +42,7 @@ static void evict(struct mqtt_session *s, bool remote)
         mqtt_end_wait_for_stored(c);
     if (c == NULL || s->closed)
         return;
-    /* A rate limit may be holding back the old connection's last messages and its DISCONNECT. The new
-     * connection waits for them. */
-    if (!s->abandoned && !c->conn.closing && principal_finish_input(&c->principal, &c->conn))
+    if (!s->abandoned && !c->conn.closing && finish_input(c))
         return;
     mqtt_quoted(id, "", slice_str(s->id));
     if (remote)
