@@ -41,7 +41,7 @@ enum {
 #define MQTT_AUTH_METHOD "nkey" /* The name of the enhanced authentication method. */
 
 /* The error codes of the JetStream API that need more than an enum mqtt_outcome. */
-enum { MQTT_JS_NO_STREAM = 10059, MQTT_JS_PENDING_LIMIT = 10121 };
+enum { MQTT_JS_MAX_CONSUMERS = 10026, MQTT_JS_NO_STREAM = 10059, MQTT_JS_PENDING_LIMIT = 10121 };
 
 /* What has become of a request. Only response.c interprets error codes and texts. */
 enum mqtt_outcome {
@@ -219,8 +219,8 @@ struct mqtt_js_response {
         int64_t replicas;
     } config; /* of a stream */
     bool has_config;
-    struct codec_json_strings streams; /* names */
-    void *memory;                      /* holds the strings; the caller frees it */
+    struct codec_json_strings streams, consumers; /* names */
+    void *memory;                                 /* holds the strings; the caller frees it */
 };
 /* Appends the body of a request for the last message on `subject` to `out`, and returns the contents of
  * `out`. */

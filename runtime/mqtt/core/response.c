@@ -65,6 +65,7 @@ static const struct codec_json_field answer_fields[] = {
     CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, message, has_message, "message", 0, &message_table),
     CODEC_JSON_FIELD_OBJECT(struct mqtt_js_response, config, has_config, "config", 0, &config_table),
     ROW(struct mqtt_js_response, streams, "streams", CODEC_JSON_T_STRINGS),
+    ROW(struct mqtt_js_response, consumers, "consumers", CODEC_JSON_T_STRINGS),
     ROW(struct mqtt_js_response, stream, "stream", CODEC_JSON_T_STRING),
     ROW(struct mqtt_js_response, seq, "seq", CODEC_JSON_T_UINT),
     ROW(struct mqtt_js_response, num_pending, "num_pending", CODEC_JSON_T_UINT),

@@ -579,6 +579,7 @@ struct load {
     uint64_t end;
     uint32_t generation;
     void (*done)(struct mqtt_account *a, const char *error);
+    char token[MQTT_TOKEN + 1]; /* of the consumer's name; it begins with this server's hash */
 };
 
 static void end_request(const struct load *load, bool ok, const struct mqtt_js_response *answer)
@@ -614,10 +615,72 @@ static void on_consumer(void *ctx, const struct mqtt_reply *reply)
     free(ctx);
 }
 
+/* Sends a request of the load. `fn` gets the load. Returns false on allocation failure. */
+static bool request_for(struct load *load, const char *kind, const char *subject, const char *body,
+                        mqtt_reply_fn *fn)
+{
+    const struct mqtt_request q = {.kind = kind,
+                                   .retry_timeout = load->done != NULL ? MQTT_LOGIN_RETRY_TIMEOUT
+                                                                       : MQTT_SHORT_RETRY_TIMEOUT,
+                                   .subject = slice_str(subject),
+                                   .body = slice_str(body)};
+    return mqtt_send_request(load->account, load->loop, &q, fn, load);
+}
+
+static bool create_consumer(struct load *load, mqtt_reply_fn *fn)
+{
+    char body[512];
+    snprintf(body, sizeof body,
+             "{\"stream_name\":\"$MQTT_rmsgs\",\"config\":{\"name\":\"$MQTT_rmsgs_%s\","
+             "\"deliver_policy\":\"all\",\"ack_policy\":\"none\",\"filter_subject\":\"$MQTT.rmsgs.\\u003e\","
+             "\"replay_policy\":\"instant\",\"deliver_subject\":\"$MQTT.sub.%s\","
+             "\"inactive_threshold\":300000000000,\"num_replicas\":0},\"action\":\"\"}",
+             load->token, load->token);
+    return request_for(load, "CC", "$JS.API.CONSUMER.CREATE." STREAM, body, fn);
+}
+
+static void create_again(void *ctx, const struct mqtt_reply *reply)
+{
+    (void)reply;
+    if (!create_consumer(ctx, on_consumer))
+        on_consumer(ctx, &(struct mqtt_reply){.failed = "out of memory"});
+}
+
+/* Deletes a consumer that an earlier process of this server has left, which makes room for the new one. A
+ * server that is alone may have had another name, and owns them all. */
+static void on_consumer_names(void *ctx, const struct mqtt_reply *reply)
+{
+    struct load *load = ctx;
+    const struct mqtt_host *h = load->account->host;
+    struct mqtt_js_response answer;
+    char prefix[MQTT_NAME], subject[2 * MQTT_NAME] = "";
+    snprintf(prefix, sizeof prefix, STREAM "_%s", h->alone ? "" : h->node);
+    mqtt_parse_response(reply, &answer);
+    for (size_t i = 0; i < answer.consumers.count; i++) {
+        slice name = answer.consumers.items[i];
+        if (name.len == sizeof STREAM + MQTT_TOKEN && slice_starts(name, slice_str(prefix)))
+            snprintf(subject, sizeof subject, "$JS.API.CONSUMER.DELETE." STREAM ".%.*s", LOG_SLICE(name));
+    }
+    free(answer.memory);
+    if (subject[0] == '\0' || !request_for(load, "CD", subject, "", create_again))
+        create_again(load, reply);
+}
+
+static void on_first_attempt(void *ctx, const struct mqtt_reply *reply)
+{
+    struct mqtt_js_response answer;
+    mqtt_parse_response(reply, &answer);
+    free(answer.memory);
+    if (answer.error.err_code != MQTT_JS_MAX_CONSUMERS ||
+        !request_for(ctx, "CN", "$JS.API.CONSUMER.NAMES." STREAM, "", on_consumer_names))
+        on_consumer(ctx, reply);
+}
+
 /* Moves the subscription to a new consumer and deletes the previous one. The first call deletes the consumer
  * that an old Go server may have left. */
-static bool switch_consumer(struct load *load, struct net_loop *l, const char *token)
+static bool switch_consumer(struct load *load, struct net_loop *l)
 {
+    const char *token = load->token;
     struct mqtt_account *a = load->account;
     struct mqtt_retained *r = a->retained;
     char deliver[MQTT_NAME], subject[2 * MQTT_NAME];
@@ -646,24 +709,13 @@ static bool switch_consumer(struct load *load, struct net_loop *l, const char *t
 void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l, uint64_t end,
                         void (*done)(struct mqtt_account *a, const char *error))
 {
-    const struct load wanted = {.account = a, .loop = l, .end = end, .done = done};
-    char body[512], token[MQTT_TOKEN + 1];
-    mqtt_token(a->host, token);
-    snprintf(body, sizeof body,
-             "{\"stream_name\":\"$MQTT_rmsgs\",\"config\":{\"name\":\"$MQTT_rmsgs_%s\","
-             "\"deliver_policy\":\"all\",\"ack_policy\":\"none\",\"filter_subject\":\"$MQTT.rmsgs.\\u003e\","
-             "\"replay_policy\":\"instant\",\"deliver_subject\":\"$MQTT.sub.%s\","
-             "\"inactive_threshold\":300000000000,\"num_replicas\":0},\"action\":\"\"}",
-             token, token);
-    const struct mqtt_request q = {.kind = "CC",
-                                   .retry_timeout =
-                                       done != NULL ? MQTT_LOGIN_RETRY_TIMEOUT : MQTT_SHORT_RETRY_TIMEOUT,
-                                   .subject = SLICE_LIT("$JS.API.CONSUMER.CREATE." STREAM),
-                                   .body = slice_str(body)};
+    struct load wanted = {.account = a, .loop = l, .end = end, .done = done};
+    mqtt_token(a->host, wanted.token);
+    memcpy(wanted.token, a->host->node, MQTT_HASH);
     struct load *load = malloc(sizeof *load);
     if (load != NULL)
         *load = wanted;
-    if (load != NULL && switch_consumer(load, l, token) && mqtt_send_request(a, l, &q, on_consumer, load))
+    if (load != NULL && switch_consumer(load, l) && create_consumer(load, on_first_attempt))
         return;
     free(load);
     end_request(&wanted, false, &MQTT_NO_MEMORY);
