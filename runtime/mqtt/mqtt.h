@@ -41,8 +41,9 @@ struct mqtt_settings {
     /* Unless `replicas_are_given`, a stream that cannot have `replicas` gets fewer, down to this number. */
     int64_t least_replicas;
     /* [any loop] Returns how many servers of this cluster run JetStream. Returns 0 if this server does not,
-     * or if `domain` names another one than its own. */
-    unsigned (*cluster_size)(const void *cluster_ctx, slice domain);
+     * or if `domain` names another one than its own. With `for_queues` it counts only online servers, and
+     * returns 0 if any server lacks the queues of sessions. */
+    unsigned (*cluster_size)(const void *cluster_ctx, slice domain, bool for_queues);
     /* [any loop] Returns whether the cluster's servers agree on the time, and sets how far this server's wall
      * clock is ahead of that time. Without clustered JetStream, that clock counts as right. */
     bool (*cluster_time)(const void *cluster_ctx, int64_t *ahead);

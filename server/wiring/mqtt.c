@@ -29,7 +29,7 @@ static int64_t least_replicas(const struct options *o)
     return routes < 1 ? 1 : routes > REPLICAS_MAX ? REPLICAS_MAX : (int64_t)routes;
 }
 
-static unsigned cluster_size(const void *ctx, slice domain)
+static unsigned cluster_size(const void *ctx, slice domain, bool for_queues)
 {
     const struct js_node *node = *((const struct mqtt_server *)ctx)->jetstream;
     const struct js_cluster *cluster = node != NULL ? js_node_cluster(node) : NULL;
@@ -37,8 +37,13 @@ static unsigned cluster_size(const void *ctx, slice domain)
         return 0;
     const struct js_peers *all = js_cluster_peers(cluster);
     unsigned size = 0;
-    for (size_t i = 0; i < all->count; i++)
-        size += all->list[i].jetstream && slice_eq(all->list[i].cluster, all->list[0].cluster);
+    for (const struct js_peer *p = all->list; p < all->list + all->count; p++) {
+        if (!p->jetstream || !slice_eq(p->cluster, all->list[0].cluster) || (for_queues && !p->online))
+            continue;
+        if (for_queues && !p->mqtt_queues)
+            return 0;
+        size++;
+    }
     return size;
 }
 

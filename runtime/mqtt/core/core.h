@@ -325,6 +325,13 @@ struct mqtt_account {
     /* [first loop] The time of the next attempt to open the account without a login, and the pause between
      * attempts. */
     int64_t open_at, open_pause;
+    /* The attempts to add a third replica (upkeep/replicas.c). Only `is_due` is set by other loops than the
+     * first. */
+    struct {
+        atomic_bool is_due;
+        size_t stream;          /* The index of the stream that is being checked. */
+        int64_t next_at, pause; /* `next_at` is INT64_MAX during an attempt. */
+    } raising;
     bool sweeping; /* [first loop] The sweep of orphans.c is running. */
     /* What replies have shown of the account's streams: the hash of their domain (0: not known), and
      * whether they are reached over a leaf link. */

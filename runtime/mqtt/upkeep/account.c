@@ -36,6 +36,11 @@ static const struct stream_spec specs[] = {
 };
 #define SPECS (sizeof specs / sizeof specs[0])
 
+const char *mqtt_stream_name(size_t i)
+{
+    return i < SPECS ? specs[i].name : NULL;
+}
+
 /* ---- waiting logins ---- */
 
 static void request_next_stream(struct mqtt_account *a);
@@ -70,13 +75,15 @@ static slice stream_config(const struct mqtt_account *a, const struct stream_spe
     struct codec_json_writer w = codec_json_writer_on(&json);
     snprintf(subjects, sizeof subjects, "%s%s>", s->subjects, s == specs ? a->token : "");
     codec_json_string(&w, slice_str(subjects));
+    bool is_provisional = a->building.replicas == 2 && !mqtt_settings_now(a->host).replicas_are_given;
     int n = snprintf(out, size,
                      "{\"name\":\"%s\",\"subjects\":[%.*s],\"retention\":\"%s\",\"max_consumers\":0,"
                      "\"max_msgs\":0,\"max_bytes\":0,\"max_age\":0,\"max_msgs_per_subject\":%d,"
-                     "\"discard\":\"%s\",\"storage\":\"file\",\"num_replicas\":%lld%s}",
+                     "\"discard\":\"%s\",\"storage\":\"file\",\"num_replicas\":%lld%s%s}",
                      s->name, LOG_SLICE(codec_out_slice(&json)), s->retention, s->per_subject, s->discard,
                      (long long)a->building.replicas,
-                     s->new_per_subject ? ",\"discard_new_per_subject\":true" : "");
+                     s->new_per_subject ? ",\"discard_new_per_subject\":true" : "",
+                     is_provisional ? ",\"metadata\":{" MQTT_PROVISIONAL_REPLICAS "}" : "");
     return slice_make(out, (size_t)n);
 }
 
@@ -89,7 +96,7 @@ static void compare_replicas(const struct mqtt_account *a, const struct stream_s
         log_wrn(a->host->clients->log,
                 "MQTT %s stream replicas mismatch: current is %lld but configuration is %lld for '%.*s > %s'",
                 s->what, (long long)have, (long long)settings.replicas, LOG_SLICE(a->account->name), s->name);
-    int64_t servers = settings.cluster_size(settings.cluster_ctx, slice_str(a->domain));
+    int64_t servers = settings.cluster_size(settings.cluster_ctx, slice_str(a->domain), false);
     int64_t possible = servers < settings.replicas ? servers : settings.replicas;
     if (!settings.replicas_are_given && have < possible)
         log_wrn(a->host->clients->log,
@@ -194,7 +201,7 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
         snprintf(error, sizeof error, "%s %s stream for account \"%.*s\": %s",
                  b->creating ? "create" : "lookup", specs[b->at].what, LOG_SLICE(a->account->name),
                  mqtt_error_text(&answer.error, why));
-    if (ok)
+    if (ok && !mqtt_replicas_note(a, r->data))
         compare_replicas(a, &specs[b->at], answer.config.replicas);
     /* $MQTT_rmsgs is looked up last, so its value is the one that stays. */
     b->retained_end = answer.state.last_seq;
@@ -385,6 +392,8 @@ void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct accou
     if (!mqtt_is_served(h, l, account, mqtt_record_subject(&probe, ">", subject)))
         return;
     struct mqtt_account *a = mqtt_account_of(h, account, &l->reader);
+    if (a != NULL && a->was_ready)
+        mqtt_replicas_raise(a);
     if (a == NULL || a->was_ready || l->now < a->open_at)
         return;
     a->open_at = l->now + a->open_pause;

@@ -18,8 +18,20 @@ void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r);
  * up or create them, and returns false. w->fn runs later on `l` and must check a->state; a->error says why
  * the attempt failed. */
 bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w);
-/* [first loop] Starts to open the account if its streams exist. */
+/* [first loop] Starts to open the account if its streams exist, or to add the replicas that they await. */
 void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct account *account);
+/* [any] Returns the name of the i-th MQTT stream, or NULL after the last. */
+const char *mqtt_stream_name(size_t i);
+
+/* ---- replicas.c ---- */
+
+/* The metadata of a stream that was created with two replicas because its cluster could not place three. */
+#define MQTT_PROVISIONAL_REPLICAS "\"mqtt_replicas\":\"auto\""
+/* [any] Notes from a stream's info whether it awaits its third replica. Returns true if it can get it now. */
+bool mqtt_replicas_note(struct mqtt_account *a, slice info);
+/* [first loop] Starts to update the streams that await a third replica, if their cluster can place it. A
+ * lasting failure is logged. */
+void mqtt_replicas_raise(struct mqtt_account *a);
 
 /* ---- orphans.c ---- */
 

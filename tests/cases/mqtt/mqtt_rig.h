@@ -62,6 +62,8 @@ static inline void end(void)
 {
     sim_server_free(servers[0]);
     fclose(log_file);
+    if (getenv("LOG") != NULL)
+        printf("%s", logged);
     free(logged);
     count = 0;
 }

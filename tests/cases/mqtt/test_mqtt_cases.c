@@ -30,11 +30,17 @@ static void a_leaf_node_uses_the_size_of_its_hub(void)
 static void a_cluster_that_has_grown_warns(void)
 {
     grow_to(2);
+    /* The operator, the Go server or an earlier release has chosen these replicas. */
+    NEED(api_says("$JS.API.STREAM.CREATE.$MQTT_msgs",
+                  "{\"name\":\"$MQTT_msgs\",\"subjects\":[\"$MQTT.msgs.>\"],\"retention\":\"interest\",\"num_"
+                  "replicas\":2}",
+                  "did_create"));
     log_in(0, 'a', false);
     CU_ASSERT_FALSE(has_logged("too few replicas"));
     grow_to(3);
     log_in(2, 'b', false);
     CU_ASSERT_TRUE(has_logged("$MQTT_msgs' has too few replicas (2 in a cluster of 3)"));
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"num_replicas\":2"));
     end();
 }
 
