@@ -241,6 +241,8 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
                       (stream_fails || js_group_has_sound_peer(r->member.node->cluster, r->member.group)));
         about.consumer = slice_str(r->name);
         about.passes_probe = stream_fails || why == NULL;
+        /* A new consumer of the same name has its own time to elect a leader. */
+        about.stamp = (uint64_t)r->created;
         if (why != NULL || !has_leader)
             problem_report(sink, has_leader ? PROBLEM_CONSUMER_DEGRADED : PROBLEM_CONSUMER_NO_LEADER, about,
                            "%s", why != NULL ? why : "no replica serves it");

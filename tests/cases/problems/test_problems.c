@@ -1037,6 +1037,26 @@ static void a_long_backoff_is_no_problem(void)
     end();
 }
 
+/* Each scan finds another consumer of that name, which is just electing its first leader. */
+static void a_consumer_that_is_created_again_and_again_is_no_problem(void)
+{
+    begin(3);
+    NEED(create("\"num_replicas\":3"));
+    for (int i = 0; i < 400; i++) {
+        const char *body = "{\"stream_name\":\"S\",\"config\":{" EXPLICIT "}}";
+        sim_client_send(rig_client(&rig, 0, false),
+                        "PUB $JS.API.CONSUMER.DELETE.S.c _A.x 0\r\n\r\nPUB $JS.API.CONSUMER.CREATE.S.c _A.x "
+                        "%zu\r\n%s\r\n",
+                        strlen(body), body);
+        rig_run(&rig, RIG_SECOND / 200);
+        CU_ASSERT(health_has(1, "", "status"));
+        rig_run(&rig, RIG_SECOND / 4);
+    }
+    wait_seconds(60);
+    CU_ASSERT_EQUAL(count_lines("Problem consumer_"), 0);
+    end();
+}
+
 static void bounded_streams_are_no_problem(void)
 {
     begin(1);
@@ -1147,6 +1167,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_paused_consumer_of_a_source_is_explained),
     UNIT_TEST(the_only_replica_loses_messages),
     UNIT_TEST(a_long_backoff_is_no_problem),
+    UNIT_TEST(a_consumer_that_is_created_again_and_again_is_no_problem),
     UNIT_TEST(bounded_streams_are_no_problem),
     UNIT_TEST(a_problem_is_silenced_for_one_stream_or_consumer),
     UNIT_TEST(an_offline_server_keeps_its_name_across_restarts),
