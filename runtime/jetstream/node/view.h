@@ -54,7 +54,7 @@ typedef void (*js_view_absent_fn)(void *ctx, slice account, slice stream, const 
 /* [API loop] Calls `fn` for each stream that is assigned to this server and does not run. It also reports the
  * streams of js_view_unserved that belong to a standalone server, or that a member still has to offer to its
  * cluster. An account that the server lacks is reported once, with an empty stream name. A stream that waits
- * for another volume is passed to `elsewhere` instead. */
+ * for another volume is passed to `elsewhere` instead, also if it is assigned to another server. */
 void js_view_absent(const struct js_node *, js_view_absent_fn fn, js_view_absent_fn elsewhere, void *ctx);
 /* [API loop] Calls `fn` for each stream on the disk whose account is missing or has no JetStream. */
 void js_view_unserved(const struct js_node *, js_view_absent_fn fn, void *ctx);

@@ -3,6 +3,7 @@
 #include "base/fence.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/node/clustered/clustered_adopt.h"
+#include "jetstream/node/clustered/clustered_holder.h"
 #include "jetstream/node/clustered/copy_evidence.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
@@ -88,6 +89,10 @@ void js_view_absent(const struct js_node *n, js_view_absent_fn fn, js_view_absen
     if (c == NULL || c->table == NULL)
         return;
     for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
+        if (!asset_group_has(&w.stream->now->group, slice_str(c->self)) &&
+            js_holder_has_announced(c, w.stream))
+            elsewhere(ctx, w.stream->account, w.stream->name,
+                      "its server does not have its data; the stream's info has the ways forward");
         if (!is_assigned(c, w.stream) || has_engine(n, w.stream))
             continue;
         char text[COPY_TEXT_MAX];

@@ -214,8 +214,11 @@ static void a_volume_is_lost(void)
     warns(2, PROBLEM_STREAM_AWAITS_VOLUME,
           "waits for a lost volume: 'A > S' (its only copy is on another volume");
     CU_ASSERT(health_has(2, "{\"account\":\"A\",\"stream\":\"S\"}", FAILS));
+    for (unsigned other = 0; other < 2; other++)
+        warns(other, PROBLEM_STREAM_AWAITS_VOLUME, "'A > S' (its server does not have its data");
     api("STREAM.DELETE.S", "");
-    clears(2, PROBLEM_STREAM_AWAITS_VOLUME);
+    for (unsigned server = 0; server < 3; server++)
+        clears(server, PROBLEM_STREAM_AWAITS_VOLUME);
     end();
 }
 
