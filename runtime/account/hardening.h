@@ -13,6 +13,7 @@ struct hardening {
     bool hide_bearer_jwts;
     bool confine_leaf_mqtt;
     bool match_websocket_tls;
+    bool guard_websocket;
     bool map_wills;
     bool charge_wills;
     bool discard_unchecked_wills;

@@ -462,6 +462,9 @@ const char *options_newer_safe_defaults(const struct options *o);
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */
 bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own);
+/* Returns whether MQTT clients need a login, and NATS clients, or leaf nodes, on the WebSocket port need
+ * none. */
+bool options_websocket_bypasses_mqtt(const struct options *o, bool for_leaf);
 /* Returns whether dead_letter_subjects allows the account this subject. */
 bool options_allow_dead_letter(const struct options *, slice account, slice subject);
 

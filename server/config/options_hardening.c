@@ -26,6 +26,8 @@ static const struct opt_key keys[] = {
     SWITCH(confine_leaf_mqtt, "Give a leaf node no MQTT sessions or topics beyond its user's lists."),
     SWITCH(match_websocket_tls, "Refuse leaf nodes and MQTT clients on a WebSocket port that asks less of "
                                 "their certificates than their own port."),
+    SWITCH(guard_websocket, "If MQTT clients need a login, refuse NATS clients and leaf nodes that would "
+                            "need none on the WebSocket port."),
     SWITCH(map_wills,
            "Apply the mappings of a client's own account to its will, instead of the top-level ones."),
     SWITCH(charge_wills, "Count wills toward rate limits."),
@@ -337,6 +339,8 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
          true,
          "the verify and pinned_certs of leafnodes and mqtt do not apply on the WebSocket port: set "
          "hardening.match_websocket_tls"},
+        {!h->guard_websocket && options_websocket_bypasses_mqtt(o, false), false,
+         "the login of the mqtt block does not guard the WebSocket port: set hardening.guard_websocket"},
         {!h->map_wills && mqtt && mappings, false,
          "MQTT wills ignore the mappings of their account: set hardening.map_wills"},
         {!h->charge_wills && mqtt && rates, false,

@@ -28,15 +28,28 @@ static bool has_only_system_users(const struct options *o)
            slice_eq(o->accounts[0].name, system) && o->user.len + o->token.len == 0;
 }
 
+static bool has_users(const struct options *o)
+{
+    return options_auth_required(o) && !has_only_system_users(o);
+}
+
+bool options_websocket_bypasses_mqtt(const struct options *o, bool for_leaf)
+{
+    return o->mqtt.l.port != 0 && has_own_login(&o->mqtt.l) && o->websocket.l.port != 0 &&
+           !has_own_login(&o->websocket.l) && !has_users(o) && !(for_leaf && o->leafnodes.login_count > 0);
+}
+
 static void list_listeners(const struct options *o, struct listener all[KINDS])
 {
-    bool users = options_auth_required(o) && !has_only_system_users(o);
+    bool users = has_users(o);
+    bool only_mqtt = o->hardening.guard_websocket && options_websocket_bypasses_mqtt(o, false);
     const struct opt_listener *mqtt = &o->mqtt.l, *ws = &o->websocket.l;
     const struct opt_leafnodes *leaf = &o->leafnodes;
     const struct opt_cluster *route = &o->cluster;
     const struct opt_gateway *gateway = &o->gateway;
     all[MQTT] = (struct listener){"MQTT", mqtt->port != 0, users || has_own_login(mqtt), mqtt->host};
-    all[WEBSOCKET] = (struct listener){"WebSocket", ws->port != 0, users || has_own_login(ws), ws->host};
+    all[WEBSOCKET] =
+        (struct listener){"WebSocket", ws->port != 0, users || has_own_login(ws) || only_mqtt, ws->host};
     all[NATS] = (struct listener){"NATS", true, users || verifies(o->tls), o->host};
     all[LEAF] = (struct listener){"leaf node", leaf->port != 0,
                                   users || leaf->login_count > 0 || verifies(leaf->tls), leaf->host};

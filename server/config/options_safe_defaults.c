@@ -28,6 +28,7 @@ static const struct safe_key {
     SETS(RELEASE_0_6_0, hardening.hide_bearer_jwts),
     SETS(RELEASE_0_6_0, hardening.confine_leaf_mqtt),
     SETS(RELEASE_0_6_0, hardening.match_websocket_tls),
+    SETS(RELEASE_0_6_0, hardening.guard_websocket),
     SETS(RELEASE_0_6_0, hardening.map_wills),
     SETS(RELEASE_0_6_0, hardening.charge_wills),
     SETS(RELEASE_0_6_0, hardening.discard_unchecked_wills),

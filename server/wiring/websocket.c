@@ -97,7 +97,12 @@ static void on_open(void *ctx, struct websocket_upgrade *d, const struct websock
 {
     struct websocket_server *s = ctx;
     const struct options *o = client_settings(s->clients)->owner;
-    if (r->path == WEBSOCKET_CLIENT)
+    if (r->path != WEBSOCKET_MQTT && o->hardening.guard_websocket &&
+        options_websocket_bypasses_mqtt(o, r->path != WEBSOCKET_CLIENT))
+        log_limited(s->clients->log, LOG_ERR,
+                    "Refused %s on the WebSocket port, because of hardening.guard_websocket",
+                    r->path == WEBSOCKET_CLIENT ? "a NATS client" : "a leaf node");
+    else if (r->path == WEBSOCKET_CLIENT)
         client_accept_websocket(s->clients, d, r);
     else if (o->hardening.match_websocket_tls &&
              options_websocket_tls_is_weaker(o, r->path == WEBSOCKET_MQTT ? o->mqtt.l.tls : o->leafnodes.tls))

@@ -103,6 +103,7 @@ static void test_only_what_the_configuration_shows_to_be_open_is_a_warning(void)
 static void test_each_listener_without_credentials_is_named(void)
 {
 #define BROKER "server_name: s\n" JETSTREAM "mqtt { port: 1883, authorization { user: u, password: p } }\n"
+#define GUARD  "the login of the mqtt block does not guard the WebSocket port: set hardening.guard_websocket\n"
 #define LOCAL  "listen: 127.0.0.1:4222\n"
 #define NEEDS  "the MQTT port needs credentials, but "
     static const struct {
@@ -113,9 +114,11 @@ static void test_each_listener_without_credentials_is_named(void)
         {BROKER LOCAL "websocket { port: 80, no_tls: true }",
          NEEDS "anybody can use the same topics on the WebSocket port without any, and so can local programs "
                "on the NATS port\n",
-         ""},
+         GUARD},
+        {BROKER LOCAL "websocket { port: 80, no_tls: true }\nhardening { guard_websocket: true }", "",
+         NEEDS "local programs can use the same topics on the NATS port without any\n"},
         {BROKER LOCAL "websocket { listen: 127.0.0.1:80, no_tls: true }",
-         NEEDS "local programs can use the same topics on the WebSocket and NATS ports without any\n", ""},
+         NEEDS "local programs can use the same topics on the WebSocket and NATS ports without any\n", GUARD},
         {BROKER "leafnodes { port: 7422 }\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] "
                 "}\ngateway { name: c, port: 7222 }",
          NEEDS
