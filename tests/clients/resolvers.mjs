@@ -297,6 +297,26 @@ async function importsOutliveThePushesThatDoNotChangeThem() {
     await full.close();
 }
 
+// Neither a login nor the periodic search for problems makes the server look for the account.
+async function aReturningAccountStartsItsStreamsWithThePush() {
+    const limits = { ...LIMITS, disk_storage: 1e6, mem_storage: 0, streams: -1, consumer: -1 };
+    const account = new Account({ limits });
+    const dir = mkdtempSync(join(folder, 'returning-'));
+    const peer = await Peer.start(`${trust}resolver { ${FULL}, dir: "${dir}/jwt" }\n${preload(account)}jetstream: true`);
+    const [user, admin] = [await account.connect(peer), await system.connect(peer)];
+    const ask = async (subject, data) => (await admin.request(`$SYS.REQ.${subject}`, data, { timeout: WAIT_MS })).json();
+    assert((await user.request('$JS.API.STREAM.CREATE.S', '{"name":"S"}', { timeout: WAIT_MS })).json().did_create);
+    await user.close();
+    const streams = async () => (await ask('SERVER.PING.JSZ', '')).data.streams;
+    await ask('CLAIMS.DELETE', deletionOf(account));
+    await until('the stream has stopped', async () => (await streams()) === 0);
+    await ask('CLAIMS.UPDATE', account.issue({ limits }));
+    assert((await ask('SERVER.PING.ACCOUNTZ', '')).data.accounts.includes(account.key), 'the push has loaded the account');
+    await until('the stream runs', async () => (await streams()) === 1);
+    await admin.close();
+    await peer.close();
+}
+
 const probe = await Peer.start();
 const onMidge = await isMidge(probe.port);
 await probe.close();
@@ -311,6 +331,7 @@ expectWarnings({
     aCacheWithoutAFullResolverIsNoVerdictOnTheUser: [LOGIN_REFUSED, /Account fetch failed/, /fetching jwt timed out/],
     aCacheLearnsWhatItMissed: [LOGIN_REFUSED, /Account fetch failed/],
     aDeletedAccountStaysDeletedUntilItIsPushed: [/Account fetch failed/, LOGIN_REFUSED],
+    aReturningAccountStartsItsStreamsWithThePush: [/Account fetch failed/, /^Problem account_withdrawn/],
     aLoginFetchesAgainWhatAnImportHasMissed: [/Account fetch failed/],
 });
 
@@ -320,4 +341,5 @@ await runAll({
     aLookupWaitsForALaterServerThatHasTheAccount, aDeletedAccountStaysDeletedUntilItIsPushed,
     aLoginFetchesAgainWhatAnImportHasMissed, aCacheWithoutAFullResolverIsNoVerdictOnTheUser,
     aDeletionFromAnotherServerNeedsTheOperatorsSignature, importsOutliveThePushesThatDoNotChangeThem,
+    aReturningAccountStartsItsStreamsWithThePush,
 });

@@ -1,5 +1,6 @@
 #include "jetstream/node/accounts.h"
 
+#include "account/loader.h"
 #include "account/share.h"
 #include "delivery/client_info.h"
 #include "delivery/import.h"
@@ -288,6 +289,9 @@ static bool apply_account_settings(struct js_account *a, struct account *account
     if (a->state != JS_ACCOUNT_ON && a->state != JS_ACCOUNT_OFF)
         return true;
     if (a->state == JS_ACCOUNT_ON && (!wanted || account != a->account)) {
+        /* The request makes a resolver load the account as soon as it gets a new JWT. */
+        if (account == NULL && a->account != NULL && a->streams.count > 0)
+            (void)accounts_lookup(a->node->options.accounts, a->account->name);
         disable(a);
         return true;
     }

@@ -34,8 +34,7 @@ static struct sim_client *leave_during_a_stall(slice connect, slice last, unsign
 static void the_last_messages_arrive_and_the_will_does_not(void)
 {
     add_server("", JETSTREAM);
-    CU_ASSERT_TRUE(
-        receives(leave_during_a_stall(WITH_WILL("\6"), SLICE_LIT(QOS_0 DISCONNECT), 0), "0"));
+    CU_ASSERT_TRUE(receives(leave_during_a_stall(WITH_WILL("\6"), SLICE_LIT(QOS_0 DISCONNECT), 0), "0"));
     end();
     for (unsigned next = 0; next < 2; next++) {
         grow_to(3);
