@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """test_commands_unrecovered.py BUILD: backups and restores of an account in which a stream or consumer is lost."""
+import json
 import os
 import re
 import shutil
@@ -37,6 +38,9 @@ class Account:
 
     def api(self, request, **body):
         return self.client.call(f"$JS.API.{request}", body)
+
+    def error(self, request, **body):
+        return json.loads(self.client.request(f"$JS.API.{request}", json.dumps(body).encode())[1])["error"]["err_code"]
 
 
 def empty_metadata(stream):
@@ -86,6 +90,32 @@ def test_backup_fails_for_an_unusable_store_until_its_delete(p):
     check_backup_fails(p, unusable_store)
     p.run("stream", "rm", "LOST", "-f")
     assert "Backed up 1 streams" in p.run("account", "backup", "b", "-f")
+
+
+def test_an_unreadable_stream_can_be_deleted(p):
+    if p.program != MIDGE:
+        return
+    a = Account(p)
+    a.restart(empty_metadata)
+    p.run("stream", "rm", "LOST", "-f")
+    assert not a.lost.exists() and "missing" not in a.api("STREAM.NAMES")
+    assert a.error("STREAM.DELETE.LOST") == 10059
+
+
+def test_create_opens_an_unusable_store_again(p):
+    if p.program != MIDGE:
+        return
+    a = Account(p)
+    config = a.api("STREAM.INFO.LOST")["config"]
+    a.restart(lambda stream: ((stream / "msgs").rename(p.dir / "msgs"), (stream / "msgs").touch()))
+    for _ in range(2):
+        assert a.error("STREAM.CREATE.LOST", **config) == 10077
+        assert a.error("STREAM.CREATE.LOST", **dict(config, max_msgs=1)) == 10058
+    (a.lost / "msgs").unlink()
+    (p.dir / "msgs").rename(a.lost / "msgs")
+    assert a.api("STREAM.CREATE.LOST", **config)["state"]["messages"] == 3
+    assert a.api("CONSUMER.INFO.LOST.w")["num_pending"] == 3
+    assert "missing" not in a.api("STREAM.NAMES")
 
 
 def check_kept(p, kept, *flags):

@@ -281,6 +281,12 @@ struct meta_stream *call_stream(const struct js_call *call)
     return s == NULL || s->hidden ? NULL : s;
 }
 
+bool call_stream_has_failed(const struct js_call *call)
+{
+    const struct js_api_sink *sink = &call->api->options.sink;
+    return sink->has_failed != NULL && sink->has_failed(sink->ctx, call->r.account, call->stream);
+}
+
 struct meta_consumer *call_consumer(const struct js_call *call)
 {
     const struct meta_stream *s = call_stream(call);

@@ -120,6 +120,9 @@ struct meta_consumer *call_consumer(const struct js_call *);
 /* Return the stream or consumer. If it is missing or offline, they end the call and return NULL. */
 struct meta_stream *call_need_stream(struct js_call *);
 struct meta_consumer *call_need_consumer(struct js_call *);
+/* Returns true if a single server could not recover the call's stream. The catalog has such a stream only if
+ * its metadata could be read. */
+bool call_stream_has_failed(const struct js_call *);
 
 /* Allocates `count` tasks with the call's account, names and subjects, for the caller to complete. The
  * call owns them. Returns NULL on allocation failure, without ending the call. */

@@ -32,6 +32,8 @@ static bool run_with_config(struct js_call *call, enum js_task_kind kind, const 
         return false;
     }
     task->stream_config = copy;
+    if (kind == JS_STREAM_CREATE && !call->api->options.clustered)
+        task->created = s->created; /* A stream that could not be recovered keeps its time. */
     call->serial = s->serial;
     call->revision = s->revision;
     call_run(call);
@@ -100,7 +102,7 @@ void start_stream_create(struct js_call *call)
     call->verdict = create_in_catalog(call, a, d, &s);
     if (call->verdict == META_REFUSED) {
         call_refuse(call);
-    } else if (call->verdict == META_SAME && !call->api->options.clustered) {
+    } else if (call->verdict == META_SAME && !call->api->options.clustered && !call_stream_has_failed(call)) {
         call->serial = s->serial;
         call_run_one(call, JS_STREAM_INFO);
     } else if (!run_with_config(call, JS_STREAM_CREATE, s)) {
@@ -199,13 +201,14 @@ void start_stream_delete(struct js_call *call)
         return;
     }
     struct meta_stream *s = call_stream(call); /* An offline stream can be deleted too. */
-    if (s == NULL) {
+    if (s == NULL && (meta_stream(a, call->stream) != NULL || !call_stream_has_failed(call))) {
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
         return;
     }
     if (!call_reserve_task(call, JS_STREAM_DELETE))
         return;
-    meta_stream_drop(s);
+    if (s != NULL)
+        meta_stream_drop(s);
     call_run(call);
 }
 

@@ -116,10 +116,8 @@ static const struct codec_json_table restore_table =
  * until the upload is complete. */
 static void drop_failed_stream(const struct js_call *call, struct meta_account *a)
 {
-    const struct js_api_sink *sink = &call->api->options.sink;
     struct meta_stream *s = meta_stream(a, call->stream);
-    if (s != NULL && !s->hidden && sink->has_failed != NULL &&
-        sink->has_failed(sink->ctx, call->r.account, call->stream))
+    if (s != NULL && !s->hidden && call_stream_has_failed(call))
         meta_stream_drop(s);
 }
 

@@ -518,6 +518,8 @@ bool js_load_for_create(struct js_account *a, slice stream, struct found_consume
         !stream_dir(a, find_unrecovered(a, stream)->name, dir))
         return true;
     struct js_loader l = {.node = a->node, .account = a};
+    while (m->consumers.count > 0) /* An earlier attempt has read them. */
+        meta_consumer_drop(m->consumers.items[m->consumers.count - 1].value);
     *consumers = without_unsupported(read_consumers(&l, m, dir, NULL));
     *lacks_some = l.unreadable || l.unsupported[0] != 0;
     return !l.no_memory;

@@ -51,11 +51,16 @@ static void start_delete(struct js_account *a, struct js_task *t)
         return;
     }
     const struct js_removal offline = {JS_REMOVAL_DELETED, .name = {t->account, t->stream, SLICE_EMPTY}};
-    bool removed =
-        t->kind == JS_STREAM_DELETE && t->stream.len > 0 && js_remove(a->node, &offline) == STORE_OK;
-    if (removed)
+    enum store_rc rc =
+        t->kind == JS_STREAM_DELETE && t->stream.len > 0 ? js_remove(a->node, &offline) : STORE_NOT_FOUND;
+    struct js_failure why = {0};
+    if (rc == STORE_OK)
         js_load_mark_recovered(a, t->stream);
-    js_task_end(a->node, t, removed ? JS_OK : JS_ERR_STREAM_NOT_FOUND);
+    else if (rc == STORE_NOT_FOUND)
+        js_fail(&why, JS_ERR_STREAM_NOT_FOUND);
+    else
+        js_fail_text(&why, JS_ERR_STREAM_DELETE, "%s", store_rc_text(rc));
+    js_api_done(t, &(struct js_task_result){.failure = rc != STORE_OK ? &why : NULL}, js_node_wall(a->node));
 }
 
 static void start_restore(struct js_account *a, struct js_task *t)
