@@ -260,7 +260,7 @@ groups:
         labels: {severity: critical, problem: stream_offline}
         annotations:
           summary: "Streams ({{ $value }}) are offline."
-          description: "Start one of its servers, or run the version that has created it."
+          description: "Start one of its servers, or run the version that has created it. Restore or delete a stream whose directory is missing."
 
       - alert: MidgeStreamOffline
         expr: max by (job, cluster) (gnatsd_problems{problem="stream_awaits_volume"}) > 0

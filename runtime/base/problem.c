@@ -454,8 +454,10 @@ const struct problem_row problem_table[PROBLEMS] = {
             .delay = 20,
             .one = "is offline",
             .several = "are offline",
-            .condition = "None of the stream's servers is online, or this version cannot run the stream.",
-            .advice = "Start one of its servers, or run the version that has created it.",
+            .condition = "None of the stream's servers is online, this version cannot run the stream, or its "
+                         "directory is missing.",
+            .advice = "Start one of its servers, or run the version that has created it. Restore or delete a "
+                      "stream whose directory is missing.",
             .page = "clustering.md#failures",
             .alert = "MidgeStreamOffline",
             .alert_minutes = 1,

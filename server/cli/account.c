@@ -96,7 +96,7 @@ static void refuse_failed_streams(void)
         cli_fail(
             CLI_FAILED,
             "nothing was backed up, because the server could not recover these streams (its log says why, "
-            "and --skip goes on without one): %.*s",
+            "--skip goes on without one, and `midge stream rm` gives one up): %.*s",
             CLI_S(json_get_list(json_list_end(&names), "")));
 }
 
@@ -202,7 +202,7 @@ static void refuse_replacing_failed(struct account_streams all)
 {
     struct json_list names = json_list_new();
     for (struct json_walk w = json_walk_of(failed_streams()); json_next(&w);) {
-        if (account_find(all, w.key) != NULL)
+        if (account_find(all, w.key) != NULL && !api_lacks_directory(w.value))
             json_list_add(&names, json_of_text(w.key));
     }
     if (names.count > 0)

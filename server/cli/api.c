@@ -165,6 +165,21 @@ static bool is_allowed(slice publish, slice suffix)
     return allowed;
 }
 
+bool api_lacks_directory(slice reason)
+{
+    return slice_eq_str(json_get_text(reason, ""), "its directory is missing");
+}
+
+/* Returns whether the page leaves out an item that may still exist. */
+static bool hides_an_item(slice page)
+{
+    for (struct json_walk w = json_walk_of(json_get(page, "missing")); json_next(&w);) {
+        if (!api_lacks_directory(json_get_key(json_get(page, "offline"), json_get_text(w.value, ""))))
+            return true;
+    }
+    return false;
+}
+
 static slice fetch_all_pages(slice what, slice suffix, slice body, const char *member, bool whole)
 {
     struct codec_out out = cli_buffer();
@@ -179,7 +194,7 @@ static slice fetch_all_pages(slice what, slice suffix, slice body, const char *m
             if (!is_missing(page, w.value))
                 codec_json_raw(&all, w.value);
         }
-        if (missing.len > 0 && whole)
+        if (whole && hides_an_item(page))
             cli_fail(CLI_NO_REPLY, "these %.*s are offline: %.*s", CLI_S(what), CLI_S(missing));
         if (missing.len > 0)
             cli_note("offline, and not listed: %.*s", CLI_S(missing));

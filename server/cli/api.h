@@ -40,6 +40,8 @@ slice api_stream_info(const char *name);
 slice api_list(slice what, slice suffix, slice body, const char *member);
 /* Like api_list, but fails if an item is offline. */
 slice api_whole_list(slice what, slice suffix, const char *member);
+/* Returns whether a value of a list's `offline` says that the server has no files of that stream. */
+bool api_lacks_directory(slice reason);
 /* Publishes to a stream and returns the PubAck. The message is sent again after "no responders", and also
  * after a missing reply if it has a Nats-Msg-Id. */
 slice api_publish(slice subject, slice headers, slice payload);

@@ -791,7 +791,8 @@ static slice info_of_replaced(const char *name)
 static bool is_damaged(const char *name)
 {
     slice names = api_optional(api_subject(SLICE_LIT("STREAM.NAMES")), SLICE_LIT("{}"));
-    return json_get_key(json_get(names, "offline"), slice_str(name)).len > 0;
+    slice reason = json_get_key(json_get(names, "offline"), slice_str(name));
+    return reason.len > 0 && !api_lacks_directory(reason);
 }
 
 /* Fails unless the stream is empty, missing, the checkpoint's own, or restored from a backup of that. Returns

@@ -51,6 +51,10 @@ def no_checksum(stream):
     (stream / "meta.sum").unlink()
 
 
+def no_metadata(stream):
+    (stream / "meta.inf").unlink()
+
+
 def unusable_store(stream):
     shutil.rmtree(stream / "msgs")
     (stream / "msgs").touch()
@@ -140,9 +144,23 @@ def test_skip_keeps_each_earlier_backup(p):
     assert "with 0 messages" in p.run("stream", "verify", second)
 
 
+def test_backup_fails_for_a_vanished_stream(p):
+    if p.program != MIDGE:
+        return
+    a = check_backup_fails(p, shutil.rmtree)
+    a.restart(lambda _: None)
+    assert a.api("STREAM.NAMES")["offline"] == {"LOST": "its directory is missing"}
+    assert "KEPT" in p.run("export")
+    p.run("account", "restore", "b", "--skip", "KEPT")
+    assert a.api("STREAM.INFO.LOST")["state"]["messages"] == 3
+    p.run("account", "backup", "b", "-f")
+
+
 def test_backup_of_a_vanished_stream_is_kept(p):
     a = Account(p)
     a.restart(shutil.rmtree)
+    if p.program == MIDGE:
+        p.run("stream", "rm", "LOST", "-f")
     (p.dir / "b.kept").touch()
     copy, = check_kept(p, "b/.kept")
     p.run("account", "backup", "b", "-f")
@@ -154,11 +172,12 @@ def test_backup_fails_for_an_unreadable_consumer(p):
     if p.program != MIDGE:
         return
     a = Account(p, "--retention", "workqueue")
-    a.restart(lambda stream: os.truncate(stream / "obs/w/meta.inf", 9))
-    assert "consumer 'w' could not be recovered" in p.run("account", "backup", "b", "-f", code=REFUSED)
-    p.run("account", "backup", "other", "--no-consumers")
-    p.run("consumer", "add", "LOST", "w")
-    p.run("account", "backup", "b", "-f")
+    for damage in lambda s: os.truncate(s / "meta.inf", 9), empty_metadata, no_checksum, no_metadata:
+        a.restart(lambda stream: damage(stream / "obs/w"))
+        assert "consumer 'w' could not be recovered" in p.run("account", "backup", "b", "-f", code=REFUSED)
+        p.run("account", "backup", "other", "--no-consumers", "-f")
+        p.run("consumer", "add", "LOST", "w")
+        p.run("account", "backup", "b", "-f")
 
 
 def test_create_loads_the_consumers(p):

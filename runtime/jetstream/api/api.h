@@ -182,6 +182,13 @@ struct js_usage {
     uint64_t errors;
 };
 
+/* A stream that a single server could not recover. */
+struct js_failed_stream {
+    slice name;
+    bool is_missing; /* It has no directory. */
+};
+#define JS_STREAM_MISSING_TEXT "its directory is missing"
+
 /* The callbacks of the engine. The last two are required only in a cluster, the others always. */
 struct js_api_sink {
     void *ctx;
@@ -204,9 +211,9 @@ struct js_api_sink {
     void (*alternates)(void *ctx, slice account, slice stream, slice client, struct codec_json_writer *);
     /* Returns whether the server has `pin_settings` now. May be NULL. */
     bool (*pins_settings)(void *ctx);
-    /* Stores the names of at most `most` of the account's stored streams that could not be recovered, and
+    /* Stores at most `most` of the account's stored streams that could not be recovered, and
      * returns their number. May be NULL. */
-    size_t (*failed_streams)(void *ctx, slice account, slice *names, size_t most);
+    size_t (*failed_streams)(void *ctx, slice account, struct js_failed_stream *, size_t most);
     /* Returns true if the stored stream could not be recovered and nothing is about to open it. May be
      * NULL. */
     bool (*has_failed)(void *ctx, slice account, slice stream);

@@ -141,14 +141,14 @@ static bool absent_end(struct js_call *call, struct absent *a)
 static void add_failed_streams(const struct js_call *call, const struct page *p, struct absent *to)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
-    slice names[NAMES_LIMIT + 1];
+    struct js_failed_stream all[NAMES_LIMIT + 1];
     if (sink->failed_streams == NULL || p->body->offset > 0 ||
         (p->body->subject.len > 0 && !slice_eq_str(p->body->subject, ">")))
         return;
-    size_t count = sink->failed_streams(sink->ctx, call->r.account, names, NAMES_LIMIT + 1);
-    names[NAMES_LIMIT] = SLICE_LIT("*");
+    size_t count = sink->failed_streams(sink->ctx, call->r.account, all, NAMES_LIMIT + 1);
+    all[NAMES_LIMIT] = (struct js_failed_stream){.name = SLICE_LIT("*")};
     for (size_t i = 0; i < count; i++)
-        absent_add(to, names[i], "could not be recovered");
+        absent_add(to, all[i].name, all[i].is_missing ? JS_STREAM_MISSING_TEXT : "could not be recovered");
 }
 
 /* ----------------------------------------------------------------------------------------------- names */

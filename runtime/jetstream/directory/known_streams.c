@@ -110,25 +110,35 @@ static bool is_stray_copy(const struct files_list *all, slice name)
     return memchr(slice_ptr(name), '.', name.len) != NULL;
 }
 
-static void find_in_account(const struct store_root *r, slice dir, struct byte_buf *missing, struct log *log)
+void known_streams_each_missing(const struct store_root *r, slice account, known_streams_fn fn, void *ctx,
+                                struct log *log)
 {
-    char path[DISK_PATH_MAX], room[JS_NAME_MAX];
+    char path[DISK_PATH_MAX];
     struct files_list streams = {0};
-    struct codec_out unescaped = codec_out_on(room, sizeof room);
-    bool is_escaped = name_unescape(&unescaped, dir, NAME_AS_FILE) &&
-                      root_path(r, path, "%.*s", ROOT_TEXT(dir)) && root_lacks(r, path);
-    slice account = is_escaped ? codec_out_slice(&unescaped) : dir;
     bool listed = path_of(r, account, SLICE_EMPTY, path) && list(r, path, &streams, log);
     for (size_t i = 0; listed && i < streams.count; i++) {
         const struct asset_name name = {.account = account, .stream = slice_str(streams.names[i])};
-        if (!is_stray_copy(&streams, name.stream) && root_asset_path(r, &name, path) && root_lacks(r, path)) {
-            buf_uv(missing, name.account.len);
-            buf_slice(missing, name.account);
-            buf_uv(missing, name.stream.len);
-            buf_slice(missing, name.stream);
-        }
+        if (!is_stray_copy(&streams, name.stream) && root_asset_path(r, &name, path) && root_lacks(r, path))
+            fn(ctx, account, streams.names[i]);
     }
     files_free_list(&streams);
+}
+
+static void append_name(void *missing, slice account, const char *stream)
+{
+    buf_uv(missing, account.len);
+    buf_slice(missing, account);
+    buf_uv(missing, strlen(stream));
+    buf_slice(missing, slice_str(stream));
+}
+
+static void find_in_account(const struct store_root *r, slice dir, struct byte_buf *missing, struct log *log)
+{
+    char path[DISK_PATH_MAX], room[JS_NAME_MAX];
+    struct codec_out unescaped = codec_out_on(room, sizeof room);
+    bool is_escaped = name_unescape(&unescaped, dir, NAME_AS_FILE) &&
+                      root_path(r, path, "%.*s", ROOT_TEXT(dir)) && root_lacks(r, path);
+    known_streams_each_missing(r, is_escaped ? codec_out_slice(&unescaped) : dir, append_name, missing, log);
 }
 
 void known_streams_find_missing(const struct store_root *r, struct byte_buf *missing, struct log *log)
@@ -158,12 +168,11 @@ static void report_missing_stream(const struct store_root *r, const struct asset
                 "The stream can lack messages, unless a power cut took a new directory",
                 ROOT_TEXT(a->account), ROOT_TEXT(a->stream), dir);
     } else if (root_has(r, entry)) {
-        log_wrn(
-            log,
-            "JetStream stream '%.*s > %.*s' is missing: \"%s\" is gone, and no delete is recorded. Unless "
-            "you have removed it on purpose, bring the directory back and restart, or restore the stream",
-            ROOT_TEXT(a->account), ROOT_TEXT(a->stream), dir);
-        log_failure(log, entry, files_rc(disk_unlink(r->disk, entry)));
+        log_wrn(log,
+                "JetStream stream '%.*s > %.*s' is missing: \"%s\" is gone, and no delete is recorded. Bring "
+                "the directory back and restart, or restore the stream. To give it up, delete or create the "
+                "stream, or remove \"%s\" and restart",
+                ROOT_TEXT(a->account), ROOT_TEXT(a->stream), dir, entry);
     }
 }
 

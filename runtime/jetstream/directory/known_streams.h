@@ -2,7 +2,7 @@
  *
  * A stream's *entry* is the empty file KNOWN_STREAMS_DIR/ACCOUNT/STREAM. The server creates it whenever it
  * has opened the stream, without an fsync, and removes it durably before the stream's directory. An entry
- * only causes a warning. So these functions log a failure, and the server goes on.
+ * only causes reports. So these functions log a failure, and the server goes on.
  *
  * The directory's name lacks ROOT_OWN_PREFIX. So 0.3.0 deletes it as the Go server does, and their deletes of
  * streams cause no warning. root.h says who may call these functions. */
@@ -29,11 +29,14 @@ void known_streams_remove_later(const struct store_root *, struct storage_port *
  * assignments list its streams. */
 void known_streams_clear(const struct store_root *, struct log *);
 
+typedef void (*known_streams_fn)(void *ctx, slice account, const char *stream);
+/* Calls `fn` for each stream of the account that has an entry and no directory. */
+void known_streams_each_missing(const struct store_root *, slice account, known_streams_fn, void *ctx,
+                                struct log *);
 /* Appends the streams that have an entry and no directory, and changes no file. Call it before the journal is
  * replayed, which can create a directory again without its messages. */
 void known_streams_find_missing(const struct store_root *, struct byte_buf *missing, struct log *);
-/* After the journal's replay, warns of each stream in `missing` that the journal has not deleted. If the
- * stream's directory is still absent, it removes the entry. */
+/* After the journal's replay, warns of each stream in `missing` that the journal has not deleted. */
 void known_streams_report(const struct store_root *, slice missing, struct log *);
 
 #endif

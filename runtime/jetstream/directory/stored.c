@@ -3,6 +3,7 @@
 #include "base/log_fields.h"
 #include "base/sync_exemption.h"
 #include "jetstream/config/metadata.h"
+#include "store/consumer/state_log.h"
 #include "store/files.h"
 #include "store/journal_basis.h"
 #include "store/storage_edit.h"
@@ -311,19 +312,23 @@ bool stored_list_dir(struct stored_account a, const char *dir, struct files_list
     return false;
 }
 
+/* Returns false if a consumer's file is missing or empty. */
+static bool has_contents(const struct store_root *root, const char *stream_dir, slice name, const char *file)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    if ((size_t)snprintf(path, sizeof path, "%s/obs/%.*s/%s", stream_dir, ROOT_TEXT(name), file) >=
+        sizeof path)
+        return false;
+    int rc = disk_stat(root->disk, path, &st);
+    return rc == 0 ? st.size > 0 : rc != -ENOENT;
+}
+
 bool stored_has_consumer(const struct store_root *root, const char *stream_dir, slice name)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
-    static const char *const files[] = {"meta.inf", "meta.sum"};
-    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
-        char path[DISK_PATH_MAX];
-        struct disk_stat st;
-        if ((size_t)snprintf(path, sizeof path, "%s/obs/%.*s/%s", stream_dir, ROOT_TEXT(name), files[i]) >=
-            sizeof path)
-            return false;
-        int rc = disk_stat(root->disk, path, &st);
-        if (rc == -ENOENT || (rc == 0 && st.size == 0))
-            return false;
-    }
-    return true;
+    /* A creation writes the state last, so a state proves that the metadata was complete. */
+    return has_contents(root, stream_dir, name, STATE_FILE) ||
+           (has_contents(root, stream_dir, name, "meta.inf") &&
+            has_contents(root, stream_dir, name, "meta.sum"));
 }

@@ -92,10 +92,10 @@ static bool api_pins_settings(void *ctx)
     return atomic_load(&n->pins_settings);
 }
 
-static size_t api_failed_streams(void *ctx, slice account, slice *names, size_t most)
+static size_t api_failed_streams(void *ctx, slice account, struct js_failed_stream *to, size_t most)
 {
     const struct js_account *a = js_account_find(ctx, account);
-    return a != NULL ? js_load_failed_streams(a, names, most) : 0;
+    return a != NULL ? js_load_failed_streams(a, to, most) : 0;
 }
 
 static bool api_has_failed(void *ctx, slice account, slice stream)

@@ -60,10 +60,11 @@ void js_view_absent(const struct js_node *, js_view_absent_fn fn, js_view_absent
 void js_view_unserved(const struct js_node *, js_view_absent_fn fn, void *ctx);
 /* [API loop] Returns whether streams of the store directory are still being read or opened. */
 bool js_view_is_recovering(const struct js_node *);
+struct js_failed_stream; /* api.h */
 /* [API loop] Calls `fn` for each stream in the store directory whose recovery has failed or not finished. The
  * name "*" stands for the streams of a directory that could not be listed. */
-void js_view_unrecovered(const struct js_node *, void (*fn)(void *ctx, slice account, slice stream),
-                         void *ctx);
+void js_view_unrecovered(const struct js_node *,
+                         void (*fn)(void *ctx, slice account, struct js_failed_stream), void *ctx);
 /* [API loop] Returns NULL, or a text for the health check while the cluster has yet to decide on streams that
  * this server brings along. */
 const char *js_view_adoption(const struct js_node *);

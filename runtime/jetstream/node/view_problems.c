@@ -187,13 +187,18 @@ struct search {
     const struct finding_sink *sink;
 };
 
-static void report_unrecovered(void *ctx, slice account, slice stream)
+static void report_unrecovered(void *ctx, slice account, struct js_failed_stream stream)
 {
     const struct search *s = ctx;
+    const struct finding about = {
+        .account = account, .stream = stream.name, .is_predicate = !stream.is_missing};
     bool early = js_view_is_recovering(s->node);
-    problem_report(s->sink, early ? PROBLEM_STREAM_NOT_READY : PROBLEM_STREAM_FAILED,
-                   (struct finding){.account = account, .stream = stream, .is_predicate = true}, "%s",
-                   early ? "is not recovered yet" : "could not be recovered");
+    /* An operator may have removed the directory on purpose, so the health check must still pass. */
+    if (stream.is_missing)
+        problem_report(s->sink, PROBLEM_STREAM_OFFLINE, about, JS_STREAM_MISSING_TEXT);
+    else
+        problem_report(s->sink, early ? PROBLEM_STREAM_NOT_READY : PROBLEM_STREAM_FAILED, about, "%s",
+                       early ? "is not recovered yet" : "could not be recovered");
 }
 
 static bool lacks_jetstream(const struct accounts_ref *accounts, slice name)
@@ -224,7 +229,7 @@ static void report_absent(void *ctx, slice account, slice stream, const char *wh
                        (struct finding){.account = account, .stream = stream}, "stream not found%s%s",
                        why != NULL ? ": " : "", why != NULL ? why : "");
     else
-        report_unrecovered(ctx, account, stream);
+        report_unrecovered(ctx, account, (struct js_failed_stream){.name = stream});
 }
 
 static void report_lost_volume(void *ctx, slice account, slice stream, const char *why)

@@ -126,6 +126,7 @@ static void a_second_pass_brings_nothing_back(void)
     CU_ASSERT(has_messages("S", 20) && rig_has_acked(r, "C", 12) && is_healthy(0));
     CU_ASSERT(rig_expect(r, 0, "$JS.API.STREAM.INFO.T", "", "10059"));
     CU_ASSERT(rig_expect(r, 0, "$JS.API.CONSUMER.INFO.S.GONE", "", "10014"));
+    CU_ASSERT(rig_expect(r, 0, "$JS.API.STREAM.NAMES", "", "\"total\"") && !strstr(r->reply, "missing"));
     CU_ASSERT(logged("The second copy is complete") && !logged("is missing") && !logged(MISFIT));
     CU_ASSERT_EQUAL(items_for(SET_ASIDE_LEFTOVER), 2); /* T, and the other files */
     CU_ASSERT(volume_has(r->servers[0], ROOT "/A/set-aside", "MIDGEJNL"));

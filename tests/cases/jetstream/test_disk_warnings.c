@@ -310,7 +310,7 @@ static void an_incomplete_end_of_the_last_block_is_reported(void)
 
 #define MISSING "stream 'A > S' is missing"
 
-static void a_missing_stream_is_named_once(void)
+static void a_missing_stream_is_named_at_each_start(void)
 {
     for (unsigned n = 0; n < 4; n++) {
         bool is_in_journal = n / 2;
@@ -325,9 +325,34 @@ static void a_missing_stream_is_named_once(void)
         for (unsigned starts = 0; starts < 2; starts++) {
             rig_start(r, 0);
             CU_ASSERT(rig_await_monitor(r, 0, "HEALTHZ", "\"status\":\"ok\""));
-            CU_ASSERT_EQUAL(logged(is_in_journal ? "'A > S' had no directory" : MISSING), 1);
+            CU_ASSERT_EQUAL(logged(is_in_journal ? "'A > S' had no directory" : MISSING),
+                            is_in_journal ? 1 : starts + 1);
+            rig_run(r, 40 * RIG_SECOND);
+            CU_ASSERT_EQUAL(logged("its directory is missing"), is_in_journal ? 0 : starts + 1);
             rig_stop(r, 0);
         }
+        close_rig();
+    }
+}
+
+static void a_delete_or_a_create_gives_a_missing_stream_up(void)
+{
+    for (unsigned n = 0; n < 3; n++) {
+        open_rig(1, "");
+        CU_ASSERT(create(""));
+        rig_stop(r, 0);
+        CU_ASSERT_EQUAL(files_remove_tree(disk_of(0), RIG_STREAM_DIR), STORE_OK);
+        rig_start(r, 0);
+        CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.NAMES", "", "\"missing\":[\"S\"]"));
+        CU_ASSERT(n == 0 ? rig_expect(r, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\"")
+                         : create(n == 1 ? "" : ",\"storage\":\"memory\""));
+        for (unsigned starts = 0; starts < 2; starts++) {
+            CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.NAMES", "", "\"total\"") &&
+                      !strstr(r->reply, "missing"));
+            crash();
+            rig_start(r, 0);
+        }
+        CU_ASSERT_EQUAL(logged(MISSING), 1);
         close_rig();
     }
 }
@@ -354,6 +379,8 @@ static void a_deleted_stream_is_not_missing(void)
             rig_start(r, 0);
             CU_ASSERT(interrupted || rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", "not found"));
             CU_ASSERT_EQUAL(logged(MISSING) + logged("had no directory") + logged("has lost tier.db"), 0);
+            CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.NAMES", "", "\"total\"") &&
+                      !strstr(r->reply, "is missing"));
             close_rig();
         }
     }
@@ -379,7 +406,8 @@ static void the_loss_of_both_files_of_a_tier_is_reported_once(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(an_incomplete_end_of_the_journal_is_reported),
     UNIT_TEST(an_incomplete_end_of_the_last_block_is_reported),
-    UNIT_TEST(a_missing_stream_is_named_once),
+    UNIT_TEST(a_missing_stream_is_named_at_each_start),
+    UNIT_TEST(a_delete_or_a_create_gives_a_missing_stream_up),
     UNIT_TEST(a_deleted_stream_is_not_missing),
     UNIT_TEST(the_loss_of_both_files_of_a_tier_is_reported_once),
     UNIT_TEST(damage_to_the_last_group_of_the_journal_is_reported),

@@ -13,6 +13,9 @@ static void end(struct js_goal *g, enum js_goal_result result)
     js_preload_end(&g->preload);
     if (result == JS_GOAL_OPENED && g->stream->dir != NULL && n->clustered == NULL)
         known_streams_add(&n->root, g->stream->account->name, slice_str(g->stream->name), n->options.log);
+    else if (result == JS_GOAL_OPENED && n->clustered == NULL) /* It may replace a missing file stream. */
+        (void)known_streams_remove(&n->root, g->stream->account->name, slice_str(g->stream->name),
+                                   n->options.log);
     if (result == JS_GOAL_NOT_OPENED)
         hosted_stream_close(g->stream, false);
     if (result != JS_GOAL_INTERRUPTED)

@@ -2,6 +2,7 @@
 #include "base/log_fields.h"
 #include "jetstream/catalog/restored_consumer.h"
 #include "jetstream/directory/account_dirs.h"
+#include "jetstream/directory/known_streams.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/removal.h"
@@ -32,6 +33,7 @@ struct js_loader {
 struct js_unrecovered {
     struct js_unrecovered *next;
     bool opening; /* The stream's loop has not reported yet whether the stream could be opened. */
+    bool missing; /* The stream has no directory, although nobody has deleted it. */
     char name[];
 };
 
@@ -47,17 +49,16 @@ struct recovery {
 
 /* ---- unrecovered streams, on the API loop ---- */
 
-static void mark_unrecovered(struct js_account *a, const char *name)
+static struct js_unrecovered *mark_unrecovered(struct js_account *a, const char *name)
 {
     size_t len = strlen(name) + 1;
     struct js_unrecovered *l = malloc(sizeof *l + len);
     if (l == NULL)
         /* The stream is then missing from the health check, but a failure to open it is still logged. */
-        return;
+        return NULL;
+    *l = (struct js_unrecovered){.next = a->unrecovered};
     memcpy(l->name, name, len);
-    l->opening = false;
-    l->next = a->unrecovered;
-    a->unrecovered = l;
+    return a->unrecovered = l;
 }
 
 static struct js_unrecovered *find_unrecovered(const struct js_account *a, slice stream)
@@ -75,12 +76,12 @@ static void set_opening(const struct js_account *a, slice stream, bool opening)
         l->opening = opening;
 }
 
-size_t js_load_failed_streams(const struct js_account *a, slice *names, size_t most)
+size_t js_load_failed_streams(const struct js_account *a, struct js_failed_stream *to, size_t most)
 {
     size_t count = 0;
     for (const struct js_unrecovered *l = a->unrecovered; l != NULL && count < most; l = l->next) {
         if (!l->opening)
-            names[count++] = slice_str(l->name);
+            to[count++] = (struct js_failed_stream){slice_str(l->name), l->missing};
     }
     return count;
 }
@@ -98,13 +99,13 @@ void js_load_mark_recovered(struct js_account *a, slice name)
     }
 }
 
-void js_view_unrecovered(const struct js_node *n, void (*fn)(void *ctx, slice account, slice stream),
-                         void *ctx)
+void js_view_unrecovered(const struct js_node *n,
+                         void (*fn)(void *ctx, slice account, struct js_failed_stream), void *ctx)
 {
     JS_ASSERT_API_LOOP(n);
     for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
         for (const struct js_unrecovered *l = a->unrecovered; l != NULL; l = l->next)
-            fn(ctx, a->account->name, slice_str(l->name));
+            fn(ctx, a->account->name, (struct js_failed_stream){slice_str(l->name), l->missing});
     }
 }
 
@@ -552,6 +553,16 @@ static void remove_hidden(const struct js_account *a, const char *name)
         files_remove_tree(a->node->options.env->disk, dir);
 }
 
+static void mark_missing(void *ctx, slice account, const char *stream)
+{
+    struct js_account *a = ctx;
+    (void)account;
+    struct js_unrecovered *l =
+        find_unrecovered(a, slice_str(stream)) == NULL ? mark_unrecovered(a, stream) : NULL;
+    if (l != NULL)
+        l->missing = true;
+}
+
 static void run_load(struct net_task *task, struct net_loop *loop)
 {
     struct js_loader *l = (struct js_loader *)task;
@@ -570,6 +581,7 @@ static void run_load(struct net_task *task, struct net_loop *loop)
         net_post(loop, task);
         return;
     }
+    known_streams_each_missing(&l->node->root, a->account->name, mark_missing, a, l->node->options.log);
     void (*done)(struct js_account *) = l->done;
     js_load_end(a);
     done(a);

@@ -67,7 +67,8 @@ void js_start_fail(struct js_node *, const char *why);
  *
  * A standalone server recovers all of them. The API loop reads the metadata of a few streams in each turn,
  * and each stream then opens on its own loop. A stream is "unrecovered", and fails the health check, until it
- * has opened. A clustered server opens only what is assigned to it, through stored.h.
+ * has opened. So is a stream whose directory is missing, but that does not fail the check. A clustered server
+ * opens only what is assigned to it, through stored.h.
  *
  * Owner thread: the API loop, unless a function names another. Most functions wait for the disk. */
 
@@ -80,9 +81,9 @@ bool js_load_begin(struct js_account *, void (*done)(struct js_account *));
 void js_load_end(struct js_account *);
 /* [also after the loops have ended] Removes a stream from the unrecovered ones, or all for an empty name. */
 void js_load_mark_recovered(struct js_account *, slice name);
-/* Stores the names of at most `most` unrecovered streams that are not being opened, and returns their number.
+/* Stores at most `most` unrecovered streams that are not being opened, and returns their number.
  * The name "*" stands for streams that could not be listed. The names are valid until the end of the turn. */
-size_t js_load_failed_streams(const struct js_account *, slice *names, size_t most);
+size_t js_load_failed_streams(const struct js_account *, struct js_failed_stream *, size_t most);
 
 /* ---- one stream ---- */
 

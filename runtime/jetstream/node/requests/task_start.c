@@ -54,6 +54,9 @@ static void start_delete(struct js_account *a, struct js_task *t)
     enum store_rc rc =
         t->kind == JS_STREAM_DELETE && t->stream.len > 0 ? js_remove(a->node, &offline) : STORE_NOT_FOUND;
     struct js_failure why = {0};
+    if (rc == STORE_NOT_FOUND && t->kind == JS_STREAM_DELETE && !slice_eq_str(t->stream, "*") &&
+        js_load_has_failed(a, t->stream))
+        rc = STORE_OK; /* Its directory was missing. */
     if (rc == STORE_OK)
         js_load_mark_recovered(a, t->stream);
     else if (rc == STORE_NOT_FOUND)
