@@ -165,6 +165,8 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     if (verdict == DELIVERY_NOT_NOW || (o->stalls && verdict == DELIVERY_YES))
         note_stall(from, o);
     if (verdict != DELIVERY_YES) {
+        d->denied_shown |= (sub->flags & CLIENT_SUB_FILTERED) && m->shown.len > 0 &&
+                           !permissions_deliver(to->principal.perms, m->shown, sub_queue(sub));
         outbox_unlock(o);
         return verdict;
     }

@@ -281,7 +281,8 @@ struct delivery {
     struct delivery_level levels[DELIVERY_DEPTH_MAX];
     const struct sub *served; /* the subscription for which a delivery_service was last called */
     uint64_t kept_from_api;   /* messages that this loop has withheld (api_guard.h) */
-    struct pacing pacing;     /* The pacing state of the connection that is being read. */
+    bool denied_shown; /* Set when a client's deny list matches a consumer's message. The sender clears it. */
+    struct pacing pacing; /* The pacing state of the connection that is being read. */
 };
 
 /* Initializes a zeroed host for `loops` loops. Returns false on allocation failure. The caller must call

@@ -28,6 +28,7 @@ static void acknowledge_all(struct consumer *c, uint64_t dseq, uint64_t seq, int
         (void)decide(
             c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_ACKED, .consumer = dseq, .stream = last}, now);
     seq_queue_remove_below(&c->again, last + 1);
+    seqmap_remove_upto(&c->unsent, last);
     struct byte_reader r = byte_reader_of(buf_view(&settled));
     while (!settled.failed && reader_left(&r) > 0)
         c->sink->settled(c->ctx, take_u64(&r));

@@ -215,6 +215,7 @@ bool start_again(struct consumer *c, uint64_t at, int64_t now)
     buf_free(&c->undo_positions);
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
+    seqmap_free(&c->unsent);
     due_heap_free(&c->due);
     apply_settings(c);
     c->last_delivery = c->last_ack = STORE_TIME_NONE;

@@ -465,6 +465,7 @@ void consumer_free(struct consumer *c)
     buf_free(&c->undo_positions);
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
+    seqmap_free(&c->unsent);
     due_heap_free(&c->due);
     consumer_config_free(&c->config);
     free(c);

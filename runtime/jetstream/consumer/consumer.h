@@ -83,7 +83,8 @@ enum consumer_verdict {
     CONSUMER_TAKEN,
     CONSUMER_NO_INTEREST,  /* `to` has no subscriber: the message was not delivered */
     CONSUMER_BACKPRESSURE, /* backpressure: the message is offered again after consumer_resume */
-    CONSUMER_FORBIDDEN,    /* Only for dead letters: the configuration does not allow the subject. */
+    CONSUMER_FORBIDDEN, /* The receiver may not get this message, or a dead letter's subject is not allowed.
+                         */
 };
 
 struct consumer_request;
@@ -249,6 +250,10 @@ void consumer_flow(struct consumer *, const struct consumer_request *, int64_t n
 /* Handles a reply to the dead letter of message `seq`. */
 void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct consumer_request *,
                                 int64_t now);
+/* Reports that the delivery of `seq` with the recorded time `ts` has reached no client, so that it does not
+ * count toward max_deliver. Does nothing unless that is the message's last delivery. Only this leader
+ * remembers it. */
+void consumer_delivery_not_sent(struct consumer *, uint64_t seq, int64_t ts);
 /* Reports that a dead letter which sink->dead_letter had accepted could not be sent after all. */
 void consumer_dead_letter_not_sent(struct consumer *, uint64_t seq, enum consumer_verdict, int64_t now);
 

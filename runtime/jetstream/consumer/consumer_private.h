@@ -155,6 +155,8 @@ struct consumer {
     uint64_t last_queued;     /* The highest queue position that a REMARK_QUEUED records. */
     struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
     bool revives;             /* The result of may_revive when `revived` was filled. */
+    /* The pending messages whose last delivery reached no client. `b` is that delivery's time. */
+    struct seqmap unsent;
     struct due_heap due;
     int64_t stamp_offset; /* the delivery times in the state minus their monotonic times */
     /* The records with which undo.c restores the consumer after a rollback of the stream. */
@@ -413,6 +415,8 @@ enum store_rc load_pending(struct consumer *, uint64_t seq, struct store_msg *, 
 void wait_for_pending(struct consumer *, enum store_rc, int64_t now);
 /* Moves past a message that was delivered for the first time. */
 void pass(struct consumer *, uint64_t seq, int64_t now);
+/* Moves past a message that the consumer will never deliver. */
+void skip(struct consumer *, uint64_t seq, int64_t now);
 
 /* ---- order.c: ordering by key ---- */
 /* Selects the next first delivery of an ordered consumer, for find_next. */
@@ -584,6 +588,8 @@ void release_pin(struct consumer *, const char *reason, int64_t now);
 int64_t ack_wait_of(const struct consumer *, uint64_t seq);
 /* Returns how often a message was redelivered. */
 uint64_t redeliveries_of(const struct consumer *, uint64_t seq);
+/* Returns the deliveries of a pending message that count toward max_deliver. */
+uint64_t counted_deliveries(const struct consumer *, uint64_t seq);
 /* Schedules the ack timeout of a message that was delivered or whose time has changed. */
 void expect_ack(struct consumer *, uint64_t seq, int64_t sent_at);
 /* Rebuilds all ack timeouts from the state, and schedules the first check for `at`. */

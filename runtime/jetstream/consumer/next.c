@@ -169,16 +169,20 @@ static bool is_for_another(const struct consumer *c, const struct store_msg *m)
     return c->config.sourcing || !slice_eq(consumer, name_of(c));
 }
 
+void skip(struct consumer *c, uint64_t seq, int64_t now)
+{
+    pass(c, seq, now);
+    (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = seq + 1}, now);
+    if (keeps_interest(c) && !c->config.direct)
+        c->sink->settled(c->ctx, seq);
+}
+
 enum found find_unseen(struct consumer *c, struct candidate *m, int64_t now)
 {
     enum found found = in_lasts(c) ? find_last(c, m, now) : find_new(c, m, now);
     if (found != FOUND || m->msg.hdr.len == 0 || !is_for_another(c, &m->msg))
         return found;
-    uint64_t seq = m->msg.seq;
-    pass(c, seq, now);
-    (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = seq + 1}, now);
-    if (keeps_interest(c) && !c->config.direct)
-        c->sink->settled(c->ctx, seq);
+    skip(c, m->msg.seq, now);
     return FOUND_GONE;
 }
 
@@ -188,7 +192,7 @@ enum found find_next(struct consumer *c, struct candidate *m, int64_t now)
     m->counted = seq == 0;
     m->waited = false;
     if (seq > 0) {
-        m->count = redeliveries_of(c, seq) + 2;
+        m->count = counted_deliveries(c, seq) + 1;
         return load_redelivery(c, seq, m, now);
     }
     if (is_at_ack_limit(c))

@@ -11,6 +11,21 @@ uint64_t redeliveries_of(const struct consumer *c, uint64_t seq)
     return e == NULL ? 0 : e->a;
 }
 
+void consumer_delivery_not_sent(struct consumer *c, uint64_t seq, int64_t ts)
+{
+    const struct seqmap_entry *e = c->config.max_deliver > 0 ? awaits_ack(c, seq) : NULL;
+    struct seqmap_entry *unsent = e != NULL && e->b == ts ? seqmap_put(&c->unsent, seq) : NULL;
+    if (unsent != NULL) /* After an allocation failure the delivery counts. */
+        unsent->b = ts;
+}
+
+uint64_t counted_deliveries(const struct consumer *c, uint64_t seq)
+{
+    const struct seqmap_entry *unsent = c->unsent.count > 0 ? seqmap_get(&c->unsent, seq) : NULL;
+    const struct seqmap_entry *e = unsent != NULL ? awaits_ack(c, seq) : NULL;
+    return redeliveries_of(c, seq) + (e == NULL || e->b != unsent->b);
+}
+
 int64_t ack_wait_of(const struct consumer *c, uint64_t seq)
 {
     const struct codec_json_ints *backoff = &c->config.backoff;
@@ -94,7 +109,7 @@ bool may_deliver_again(const struct consumer *c, uint64_t deliveries)
 
 void retry(struct consumer *c, uint64_t seq, int64_t now)
 {
-    uint64_t deliveries = redeliveries_of(c, seq) + 1;
+    uint64_t deliveries = counted_deliveries(c, seq);
     if (may_deliver_again(c, deliveries))
         queue_redelivery(c, seq);
     else
@@ -127,6 +142,8 @@ void dequeue(struct consumer *c, uint64_t seq)
 {
     seq_queue_remove(&c->again, seq);
     seq_queue_remove(&c->revived, seq);
+    if (c->unsent.count > 0)
+        seqmap_remove(&c->unsent, seq);
 }
 
 void apply_max_deliver(struct consumer *c, int64_t now)

@@ -36,11 +36,12 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count,
                                      stamp_of(c, now)};
     bool kept = decide(c, &e, now);
-    if (m->count == 1 && !kept)
+    bool is_first = m->count == 1 && m->counted;
+    if (is_first && !kept)
         return retry_later(c, now);
-    if (m->count == 1 && c->order != NULL)
+    if (is_first && c->order != NULL)
         order_delivered(c, m);
-    if (m->count > 1)
+    if (!is_first)
         dequeue(c, m->msg.seq);
     else if (!m->waited)
         pass(c, m->msg.seq, now);
@@ -52,6 +53,19 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     if (c->timers[TIMER_FLOOR] == CONSUMER_IDLE)
         set_timer(c, TIMER_FLOOR, now + 60 * NS_PER_SECOND);
     return SENT;
+}
+
+/* Goes on after a message that no waiting pull may get. With acks it becomes pending, so that another
+ * receiver can get it after the ack wait. */
+static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, int64_t now)
+{
+    if (c->config.ack_policy == CONSUMER_ACK_NONE) {
+        skip(c, m->msg.seq, now);
+        return SENT_ELSE;
+    }
+    enum sent sent = record(c, m, now);
+    consumer_delivery_not_sent(c, m->msg.seq, stamp_of(c, now));
+    return sent == SENT ? SENT_ELSE : sent;
 }
 
 static enum consumer_verdict deliver_to_sink(const struct consumer *c, slice to, slice reply,
@@ -68,7 +82,7 @@ static enum sent push(struct consumer *c, const struct candidate *m, const struc
     slice to = c->config.deliver_subject;
     enum consumer_verdict v = deliver_to_sink(c, to, reply, msg);
     c->blocked = v == CONSUMER_BACKPRESSURE;
-    if (v == CONSUMER_NO_INTEREST)
+    if (v == CONSUMER_NO_INTEREST || v == CONSUMER_FORBIDDEN)
         set_timer(c, TIMER_READY, now + RETRY);
     if (v != CONSUMER_TAKEN)
         return SENT_WAIT;
@@ -115,6 +129,14 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
         !add_header(room, &msg->hdr, SLICE_LIT("Nats-Pin-Id"), slice_make(c->pin, is_pinned(c) ? PIN_ID : 0)))
         return retry_later(c, now);
     enum consumer_verdict v = deliver_to_sink(c, r->reply, reply, msg);
+    for (int64_t others = c->waiting.count - 1; v == CONSUMER_FORBIDDEN && others > 0; others--) {
+        waiting_requeue(c, r);
+        if ((r = choose_request(c, size, m->counted, now)) == NULL)
+            break;
+        v = deliver_to_sink(c, r->reply, reply, msg);
+    }
+    if (v == CONSUMER_FORBIDDEN)
+        return pass_forbidden(c, m, now);
     if (v == CONSUMER_BACKPRESSURE) {
         r->blocked = c->blocked = true;
         return SENT_ELSE;

@@ -85,11 +85,12 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
                                     .hdr = m->hdr,
                                     .data = m->data,
                                     .may_retry = true};
+    s->delivery->denied_shown = false;
     switch (js_shard_send(s, c->stream->account, &out)) {
     case DELIVERY_YES:
         return CONSUMER_TAKEN;
     case DELIVERY_NO:
-        return CONSUMER_NO_INTEREST;
+        return s->delivery->denied_shown ? CONSUMER_FORBIDDEN : CONSUMER_NO_INTEREST;
     case DELIVERY_NOT_NOW:
         break;
     }
