@@ -236,6 +236,8 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
         progress(c, to.stream_seq, now);
         break;
     case CODEC_ACK_UNKNOWN:
+        if (slice_eq(r->data, SLICE_LIT(CONSUMER_UNSENT)))
+            consumer_delivery_not_sent(c, to.stream_seq, to.timestamp);
         break;
     }
     answer_ack(c, r->reply);

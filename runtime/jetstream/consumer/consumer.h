@@ -156,6 +156,9 @@ struct consumer_sink {
     void (*remarked)(void *ctx, const struct remark *);
     /* Reports that a pull request has started or stopped waiting. NULL if the consumer is not replicated. */
     void (*waits)(void *ctx, slice reply, bool on);
+    /* Returns the recorded time of the oldest delivery that was taken but is not sent yet, or INT64_MAX. NULL
+     * if the consumer is not replicated. */
+    int64_t (*held_since)(void *ctx);
 };
 
 /* ---- lifecycle ---- */
@@ -254,6 +257,9 @@ void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct co
  * count toward max_deliver. Does nothing unless that is the message's last delivery. Only this leader
  * remembers it. */
 void consumer_delivery_not_sent(struct consumer *, uint64_t seq, int64_t ts);
+/* A former leader reports the same by an ack with this payload, and with `ts` as the subject's timestamp.
+ * Other servers ignore that ack. */
+#define CONSUMER_UNSENT "-UNSENT"
 /* Reports that a dead letter which sink->dead_letter had accepted could not be sent after all. */
 void consumer_dead_letter_not_sent(struct consumer *, uint64_t seq, enum consumer_verdict, int64_t now);
 

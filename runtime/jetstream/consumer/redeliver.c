@@ -2,7 +2,8 @@
  * has an entry in the heap, no later than its timeout. The message's own record has the exact time. */
 #include "jetstream/consumer/consumer_private.h"
 
-#define SLACK     MS   /* Ack timeouts that lie within this time of each other are handled together. */
+#define SLACK     MS /* Ack timeouts that lie within this time of each other are handled together. */
+#define HELD_POLL (250 * MS)
 #define STEP_SIZE 1024 /* The most timed-out messages that one check handles. */
 
 uint64_t redeliveries_of(const struct consumer *c, uint64_t seq)
@@ -89,8 +90,8 @@ static int rising(const void *a, const void *b)
 
 /* Pops the first entry of the heap, and returns true with its sequence if the message's ack has timed out. An
  * entry that is not due yet is pushed back with its exact time. An entry whose message awaits no ack, or is
- * queued already, is dropped. */
-static bool take_due(struct consumer *c, int64_t now, uint64_t *seq)
+ * queued already, is dropped. A delivery from `held_since` on is not sent yet, and so cannot time out. */
+static bool take_due(struct consumer *c, int64_t now, int64_t held_since, uint64_t *seq)
 {
     struct due d = *due_heap_first(&c->due);
     const struct seqmap_entry *e = awaits_ack(c, d.seq);
@@ -99,6 +100,8 @@ static bool take_due(struct consumer *c, int64_t now, uint64_t *seq)
         return false;
     *seq = d.seq;
     d.at = delivered_at(c, e) + ack_wait_of(c, d.seq);
+    if (d.at <= now && e->b >= held_since)
+        d.at = now + HELD_POLL;
     return d.at <= now || !due_heap_push(&c->due, d);
 }
 
@@ -172,11 +175,13 @@ void check_due(struct consumer *c, int64_t now)
     uint64_t due[STEP_SIZE];
     size_t count = 0;
     const struct due *first;
+    int64_t held_since =
+        c->config.max_deliver > 0 && c->sink->held_since != NULL ? c->sink->held_since(c->ctx) : INT64_MAX;
     for (unsigned looked = 0; looked < 4 * STEP_SIZE && count < STEP_SIZE; looked++) {
         first = due_heap_first(&c->due);
         if (first == NULL || first->at > now)
             break;
-        count += take_due(c, now, &due[count]);
+        count += take_due(c, now, held_since, &due[count]);
     }
     if (count > 0)
         qsort(due, count, sizeof due[0], rising);

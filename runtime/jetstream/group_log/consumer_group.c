@@ -76,6 +76,7 @@ void consumer_group_free(struct consumer_group *g)
     consumer_group_leave(g);
     committed_free(&g->log);
     entry_scratch_free(&g->room);
+    seqmap_free(&g->unsent.all);
     buf_free(&g->requests);
     buf_free(&g->out);
     free(g);
@@ -170,6 +171,29 @@ static void propose_initial_state(struct consumer_group *g, int64_t now)
     buf_free(&b);
 }
 
+static bool has_unsent_to_report(const struct consumer_group *g)
+{
+    return g->unsent.all.count > 0 && (group_leads(g) || g->processed > g->unsent.after);
+}
+
+/* Tells the leader, which may be this replica again, which committed deliveries were never sent. The time in
+ * the state shows whether a delivery is this replica's. */
+static void report_unsent(struct consumer_group *g, int64_t now)
+{
+    const struct seqmap *pending = &consumer_store_state(g->options.state)->pending;
+    for (const struct seqmap_entry *e = seqmap_after(&g->unsent.all, 0); e != NULL;
+         e = seqmap_after(&g->unsent.all, e->key)) {
+        const struct seqmap_entry *committed = seqmap_get(pending, e->key);
+        if (g->engine != NULL)
+            consumer_delivery_not_sent(g->engine, e->key, e->b);
+        else if (committed != NULL && committed->b == e->b && g->sink.not_sent != NULL)
+            g->sink.not_sent(g->sink.ctx, e->key, e->b);
+    }
+    g->unsent.report_at = now + NS_PER_SECOND;
+    if (g->engine != NULL || --g->unsent.reports == 0)
+        seqmap_free(&g->unsent.all);
+}
+
 static void take_lead(struct consumer_group *g, int64_t now)
 {
     group_lead_become(&g->lead, GROUP_ELECTED);
@@ -249,6 +273,8 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
     if (group_lead_is_due(&g->lead) && (g->sink.may_lead == NULL || g->sink.may_lead(g->sink.ctx)))
         take_lead(g, now);
     assert(group_leads(g) == (g->ahead != NULL)); /* Only a leader runs the consumer ahead of the log. */
+    if (has_unsent_to_report(g) && (group_leads(g) || now >= g->unsent.report_at))
+        report_unsent(g, now);
     if (group_leads(g)) {
         consumer_group_propose(g);
         consumer_group_release(g, now);
@@ -260,7 +286,9 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
 
 int64_t consumer_group_deadline(const struct consumer_group *g)
 {
-    return g->since_entries > 0 && !g->stopped ? g->save_at : STORE_TIME_NONE;
+    int64_t at = g->since_entries > 0 && !g->stopped ? g->save_at : STORE_TIME_NONE;
+    bool reports = has_unsent_to_report(g) && (at == STORE_TIME_NONE || g->unsent.report_at < at);
+    return reports ? g->unsent.report_at : at;
 }
 
 bool consumer_group_is_settled(const struct consumer_group *g)

@@ -8,6 +8,8 @@
  * replies until all earlier decisions are committed, so a change of leader loses only what no client has
  * seen. With ack policy none or with flow control, deliveries are not held (docs/spec/jetstream-cluster.md
  * 6). With consumer_group_written they are held only until a quorum has written those decisions.
+ * A delivery that was held when the lead was lost may still be committed. The replica then tells the leader,
+ * so that it does not count toward max_deliver.
  *
  * The owner uses a group as follows:
  *   - It calls consumer_group_new, and opens the Raft group (js_group_open) with callbacks that call
@@ -34,7 +36,7 @@
 
 struct consumer_group;
 
-/* The callbacks of a group. Only notes_requests and may_lead may be NULL. A callback must not call the group,
+/* The callbacks of a group. Only the last three may be NULL. A callback must not call the group,
  * except as described above and in struct stream_group_sink. */
 struct consumer_group_sink {
     void *ctx;
@@ -59,6 +61,8 @@ struct consumer_group_sink {
     bool (*notes_requests)(void *ctx);
     /* Returns false while an elected replica must not start the consumer. NULL means true. */
     bool (*may_lead)(void *ctx);
+    /* Sends CONSUMER_UNSENT to the leader, for a delivery that this replica has recorded but never sent. */
+    void (*not_sent)(void *ctx, uint64_t seq, int64_t ts);
 };
 
 struct consumer_group_options {

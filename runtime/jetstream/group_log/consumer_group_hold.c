@@ -4,6 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* A report is repeated, because the next leader may not have started its consumer yet. */
+#define UNSENT_REPORTS 5
+
 /* ---- decisions ---- */
 
 /* Begins an entry in g->out with a placeholder for its length, and returns the offset for out_end. */
@@ -38,6 +41,8 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
     switch (e->kind) {
     case CONSUMER_ENTRY_DELIVERED:
         entry_put_delivered(&g->out, &d);
+        if (g->held != NULL && g->last_held->mark > g->decided && g->last_held->seq == e->stream)
+            g->last_held->ts = e->ts;
         break;
     case CONSUMER_ENTRY_ACKED:
         entry_put_acked(&g->out, e->consumer, e->stream);
@@ -185,14 +190,18 @@ static struct consumer_message message_of(const struct held *h)
                                      .how = h->how};
 }
 
-/* Emits a held effect. Returns false if a delivery meets backpressure. A message whose subscriber has left is
- * dropped, and is redelivered after its ack wait. */
+/* Emits a held effect. Returns false if a delivery meets backpressure. A message whose subscriber has left,
+ * or may not receive it, is dropped, and is redelivered after its ack wait. */
 static bool emit_held(struct consumer_group *g, const struct held *h, int64_t now)
 {
     const struct consumer_message m = message_of(h);
     switch (h->kind) {
-    case HELD_MESSAGE:
-        return g->real->deliver(g->real_ctx, &m) != CONSUMER_BACKPRESSURE;
+    case HELD_MESSAGE: {
+        enum consumer_verdict v = g->real->deliver(g->real_ctx, &m);
+        if (v != CONSUMER_TAKEN && v != CONSUMER_BACKPRESSURE && g->engine != NULL)
+            consumer_delivery_not_sent(g->engine, h->seq, h->ts);
+        return v != CONSUMER_BACKPRESSURE;
+    }
     case HELD_ANSWER:
         g->real->answer(g->real_ctx, m.to, m.reply, m.hdr);
         return true;
@@ -241,9 +250,21 @@ void consumer_group_release(struct consumer_group *g, int64_t now)
     }
 }
 
+static void note_unsent(struct consumer_group *g, const struct held *h)
+{
+    struct seqmap_entry *e = g->options.policy.max_deliver > 0 ? seqmap_put(&g->unsent.all, h->seq) : NULL;
+    if (e == NULL) /* The delivery then counts. */
+        return;
+    e->b = h->ts;
+    g->unsent.after = g->processed;
+    g->unsent.reports = UNSENT_REPORTS;
+}
+
 void consumer_group_drop_uncommitted(struct consumer_group *g)
 {
     while (g->held != NULL) {
+        if (g->held->kind == HELD_MESSAGE)
+            note_unsent(g, g->held);
         if (g->held->kind == HELD_CALL)
             g->held->fn(g->held->ctx, true);
         drop_held(g);
@@ -362,6 +383,14 @@ static void on_log(void *ctx, int level, const char *line)
         g->real->log(g->real_ctx, level, line);
 }
 
+static int64_t on_held_since(void *ctx)
+{
+    const struct held *h = ((const struct consumer_group *)ctx)->held;
+    while (h != NULL && h->kind != HELD_MESSAGE)
+        h = h->next;
+    return h != NULL ? h->ts : INT64_MAX;
+}
+
 static const struct consumer_sink effects = {.deliver = on_deliver,
                                              .answer = on_answer,
                                              .interest = on_interest,
@@ -375,7 +404,8 @@ static const struct consumer_sink effects = {.deliver = on_deliver,
                                              .dead_letter = on_dead_letter,
                                              .decided = on_decided,
                                              .remarked = on_remarked,
-                                             .waits = on_waits};
+                                             .waits = on_waits,
+                                             .held_since = on_held_since};
 
 const struct consumer_sink *consumer_group_effects(struct consumer_group *g, const struct consumer_sink *real,
                                                    void *ctx)

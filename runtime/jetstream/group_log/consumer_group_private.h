@@ -16,6 +16,7 @@ struct held {
     void (*fn)(void *ctx, bool lost); /* For HELD_CALL, the function to call. */
     void *ctx;
     uint64_t seq;
+    int64_t ts; /* For HELD_MESSAGE, the delivery time in its entry. */
     unsigned how;
     size_t to, subject, reply, hdr, data; /* the lengths of these parts of `bytes`, in order */
     uint8_t bytes[];
@@ -54,6 +55,15 @@ struct consumer_group {
     size_t held_bytes;
     bool full;   /* deliveries are paused because too many bytes are held */
     bool behind; /* the first held delivery has met backpressure */
+
+    /* The deliveries that were still held when this replica last lost the lead, by stream sequence, with
+     * their times in `b`. Their entries may be committed later. */
+    struct {
+        struct seqmap all;
+        uint64_t after;   /* They are reported once an entry after this index is applied. */
+        unsigned reports; /* The number of times that they are still to be reported. */
+        int64_t report_at;
+    } unsent;
 };
 
 static inline bool group_leads(const struct consumer_group *g)
@@ -79,7 +89,7 @@ void consumer_group_apply(struct consumer_group *, int64_t now);
 void consumer_group_propose(struct consumer_group *);
 /* Emits the held effects whose entries are committed, in order. */
 void consumer_group_release(struct consumer_group *, int64_t now);
-/* Drops all held effects and unsent proposals, after leadership was lost. */
+/* Drops all held effects and proposals after leadership was lost, and notes the deliveries in `unsent`. */
 void consumer_group_drop_uncommitted(struct consumer_group *);
 /* Sends "409 Leadership Change" to the pull requests that waited at the previous leader. */
 void consumer_group_reject_old_pulls(struct consumer_group *);

@@ -152,6 +152,16 @@ static void on_settled(void *ctx, uint64_t seq)
     hosted_stream_wake(r->member.stream);
 }
 
+static void on_not_sent(void *ctx, uint64_t seq, int64_t ts)
+{
+    const struct consumer_replica *r = ctx;
+    char subject[2 * JS_NAME_MAX + 80];
+    snprintf(subject, sizeof subject, "$JS.ACK.%s.%s.0.%llu.0.%lld.0", r->member.stream->name, r->name,
+             (unsigned long long)seq, (long long)ts);
+    js_shard_send(r->shard, r->member.stream->account,
+                  &(struct js_outgoing){.to = slice_str(subject), .data = SLICE_LIT(CONSUMER_UNSENT)});
+}
+
 /* ---- from the Raft group ---- */
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
@@ -304,7 +314,8 @@ static struct consumer_group_options options_of(struct consumer_replica *r)
                  .lead = on_lead,
                  .settled = on_settled,
                  .notes_requests = notes_requests,
-                 .may_lead = may_lead},
+                 .may_lead = may_lead,
+                 .not_sent = on_not_sent},
         .stream = stream_for_consumers(r->member.stream->engine),
         .state = r->instance.state,
         .policy = consumer_policy_of(c, stream_config(r->member.stream->engine)),
