@@ -203,15 +203,21 @@ static unsigned stop_only_copy(void)
     return order[0];
 }
 
-static void expect_one_item(unsigned server)
+static size_t items_set_aside(unsigned server)
 {
     const struct store_root root = {.disk = sim_disk_base(sim_server_disk(rig.servers[server])), .dir = DIR};
     struct set_aside_list list = {0};
+    CU_ASSERT_EQUAL(set_aside_list(&root, &list), STORE_OK);
+    size_t count = list.count;
+    set_aside_list_free(&list);
+    return count;
+}
+
+static void expect_one_item(unsigned server)
+{
     CU_ASSERT_FATAL(rig_await_monitor(&rig, server, "HEALTHZ", "\"status\":\"ok\""));
     rig_run(&rig, 130 * RIG_SECOND);
-    CU_ASSERT_EQUAL(set_aside_list(&root, &list), STORE_OK);
-    CU_ASSERT_EQUAL(list.count, 1);
-    set_aside_list_free(&list);
+    CU_ASSERT_EQUAL(items_set_aside(server), 1);
     rig_close(&rig);
 }
 
@@ -246,7 +252,27 @@ static void a_scale_up_without_the_volume_spares_its_copy(void)
     expect_one_item(host);
 }
 
+/* The cluster gets a stream of that name before the server joins, or afterwards. */
+static void a_damaged_stream_never_becomes_the_clusters(void)
+{
+    for (unsigned before = 0; before < 2; before++) {
+        open_apart();
+        CU_ASSERT_EQUAL(files_replace(late_disk(), RIG_STREAM_DIR "/meta.inf", SLICE_LIT("damaged")),
+                        STORE_OK);
+        if (before)
+            create_stream(FIRST, "S", "s.>", 1);
+        rig_start(&rig, LATE);
+        demand(FIRST, "$JS.API.STREAM.INFO.T", "", "\"created\"");
+        rig_run(&rig, 5 * RIG_SECOND);
+        demand(FIRST, before ? "$JS.API.STREAM.UPDATE.S" : "$JS.API.STREAM.CREATE.S",
+               "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3}", "\"created\"");
+        CU_ASSERT(rig_await_copy(&rig, LATE, 0));
+        expect_one_item(LATE);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_damaged_stream_never_becomes_the_clusters),
     UNIT_TEST(a_delete_of_the_empty_stream_spares_the_removed_servers_copy),
     UNIT_TEST(a_scale_up_without_the_volume_spares_its_copy),
     UNIT_TEST(an_empty_server_brings_back_nothing),

@@ -140,17 +140,10 @@ static void advance_stream(struct js_clustered *c, struct js_account *a, const s
         buf_slice(&p->left, g->entries);
         return;
     }
-    enum meta_fault fault = js_stored_review(c, &name, NULL)
-                                ? META_MISSING
-                                : root_read_stream(&c->node->root, &name, &created, &config);
-    if (fault != META_GOOD) {
-        char path[DISK_PATH_MAX];
-        if (root_asset_path(&c->node->root, &name, path) && root_has(&c->node->root, path))
-            log_err(c->node->options.log,
-                    "JetStream stream '%.*s > %.*s' is not adopted by the cluster, because \"%s/meta.inf\" "
-                    "cannot "
-                    "be read. Its files stay.",
-                    ROOT_TEXT(g->account), ROOT_TEXT(g->stream), path);
+    if (js_stored_review(c, &name, NULL))
+        return;
+    if (root_read_stream(&c->node->root, &name, &created, &config) != META_GOOD) {
+        buf_slice(&p->left, g->entries); /* The review has logged the disk's error. */
         return;
     }
     struct codec_out body = js_out();

@@ -305,7 +305,9 @@ struct copy_evidence js_copy_of_directory(const struct js_clustered *c, struct s
     }
     /* A file in place of the directory holds no copy, and waiting would not remove it. */
     e.state = files_trouble(copy->rc) && copy->rc != files_rc(-ENOTDIR) ? COPY_UNREADABLE : COPY_ABSENT;
-    if (e.assignment == COPY_HERE)
+    if (js_adopt_is_listed(c, name))
+        e.adoption = COPY_LISTED;
+    if (e.assignment == COPY_HERE || e.adoption == COPY_LISTED)
         e.has_directory = js_copy_find_directory(c, name->account, name->stream);
     return e;
 }

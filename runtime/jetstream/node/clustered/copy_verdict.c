@@ -136,8 +136,13 @@ static struct copy_verdict judge_closed(const struct copy_evidence *e)
     if (e->is_restoring)
         return wait_for(COPY_AWAITS_RESTORE);
     /* The directory may be that of another stream, or have consumers that were deleted. */
-    if (e->state == COPY_UNREADABLE && e->assignment == COPY_HERE && e->has_directory == COPY_YES)
+    bool is_listed = e->adoption != COPY_NOT_LISTED;
+    if (e->state == COPY_UNREADABLE && (e->assignment == COPY_HERE || is_listed) &&
+        e->has_directory == COPY_YES)
         return wait_for(COPY_AWAITS_DISK);
+    /* Files that stayed could later be taken for the cluster's stream of that name. */
+    if (e->state == COPY_ABSENT && is_listed && e->has_directory == COPY_YES)
+        return e->table.is_current ? obsolete(JS_REMOVAL_UNIDENTIFIED) : wait_for(COPY_AWAITS_TABLE);
     if (!e->knows_marks)
         return wait_for(COPY_AWAITS_MARKS);
     if (e->state == COPY_STORED && judge_stored(e).action != COPY_RUN)

@@ -6,7 +6,8 @@
  *
  *   the copy is   and                                                     verdict
  *   not open      its account is closing, or a restore has its name       wait
- *   unreadable    it is assigned here, and its directory exists           wait
+ *   unreadable    it is assigned here or listed, and has a directory      wait
+ *   listed        its meta.inf is damaged or missing                      set aside
  *   not open      its marks are unknown                                   wait
  *   stored        the table is not current, and this server had no log    wait
  *   listed        it was a replica, or the cluster has deleted it         set aside
@@ -124,8 +125,9 @@ struct copy_evidence {
     bool knows_marks;
     unsigned marks; /* The MARK_BIT of each marker file that this server has for the assigned stream. */
 
-    /* These fields describe a copy that is stored or open. */
     enum copy_adoption adoption;
+
+    /* These fields describe a copy that is stored or open. */
     bool was_replica;
     bool has_tombstone;
     bool was_handed_over; /* The previous assignment made this copy a member of a Raft group. */

@@ -17,6 +17,7 @@ static const struct {
     [JS_REMOVAL_SUBJECTS_TAKEN] = {"subjects_taken", "another stream of the cluster has its subjects"},
     [JS_REMOVAL_FORMER_REPLICA] = {"former_replica", "it is one of several replicas, and may be behind"},
     [JS_REMOVAL_RESTORED_OVER] = {"unrecovered", "it could not be recovered, and a backup replaces it"},
+    [JS_REMOVAL_UNIDENTIFIED] = {"unrecovered", "its meta.inf is damaged, so the cluster cannot adopt it"},
 };
 
 const char *js_removal_word(enum js_removal_reason why)

@@ -20,6 +20,7 @@ enum js_removal_reason {
     JS_REMOVAL_SUBJECTS_TAKEN, /* the cluster has another stream with its subjects */
     JS_REMOVAL_FORMER_REPLICA, /* the stream is one of several copies, and perhaps not the latest */
     JS_REMOVAL_RESTORED_OVER,  /* the stream could not be recovered, and a restore takes its name */
+    JS_REMOVAL_UNIDENTIFIED,   /* the stream waits for adoption, and its meta.inf is damaged */
     /* A replica does not match its log, and is fetched again. Its consumers stay in their place. */
     JS_REMOVAL_DIVERGED,
     /* Like JS_REMOVAL_DIVERGED, but the messages that are set aside are never discarded automatically,

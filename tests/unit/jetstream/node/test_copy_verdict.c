@@ -173,7 +173,8 @@ static bool may_run(const struct copy_evidence *e)
 static bool may_set_aside(const struct copy_evidence *e)
 {
     return e->consumer.is_judged || e->state == COPY_OPEN ||
-           (e->state == COPY_STORED && (e->table.is_current || e->table.is_rebuilt));
+           (e->state == COPY_STORED && (e->table.is_current || e->table.is_rebuilt)) ||
+           (e->state == COPY_ABSENT && e->adoption != COPY_NOT_LISTED && e->table.is_current);
 }
 
 /* Takes the next digit of a number in which each field has its own base. */
