@@ -271,7 +271,34 @@ static void a_damaged_stream_never_becomes_the_clusters(void)
     }
 }
 
+static void a_consumer_that_is_created_again_under_an_earlier_clock_is_not_set_aside(void)
+{
+    static const char body[] =
+        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"num_replicas\":3}}";
+    for (unsigned snapshots = 0; snapshots < 2; snapshots++) {
+        rig_open(&rig, 1, 3, "");
+        create_stream(FIRST, "S", "s.>", 3);
+        demand(FIRST, "$JS.API.CONSUMER.CREATE.S.c", body, "\"created\"");
+        CU_ASSERT(rig_publish(&rig, FIRST, 1, 1, 1, 20));
+        demand(FIRST, "$JS.API.CONSUMER.MSG.NEXT.S.c", "", "message-1-");
+        rig_run(&rig, 3 * RIG_SECOND);
+        rig_stop(&rig, LATE);
+        for (unsigned i = 0; i < 3; i++)
+            sim_server_skew(rig.servers[i], -3600 * RIG_SECOND);
+        rig_run(&rig, 10 * RIG_SECOND);
+        delete_asset("$JS.API.CONSUMER.DELETE.S.c");
+        demand(FIRST, "$JS.API.CONSUMER.CREATE.S.c", body, "\"created\"");
+        rig_run(&rig, snapshots ? 130 * RIG_SECOND : 0);
+        rig_start(&rig, LATE);
+        CU_ASSERT(rig_await_copy(&rig, LATE, 1) && rig_lead_consumer(&rig, LATE, "c"));
+        demand(FIRST, "$JS.API.CONSUMER.MSG.NEXT.S.c", "", "message-1-");
+        CU_ASSERT_EQUAL(items_set_aside(LATE), 0);
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_consumer_that_is_created_again_under_an_earlier_clock_is_not_set_aside),
     UNIT_TEST(a_damaged_stream_never_becomes_the_clusters),
     UNIT_TEST(a_delete_of_the_empty_stream_spares_the_removed_servers_copy),
     UNIT_TEST(a_scale_up_without_the_volume_spares_its_copy),

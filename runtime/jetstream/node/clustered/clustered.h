@@ -75,6 +75,9 @@ struct js_clustered {
     struct meta_lead *lead; /* NULL unless this server is the meta leader */
     bool settled;           /* The table has all that was committed before this server started. */
     /* Changes of the table are collected during a catch-up, and are acted on only when the catch-up ends. */
+    /* A consumer waits for a current table, because its directory may be another's. Until then each change of
+     * a consumer is compared with its directory. */
+    bool doubts_consumers;
     bool staging;
     bool failed;      /* An entry could not be applied, or not be acted on. */
     uint64_t applied; /* the index of the meta group's log that the table reflects */

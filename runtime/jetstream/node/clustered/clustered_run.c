@@ -176,6 +176,7 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
     case COPY_RUN:
         return js_clustered_want(c, m, again);
     case COPY_WAIT: /* Whatever ends the wait runs the assignment again. */
+        c->doubts_consumers |= e.consumer.stored == COPY_NEWER && !e.table.is_current;
         return v.reason == COPY_AWAITS_BACKUP ? start_restore(c, m) : v.reason != COPY_AWAITS_MARKS;
     case COPY_OFFLINE:
         if (e.state == COPY_OPEN && !close_outdated(c, m))
@@ -334,9 +335,11 @@ void js_clustered_run_with_consumers(struct js_clustered *c, const struct asset_
         run_with_consumers(c, s, false);
 }
 
-/* Returns whether the consumer had to wait while the table was not current. */
+/* Returns whether the consumer may have had to wait while the table was not current. */
 static bool consumer_awaited_current_table(const struct js_clustered *c, struct meta_change m)
 {
+    if (c->doubts_consumers) /* The directory that made it wait may have been removed since. */
+        return true;
     m.effect = META_RUN;
     m.old_consumer = m.consumer; /* No directory needs to be compared. */
     struct copy_evidence e = js_copy_of_change(c, &m);
@@ -359,6 +362,7 @@ void js_clustered_run_missing_consumers(struct js_clustered *c)
                 js_clustered_lost_goal(c);
         }
     }
+    c->doubts_consumers = false;
 }
 
 void js_clustered_run_again(struct js_clustered *c, const struct asset_stream *s)

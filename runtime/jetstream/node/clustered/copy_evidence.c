@@ -132,7 +132,8 @@ static void add_consumer(const struct js_clustered *c, const struct meta_change 
     e->consumer.is_replayed = k->recovered && !group_has_log(&k->group) && k->group.store == STORE_FILE;
     if (e->consumer.is_replayed)
         e->consumer.has_directory = find_consumer_directory(&c->node->root, &name);
-    if (is_creation && (e->state == COPY_OPEN || e->table.is_current)) /* Otherwise the consumer waits. */
+    if ((is_creation || c->doubts_consumers) &&
+        (e->state == COPY_OPEN || e->table.is_current)) /* Otherwise the consumer waits. */
         e->consumer.stored = age_of_consumer(c, m);
 }
 

@@ -174,9 +174,12 @@ static struct copy_verdict judge_consumer(const struct copy_evidence *e)
         return is_open ? obsolete(JS_REMOVAL_REQUESTED) : ignore;
     if (e->consumer.stored == COPY_SAME_OR_UNKNOWN)
         return run;
-    /* Within one stream, a name is only assigned again after a delete. */
-    bool was_deleted = !e->consumer.is_listed && (e->consumer.stored == COPY_OLDER || e->table.is_current);
-    return obsolete(was_deleted ? JS_REMOVAL_REQUESTED : JS_REMOVAL_NAME_TAKEN);
+    if (e->consumer.is_listed)
+        return obsolete(JS_REMOVAL_NAME_TAKEN);
+    /* Within one stream, a name is only assigned again after a delete. But a directory with a later time may
+     * be ahead of the table, unless a clock has stepped back. */
+    return e->consumer.stored == COPY_OLDER || e->table.is_current ? obsolete(JS_REMOVAL_REQUESTED)
+                                                                   : wait_for(COPY_AWAITS_TABLE);
 }
 
 /* Decides about a stored consumer or Raft log that no assignment explains. */

@@ -94,7 +94,7 @@ static const struct {
     {{CURRENT, ABSENT, HERE, CONSUMER, .holder = COPY_HOLDER_THIS_SERVER}, {AWAY(MISSING)}},
     {{CURRENT, ABSENT, HERE, CONSUMER, .holder = COPY_HOLDER_THIS_SERVER, .consumer.is_new = true}, {RUNS}},
     {{STARTING, OPEN, HERE, CONSUMER, .consumer.stored = COPY_OLDER}, {GOES(REQUESTED)}},
-    {{STARTING, OPEN, HERE, CONSUMER, .consumer.stored = COPY_NEWER}, {ASIDE(NAME_TAKEN)}},
+    {{STARTING, OPEN, HERE, CONSUMER, .consumer.stored = COPY_NEWER}, {WAITS(TABLE)}},
     {{CURRENT, OPEN, HERE, CONSUMER, .consumer.stored = COPY_NEWER}, {GOES(REQUESTED)}},
     {{CURRENT, OPEN, HERE, CONSUMER, .consumer.stored = COPY_OLDER, .consumer.is_listed = true},
      {ASIDE(NAME_TAKEN)}},
