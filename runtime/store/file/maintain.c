@@ -226,6 +226,15 @@ static enum store_rc enforce_again(struct file_store *fs)
     return fs_enforce_all(fs);
 }
 
+/* An open file still takes writes after another program has deleted its directory. */
+static void check_directory(struct file_store *fs)
+{
+    if (last_block(fs)->file == NULL || !fs_lacks_directory(fs))
+        return;
+    fs_log(fs, 3, "Its directory was deleted or moved while the server ran");
+    fs_undo(fs, files_rc(-ESTALE));
+}
+
 enum store_rc fs_maintain(struct store *s, int64_t now)
 {
     struct file_store *fs = fs_of(s);
@@ -233,6 +242,9 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
         return STORE_CLOSED;
     if (fs->failed != STORE_OK)
         return fs_reload(fs);
+    check_directory(fs);
+    if (fs->failed != STORE_OK)
+        return fs->failed;
     uint64_t written = fs->written;
     fs_age_searches(fs, now);
     fs_probe_disk(fs);

@@ -1,6 +1,7 @@
 /* What a server reports of its files: damage at a start, and data that stays readable. */
 #include "sim/cluster_rig.h"
 #include "sim/json_edit.h"
+#include "sim/rig_consumers.h"
 #include "sim/sim_disk.h"
 #include "store/files.h"
 #include "unit.h"
@@ -403,6 +404,32 @@ static void the_loss_of_both_files_of_a_tier_is_reported_once(void)
     close_rig();
 }
 
+static void a_directory_that_is_deleted_under_a_stream_stops_it(void)
+{
+    for (unsigned n = 0; n < 3; n++) {
+        bool is_moved = n == 0;
+        open_rig(1, "");
+        CU_ASSERT(create("") && rig_await(r, 0, "s.0", "", "\"seq\":1}"));
+        CU_ASSERT(rig_add_durable(r, "C", 0) && rig_consume(r, "C", 1));
+        CU_ASSERT(is_moved ? disk_rename(disk_of(0), RIG_STREAM_DIR, "/data/away") == 0
+                           : files_remove_tree(disk_of(0),
+                                               n == 1 ? RIG_STREAM_DIR : RIG_STREAM_DIR "/msgs") == STORE_OK);
+        rig_run(r, 1500 * RIG_MS);
+        for (unsigned tries = 0; tries < 10; tries++) {
+            CU_ASSERT(rig_expect(r, 0, "s.0", "", "\"error\""));
+            rig_run(r, RIG_SECOND);
+        }
+        CU_ASSERT(rig_await_monitor(r, 0, "HEALTHZ", "A \\u003e S"));
+        CU_ASSERT_EQUAL(logged("was deleted or moved"), 1);
+        CU_ASSERT(is_moved ? disk_rename(disk_of(0), "/data/away", RIG_STREAM_DIR) == 0
+                           : rig_expect(r, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\"") && create(""));
+        CU_ASSERT(rig_await(r, 0, "s.0", "", is_moved ? "\"seq\":2}" : "\"seq\":1}"));
+        CU_ASSERT(!is_moved || rig_has_acked(r, "C", 1));
+        CU_ASSERT(rig_await_monitor(r, 0, "HEALTHZ", "\"status\":\"ok\""));
+        close_rig();
+    }
+}
+
 static void a_wrong_key_encrypts_no_new_stream(void)
 {
     open_rig(1, KEY);
@@ -420,6 +447,7 @@ static void a_wrong_key_encrypts_no_new_stream(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_wrong_key_encrypts_no_new_stream),
+    UNIT_TEST(a_directory_that_is_deleted_under_a_stream_stops_it),
     UNIT_TEST(an_incomplete_end_of_the_journal_is_reported),
     UNIT_TEST(an_incomplete_end_of_the_last_block_is_reported),
     UNIT_TEST(a_missing_stream_is_named_at_each_start),

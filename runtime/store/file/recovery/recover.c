@@ -413,6 +413,8 @@ static enum store_rc load_from_files(struct file_store *fs)
     fs->generation++;
     fs->failed = STORE_OK;
     enum store_rc rc = fs_finish_purge(fs);
+    if (rc == STORE_OK && fs_lacks_directory(fs))
+        rc = files_rc(-ESTALE);
     enum store_rc cut = rc == STORE_OK ? cut_tails(fs) : rc;
     if (rc == STORE_OK)
         rc = fs_recover(fs, fs->opened_at);

@@ -5,6 +5,8 @@
 #include "store/file/write/write.h"
 #include "store/room.h"
 
+#include <errno.h>
+
 void fs_note_failure(struct file_store *fs, enum store_rc rc, size_t refused)
 {
     fs->failure = fs->last_failure = rc;
@@ -33,6 +35,12 @@ void fs_retry_full_disk(struct file_store *fs)
 {
     if (files_full(fs->failed) && fs->loaded && !fs->closed)
         (void)fs_reload(fs); /* If the reload fails, the caller's next write reports the error. */
+}
+
+bool fs_lacks_directory(const struct file_store *fs)
+{
+    struct disk_stat st;
+    return disk_stat(fs->host.disk, fs->msgs, &st) == -ENOENT;
 }
 
 enum store_rc fs_rollback_cause(const struct file_store *fs)

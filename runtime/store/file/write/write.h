@@ -182,6 +182,8 @@ void fs_note_failure(struct file_store *, enum store_rc, size_t refused);
 void fs_retry_full_disk(struct file_store *);
 /* Returns the error for an operation that a reload has rolled back. */
 enum store_rc fs_rollback_cause(const struct file_store *);
+/* Returns true if the directory of the blocks no longer exists. */
+bool fs_lacks_directory(const struct file_store *);
 /* After a failure: tests whether the disk accepts writes again, and if so clears the failure. */
 void fs_probe_disk(struct file_store *);
 void fs_status(struct store *, struct store_status *);
