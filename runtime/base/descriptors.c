@@ -58,12 +58,12 @@ static bool close_oldest(struct budgeted_disk *d, size_t most, unsigned ticks)
     return true;
 }
 
-/* Gives up half of the descriptors for a while, because routes and health probes need some too and cannot
- * close a file. Returns true if it has closed one. */
-static bool halve_budget(struct budgeted_disk *d)
+/* Gives up descriptors for a while, because routes and health probes need some too and cannot close a file.
+ * Returns true if it has closed one. */
+static bool lower_budget(struct budgeted_disk *d, size_t to)
 {
     pthread_mutex_lock(&d->lock);
-    size_t most = d->budget = d->held / 2 < d->budget ? d->held / 2 : d->budget;
+    size_t most = d->budget = to < d->budget ? to : d->budget;
     d->scarce_at = d->tick;
     pthread_mutex_unlock(&d->lock);
     unsigned closed = 0;
@@ -81,7 +81,7 @@ static bool should_retry_after_emfile(struct budgeted_disk *d, int rc)
         atomic_store(&d->pauses, 0);
     if (rc != -EMFILE && rc != -ENFILE)
         return false;
-    if (halve_budget(d) || kept_make_room(d, 0))
+    if (lower_budget(d, descriptors_held(&d->base) / 2) || kept_make_room(d, 0))
         return true;
     kept_wake(d);
     if (d->pause == NULL || atomic_load(&d->pauses) >= PAUSES_MAX)
@@ -534,6 +534,15 @@ void descriptors_close_idle(struct disk *disk)
     pthread_mutex_unlock(&d->lock);
     for (unsigned n = 0; n < MAX_CLOSES_PER_TICK && close_oldest(d, 0, IDLE_TICKS); n++) {
     }
+    kept_wake(d);
+}
+
+void descriptors_give_way(struct disk *disk, size_t most)
+{
+    struct budgeted_disk *d = disk_of(disk);
+    if (d == NULL)
+        return;
+    (void)lower_budget(d, most);
     kept_wake(d);
 }
 

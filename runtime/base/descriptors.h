@@ -39,6 +39,8 @@ void descriptors_free(struct disk *);
 int disk_open_lasting(struct disk *, const char *path, int flags, struct disk_file **out);
 /* Closes the descriptors that no call has used for some seconds. Call it once a second. */
 void descriptors_close_idle(struct disk *);
+/* Lowers the budget to `most` for a minute, and closes the descriptors beyond it. */
+void descriptors_give_way(struct disk *, size_t most);
 /* Registers `wake`, which is called under the disk's lock, on any thread, when descriptors_sync_next has
  * work. NULL unregisters it. */
 void descriptors_sync_with(struct disk *, void (*wake)(void *ctx), void *ctx);

@@ -76,6 +76,7 @@ struct real_loop {
 
 struct real_listener {
     struct env_listener base;
+    struct disk *descriptors;
     int fd;
     bool paused;
     uv_poll_t poll;
@@ -386,6 +387,7 @@ static int real_listen(struct env_loop *l, const struct env_addr *a, int backlog
         return rc;
     }
     s->base.ops = &real_ops;
+    s->descriptors = loop_of(l)->env->descriptors;
     s->acceptable = acceptable;
     s->ctx = ctx;
     s->poll.data = s;
@@ -450,24 +452,27 @@ int env_uv_adopt(int fd, struct env_pipe **out)
 #define RESERVED_DESCRIPTORS_MAX 1024
 
 /* Returns whether the next descriptor would be one of the highest eighth. Accepted connections leave those to
- * the store, reloads and outgoing connections, except that vital ones may take half. `fd` is any open
- * descriptor. */
-static bool only_reserve_is_free(int fd, bool vital)
+ * the store, reloads and outgoing connections, except that vital ones may take half. If that half is used up,
+ * the store's files give way for the listener's next attempt. */
+static bool only_reserve_is_free(const struct real_listener *s)
 {
     struct rlimit r;
-    int next = getrlimit(RLIMIT_NOFILE, &r) == 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
+    int next = getrlimit(RLIMIT_NOFILE, &r) == 0 ? fcntl(s->fd, F_DUPFD_CLOEXEC, 0) : -1;
     if (next < 0)
         return false; /* accept4 reports the cause. */
     close(next);
     rlim_t reserve = r.rlim_cur / 8 < RESERVED_DESCRIPTORS_MAX ? r.rlim_cur / 8 : RESERVED_DESCRIPTORS_MAX;
-    return (rlim_t)next >= r.rlim_cur - (vital ? reserve / 2 : reserve);
+    bool is_reserved = (rlim_t)next >= r.rlim_cur - (s->base.vital ? reserve / 2 : reserve);
+    if (is_reserved && s->base.vital)
+        descriptors_give_way(s->descriptors, (size_t)reserve / 4);
+    return is_reserved;
 }
 
 static int real_accept(struct env_listener *s, struct env_pipe **out)
 {
     struct env_addr peer;
     int fd;
-    if (only_reserve_is_free(CONTAINER_OF(s, struct real_listener, base)->fd, s->vital))
+    if (only_reserve_is_free(CONTAINER_OF(s, struct real_listener, base)))
         return -EMFILE;
     do {
         peer.len = sizeof peer.sa;

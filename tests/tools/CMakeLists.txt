@@ -51,7 +51,7 @@ set_tests_properties(readme_builds PROPERTIES TIMEOUT 1800)
 
 midge_add_test(commands tests/tools/test_commands.py ${CMAKE_BINARY_DIR})
 set_tests_properties(commands PROPERTIES TIMEOUT 600)
-foreach(part everyday objects declare bench unrecovered risks looking replacing places)
+foreach(part everyday objects declare bench unrecovered risks looking replacing places descriptors)
     midge_add_test(commands_${part} tests/tools/test_commands_${part}.py ${CMAKE_BINARY_DIR})
     set_tests_properties(commands_${part} PROPERTIES TIMEOUT 600)
 endforeach()
