@@ -318,6 +318,18 @@ void reads_lead(struct replica_reads *r, bool on)
         js_unsubscribe(r->box, r->system, &r->leader_sub, 1);
 }
 
+/* Lets a consumer's read find that its consumer has closed, so that a pull gets a status. */
+static bool refuse_for_consumer(void *ctx, struct held_request *held)
+{
+    const struct replica_reads *r = ctx;
+    const struct held_get *g = (const struct held_get *)held;
+    const struct stream_message m = message_of(g);
+    bool refuses = g->answer != NULL && g->answer != hosted_stream_get;
+    if (refuses)
+        g->answer(r->stream, &m, js_shard_now(r->stream->shard));
+    return refuses;
+}
+
 void reads_close(struct replica_reads *r, bool answer)
 {
     int64_t now = js_shard_now(r->stream->shard);
@@ -327,6 +339,10 @@ void reads_close(struct replica_reads *r, bool answer)
     } else if (r->stream->subs.direct[0] == NULL && !r->stream->shard->stopped) {
         held_release(&r->asked, pass_to_peer, r);
         held_release(&r->later, pass_to_peer, r);
+    }
+    if (r->stream->consumers.hosted.count == 0) {
+        held_release(&r->asked, refuse_for_consumer, r);
+        held_release(&r->later, refuse_for_consumer, r);
     }
     held_drop_all(&r->asked);
     held_drop_all(&r->later);
