@@ -107,15 +107,32 @@ static bool make_meta(struct opened *o)
     return text != NULL && !o->meta.json.failed;
 }
 
-/* The stream though its metadata is not sound: by what meta.inf says all the same, or without it. Not when it
- * is encrypted: its key is part of that metadata. */
+/* Sets the keys of an encrypted stream whose metadata does not open, and removes that metadata from the
+ * overlay. Each block and each consumer has a key file of its own. Returns false without a key. */
+static bool drop_sealed_metadata(struct salvage_run *r, struct opened *o, const char *key_path,
+                                 uint64_t key_size)
+{
+    const struct tree_options *opt = r->tree->opt;
+    enum store_cipher found =
+        key_size == crypt_key_file_size(STORE_CIPHER_AES) ? STORE_CIPHER_AES : STORE_CIPHER_CHACHA;
+    o->keys = (struct store_keys){.key = opt->key,
+                                  .prev_key = opt->prev_key,
+                                  .cipher = opt->has_cipher ? opt->cipher : found,
+                                  .info = slice_str(o->where->account)};
+    o->meta.encrypted = true;
+    return opt->key.len > 0 && meta_remove(r->tree->disk, o->where->dir) == STORE_OK &&
+           disk_unlink(r->tree->disk, key_path) == 0;
+}
+
+/* Opens a stream whose metadata is damaged: by what meta.inf says all the same, or without it. */
 static bool open_anyhow(struct salvage_run *r, const struct tree_stream *s, struct opened *o,
                         struct tool_lines *lines)
 {
     char path[DISK_PATH_MAX], why[CODEC_JSON_ERROR_MAX];
     struct disk_stat st;
     *o = (struct opened){.tree = r->tree, .where = s, .log = tool_log, .log_ctx = lines};
-    if (!files_path(path, s->dir, "meta.key") || disk_stat(r->tree->disk, path, &st) != -ENOENT)
+    int rc = files_path(path, s->dir, "meta.key") ? disk_stat(r->tree->disk, path, &st) : -ENAMETOOLONG;
+    if (rc != -ENOENT && (rc != 0 || !drop_sealed_metadata(r, o, path, st.size)))
         return false;
     struct byte_buf lifted = {0};
     bool known = files_path(path, s->dir, "meta.inf") &&
@@ -136,12 +153,17 @@ static bool open_anyhow(struct salvage_run *r, const struct tree_stream *s, stru
         o->meta.json.len = 0;
         o->config.name = slice_str(s->name);
     }
-    struct file_store_options opt = config_options(&o->config, false);
+    struct file_store_options opt = config_options(&o->config, o->meta.encrypted);
+    struct store_state state;
     opt.host = &r->tree->host;
+    opt.keys = o->keys;
     opt.dir = s->dir;
     opt.now = INT64_MIN;
     opt.sync = STORE_SYNC_NEVER;
     if (file_store_open(&opt, &o->store) != STORE_OK)
+        return false;
+    store_state(o->store, &state);
+    if (o->meta.encrypted && state.msgs == 0) /* Nothing shows that the key is right. */
         return false;
     if (!known && !r->is_member)
         tool_damage(r->tool, s, "its configuration is recreated with default limits and settings");
@@ -405,7 +427,7 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
     if (rc == STORE_OK && o.config.num_replicas > 1)
         rc = leave_unverified(r, dir);
     if (rc == STORE_OK && is_guessed && r->is_member)
-        rc = keep_metadata(r, s, dir);
+        rc = o.meta.encrypted ? meta_remove(r->disk, dir) : keep_metadata(r, s, dir);
     if (note_write(r, rc) == STORE_OK) {
         r->streams++;
         tell_lost(r, &o);

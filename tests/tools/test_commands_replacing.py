@@ -290,20 +290,60 @@ def test_a_repair_trusts_no_damaged_limit(p):
         assert p.json("stream", "info", "S")["config"]["max_msgs"] == (9 if key else -1)
 
 
-def test_a_repair_invents_no_metadata_for_a_member(p):
+def flip_a_byte(path):
+    data = bytearray(path.read_bytes())
+    data[30] ^= 1
+    path.write_bytes(data)
+
+
+def test_a_repair_salvages_an_encrypted_stream_without_its_metadata(p):
     if p.program != MIDGE:
         return
+    for name, cipher in ("inf", "aes"), ("key", "chacha"):
+        config = f"jetstream {{ store_dir: {name}, key: k, cipher: {cipher} }}"
+        server = p.serve(config)[0]
+        p.run("stream", "add", "S")
+        p.run("consumer", "add", "S", "C")
+        p.run("pub", "-Jq", "S", "secret", "--count", 3)
+        server.terminate()
+        server.wait()
+        flip_a_byte(p.dir / name / f"jetstream/$G/streams/S/meta.{name}")
+        for options in ["--key", "wrong"], []:
+            run = attempt(p, "store", "repair", *options, name, f"{name}{len(options)}")
+            assert "0 of 1 streams" in run.stdout, run
+        said = repair(p, server, name, lambda _: None, "--key", "k")
+        assert "recreated" in said and "1 of 1 streams with 3 messages" in said, said
+        assert not any(b"secret" in f.read_bytes() for f in (p.dir / name).rglob("*") if f.is_file())
+        p.serve(config)
+        assert payloads(p, "S") == ["secret"] * 3
+        assert p.json("consumer", "info", "S", "C")["num_pending"] == 3
+
+
+def test_a_repair_invents_no_metadata_for_a_member(p):
+    if p.program == MIDGE:
+        check_repair_of_a_member(p, "")
+
+
+def test_a_repair_invents_no_encrypted_metadata_for_a_member(p):
+    if p.program == MIDGE:
+        check_repair_of_a_member(p, "key: k", "--key", "k")
+
+
+def check_repair_of_a_member(p, key, *options):
     routes, monitors = [p.port() for _ in range(2)], [p.port() for _ in range(2)]
-    configs = [f"jetstream {{ store_dir: n{i} }}\nhttp: 127.0.0.1:{monitors[i]}\ncluster {{ name: c, listen: "
+    configs = [f"jetstream {{ store_dir: n{i}\n{key} }}\nhttp: 127.0.0.1:{monitors[i]}\ncluster {{ name: c, listen: "
                f"127.0.0.1:{routes[i]}, routes: [nats://127.0.0.1:{routes[1 - i]}] }}" for i in range(2)]
     servers = [p.serve(config, f"n{i}")[0] for i, config in enumerate(configs)]
     p.run("health", f"http://127.0.0.1:{monitors[1]}", "--wait", "60s")
     fill(p, "S", "m")
     i = int(p.json("stream", "info", "S")["cluster"]["leader"][1])
-    repair(p, servers[i], f"n{i}", lambda stream: (stream / "meta.inf").write_text("{"))
-    p.serve(configs[i], f"n{i}")
+    repair(p, servers[i], f"n{i}", lambda stream: (stream / "meta.inf").write_text("{"), *options)
+    server = p.serve(configs[i], f"n{i}")[0]
     p.run("health", f"http://127.0.0.1:{monitors[i]}", "--wait", "60s")
     assert payloads(p, "S") == ["m"] * 2
+    server.terminate()
+    server.wait()
+    p.run("store", "verify", *options, f"n{i}")
 
 
 def test_a_restore_names_the_mirrors_that_it_stops(p):

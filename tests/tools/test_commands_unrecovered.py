@@ -83,6 +83,16 @@ def test_backup_fails_for_unreadable_metadata(p):
     assert "Backed up 2 streams" in p.run("account", "backup", "b", "-f")
 
 
+def test_create_replaces_damaged_metadata(p):
+    if p.program != MIDGE:
+        return
+    a = Account(p)
+    a.restart(lambda stream: (stream / "meta.inf").write_text("{"))
+    a.api("STREAM.CREATE.LOST", name="LOST")
+    a.restart(lambda _: None)
+    assert a.api("STREAM.INFO.LOST")["state"]["messages"] == 3
+
+
 def test_backup_fails_for_a_missing_checksum(p):
     if p.program == MIDGE:
         check_backup_fails(p, no_checksum)

@@ -63,13 +63,14 @@ static enum store_rc write_meta_keyed(struct file_store *fs, slice meta)
                             fs->host.random_ctx, meta, NULL, &fs->meta_key);
 }
 
-/* meta.inf exists, or gets written. It is encrypted if and only if there is a key; what is not as configured
- * is converted. */
+/* meta.inf is intact, or gets written. It is encrypted if and only if there is a key; what is not as
+ * configured is converted. */
 static enum store_rc open_meta(struct file_store *fs, slice meta)
 {
     struct meta_file m;
     enum meta_fault fault = meta_read(fs->host.disk, fs->dir, &fs->hash, false, &fs->keys, fs_name(fs), &m);
     enum store_rc rc = STORE_OK;
+    bool is_damaged = meta.len > 0 && strcmp(m.file_sum, m.real_sum) != 0;
     /* A replica's blocks have keys of their own, and its peers have whatever those do not open. */
     if (meta.len > 0 && (meta_lacks_only_document(fault, &m) ||
                          (fault == META_KEY_LENGTH && fs->encrypted && fs->repair.has_peers)))
@@ -82,7 +83,9 @@ static enum store_rc open_meta(struct file_store *fs, slice meta)
         if (m.json.len == 0 && meta.len > 0)
             rc = fs->encrypted ? write_meta_keyed(fs, meta) : write_meta_plain(fs, meta);
         else if (fs->encrypted && (!m.encrypted || m.foreign))
-            rc = write_meta_keyed(fs, buf_view(&m.json));
+            rc = write_meta_keyed(fs, is_damaged ? meta : buf_view(&m.json));
+        else if (is_damaged)
+            rc = write_meta_plain(fs, meta);
         break;
     case META_MISSING:
     case META_SUM_MISSING:
