@@ -271,7 +271,7 @@ static void open_consumer(struct group_server *s, unsigned number)
         abort();
     static const struct consumer_stream one_clock = {.wall_offset = 0};
     const struct consumer_group_options g = {
-        .sink = {c, propose, applied, snapshot, step_down, trouble, wake, lead, settled, NULL, NULL},
+        .sink = {c, propose, applied, snapshot, step_down, trouble, wake, lead, settled, NULL, NULL, NULL},
         .stream = &one_clock,
         .state = c->state,
         .policy = o.policy,

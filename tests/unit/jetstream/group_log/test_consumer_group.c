@@ -124,7 +124,7 @@ static void open_replica(struct replica *r)
     CU_ASSERT_EQUAL_FATAL(consumer_store_open(&o, &r->state, why), STORE_OK);
     static const struct consumer_stream one_clock = {.wall_offset = 0};
     const struct consumer_group_options g = {.sink = {r, propose, applied, snapshot, step_down, trouble, wake,
-                                                      lead, settled, notes_requests, NULL},
+                                                      lead, settled, notes_requests, NULL, NULL},
                                              .stream = &one_clock,
                                              .state = r->state,
                                              .policy = o.policy,
