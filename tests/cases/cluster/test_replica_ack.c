@@ -1,5 +1,6 @@
 /* `replica_ack`: which requests get their reply while the fsyncs of all servers hang. */
 #include "sim/cluster_rig.h"
+#include "sim/json_edit.h"
 #include "sim/rig_consumers.h"
 #include "unit.h"
 
@@ -85,6 +86,19 @@ static void test_the_stream_outranks_the_server(void)
     reload_all("replica_ack: synced");
     expect_mode(false);
     CU_ASSERT_FALSE(sim_config_is_good("jetstream { replica_ack: sometimes }"));
+    rig_close(&rig);
+}
+
+static void test_a_misspelt_key_cannot_weaken_a_stream(void)
+{
+    static const char *const keys[] = {"midge.replica-ack", "Midge.ReplicaAck", "midge.replcia_ack",
+                                       "mdige.replica_ack", "replica_ack"};
+    open_with_stream(WRITTEN, R3 ",\"metadata\":{\"state\":\"synced\"}");
+    expect_mode(true);
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        update(text_of(UPDATE(R3 ",\"metadata\":{\"%s\":\"synced\"}"), keys[i]));
+        expect_mode(false);
+    }
     rig_close(&rig);
 }
 
@@ -181,6 +195,7 @@ static void test_other_kinds_of_stream_stay_synced(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_the_stream_outranks_the_server),
+    UNIT_TEST(test_a_misspelt_key_cannot_weaken_a_stream),
     UNIT_TEST(test_every_member_must_agree_and_be_there),
     UNIT_TEST(test_a_member_whose_fsyncs_lag_ends_the_early_acks),
     UNIT_TEST(test_a_purge_and_an_erase_wait_for_the_fsync),

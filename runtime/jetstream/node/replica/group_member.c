@@ -1,5 +1,6 @@
 #include "jetstream/node/replica/group_member.h"
 
+#include "base/letter_case.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/group_log/role.h"
 #include "jetstream/node/replica/replica.h"
@@ -91,6 +92,20 @@ void group_member_check_copy(struct group_member *m)
         end_wait_for_copy(m->stream->consumers.members.items[i].value);
 }
 
+/* Returns whether a key that resembles midge.replica_ack asks for `synced`. A stream accepts any metadata
+ * key, so a misspelt one cannot be refused. */
+static bool asks_for_synced(const struct codec_json_map *metadata)
+{
+    for (size_t i = 0; i < metadata->count; i++) {
+        slice key = metadata->items[i].key;
+        if (text_equal_lower(metadata->items[i].value, SLICE_LIT("synced")) &&
+            (text_equal_lower(slice_first(key, 5), SLICE_LIT("midge")) ||
+             memmem(slice_ptr(key), key.len, "replica_ack", 11) != NULL))
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether the stream acknowledges entries once they are written, before their fsync. That is never so
  * for a stream with a tier, a mirror, sources or MQTT sessions, which rely on state elsewhere that a lost
  * entry would contradict. An unknown value of the setting means `synced`, because earlier releases have
@@ -99,7 +114,8 @@ static bool stream_commits_written(const struct hosted_stream *h)
 {
     const struct stream_config *c = stream_config(h->engine);
     slice mode = js_metadata_get(&c->metadata, "midge.replica_ack");
-    bool wanted = mode.len > 0 ? slice_eq_str(mode, "written") : atomic_load(&h->shard->node->acks_written);
+    bool wanted = mode.len > 0 ? slice_eq_str(mode, "written")
+                               : atomic_load(&h->shard->node->acks_written) && !asks_for_synced(&c->metadata);
     return wanted && !c->has_mirror && c->sources.count == 0 && stream_tier(h->engine) == NULL &&
            !slice_starts(c->name, SLICE_LIT("$MQTT_"));
 }
