@@ -78,6 +78,7 @@ struct gateway {
 /* All registered gateways: immutable, replaced as a whole. */
 struct gateway_set {
     struct epoch_node dead;
+    struct gateway_set *next_spare;
     size_t count;
     struct gateway *gateways[];
 };
@@ -132,6 +133,9 @@ struct gateways {
     _Atomic uint64_t cluster_id, members; /* see gateways_set_cluster_id */
     struct gateway_hash system;           /* The hash of the system account's name. */
     _Atomic(struct gateway_set *) set;
+    /* One unused set for each gateway in `set`, the largest first, so that a removal cannot fail. Under the
+     * lock. */
+    struct gateway_set *spares;
     pthread_mutex_t lock;             /* guards the following fields and changes to `set` */
     struct gateway_cluster *clusters; /* changed by the first loop alone */
     bool stopped;                     /* first loop */

@@ -23,18 +23,14 @@ static void free_set(struct epoch_node *n)
     free(n);
 }
 
-/* Publishes a new set that has `add` and lacks `without`. Returns false, and changes nothing, on allocation
- * failure. The caller holds the lock. */
-static bool change_set(struct gateways *gs, struct gateway *add, const struct gateway *without,
-                       struct epoch_reader *r)
+/* Fills `set` with the current gateways, plus `add` and less `without`, and publishes it. The caller holds
+ * the lock. */
+static void publish_set(struct gateways *gs, struct gateway_set *set, struct gateway *add,
+                        const struct gateway *without, struct epoch_reader *r)
 {
     struct gateway_set *old = atomic_load_explicit(&gs->set, memory_order_relaxed);
-    size_t count = old == NULL ? 0 : old->count;
-    struct gateway_set *set = malloc(sizeof *set + (count + 1) * sizeof(struct gateway *));
-    if (set == NULL)
-        return false;
     set->count = 0;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; old != NULL && i < old->count; i++) {
         if (old->gateways[i] != without)
             set->gateways[set->count++] = old->gateways[i];
     }
@@ -43,6 +39,23 @@ static bool change_set(struct gateways *gs, struct gateway *add, const struct ga
     atomic_store_explicit(&gs->set, set, memory_order_release);
     if (old != NULL)
         epoch_retire(r, &old->dead, free_set);
+}
+
+/* Adds the gateway to the set, and reserves the set that a removal will need. Returns false, and changes
+ * nothing, on allocation failure. The caller holds the lock. */
+static bool add_to_set(struct gateways *gs, struct gateway *g)
+{
+    const struct gateway_set *old = atomic_load_explicit(&gs->set, memory_order_relaxed);
+    size_t size = sizeof *old + ((old == NULL ? 0 : old->count) + 1) * sizeof(struct gateway *);
+    struct gateway_set *set = malloc(size), *spare = malloc(size);
+    if (set == NULL || spare == NULL) {
+        free(set);
+        free(spare);
+        return false;
+    }
+    spare->next_spare = gs->spares;
+    gs->spares = spare;
+    publish_set(gs, set, g, NULL, &g->link.conn.loop->reader);
     return true;
 }
 
@@ -73,8 +86,7 @@ bool gateways_register(struct gateway *g)
     struct gateways *gs = gateways_of(g);
     pthread_mutex_lock(&gs->lock);
     const struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
-    g->registered = !(gateway_outbound(g) && has_outbound(set, g->name)) &&
-                    change_set(gs, g, NULL, &g->link.conn.loop->reader);
+    g->registered = !(gateway_outbound(g) && has_outbound(set, g->name)) && add_to_set(gs, g);
     pthread_mutex_unlock(&gs->lock);
     gateways_update_optimistic(gs);
     return g->registered;
@@ -86,15 +98,9 @@ void gateways_unregister(struct gateway *g)
     if (!g->registered)
         return;
     pthread_mutex_lock(&gs->lock);
-    /* On allocation failure, the connection is removed from the current set in place. */
-    if (!change_set(gs, NULL, g, &g->link.conn.loop->reader)) {
-        struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
-        for (size_t i = 0; i < set->count; i++) {
-            if (set->gateways[i] == g)
-                set->gateways[i] = set->gateways[set->count - 1];
-        }
-        set->count--;
-    }
+    struct gateway_set *spare = gs->spares;
+    gs->spares = spare->next_spare;
+    publish_set(gs, spare, NULL, g, &g->link.conn.loop->reader);
     g->registered = false;
     pthread_mutex_unlock(&gs->lock);
     gateways_update_optimistic(gs);
@@ -249,6 +255,8 @@ void gateways_free(struct gateways *gs)
     for (size_t i = 0; i <= gs->options.remote_count; i++)
         net_tls_context_drop(gs->tls[i].context);
     free(atomic_load(&gs->set));
+    for (struct gateway_set *spare; (spare = gs->spares) != NULL; free(spare))
+        gs->spares = spare->next_spare;
     pthread_mutex_destroy(&gs->lock);
     gs->fabric->gateways = NULL;
     free(gs);

@@ -1,5 +1,7 @@
 /* Linked servers exchange messages after any one allocation has failed, while clients subscribe, the link is
  * made again, or a reload adds an account. Under a sanitizer, only a sample of the allocations fails. */
+#include "fabric/gateway/gateway_private.h"
+#include "server/server_private.h"
 #include "sim/sim_alloc.h"
 #include "sim/sim_server.h"
 #include "unit.h"
@@ -163,10 +165,34 @@ static void a_new_account_gets_the_held_subscriptions(void)
     sweep(GATEWAY, false, ADD_ACCOUNT);
 }
 
+/* Other loops read the set of gateways without a lock, so a change must publish another set. */
+static void a_closed_gateway_leaves_the_published_set_alone(void)
+{
+    for (uint64_t n = 1; n <= 20; n++) {
+        struct sim_server *a = sim_server_new(1, 1, config_of(GATEWAY, 0, true));
+        struct sim_client *peer = sim_peer_new(a, 7222);
+        sim_client_expect(peer, "INFO");
+        sim_client_send(
+            peer,
+            "CONNECT {\"gateway\":\"b\",\"name\":\"B\"}\r\nINFO {\"server_id\":\"B\",\"gateway\":\"b\"}\r\n");
+        sim_server_run(a, SECOND / 2);
+        const struct gateways *gs = sim_server_core(a)->gateways;
+        uintptr_t before = (uintptr_t)gateways_now(gs);
+        CU_ASSERT_FATAL(gateways_now(gs)->count == 1);
+        sim_alloc_fail(sim_server_host(a), n);
+        sim_client_close(peer);
+        sim_server_run(a, SECOND / 10);
+        sim_alloc_fail(NULL, 0);
+        CU_ASSERT(gateways_now(gs)->count == 0 && (uintptr_t)gateways_now(gs) != before);
+        sim_server_free(a);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(new_subscriptions_reach_the_peer),
     UNIT_TEST(a_hub_passes_subscriptions_on),
     UNIT_TEST(a_new_link_gets_all_subscriptions),
+    UNIT_TEST(a_closed_gateway_leaves_the_published_set_alone),
     UNIT_TEST(a_new_account_gets_the_held_subscriptions),
 };
 UNIT_MAIN("failed allocations on links", tests)
