@@ -89,6 +89,10 @@ struct js_snapshot_request {
     bool check; /* verify all messages first */
 };
 
+struct js_restore_request {
+    uint64_t bytes; /* of the stream, as the client has announced them */
+};
+
 struct js_replace_request {
     slice peer;           /* name or id of the server to remove */
     slice id;             /* for JS_SERVER_REMOVE: its id; empty: use `peer` */
@@ -125,6 +129,7 @@ struct js_task {
         struct js_get_request get;
         struct js_remove_request remove;
         struct js_snapshot_request snapshot;
+        struct js_restore_request restore;
         struct js_replace_request replace;
         struct js_move_request move;
         struct js_step_down_request step_down;

@@ -102,7 +102,7 @@ void js_api_snapshot_ended(struct js_api *api, const struct js_transfer *t, cons
 
 struct restore_body {
     struct stream_config config; /* It must be first, because its `memory` owns the whole parsed body. */
-    slice state;                 /* This is ignored. The state inside the backup is used instead. */
+    slice state;                 /* Only its size is used. The stream gets the state inside the backup. */
 };
 
 static const struct codec_json_field restore_rows[] = {
@@ -111,6 +111,25 @@ static const struct codec_json_field restore_rows[] = {
 };
 static const struct codec_json_table restore_table =
     CODEC_JSON_TABLE("server.JSApiStreamRestoreRequest", struct restore_body, restore_rows);
+
+struct announced_state {
+    void *memory;
+    uint64_t bytes;
+};
+static const struct codec_json_field announced_rows[] = {
+    FIELD(struct announced_state, bytes, CODEC_JSON_T_UINT, KEEP)};
+static const struct codec_json_table announced_table =
+    CODEC_JSON_TABLE("server.StreamState", struct announced_state, announced_rows);
+
+/* Returns the bytes that a state announces, or 0 if it cannot be read. */
+static uint64_t announced_bytes(slice state)
+{
+    struct announced_state s = {.memory = NULL};
+    uint64_t bytes =
+        js_document_read(&announced_table, &s, state, false, &(struct js_failure){0}) ? s.bytes : 0;
+    js_document_free(&announced_table, &s);
+    return bytes;
+}
 
 /* The catalog has a stream whose metadata could be read, although its store did not open. Its files stay
  * until the upload is complete. */
@@ -166,6 +185,7 @@ void start_stream_restore(struct js_call *call)
         return;
     }
     task->stream_config = copy;
+    task->restore = (struct js_restore_request){.bytes = announced_bytes(b->state)};
     call_run(call);
 }
 

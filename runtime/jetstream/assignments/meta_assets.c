@@ -114,23 +114,36 @@ static void count(const struct placement_state *s, const struct peer_set *ids, b
     }
 }
 
-static void add_reserved_bytes(const struct placement_state *s, const struct peer_set *ids,
-                               const struct stream_config *c)
+uint64_t lead_bytes_of(const struct meta_lead *l, slice account, const struct stream_config *c)
 {
-    for (size_t i = 0; c->max_bytes > 0 && i < ids->count; i++) {
-        struct placement_member *m = (struct placement_member *)(uintptr_t)placement_member(s, ids->ids[i]);
-        if (m != NULL && c->storage == STORE_MEMORY)
-            m->promised_memory += (uint64_t)c->max_bytes;
-        else if (m != NULL)
-            m->promised_storage += (uint64_t)stream_reserved_bytes(c);
+    uint64_t bytes = l->options.bytes_of == NULL
+                         ? 0
+                         : l->options.bytes_of(l->options.ctx, js_stream_key(account, c->name));
+    return bytes > 0 && stream_wants_tier(c) ? 0 : bytes;
+}
+
+static void add_bytes(const struct meta_lead *l, const struct peer_set *ids, const struct asset_stream *s)
+{
+    const struct stream_config *c = &s->now->config;
+    bool memory = c->storage == STORE_MEMORY;
+    uint64_t held = lead_bytes_of(l, s->account, c);
+    uint64_t promised = c->max_bytes <= 0 ? 0 : (uint64_t)(memory ? c->max_bytes : stream_reserved_bytes(c));
+    for (size_t i = 0; (promised > 0 || held > 0) && i < ids->count; i++) {
+        struct placement_member *m =
+            (struct placement_member *)(uintptr_t)placement_member(&l->placement_view, ids->ids[i]);
+        if (m == NULL)
+            continue;
+        *(memory ? &m->promised_memory : &m->promised_storage) += promised;
+        *(memory ? &m->held_memory : &m->held_storage) += held;
     }
 }
 
-static void count_stream(const struct placement_state *placement_view, const struct asset_stream *s)
+static void count_stream(const struct meta_lead *l, const struct asset_stream *s)
 {
+    const struct placement_state *placement_view = &l->placement_view;
     struct peer_set ids;
     lead_stream_target(s->now, &ids);
-    add_reserved_bytes(placement_view, &ids, &s->now->config);
+    add_bytes(l, &ids, s);
     count(placement_view, &ids, s->stopped == NULL, s->now->config.num_replicas > 1);
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct asset_consumer *c = s->consumers.items[i].value;
@@ -145,7 +158,7 @@ void lead_count_loads(struct meta_lead *l)
     for (size_t i = 0; i < accounts->count; i++) {
         const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
         for (size_t j = 0; j < streams->count; j++)
-            count_stream(&l->placement_view, streams->items[j].value);
+            count_stream(l, streams->items[j].value);
     }
 }
 
@@ -154,7 +167,8 @@ struct placement_state *lead_refresh(struct meta_lead *l, bool counted)
     l->options.look(l->options.ctx, &l->placement_view);
     for (size_t i = 0; i < l->placement_view.count; i++) {
         struct placement_member *m = &l->placement_view.members[i];
-        m->streams = m->ha_assets = m->promised_memory = m->promised_storage = 0;
+        m->streams = m->ha_assets = m->promised_memory = m->promised_storage = m->held_memory =
+            m->held_storage = 0;
     }
     if (counted)
         lead_count_loads(l);

@@ -149,12 +149,13 @@ static void clusters_for(const struct placement_state *placement_view, const str
 /* Uses the cluster of the stream's placement if it names one. Otherwise it tries the client's cluster, and
  * then the nearest others. */
 bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, const struct stream_config *c,
-                       const struct stream_assignment *old, struct group_builder *d, struct js_failure *f)
+                       const struct stream_assignment *old, uint64_t bytes, struct group_builder *d,
+                       struct js_failure *f)
 {
     struct placement_state *placement_view = &l->placement_view;
     const struct client_info *client = req->client;
     bool fixed = c->has_placement && c->placement.cluster.len > 0;
-    struct peer_set clusters = {0};
+    struct peer_set clusters = {0}, holders = {0};
     struct placement_refusal why = {0};
     struct asset_count has[PEER_SET_MAX];
     struct placement_request request = {.replicas = c->num_replicas < 1 ? 1 : (size_t)c->num_replicas,
@@ -162,9 +163,14 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, cons
                                         .ha_cost = lead_ha_cost(l, client_info_owner(client), c),
                                         .needs_midge =
                                             lead_needs_midge(l, client_info_owner(client), c->name),
+                                        .bytes = bytes,
+                                        .must_fit = old != NULL,
+                                        .holders = &holders,
                                         .has = has,
                                         .has_count = old == NULL ? 0 : lead_ha_of_stream(l, old, has)};
     *d = (struct group_builder){.group = {.store = c->storage}};
+    if (old != NULL)
+        peer_set_add_all(&holders, &old->group.peers);
     if (fixed)
         peer_set_add(&clusters, c->placement.cluster);
     else
@@ -218,7 +224,8 @@ bool meta_lead_create_stream(struct meta_lead *l, const struct meta_request *req
     if (there != NULL)
         return create_again(l, req, there->now, f);
     lead_refresh(l, true);
-    if (!lead_place_stream(l, req, c, NULL, &builder, f))
+    uint64_t bytes = restore.len > 0 ? lead_bytes_of(l, client_info_owner(req->client), c) : 0;
+    if (!lead_place_stream(l, req, c, NULL, bytes, &builder, f))
         return false;
     if (restore.len > 0)
         choose_receiver(&l->placement_view, &builder);

@@ -29,6 +29,8 @@ struct meta_lead_options {
     /* Fills in the meta group's current members and the placement settings. The engine then computes each
      * member's load in place. The members must stay valid until the engine returns. */
     void (*look)(void *ctx, struct placement_state *);
+    /* Optional. Returns about how many bytes a replica of the stream with this js_stream_key holds, or 0. */
+    uint64_t (*bytes_of)(void *ctx, uint64_t stream);
     /* Proposes an entry, or returns false on allocation failure. If Raft later refuses an entry, the
      * private table is wrong, and the owner must free the engine. */
     bool (*propose)(void *ctx, slice entry);
@@ -56,7 +58,8 @@ struct meta_request {
 /* ---- streams ---- */
 
 /* Places and assigns a new stream. If the stream exists, it repeats the assignment so that this request
- * also gets a reply. `restore` is the JSON state of a backup that will be restored, or empty. */
+ * also gets a reply. `restore` is the JSON state of a backup that will be restored, or empty. `bytes_of` must
+ * know its size. */
 bool meta_lead_create_stream(struct meta_lead *, const struct meta_request *, const struct stream_config *,
                              slice restore, struct js_failure *);
 /* Assigns a new configuration. A change of the replicas, placement or retention may start a

@@ -26,9 +26,10 @@ bool lead_propose_consumer(struct meta_lead *, enum meta_op, const struct consum
 
 /* Initialize the builder with the servers, cluster, preferred leader and a new name for a stream or
  * consumer. Call lead_refresh first. `old` is the stream's current assignment, whose HA assets are not
- * counted twice, or NULL. */
+ * counted twice, or NULL. `bytes` is what the stream holds; a stream that exists must find room for it. */
 bool lead_place_stream(struct meta_lead *, const struct meta_request *, const struct stream_config *,
-                       const struct stream_assignment *old, struct group_builder *, struct js_failure *);
+                       const struct stream_assignment *old, uint64_t bytes, struct group_builder *,
+                       struct js_failure *);
 /* Returns the key under which servers report that their replica of the stream lags. */
 uint64_t lead_stream_key(const struct stream_assignment *);
 bool lead_place_consumer(struct meta_lead *, const struct stream_assignment *, const struct consumer_config *,
@@ -57,6 +58,8 @@ void lead_stream_target(const struct stream_assignment *, struct peer_set *);
 int64_t lead_consumer_replicas(const struct stream_config *, const struct consumer_config *);
 /* Returns the HA assets that a stream adds to each of its servers: itself and its replicated consumers. */
 uint64_t lead_ha_cost(const struct meta_lead *, slice account, const struct stream_config *);
+/* Returns about how many bytes a new replica of the stream needs, or 0. A tiered stream counts as 0. */
+uint64_t lead_bytes_of(const struct meta_lead *, slice account, const struct stream_config *);
 /* Returns whether the stream has a consumer that only midge can run. */
 bool lead_needs_midge(const struct meta_lead *, slice account, slice stream);
 /* Returns whether midge runs on all servers that the group has or is to have. */

@@ -78,6 +78,8 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice
         .config = &config,
         .keep = &stay,
         .avoid = &avoid,
+        .bytes = lead_bytes_of(l, client_info_owner(&a->client), &config),
+        .must_fit = true,
         .ha_cost = lead_ha_cost(l, client_info_owner(&a->client), &config),
         .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), config.name)};
     bool found = find_place(l, &request, out, &why);

@@ -46,6 +46,8 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
             .keep = stay,
             .avoid = &avoid,
             .only = w->only,
+            .bytes = lead_bytes_of(l, client_info_owner(&a->client), &a->config),
+            .must_fit = w->wait, /* For a lost replica, any server is better than none. */
             .needs_midge = lead_needs_midge(l, client_info_owner(&a->client), a->config.name)};
         if (placement_choose(&l->placement_view, &request, out, &why))
             return true;
@@ -261,12 +263,24 @@ static bool each_stream(struct meta_lead *l, stream_fn fn, const struct leaving 
     return true;
 }
 
+/* Adds the stream's bytes to its new servers, so that the next stream of the walk finds less room there. */
+static void count_arrival(struct meta_lead *l, const struct asset_stream *s, const struct group_builder *d)
+{
+    uint64_t bytes = lead_bytes_of(l, s->account, &s->now->config);
+    for (size_t i = 0; i < l->placement_view.count; i++) {
+        struct placement_member *m = &l->placement_view.members[i];
+        if (peer_set_has(&d->desired, placement_id(m)) && !group_touches(&s->now->group, placement_id(m)))
+            *(s->now->config.storage == STORE_MEMORY ? &m->held_memory : &m->held_storage) += bytes;
+    }
+}
+
 static bool leave(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
                   struct js_failure *f)
 {
     struct group_builder d;
     if (!group_touches(&s->now->group, w->ids.ids[0]) || !reassign(l, s->now, w, &d))
         return true;
+    count_arrival(l, s, &d);
     if (!w->wait)
         return propose_with_consumers(l, s->now, &d, f);
     /* Exclude the server, so that the next repair does not add it again. */
@@ -325,11 +339,12 @@ static bool list_unreplaced(struct meta_lead *l, const struct asset_stream *s, c
 {
     const struct peer_set target = target_or_current_peers(&s->now->group);
     struct group_builder d;
-    if (!peer_set_has(&target, w->ids.ids[0]) ||
-        (reassign(l, s->now, w, &d) &&
-         (d.desired.count >= target.count || !lacks_peers(&s->now->config, &d))))
+    if (!peer_set_has(&target, w->ids.ids[0]))
         return true;
-    return list_asset(f, s->now, SLICE_EMPTY);
+    if (!reassign(l, s->now, w, &d) || (d.desired.count < target.count && lacks_peers(&s->now->config, &d)))
+        return list_asset(f, s->now, SLICE_EMPTY);
+    count_arrival(l, s, &d);
+    return true;
 }
 
 bool meta_lead_check_leave(struct meta_lead *l, slice peer, bool wait, struct js_failure *f)

@@ -74,7 +74,8 @@ static void set_group_target(struct change *c, const struct peer_set *peers, sli
 static bool move(struct change *c)
 {
     struct group_builder target;
-    if (!lead_place_stream(c->lead, c->req, c->next, c->old, &target, c->failure))
+    uint64_t bytes = lead_bytes_of(c->lead, client_info_owner(&c->old->client), c->next);
+    if (!lead_place_stream(c->lead, c->req, c->next, c->old, bytes, &target, c->failure))
         return false;
     set_group_target(c, &target.peers, target.group.cluster, SLICE_EMPTY);
     c->builder.group.desired.move = true;
@@ -107,6 +108,8 @@ static bool scale_up(struct change *c, const struct peer_set *now)
         .cluster = cluster,
         .config = c->next,
         .keep = now,
+        .bytes = lead_bytes_of(c->lead, client_info_owner(&c->old->client), c->next),
+        .must_fit = true,
         .ha_cost = cost,
         .needs_midge = lead_needs_midge(c->lead, client_info_owner(&c->old->client), c->next->name)};
     if (!placement_choose(&c->lead->placement_view, &request, &peers, &why))

@@ -167,6 +167,26 @@ static uint64_t room_of(const struct placement_member *m, enum store_kind storag
     return most > 0 && (uint64_t)most > used ? (uint64_t)most - used : 0;
 }
 
+static bool is_in(const struct peer_set *s, slice id)
+{
+    return s != NULL && peer_set_has(s, id);
+}
+
+/* Returns the bytes that the server lacks for what the stream holds. Reservations do not count, because they
+ * do not limit a stream without max_bytes. */
+static uint64_t shortfall_of(const struct placement_member *m, const struct placement_request *w)
+{
+    bool memory = w->config->storage == STORE_MEMORY;
+    int64_t most = memory ? m->peer->max_memory : m->peer->max_storage;
+    uint64_t used = memory ? m->peer->memory : m->peer->storage,
+             held = memory ? m->held_memory : m->held_storage;
+    if (most < 0 || is_in(w->holders, placement_id(m)))
+        return 0;
+    used = held > used ? held : used;
+    uint64_t room = (uint64_t)most > used ? (uint64_t)most - used : 0;
+    return w->bytes > room ? w->bytes - room : 0;
+}
+
 static bool fits_ha(const struct placement_state *s, const struct placement_request *w,
                     const struct placement_member *m)
 {
@@ -197,11 +217,6 @@ static bool take_unique(struct unique *u, const struct js_peer *p)
         return false;
     u->taken[u->count++] = tag;
     return true;
-}
-
-static bool is_in(const struct peer_set *s, slice id)
-{
-    return s != NULL && peer_set_has(s, id);
 }
 
 static bool is_eligible(const struct placement_state *s, const struct placement_request *w, struct unique *u,
@@ -235,7 +250,8 @@ static bool is_eligible(const struct placement_state *s, const struct placement_
     }
     if (!check_tags(p, w->config, why))
         return false;
-    if ((uint64_t)stream_reserved_bytes(w->config) > room_of(m, w->config->storage)) {
+    if ((uint64_t)stream_reserved_bytes(w->config) > room_of(m, w->config->storage) ||
+        (w->must_fit && shortfall_of(m, w) > 0)) {
         why->storage = true;
         return false;
     }
@@ -259,7 +275,7 @@ enum standing { STANDING_READY, STANDING_BEHIND, STANDING_UNABLE, STANDING_EVACU
 
 struct candidate {
     const struct placement_member *member;
-    uint64_t room;
+    uint64_t room, shortfall;
     enum standing standing;
     uint64_t ha_assets; /* 0 if the stream is not replicated */
 };
@@ -282,6 +298,8 @@ static int order(uint64_t a, uint64_t b)
 
 static int compare_ranks(const struct candidate *a, const struct candidate *b)
 {
+    if (a->shortfall != b->shortfall && a->standing != STANDING_DOWN && b->standing != STANDING_DOWN)
+        return order(a->shortfall, b->shortfall);
     return a->standing != b->standing ? order(a->standing, b->standing) : order(a->ha_assets, b->ha_assets);
 }
 
@@ -349,6 +367,7 @@ static size_t collect_eligible(struct placement_state *s, const struct placement
             continue;
         list[count++] = (struct candidate){.member = m,
                                            .room = room_of(m, w->config->storage),
+                                           .shortfall = shortfall_of(m, w),
                                            .standing = standing_of(m),
                                            .ha_assets = w->config->num_replicas > 1 ? m->ha_assets : 0};
         *online += js_peer_is_available(m->peer);

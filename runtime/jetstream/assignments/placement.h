@@ -1,9 +1,10 @@
 /* placement.h: chooses the servers for a stream (docs/spec/jetstream-cluster.md 10.1).
  *
  * The candidates are the meta group's members in the requested cluster that have the requested tags and
- * enough free space. Those that can serve (raft_groups/fitness.h) and are current come first, and then those
- * with fewer HA assets (for a replicated stream). Of these, the ones with about the most free space are
- * compared by their number of streams, then by that space, and finally by chance.
+ * enough free space for its max_bytes. Those with room for what it holds come first, then those that can
+ * serve (raft_groups/fitness.h) and are current, and then those with fewer HA assets (for a replicated
+ * stream). Of these, the ones with about the most free space are compared by their number of streams, then by
+ * that space, and finally by chance.
  *
  * The functions may be called on any thread. Servers are named by their eight-character ids, and sets
  * borrow those strings.
@@ -40,6 +41,8 @@ struct placement_member {
     uint64_t ha_assets;         /* its streams and consumers with more than one replica */
     /* The sum of max_bytes of its assigned streams. The server's own report may be older. */
     uint64_t promised_memory, promised_storage;
+    /* The bytes that its assigned streams are known to hold, including those that are moving to it. */
+    uint64_t held_memory, held_storage;
 };
 
 /* The state of the cluster on which placement decides. */
@@ -88,7 +91,10 @@ struct placement_request {
     uint64_t ha_cost;              /* HA assets that each added server gets; 0: ignore their limit */
     const struct asset_count *has; /* The number of these HA assets that each server has already. */
     size_t has_count;
-    bool needs_midge; /* the stream has a consumer with midge.* settings, which follows it */
+    uint64_t bytes; /* what the stream holds; 0: little, or not known */
+    bool must_fit;  /* A server without room for `bytes` is refused, and not only the last choice. */
+    const struct peer_set *holders; /* the servers that have those bytes already; may be NULL */
+    bool needs_midge;               /* the stream has a consumer with midge.* settings, which follows it */
 };
 
 /* The reasons for which servers were rejected, collected over all attempts. Zero it first. */

@@ -16,6 +16,7 @@
 #include "jetstream/node/clustered/clustered_marks.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_restored.h"
+#include "jetstream/node/clustered/clustered_sizes.h"
 #include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/clustered/clustered_system.h"
 #include "jetstream/node/clustered/clustered_usage.h"
@@ -226,6 +227,7 @@ void js_clustered_free(struct js_node *n)
     meta_engine_free(c->rebuilt);
     js_clustered_accounts_free(c);
     js_clustered_usage_free(c);
+    js_sizes_free(c);
     js_converge_free(c);
     js_stored_free(c);
     js_adopt_free(c);

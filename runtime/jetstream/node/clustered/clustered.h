@@ -26,6 +26,7 @@
  *   clustered_holder.c    copies on other volumes   clustered_sweep.c      retention after a start
  *   copy_verdict.c        what becomes of a copy    copy_evidence.c        the input of that verdict
  *   clustered_reply.c     replies to clients        clustered_begin.c      giving up a lost volume
+ *   clustered_sizes.c     the sizes of streams
  *
  * Owner thread: the API loop, unless a comment names another.
  *
@@ -104,6 +105,7 @@ struct js_clustered {
     struct clustered_stored *stored;
     struct clustered_adoption *adoption;
     struct table queries; /* The running queries, as struct clustered_query. */
+    struct names sizes;
     struct clustered_deferred *deferred;
     struct converging *converging;
     struct clustered_reopen *reopens;

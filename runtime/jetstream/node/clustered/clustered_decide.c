@@ -15,6 +15,7 @@
 #include "jetstream/node/clustered/clustered_query.h"
 #include "jetstream/node/clustered/clustered_reply.h"
 #include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/clustered/clustered_sizes.h"
 #include "jetstream/node/clustered/clustered_system.h"
 #include "jetstream/node/requests/requests.h"
 
@@ -23,12 +24,13 @@ static void complete_task(const struct js_clustered *c, struct js_task *t, const
     js_api_done(t, a, js_node_wall(c->node));
 }
 
-/* The stream's state comes from the backup, not from the request. The API has reserved the name with a hidden
- * stream, which only the server that receives the backup would reveal. That server hides its own entry when
- * it applies the assignment. */
+/* The stream's state comes from the backup, and that in the request only guides the placement. The API has
+ * reserved the name with a hidden stream, which only the server that receives the backup would reveal. That
+ * server hides its own entry when it applies the assignment. */
 static bool propose_restore(struct js_clustered *c, const struct js_task *t, const struct meta_request *ask,
                             struct js_failure *f)
 {
+    js_sizes_note(c, js_stream_key(t->account, t->stream_config.name), t->restore.bytes);
     if (!meta_lead_create_stream(c->lead, ask, &t->stream_config, SLICE_LIT(CLUSTERED_NO_STATE), f))
         return false;
     struct meta_stream *reserved = js_node_listed(c->node, t->account, t->stream_config.name);
@@ -316,7 +318,7 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
     bool ok = true;
     if (js_adopt_receive(c, what, body) || js_deleted_receive(c, what, body) ||
         js_converge_receive(c, what, body) || js_leaving_receive(c, what, body) ||
-        js_holder_receive(c, what, body) || c->lead == NULL)
+        js_holder_receive(c, what, body) || js_sizes_receive(c, what, body) || c->lead == NULL)
         return;
     if (slice_eq_str(what, "STREAM.ASSIGNMENT.RECONCILE"))
         ok = meta_lead_reconcile(c->lead, false, body, now, &why);

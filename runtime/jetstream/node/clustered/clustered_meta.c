@@ -6,6 +6,7 @@
 #include "jetstream/node/clustered/clustered_leaving.h"
 #include "jetstream/node/clustered/clustered_marks.h"
 #include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/clustered/clustered_sizes.h"
 #include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/clustered/clustered_system.h"
 #include "jetstream/node/hosted/hosted_stream.h"
@@ -156,6 +157,7 @@ static void become_meta_leader(struct js_clustered *c)
     const struct meta_lead_options o = {.table = c->table,
                                         .ctx = c,
                                         .look = fill_placement_state,
+                                        .bytes_of = js_sizes_get,
                                         .propose = propose,
                                         .failed = lead_failed,
                                         .follow = {c, js_clustered_update_view, NULL}};

@@ -2,6 +2,7 @@
 
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/clustered/clustered_sizes.h"
 #include "jetstream/node/core/account_subject.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
@@ -221,8 +222,10 @@ void js_clustered_usage_tick(void *ctx)
         if ((limited && has_new_bytes(a)) || new_round)
             publish_report(c, a, new_round);
     }
-    if (new_round)
+    if (new_round) {
+        js_sizes_round(c);
         js_clustered_use_new_servers(c);
+    }
     unsigned steps = any_limited ? 1 : STEPS_IN_ROUND - c->usage->step;
     c->usage->step = (c->usage->step + steps) % STEPS_IN_ROUND;
     js_node_arm(c->node, &c->usage->timer, steps * STEP_NS, js_clustered_usage_tick, c);

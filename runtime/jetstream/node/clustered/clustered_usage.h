@@ -23,8 +23,8 @@ struct clustered_usage {
     struct net_timer timer;
 };
 
-/* Publishes the reports that are due, calls js_clustered_use_new_servers every 1.5 seconds, and arms its own
- * timer again. The argument is a struct js_clustered. */
+/* Publishes the reports that are due, calls js_sizes_round and js_clustered_use_new_servers every 1.5
+ * seconds, and arms its own timer again. The argument is a struct js_clustered. */
 void js_clustered_usage_tick(void *clustered);
 /* Stores another server's report. Ignores an invalid one. */
 void js_clustered_usage_receive(struct js_clustered *, slice subject, slice body);

@@ -114,8 +114,9 @@ struct hosted_subs {
 
 /* quota.c */
 struct hosted_quota {
-    /* The bytes that the stream has added to the usage; 0 unless it is open or has a staged batch. */
-    int64_t bytes;
+    /* The bytes that the stream has added to the usage; 0 unless it is open or has a staged batch. Any loop
+     * may read it. */
+    _Atomic int64_t bytes;
     unsigned tier; /* The account's usage tier in which `bytes` is counted. */
     bool is_extra; /* see js_quota_set_extra */
     /* The stream's replica sets this while no quorum of replicas has room; see replica_rest.c. */

@@ -110,7 +110,7 @@ static unsigned follow_tier(struct hosted_stream *h)
 static inline void count_on_server(struct hosted_stream *h, int64_t bytes)
 {
     struct js_node *n = h->shard->node;
-    h->quota.bytes += bytes;
+    atomic_store_explicit(&h->quota.bytes, h->quota.bytes + bytes, memory_order_relaxed);
     int64_t before =
         atomic_fetch_add_explicit(in_memory(h) ? &n->memory : &n->storage, bytes, memory_order_relaxed);
     if (in_memory(h))

@@ -1,0 +1,107 @@
+#include "jetstream/node/clustered/clustered_sizes.h"
+
+#include "jetstream/node/clustered/clustered_api.h"
+#include "jetstream/node/hosted/hosted_stream.h"
+
+#define WHAT "STREAM.SIZES"
+
+enum { REPEAT_ROUNDS = 20, SIZES_MAX = 100000, ENTRY_BYTES = 16, REPORT_BYTES_MAX = 32 << 10 };
+
+struct stream_size {
+    uint64_t stream; /* Its bytes are the key in js_clustered.sizes. */
+    uint64_t bytes;
+    unsigned rounds; /* since its last report */
+};
+
+static slice key_of(const uint64_t *stream)
+{
+    return slice_make(stream, sizeof *stream);
+}
+
+uint64_t js_sizes_get(void *clustered, uint64_t stream)
+{
+    const struct stream_size *s = names_get(&((struct js_clustered *)clustered)->sizes, key_of(&stream));
+    return s == NULL ? 0 : s->bytes;
+}
+
+void js_sizes_note(struct js_clustered *c, uint64_t stream, uint64_t bytes)
+{
+    struct stream_size *s = names_get(&c->sizes, key_of(&stream));
+    bool is_new = s == NULL;
+    if (bytes == 0) {
+        free(names_take(&c->sizes, key_of(&stream)));
+        return;
+    }
+    if (is_new &&
+        (c->sizes.count == SIZES_MAX || !names_reserve(&c->sizes) || (s = malloc(sizeof *s)) == NULL))
+        return;
+    *s = (struct stream_size){.stream = stream, .bytes = bytes};
+    if (is_new)
+        (void)names_put(&c->sizes, key_of(&s->stream), s); /* The room is reserved. */
+}
+
+bool js_sizes_receive(struct js_clustered *c, slice what, slice body)
+{
+    if (!slice_eq_str(what, WHAT))
+        return false;
+    for (struct byte_reader in = byte_reader_of(body); reader_left(&in) >= ENTRY_BYTES;) {
+        uint64_t stream = take_u64(&in);
+        js_sizes_note(c, stream, take_u64(&in));
+    }
+    return true;
+}
+
+static int64_t smallest_limit(const struct js_peers *peers)
+{
+    int64_t least = INT64_MAX;
+    for (const struct js_peer *p = peers->list; p < peers->list + peers->count; p++) {
+        least = p->max_memory > 0 && p->max_memory < least ? p->max_memory : least;
+        least = p->max_storage > 0 && p->max_storage < least ? p->max_storage : least;
+    }
+    return least;
+}
+
+/* Appends the stream's size to the report if it is due. A stream below `large` bytes has the size 0. */
+static void add_if_due(struct js_clustered *c, struct hosted_stream *h, int64_t large,
+                       struct byte_buf *report)
+{
+    int64_t held = atomic_load(&h->quota.bytes);
+    uint64_t bytes = held < large ? 0 : (uint64_t)held;
+    if (!hosted_stream_leads(h) || (bytes == 0 && c->sizes.count == 0))
+        return;
+    uint64_t stream = js_stream_key(h->account->name, slice_str(h->name));
+    const struct stream_size *known = names_get(&c->sizes, key_of(&stream));
+    if (known == NULL ? bytes == 0
+                      : known->rounds < REPEAT_ROUNDS && bytes >= known->bytes - known->bytes / 32 &&
+                            bytes <= known->bytes + known->bytes / 32)
+        return;
+    js_sizes_note(c, stream, bytes);
+    buf_u64(report, stream);
+    buf_u64(report, bytes);
+}
+
+void js_sizes_round(struct js_clustered *c)
+{
+    int64_t large = smallest_limit(js_cluster_peers(c->node->cluster)) / 100;
+    struct byte_buf report = {0};
+    for (size_t i = c->sizes.count; i-- > 0;) {
+        struct stream_size *s = c->sizes.items[i].value;
+        if (++s->rounds > 2 * REPEAT_ROUNDS)
+            js_sizes_note(c, s->stream, 0);
+    }
+    for (const struct js_account *a = c->node->accounts; a != NULL; a = a->next) {
+        for (size_t i = 0; i < a->streams.count && report.len < REPORT_BYTES_MAX;
+             i++) /* The next round has the rest. */
+            add_if_due(c, a->streams.items[i].value, large, &report);
+    }
+    if (report.len > 0 && !report.failed)
+        js_clustered_publish(c, SLICE_LIT("$SYS.JSC." WHAT), SLICE_EMPTY, buf_view(&report));
+    buf_free(&report);
+}
+
+void js_sizes_free(struct js_clustered *c)
+{
+    for (size_t i = 0; i < c->sizes.count; i++)
+        free(c->sizes.items[i].value);
+    free(c->sizes.items);
+}

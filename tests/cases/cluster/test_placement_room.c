@@ -1,0 +1,90 @@
+/* Placement counts the bytes that a stream holds, also without max_bytes. */
+#include "sim/cluster_rig.h"
+#include "sim/events.h"
+#include "unit.h"
+
+#define SMALL        "max_file: 1M"
+#define ON(tag)      "\"placement\":{\"tags\":[\"" tag "\"]}"
+#define UPDATE(more) "{\"name\":\"S\",\"subjects\":[\"s.>\"]," more "}"
+#define NO_ROOM      "insufficient storage"
+
+static struct cluster_rig rig;
+
+static void restart_as(unsigned server, const char *tag, const char *limit)
+{
+    rig.tag = tag;
+    rig.jetstream = limit;
+    rig_stop(&rig, server);
+    rig_start(&rig, server);
+    CU_ASSERT_FATAL(rig_await_monitor(&rig, server, "HEALTHZ", "\"status\":\"ok\""));
+}
+
+static bool create_on_large(const char *name)
+{
+    return rig_await(
+        &rig, 0, text_of("$JS.API.STREAM.CREATE.%s", name),
+        text_of("{\"name\":\"%s\",\"subjects\":[\"%c.>\"]," ON("large") "}", name, name[0] - 'A' + 'a'),
+        "\"created\"");
+}
+
+/* S has 1.5 MB on the first server, and the two others take 1 MiB. */
+static void open_with_large_stream(void)
+{
+    rig_open(&rig, 1, 3, "");
+    restart_as(0, "large", "");
+    restart_as(1, "small", SMALL);
+    restart_as(2, "small", SMALL);
+    CU_ASSERT_FATAL(create_on_large("S") && rig_publish(&rig, 0, 1, 150, 1, 10000));
+    rig_run(&rig, 2 * RIG_SECOND);
+}
+
+static void a_stream_does_not_move_to_a_server_without_room(void)
+{
+    open_with_large_stream();
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.UPDATE.S", UPDATE(ON("small")), NO_ROOM));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.UPDATE.S", UPDATE("\"num_replicas\":1"), "\"config\""));
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.UPDATE.S", UPDATE("\"num_replicas\":3"), NO_ROOM));
+    CU_ASSERT(rig_await_system(&rig, 0, "$JS.API.ACCOUNT.STREAM.MOVE.A.S", "{\"server\":\"s1\"}", NO_ROOM));
+    CU_ASSERT(rig_await_system(&rig, 0, "$JS.API.SERVER.EVACUATE",
+                               "{\"peer\":\"s1\",\"midge_keep_copies\":true}",
+                               "no other server of its cluster can take"));
+    CU_ASSERT(rig_publish(&rig, 0, 151, 151, 1, 20) && rig_await_copy(&rig, 0, 151));
+
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.PURGE.S", "{\"keep\":10}", "success"));
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.UPDATE.S", UPDATE("\"num_replicas\":3"), "\"config\""));
+    CU_ASSERT(rig_await_copy(&rig, 1, 10) && rig_await_copy(&rig, 2, 10));
+    rig_close(&rig);
+}
+
+/* The limit of the third server is within a fifth of the others', which alone would count as equal. */
+static void a_restore_goes_to_the_server_with_room(void)
+{
+    struct event_site site;
+    struct byte_buf archive = {0};
+    rig_open(&rig, 1, 3, "max_file: 1000000");
+    restart_as(2, "large", "max_file: 1240000");
+    rig_site(&rig, &site, NULL);
+    CU_ASSERT_FATAL(create_on_large("S") && rig_publish(&rig, 0, 1, 118, 1, 10000));
+    CU_ASSERT(create_on_large("T"));
+    unsigned inbox = sim_conn_subscribe(site_conn(&site, false), "_BACKUP");
+    rig_run(&rig, RIG_SECOND);
+    struct json *backup =
+        sim_conn_api(site_conn(&site, false), "STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"_BACKUP\"}");
+    CU_ASSERT_FATAL(site_download(&site, inbox, &archive));
+    json_assign(json_get(backup, "config"), "placement", "null");
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "success"));
+    rig_run(&rig, 11 * RIG_SECOND);
+    CU_ASSERT(site_upload(&site, (struct event){.stream = "S", .dice = 999}, backup, buf_view(&archive)));
+    CU_ASSERT(rig_await_copy(&rig, 2, 118));
+    json_free(backup);
+    buf_free(&archive);
+    site_disconnect(&site);
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_stream_does_not_move_to_a_server_without_room),
+    UNIT_TEST(a_restore_goes_to_the_server_with_room),
+};
+UNIT_MAIN("room for placement", tests)
