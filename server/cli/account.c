@@ -173,6 +173,8 @@ static void run_account_verify(void)
 static void choose_config(struct account_stream *s)
 {
     s->config = backup_config(&s->backup);
+    if (flag_given("cluster"))
+        s->backup.cluster = SLICE_EMPTY;
     /* A stream with asynchronous persistence cannot have replicas. */
     if (slice_eq_str(json_get_text(s->config, "persist_mode"), "async"))
         s->config = json_set(s->config, "num_replicas", json_of_int(1));

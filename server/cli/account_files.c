@@ -196,11 +196,13 @@ void account_files_commit(const char *directory, struct account_streams all, sli
             continue;
         while (all.items[next].directory == NULL)
             next = (next + 1) % all.count;
+        slice cluster = json_of_text(json_get_text(s->info, "cluster.name"));
         file_put(path_in(s->directory, RECORD),
-                 cli_format(
-                     "{\"version\":%d,\"began\":%.*s,\"next\":%.*s,\"archive_crc\":%u,\"metadata_crc\":%u}\n",
-                     RECORD_VERSION, CLI_S(began), CLI_S(json_of_text(slice_str(all.items[next].name))),
-                     s->backup.totals.archive_crc, s->backup.totals.metadata_crc));
+                 cli_format("{\"version\":%d,\"began\":%.*s,\"next\":%.*s,\"archive_crc\":%u,\"metadata_"
+                            "crc\":%u,\"cluster\":%.*s}\n",
+                            RECORD_VERSION, CLI_S(began),
+                            CLI_S(json_of_text(slice_str(all.items[next].name))),
+                            s->backup.totals.archive_crc, s->backup.totals.metadata_crc, CLI_S(cluster)));
         directory_sync(s->directory);
     }
     directory_sync(path_in(directory, WRITING));
@@ -239,6 +241,7 @@ static struct account_stream open_stream(const char *directory)
         cli_fail(CLI_FAILED, "%s is damaged, or was written by a later release", record);
     check_crc(&s, "metadata_crc", s.backup.totals.metadata_crc, s.backup.metadata);
     s.name = cli_str(s.backup.name);
+    s.backup.cluster = json_get_text(s.record, "cluster");
     return s;
 }
 

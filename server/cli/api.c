@@ -74,16 +74,16 @@ static slice without_html_escapes(slice json)
     return codec_out_slice(&out);
 }
 
-static slice request_with_retries(slice suffix, slice body, int64_t timeout, bool patient)
+static slice request_with_retries(slice suffix, slice headers, slice body, int64_t timeout, bool patient)
 {
     slice subject = api_subject(suffix);
     struct nats_message m;
     connection_info(); /* Connect first, so that the timeout begins after the login. */
-    if (body.len > (size_t)connection_max_payload())
+    if (headers.len + body.len > (size_t)connection_max_payload())
         body = without_html_escapes(body);
     int64_t deadline = cli_now() + timeout;
     do {
-        if (!request(subject, SLICE_EMPTY, body, patient || is_read_only_request(suffix), &m, deadline))
+        if (!request(subject, headers, body, patient || is_read_only_request(suffix), &m, deadline))
             cli_fail(CLI_NO_REPLY, "no reply to %.*s within %.*s", CLI_S(subject),
                      CLI_S(output_duration(timeout)));
     } while ((m.status == STATUS_NO_RESPONDERS ? patient : api_error(m.payload) == API_UNAVAILABLE) &&
@@ -100,12 +100,18 @@ static slice request_with_retries(slice suffix, slice body, int64_t timeout, boo
 
 slice api_try(slice suffix, slice body)
 {
-    return request_with_retries(suffix, body, settings_get()->timeout, false);
+    return api_try_with_headers(suffix, SLICE_EMPTY, body);
+}
+
+slice api_try_with_headers(slice suffix, slice headers, slice body)
+{
+    return request_with_retries(suffix, headers, body, settings_get()->timeout, false);
 }
 
 slice api_try_through_outage(slice suffix, slice body)
 {
-    return request_with_retries(suffix, body, settings_get()->timeout + CONNECTION_OUTAGE_MAX, true);
+    return request_with_retries(suffix, SLICE_EMPTY, body, settings_get()->timeout + CONNECTION_OUTAGE_MAX,
+                                true);
 }
 
 slice api_optional(slice subject, slice body)

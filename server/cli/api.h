@@ -19,6 +19,7 @@ slice api_subject(slice suffix);
 /* Sends a request and returns the reply, which may hold an error. Fails if no reply arrives. Returns an empty
  * slice after an expected permission denial (connection.h). */
 slice api_try(slice suffix, slice body);
+slice api_try_with_headers(slice suffix, slice headers, slice body);
 /* Like api_try, for an idempotent request. The request is repeated during an outage until a server is
  * back. */
 slice api_try_through_outage(slice suffix, slice body);

@@ -16,6 +16,7 @@
 #include "store/backup_read.h"
 #include "store/backup_tar.h"
 
+#include <midge/headers.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <zlib.h>
@@ -445,8 +446,15 @@ static slice begin_restore(const struct stream_backup *b, slice config, slice wh
 {
     slice request = backup_request(b, config);
     slice suffix = cli_format("STREAM.RESTORE.%.*s", CLI_S(json_get_text(config, "name")));
+    struct codec_out headers = cli_buffer();
+    if (b->cluster.len > 0 && !slice_eq(b->cluster, connection_info()->cluster)) {
+        codec_headers_begin(&headers, 0, SLICE_EMPTY);
+        codec_headers_field(&headers, SLICE_LIT("Midge-Cluster"), b->cluster);
+        codec_headers_end(&headers);
+    }
     for (int64_t deadline = cli_now() + SETTLE_TIME;; connection_sleep(5 * POLL_PAUSE)) {
-        slice reply = api_try(suffix, request);
+        slice reply = api_try_with_headers(
+            suffix, codec_out_ok(&headers) ? codec_out_slice(&headers) : SLICE_EMPTY, request);
         if (!waits || api_error(reply) != API_NAME_IN_USE || cli_now() >= deadline)
             return json_get_text(api_check(reply, what), "deliver_subject");
     }

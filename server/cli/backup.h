@@ -40,6 +40,7 @@ struct stream_backup {
     void *ctx;
     /* A restore that begins before this time of cli_now is retried if the server lacks space. */
     int64_t room_expected_until;
+    slice cluster; /* the cluster that the restore should try first, or empty */
 
     /* backup_check sets these, and completes `totals`. */
     int64_t last_seq;

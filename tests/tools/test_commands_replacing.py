@@ -399,6 +399,35 @@ def test_a_user_with_long_permissions_restores_dead_letter_settings(p):
         assert result.returncode == 0 if name == "allowed" else "no permission to publish" in result.stderr, result
 
 
+def test_an_account_restore_returns_each_stream_to_its_cluster(p):
+    if p.program != MIDGE:
+        return
+    names = ("east", "west")
+    gateways, ports = {name: p.port() for name in names}, {}
+    remotes = ", ".join(f"{{name: {name}, url: 'nats://127.0.0.1:{port}'}}" for name, port in gateways.items())
+    for name in names:
+        route = f"127.0.0.1:{p.port()}"
+        ports[name] = p.serve(
+            f"jetstream {{ store_dir: {name} }}\nno_auth_user: u\n"
+            "accounts { T { jetstream: on, users: [{user: u, password: p}] } }\n"
+            f"cluster {{ name: {name}, listen: {route}, routes: ['nats://{route}'] }}\n"
+            f"gateway {{ name: {name}, listen: 127.0.0.1:{gateways[name]}, gateways: [{remotes}] }}", name)[1]
+
+    def clusters():
+        return [p.json("stream", "info", name)["cluster"]["name"] for name in names]
+
+    for name in names:  # A reply is lost until both gateways are open.
+        assert any(attempt(p, "stream", "add", name, "--server", f"127.0.0.1:{ports[name]}", "--timeout", "2s")
+                   .returncode == 0 for _ in range(60))
+    assert clusters() == ["east", "west"]
+    p.run("account", "backup", "b")
+    for more, wanted in (([], ["east", "west"]), (["--cluster", ""], ["west", "west"])):
+        for name in names:
+            p.run("stream", "rm", name, "-f")
+        p.run("account", "restore", "b", *more)
+        assert clusters() == wanted and "placement" not in p.json("stream", "info", "east")["config"]
+
+
 def test_an_object_stays_whole_without_the_right_to_purge(p):
     p.serve(DENYING % ("js", "PURGE.*"))
     p.run("object", "add", "B")

@@ -89,8 +89,12 @@ struct js_snapshot_request {
     bool check; /* verify all messages first */
 };
 
+/* Names the cluster that a restore tries first, unless the stream's placement names one. */
+#define JS_HOME_HEADER "Midge-Cluster"
+
 struct js_restore_request {
     uint64_t bytes; /* of the stream, as the client has announced them */
+    slice cluster;  /* from the header JS_HOME_HEADER, or empty */
 };
 
 struct js_replace_request {

@@ -2,6 +2,7 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
+#include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -186,6 +187,7 @@ void start_stream_restore(struct js_call *call)
     }
     task->stream_config = copy;
     task->restore = (struct js_restore_request){.bytes = announced_bytes(b->state)};
+    (void)codec_headers_get(call->r.hdr, SLICE_LIT(JS_HOME_HEADER), &task->restore.cluster);
     call_run(call);
 }
 

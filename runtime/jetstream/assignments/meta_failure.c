@@ -48,7 +48,7 @@ static void consumer_failed(struct meta_lead *l, const struct asset_stream *s, c
         return;
     if (a->reply.len > 0)
         reply(ctx, a->reply, r->response);
-    const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
+    const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now, SLICE_EMPTY};
     if (!r->is_update && is_young(a->created, now))
         meta_lead_delete_consumer(l, &ask, r->stream, r->consumer, &why);
 }
@@ -63,7 +63,7 @@ static void stream_failed(struct meta_lead *l, const struct asset_stream *s, con
         return;
     if (a->reply.len > 0)
         reply(ctx, a->reply, r->create_response.len > 0 ? r->create_response : r->restore_response);
-    const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now};
+    const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now, SLICE_EMPTY};
     /* An adopted stream has data and no request, and must outlive a failure to open it. */
     if (r->restore_response.len > 0 || (!r->is_update && a->subject.len > 0 && is_young(a->created, now)))
         meta_lead_delete_stream(l, &ask, r->stream, &why);

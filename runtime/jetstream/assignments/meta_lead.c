@@ -146,8 +146,8 @@ static void clusters_for(const struct placement_state *placement_view, const str
         peer_set_add(out, all.ids[i]);
 }
 
-/* Uses the cluster of the stream's placement if it names one. Otherwise it tries the client's cluster, and
- * then the nearest others. */
+/* Uses the cluster of the stream's placement if it names one. Otherwise it tries the request's `home`, the
+ * client's cluster, and then the nearest others. */
 bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, const struct stream_config *c,
                        const struct stream_assignment *old, uint64_t bytes, struct group_builder *d,
                        struct js_failure *f)
@@ -171,6 +171,8 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, cons
     *d = (struct group_builder){.group = {.store = c->storage}};
     if (old != NULL)
         peer_set_add_all(&holders, &old->group.peers);
+    if (!fixed && req->home.len > 0)
+        peer_set_add(&clusters, req->home);
     if (fixed)
         peer_set_add(&clusters, c->placement.cluster);
     else

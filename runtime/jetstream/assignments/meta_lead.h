@@ -53,6 +53,7 @@ struct meta_request {
     const struct client_info *client; /* its account owns the stream */
     slice subject, reply;
     int64_t now; /* ns of the Unix epoch */
+    slice home;  /* a cluster to try before the client's, or empty */
 };
 
 /* ---- streams ---- */
