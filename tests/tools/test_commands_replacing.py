@@ -386,6 +386,9 @@ def test_a_user_with_long_permissions_restores_dead_letter_settings(p):
     api = ['"$JS.API.>"', '"$JS.SNAPSHOT.>"', *(f'"$JS.ACK.STREAM{i}.>"' for i in range(300))]
     rules = {"api": (api, []), "other": (api + ["other"], []), "denied": (api + ['"*"'], ["dead"]),
              "allowed": (api + ["dead"], [])}
+    many = [f'"orders.region{i}.>"' for i in range(1000)]
+    rules |= {"other-many": (api + many, []), "denied-many": (api + ['"*"'], many + ["dead"]),
+              "allowed-many": (api + many[:500] + ["dead"], many[500:])}
     users = ", ".join(f"{{user: {name}, password: p, permissions {{ publish {{ allow: [{', '.join(allow)}], "
                       f"deny: [{', '.join(['never', *deny])}] }} }} }}" for name, (allow, deny) in rules.items())
     p.serve(f"{JETSTREAM}\nno_auth_user: u\n"
@@ -396,7 +399,11 @@ def test_a_user_with_long_permissions_restores_dead_letter_settings(p):
     p.run("stream", "rm", "S", "-f")
     for name in rules:
         result = attempt(p, "stream", "restore", "b", "--user", name, "--password", "p")
-        assert result.returncode == 0 if name == "allowed" else "no permission to publish" in result.stderr, result
+        if name.startswith("allowed"):
+            assert result.returncode == 0, result
+            p.run("stream", "rm", "S", "-f")
+        else:
+            assert "no permission to publish" in result.stderr, result
 
 
 def test_an_account_restore_returns_each_stream_to_its_cluster(p):

@@ -12,12 +12,17 @@
 #include "jetstream/config/fields.h"
 #include "jetstream/mqtt_queues/wire.h"
 
+#include <midge/base64.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdlib.h>
 
-#define REFUSED     SLICE_LIT("-")
-#define CHECKED_MAX 3000 /* bytes of permissions; the requester's description must fit CLIENT_INFO_ROOM */
+#define REFUSED SLICE_LIT("-")
+/* The bytes of permissions that a restore carries as JSON. The requester's description must fit
+ * CLIENT_INFO_ROOM. */
+#define CHECKED_PLAIN_MAX 3000
+/* Longer ones are carried in base64, which has no escapes and so needs none of that room. */
+#define CHECKED_MAX ((size_t)45000)
 
 static bool all_mapped(struct account *a, slice subject, bool (*fn)(void *ctx, slice subject), void *ctx)
 {
@@ -318,23 +323,45 @@ static bool put_publish_rules(struct codec_out *out, slice permissions)
     return ok;
 }
 
+/* Returns the JSON list of permissions in a restore's record, or an empty slice. `room` has CHECKED_MAX
+ * bytes. */
+static slice read_permissions(slice checked, uint8_t *room)
+{
+    size_t len, error_at;
+    if (slice_starts(checked, SLICE_LIT("[")))
+        return checked;
+    return room != NULL && checked.len <= CHECKED_MAX / 3 * 4 &&
+                   codec_base64_decode(checked, CODEC_BASE64_STD, room, &len, &error_at)
+               ? slice_make(room, len)
+               : SLICE_EMPTY;
+}
+
 static uint32_t screen_restore(struct delivery *d, struct origin *from, struct account *a,
                                const struct message *m, const struct delivery_publisher *p)
 {
-    uint8_t text[CHECKED_MAX];
-    struct codec_out list = codec_out_on(text, sizeof text);
-    slice before = checked_before(from, m);
+    uint8_t *text = malloc(CHECKED_MAX), *other = malloc(codec_base64_size(CHECKED_MAX, CODEC_BASE64_STD));
+    struct codec_out list = codec_out_on(text, text == NULL || other == NULL ? 0 : CHECKED_MAX);
+    slice recorded = checked_before(from, m), before = read_permissions(recorded, other);
     codec_out_byte(&list, '[');
     slice permissions = p->permissions == NULL ? SLICE_LIT("{}") : permissions_json(p->permissions);
     bool written = true;
-    if (permissions.len + before.len + 2 <= sizeof text)
+    if (permissions.len + before.len + 2 <= CHECKED_PLAIN_MAX)
         codec_out_put(&list, permissions);
     else
         written = put_publish_rules(&list, permissions);
     codec_out_put(&list, before.len > 0 ? SLICE_LIT(",") : SLICE_LIT("]"));
     codec_out_put(&list, slice_from(before, 1));
-    bool known = written && codec_out_ok(&list) && (before.len == 0 || before.ptr[0] == '[');
-    return publish_screened(d, from, a, m, known ? codec_out_slice(&list) : REFUSED, false);
+    bool known =
+        written && codec_out_ok(&list) && (recorded.len == 0 || slice_starts(before, SLICE_LIT("[")));
+    slice checked = known ? codec_out_slice(&list) : REFUSED;
+    if (checked.len > CHECKED_PLAIN_MAX) {
+        codec_base64_encode(checked, CODEC_BASE64_STD, other);
+        checked = slice_make(other, codec_base64_size(checked.len, CODEC_BASE64_STD));
+    }
+    uint32_t takers = publish_screened(d, from, a, m, checked, false);
+    free(text);
+    free(other);
+    return takers;
 }
 
 bool js_needs_screen(slice subject)
@@ -423,7 +450,9 @@ bool js_screen_allows_restore(slice requester, struct account *a, const struct c
     js_requester_checked(requester, a->name, &checked);
     slice value = codec_out_ok(&checked) ? codec_out_slice(&checked) : SLICE_EMPTY;
     const struct consumer_settings settings = consumer_settings_of(c);
-    bool allowed = all_allow(value, a, &settings) || refuse(f, to, value);
+    uint8_t *room = malloc(CHECKED_MAX);
+    bool allowed = all_allow(read_permissions(value, room), a, &settings) || refuse(f, to, value);
+    free(room);
     free(checked.ptr);
     return allowed;
 }
