@@ -229,6 +229,9 @@ struct delivery_host {
     delivery_gateways_fn gateways;
     void *gateways_ctx;
     atomic_bool gateways_optimistic;
+    /* Before this monotonic time, a server that has just started may lack the gateway for a reply. 0: it has
+     * them all. */
+    _Atomic int64_t gateways_open_by;
     struct reply_notes *reply_map, *measured; /* mapped_reply.h, latency_remote.h */
     _Atomic uint64_t reply_map_count, measured_count;
     /* Replaces the operations of DELIVERY_CLIENT for traced messages (msg_trace.h). */

@@ -18,6 +18,9 @@ struct gateway_hash gateway_hash_of(slice name)
 
 /* ---- the set of connections ---- */
 
+/* The time after the start from which a cluster without a gateway counts as unreachable. */
+#define OPENING_MAX (5 * NS_PER_SECOND)
+
 static void free_set(struct epoch_node *n)
 {
     free(n);
@@ -81,12 +84,25 @@ void gateways_update_optimistic(struct gateways *gs)
     pthread_mutex_unlock(&gs->lock);
 }
 
+static bool reaches_all_configured(const struct gateways *gs)
+{
+    for (size_t i = 0; i < gs->options.remote_count; i++) {
+        char name[ROUTE_NAME];
+        snprintf(name, sizeof name, "%.*s", LOG_SLICE(gs->options.remotes[i].name));
+        if (!slice_eq_str(gs->options.name, name) && !has_outbound(gateways_now(gs), name))
+            return false;
+    }
+    return true;
+}
+
 bool gateways_register(struct gateway *g)
 {
     struct gateways *gs = gateways_of(g);
     pthread_mutex_lock(&gs->lock);
     const struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
     g->registered = !(gateway_outbound(g) && has_outbound(set, g->name)) && add_to_set(gs, g);
+    if (gateway_outbound(g) && reaches_all_configured(gs))
+        atomic_store(&gs->options.params.delivery->gateways_open_by, 0);
     pthread_mutex_unlock(&gs->lock);
     gateways_update_optimistic(gs);
     return g->registered;
@@ -202,6 +218,7 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
     }
     o->params.delivery->gateways = gateways_optimistic;
     o->params.delivery->gateways_ctx = gs;
+    atomic_store(&o->params.delivery->gateways_open_by, INT64_MAX);
     fabric->gateways = gs;
     return gs;
 }
@@ -235,6 +252,7 @@ int gateways_start(struct gateways *gs)
     log_inf(o->params.log, "Gateway name is %.*s", LOG_SLICE(o->name));
     log_inf(o->params.log, "Listening for gateways connections on %s:%d", o->host, gateways_port(gs));
     make_url(gs);
+    atomic_store(&o->params.delivery->gateways_open_by, env_mono_ns(o->params.env) + OPENING_MAX);
     clusters_start(gs);
     return 0;
 }

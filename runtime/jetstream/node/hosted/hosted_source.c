@@ -139,7 +139,9 @@ static enum mirror_service service_of(const struct hosted_source *s)
     enum mirror_service service =
         c->mirror_direct && c->has_mirror ? sourcing_mirror_service(s->engine) : MIRROR_SERVES_NONE;
     bool refuses = service == MIRROR_SERVES_STALE && stale_get_policy(s->stream) == GET_REFUSED;
-    return refuses || sourcing_has_stopped(s->stream->engine) ? MIRROR_SERVES_NONE : service;
+    bool leaves_to_origin = service != MIRROR_SERVES_STALE && hosted_stream_awaits_gateways(s->stream);
+    return refuses || leaves_to_origin || sourcing_has_stopped(s->stream->engine) ? MIRROR_SERVES_NONE
+                                                                                  : service;
 }
 
 /* Serves a direct get that is addressed to the origin. A subject may follow the origin's name. */

@@ -116,6 +116,11 @@ static struct sub *take_known(struct known_sub *known, size_t count, slice subje
     return sub;
 }
 
+bool hosted_stream_awaits_gateways(const struct hosted_stream *h)
+{
+    return h->shard->loop->now < atomic_load(&h->shard->delivery->host->gateways_open_by);
+}
+
 /* The replicas of a stream and its mirrors share the direct gets in one queue group. */
 bool hosted_direct_subscribe(struct hosted_stream *h, struct internal_sub *box, struct sub *subs[2],
                              slice name, uint32_t tag)

@@ -237,6 +237,8 @@ bool hosted_stream_subscribe(struct hosted_stream *);
 void hosted_stream_resubscribe(struct hosted_stream *);
 /* Makes other servers send direct gets to other replicas, or to this one again. */
 void hosted_stream_withdraw_gets(struct hosted_stream *, bool on);
+/* Returns whether the server has just started, and may be unable to reply to other clusters. */
+bool hosted_stream_awaits_gateways(const struct hosted_stream *);
 /* Replies to a direct get from the local store, without a check that this replica is current. */
 void hosted_stream_get(struct hosted_stream *, const struct stream_message *, int64_t now);
 /* Works like hosted_stream_get, but can flag the reply as stale or refuse the get. */

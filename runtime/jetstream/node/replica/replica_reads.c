@@ -251,10 +251,14 @@ static void resume_gets_if_current(struct replica_reads *r)
         set_leaves_gets(r, false);
 }
 
-/* Returns whether this replica should leave reads to its peers, because it is damaged, lacks its tier or
- * cannot write. A replica that cannot write learns of no leader, and its store may return errors. */
+/* Returns whether this replica should leave reads to its peers, because it is damaged, lacks its tier or its
+ * gateways, or cannot write. A replica that cannot write learns of no leader, and its store may return
+ * errors. */
 static bool is_unfit_for_reads(const struct replica_reads *r)
 {
+    if (hosted_stream_awaits_gateways(r->stream) && !replica_leads(r->stream->replica) &&
+        js_group_has_sound_peer(r->member->node->cluster, r->member->group))
+        return true;
     if (replica_lacks_tier(r->stream->replica) && !replica_leads(r->stream->replica) &&
         js_group_prefers_peer(r->member->node->cluster, r->member->group))
         return true;
