@@ -3,7 +3,10 @@
  *
  * On the same server, the new connection replaces the old one. The other servers of the super-cluster get the
  * note "LEAF <identity> <account>". They close the old connection only if it does not reply to a PING,
- * because two leaf nodes of one name can work side by side on different servers. */
+ * because two leaf nodes of one name can work side by side on different servers.
+ *
+ * A generated name changes at each start, so a leaf node without a server_name is known by its domain. Its
+ * old connection always gets that PING. */
 #include "fabric/leaf/leaf_private.h"
 
 #include "account/share.h"
@@ -21,11 +24,14 @@ static bool is_replaceable(const struct leaf *f)
     return f->link.dial == NULL && f->remote_account[0] != '\0';
 }
 
-/* Writes a digest of the leaf node's name, cluster and account, which is the same on every server. */
+/* Writes a digest of the leaf node's name and cluster, or domain, and of its account, which is the same on
+ * every server. */
 static slice identity_of(const struct leaf *f, char text[IDENTITY_DIGITS + 1])
 {
-    uint64_t hash = hash_bytes(slice_str(f->cluster), hash_bytes(slice_str(f->remote_account), 0));
-    snprintf(text, IDENTITY_DIGITS + 1, "%016" PRIx64, hash_bytes(slice_str(f->name), hash));
+    uint64_t hash = hash_bytes(slice_str(f->remote_account), f->domain_hash);
+    if (f->domain_hash == 0)
+        hash = hash_bytes(slice_str(f->name), hash_bytes(slice_str(f->cluster), hash));
+    snprintf(text, IDENTITY_DIGITS + 1, "%016" PRIx64, hash);
     return slice_str(text);
 }
 
@@ -56,8 +62,10 @@ void leaf_claim_name(struct leaf_account *a, struct leaf *f)
     for (struct table_link *at = table_first(&a->accepted, hash); at != NULL; at = table_next(at)) {
         struct leaf *o = CONTAINER_OF(at, struct leaf, by_name);
         if (strcmp(o->name, f->name) != 0 || strcmp(o->cluster, f->cluster) != 0 ||
-            strcmp(o->remote_account, f->remote_account) != 0)
+            strcmp(o->remote_account, f->remote_account) != 0) {
+            link_request_liveness_check(&o->link, t);
             continue;
+        }
         link_log(&f->link, LOG_WRN, "Replacing connection from same server");
         link_replace(&o->link, t, LEAF_DUPLICATE);
     }

@@ -1,6 +1,7 @@
 /* INFO and CONNECT between a leaf node and its hub: docs/spec/fabric.md 5.3. */
 #include "fabric/link/frame.h"
 #include "fabric/leaf/leaf_private.h"
+#include "base/hash.h"
 #include "fabric/link/no_memory.h"
 
 #include "base/duration.h"
@@ -244,6 +245,7 @@ void leaf_admit(struct leaf *f, const struct codec_leaf_connect *c, struct accou
     l->peer.traces = c->protocol >= LINK_TRACES;
     f->isolated = o->isolate || c->isolate;
     store_peer_names(f, c->cluster, c->name);
+    f->domain_hash = c->domain.len > 0 && slice_eq(c->name, c->server_id) ? hash_bytes(c->domain, 0) : 0;
     if (c->cluster.len > 0 && !slice_eq(c->cluster, c->name) &&
         codec_nkey_is(c->server_id, CODEC_NKEY_SERVER))
         snprintf(f->via, sizeof f->via, FRAME_VIA "%.*s", FRAME_VIA_ID, (const char *)c->server_id.ptr);

@@ -97,6 +97,7 @@ struct leaf {
     const char *upgrade_error; /* why the upgrade failed */
     char cluster[ROUTE_NAME];  /* The peer's cluster name. peer.cluster points here. */
     char name[256], remote_account[ROUTE_NAME];
+    uint64_t domain_hash;        /* of an accepted peer that has a domain but no server_name; otherwise 0 */
     char user[256], version[32]; /* The user name and server version of an accepted spoke. */
     /* The time of the last PONG that was sent while the rate limit paused reading. */
     int64_t reassured_at;

@@ -63,6 +63,44 @@ static void two_live_sites_of_one_name_stay(void)
     close_world();
 }
 
+/* A generated name is the server's ID. */
+static struct sim_client *connect_unnamed_site(unsigned server, char id, const char *domain)
+{
+    struct sim_client *site = sim_peer_new(servers[server], 7422);
+    sim_client_expect(site, "INFO");
+    sim_client_send(
+        site,
+        "CONNECT {\"server_id\":\"N%c\",\"name\":\"N%c\",\"domain\":\"%s\",\"remote_account\":\"$G\"}\r\n",
+        id, id, domain);
+    sim_client_expect(site, "PING\r\n");
+    sim_client_send(site, "PONG\r\n");
+    run(100 * MS);
+    return site;
+}
+
+static void a_site_without_a_name_is_known_by_its_domain(void)
+{
+    add_server(MEMBER("a", 1, 2) HUB(1));
+    add_server(MEMBER("a", 2, 1) HUB(2));
+    run(5 * SECOND);
+    struct sim_client *other = connect_unnamed_site(0, 'A', "other"),
+                      *plain = connect_unnamed_site(0, 'B', "");
+    struct sim_client *old = connect_unnamed_site(0, 'C', "site");
+    (void)connect_unnamed_site(0, 'D', "");
+    for (unsigned server = 0; server < 2; server++) {
+        struct sim_client *next = connect_unnamed_site(server, (char)('E' + server), "site");
+        run(4 * SECOND);
+        CU_ASSERT(sim_client_is_closed(old) && !sim_client_is_closed(next));
+        old = next;
+    }
+    struct sim_client *twin = connect_unnamed_site(1, 'G', "site");
+    sim_client_send(old, "PONG\r\n");
+    run(4 * SECOND);
+    CU_ASSERT(!sim_client_is_closed(old) && !sim_client_is_closed(twin));
+    CU_ASSERT(!sim_client_is_closed(other) && !sim_client_is_closed(plain));
+    close_world();
+}
+
 static void a_hub_reports_that_a_site_has_connected(void)
 {
     struct sim_conn system = {0};
@@ -180,6 +218,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_tls_handshake_has_its_own_two_seconds),
     UNIT_TEST(a_dead_connection_ends_when_its_site_connects_elsewhere),
     UNIT_TEST(two_live_sites_of_one_name_stay),
+    UNIT_TEST(a_site_without_a_name_is_known_by_its_domain),
     UNIT_TEST(a_hub_reports_that_a_site_has_connected),
 };
 UNIT_MAIN("the connections of sites", tests)
