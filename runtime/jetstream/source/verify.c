@@ -457,15 +457,23 @@ static bool is_other_backup(const struct upstream *in)
            k->restored.seq < in->seq;
 }
 
+/* Returns true for a mirror of a whole origin that has only skipped to that origin's first sequence. */
+static bool has_no_history(const struct upstream *in)
+{
+    struct store_state st;
+    store_state(stream_store(in->all->options.stream), &st);
+    return st.msgs == 0 && st.last_ts == STORE_TIME_NONE && !is_filtered(in->config);
+}
+
 /* Apart from is_other_backup, a source loses nothing by continuing, but a mirror would join two histories. A
  * mirror therefore accepts a stream of another identity only if that continues at exactly the mirror's next
- * sequence. */
+ * sequence, or if the mirror has never had a message. */
 bool verify_without_message(struct upstream *in, int64_t now)
 {
     const struct origin_check *k = &in->check;
     /* For a stopped mirror the next sequence proves nothing, because any origin reaches it eventually. */
     bool stopped = has_stopped(in);
-    bool proven = k->probed && ((k->adjoins && !stopped) || !upstream_is_mirror(in));
+    bool proven = k->probed && (!upstream_is_mirror(in) || ((k->adjoins || has_no_history(in)) && !stopped));
     if (is_other_backup(in) || (!proven && upstream_has_other_identity(in))) {
         upstream_diverged(in, "is another stream, and lacks the last copied message", now);
         return false;
