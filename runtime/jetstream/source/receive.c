@@ -4,6 +4,7 @@
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/source/source_private.h"
 #include "jetstream/stream/loops.h"
+#include "store/msg_ttl.h"
 
 #include <inttypes.h>
 #include <midge/ack.h>
@@ -107,6 +108,29 @@ static void warn_of_dead_letter(struct upstream *in, slice hdr)
                LOG_SLICE(s->account), LOG_SLICE(s->config->name), LOG_SLICE(in->config->name));
 }
 
+/* Removes the message that a delete marker replaces, as the origin has done. A mirror's own expiry or the
+ * marker's rollup would come after its limits have evicted another message. Returns false if the marker has
+ * to wait. */
+static bool make_room_for_marker(const struct sourcing *s, const struct stream_entry *marker, int64_t now)
+{
+    const struct stream_config *c = s->config;
+    const struct stream_message *m = &marker->message;
+    struct store_msg last;
+    if ((c->max_msgs <= 0 && c->max_bytes <= 0) ||
+        msg_header(m->hdr, SLICE_LIT("Nats-Marker-Reason")).len == 0 ||
+        codec_subject_has_wildcard(m->subject))
+        return true;
+    enum store_rc rc = store_load_last(stream_store(s->options.stream), m->subject, &last);
+    if (rc != STORE_OK)
+        return rc != STORE_AGAIN;
+    int64_t ttl = c->allow_msg_ttl ? msg_ttl(last.hdr) : 0;
+    bool rolls_up = c->allow_rollup_hdrs && !c->deny_purge &&
+                    slice_eq_str(msg_header(m->hdr, SLICE_LIT("Nats-Rollup")), "sub");
+    const struct stream_entry removal = {.kind = STREAM_REMOVE, .sourced = true, .seq = last.seq};
+    return !(rolls_up || (ttl > 0 && msg_expires(last.ts, ttl) <= marker->ts)) ||
+           stream_ingest(s->options.stream, &removal, now) != STREAM_LATER;
+}
+
 static enum stream_applied store(struct upstream *in, const struct codec_ack_reply *r,
                                  const struct sourcing_msg *l, struct js_failure *why, int64_t now)
 {
@@ -138,6 +162,8 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
         return STREAM_REFUSED;
     }
+    if (mirror && !make_room_for_marker(s, &e, now))
+        return STREAM_LATER;
     return stream_ingest(s->options.stream, &e, now);
 }
 

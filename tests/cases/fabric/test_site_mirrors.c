@@ -45,7 +45,35 @@ static void an_empty_mirror_follows_an_origin_that_was_created_again(void)
     CU_ASSERT_EQUAL(follow_new_origin(50, 3), 0); /* The mirror has passed these sequences. */
 }
 
+/* The site's clock is late, so the marker arrives before the site has expired the message. */
+static void a_delete_marker_evicts_nothing_from_a_full_mirror(void)
+{
+    for (unsigned rollups = 0; rollups < 2; rollups++) {
+        add_server(HUB_CONFIG);
+        add_server(SITE_CONFIG);
+        sim_server_skew(servers[1], -2 * SECOND);
+        create(0, "S",
+               "'subjects':['s.>'],'max_msgs':3,'allow_msg_ttl':true,'allow_rollup_hdrs':true,"
+               "'subject_delete_marker_ttl':60000000000,'max_msgs_per_subject':1");
+        create(1, "M",
+               text_of(MIRROR ",'max_msgs':3,'allow_msg_ttl':true,'allow_rollup_hdrs':%s",
+                       rollups ? "true" : "false"));
+        run(5 * SECOND);
+        publish_with("s.oldest", "");
+        publish_with("s.brief", "Nats-TTL: 3s\r\n");
+        publish_with("s.newest", "");
+        run(10 * SECOND);
+        struct json *info = sim_conn_api(&conns[1], "STREAM.INFO.M", "");
+        CU_ASSERT_EQUAL(json_int_at(info, "state.last_seq"), 4);
+        CU_ASSERT_EQUAL(json_int_at(info, "state.first_seq"), 1);
+        CU_ASSERT_EQUAL(json_int_at(info, "state.messages"), 3);
+        json_free(info);
+        close_world();
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_empty_mirror_follows_an_origin_that_was_created_again),
+    UNIT_TEST(a_delete_marker_evicts_nothing_from_a_full_mirror),
 };
 UNIT_MAIN("mirrors at sites", tests)
