@@ -150,9 +150,6 @@ static bool read_stream_config(struct stream_assignment *a, struct js_failure *w
              ? !js_fail(why, strict.error)
              : !stream_config_read(a->stream, false, &a->config, why)))
         return false;
-    /* Older servers wrote a duplicate window for mirrors, where it has no meaning. */
-    if (a->config.has_mirror)
-        a->config.duplicate_window = 0;
     return (a->config.name.len > 0 ||
             js_fail_text(why, JS_ERR_INVALID_JSON, "%s", "stream without a name")) &&
            (check_supported(&strict, &a->config.metadata, &a->unsupported) ||
