@@ -76,8 +76,7 @@ static slice pack(unsigned form, slice in, uint8_t **to_free)
 
 static enum store_rc restore(struct store_fuzz *f, slice bytes, size_t cut)
 {
-    struct restore_options o = {
-        .store = f->o, .staging = STAGING, .account = SLICE_LIT("$G"), .max_payload = 1 << 16};
+    struct restore_options o = {.store = f->o, .staging = STAGING, .account = SLICE_LIT("$G")};
     struct restore *r;
     fuzz_check(restore_new(&o, &r) == STORE_OK);
     enum store_rc rc = restore_feed(r, slice_first(bytes, cut));

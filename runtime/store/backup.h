@@ -71,7 +71,6 @@ struct restore_options {
     struct file_store_options store; /* of the new stream; `dir` is where it goes in the end */
     const char *staging;             /* folder to build it in, on the same disk; what lies there is removed */
     slice account;                   /* for error texts */
-    int64_t max_payload;             /* of the server; <= 0: no bound */
     bool for_memory;                 /* `admit` gets the bytes as a memory store counts them */
     /* The totals, false refuses them: those that the archive states, before anything is stored, and again
      * whenever what it holds turns out to be more. Of an old backup (`msgs` is 0) the bytes of its files so

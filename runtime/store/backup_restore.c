@@ -274,21 +274,11 @@ static enum store_rc skip_tail(struct restore *r)
     return rc == STORE_OK ? store_pass_over(r->store, r->reader.state.last_ts) : rc;
 }
 
-static bool above(int64_t bound, uint64_t size)
-{
-    return bound > 0 && size > (uint64_t)bound;
-}
-
 static enum store_rc take_message(void *ctx, const struct store_msg *e)
 {
     struct restore *r = ctx;
-    unsigned long long seq = e->seq;
     uint64_t size = e->hdr.len + e->data.len, got;
     int64_t ttl = msg_ttl(e->hdr), due;
-    if (above(r->opt.max_payload,
-              e->data.len)) /* a server may have added headers to a message of that size */
-        return backup_reader_fail(&r->reader, STORE_TOO_LARGE,
-                                  "message sequence %llu exceeds maximum payload size", seq);
     if (r->diverted < r->to_divert) { /* The store skips these sequences later. */
         r->diverted += record_size(e->subject.len, e->hdr.len, e->data.len);
         return r->opt.outlet->take(r->opt.outlet, e);

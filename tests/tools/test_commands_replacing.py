@@ -183,10 +183,10 @@ def test_backups_are_interrupted_at_each_change_of_a_file(p):
 def test_a_failed_restore_puts_the_old_streams_back(p):
     p.serve(JETSTREAM)
     p.run("stream", "add", "A")
-    p.run("pub", "-J", "A", stdin=b"x" * 5000)
+    p.run("pub", "-J", "A", stdin=b"x" * 500000)
     fill(p, "B", "new")
     p.run("account", "backup", "b")
-    p.serve("max_payload: 4096\njetstream { store_dir: small }", "small")
+    p.serve("jetstream { store_dir: small, max_file_store: 200KB }", "small")
     for name in "AB":
         fill(p, name, "old")
         p.run("consumer", "add", name, "C")

@@ -98,12 +98,8 @@ static inline enum store_rc restore(struct rig *r, const struct byte_buf *plain)
     static struct s2_table table;
     uint8_t *packed = malloc(s2_stream_bound(S2_PLAIN, plain->len));
     size_t len = s2_stream_encode(&table, S2_PLAIN, buf_view(plain), packed);
-    struct restore_options o = {.store = options(r),
-                                .staging = STAGING,
-                                .account = SLICE_LIT("$G"),
-                                .max_payload = 1 << 20,
-                                .admit = on_admit,
-                                .ctx = r};
+    struct restore_options o = {
+        .store = options(r), .staging = STAGING, .account = SLICE_LIT("$G"), .admit = on_admit, .ctx = r};
     struct restore *re;
     r->why[0] = 0;
     enum store_rc rc = restore_new(&o, &re);

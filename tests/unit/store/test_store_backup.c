@@ -104,8 +104,7 @@ static enum store_rc restore(struct fixture *f, const struct file_store_options 
     char staging[128];
     struct restore *r;
     snprintf(staging, sizeof staging, "%s/jetstream/$G/__snapshots__/snap-1", f->dir);
-    struct restore_options ro = {
-        .store = *o, .staging = staging, .account = SLICE_LIT("$G"), .max_payload = 1000};
+    struct restore_options ro = {.store = *o, .staging = staging, .account = SLICE_LIT("$G")};
     enum store_rc rc = restore_new(&ro, &r);
     CU_ASSERT_EQUAL_FATAL(rc, STORE_OK);
     while (rc == STORE_OK && bytes.len > 0) {
@@ -463,15 +462,6 @@ static void test_messages_of_a_backup(void)
     entry(&b, "a", 1, 4, "", "x");
     CU_ASSERT_EQUAL(restore_plain(&f, &b, why), STORE_CORRUPT);
     CU_ASSERT_STRING_EQUAL(why, "message sequence 4 out of order");
-    buf_free(&b);
-
-    char large[1200];
-    memset(large, 'x', sizeof large - 1);
-    large[sizeof large - 1] = 0;
-    head(&b, 1, 1, 1);
-    entry(&b, "a", 1, 1, "", large);
-    CU_ASSERT_EQUAL(restore_plain(&f, &b, why), STORE_TOO_LARGE);
-    CU_ASSERT_STRING_EQUAL(why, "message sequence 1 exceeds maximum payload size");
     buf_free(&b);
 
     head(&b, 1, 1, 1);

@@ -578,7 +578,6 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
                                            .now = t->created},
                                  .staging = s->staging,
                                  .account = r->account->account->name,
-                                 .max_payload = atomic_load(&r->account->node->max_payload),
                                  .for_memory = r->config.storage == STORE_MEMORY,
                                  .admit = admit,
                                  .ctx = r};
