@@ -148,8 +148,11 @@ static void put_map(struct byte_buf *out, const char *key, const struct seqmap *
 void backup_put_consumer(struct byte_buf *out, const struct backup_consumer *c, uint64_t last)
 {
     struct consumer_position delivered = c->state->delivered, floor = c->state->floor;
-    delivered.stream = delivered.stream < last ? delivered.stream : last;
-    floor.stream = floor.stream < last ? floor.stream : last;
+    /* Only a reset may leave the consumer beyond the backup's last message. */
+    uint64_t reset = remarks_get(&c->state->remarks, REMARK_RESET, REMARK_ONLY).a,
+             end = reset > last ? reset - 1 : last;
+    delivered.stream = delivered.stream < end ? delivered.stream : end;
+    floor.stream = floor.stream < end ? floor.stream : end;
     put_text(out, "{\"config\":");
     buf_slice(out, c->config);
     put_text(out, ",\"state\":{");

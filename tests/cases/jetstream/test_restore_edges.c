@@ -40,7 +40,29 @@ static void a_message_above_max_payload_is_restored(void)
     }
 }
 
+static void a_reset_beyond_the_end_is_restored(void)
+{
+    for (unsigned run = 0; run < 4; run++) {
+        begin(run == 0 ? 1 : 3, run < 2 ? 1 : 3);
+        CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 2, 1, 20));
+        CU_ASSERT(
+            rig_await(&rig, 0, API "CONSUMER.CREATE.S.C",
+                      text_of("{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":"
+                              "\"explicit\",\"num_replicas\":%u}}",
+                              run == 3 ? 1 : 0),
+                      "\"config\""));
+        CU_ASSERT(rig_await(&rig, 0, API "CONSUMER.RESET.S.C", "{\"seq\":6}", "\"reset_seq\":6"));
+        back_up_and_restore();
+        CU_ASSERT(rig_await(&rig, 0, API "CONSUMER.INFO.S.C", "", "\"delivered\""));
+        CU_ASSERT(rig_publish(&rig, 0, 3, 7, 1, 20));
+        CU_ASSERT(rig_await(&rig, 0, API "CONSUMER.MSG.NEXT.S.C", "1", "message-"));
+        CU_ASSERT(strstr(rig.reply, "message-6-") != NULL);
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_message_above_max_payload_is_restored),
+    UNIT_TEST(a_reset_beyond_the_end_is_restored),
 };
 UNIT_MAIN("edges of restores", tests)
