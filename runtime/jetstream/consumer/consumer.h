@@ -270,6 +270,10 @@ void consumer_redrive(struct consumer *, const struct consumer_request *, bool r
 /* Sets whether a push consumer is bound: whether a client subscribes to exactly its deliver subject, in
  * the deliver_group if it has one. A new consumer is unbound. */
 void consumer_bound(struct consumer *, bool bound, int64_t now);
+/* Call it after a new engine's first consumer_bound. A client that is bound already may have waited for a
+ * heartbeat of an earlier leader, so the first one comes soon, unless the consumer is younger than its
+ * interval. */
+void consumer_continue_heartbeats(struct consumer *, int64_t now);
 /* Resumes deliveries after CONSUMER_BACKPRESSURE. */
 void consumer_resume(struct consumer *);
 

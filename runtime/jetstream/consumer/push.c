@@ -59,6 +59,19 @@ void consumer_resume(struct consumer *c)
 
 /* ---- heartbeats ---- */
 
+void consumer_continue_heartbeats(struct consumer *c, int64_t now)
+{
+    if (!c->bound || c->config.idle_heartbeat <= 0)
+        return;
+    int64_t interval = span(c->config.idle_heartbeat), wall = wall_of(c, now);
+    int64_t left = c->created >= wall              ? interval
+                   : c->created <= wall - interval ? 0
+                                                   : interval - (wall - c->created);
+    /* A backlog must come first, because clients take a heartbeat for the end of the messages. */
+    int64_t soon = interval / 2 < NS_PER_SECOND ? interval / 2 : NS_PER_SECOND;
+    set_timer(c, TIMER_HEARTBEAT, now + (left > soon ? left : soon));
+}
+
 void send_heartbeat(struct consumer *c, slice to)
 {
     uint8_t text[REPLY_MAX];

@@ -646,6 +646,8 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
     bool ok = join(c, config, why) && ((subscribe_all(c, name, config) && watch(c, config)) ||
                                        js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
     report_push_interest(c);
+    if (!config->direct && !config->sourcing) /* A mirror or source tolerates the pause. */
+        consumer_continue_heartbeats(c->engine, now);
     return ok;
 }
 

@@ -1,0 +1,42 @@
+/* Clients that are served without a gap while a leader changes, a member starts or a stream goes away. */
+#include "sim/cluster_rig.h"
+#include "sim/sim_conn.h"
+#include "unit.h"
+
+#include <stdlib.h>
+
+static struct cluster_rig rig;
+
+static bool gets_heartbeat(struct sim_conn *c, unsigned inbox, int64_t timeout)
+{
+    struct sim_msg *m = sim_conn_take(c, inbox, timeout);
+    bool is_heartbeat = m != NULL && m->status == 100;
+    free(m);
+    return is_heartbeat;
+}
+
+static void a_new_leader_sends_the_heartbeat_that_is_due(void)
+{
+    struct sim_conn c = {0};
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+    sim_conn_open(&c, rig.servers[0], false);
+    unsigned inbox = sim_conn_subscribe(&c, "push");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                              "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"deliver_subject\":"
+                              "\"push\",\"idle_heartbeat\":10000000000}}",
+                              "\"config\""));
+    CU_ASSERT_FALSE(gets_heartbeat(&c, inbox, 9 * RIG_SECOND));
+    CU_ASSERT(gets_heartbeat(&c, inbox, 2 * RIG_SECOND));
+    CU_ASSERT_FALSE(gets_heartbeat(&c, inbox, 9 * RIG_SECOND));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.LEADER.STEPDOWN.S.C", "", "success"));
+    CU_ASSERT(gets_heartbeat(&c, inbox, 2 * RIG_SECOND));
+    CU_ASSERT_FALSE(gets_heartbeat(&c, inbox, 9 * RIG_SECOND));
+    sim_conn_close(&c);
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_new_leader_sends_the_heartbeat_that_is_due),
+};
+UNIT_MAIN("gaps in a cluster's service", tests)
