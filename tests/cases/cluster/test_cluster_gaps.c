@@ -36,7 +36,25 @@ static void a_new_leader_sends_the_heartbeat_that_is_due(void)
     rig_close(&rig);
 }
 
+static void a_list_does_not_wait_for_a_deleted_stream(void)
+{
+    struct sim_conn c = {0};
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_lead_meta(&rig, 0) && rig_lead(&rig, 1));
+    sim_conn_open(&c, rig.servers[0], false);
+    rig_stall(&rig, 0, 1, true); /* The stream's leader gets the query together with the delete. */
+    unsigned list = sim_conn_send_api(&c, "STREAM.LIST", "");
+    (void)sim_conn_send_api(&c, "STREAM.DELETE.S", "");
+    struct json *reply = sim_conn_take_json(&c, list, RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_error_of(reply), 0);
+    CU_ASSERT_PTR_NULL(json_at(reply, "missing"));
+    json_free(reply);
+    sim_conn_close(&c);
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_new_leader_sends_the_heartbeat_that_is_due),
+    UNIT_TEST(a_list_does_not_wait_for_a_deleted_stream),
 };
 UNIT_MAIN("gaps in a cluster's service", tests)

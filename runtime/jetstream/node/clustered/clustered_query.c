@@ -4,6 +4,7 @@
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_backup.h"
 #include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/core/account_subject.h"
 #include "jetstream/node/requests/requests.h"
 
@@ -92,12 +93,24 @@ static bool reply_if_all_offline(struct js_clustered *c, struct js_task *t)
     return true;
 }
 
+static bool is_deleted(struct js_clustered *c, const struct js_task *t)
+{
+    const struct asset_stream *s = meta_engine_stream(js_clustered_table(c), t->account, t->stream);
+    return s == NULL || (t->kind == JS_CONSUMER_INFO && meta_engine_consumer(s, t->consumer) == NULL);
+}
+
 /* Sends an info query, and repeats it with a growing delay, because it may arrive before its asset exists or
  * has a leader. */
 static void send_info_query(void *ctx)
 {
     struct clustered_query *q = ctx;
     const struct js_task *t = q->task;
+    const struct js_node *n = q->clustered->node;
+    if (q->waited > 0 && is_deleted(q->clustered, t)) {
+        enum js_error e = t->kind == JS_CONSUMER_INFO ? JS_ERR_CONSUMER_NOT_FOUND : JS_ERR_STREAM_NOT_FOUND;
+        js_task_end(n, js_clustered_query_free(q), e);
+        return;
+    }
     int64_t wait = q->waited > 0 ? q->waited : TIMEOUT / 16;
     q->waited += wait;
     js_node_arm(q->clustered->node, &q->pending.timer, wait,

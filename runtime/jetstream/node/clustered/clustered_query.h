@@ -28,7 +28,8 @@ struct clustered_query *js_clustered_query_new(struct js_clustered *, struct js_
 /* Frees the query and its consumers. Returns its task, which is not completed. */
 struct js_task *js_clustered_query_free(struct clustered_query *);
 /* Completes an info task with the reply of the asset's leader. It fails with JS_ERR_CLUSTER_INCOMPLETE after
- * four seconds, or at once if all peers of the asset are offline. */
+ * four seconds, or at once if all peers of the asset are offline. It fails with "not found" soon after a
+ * delete. */
 void js_clustered_query(struct js_clustered *, struct js_task *);
 /* Sends one query, without a timeout or a retry. Its replies go to js_clustered_on_reply. */
 void js_clustered_send_query(struct js_clustered *, const char token[CLUSTERED_TOKEN],
