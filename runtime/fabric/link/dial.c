@@ -313,6 +313,14 @@ void dial_begin(struct dial *d)
     attempt(d);
 }
 
+void dial_hasten(struct dial *d)
+{
+    if (d->over || d->busy)
+        return;
+    net_disarm(first_loop(d), &d->timer);
+    dial_begin(d);
+}
+
 void dial_stop(struct dial *d)
 {
     d->over = true;

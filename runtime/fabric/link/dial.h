@@ -94,6 +94,8 @@ struct dial {
 
 /* [first loop] Starts the first attempt. The caller must have set the fields from `kind` to `prefer`. */
 void dial_begin(struct dial *d);
+/* [first loop] Starts the next attempt now, if the dial is waiting for it. */
+void dial_hasten(struct dial *d);
 /* [first loop] Prevents further attempts and aborts a connect in progress. An established connection stays
  * open. The struct is still in use while `busy` is set. */
 void dial_stop(struct dial *d);

@@ -183,7 +183,8 @@ void servers_free(struct fabric *f)
 /* ---- discovered servers and further pool connections ---- */
 
 /* Returns whether a gossiped server is being dialled already. If so, that dial gets a fresh allowance of
- * attempts. */
+ * attempts, and makes one at once: the server has just started, and cannot reply to this one without a route.
+ */
 static bool refresh_existing_dial(const struct fabric *f, const struct known_server *new)
 {
     struct known_server *s = f->servers;
@@ -192,6 +193,8 @@ static bool refresh_existing_dial(const struct fabric *f, const struct known_ser
         s = s->next;
     if (s != NULL && s->dial.tries > 0)
         s->dial.tries = s->dial.attempts + new->dial.tries;
+    if (s != NULL)
+        dial_hasten(&s->dial);
     return s != NULL;
 }
 

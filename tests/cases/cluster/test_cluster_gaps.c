@@ -53,8 +53,27 @@ static void a_list_does_not_wait_for_a_deleted_stream(void)
     rig_close(&rig);
 }
 
+/* The first two servers list each other. The third lists them too, and has to redial one that restarts. */
+static void a_restarted_member_is_dialled_at_once(void)
+{
+    rig_open(&rig, 1, 2, "");
+    rig_grow(&rig);
+    CU_ASSERT_FATAL(rig_await_monitor(&rig, 2, "HEALTHZ", "\"status\":\"ok\""));
+    for (int64_t down = 0; down < RIG_SECOND; down += 250 * RIG_MS) {
+        CU_ASSERT_FATAL(rig_lead_meta(&rig, 1));
+        rig_stop(&rig, 0);
+        rig_run(&rig, 3 * RIG_SECOND + down);
+        rig_start(&rig, 0);
+        rig_run(&rig, 100 * RIG_MS);
+        CU_ASSERT(strstr(rig_monitor(&rig, 0, "ROUTEZ"), "\"remote_name\":\"s3\"") != NULL);
+        CU_ASSERT(rig_await_monitor(&rig, 0, "HEALTHZ", "\"status\":\"ok\""));
+    }
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_new_leader_sends_the_heartbeat_that_is_due),
     UNIT_TEST(a_list_does_not_wait_for_a_deleted_stream),
+    UNIT_TEST(a_restarted_member_is_dialled_at_once),
 };
 UNIT_MAIN("gaps in a cluster's service", tests)
