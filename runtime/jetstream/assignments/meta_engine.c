@@ -254,6 +254,11 @@ void meta_engine_old_entries(struct meta_engine *e, bool old)
     e->old_entries = old;
 }
 
+void meta_engine_old_restores(struct meta_engine *e, int64_t before)
+{
+    e->old_restores = before;
+}
+
 /* Returns whether this server was already a member of the same group before an update. */
 static bool stays_member(const struct meta_engine *e, const struct asset_group *old,
                          const struct asset_group *next)
@@ -279,8 +284,11 @@ static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bo
         return false;
     }
     const struct stream_assignment *old = s->shown.now;
-    a->predates_start = e->old_entries || (old != NULL && (old->recovered || old->predates_start) &&
-                                           stays_member(e, &old->group, &a->group));
+    bool is_old_restore =
+        a->restore_state.len > 0 && e->old_restores != 0 && js_time_ns(a->created) < e->old_restores;
+    a->predates_start =
+        e->old_entries || (old == NULL && is_old_restore) ||
+        (old != NULL && (old->recovered || old->predates_start) && stays_member(e, &old->group, &a->group));
     return meta_node_put_stream(s, a) && (e->staged || meta_report_stream(e, s));
 }
 

@@ -78,6 +78,9 @@ void meta_engine_defer(struct meta_engine *);
 bool meta_engine_has_failed(const struct meta_engine *);
 /* Says whether the entries that follow may have been made before this server started (`predates_start`). */
 void meta_engine_old_entries(struct meta_engine *, bool old);
+/* Makes the restores that follow count as old too, if they were created before this wall time. 0 ends that.
+ */
+void meta_engine_old_restores(struct meta_engine *, int64_t before);
 /* Marks the assignment of a stream in the table as `recovered`, so that its restore does not begin again. */
 void meta_engine_note_restored(struct meta_engine *, slice account, slice stream);
 

@@ -38,8 +38,9 @@ struct meta_engine {
     uint8_t id[16];
     slice self;
     bool staged, start, failed;
-    bool deferred;    /* see meta_engine_defer */
-    bool old_entries; /* see meta_engine_old_entries */
+    bool deferred;        /* see meta_engine_defer */
+    bool old_entries;     /* see meta_engine_old_entries */
+    int64_t old_restores; /* see meta_engine_old_restores */
     struct js_failure why;
 };
 

@@ -2,6 +2,7 @@
  */
 #include "sim/cluster_rig.h"
 #include "sim/events.h"
+#include "sim/volume_snapshot.h"
 #include "unit.h"
 
 #define API "$JS.API."
@@ -61,8 +62,39 @@ static void a_reset_beyond_the_end_is_restored(void)
     }
 }
 
+/* The server that has received the backup leads first. It then returns to a snapshot of its volume. */
+static void a_member_from_before_a_restore_does_not_undo_it(void)
+{
+    for (unsigned run = 0; run < 6; run++) {
+        unsigned server = run % 3;
+        begin(3, 3);
+        CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 5, 1, 20));
+        (run < 3 ? rig_stop : rig_kill)(&rig, server);
+        volume_snapshot_take(rig.servers[server]);
+        rig_start(&rig, server);
+        CU_ASSERT_FATAL(rig_await_copy(&rig, server, 5));
+        for (unsigned n = 0;
+             n < 20 && (n == 0 || strstr(rig.reply, text_of("\"leader\":\"s%u\"", server + 1)) == NULL);
+             n++) {
+            back_up_and_restore();
+            CU_ASSERT_FATAL(rig_await(&rig, 0, API "STREAM.INFO.S", "", "\"leader\""));
+        }
+        CU_ASSERT_FATAL(strstr(rig.reply, text_of("\"leader\":\"s%u\"", server + 1)) != NULL);
+        for (unsigned i = 0; i < 3; i++)
+            CU_ASSERT_FATAL(rig_await_copy(&rig, i, 5));
+        rig_stop(&rig, server);
+        volume_snapshot_restore(rig.servers[server]);
+        rig_start(&rig, server);
+        rig_run(&rig, 30 * RIG_SECOND);
+        for (unsigned i = 0; i < 3; i++)
+            CU_ASSERT(rig_await_copy(&rig, i, 5));
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_message_above_max_payload_is_restored),
+    UNIT_TEST(a_member_from_before_a_restore_does_not_undo_it),
     UNIT_TEST(a_reset_beyond_the_end_is_restored),
 };
 UNIT_MAIN("edges of restores", tests)

@@ -10,6 +10,7 @@
 #include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/clustered/clustered_system.h"
 #include "jetstream/node/hosted/hosted_stream.h"
+#include "raft/rollback.h"
 
 #define SNAPSHOT_EACH (60 * NS_PER_SECOND)
 #define RETRY         (15 * NS_PER_SECOND)
@@ -448,6 +449,10 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
     /* The flag is kept here, because a Raft member that reopens forgets which entries are new. */
     c->log->entries_are_new |= raft_entry_is_new(raft, term, index);
     meta_engine_old_entries(c->table, !c->log->entries_are_new);
+    /* That flag trusts the stored log, which may be a volume's snapshot. Waiting again for a backup that an
+     * earlier process has received would end with the deletion of the stream. */
+    meta_engine_old_restores(c->table,
+                             raft_entry_follows_start(raft, term, index) ? 0 : c->node->writer.run.now);
     c->applied = index;
     if (index != c->log->refused_index)
         c->log->next_entry = 0;
