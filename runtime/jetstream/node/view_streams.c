@@ -55,10 +55,10 @@ static bool check_replica(const struct hosted_stream *h, struct finding about,
     about.passes_probe = about.passes_probe || !fails;
     if (why != NULL)
         problem_report(sink,
-                       damage.is_broken || lacks_disk ? PROBLEM_STREAM_FAILED
-                       : damage.is_damaged            ? PROBLEM_STREAM_DAMAGED
-                       : has_leader                   ? PROBLEM_STREAM_DEGRADED
-                                                      : PROBLEM_STREAM_NO_LEADER,
+                       (damage.is_broken && !damage.awaits_reset) || lacks_disk ? PROBLEM_STREAM_FAILED
+                       : damage.is_damaged                                      ? PROBLEM_STREAM_DAMAGED
+                       : has_leader                                             ? PROBLEM_STREAM_DEGRADED
+                                                                                : PROBLEM_STREAM_NO_LEADER,
                        about, "%s", why);
     about.passes_probe = true;
     if (why == NULL && !has_leader)

@@ -1060,6 +1060,32 @@ static void a_consumer_that_is_created_again_and_again_is_no_problem(void)
     end();
 }
 
+/* The member that has kept its power has messages that the new leader lacks, and fetches the stream again. */
+static void a_power_cut_after_early_acks_fails_no_stream(void)
+{
+    begin_with(3, "replica_ack: written");
+    NEED(create("\"num_replicas\":3") && rig_lead(&rig, 0) && rig_publish(&rig, 0, 1, 5, 1, 20));
+    wait_seconds(2);
+    for (unsigned i = 1; i < 3; i++)
+        sim_server_stall(rig.servers[i], SIM_STALL_JOBS);
+    NEED(rig_publish(&rig, 0, 6, 10, 1, 20));
+    rig_isolate(&rig, 0, true);
+    for (unsigned i = 1; i < 3; i++)
+        sim_server_end(rig.servers[i], SIM_END_POWER);
+    wait_seconds(1);
+    for (unsigned i = 1; i < 3; i++)
+        rig_start(&rig, i);
+    NEED(rig_await(&rig, 1, "s.0", "x", "\"seq\""));
+    rig_isolate(&rig, 0, false);
+    for (int i = 0; i < 4000; i++) {
+        CU_ASSERT(health_has(0, "", "status"));
+        rig_run(&rig, RIG_SECOND / 200);
+    }
+    CU_ASSERT(count_lines(" 1 Problem data_set_aside") > 0 && health_has(0, "", PASSES));
+    CU_ASSERT_EQUAL(count_lines("Problem stream_failed"), 0);
+    end();
+}
+
 static void bounded_streams_are_no_problem(void)
 {
     begin(1);
@@ -1171,6 +1197,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_only_replica_loses_messages),
     UNIT_TEST(a_long_backoff_is_no_problem),
     UNIT_TEST(a_consumer_that_is_created_again_and_again_is_no_problem),
+    UNIT_TEST(a_power_cut_after_early_acks_fails_no_stream),
     UNIT_TEST(bounded_streams_are_no_problem),
     UNIT_TEST(a_problem_is_silenced_for_one_stream_or_consumer),
     UNIT_TEST(an_offline_server_keeps_its_name_across_restarts),

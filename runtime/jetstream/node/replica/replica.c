@@ -112,6 +112,7 @@ static void on_replica_failure(void *ctx, enum stream_group_trouble trouble, con
     /* A memory stream is not reset, because that would empty it at once, and every replica may have failed on
      * the same entry. */
     if (trouble == STREAM_GROUP_RESET && !is_in_memory(h)) {
+        r->awaits_reset = true;
         js_replicas_reset(h);
         return;
     }
@@ -316,7 +317,8 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
     const char *damage = replica_repair_health_error(&r->repair, text);
     const char *lag = config_watch_health_error(r->engine);
     const char *full = replica_rest_health_error(r);
-    return s.broken         ? "stream write error"
+    return r->awaits_reset  ? "stream has diverged from its leader"
+           : s.broken       ? "stream write error"
            : full != NULL   ? full
            : damage != NULL ? damage
            : replica_awaits_founder(r)
@@ -342,8 +344,8 @@ struct replica_damage replica_damage_of(const struct replica *r)
         return (struct replica_damage){.lost = 0};
     if (r->repair.engine != NULL)
         repair_status(r->repair.engine, r->member.stream->shard->loop->now, &repair);
-    return (struct replica_damage){replica_is_broken(r), repair.damaged, repair.lost, r->rest.rests,
-                                   replica_rest_awaits_limit(r)};
+    return (struct replica_damage){replica_is_broken(r),         repair.damaged, repair.lost, r->rest.rests,
+                                   replica_rest_awaits_limit(r), r->awaits_reset};
 }
 
 uint64_t replica_lag(const struct replica *r, slice peer)

@@ -114,6 +114,7 @@ struct replica_damage {
     uint64_t lost;     /* An upper bound on the number of damaged messages that no replica could supply. */
     bool rests;        /* The replica has stopped following its leader for lack of room. */
     bool awaits_limit; /* The replica has stopped following only because of the server's storage limit. */
+    bool awaits_reset; /* The replica is broken only because it has diverged, which it repairs by itself. */
 };
 struct replica_damage replica_damage_of(const struct replica *);
 /* Returns only the `is_broken` of replica_damage_of. */

@@ -270,6 +270,7 @@ struct replica {
      * the log was not whole. */
     struct stream_epoch opened;
     bool rolled_back;
+    bool awaits_reset;    /* The replica has stopped applying, and is about to begin again as an empty one. */
     bool checks_snapshot; /* The queued snapshot is from a store that was copied while it ran. */
     struct store_applied noted;
     struct config_watch watch;
