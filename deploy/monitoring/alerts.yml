@@ -83,6 +83,14 @@ groups:
           summary: "Server {{ $labels.instance }} cannot reach a gateway."
           description: "Check the other cluster, the network, and the gateway's URLs. The log has the error of the connection."
 
+      - alert: MidgeRouteUnreachable
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="route_unreachable"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: route_unreachable}
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot reach a server of its cluster."
+          description: "Start that server or check the network. If it has left for good, remove its route and reload."
+
       - alert: MidgeConnectionsRefused
         expr: max by (job, instance, subject) (gnatsd_problem_item{problem="connections_refused"}) > 0
         labels: {severity: critical, problem: connections_refused}

@@ -388,7 +388,10 @@ void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice 
 {
     const struct accounts *accounts = accounts_now(&m->config.host->accounts);
     const struct account *system = accounts_system(accounts);
-    struct problem_filter filter = {.account = account, .of_server = PROBLEMS_OF_SERVER_HIDDEN};
+    const struct account_jetstream *js = accounts_jetstream_of(accounts, account);
+    struct problem_filter filter = {.account = account,
+                                    .of_server = PROBLEMS_OF_SERVER_IF_FELT,
+                                    .has_jetstream = js != NULL && js->enabled};
     if (system != NULL && slice_eq(account, system->name))
         filter = (struct problem_filter){.of_server = PROBLEMS_OF_SERVER_SHOWN};
     else if (slice_eq_str(account, "$G"))

@@ -248,7 +248,8 @@ static bool record_passes_filter(const struct problem_record *r, const struct pr
     if (!r->is_active)
         return false;
     if (problem_table[f->problem].scope < PROBLEM_OF_ACCOUNT)
-        return filter->of_server != PROBLEMS_OF_SERVER_HIDDEN;
+        return filter->of_server != PROBLEMS_OF_SERVER_IF_FELT || slice_eq(f->account, filter->account) ||
+               (filter->has_jetstream && problem_table[f->problem].probe == PROBE_FAILS);
     return (filter->account.len == 0 || slice_eq(filter->account, f->account)) &&
            (filter->stream.len == 0 || f->stream.len == 0 || slice_eq(filter->stream, f->stream));
 }
@@ -309,7 +310,9 @@ static void write_row(struct codec_json_writer *w, const struct problem_list *l,
     codec_json_put_string(w, "severity", slice_str(problem_severity_name(row->severity)));
     codec_json_put_uint(w, "count", c->group.count);
     codec_json_put_string(
-        w, "text", problem_text_full(is_explained ? &c->group : &(struct problem_group){1, {&bare}}, text));
+        w, "text",
+        problem_text_full(is_explained ? &c->group : &(struct problem_group){.count = 1, .first = {&bare}},
+                          text));
     codec_json_put_string(w, "advice", slice_str(row->advice));
     put_array(w, "items");
     for (size_t i = c->from; is_explained && i < c->to && items > 0; i++) {

@@ -55,8 +55,10 @@ int64_t problem_book_update(struct problem_book *, struct problem_list *, bool h
 /* Chooses among the problems. A zeroed struct chooses all. */
 struct problem_filter {
     slice account, stream; /* If not empty, these exclude the problems of other accounts and streams. */
-    /* Whether the problems of the server and its cluster are shown, shown without their causes, or hidden. */
-    enum { PROBLEMS_OF_SERVER_SHOWN, PROBLEMS_OF_SERVER_UNEXPLAINED, PROBLEMS_OF_SERVER_HIDDEN } of_server;
+    /* Whether the problems of the server and its cluster are shown, or shown without their causes. The last
+     * value shows only those that are about `account`, or that stop JetStream if the account has it. */
+    enum { PROBLEMS_OF_SERVER_SHOWN, PROBLEMS_OF_SERVER_UNEXPLAINED, PROBLEMS_OF_SERVER_IF_FELT } of_server;
+    bool has_jetstream;
 };
 
 /* [any loop] Writes the member `midge_problems`: an object for each row that has problems, the most severe

@@ -3,6 +3,7 @@
 #include "fabric/gateway/gateway_view.h"
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_problems.h"
+#include "fabric/route/route_problems.h"
 #include "server/monitor/view_request.h"
 #include "server/oidc/key_service.h"
 
@@ -120,4 +121,6 @@ void problem_check_server(struct monitor *m, const struct finding_sink *sink)
     oidc_service_each(h->oidc_keys, check_issuer, &issuers);
     leaf_find_problems(m->fabric, sink);
     check_gateways(m->fabric, &o->gateway, sink);
+    if (m->jetstream == NULL) /* The meta group knows its members better. */
+        route_find_problems(m->fabric, sink);
 }

@@ -11,11 +11,17 @@ enum { PROBLEM_NAMES_SHOWN = 3, PROBLEM_TEXT_MAX = 4096 };
 /* The findings of one problem. A zeroed struct has none. */
 struct problem_group {
     size_t count;
-    const struct finding *first[PROBLEM_NAMES_SHOWN];
+    const struct finding *first[PROBLEM_NAMES_SHOWN], *last;
 };
 
+/* Adds the next of the sorted findings. An account, stream or consumer with several findings counts once. */
 static inline void problem_group_add(struct problem_group *g, const struct finding *f)
 {
+    if (g->last != NULL && problem_table[f->problem].scope >= PROBLEM_OF_ACCOUNT &&
+        slice_eq(g->last->account, f->account) && slice_eq(g->last->stream, f->stream) &&
+        slice_eq(g->last->consumer, f->consumer))
+        return;
+    g->last = f;
     if (g->count < PROBLEM_NAMES_SHOWN)
         g->first[g->count] = f;
     g->count++;

@@ -6,7 +6,7 @@
 const OF_THE_MACHINE = [
     /^Problem (disk_almost_full|disk_filling_up|disk_slow|jetstream_stalled):/,
     // A start, an election or a reconnect has taken ten seconds or more.
-    /^Problem (no_quorum|no_meta_leader|server_offline|hub_unreachable|gateway_unreachable|stream_no_leader|consumer_no_leader):/,
+    /^Problem (no_quorum|no_meta_leader|server_offline|hub_unreachable|gateway_unreachable|route_unreachable|stream_no_leader|consumer_no_leader):/,
     /^Healthcheck failed: "JetStream (has not established contact with a meta leader|is not current|(stream|consumer) .* is not current)/,
     /^Problem (consumer_unread|consumer_stalled|look_ahead_full):/, // The test has left a consumer alone for half a minute or more.
     /has NO quorum, stalled/,

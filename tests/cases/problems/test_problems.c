@@ -287,6 +287,41 @@ static void links_are_down(void)
     end();
 }
 
+static void start_without_jetstream(unsigned i, const char *routes)
+{
+    char text[512];
+    snprintf(text, sizeof text,
+             "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nsystem_account: SYS\n"
+             "accounts { SYS { users: [{user: s, password: s}] } }\n"
+             "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [%s] }",
+             i + 1, i + 1, i + 1, routes);
+    sim_server_again(rig.servers[i], text);
+}
+
+#define ROUTE(n) "\"nats://10.0.0." #n ":6222\","
+
+/* The first server has only a route to itself. The third also names an address that never replies. */
+static void a_cluster_without_jetstream_splits(void)
+{
+    begin(3);
+    for (unsigned i = 0; i < 3; i++) {
+        rig_stop(&rig, i);
+        sim_server_wipe(rig.servers[i]);
+    }
+    start_without_jetstream(0, ROUTE(1));
+    start_without_jetstream(1, ROUTE(1) ROUTE(2) ROUTE(3));
+    start_without_jetstream(2, ROUTE(1) ROUTE(2) ROUTE(3) ROUTE(9));
+    wait_seconds(120);
+    CU_ASSERT_EQUAL(count_lines("Problem route_unreachable"), 0);
+    rig_kill(&rig, 0);
+    for (unsigned i = 1; i < 3; i++)
+        warns(i, PROBLEM_ROUTE_UNREACHABLE, "cannot reach a server of its cluster: 10.0.0.1:6222.");
+    start_without_jetstream(0, ROUTE(1));
+    for (unsigned i = 1; i < 3; i++)
+        clears(i, PROBLEM_ROUTE_UNREACHABLE);
+    end();
+}
+
 static void start_alone(const char *config)
 {
     char text[1024];
@@ -817,6 +852,7 @@ static const struct {
     [PROBLEM_MEMBER_UNFIT] = {.run = a_clock_is_wrong},
     [PROBLEM_HUB_UNREACHABLE] = {.run = links_are_down},
     [PROBLEM_LEAF_DROPS_REPLICATION] = {.file = "tests/cases/fabric/test_leaf_sizes.c"},
+    [PROBLEM_ROUTE_UNREACHABLE] = {.run = a_cluster_without_jetstream_splits},
     [PROBLEM_GATEWAY_UNREACHABLE] = {.run = links_are_down},
     [PROBLEM_CONNECTIONS_REFUSED] = {.run = logins_fail},
     [PROBLEM_AUTH_CALLOUT_FAILING] = {.run = logins_fail},
@@ -1162,6 +1198,18 @@ static void a_full_disk_is_one_problem_until_it_has_room(void)
 }
 
 /* A user sees only the problems of its account. */
+static bool user_sees(char user, const char *text)
+{
+    struct sim_client *c = sim_client_new(rig.servers[0], false);
+    sim_client_send(c,
+                    "CONNECT {\"verbose\":false,\"user\":\"%c\",\"pass\":\"%c\"}\r\nSUB _A.1 1\r\n"
+                    "PUB %s _A.1 23\r\n{\"midge_problems\":true}\r\n",
+                    user, user, "$SYS.REQ.USER.INFO");
+    const char *reply = sim_client_sync(c);
+    CU_ASSERT(strstr(reply, "\"data\"") != NULL);
+    return strstr(reply, text) != NULL;
+}
+
 static void other_accounts_stay_hidden(void)
 {
     begin(1);
@@ -1173,20 +1221,44 @@ static void other_accounts_stay_hidden(void)
     server_reload_failed(sim_server_core(rig.servers[0]));
     wait_seconds(11);
     for (const char *user = "sabr"; *user != '\0'; user++) {
-        struct sim_client *c = sim_client_new(rig.servers[0], false);
-        sim_client_send(c,
-                        "CONNECT {\"verbose\":false,\"user\":\"%c\",\"pass\":\"%c\"}\r\nSUB _A.1 1\r\n"
-                        "PUB %s _A.1 23\r\n{\"midge_problems\":true}\r\n",
-                        *user, *user, "$SYS.REQ.USER.INFO");
-        const char *reply = sim_client_sync(c);
-        CU_ASSERT(strstr(reply, "\"data\"") != NULL);
-        CU_ASSERT_EQUAL(strstr(reply, "stream_full") != NULL, *user == 's' || *user == 'a');
-        CU_ASSERT_EQUAL(strstr(reply, "reload_failed") != NULL, *user == 's');
+        CU_ASSERT_EQUAL(user_sees(*user, "stream_full"), *user == 's' || *user == 'a');
+        CU_ASSERT_EQUAL(user_sees(*user, "reload_failed"), *user == 's');
     }
     end();
 }
 
+static void users_see_the_outages_of_their_account_without_the_causes(void)
+{
+    begin(1);
+    start_alone("jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
+                "leafnodes { remotes: [{url: \"nats://10.0.0.9:7422\", account: B}] }\n"
+                "accounts { SYS { users: [{user: s, password: s}] }, B { users: [{user: b, password: b}] },"
+                " A { jetstream: enabled, users: [{user: a, password: a}] } }");
+    NEED(create("\"storage\":\"file\""));
+    NEED(disk_rename(sim_disk_base(sim_server_disk(rig.servers[0])), "/data", "/gone") == 0);
+    wait_seconds(60);
+    CU_ASSERT(user_sees('s', "member_unfit") && user_sees('a', "member_unfit") &&
+              !user_sees('b', "member_unfit"));
+    CU_ASSERT(user_sees('b', "hub_unreachable") && !user_sees('a', "hub_unreachable"));
+    CU_ASSERT(user_sees('s', "10.0.0.9") && !user_sees('b', "10.0.0.9"));
+    CU_ASSERT(user_sees('s', "store directory") && !user_sees('a', "store directory"));
+    end();
+}
+
+static void a_stream_with_two_stopped_sources_counts_once(void)
+{
+    begin(1);
+    api("STREAM.CREATE.M", "{\"name\":\"M\",\"sources\":[{\"name\":\"X\"},{\"name\":\"Y\"}]}");
+    wait_seconds(60);
+    CU_ASSERT(count_lines("Problem copy_stopped: 1 stream has") > 0 && count_lines("2 streams") == 0);
+    CU_ASSERT(health_has(0, "", "\"count\":1,") && health_has(0, "", "copied from X") &&
+              health_has(0, "", "copied from Y"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(users_see_the_outages_of_their_account_without_the_causes),
+    UNIT_TEST(a_stream_with_two_stopped_sources_counts_once),
     UNIT_TEST(every_row_is_raised_and_cleared),
     UNIT_TEST(a_single_server_reports_a_consumer_that_it_cannot_recover),
     UNIT_TEST(long_jobs_and_abandoned_consumers_are_no_problem),
