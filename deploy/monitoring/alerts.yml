@@ -29,7 +29,7 @@ groups:
           description: "Start the server, replace it, or remove it with `midge cluster remove`."
 
       - alert: MidgeServerDown
-        expr: 'up == 0 and on (job, instance) last_over_time(gnatsd_varz_start[1d])'
+        expr: 'up == 0 and on (job, instance) (last_over_time(gnatsd_varz_start[1d]) or last_over_time(ALERTS{alertname="MidgeServerDown"}[1d]))'
         for: 1m
         labels: {severity: critical, problem: server_silent}
         annotations:

@@ -63,7 +63,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .advice = "Check that the process runs and can be reached.",
             .alert = "MidgeServerDown",
             .alert_minutes = 1,
-            .expression = "up == 0 and on (job, instance) last_over_time(gnatsd_varz_start[1d])",
+            .expression = "up == 0 and on (job, instance) (last_over_time(gnatsd_varz_start[1d]) or "
+                          "last_over_time(ALERTS{alertname=\"MidgeServerDown\"}[1d]))",
         },
     [PROBLEM_SERVER_UNHEALTHY] =
         {

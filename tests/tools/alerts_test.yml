@@ -19,6 +19,19 @@ tests:
           - exp_labels: {severity: critical, problem: server_silent, instance: a}
             exp_annotations: {summary: "Server a does not reply.", description: "Check that the process runs and can be reached."}
 
+  - name: MidgeServerDown after more than a day
+    interval: 1m
+    input_series:
+      - {series: 'up{instance="a"}', values: '1x4 0x1500 1x10'}
+      - {series: 'gnatsd_varz_start{instance="a"}', values: '1x4 stale'}
+    alert_rule_test:
+      - alertname: MidgeServerDown
+        eval_time: 25h
+        exp_alerts:
+          - exp_labels: {severity: critical, problem: server_silent, instance: a}
+            exp_annotations: {summary: "Server a does not reply.", description: "Check that the process runs and can be reached."}
+      - {alertname: MidgeServerDown, eval_time: 25h10m}
+
   - name: MidgeServerUnhealthy
     interval: 1m
     input_series:
