@@ -26,7 +26,7 @@ groups:
         labels: {severity: critical, problem: server_offline}
         annotations:
           summary: "Server {{ $labels.replica }} is offline."
-          description: "Start the server, replace it, or remove it with `midge cluster remove`."
+          description: "If the server runs, check its routes and its disk. Otherwise start it, replace it, or remove it with `midge cluster remove`."
 
       - alert: MidgeServerDown
         expr: 'up == 0 and on (job, instance) (last_over_time(gnatsd_varz_start[1d]) or last_over_time(ALERTS{alertname="MidgeServerDown"}[1d]))'
@@ -416,7 +416,7 @@ groups:
         labels: {severity: critical, problem: consumer_offline}
         annotations:
           summary: "Consumers ({{ $value }}) are offline."
-          description: "Start one of its servers, or create the consumer again."
+          description: "Start one of its servers, remove the cause that the problem names, or create the consumer again."
 
       - alert: MidgeConsumersWithoutLeader
         expr: max by (job, cluster) (gnatsd_problems{problem="consumer_no_leader"}) > 0
@@ -440,7 +440,7 @@ groups:
         labels: {severity: warning, problem: dead_letters_failing}
         annotations:
           summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} cannot store its dead letters."
-          description: "Create the dead-letter stream, or make room in it."
+          description: "Create the dead-letter stream, make room in it, or bring back its servers."
 
       - alert: MidgeKeyStopped
         expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="key_stopped"}) > 0

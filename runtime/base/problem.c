@@ -45,7 +45,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .several = "are offline",
             .condition = "A member of the meta group cannot be reached. The dashboard also reports any other "
                          "server for 15 minutes after its last route has ended.",
-            .advice = "Start the server, replace it, or remove it with `midge cluster remove`.",
+            .advice = "If the server runs, check its routes and its disk. Otherwise start it, replace it, or "
+                      "remove it with `midge cluster remove`.",
             .page = "clustering.md#failures",
             .label = "replica",
             .alert = "MidgeClusterMemberOffline",
@@ -762,9 +763,10 @@ const struct problem_row problem_table[PROBLEMS] = {
             .delay = 20,
             .one = "is offline",
             .several = "are offline",
-            .condition =
-                "None of a durable consumer's servers is online, or its server cannot run the consumer.",
-            .advice = "Start one of its servers, or create the consumer again.",
+            .condition = "None of a durable consumer's servers is online, or its server cannot run the "
+                         "consumer, or has no room or working disk for its stream.",
+            .advice = "Start one of its servers, remove the cause that the problem names, or create the "
+                      "consumer again.",
             .page = "clustering.md#failures",
             .alert = "MidgeConsumerOffline",
             .alert_minutes = 2,
@@ -810,7 +812,7 @@ const struct problem_row problem_table[PROBLEMS] = {
             .one = "cannot store its dead letters",
             .several = "cannot store their dead letters",
             .condition = "The last attempt to store a dead letter has failed.",
-            .advice = "Create the dead-letter stream, or make room in it.",
+            .advice = "Create the dead-letter stream, make room in it, or bring back its servers.",
             .alert = "MidgeDeadLettersFailing",
             .alert_minutes = 2,
         },

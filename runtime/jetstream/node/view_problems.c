@@ -8,14 +8,17 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 
 /* The meta leader counts a connected member as offline after this long without a reply. */
-#define SILENT_NS       (10 * NS_PER_SECOND)
+#define SILENT_NS (10 * NS_PER_SECOND)
+/* Without a meta leader, a member counts as offline after this long without its STATSZ, which is due every
+ * ten seconds. */
+#define NO_STATSZ_NS    (15 * NS_PER_SECOND)
 #define ASSETS_PER_STEP 1024
 #define MIB             1048576.0
 
 /* ---- the members ---- */
 
 /* Returns true if the server is offline or unresponsive. A server that hangs keeps its connections, so only
- * the meta leader notices that. */
+ * the meta leader notices that at once. */
 static bool is_offline_or_silent(const struct js_node *n, raft_id id)
 {
     const struct js_peer *p = js_peers_find(js_cluster_peers(n->cluster), id);
@@ -25,6 +28,8 @@ static bool is_offline_or_silent(const struct js_node *n, raft_id id)
         return false;
     if (p == NULL || !p->online)
         return true;
+    if (meta != NULL && js_group_state(meta).leader == 0)
+        return p->reported_at != 0 && env_mono_ns(n->options.env) - p->reported_at > NO_STATSZ_NS;
     bool leads = meta != NULL && js_cluster_leads(n->cluster);
     for (size_t i = 0; leads && raft_peer_at(raft_node_raft(raft_group_node(meta)), i, &s); i++) {
         if (s.id == id)

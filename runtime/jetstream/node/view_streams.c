@@ -221,13 +221,24 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
     char text[JS_HEALTH_TEXT];
     size_t count = h->consumers.hosted.count;
     int64_t now = js_shard_now(h->shard);
+    const struct replica_damage damage =
+        h->replica != NULL ? replica_damage_of(h->replica) : (struct replica_damage){0};
+    bool is_stopped = (damage.is_broken || damage.rests) && !hosted_stream_leads(h);
     hosted_consumers_find_failed(h, report_failed_consumer, &(struct consumer_search){about, sink});
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
         about.consumer = h->consumers.hosted.items[i].name;
-        struct silencer silencer;
+        struct silencer silencer,
+            not_unread = {{pass_unless_silenced, &not_unread}, sink, {.has[PROBLEM_CONSUMER_UNREAD] = true}};
+        /* Only a consumer with one replica stays on such a server. */
+        bool is_stranded =
+            is_stopped && consumer_config_replicas(consumer_config(c->engine), stream_config(h->engine)) == 1;
+        if (is_stranded)
+            problem_report(sink, PROBLEM_CONSUMER_OFFLINE, about,
+                           "its server's replica of the stream gets no messages");
         consumer_find_problems(c->engine, now, about,
-                               sink_for(&consumer_config(c->engine)->metadata, sink, &silencer));
+                               sink_for(&consumer_config(c->engine)->metadata,
+                                        is_stranded ? &not_unread.sink : sink, &silencer));
     }
     for (const struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next, count++) {
         if (r->state != CONSUMER_REPLICA_JOINED || consumer_replica_is_moving_ephemeral(r))

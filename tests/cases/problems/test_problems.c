@@ -287,14 +287,23 @@ static void links_are_down(void)
     end();
 }
 
-static void start_without_jetstream(unsigned i, const char *routes)
+static void begin_wiped(void)
+{
+    begin(3);
+    for (unsigned i = 0; i < 3; i++) {
+        rig_stop(&rig, i);
+        sim_server_wipe(rig.servers[i]);
+    }
+}
+
+static void start_member(unsigned i, const char *routes, const char *more)
 {
     char text[512];
     snprintf(text, sizeof text,
              "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nsystem_account: SYS\n"
              "accounts { SYS { users: [{user: s, password: s}] } }\n"
-             "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [%s] }",
-             i + 1, i + 1, i + 1, routes);
+             "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [%s] }\n%s",
+             i + 1, i + 1, i + 1, routes, more);
     sim_server_again(rig.servers[i], text);
 }
 
@@ -303,20 +312,16 @@ static void start_without_jetstream(unsigned i, const char *routes)
 /* The first server has only a route to itself. The third also names an address that never replies. */
 static void a_cluster_without_jetstream_splits(void)
 {
-    begin(3);
-    for (unsigned i = 0; i < 3; i++) {
-        rig_stop(&rig, i);
-        sim_server_wipe(rig.servers[i]);
-    }
-    start_without_jetstream(0, ROUTE(1));
-    start_without_jetstream(1, ROUTE(1) ROUTE(2) ROUTE(3));
-    start_without_jetstream(2, ROUTE(1) ROUTE(2) ROUTE(3) ROUTE(9));
+    begin_wiped();
+    start_member(0, ROUTE(1), "");
+    start_member(1, ROUTE(1) ROUTE(2) ROUTE(3), "");
+    start_member(2, ROUTE(1) ROUTE(2) ROUTE(3) ROUTE(9), "");
     wait_seconds(120);
     CU_ASSERT_EQUAL(count_lines("Problem route_unreachable"), 0);
     rig_kill(&rig, 0);
     for (unsigned i = 1; i < 3; i++)
         warns(i, PROBLEM_ROUTE_UNREACHABLE, "cannot reach a server of its cluster: 10.0.0.1:6222.");
-    start_without_jetstream(0, ROUTE(1));
+    start_member(0, ROUTE(1), "");
     for (unsigned i = 1; i < 3; i++)
         clears(i, PROBLEM_ROUTE_UNREACHABLE);
     end();
@@ -630,6 +635,7 @@ static void a_dead_letter_fails_and_stops_its_key(void)
                  "\"midge.dead_letter\":\"DEAD\",\"midge.stop_key\":\"true\"}");
     NEED(rig_expect(&rig, 0, "$JS.API.CONSUMER.MSG.NEXT.S.c", "", "message-1-"));
     warns(0, PROBLEM_DEAD_LETTERS_FAILING, "cannot store its dead letters: 'A > S > c'");
+    CU_ASSERT(count_lines("or bring back its servers") > 0);
     api("STREAM.CREATE.DEAD", "{\"name\":\"DEAD\"}");
     clears(0, PROBLEM_DEAD_LETTERS_FAILING);
     warns(0, PROBLEM_KEY_STOPPED, "a dead letter has stopped: 'A > S > c'");
@@ -1122,6 +1128,51 @@ static void a_power_cut_after_early_acks_fails_no_stream(void)
     end();
 }
 
+/* With the default ping interval, the routes stay open for about 100 seconds. */
+static void a_majority_that_falls_silent_is_a_lost_quorum(void)
+{
+    for (unsigned n = 0; n < 6; n++) {
+        begin_wiped();
+        for (unsigned i = 0; i < 3; i++)
+            start_member(i, ROUTE(1) ROUTE(2) ROUTE(3), "jetstream { store_dir: \"/data\" }");
+        wait_seconds(15);
+        NEED(rig_lead_meta(&rig, n % 2));
+        wait_seconds(60 + 2 * (int)n);
+        for (unsigned i = 1; i < 3; i++)
+            sim_server_stall(rig.servers[i], SIM_STALL_PROCESS);
+        CU_ASSERT(await_line(0, PROBLEM_NO_QUORUM, ": ", 50));
+        CU_ASSERT_EQUAL(count_lines(" 1 Problem no_meta_leader"), 0);
+        CU_ASSERT(await_line(0, PROBLEM_SERVER_OFFLINE, ": ", 20) && count_lines("check its routes") > 0);
+        for (unsigned i = 1; i < 3; i++)
+            sim_server_stall(rig.servers[i], SIM_STALL_NONE);
+        end();
+    }
+}
+
+static void a_consumer_on_a_member_without_room_is_offline(void)
+{
+    begin(3);
+    NEED(create("\"num_replicas\":3") && rig_publish(&rig, 0, 1, 1, 1, 20));
+    add_consumer(EXPLICIT ",\"num_replicas\":1");
+    NEED(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.c", "", "\"leader\":\"s"));
+    unsigned full = (unsigned)(strstr(rig.reply, "\"leader\":\"s")[11] - '1'), other = (full + 1) % 3;
+    NEED(rig_lead(&rig, other));
+    struct sim_disk *disk = sim_server_disk(rig.servers[full]);
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .error = -ENOSPC});
+    sim_disk_limit(disk, sim_disk_used(disk), 0);
+    for (unsigned i = 2; i <= 30; i++) {
+        NEED(rig_publish(&rig, other, i, i, 1, 20000));
+        wait_seconds(5);
+    }
+    raises(full, PROBLEM_CONSUMER_OFFLINE,
+           "'A > S > c' (its server's replica of the stream gets no messages");
+    CU_ASSERT_EQUAL(count_lines("Problem consumer_unread"), 0);
+    sim_disk_heal(disk);
+    sim_disk_limit(disk, 0, 0);
+    clears(full, PROBLEM_CONSUMER_OFFLINE);
+    end();
+}
+
 static void bounded_streams_are_no_problem(void)
 {
     begin(1);
@@ -1270,6 +1321,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_long_backoff_is_no_problem),
     UNIT_TEST(a_consumer_that_is_created_again_and_again_is_no_problem),
     UNIT_TEST(a_power_cut_after_early_acks_fails_no_stream),
+    UNIT_TEST(a_majority_that_falls_silent_is_a_lost_quorum),
+    UNIT_TEST(a_consumer_on_a_member_without_room_is_offline),
     UNIT_TEST(bounded_streams_are_no_problem),
     UNIT_TEST(a_problem_is_silenced_for_one_stream_or_consumer),
     UNIT_TEST(an_offline_server_keeps_its_name_across_restarts),
