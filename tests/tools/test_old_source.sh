@@ -4,7 +4,7 @@
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
 . tests/tools/consumer.sh
-releases=(153b45f7 2a4934df 9438a35c 315967e 0498dfd)
+releases=(91a790f2 153b45f7 2a4934df 9438a35c 315967e 0498dfd)
 for release in "${releases[@]}"; do
     git cat-file -e "$release^{commit}" 2>/dev/null || skip "the git history lacks release $release"
 done
@@ -27,10 +27,13 @@ declare -A corrected=(
 
 # passes SOURCE [TEST...]: the unit test compiles without a warning, and exactly the named tests fail.
 passes() {
-    local source=$1 failing
+    local source=$1 program failing main=()
     shift
-    cc -std=c17 -D_GNU_SOURCE -Wall -Wextra -Wno-missing-field-initializers -Werror -I tests -o program "$source" "${flags[@]}" -lm || return 1
-    ./program >output 2>&1
+    program=$(basename "$source" .c)
+    [ ! -e tests/support/unit_main.c ] || main=(tests/support/unit_main.c) # It finds the tests by the program's name.
+    cc -std=c17 -D_GNU_SOURCE -Wall -Wextra -Wno-missing-field-initializers -Werror -I tests -I tests/support -o "$program" \
+        "$source" "${main[@]}" "${flags[@]}" -lm || return 1
+    "./$program" >output 2>&1
     failing=$(sed -n 's/^Suite .*, Test \([a-z_0-9]*\) had failures:$/\1/p' output | xargs)
     grep -q "^[1-9][0-9]* passed, $# failed\$" output && [ "$failing" = "$*" ] || { tail -n 30 output && return 1; }
 }
@@ -41,10 +44,10 @@ for source in tests/unit/codec/test_*.c; do seen[$(cksum <"$source")]=1; done
 root=$PWD
 for release in "${releases[@]}"; do
     mkdir "$work/$release"
-    git -C "$root" archive "$release" examples tests/golden 'tests/unit/*.h' 'tests/unit/test_codec_*' tests/unit/test_event_data.c \
-        tests/unit/test_capture.c | tar -x -C "$work/$release"
+    git -C "$root" archive "$release" examples tests | tar -x -C "$work/$release"
     cd "$work/$release" || exit
-    for source in tests/unit/test_*.c; do
+    for source in tests/unit/{,codec/}test_{codec_*,event_data,capture}.c; do
+        [ -e "$source" ] || continue # Since 0.5.0 these tests are in codec/.
         digest=$(cksum <"$source")
         # A test that includes a private header is no user's program.
         if [ -z "${seen[$digest]:-}" ] && ! grep -q '#include "\(codec\|base\)/' "$source"; then
