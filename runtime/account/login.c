@@ -28,6 +28,13 @@ static enum login_verdict refuse(const struct judge *j, const char *why)
     return LOGIN_REFUSED;
 }
 
+slice login_issuer_key(const struct login *l, const struct account *account)
+{
+    if (l == NULL)
+        return SLICE_EMPTY;
+    return l->account != NULL ? l->user->issuer : account != NULL ? account->name : SLICE_EMPTY;
+}
+
 slice login_account(const struct jwt *user)
 {
     return user->user.issuer_account.len > 0 ? user->user.issuer_account : user->issuer;

@@ -51,6 +51,9 @@ enum login_verdict {
 
 /* Returns the public key of the account that the user JWT belongs to. */
 slice login_account(const struct jwt *user);
+/* Returns what monitoring shows as the issuer of a login, which may be NULL. As in the Go server, that is the
+ * name of the user's `account` after an auth callout without an operator. */
+slice login_issuer_key(const struct login *, const struct account *account);
 
 /* [online] Decides the login. On a refusal, `note` names the failed check and never contains a secret. On
  * LOGIN_OK, *account belongs to the table, and the caller owns *out and *perms (NULL if everything is

@@ -32,10 +32,10 @@ static void fill_client_info(const struct origin_client *who, struct client_info
         int64_t left = timed->expires - env_wall_ns(c->host->env) / NS_PER_SECOND;
         out->stays = left < INT64_MAX / NS_PER_SECOND ? left * NS_PER_SECOND : INT64_MAX;
     }
+    out->issuer_key = login_issuer_key(login, c->principal.account);
     if (login != NULL && !login->called_out) {
         bool hidden = client_settings(c->host)->hardening.hide_bearer_jwts && login->bearer;
         out->jwt = said == NULL || hidden ? SLICE_EMPTY : said->jwt;
-        out->issuer_key = login->user->issuer;
         out->name_tag = login->user->name;
         out->tags = login->user->tags;
     }

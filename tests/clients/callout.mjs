@@ -282,6 +282,22 @@ async function onlyAUserJwtIsPassedAsOneWithoutAnOperator() {
     await peer.close();
 }
 
+async function monitoringNamesTheAccountAsTheIssuer() {
+    const issuer = createAccount();
+    const peer = await Peer.start(`${configuration(issuer)}\nsystem_account: AUTH`);
+    const service = await peer.connect({ user: 'auth', pass: 'auth' });
+    await serve(service, issuer, null, () => ({ aud: 'APP', nats: FREE }));
+    const events = service.subscribe('$SYS.ACCOUNT.APP.CONNECT');
+    await service.flush();
+    const ada = await peer.connect({ user: 'ada', pass: 'right' });
+    assert.equal((await next(events)).json().client.issuer_key, 'APP');
+    const { connections } = (await service.request('$SYS.REQ.SERVER.PING.CONNZ', '{"auth":true}', { timeout: WAIT_MS })).json().data;
+    assert.deepEqual(connections.map(({ issuer_key: key }) => key), [undefined, 'APP']);
+    await ada.close();
+    await service.close();
+    await peer.close();
+}
+
 async function eventsNameTheUserOfALeafNode() {
     const operator = createOperator();
     const [system, auth, app] = [createAccount(), createAccount(), createAccount()];
@@ -307,7 +323,7 @@ async function eventsNameTheUserOfALeafNode() {
     };
     const jwt = sign(app, { sub: site.getPublicKey(), nats: { tags: ['site:7'], ...FREE } });
     assert.deepEqual(await connectEvent(site, jwt), ['Leafnode', site.getPublicKey(), jwt, app.getPublicKey(), ['site:7']]);
-    assert.deepEqual(await connectEvent(guest, sign(auth, { sub: guest.getPublicKey(), nats: FREE })), ['Leafnode', 'harbour', undefined, undefined, undefined]);
+    assert.deepEqual(await connectEvent(guest, sign(auth, { sub: guest.getPublicKey(), nats: FREE })), ['Leafnode', 'harbour', undefined, app.getPublicKey(), undefined]);
     await boss.close();
     await nc.close();
     await hub.close();
@@ -359,6 +375,7 @@ await runAll({
     theServiceDecides,
     whoSaysNothingIsAskedAboutToo,
     leafNodesAreAskedAboutToo,
+    monitoringNamesTheAccountAsTheIssuer,
     eventsNameTheUserOfALeafNode,
     aNameThatIsOnlySaidCountsForNothing,
     theChainOfACertificateIsShown,

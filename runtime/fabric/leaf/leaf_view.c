@@ -28,9 +28,9 @@ static void fill_client_info(const struct leaf *f, struct client_info *out)
         out->name = slice_str(f->name);
         out->version = slice_str(f->version);
     }
+    out->issuer_key = login_issuer_key(login, a);
     if (login != NULL && !login->called_out) {
         out->jwt = f->jwt != NULL ? slice_str(f->jwt) : SLICE_EMPTY;
-        out->issuer_key = login->user->issuer;
         out->name_tag = login->user->name;
         out->tags = login->user->tags;
     }
