@@ -35,6 +35,7 @@ Without apt-get or root, it names what is missing, and goes on if that is option
   bench instructions [NAME...]
                           count the instructions for a message in ten loads, and compare them with a --baseline
   bench page              measure the servers for docs/performance.md in one run
+  bench costs             measure midge for docs/internals/costs.md in one run
   bench chart             redraw docs/performance.svg
   fuzz [NAME] [SECONDS]   run one fuzzer, or each in turn; fuzz keep [NAME] adds what they found to the seeds
   coverage                run the tests of `test all`, and report the lines and branches that they take

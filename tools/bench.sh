@@ -14,6 +14,7 @@
 # `bench.sh service` runs tests/bench/service.py: the same jobs on both servers, on bad links and through outages.
 # `bench.sh instructions` runs tests/bench/instructions.py, which counts instructions with valgrind.
 # `bench.sh page` measures all of docs/performance.md, and writes build/bench/page.md. It, `speed` and the two disks measure an optimized build.
+# `bench.sh costs` runs bench_costs.sh, which measures all of docs/internals/costs.md.
 # `bench.sh chart` measures nothing: it redraws docs/performance.svg from the tables in docs/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -30,6 +31,7 @@ if [ "${1:-}" = chart ]; then
     awk -f tools/chart.awk docs/performance.md >docs/performance.svg
     exit
 fi
+[ "${1:-}" != costs ] || exec tools/bench_costs.sh
 if [ "${1:-}" = --baseline ]; then
     baseline=${2:-}
     [ -x "$baseline" ] || die "no program at '$baseline'"
