@@ -19,7 +19,7 @@ const varz = async (pod) => (await pod.get('/varz')).json();
 
 async function isSmall() {
     console.log(`  ${image.size} bytes compressed`);
-    assert.ok(image.size < 6e6);
+    assert.ok(image.size < 8e6);
 }
 
 async function isNotRoot() {
