@@ -1,4 +1,5 @@
-# parity.awk: the evidence tables. Reads the specs (their acceptance lists), then the results of the columns.
+# parity.awk: prints the evidence for each item, and writes its summary to the file `summary`. It reads the specs' acceptance
+# lists, and then the results of the columns.
 function column_of(path) { sub(/.*\//, "", path); sub(/\.tsv$/, "", path); return path }
 function cell(id, column,    n, bad) {
     n = passed[id, column] + 0; bad = broken[id, column] + 0
@@ -19,6 +20,8 @@ is_spec && match($0, /^(- )?[A-Z][A-Z]-[0-9]+\.? /) {
     if (!(part[1] in last)) prefixes[++prefix_count] = part[1]
     if (part[2] + 0 > last[part[1]]) last[part[1]] = part[2] + 0
     known[id] = 1
+    spec[part[1]] = FILENAME
+    sub(/.*\//, "", spec[part[1]])
     next
 }
 is_spec { next }
@@ -26,6 +29,8 @@ is_spec { next }
     split($0, field, "\t")
     n = split(field[4], ids, " ")
     place = short(field[2])
+    runs[column, field[1]]++
+    if (field[1] == "FAIL") failures = failures "| " column " | " place " | " field[3] " |\n"
     for (i = 1; i <= n; i++) {
         id = ids[i]
         if (id !~ /^[A-Z][A-Z]-[0-9]+$/) continue
@@ -49,11 +54,35 @@ function end_run() {
         missing = missing (missing == "" ? "" : ", ") (run_start == run_end ? run_start : run_start "-" run_end)
     run_start = 0; run_end = -1
 }
+# Adds the item to one column of the summary.
+function classify(prefix, id,    kind) {
+    if (!(id in where)) kind = 4
+    else if (passed[id, "go"] + broken[id, "go"] > 0) kind = 1
+    else kind = passed[id, "midge1"] + broken[id, "midge1"] > 0 ? 2 : 3
+    sums[prefix, 0]++; sums[prefix, kind]++; sums["all", 0]++; sums["all", kind]++
+}
+function summary_row(title, prefix) {
+    printf "| %s | %d | %d | %d | %d | %d |\n", title, sums[prefix, 0], sums[prefix, 1], sums[prefix, 2], sums[prefix, 3],
+        sums[prefix, 4] >summary
+}
+function write_summary(    p, n, columns, titles) {
+    print "| Specification | Items | Played on both servers | Played on midge alone | Only in unit tests | No test |" >summary
+    print "| --- | ---: | ---: | ---: | ---: | ---: |" >summary
+    for (p = 1; p <= prefix_count; p++)
+        if (prefixes[p] in spec) summary_row("[" short_name(spec[prefixes[p]]) "](spec/" spec[prefixes[p]] ")", prefixes[p])
+    summary_row("All", "all")
+    print "\n| Scenarios and test programs | Passed | Failed |\n| --- | ---: | ---: |" >summary
+    n = split("go midge1 midge4 unit", columns, " ")
+    split("On the Go server;On midge with one event loop;On midge with four;Unit test programs that name an item", titles, ";")
+    for (p = 1; p <= n; p++) printf "| %s | %d | %d |\n", titles[p], runs[columns[p], "PASS"], runs[columns[p], "FAIL"] >summary
+    if (failures != "") printf "\n| Failed on | Test | Title |\n| --- | --- | --- |\n%s", failures >summary
+}
+function short_name(file) { sub(/\.md$/, "", file); return file }
 END {
     for (p = 1; p <= prefix_count; p++) {
         prefix = prefixes[p]; shown = total = unseen = 0; missing = ""; end_run()
         missing = ""
-        for (k = 1; k <= last[prefix]; k++) if ((prefix "-" k) in known) total++
+        for (k = 1; k <= last[prefix]; k++) if ((prefix "-" k) in known) { total++; classify(prefix, prefix "-" k) }
         for (k = 1; k <= last[prefix]; k++) {
             id = prefix "-" k
             if (!(id in where)) { if (id in known) add_missing(k); continue }
@@ -71,4 +100,5 @@ END {
             print missing == "" ? "" : " Without a test: " missing "."
         }
     }
+    write_summary()
 }

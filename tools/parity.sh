@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # parity.sh [FILTER]: runs all scenarios and real clients on midge (1 and 4 loops) and on the Go server, runs the unit
-# tests, and rewrites docs/evidence.md and differences.md. Nothing is run twice.
+# tests, and rewrites the summary in docs/evidence.md, docs/internals/evidence-items.md and differences.md. Nothing is run twice.
 # parity.sh differences: runs nothing, and rewrites only the links from differences.md to docs/differences/.
 #
 # With a FILTER (as for scenario --only) it runs only those scenarios and changes no document.
@@ -130,10 +130,10 @@ say "writing docs/evidence.md and differences.md"
 for column in "$out"/*.tsv; do LC_ALL=C sort -t $'\t' -k 2,2 -o "$column" "$column"; done # they came as they ended
 {
     cat <<'TEXT'
-# Evidence of compatibility
+# Evidence for each item
 
-`./build.sh parity` writes this page; do not edit it. Each row is an item of an acceptance list in [spec](spec/), with the
-tests that name it in a `covers:` line. [differences.md](../differences.md) lists where midge differs on purpose.
+`./build.sh parity` writes this page; do not edit it. Each row is an item of an acceptance list in [spec](../spec/), with the
+tests that name it in a `covers:` line. [The summary](../evidence.md) names the commit.
 
 | Column | Counts |
 | --- | --- |
@@ -143,9 +143,16 @@ tests that name it in a `covers:` line. [differences.md](../differences.md) list
 **A row whose Go cell says `never ran` was not compared with the Go server by these tests.** It shows only that midge does
 what the specification says, and the specification may have misread the Go server.
 TEXT
-    printf '\nThese results are those of commit `%s`.\n' "$(git rev-parse --short=7 HEAD)"
-    awk -f tools/parity.awk docs/spec/*.md "$out"/go.tsv "$out"/midge1.tsv "$out"/midge4.tsv "$out"/unit.tsv
+    awk -v summary="$out/summary.md" -f tools/parity.awk docs/spec/*.md "$out"/{go,midge1,midge4,unit}.tsv
+} >"$out/items.md"
+{
+    sed '/^<!-- Generated /q' docs/evidence.md
+    printf '\nThese results are of %s, beside the Go server %s.\n\n' "$("$midge" --version | tail -1)" "$("$go" -v | cut -d v -f 3)"
+    cat "$out/summary.md"
+    echo
+    sed -n '/^<!-- End of the generated part/,$p' docs/evidence.md
 } >"$out/evidence.md"
+mv "$out/items.md" docs/internals/evidence-items.md
 mv "$out/evidence.md" docs/evidence.md
 write_differences
 exit "$failed"

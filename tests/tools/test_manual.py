@@ -91,7 +91,7 @@ def check_chart() -> None:
 
 def check_index() -> None:
     for index in (ROOT / "docs/index.md", ROOT / "docs/defects/README.md"):
-        for page in sorted(set(index.parent.glob("*.md")) - {index, ROOT / "docs/evidence.md"}):
+        for page in sorted(set(index.parent.glob("*.md")) - {index}):
             check(f"]({page.name})" in index.read_text(), f"{index.relative_to(ROOT)} has no link to {page.name}")
 
 
