@@ -157,8 +157,7 @@ const struct problem_row problem_table[PROBLEMS] = {
             .delay = 15,
             .one = "cannot reach a server of its cluster",
             .condition = "On a server without JetStream, a configured route has no connection. A route that "
-                         "never had one counts only "
-                         "while the server has no routes, or lacks two or more.",
+                         "never had one counts only while the server has no routes, or lacks two or more.",
             .advice = "Start that server or check the network. If it has left for good, remove its route and "
                       "reload.",
             .alert = "MidgeRouteUnreachable",

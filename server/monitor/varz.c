@@ -264,7 +264,7 @@ static void put_traffic(struct codec_json_writer *w, const struct varz *v)
     codec_json_put_uint(w, "subscriptions", v->subscriptions);
 }
 
-/* Writes a counter by kind of connection. Only the count for clients is filled in; the others are 0. */
+/* Writes a counter by kind of connection. `all` includes the counts in `links`. */
 static void put_counts_by_kind(struct codec_json_writer *w, const char *key, uint64_t all,
                                const uint64_t links[PEER_KINDS])
 {

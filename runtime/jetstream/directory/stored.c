@@ -164,8 +164,8 @@ static bool repair_config(struct stored_account a, const char *dir, struct strea
         log_wrn(log, "  Bad subject \"%.*s\" repaired to \"%.*s\"", LOG_SLICE(*subject), LOG_SLICE(trimmed));
         *subject = trimmed;
     }
-    if (c->has_mirror &&
-        c->subjects.count > 0) { /* An old server has given it the defaults of other streams. */
+    if (c->has_mirror && c->subjects.count > 0) {
+        /* An old server has given this mirror the defaults of other streams. */
         log_wrn(log, "  Detected subjects on a mirrored stream \"%.*s\", will remove", LOG_SLICE(c->name));
         c->subjects = (struct codec_json_strings){0};
         c->duplicate_window = 0;

@@ -576,8 +576,8 @@ static void refuse_properties(struct client *c, const struct codec_mqtt_publish 
 static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p, slice said)
 {
     slice subject = client_map_subject(c, said);
-    if (subject.len ==
-        0) { /* A weighted mapping has dropped the message, which its publisher does not notice. */
+    if (subject.len == 0) {
+        /* A weighted mapping has dropped the message, which its publisher does not notice. */
         ack_without_write(c, p, MQTT_OK);
         return;
     }
