@@ -58,6 +58,7 @@ wait_for() {
 start_server() {
     local program=$1 log=$2
     shift 2
+    : >"$log" # The background job may open it late, and an earlier server's lines must not count.
     "$program" -a 127.0.0.1 -p -1 "$@" >"$log" 2>&1 &
     pids+=($!)
     wait_for 'Server is ready' "$log" >/dev/null || return 1
