@@ -5,6 +5,8 @@ import os
 import pty
 import random
 import re
+import select
+import socket
 import subprocess
 import sys
 
@@ -202,6 +204,69 @@ def test_no_step_removes_what_the_end_state_keeps(p):
         apply(p, text, "-f")
         assert p.json("stream", "info", name)["state"]["messages"] == 6, name
         assert apply(p, text).startswith("0 created, 0 updated"), name
+
+
+def apply_while_publishing(p, port, text, subject):
+    """Publishes before each request of an apply, which goes through a relay. Returns the number of acks."""
+    (p.dir / "f.conf").write_text(text)
+    publisher, acks = Client(port), 0
+    with socket.create_server(("127.0.0.1", 0)) as relay:
+        run = p.start("apply", "f.conf", "-s", f"127.0.0.1:{relay.getsockname()[1]}", ready=False)
+        with relay.accept()[0] as near, socket.create_connection(("127.0.0.1", port)) as far:
+            while data := (ready := select.select([near, far], [], [])[0][0]).recv(65536):
+                if ready is near and b"PUB $JS.API." in data and \
+                        publisher.call("$JS.API.STREAM.NAMES", {"subject": subject})["streams"]:
+                    acks += "seq" in publisher.call(subject, "x")
+                (far if ready is near else near).sendall(data)
+    assert run.wait() == 0, run.communicate()
+    return acks
+
+
+def test_an_interest_stream_takes_messages_only_after_its_consumers_exist(p):
+    port = p.serve(JETSTREAM)[1]
+
+    def stream(name, subjects, consumers):
+        return f"{name} {{ subjects: {subjects}, retention: interest, consumers {{ {consumers} }} }}"
+
+    def stored():
+        return sum(p.json("stream", "info", name)["state"]["messages"] for name in p.json("stream", "ls"))
+
+    old = stream("OLD", "[a]", "w {}")
+    apply(p, f"streams {{ {stream('OLD', '[a, b]', 'w {}')} }}")
+    for subject, streams in (
+            ("b", old + "\n" + stream("NEW", "[b]", "w { filter_subject: b, deliver_policy: new }")),
+            ("c", stream("NEW", "[b, c]", "v { filter_subject: c }")),
+            ("d", stream("NEW", "[b, c, d]", "v { filter_subjects: [c, d] }"))):
+        before, text = stored(), f"streams {{ {streams}\nLAST_{subject} {{}} }}"
+        acks = apply_while_publishing(p, port, text, subject)
+        assert stored() - before == acks > 0, subject
+        assert apply(p, text).startswith("0 created, 0 updated"), subject
+
+
+def test_an_interest_stream_keeps_what_it_copies_at_first(p):
+    p.serve(JETSTREAM)
+    apply(p, "streams { O {} }")
+    p.run("pub", "-J", "O", "x", "--count", 3)
+    for name, origin in ("M", "mirror: O"), ("S", "sources: [O]"):
+        text = f"streams {{ {name} {{ {origin}, retention: interest, consumers {{ a {{}}, b {{}} }} }} }}"
+        assert apply(p, text, "--dry-run").endswith("3 to create, 0 to update, 0 unchanged\n")
+        assert [json.loads(line)["action"] for line in apply(p, text, "--json").splitlines()] == \
+            ["prepare", "create", "create", "create"]
+        for consumer in "ab":
+            assert p.run("consumer", "next", name, consumer, "--count", 3, "--raw") == "x\n" * 3
+        assert config(p, name)["retention"] == "interest" and "3 unchanged" in apply(p, text)
+
+
+def test_a_repeat_completes_a_prepared_stream(p):
+    for name, fields, subjects in ("A", "subjects: [a]", ["a"]), ("B", "", ["B"]), ("C", "sources: [A]", None):
+        text = f"streams {{ {name} {{ retention: interest\n{fields}\nconsumers {{ c {{ WRONG }} }} }} }}"
+        (p.dir / "f.conf").write_text(text.replace("WRONG", "max_batch: 9"))
+        limited = p.serve("jetstream { store_dir: %s, limits { max_request_batch: 5 } }" % name, name=name)[0]
+        run = p.start("apply", "f.conf", ready=False)
+        assert (run.communicate()[0], run.returncode) == (f"Prepared stream {name}\n".encode(), REFUSED)
+        apply(p, text.replace("WRONG", "max_batch: 5"))
+        assert config(p, name).get("subjects") == subjects
+        limited.kill()
 
 
 def test_consumers_and_their_stream_change_together(p):

@@ -37,9 +37,9 @@ static slice named_in_json(const struct item *item, slice json)
 static void print_json_step(const struct item *item, bool done)
 {
     slice step = named_in_json(item, cli_format("{\"action\":\"%s\",\"done\":%s}",
-                                                item->info.len == 0 ? "create"
-                                                : item->partial     ? "prepare"
-                                                                    : "update",
+                                                item->partial         ? "prepare"
+                                                : item->info.len == 0 ? "create"
+                                                                      : "update",
                                                 done ? "true" : "false"));
     step = json_set(step, "changes", item->changes.list);
     if (item->risks.kinds != 0)
@@ -77,13 +77,13 @@ static void print_step(const struct item *item, bool done)
         return;
     }
     output_line("%s %.*s%s%s",
-                done      ? (creates         ? "Created"
-                             : item->partial ? "Prepared"
-                                             : "Updated")
+                done      ? (item->partial ? "Prepared"
+                             : creates     ? "Created"
+                                           : "Updated")
                 : creates ? "Would create"
                           : "Would update",
                 CLI_S(item_title(item)), warns ? ", which " : "", warns ? item->risks.headline : "");
-    if (creates)
+    if (creates && !item->partial)
         (done ? print_safeguards : print_settings)(item);
     for (struct json_walk w = json_walk_of(item->changes.list); json_next(&w);)
         output_line("    %.*s", CLI_S(config_change_text(w.value)));
@@ -118,7 +118,7 @@ static void send_config(const struct item *item)
 {
     slice what = cli_format("%.*s: %.*s", CLI_S(json_get_text(json_get_key(item->places, SLICE_EMPTY), "")),
                             CLI_S(item_title(item)));
-    bool creates = item->info.len == 0;
+    bool creates = item->info.len == 0 && !item->prepared;
     if (item->kind == ITEM_CONSUMER) {
         api_check(put_consumer(item, creates ? "create" : "update"), what);
         return;

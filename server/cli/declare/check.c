@@ -33,7 +33,7 @@ void item_compare(struct item *item, const struct config_kind *kind)
 
 slice item_wanted(const struct item *item, slice declared)
 {
-    slice before = json_get(item->info, "config");
+    slice before = item_present_config(item);
     declared = item_complete_sources(item, before, declared);
     slice config = item->info.len == 0 ? item_new_config(item, declared) : item_merge(before, declared);
     int64_t age = json_get_int(declared, "max_age");

@@ -35,7 +35,8 @@ struct item {
     struct stream_config present, planned; /* A stream's parsed configuration now and after the change. */
     bool ordered;
     struct item *next_step;
-    bool partial; /* a step that only prepares a later one for the same item */
+    bool partial;  /* a step that only prepares a later one for the same item */
+    bool prepared; /* A partial step creates this new stream, so its own step is an update. */
 };
 
 /* ---- items.c ---- */
@@ -51,6 +52,11 @@ slice item_new_config(const struct item *, slice declared);
 /* Returns `declared` with a transform for each source of a bucket, without which its keys cannot be read. A
  * source that `before` has without one stays so, because a transform would copy all its messages again. */
 slice item_complete_sources(const struct item *, slice before, slice declared);
+/* Returns the subject that a new interest stream has until its consumers exist. */
+slice item_placeholder(const struct item *);
+/* Returns the item's configuration on the server. If an interrupted apply has left the placeholder there, the
+ * subjects of a new item replace it. */
+slice item_present_config(const struct item *);
 /* Returns the configuration with the declared fields in place of its own. */
 slice item_merge(slice config, slice declared);
 /* Convert between the keys of the file and the API's fields. */
@@ -78,7 +84,11 @@ void item_check(const struct item *, const struct config_kind *);
 void declared_check_consumers(struct item *stream);
 /* A subject_owner_test that accepts every other item whose step is not ordered yet. */
 bool item_is_other_and_unordered(const void *other, const void *item);
-/* Appends the steps for a stream and its consumers to a list, and returns its new end. */
+/* Appends the steps that create a new interest stream without its subjects and sources, and then its
+ * consumers. They depend on no other stream. Appends nothing for other streams, or a second time. Returns the
+ * list's new end. */
+struct item **declared_preparation(struct item **end, struct item *stream, bool (*is_taken)(slice subject));
+/* Appends the remaining steps for a stream and its consumers to a list, and returns its new end. */
 struct item **declared_steps(struct item **end, struct item *stream);
 
 /* ---- source.c ---- */

@@ -93,6 +93,26 @@ slice item_new_config(const struct item *item, slice declared)
     return item_merge(config, declared);
 }
 
+/* A stream without subjects would take its name as one. The placeholder lies among the user's inboxes,
+ * because a server may demand that the user can subscribe to a stream's subjects. */
+#define PLACEHOLDER ".midge-prepared."
+
+slice item_placeholder(const struct item *item)
+{
+    return cli_format("%s" PLACEHOLDER "%s", connection_inbox_prefix(), item->stream);
+}
+
+slice item_present_config(const struct item *item)
+{
+    slice config = json_get(item->info, "config"), subjects = json_get(config, "subjects"),
+          tail = cli_format(PLACEHOLDER "%s", item->stream);
+    struct json_walk w = json_walk_of(subjects);
+    slice only = json_item_count(subjects) == 1 && json_next(&w) ? json_get_text(w.value, "") : SLICE_EMPTY;
+    return only.len > tail.len && slice_eq(slice_from(only, only.len - tail.len), tail)
+               ? json_set(config, "subjects", json_get(item_new_config(item, SLICE_EMPTY), "subjects"))
+               : config;
+}
+
 /* Alternative keys of the file, which are named after the commands' options. */
 static const struct {
     const char *key, *field;

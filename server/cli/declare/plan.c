@@ -199,8 +199,15 @@ struct item *declared_plan(struct item *declared)
         s->risks = risks_of_planned_stream(&s->changes, s->info, planned_filters);
     }
     struct item *ordered = order_streams(declared), *steps = NULL, **end = &steps;
+    /* A stream that takes over a subject is prepared first, so that the subject is without a stream only
+     * briefly. */
+    for (struct item *s = ordered; s != NULL; s = s->next) {
+        if (owned_subjects_find(&held_subjects, json_get(s->changes.after, "subjects"), subject_owner_differs,
+                                s, NULL) != NULL)
+            end = declared_preparation(end, s, is_planned_subject);
+    }
     for (struct item *s = ordered; s != NULL; s = s->next)
-        end = declared_steps(end, s);
+        end = declared_steps(declared_preparation(end, s, is_planned_subject), s);
     for (const struct item *s = ordered; s != NULL; s = s->next)
         note_mistakes(s);
     return steps;

@@ -11,7 +11,7 @@ static struct item **append(struct item **end, struct item *step)
     return &step->next_step;
 }
 
-/* Appends a request that takes an existing item only part of the way, unless that changes nothing. */
+/* Appends a request that takes an item only part of the way, unless that changes nothing. */
 static struct item **append_partial(struct item **end, const struct item *item, slice config)
 {
     struct item *step = cli_alloc(sizeof *step);
@@ -22,9 +22,37 @@ static struct item **append_partial(struct item **end, const struct item *item, 
                           .info = item->info,
                           .wanted = config,
                           .partial = true};
+    if (item->info.len == 0)
+        return append(end, step);
     step->changes = config_compare(&(struct config_kind){.is_consumer = item->kind == ITEM_CONSUMER},
                                    json_get(item->info, "config"), config);
     return step->changes.count > 0 ? append(end, step) : end;
+}
+
+/* Returns whether an existing stream may get messages that it did not get before, or under other subjects. */
+static bool gains_messages(const struct item *s)
+{
+    slice gained =
+        subjects_outside(json_get(s->changes.after, "subjects"), json_get(s->changes.before, "subjects"));
+    bool gains = json_item_count(gained) > 0;
+    for (struct json_walk w = json_walk_of(s->changes.list); json_next(&w);) {
+        slice field = json_get_text(w.value, "field");
+        gains =
+            gains || slice_eq_str(field, "sources") || slice_starts(field, SLICE_LIT("subject_transform"));
+    }
+    return gains;
+}
+
+/* Returns the stream's present configuration with only the changes that its consumers can depend on. */
+static slice config_for_consumers_only(const struct item *s)
+{
+    slice config = json_get(s->info, "config");
+    for (slice rest = SLICE_LIT("consumer_limits max_consumers num_replicas placement metadata");
+         rest.len > 0;) {
+        slice field = cli_split(&rest, ' ');
+        config = json_set_key(config, field, json_get_key(s->wanted, field));
+    }
+    return config;
 }
 
 /* Returns the stream's new configuration without the changes that must wait until its consumers are
@@ -35,7 +63,8 @@ static slice config_before_consumers(const struct item *s)
                                          "consumer_limits.inactive_threshold", "num_replicas"};
     slice config = s->wanted, before = json_get(s->info, "config");
     if (s->planned.retention == RETENTION_INTEREST)
-        config = json_set(config, "retention", json_get(before, "retention"));
+        config = gains_messages(s) ? config_for_consumers_only(s)
+                                   : json_set(config, "retention", json_get(before, "retention"));
     for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
         int64_t was = json_get_int(before, limits[i]), is = json_get_int(config, limits[i]);
         if (is > 0 && (was <= 0 || is < was) && (i < 2 || s->planned.retention == RETENTION_LIMITS))
@@ -113,8 +142,33 @@ static struct item **order_in_work_queue(struct item **end, const struct item *s
     return end;
 }
 
+/* Returns the configuration with which a new interest stream drops no message before its consumers exist. A
+ * mirror cannot be added later, so such a stream has limits retention until then. */
+static slice config_of_prepared(const struct item *s, bool (*is_taken)(slice subject))
+{
+    slice config = json_set(s->wanted, "sealed", SLICE_EMPTY), placeholder = item_placeholder(s);
+    if (s->planned.has_mirror || is_taken(placeholder))
+        return json_set(config, "retention", SLICE_LIT("\"limits\""));
+    for (slice rest = SLICE_LIT("sources subject_transform republish"); rest.len > 0;)
+        config = json_set_key(config, cli_split(&rest, ' '), SLICE_EMPTY);
+    return json_set(config, "subjects", json_push(SLICE_EMPTY, json_of_text(placeholder)));
+}
+
+struct item **declared_preparation(struct item **end, struct item *s, bool (*is_taken)(slice subject))
+{
+    if (s->prepared || s->info.len > 0 || s->consumers == NULL || s->planned.retention != RETENTION_INTEREST)
+        return end;
+    s->prepared = true;
+    end = append_partial(end, s, config_of_prepared(s, is_taken));
+    for (struct item *c = s->consumers; c != NULL; c = c->next)
+        end = append(end, c);
+    return end;
+}
+
 struct item **declared_steps(struct item **end, struct item *s)
 {
+    if (s->prepared)
+        return append(end, s);
     bool consumers_change = false;
     for (const struct item *c = s->consumers; c != NULL; c = c->next)
         consumers_change = consumers_change || item_is_changed(c);
