@@ -501,10 +501,11 @@ void connection_unsubscribe(unsigned sid)
     nc.subs[sid].subject = nc.subs[sid].queue = NULL;
 }
 
-/* The INFO that describes the user follows the login's PONG, and replaces the first one. */
+/* The INFO that describes the user follows the login's PONG, and replaces the first one. A server with
+ * no_auth_user has users too, although it does not announce auth_required. */
 static void await_user_info(void)
 {
-    if (connection_info()->auth_required && slice_eq_str(nc.info.go, "midge"))
+    if (!connection_info()->connect_info && slice_eq_str(nc.info.go, "midge"))
         connection_flush();
 }
 
