@@ -194,6 +194,8 @@ static slice fetch_all_pages(slice what, slice suffix, slice body, const char *m
     codec_json_array(&all);
     for (int64_t limit = 1; limit > 0 && offset < total;) {
         slice page = api_call(what, suffix, json_set(body, "offset", json_of_int(offset)));
+        if (page.len == 0) /* The caller has expected this denial. */
+            return SLICE_EMPTY;
         slice missing = json_get_list(page, "missing");
         limit = json_get_int(page, "limit");
         for (struct json_walk w = json_walk_of(json_get(page, member)); json_next(&w);) {
@@ -211,14 +213,31 @@ static slice fetch_all_pages(slice what, slice suffix, slice body, const char *m
     return codec_out_slice(&out);
 }
 
+static slice own_publish_list(void)
+{
+    return json_get(api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY), "data.permissions.publish");
+}
+
+slice api_streams_if_allowed(void)
+{
+    const slice suffix = SLICE_LIT("STREAM.LIST");
+    if (connection_has_grants() && !is_allowed(own_publish_list(), suffix))
+        return SLICE_EMPTY;
+    connection_inbox();
+    connection_flush(); /* A denied inbox must not be taken for a denied request. */
+    connection_expect_denial(true);
+    slice all = api_whole_list(SLICE_LIT("streams"), suffix, "streams");
+    connection_expect_denial(false);
+    return all;
+}
+
 slice api_list(slice what, slice suffix, slice body, const char *member)
 {
     if (!slice_eq_str(suffix, "STREAM.LIST") || !connection_has_grants())
         return fetch_all_pages(what, suffix, body, member, false);
     /* Grants do not allow STREAM.LIST, which describes every stream. For a user with grants, the streams that
      * it may see are requested one by one. */
-    const slice publish =
-        json_get(api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY), "data.permissions.publish");
+    const slice publish = own_publish_list();
     if (is_allowed(publish, suffix))
         return fetch_all_pages(what, suffix, body, member, false);
     struct json_list all = json_list_new();
@@ -270,6 +289,12 @@ slice api_publish(slice subject, slice headers, slice payload)
 bool api_is_single_server(void)
 {
     return connection_info()->jetstream && connection_info()->cluster.len == 0 &&
+           strcmp(settings_get()->api_prefix, "$JS.API") == 0;
+}
+
+bool api_is_go_server(void)
+{
+    return connection_info()->jetstream && !slice_eq_str(connection_info()->go, "midge") &&
            strcmp(settings_get()->api_prefix, "$JS.API") == 0;
 }
 

@@ -41,6 +41,8 @@ slice api_stream_info(const char *name);
 slice api_list(slice what, slice suffix, slice body, const char *member);
 /* Like api_list, but fails if an item is offline. */
 slice api_whole_list(slice what, slice suffix, const char *member);
+/* Returns the infos of all streams like api_whole_list, or an empty slice if the user may not list them. */
+slice api_streams_if_allowed(void);
 /* Returns whether a value of a list's `offline` says that the server has no files of that stream. */
 bool api_lacks_directory(slice reason);
 /* Publishes to a stream and returns the PubAck. The message is sent again after "no responders", and also
@@ -50,6 +52,8 @@ slice api_publish(slice subject, slice headers, slice payload);
 slice api_try_publish(slice subject, slice headers, slice payload);
 /* Returns whether the API is that of a server without a cluster. */
 bool api_is_single_server(void);
+/* Returns whether the API is that of a Go server. A leaf node may pass it on to another kind of server. */
+bool api_is_go_server(void);
 /* Prints the `cluster` member of a stream's or consumer's info. */
 void api_print_cluster(slice info);
 /* Prints a configuration's metadata, without the server's own keys. */

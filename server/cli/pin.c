@@ -13,15 +13,20 @@ static bool names_pin(slice config)
     return json_get_key(json_get(config, "metadata"), SLICE_LIT(JS_PIN_KEY)).len > 0;
 }
 
-static bool has_new_setting(slice before, slice after)
+slice pin_first_new_setting(slice before, slice after)
 {
     const struct json_index had = json_index_of(json_get(before, "metadata"));
     for (struct json_walk w = json_walk_of(json_get(after, "metadata")); json_next(&w);) {
         slice was = json_index_get(&had, w.key);
         if (js_metadata_is_setting(w.key) && !slice_eq(json_get_text(was, ""), json_get_text(w.value, "")))
-            return true;
+            return cli_copy(w.key);
     }
-    return false;
+    return SLICE_EMPTY;
+}
+
+static bool has_new_setting(slice before, slice after)
+{
+    return pin_first_new_setting(before, after).len > 0;
 }
 
 slice pin_new_settings(slice before, slice after)

@@ -12,10 +12,12 @@
         "pin", FLAG_SWITCH, NULL, NULL, "keep midge's settings when an update omits them (on for new ones)" \
     }
 
+/* Returns the key of a setting that `after` adds or changes, or an empty slice. */
+slice pin_first_new_setting(slice before, slice after);
 /* Applies --pin and --no-pin to `after`, the configuration that the flags have made of `before`. Without
  * either flag it pins a new or changed setting, unless `after` names midge.pin. */
 slice pin_new_settings(slice before, slice after);
-/* Returns the consumer configuration `after`. If `after` adds a dead-letter subject and has no
+/* Returns `after`, a consumer's or a stream's configuration. If `after` adds a dead-letter subject and has no
  * midge.expire_after, that is set to "auto", so that the messages which max_age would remove become dead
  * letters too. */
 slice pin_expiry(const char *stream, slice before, slice after);

@@ -11,6 +11,12 @@
 /* Prompts or warns if the sources of a new stream would take messages out of a queue. `verb` names the
  * command. */
 void stream_confirm_creation(const char *verb, slice title, slice config);
+/* Returns why the server would store and ignore a `midge.` setting that is new in `after`, or an empty slice.
+ */
+slice stream_ignored_setting(slice before, slice after);
+/* Sends a request with `config`, and returns the reply, which may hold an error. `plain` is the same without
+ * the expiry of pin_expiry, and is sent if the server refuses that, as releases up to 0.4.0 do. */
+slice stream_send(slice suffix, slice config, slice plain);
 /* Creates the stream, and returns its info. */
 slice stream_create(slice title, slice config);
 /* Shows the changes from the configuration in `info` to `after`, and makes them. Returns the new info, or an

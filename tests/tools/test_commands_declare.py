@@ -34,9 +34,13 @@ object_stores { files { } }
 """
 
 
-def apply(p, text, *options, code=0):
+def write(p, text):
     (p.dir / "f.conf").write_bytes(text if isinstance(text, bytes) else text.encode())
-    return p.run("apply", "f.conf", *options, code=code)
+    return "f.conf"
+
+
+def apply(p, text, *options, code=0):
+    return p.run("apply", write(p, text), *options, code=code)
 
 
 def config(p, stream):
@@ -289,6 +293,100 @@ def test_consumers_and_their_stream_change_together(p):
             (one_stream("S", "consumer_limits { max_ack_pending: 10 }"), "higher max_ack_pending")):
         assert error in apply(p, text, "-f", code=USAGE), text
     assert p.run("export") == before
+
+
+def settings(p, *item):
+    metadata = p.json(item[0], "info", *item[1:])["config"].get("metadata", {})
+    return {key[len("midge."):]: value for key, value in metadata.items() if key.startswith("midge.")}
+
+
+def metadata(**keys):
+    return "metadata { %s }" % ", ".join(f'"midge.{key}": "{value}"' for key, value in keys.items())
+
+
+def test_consumers_follow_the_settings_of_their_stream(p):
+    if p.program != MIDGE:
+        return
+    p.serve(JETSTREAM)
+    consumers = {"plain": "", "pinned": metadata(pin="true"), "own": metadata(dead_letter="own"),
+                 "auto": metadata(expire_after="auto"), "other": "ack_policy: all"}
+    for n, keys in enumerate((
+            {}, {"dead_letter": "dead"}, {"dead_letter": "failed", "order_by": "subject", "expire_after": "1h"},
+            {"dead_letter": "failed", "order_by": "token:2", "expire_after": "2h", "stop_key": "true",
+             "look_ahead": 9, "max_pending_per_key": 2})):
+        text = one_stream("S", metadata(**keys), **consumers)
+        if n == 3:  # An interrupted apply has changed only the stream.
+            apply(p, one_stream("S", metadata(**keys)))
+        assert p.start("apply", "--check", write(p, text), ready=False).wait() == 6
+        apply(p, text, "-f")
+        assert "6 unchanged" in apply(p, text, "--check") and dry_run_notes(p) == ""
+        apply(p, one_stream(f"FRESH{n}", metadata(**keys), **consumers))
+        for name in consumers:
+            assert settings(p, "consumer", "S", name) == settings(p, "consumer", f"FRESH{n}", name), (keys, name)
+    apply(p, one_stream("S", metadata(dead_letter="last", consumers="pinned"), plain="", pinned=""))
+    assert [settings(p, "consumer", "S", name)["dead_letter"] for name in ("plain", "pinned")] == ["failed", "last"]
+    assert "S > plain keeps its midge.dead_letter, although" in dry_run_notes(p)
+
+
+def test_a_dead_letter_subject_on_a_stream_gets_the_expiry(p):
+    if p.program != MIDGE:
+        return
+    client, plain = Client(p.serve(JETSTREAM)[1]), {"metadata": {"midge.dead_letter": "dead"}}
+    flag = ["--metadata", "midge.dead_letter=dead"]
+    assert "midge.expire_after" in apply(p, one_stream("FILE", metadata(dead_letter="dead")))
+    p.run("stream", "add", "FLAG", *flag)
+    p.run("stream", "add", "JSON", "--config", "-", stdin=json.dumps(plain).encode())
+    p.run("stream", "add", "EDIT")
+    p.run("stream", "edit", "EDIT", *flag)
+    for name in "FILE", "FLAG", "JSON", "EDIT":
+        p.run("consumer", "add", name, "c")
+        assert settings(p, "consumer", name, "c") == {"dead_letter": "dead", "expire_after": "auto"}, name
+    client.call("$JS.API.STREAM.CREATE.OLD", {"name": "OLD", **plain})
+    p.run("stream", "add", "OLD", *flag)
+    apply(p, one_stream("OLD", metadata(dead_letter="dead")))
+    assert settings(p, "stream", "OLD") == {"dead_letter": "dead"}
+
+
+def test_the_go_server_gets_no_setting_that_it_would_ignore(p):
+    if p.program == MIDGE:
+        return
+    client = Client(p.serve(JETSTREAM)[1])
+    text = one_stream("S", metadata(dead_letter="dead"), c="")
+    assert "f.conf:2: stream S: the setting midge.dead_letter needs a midge" in apply(p, text, code=USAGE)
+    assert "needs a midge" in p.run("stream", "add", "S", "--metadata", "midge.order_by=subject", code=REFUSED)
+    client.call("$JS.API.STREAM.CREATE.S", {"name": "S", "metadata": {"midge.dead_letter": "dead"}})
+    apply(p, text)
+    assert "2 unchanged" in apply(p, text)
+
+
+def test_a_user_who_may_not_list_streams_applies_a_file(p):
+    lists = 'publish { allow: "$JS.API.>", deny: [%s] }'
+    users = {"plain": lists % '"$JS.API.STREAM.LIST"', "blind": lists % '"$JS.API.STREAM.LIST", "$JS.API.STREAM.NAMES"'}
+    if p.program == MIDGE:
+        users["granted"] = 'manage_stream: granted, manage_bucket: granted, subscribe: "granted.>", inbox: _INBOX_g'
+    p.serve(JETSTREAM + "\nauthorization { users: [{ user: admin, password: p }\n%s] }" % "\n".join(
+        f"{{ user: {user}, password: p, permissions {{ {rights} }} }}" for user, rights in users.items()))
+    for user in users:
+        p.env.update(NATS_USER="admin", NATS_PASSWORD="p")
+        p.run("stream", "add", f"OTHER_{user}", "--subjects", f"{user}.taken.a")
+        p.env["NATS_USER"] = user
+        text = one_stream(user, "retention: interest", c="") + f"\nbuckets {{ {user} {{}} }}"
+        assert apply(p, text).endswith("3 created, 0 updated, 0 unchanged\n")
+        assert "3 unchanged" in apply(p, text, "--check") and "may not list streams" in dry_run_notes(p)
+        write(p, text.replace(".*", ".>"))
+        expected = "cannot check whether another" if user == "blind" else f"overlaps with stream OTHER_{user}"
+        assert expected in dry_run_notes(p)
+
+
+def test_an_inbox_is_learnt_on_a_server_with_a_default_user(p):
+    if p.program != MIDGE:
+        return
+    p.serve(JETSTREAM + """
+        no_auth_user: guest
+        authorization { users: [{ user: guest, permissions { read_bucket: b, inbox: _INBOX_guest } }
+            { user: owner, password: p, permissions { manage_bucket: b, inbox: _INBOX_owner } }] }""")
+    p.run("kv", "add", "b", "--user", "owner", "--password", "p")
+    assert p.json("kv", "ls") == ["b"]
 
 
 def test_a_change_during_the_question_is_kept(p):

@@ -6,6 +6,7 @@
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/question.h"
+#include "server/cli/stream_change.h"
 
 #include <stdlib.h>
 
@@ -92,17 +93,21 @@ static void print_step(const struct item *item, bool done)
     output_flush();
 }
 
+/* Returns the configuration without an expiry that the plan has added, which releases up to 0.4.0 refuse. */
+static slice without_added_expiry(const struct item *item, slice config)
+{
+    const slice key = SLICE_LIT("midge.expire_after");
+    bool added = json_get_key(json_get(config, "metadata"), key).len > 0 &&
+                 json_get_key(json_get(item->declared, "metadata"), key).len == 0 &&
+                 json_get_key(json_get(item->info, "config.metadata"), key).len == 0;
+    return added ? json_set(config, "metadata.midge.expire_after", SLICE_EMPTY) : config;
+}
+
 /* Creates or updates the consumer, and retries while the server refuses its number of replicas. The plan has
  * checked that number, so the error means that the stream is still scaling up. */
 static slice put_consumer(const struct item *item, const char *action)
 {
-    const slice key = SLICE_LIT("midge.expire_after");
-    slice plain = item->wanted; /* Releases up to 0.4.0 refuse the expiry that the plan has added. */
-    if (json_get_key(json_get(plain, "metadata"), key).len > 0 &&
-        json_get_key(json_get(item->declared, "metadata"), key).len +
-                json_get_key(json_get(item->info, "config.metadata"), key).len ==
-            0)
-        plain = json_set(plain, "metadata.midge.expire_after", SLICE_EMPTY);
+    slice plain = without_added_expiry(item, item->wanted);
     for (int64_t deadline = connection_deadline();; cli_sleep(NS_PER_SECOND / 4)) {
         slice reply = api_try_put_consumer(item->stream, item->name, item->wanted, action);
         if (api_error(reply) == JS_ERR_CONSUMER_INVALID_POLICY && !slice_eq(plain, item->wanted))
@@ -110,6 +115,12 @@ static slice put_consumer(const struct item *item, const char *action)
         if (api_error(reply) != API_TOO_MANY_REPLICAS || cli_now() >= deadline)
             return reply;
     }
+}
+
+static slice put_stream(const struct item *item, const char *verb, slice config)
+{
+    return stream_send(cli_format("STREAM.%s.%s", verb, item->stream), config,
+                       without_added_expiry(item, config));
 }
 
 /* Creates or updates the item on the server. A sealed stream is created unsealed and then updated, because it
@@ -124,10 +135,9 @@ static void send_config(const struct item *item)
         return;
     }
     if (creates)
-        api_call(what, cli_format("STREAM.CREATE.%s", item->stream),
-                 json_set(item->wanted, "sealed", SLICE_EMPTY));
+        api_check(put_stream(item, "CREATE", json_set(item->wanted, "sealed", SLICE_EMPTY)), what);
     if (!creates || json_get_bool(item->wanted, "sealed"))
-        api_call(what, cli_format("STREAM.UPDATE.%s", item->stream), item->wanted);
+        api_check(put_stream(item, "UPDATE", item->wanted), what);
 }
 
 static void take_step(const struct item *item)

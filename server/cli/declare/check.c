@@ -40,8 +40,7 @@ slice item_wanted(const struct item *item, slice declared)
     if (age > 0 && age < json_get_int(config, "duplicate_window") &&
         json_get(declared, "duplicate_window").len == 0)
         config = json_set(config, "duplicate_window", json_of_int(age));
-    config = pin_new_settings(before, config);
-    return item->kind == ITEM_CONSUMER ? pin_expiry(item->stream, before, config) : config;
+    return pin_expiry(item->stream, before, pin_new_settings(before, config));
 }
 
 static bool is_possible(const struct item *item, const struct config_kind *kind, slice wanted,
@@ -56,10 +55,10 @@ static bool is_possible(const struct item *item, const struct config_kind *kind,
  * such a field would otherwise never show. */
 static void note_kept_fields(const struct item *item, const struct config_kind *kind)
 {
-    const struct config_changes kept = config_compare(
-        kind,
-        item_new_config(item, item_complete_sources(item, json_get(item->info, "config"), item->declared)),
-        item->wanted);
+    slice fresh =
+        item_new_config(item, item_complete_sources(item, json_get(item->info, "config"), item->declared));
+    const struct config_changes kept =
+        config_compare(kind, kind->is_consumer ? config_inherit(kind->stream, fresh) : fresh, item->wanted);
     for (struct json_walk w = json_walk_of(kept.list); json_next(&w);) {
         slice field = json_get_text(w.value, "field"), value = json_get(w.value, "to");
         if (!slice_eq_str(field, "metadata.midge.pin") &&

@@ -1,8 +1,11 @@
 #include "server/cli/declare/config.h"
 
+#include "jetstream/config/consumer_settings.h"
 #include "server/cli/arguments.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+
+#include <stdlib.h>
 
 #define DAY (86400 * NS_PER_SECOND)
 
@@ -99,6 +102,27 @@ bool config_allows_update(const struct config_kind *kind, slice before, slice af
     consumer_config_free(&old);
     consumer_config_free(&next);
     return ok;
+}
+
+slice config_inherit(slice stream, slice consumer)
+{
+    struct js_failure unused;
+    struct stream_config s;
+    struct consumer_config c = {.memory = NULL};
+    struct codec_json_pair *merged = NULL;
+    if (stream_config_read(stream, false, &s, &unused) &&
+        consumer_config_read(consumer, false, &c, &unused) && !consumer_settings_inherit(&c, &s, &merged))
+        cli_fail(CLI_FAILED, "out of memory");
+    if (merged != NULL) {
+        struct json_list all = json_list_new();
+        for (size_t i = 0; i < c.metadata.count; i++)
+            json_list_put(&all, merged[i].key, json_of_text(merged[i].value));
+        consumer = json_set(consumer, "metadata", json_list_end_object(&all));
+    }
+    free(merged);
+    consumer_config_free(&c);
+    stream_config_free(&s);
+    return consumer;
 }
 
 static slice readable_number(const struct codec_json_field *f, slice json)

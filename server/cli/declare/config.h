@@ -28,6 +28,8 @@ slice config_with_defaults(const struct config_kind *, slice json, struct js_fai
 /* Returns whether a server allows this update. Both configurations must be results of config_with_defaults.
  */
 bool config_allows_update(const struct config_kind *, slice before, slice after, struct js_failure *);
+/* Returns the consumer's configuration with the `midge.` settings that a server adds from the stream's. */
+slice config_inherit(slice stream, slice consumer);
 /* Returns the configuration with sizes and durations as texts, and without the metadata that a server
  * adds. */
 slice config_readable(const struct codec_json_table *, slice json);

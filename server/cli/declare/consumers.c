@@ -13,16 +13,55 @@ static int64_t limit_of(const struct item *stream, const char *field)
     return json_get_int(json_get(stream->changes.after, "consumer_limits"), field);
 }
 
+static slice setting_of(slice config, slice key)
+{
+    return json_get_key(json_get(config, "metadata"), key);
+}
+
+/* Returns the metadata that the stream would give a new consumer of this name and ack policy. */
+static slice settings_offered(const struct item *c, slice stream)
+{
+    return json_get(config_inherit(stream, json_set(c->wanted, "metadata", SLICE_EMPTY)), "metadata");
+}
+
+/* Gives an existing consumer the `midge.` settings that the file declares on its stream, as a new one would
+ * get them. A server does not replace the values that a consumer has inherited earlier. */
+static void follow_stream_settings(struct item *c, const struct item *stream)
+{
+    const slice planned = stream->changes.after, offered = settings_offered(c, planned),
+                to_all = settings_offered(c, json_set(planned, "metadata.midge.consumers", SLICE_EMPTY));
+    for (struct json_walk w = json_walk_of(to_all); json_next(&w);) {
+        slice own = setting_of(c->declared, w.key);
+        if (setting_of(stream->declared, w.key).len == 0 ||
+            (own.len > 0 && !(slice_eq_str(w.key, "midge.expire_after") && slice_eq_str(own, "\"auto\""))))
+            continue;
+        if (offered.len > 0)
+            c->wanted = json_set(c->wanted, "metadata",
+                                 json_set_key(json_get(c->wanted, "metadata"), w.key, w.value));
+        else if (own.len == 0 && setting_of(c->wanted, w.key).len > 0)
+            cli_note("warning: %.*s keeps its %.*s, although the stream's midge.consumers omits it; "
+                     "`midge consumer edit --metadata %.*s=` removes it",
+                     CLI_S(item_title(c)), CLI_S(w.key), CLI_S(w.key));
+    }
+}
+
 /* Plans and checks the change of one consumer. With each update a consumer inherits the stream's
- * consumer_limits for the fields that it lacks. The inherited values are set explicitly, so that they show as
- * changes. */
+ * consumer_limits and `midge.` settings that it lacks. The inherited values are set explicitly, so that they
+ * show as changes. */
 static void check_consumer(struct item *c, const struct item *stream)
 {
     const struct config_kind kind = {.is_consumer = true, .stream = stream->changes.after},
                              own = {.is_consumer = true,
                                     .stream = json_set(kind.stream, "consumer_limits", SLICE_EMPTY)};
+    bool inherits = c->info.len > 0 && !api_is_go_server();
     c->wanted = item_wanted(c, c->declared);
+    if (inherits)
+        follow_stream_settings(c, stream);
     item_compare(c, &own);
+    if (inherits && item_is_changed(c)) {
+        c->wanted = config_inherit(kind.stream, c->wanted);
+        item_compare(c, &own);
+    }
     for (size_t i = 0; i < sizeof inherited / sizeof inherited[0] && item_is_changed(c); i++) {
         if (limit_of(stream, inherited[i]) > 0 && json_get_int(c->wanted, inherited[i]) == 0) {
             c->wanted = json_set(c->wanted, inherited[i], json_of_int(limit_of(stream, inherited[i])));

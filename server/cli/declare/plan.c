@@ -1,14 +1,17 @@
 /* Compares the items of a file with the server, checks every change, and orders the streams. */
 #include "base/names.h"
 #include "server/cli/api.h"
+#include "server/cli/arguments.h"
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/declare/mistakes.h"
 #include "server/cli/json.h"
+#include "server/cli/stream_change.h"
 
 static struct names streams;                   /* All streams by name, from the file and from the server. */
 static struct item *omitted;                   /* the server's streams that the file does not have */
 static struct owned_subjects planned_subjects; /* The subjects of all streams after the changes. */
 static struct owned_subjects held_subjects;    /* The present subjects of the streams that change. */
+static bool is_partial_view; /* The user may not list streams, so only those of the file are known. */
 
 static void parse(slice json, struct stream_config *into)
 {
@@ -33,6 +36,9 @@ static void check_stream(struct item *s)
     parse(s->changes.after, &s->planned);
     if (item_is_changed(s) && s->planned.num_replicas > 1 && api_is_single_server())
         item_refuse(s, SLICE_LIT("num_replicas"), SLICE_LIT("more than one replica needs a cluster"));
+    slice ignored = stream_ignored_setting(json_get(s->info, "config"), s->wanted);
+    if (ignored.len > 0)
+        item_refuse(s, SLICE_LIT("metadata"), ignored);
     declared_check_consumers(s);
 }
 
@@ -60,6 +66,29 @@ static slice planned_filters(slice stream)
     return differs ? json_list_end(&all) : SLICE_EMPTY;
 }
 
+/* Asks the server which streams outside the file take the stream's new subjects. */
+static void check_unlisted_subjects(const struct item *s)
+{
+    slice gained =
+        subjects_outside(json_get(s->changes.after, "subjects"), json_get(s->info, "config.subjects"));
+    for (struct json_walk w = json_walk_of(gained); json_next(&w);) {
+        slice reply = api_optional(api_subject(SLICE_LIT("STREAM.NAMES")),
+                                   json_set(SLICE_LIT("{}"), "subject", w.value));
+        if (reply.len == 0 || api_error(reply) != 0) {
+            cli_note("%.*s: this user cannot check whether another stream has its new subjects",
+                     CLI_S(item_title(s)));
+            return;
+        }
+        for (struct json_walk name = json_walk_of(json_get(reply, "streams")); json_next(&name);) {
+            if (names_get(&streams, json_get_text(name.value, "")) == NULL)
+                item_refuse(s, SLICE_LIT("subjects"),
+                            cli_format("the subject %.*s overlaps with stream %.*s",
+                                       CLI_S(json_get_text(w.value, "")),
+                                       CLI_S(json_get_text(name.value, ""))));
+        }
+    }
+}
+
 static void check_subjects(const struct item *s)
 {
     slice subject = SLICE_EMPTY;
@@ -71,6 +100,8 @@ static void check_subjects(const struct item *s)
         item_refuse(
             s, SLICE_LIT("subjects"),
             cli_format("the subject %.*s overlaps with %.*s", CLI_S(subject), CLI_S(item_title(other))));
+    if (is_partial_view)
+        check_unlisted_subjects(s);
 }
 
 /* Returns the name of the i-th source or, for `i` equal to their number, of the mirror's origin. The name is
@@ -92,11 +123,19 @@ static bool awaits_origin(const struct item *s)
     return false;
 }
 
+static bool is_absent(slice name)
+{
+    return names_get(&streams, name) == NULL &&
+           (!is_partial_view ||
+            api_error(api_optional(api_subject(cli_format("STREAM.INFO.%.*s", CLI_S(name))), SLICE_EMPTY)) ==
+                API_STREAM_NOT_FOUND);
+}
+
 /* A server accepts an origin that does not exist yet, so a mistyped one would go unnoticed. */
 static void note_absent_origins(const struct item *s)
 {
     for (size_t i = 0; i <= s->planned.sources.count && item_is_changed(s); i++) {
-        if (origin_of(s, i).len > 0 && names_get(&streams, origin_of(s, i)) == NULL)
+        if (origin_of(s, i).len > 0 && is_absent(origin_of(s, i)))
             cli_note("%.*s copies the stream %.*s, which does not exist", CLI_S(item_title(s)),
                      CLI_S(origin_of(s, i)));
     }
@@ -106,6 +145,12 @@ static bool is_planned_subject(slice subject)
 {
     return owned_subjects_find(&planned_subjects, json_push(SLICE_EMPTY, json_of_text(subject)),
                                subject_owner_differs, NULL, NULL) != NULL;
+}
+
+/* Like is_planned_subject, but also asks for the streams that the user may not list. */
+static bool is_stored_subject(slice subject)
+{
+    return is_planned_subject(subject) || (is_partial_view && mistakes_server_stores(subject));
 }
 
 /* Warns of likely mistakes in the stream and its consumers. A new consumer beside an undeclared one often
@@ -121,7 +166,7 @@ static void note_mistakes(const struct item *s)
         created = c->info.len == 0 ? c : created;
         mistakes_of_ack_wait(item_title(c), c->declared, c->wanted);
         if (item_is_changed(c))
-            mistakes_of_consumer(item_title(c), c->info, c->wanted, s->changes.after, is_planned_subject);
+            mistakes_of_consumer(item_title(c), c->info, c->wanted, s->changes.after, is_stored_subject);
     }
     for (const struct item *c = s->omitted; c != NULL && created != NULL; c = c->next) {
         if (json_get_text(c->wanted, "durable_name").len > 0)
@@ -164,11 +209,30 @@ static struct item *order_streams(struct item *waiting)
     return first;
 }
 
+/* Returns the infos of the server's streams. A user who may not list them gets those of the file. */
+static slice present_streams(const struct item *declared)
+{
+    slice all = api_streams_if_allowed();
+    struct json_list found = json_list_new();
+    is_partial_view = all.len == 0;
+    if (!is_partial_view)
+        return all;
+    for (const struct item *s = declared; s != NULL; s = s->next) {
+        slice info = api_stream_info(s->stream);
+        if (info.len > 0)
+            json_list_add(&found, info);
+    }
+    cli_note(
+        "this user may not list streams, so those outside the file are not %schecked for cycles of sources",
+        flag_on("check") ? "named, and not " : "");
+    return json_list_end(&found);
+}
+
 struct item *declared_plan(struct item *declared)
 {
     for (struct item *s = declared; s != NULL; s = s->next)
         item_index(&streams, s->stream, s);
-    for (struct json_walk w = json_walk_of(item_infos(NULL)); json_next(&w);) {
+    for (struct json_walk w = json_walk_of(present_streams(declared)); json_next(&w);) {
         const char *name = cli_str(json_get_text(w.value, "config.name"));
         struct item *s = names_get(&streams, slice_str(name));
         if (s == NULL) {
