@@ -171,6 +171,7 @@ void start_stream_restore(struct js_call *call)
     struct restore_body *b = js_body_read(call, &restore_table, true);
     if (b == NULL)
         return;
+    uint64_t bytes = announced_bytes(b->state); /* The catalog takes the body's memory, and may free it. */
     struct meta_stream *s = reserve(call, a, &b->config);
     struct stream_config copy;
     if (s == NULL) {
@@ -186,7 +187,7 @@ void start_stream_restore(struct js_call *call)
         return;
     }
     task->stream_config = copy;
-    task->restore = (struct js_restore_request){.bytes = announced_bytes(b->state)};
+    task->restore = (struct js_restore_request){.bytes = bytes};
     (void)codec_headers_get(call->r.hdr, SLICE_LIT(JS_HOME_HEADER), &task->restore.cluster);
     call_run(call);
 }
