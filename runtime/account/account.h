@@ -77,6 +77,8 @@ struct account {
     _Atomic uint64_t clients_refused; /* because of max_connections */
     struct rate_buckets rates;
     _Atomic bool system;
+    /* A user or an OIDC rule of the account has had grants since the start. */
+    _Atomic bool has_had_grants;
     unsigned slots; /* cells */
     struct account_cell *cells;
     slice nkey; /* in `bytes` */

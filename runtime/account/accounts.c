@@ -4,6 +4,7 @@
 
 #include "account/callout.h"
 #include "account/name_index_private.h"
+#include "account/oidc/config.h"
 #include "base/container_of.h"
 #include "base/name_escape.h"
 #include <midge/nkeys.h>
@@ -533,8 +534,26 @@ static void leave_sharing(const struct accounts *old, const struct accounts *now
     }
 }
 
+static void note_grants(const struct accounts *t)
+{
+    for (size_t i = 0; i < t->user_count; i++) {
+        if (permissions_have_grants(t->users[i].permissions))
+            t->users[i].account->has_had_grants = true;
+    }
+    for (size_t i = 0; t->oidc != NULL && i < t->oidc->issuer_count; i++) {
+        for (size_t k = 0; k < t->oidc->issuers[i].rule_count; k++) {
+            const struct user_config *u = &t->oidc->issuers[i].rules[k].user;
+            struct account *a = accounts_find(t, u->account);
+            if (a != NULL && u->permissions != NULL && u->permissions->has_grants)
+                a->has_had_grants = true;
+        }
+    }
+}
+
 struct accounts *accounts_swap(struct accounts_ref *ref, struct accounts *t)
 {
+    if (t != NULL)
+        note_grants(t);
     for (size_t i = 0; t != NULL && i < t->account_count; i++) {
         t->accounts[i]->system = t->accounts[i] == t->system;
         account_set_limits(t->accounts[i], &t->limits[i]);

@@ -1,5 +1,7 @@
 #include "account/grants.h"
 
+#include "account/reply_prefix.h"
+
 #include <assert.h>
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -224,4 +226,70 @@ bool grants_expand(const struct grant *grants, size_t count, struct permissions_
         p->responses |= grants[i].kind == GRANT_OFFER_SERVICE;
     p->has_grants = true;
     return !arena_failed(arena);
+}
+
+/* ---- deliveries ---- */
+
+/* Returns whether the user may create, pull from or look up the consumer of this ack subject, in any domain.
+ */
+static bool may_use_consumer(const struct permissions *p, slice ack)
+{
+    static const struct {
+        const char *call;
+        bool names_consumer;
+        const char *after;
+    } calls[] = {{"CREATE.", true, ".>"}, {"MSG.NEXT.", true, ""}, {"INFO.", true, ""},
+                 {"CREATE.", false, ""},  {"CREATE.", true, ""},   {"DURABLE.CREATE.", true, ""}};
+    enum { SHORT_ACK_TOKENS = 9 }; /* The long form has a domain and an account before the names. */
+    const size_t skipped = codec_subject_scan(ack).tokens > SHORT_ACK_TOKENS ? 4 : 2;
+    slice stream = SLICE_EMPTY, consumer = SLICE_EMPTY;
+    for (size_t i = 0; i <= skipped; i++)
+        codec_subject_token(&ack, &stream);
+    codec_subject_token(&ack, &consumer);
+    for (size_t i = 0; i < 2 * (sizeof calls / sizeof calls[0]); i++) {
+        char text[GRANT_NAME_MAX];
+        struct codec_out pattern = codec_out_on(text, sizeof text);
+        codec_out_put(&pattern, slice_str(i % 2 == 0 ? "$JS.API.CONSUMER." : "$JS.*.API.CONSUMER."));
+        codec_out_put(&pattern, slice_str(calls[i / 2].call));
+        codec_out_put(&pattern, stream);
+        if (calls[i / 2].names_consumer) {
+            codec_out_byte(&pattern, '.');
+            codec_out_put(&pattern, consumer);
+        }
+        codec_out_put(&pattern, slice_str(calls[i / 2].after));
+        if (codec_out_ok(&pattern) && permissions_publish_some(p, codec_out_slice(&pattern)))
+            return true;
+    }
+    return false;
+}
+
+bool grants_withhold_delivery(const struct permissions *p, slice subject, slice reply)
+{
+    const slice ack = reply_prefix_strip(reply);
+    if (!slice_starts(ack, SLICE_LIT("$JS.ACK.")))
+        return false;
+    subject = reply_prefix_strip(subject);
+    const bool to_inbox = slice_starts(subject, SLICE_LIT("_INBOX")),
+               to_copy =
+                   slice_starts(subject, SLICE_LIT("$JS.S.")) || slice_starts(subject, SLICE_LIT("$JS.M."));
+    if (!(to_inbox || to_copy) || permissions_publish(p, NULL, ack))
+        return false;
+    /* Every grant of a consumer includes its acks. Plain lists for watchers, mirrors and sources often lack
+     * them, because those send none. */
+    return (to_inbox && permissions_have_grants(p)) || !may_use_consumer(p, ack);
+}
+
+/* ---- domains ---- */
+
+slice grants_subject_in_domain(slice subject, slice *domain, struct codec_out *room)
+{
+    const slice js = SLICE_LIT("$JS."), api = SLICE_LIT("API.");
+    slice rest = slice_from(subject, js.len);
+    if (!slice_starts(subject, js) || !codec_subject_token(&rest, domain) || !slice_starts(rest, api))
+        return SLICE_EMPTY;
+    if (slice_starts(slice_from(rest, api.len), SLICE_LIT("$KV.")))
+        return slice_from(rest, api.len);
+    codec_out_put(room, js);
+    codec_out_put(room, rest);
+    return codec_out_ok(room) ? codec_out_slice(room) : SLICE_EMPTY;
 }

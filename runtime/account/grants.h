@@ -1,13 +1,15 @@
 /* grants.h: permissions that name a stream, consumer, bucket, object store or service (docs/grants.md).
  *
  * A grant is expanded into ordinary allow lists before anything is enforced. A name may contain {{claim}},
- * which stays in the subjects until a token fills it in. The functions are pure, and allocate in the caller's
- * arena. */
+ * which stays in the subjects until a token fills it in. The functions are pure, and allocate only in the
+ * caller's arena. */
 #ifndef ACCOUNT_GRANTS_H
 #define ACCOUNT_GRANTS_H
 
 #include "account/permissions.h"
 #include "base/arena.h"
+
+#include <midge/memory.h>
 
 /* The configuration and the commands make their keys and flags from this list. X(kind, key, flag, value,
  * help)
@@ -38,6 +40,10 @@ enum { GRANT_NAME_MAX = 1024 }; /* bytes */
 /* A user JWT with this tag has lists that were made from grants. */
 #define GRANTS_TAG "midge.grants"
 
+/* The lists of a few grants make a user JWT longer than the default max_control_line. Unless that key is set,
+ * a login may exceed it by this many bytes. */
+enum { GRANTS_JWT_MAX = 32 << 10 };
+
 struct grant {
     enum grant_kind kind;
     slice name;
@@ -54,5 +60,17 @@ bool grants_expand(const struct grant *grants, size_t count, struct permissions_
 /* Returns whether the subscribe allow list names an inbox, apart from the shared one that grants have added.
  */
 bool grants_has_own_inbox(const struct permissions_config *);
+
+/* Returns whether a message with this subject and reply subject is a consumer's delivery to an inbox, which
+ * the user has lost the right to. A pull request or push consumer can outlast the grant that allowed it, so
+ * each delivery is checked if principal_must_check_deliveries says so. The permissions may be NULL. */
+bool grants_withhold_delivery(const struct permissions *, slice subject, slice reply);
+
+enum { GRANTS_SUBJECT_MAX = 4096 }; /* bytes of room for the next function */
+
+/* If the subject is "$JS.DOMAIN.API.REST", sets *domain and returns the subject that the domain's own clients
+ * use, and that grants therefore name. The result points into `subject` or `room`. Returns an empty slice for
+ * any other subject, or if the room is too small. */
+slice grants_subject_in_domain(slice subject, slice *domain, struct codec_out *room);
 
 #endif

@@ -259,6 +259,20 @@ bool permissions_publish_all(const struct permissions *p, slice pattern)
     return p == NULL || allows_all(&p->publish, pattern, SLICE_EMPTY);
 }
 
+bool permissions_publish_some(const struct permissions *p, slice pattern)
+{
+    return p == NULL ||
+           ((p->publish.allow == NULL || subject_set_overlaps(p->publish.allow, pattern, SLICE_EMPTY)) &&
+            (p->publish.deny == NULL || !subject_set_covers(p->publish.deny, pattern, SLICE_EMPTY)));
+}
+
+bool permissions_publish_as(const struct permissions *p, slice subject, slice local)
+{
+    return local.len > 0 && permissions_publish(p, NULL, local) && !permissions_forbids(p, subject) &&
+           !(permissions_forbids_some(p) && permissions_is_wildcard_read(subject) &&
+             subject_set_overlaps(p->publish.deny, subject, SLICE_EMPTY));
+}
+
 bool permissions_reads_too_much(const struct permissions *p, bool publish, slice subject, slice queue)
 {
     return p != NULL && permissions_is_wildcard_read(subject) &&

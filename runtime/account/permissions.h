@@ -91,6 +91,12 @@ void permissions_cache_free(struct permissions_cache *c);
 bool permissions_publish(const struct permissions *p, struct permissions_cache **cache, slice subject);
 /* [any] Returns whether one allow entry covers the whole pattern, and no deny entry overlaps it. */
 bool permissions_publish_all(const struct permissions *p, slice pattern);
+/* [any] Returns whether an allow entry overlaps the pattern, and no deny entry covers it. Takes time in
+ * proportion to the allow list. */
+bool permissions_publish_some(const struct permissions *p, slice pattern);
+/* [any] Returns whether the user may publish to `local`, which is another name for the subject, and no deny
+ * entry refuses the subject itself. An empty `local` gives false. */
+bool permissions_publish_as(const struct permissions *p, slice subject, slice local);
 /* [any] Does an entry forbid it, whatever the allowed ones are? */
 bool permissions_forbids(const struct permissions *p, slice subject);
 /* [any] Returns whether there is a deny list for publishing. */

@@ -2,6 +2,7 @@
 
 #include "account/callout.h"
 #include "account/reply_prefix.h"
+#include "account/share.h"
 #include "base/duration.h"
 #include "identity/trust.h"
 
@@ -37,6 +38,28 @@ void principal_set_permissions(struct principal *p, struct outbox *o, struct per
     permissions_unref(old);
     permissions_cache_free(p->publish_cache);
     p->publish_cache = NULL;
+}
+
+/* The ack subject of another account's consumer does not show the prefix under which the user reaches it. */
+static bool may_use_imported_jetstream(const struct share *share, const struct permissions *perms)
+{
+    for (size_t i = 0; share != NULL && i < share->service_count; i++) {
+        const struct service_import *import = &share->services[i];
+        if (!import->exporter->account->system && slice_starts(import->subject, SLICE_LIT("$JS.")) &&
+            permissions_publish_some(perms, import->local))
+            return true;
+    }
+    return false;
+}
+
+bool principal_must_check_deliveries(struct account *a, const struct permissions *perms)
+{
+    if (permissions_have_grants(perms)) {
+        a->has_had_grants = true;
+        return true;
+    }
+    return a->has_had_grants && !permissions_publish_all(perms, SLICE_LIT("$JS.ACK.>")) &&
+           !may_use_imported_jetstream(account_share(a), perms);
 }
 
 bool principal_may_respond(struct principal *p, struct outbox *o, slice subject, int64_t now, bool count)

@@ -27,6 +27,7 @@ struct principal {
     /* The number of acks that may bypass the rate limits. The outbox lock guards this field and `limited`. */
     uint32_t free_acks;
     bool limited;                /* True if `rate` is set. */
+    bool checks_deliveries;      /* A client's principal_must_check_deliveries, under the outbox lock. */
     atomic_uint withheld_logged; /* delivery/withheld.h */
     uint32_t max_subs;           /* The subscription limit. 0 means no limit, unless `no_subs` is set. */
     bool no_subs;                /* The user's or the account's JWT allows no subscription at all. */
@@ -36,6 +37,12 @@ struct principal {
 
 /* Replaces the permissions, taking the reference, and forgets the replies that the old ones had opened. */
 void principal_set_permissions(struct principal *p, struct outbox *o, struct permissions *perms);
+
+/* [online] Returns whether grants_withhold_delivery applies to a user of the account with these permissions,
+ * which may be NULL. Nothing shows that a user with plain lists has lost its last grant, perhaps with another
+ * token or on another server. So it applies to all users of an account that has had grants, which this
+ * function also records. */
+bool principal_must_check_deliveries(struct account *a, const struct permissions *perms);
 
 /* Returns whether allow_responses lets the connection publish to this subject now. With `count` a true result
  * uses up one response. `now` is monotonic. */

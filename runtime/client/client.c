@@ -1,4 +1,5 @@
 #include "client/client_private.h"
+#include "account/grants.h"
 #include "client/closed.h"
 
 #include "base/duration.h"
@@ -343,12 +344,20 @@ static bool make_label(struct client *c, slice forwarded)
     return c->label != NULL;
 }
 
+/* Returns the bytes by which the first CONNECT may exceed max_control_line. */
+static uint32_t room_for_credentials(const struct client *c, const struct client_settings *s)
+{
+    const struct accounts *accounts = accounts_now(&c->host->accounts);
+    if (accounts_oidc(accounts) != NULL)
+        return OIDC_TOKEN_MAX;
+    return accounts_trust(accounts) != NULL && s->has_default_control_line ? GRANTS_JWT_MAX : 0;
+}
+
 static void apply_settings(struct client *c, const struct client_settings *s)
 {
     /* client_gate lets only CONNECT reach the parser before the login. */
-    bool awaits_token = !c->connected && !c->authenticated && c->auth_required &&
-                        accounts_oidc(accounts_now(&c->host->accounts)) != NULL;
-    c->parser.max_control_line = s->max_control_line + (awaits_token ? OIDC_TOKEN_MAX : 0);
+    bool awaits_login = !c->connected && !c->authenticated && c->auth_required;
+    c->parser.max_control_line = s->max_control_line + (awaits_login ? room_for_credentials(c, s) : 0);
     c->conn.write_deadline = s->write_deadline;
     principal_set_limits(&c->principal, s->max_payload, s->max_subs);
 }

@@ -51,6 +51,10 @@ bool client_bind(struct client *c, struct account *account, struct permissions *
     /* The permissions are replaced in one step, so that a delivery on another loop never finds the client
      * without its deny list. */
     principal_set_permissions(p, &c->conn.out, perms);
+    const bool checks_deliveries = principal_must_check_deliveries(account, perms);
+    outbox_lock(&c->conn.out);
+    p->checks_deliveries = checks_deliveries;
+    outbox_unlock(&c->conn.out);
     if (p->account != NULL)
         account_unbind(p->account, &c->conn.loop->reader);
     p->account = NULL;

@@ -1,5 +1,6 @@
 #include "client/client_private.h"
 #include "client/client_principal.h"
+#include "account/grants.h"
 #include "account/mapping.h"
 #include "codec/bytes.h"
 #include "delivery/api_guard.h"
@@ -100,10 +101,28 @@ static inline bool is_forbidden_reply(const struct client *c, slice reply)
            api_guard_reaches_api(client_delivery(c), c->principal.account, reply);
 }
 
+/* Returns whether the account maps its own JetStream API to this subject, as default_js_domain does, and the
+ * user has a grant for the call. */
+static __attribute__((noinline)) bool is_granted_in_default_domain(const struct client *c, slice subject)
+{
+    char texts[2][GRANTS_SUBJECT_MAX];
+    struct codec_out room = codec_out_on(texts[0], sizeof texts[0]),
+                     mapped = codec_out_on(texts[1], sizeof texts[1]);
+    const struct share *share = account_share(c->principal.account);
+    if (!permissions_have_grants(c->principal.perms) || share == NULL || share->mappings == NULL)
+        return false;
+    slice domain;
+    const slice local = grants_subject_in_domain(subject, &domain, &room);
+    return permissions_publish_as(c->principal.perms, subject, local) &&
+           account_mappings_apply(share->mappings, local, 0, &mapped) == MAPPING_DONE &&
+           codec_out_ok(&mapped) && slice_eq(codec_out_slice(&mapped), subject);
+}
+
 /* The permissions, or an answer to a request that was delivered here. */
 static bool permitted(struct client *c, slice subject, bool count_response)
 {
     return permissions_publish(c->principal.perms, &c->principal.publish_cache, subject) ||
+           is_granted_in_default_domain(c, subject) ||
            principal_may_respond(&c->principal, &c->conn.out, subject, c->conn.loop->now, count_response);
 }
 
@@ -280,7 +299,8 @@ bool client_admit(struct client *c, struct message *m)
 static bool allows(void *c, slice subject)
 {
     const struct principal *p = &((struct client *)c)->principal;
-    return !is_reserved(c, subject) && permissions_publish(p->perms, NULL, subject);
+    return !is_reserved(c, subject) &&
+           (permissions_publish(p->perms, NULL, subject) || is_granted_in_default_domain(c, subject));
 }
 
 static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct message *m)

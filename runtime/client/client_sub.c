@@ -83,11 +83,11 @@ static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
 }
 
 /* Returns whether client_take.c must check each message of the subscription. */
-static bool needs_filter(const struct permissions *p, slice subject, slice queue)
+static bool needs_filter(const struct principal *p, slice subject, slice queue)
 {
     const bool may_be_inbox = slice_starts(subject, SLICE_LIT("_INBOX")) ||
                               slice_starts(subject, SLICE_LIT("*")) || slice_eq_str(subject, ">");
-    return (may_be_inbox && permissions_have_grants(p)) || permissions_needs_filter(p, subject, queue);
+    return (may_be_inbox && p->checks_deliveries) || permissions_needs_filter(p->perms, subject, queue);
 }
 
 /* 0, -EINVAL for a subject that is none, or -ENOMEM. */
@@ -101,7 +101,7 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
     sub->max = max;
     sub->born = sub_time(c->conn.loop->now);
     delivery_set_kind(sub, kind);
-    if (needs_filter(c->principal.perms, ev->subject, ev->queue)) {
+    if (needs_filter(&c->principal, ev->subject, ev->queue)) {
         sub->flags |= CLIENT_SUB_FILTERED;
         warn_if_wide(c, sub);
     }
@@ -322,8 +322,7 @@ void client_check_subs(struct client *c)
     for (struct sub *sub; (sub = sid_map_next(&c->subs, &at)) != NULL;) {
         slice subject = sub_subject(sub), queue = sub_queue(sub);
         outbox_lock(&c->conn.out);
-        bool narrowed =
-            !(sub->flags & CLIENT_SUB_FILTERED) && needs_filter(c->principal.perms, subject, queue);
+        bool narrowed = !(sub->flags & CLIENT_SUB_FILTERED) && needs_filter(&c->principal, subject, queue);
         if (narrowed)
             sub->flags |= CLIENT_SUB_FILTERED;
         outbox_unlock(&c->conn.out);

@@ -1,5 +1,5 @@
 /* Delivers messages to a client's subscriptions. Everything here runs on the publisher's loop. */
-#include "account/reply_prefix.h"
+#include "account/grants.h"
 #include "client/client_private.h"
 #include "client/client_principal.h"
 #include "delivery/msg_trace.h"
@@ -61,15 +61,10 @@ static void note_stall(struct origin *from, const struct outbox *o)
         from->stall = wait;
 }
 
-/* Returns true if the message is a consumer's delivery to an inbox, and the user has grants but may not
- * publish its ack. A pull request or push consumer can outlast the grant that allowed it, so this is checked
- * for each delivery. */
-static bool may_not_ack_delivery(const struct permissions *p, const struct message *m)
+static bool is_withdrawn_delivery(const struct client *to, const struct message *m)
 {
-    const slice ack = reply_prefix_strip(m->reply);
-    return slice_starts(ack, SLICE_LIT("$JS.ACK.")) && permissions_have_grants(p) &&
-           slice_starts(reply_prefix_strip(m->subject), SLICE_LIT("_INBOX")) &&
-           !permissions_publish(p, NULL, ack);
+    return to->principal.checks_deliveries &&
+           grants_withhold_delivery(to->principal.perms, m->subject, m->reply);
 }
 
 /* Returns whether the client's permissions forbid this delivery. A consumer's delivery shows the stored
@@ -80,7 +75,7 @@ static bool is_denied_by_permissions(const struct client *to, const struct sub *
     const struct permissions *p = to->principal.perms;
     return !permissions_receive(p, m->subject, sub_queue(sub)) ||
            (m->shown.len > 0 && !permissions_deliver(p, m->shown, sub_queue(sub))) ||
-           permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || may_not_ack_delivery(p, m);
+           permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || is_withdrawn_delivery(to, m);
 }
 
 void client_withhold(struct client *c, const struct delivery *d, struct account *a, slice subject,
@@ -113,7 +108,7 @@ static __attribute__((noinline)) bool withhold_if_denied(const struct delivery *
 {
     if (!is_denied_by_permissions(to, sub, m))
         return false;
-    if (may_not_ack_delivery(to->principal.perms, m)) {
+    if (is_withdrawn_delivery(to, m)) {
         withhold_delivery(to, d, m);
         return true;
     }
@@ -202,7 +197,7 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
         run.count = (size_t)(sub->max - sub->delivered);
     for (size_t i = 1; (sub->flags & CLIENT_SUB_FILTERED) && i < run.count; i++) {
         const struct message m = message_of_run(run, i);
-        if (slice_eq(m.subject, run.items[0].subject) ? may_not_ack_delivery(to->principal.perms, &m)
+        if (slice_eq(m.subject, run.items[0].subject) ? is_withdrawn_delivery(to, &m)
                                                       : is_denied_by_permissions(to, sub, &m))
             run.count = i;
     }

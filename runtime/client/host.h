@@ -56,9 +56,10 @@ struct client_settings {
     int64_t max_payload;    /* bytes; -1: no limit */
     size_t max_pending;     /* bytes */
     uint32_t max_control_line;
-    uint32_t max_subs;       /* a connection; 0: no limit */
-    uint32_t max_sub_tokens; /* 0: no limit */
-    int64_t ping_interval;   /* ns */
+    bool has_default_control_line; /* The configuration does not set max_control_line. */
+    uint32_t max_subs;             /* a connection; 0: no limit */
+    uint32_t max_sub_tokens;       /* 0: no limit */
+    int64_t ping_interval;         /* ns */
     uint32_t ping_max;
     int64_t write_deadline;                    /* ns */
     bool write_retry;                          /* write_timeout: retry instead of close */

@@ -1,5 +1,6 @@
 #include "delivery/targets.h"
 
+#include "account/grants.h"
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "account/share.h"
@@ -100,13 +101,38 @@ static bool is_servers_inbox(slice subject)
     return false;
 }
 
-static bool may_receive_on(struct targets_check *c, const char *what, slice subject)
+static bool is_own_inbox(const struct targets_check *c, slice subject)
 {
-    subject = reply_prefix_strip(subject);
     const bool is_inbox = slice_starts(subject, SLICE_LIT("_INBOX")) ||
                           (permissions_name_reply(c->permissions, subject) && !overlaps_api(subject));
     return (is_inbox && permissions_receive(c->permissions, subject, SLICE_EMPTY)) ||
-           (c->is_server && is_servers_inbox(subject)) || may_relay_to(c, what, subject);
+           (c->is_server && is_servers_inbox(subject));
+}
+
+static bool may_receive_on(struct targets_check *c, const char *what, slice subject)
+{
+    subject = reply_prefix_strip(subject);
+    return is_own_inbox(c, subject) || may_relay_to(c, what, subject);
+}
+
+/* A subscriber sees a consumer's message under its stored subject, and takes it for a message that has just
+ * been published there. So the right to publish to a subject does not let a user with grants consume to it.
+ */
+static bool may_consume_on(struct targets_check *c, const char *what, slice subject)
+{
+    subject = reply_prefix_strip(subject);
+    return subject.len == 0 || !permissions_have_grants(c->permissions) || is_own_inbox(c, subject) ||
+           targets_refuse(c, what, subject,
+                          "with grants, a consumer delivers only to the user's inboxes and reply_subjects");
+}
+
+/* A leaf node states the stored subject of its own consumers' messages. */
+static bool may_show_subject(struct targets_check *c, const struct message *m)
+{
+    const slice to = reply_prefix_strip(m->subject);
+    return m->shown.len == 0 || !permissions_have_grants(c->permissions) ||
+           slice_starts(to, SLICE_LIT("_INBOX")) || is_servers_inbox(to) ||
+           may_publish(c, "stored subject", m->shown);
 }
 
 /* The account's mappings apply to what a responder publishes. */
@@ -129,20 +155,22 @@ static bool may_reply_on(struct targets_check *c, slice reply)
 
 /* One struct serves all nested objects of a request. Each object has only some of these members. */
 struct subjects {
-    slice deliver_subject, dest, api, deliver;
+    slice deliver_subject, src, dest, api, deliver;
 };
 #define SUBJECT(member) CODEC_JSON_FIELD(struct subjects, member, #member, CODEC_JSON_T_STRING, 0)
-static const struct codec_json_field subjects_rows[] = {SUBJECT(deliver_subject), SUBJECT(dest), SUBJECT(api),
-                                                        SUBJECT(deliver)};
+static const struct codec_json_field subjects_rows[] = {SUBJECT(deliver_subject), SUBJECT(src), SUBJECT(dest),
+                                                        SUBJECT(api), SUBJECT(deliver)};
 static const struct codec_json_table subjects_table =
     CODEC_JSON_TABLE("subjects", struct subjects, subjects_rows);
 
 struct origin_stream {
     struct subjects external;
+    struct codec_json_array transforms;
     bool has_external;
 };
 static const struct codec_json_field origin_rows[] = {
-    CODEC_JSON_FIELD_OBJECT(struct origin_stream, external, has_external, "external", 0, &subjects_table)};
+    CODEC_JSON_FIELD_OBJECT(struct origin_stream, external, has_external, "external", 0, &subjects_table),
+    CODEC_JSON_FIELD_OBJECTS(struct origin_stream, transforms, "subject_transforms", 0, &subjects_table)};
 static const struct codec_json_table origin_table =
     CODEC_JSON_TABLE("origin", struct origin_stream, origin_rows);
 
@@ -166,21 +194,32 @@ static const struct codec_json_table request_table =
     CODEC_JSON_TABLE("request", struct request, request_rows);
 
 /* From its first function or reference on, a destination can become any number of tokens. */
-static bool may_republish(struct targets_check *c, slice dest)
+static bool check_destination(struct targets_check *c, target_fn allows, const char *what, slice dest)
 {
     slice rest = dest, token;
     while (codec_subject_token(&rest, &token)) {
         bool is_reference = token.len > 1 && token.ptr[0] == '$' && token.ptr[1] <= '9';
         if (is_reference || slice_starts(token, SLICE_LIT("{{")))
-            return check_below(c, may_relay_to, "republish",
-                               slice_first(dest, (size_t)(token.ptr - dest.ptr)), ">");
+            return check_below(c, allows, what, slice_first(dest, (size_t)(token.ptr - dest.ptr)), ">");
     }
-    return may_relay_to(c, "republish", dest.len > 0 ? dest : SLICE_LIT(">"));
+    return allows(c, what, dest.len > 0 ? dest : SLICE_LIT(">"));
 }
 
-static bool may_use_external_origin(struct targets_check *c, const struct origin_stream *o)
+/* A transform chooses the subject under which consumers show a message, also to a wildcard subscriber that
+ * covers the user's inbox. Without a destination it only filters. */
+static bool may_transform(struct targets_check *c, const struct subjects *t)
+{
+    return !permissions_have_grants(c->permissions) || t->dest.len == 0 || slice_eq(t->src, t->dest) ||
+           check_destination(c, may_publish, "transform to", t->dest);
+}
+
+static bool may_use_origin(struct targets_check *c, const struct origin_stream *o)
 {
     const struct subjects *e = &o->external;
+    for (size_t i = 0; i < o->transforms.count; i++) {
+        if (!may_transform(c, (const struct subjects *)o->transforms.items + i))
+            return false;
+    }
     return (e->api.len == 0 || check_below(c, may_publish, "external api", e->api, ".CONSUMER.>")) &&
            (e->deliver.len == 0 || check_below(c, may_relay_to, "external deliver", e->deliver, ".>"));
 }
@@ -221,11 +260,12 @@ static bool may_request(struct targets_check *c, const struct message *m)
         allowed = targets_refuse(c, "request", m->subject,
                                  "hardening.check_targets: it could publish to any topic");
     allowed = allowed && may_receive_on(c, "deliver_subject", r.config.deliver_subject) &&
+              may_consume_on(c, "deliver_subject", r.config.deliver_subject) &&
               may_receive_on(c, "deliver_subject", r.deliver_subject) &&
-              (!r.has_republish || may_republish(c, r.republish.dest)) &&
-              may_use_external_origin(c, &r.mirror);
+              (!r.has_republish || check_destination(c, may_relay_to, "republish", r.republish.dest)) &&
+              may_transform(c, &r.transform) && may_use_origin(c, &r.mirror);
     for (size_t i = 0; allowed && i < r.sources.count; i++)
-        allowed = may_use_external_origin(c, (const struct origin_stream *)r.sources.items + i);
+        allowed = may_use_origin(c, (const struct origin_stream *)r.sources.items + i);
     free(memory);
     return allowed;
 }
@@ -239,7 +279,19 @@ static slice header_of(slice hdr, const char *name)
 static bool may_roll_up(struct targets_check *c, const struct message *m)
 {
     const slice rollup = header_of(m->hdr, "Nats-Rollup");
-    return rollup.len == 0 || slice_eq_str(rollup, "sub") || may_empty_buckets(c, "rollup of", m->subject);
+    if (rollup.len == 0 || slice_eq_str(rollup, "sub"))
+        return true;
+    struct codec_out no_room = codec_out_on(NULL, 0); /* A key's subject needs none. */
+    slice domain;
+    const slice key = grants_subject_in_domain(m->subject, &domain, &no_room);
+    return may_empty_buckets(c, "rollup of", key.len > 0 ? key : m->subject);
+}
+
+/* An ack can also request the next message. */
+static bool is_pull(const struct message *m)
+{
+    return targets_is_call(m->subject, ".CONSUMER.MSG.NEXT.") ||
+           slice_starts(reply_prefix_strip(m->subject), SLICE_LIT("$JS.ACK."));
 }
 
 bool targets_allowed(struct targets_check *c, const struct message *m)
@@ -250,6 +302,8 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
         return true;
     if (!may_reply_on(c, m->reply) || !may_reply_on(c, header_of(m->hdr, TARGETS_RESPONSE_TOPIC)) ||
         !may_publish(c, "schedule target", header_of(m->hdr, "Nats-Schedule-Target")) || !may_roll_up(c, m))
+        return false;
+    if ((is_pull(m) && !may_consume_on(c, "reply", m->reply)) || !may_show_subject(c, m))
         return false;
     if (targets_is_call(m->subject, ".STREAM.RESTORE."))
         return targets_refuse(c, "request", m->subject,

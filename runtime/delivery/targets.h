@@ -31,7 +31,8 @@ struct targets_check {
 /* Returns whether the publisher may use every target itself. A reply or deliver subject may also be an inbox,
  * or one of its `reply_subjects`, that it may subscribe to. No target may lead into the JetStream API. A
  * request whose targets cannot be read is refused, and so are a restore and a mirror, source or transform for
- * one of MQTT's streams. */
+ * one of MQTT's streams. With grants, a consumer may deliver only to those inboxes, and the destination of a
+ * transform needs the publish permission too. */
 bool targets_allowed(struct targets_check *c, const struct message *m);
 
 /* Returns false if the headers name an MQTT response topic that leads to the JetStream API (api_guard.h). */

@@ -356,10 +356,11 @@ struct options {
     int64_t max_subscriptions;     /* a connection; 0: unlimited */
     int max_sub_tokens;            /* 0: unlimited */
     int32_t max_control_line;      /* 4096; below 0: as it stands in the file, and 4096 holds */
-    int32_t max_payload;           /* 1 MiB; -1: unlimited */
-    int64_t max_pending;           /* 64 MiB */
-    int64_t max_traced_msg_len;    /* 0: unlimited */
-    int64_t prof_block_rate;       /* no effect */
+    bool has_max_control_line;
+    int32_t max_payload;        /* 1 MiB; -1: unlimited */
+    int64_t max_pending;        /* 64 MiB */
+    int64_t max_traced_msg_len; /* 0: unlimited */
+    int64_t prof_block_rate;    /* no effect */
 
     /* Of failed attempts to connect to another server, every how manieth is an error in the log: of a first
      * connection (3600), and of one after it (1). Below 0 as above. */

@@ -12,7 +12,7 @@ struct authorization {
     double timeout_s;
     bool proxy_required;
     struct opt_users users;
-    struct permissions_config *defaults;
+    const struct permissions_config *defaults;
     const struct callout_config *callout;
 };
 
@@ -39,7 +39,8 @@ static bool set_users(struct opt_reader *r, void *into, const struct cfg_entry *
 
 static bool set_defaults(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    ((struct authorization *)into)->defaults = opt_read_permissions(r, e->value);
+    struct authorization *a = into;
+    a->defaults = opt_replace_permissions(r, e, a->defaults);
     r->o->has_default_permissions = true;
     return true;
 }
@@ -93,6 +94,8 @@ bool opt_read_login(struct opt_reader *r, const struct cfg_value *v, struct opt_
     const struct cfg_map *map;
     if (!opt_map(r, v, &map) || !opt_read_block(r, &opt_authorization_block, &a, map, NULL))
         return false;
+    if (a.defaults != NULL && a.defaults->has_grants)
+        opt_error(r, v, "the login of a gateway takes no grants");
     *out = (struct opt_login){.user = a.user,
                               .password = a.password,
                               .timeout_s = a.timeout_s,
@@ -154,7 +157,8 @@ static bool set_account_users(struct opt_reader *r, void *into, const struct cfg
 
 static bool set_account_defaults(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    ((struct account_block *)into)->config.default_permissions = opt_read_permissions(r, e->value);
+    struct account_config *a = &((struct account_block *)into)->config;
+    a->default_permissions = opt_replace_permissions(r, e, a->default_permissions);
     r->o->has_default_permissions = true;
     return true;
 }

@@ -307,6 +307,8 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
     for (size_t k = 0; o->oidc != NULL && k < o->oidc->issuer_count; k++)
         shared_inbox |= rules_share_inbox(&o->oidc->issuers[k]);
     const char *login = urgency == OPT_WARNING ? opt_weak_login_warning(o, &i) : NULL;
+    if (login == NULL && urgency == OPT_WARNING)
+        login = opt_grants_warning(o, &i);
     if (login != NULL)
         return login;
     const struct {

@@ -286,3 +286,15 @@ struct permissions_config *opt_read_permissions(struct opt_reader *r, const stru
         p->publish.restricted = true;
     return p;
 }
+
+const struct permissions_config *opt_replace_permissions(struct opt_reader *r, const struct cfg_entry *e,
+                                                         const struct permissions_config *earlier)
+{
+    const struct permissions_config *p = opt_read_permissions(r, e->value);
+    if ((earlier != NULL && earlier->has_grants) ||
+        (p != NULL && p->has_grants && (earlier != NULL || e->is_repeated)))
+        opt_error(r, e->value,
+                  "%.*s replaces an earlier block of permissions: write the grants into one block",
+                  OPT_S(e->key));
+    return p;
+}

@@ -109,6 +109,10 @@ void opt_check_callout(struct opt_reader *r);
 /* The oidc block; and the accounts and permissions of its rules, when the whole file has been read. */
 bool opt_read_oidc(struct opt_reader *r, void *into, const struct cfg_entry *e);
 void opt_check_oidc(struct opt_reader *r);
+/* Reports the grants in default permissions that leave a login unrestricted. Call it after opt_check_oidc. */
+void opt_check_default_grants(struct opt_reader *r);
+/* Like opt_weak_login_warning, for the warnings about the grants of configured users. */
+const char *opt_grants_warning(const struct options *o, size_t *i);
 /* What an authorization block says to a peer of this server. */
 struct opt_login {
     slice user, password;
@@ -147,6 +151,9 @@ void opt_read_users(struct opt_reader *r, const struct cfg_value *v, struct opt_
 /* The setter of allowed_connection_types; `into` is a struct user_config. */
 bool opt_read_connection_types(struct opt_reader *r, void *into, const struct cfg_entry *e);
 struct permissions_config *opt_read_permissions(struct opt_reader *r, const struct cfg_value *v);
+/* Reads the entry's permissions, which replace `earlier`. That is an error if either has grants. */
+const struct permissions_config *opt_replace_permissions(struct opt_reader *r, const struct cfg_entry *e,
+                                                         const struct permissions_config *earlier);
 /* Adds users to the options with the account's name and default permissions; duplicates are errors at `at`.
  */
 void opt_add_users(struct opt_reader *r, const struct opt_users *users, slice account,

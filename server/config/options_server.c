@@ -113,7 +113,9 @@ static bool set_max_payload(struct opt_reader *r, void *into, const struct cfg_e
 
 static bool set_max_control_line(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_int32(r, e, &((struct options *)into)->max_control_line);
+    struct options *o = into;
+    o->has_max_control_line = true;
+    return read_int32(r, e, &o->max_control_line);
 }
 
 /* 0 is not "unset": for it and for negative numbers Go refuses every connection. */
@@ -289,7 +291,9 @@ static const struct opt_key keys[] = {
             OPT_RESTART("MaxSubTokens"), "Maximum number of tokens in a client's subscription, 1 to 255."),
     OPT_KEY("max_control_line", OPT_FIELD_SET(OPT_INT, max_control_line, set_max_control_line),
             OPT_DEFAULT(4096), OPT_LIVE,
-            "Longest protocol line that a client may send, in bytes. Other servers may send sixteen times as "
+            "Longest protocol line that a client may send, in bytes. Unless it is set, a login with a JWT "
+            "may have "
+            "32 KiB more. Other servers may send sixteen times as "
             "much, and at least 64 KiB."),
     OPT_KEY(
         "max_payload", OPT_FIELD_SET(OPT_INT, max_payload, set_max_payload), OPT_DEFAULT(1 << 20), OPT_LIVE,
@@ -518,4 +522,5 @@ void opt_read_server(struct opt_reader *r, const struct cfg_map *root)
     read_entries(r, root, false);
     opt_check_callout(r);
     opt_check_oidc(r);
+    opt_check_default_grants(r);
 }

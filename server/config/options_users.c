@@ -92,7 +92,8 @@ bool opt_read_connection_types(struct opt_reader *r, void *into, const struct cf
 
 static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    ((struct user_config *)into)->permissions = opt_read_permissions(r, e->value);
+    struct user_config *user = into;
+    user->permissions = opt_replace_permissions(r, e, user->permissions);
     return true;
 }
 

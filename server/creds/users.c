@@ -1,9 +1,11 @@
 /* Writes, lists, renews and revokes the credentials of users. */
 #include "server/creds/creds_private.h"
 
+#include "account/grants.h"
 #include "base/time_text.h"
 
 #include <dirent.h>
+#include <midge/line.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -11,6 +13,20 @@
 static const char *user_file(const char *account, const char *user, const char *suffix)
 {
     return path_to(account, (const char *)format("%s%s", user, suffix).ptr);
+}
+
+static void warn_if_long(slice jwt)
+{
+    enum { REST_OF_CONNECT = 512 }; /* an estimate for the signature and a client's options */
+    const size_t line = jwt.len + REST_OF_CONNECT;
+    if (line <= CODEC_MAX_CONTROL_LINE)
+        return;
+    fprintf(stderr, "midge creds: warning: this JWT has %zu bytes, so %s max_control_line: %zuKB or more\n",
+            jwt.len,
+            line > CODEC_MAX_CONTROL_LINE + GRANTS_JWT_MAX
+                ? "every server needs"
+                : "a Go server, or a midge that sets the key, needs",
+            line / 1024 + 1);
 }
 
 const char *write_user(const char *account, const char *user, const struct key *k, slice token, bool fresh)
@@ -28,6 +44,7 @@ const char *write_user(const char *account, const char *user, const struct key *
     write_text(user_file(account, user, ".creds"), text, true, fresh);
     if (strstr((const char *)earlier.ptr, k->public) == NULL)
         write_text(keys, format("%s%s\n", (const char *)earlier.ptr, k->public), false, false);
+    warn_if_long(token);
     return user_file(account, user, ".creds");
 }
 

@@ -241,6 +241,7 @@ struct client_settings *settings_new(struct options *o, const struct settings_co
     s->max_payload = o->max_payload;
     s->max_pending = size_clamp(o->max_pending);
     s->max_control_line = (uint32_t)above_0(o->max_control_line, DEFAULT_CONTROL_LINE);
+    s->has_default_control_line = !o->has_max_control_line;
     s->max_subs = count_clamp(o->max_subscriptions);
     s->max_sub_tokens = (uint32_t)o->max_sub_tokens;
     s->ping_interval = above_0(o->ping_interval_ns, DEFAULT_PING_NS);

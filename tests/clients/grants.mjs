@@ -405,6 +405,163 @@ async function indirectWays(count) {
     return close();
 }
 
+// ---- withdrawn grants, and leaf nodes ----
+
+const ADMIN = '{ user: admin, password: p }';
+const plain = (name, publish) => `{ user: ${name}, password: p, permissions { publish: ${JSON.stringify(publish)}, subscribe: "_INBOX_${name}.>" } }`;
+
+async function reload(peer, from, to) {
+    writeFileSync(peer.config, readFileSync(peer.config, 'utf8').replace(from, to));
+    peer.child.kill('SIGHUP');
+    await peer.logs(/Reloaded server configuration/);
+}
+
+// Returns a subscription that receives the bucket's values from a consumer without acks.
+async function watch(nc, name, bucket, api = '$JS.API') {
+    const sub = nc.subscribe(`_INBOX_${name}.${bucket}`);
+    const config = { durable_name: name, ack_policy: 'none', filter_subject: `$KV.${bucket}.>`, deliver_subject: sub.getSubject() };
+    const reply = await nc.request(`${api}.CONSUMER.CREATE.KV_${bucket}.${name}.${config.filter_subject}`,
+        JSON.stringify({ stream_name: `KV_${bucket}`, config }), PATIENT);
+    assert.equal(reply.json().error, undefined);
+    return sub;
+}
+
+const countWithheld = (peer) => peer.output.split("Withheld a consumer's message").length - 1;
+
+async function lastGrant() {
+    const [granted, left] = [user('ada', 'read_bucket: hr'), plain('ada', ['orders.>', '$JS.API.CONSUMER.CREATE.KV_prices.>'])];
+    const peer = await Peer.start(`jetstream {}
+        authorization { timeout: 30, users: [${ADMIN}, ${granted}, ${plain('old', '$JS.API.CONSUMER.CREATE.KV_hr.*.$KV.hr.>')}] }`);
+    const [admin, old] = [await connect(peer, 'admin'), await connect(peer, 'old')];
+    const kv = await new Kvm(jetstream(admin, { ...PATIENT })).create('hr');
+    let ada = await connect(peer, 'ada');
+    const [kept, lost] = [await watch(old, 'old', 'hr'), await watch(ada, 'ada', 'hr')];
+    const put = async (value, sub, events) => {
+        await kv.put('a', value);
+        assert.equal((await next(kept)).string(), value); // Plain lists need no right to ack.
+        await until('the delivery or its refusal', async () => sub.getReceived() + countWithheld(peer) >= events);
+    };
+    await put('before', lost, 1);
+    await reload(peer, granted, left);
+    await put('after the reload', lost, 2);
+    assert.equal(lost.getReceived(), 1);
+    await ada.close();
+    ada = await connect(peer, 'ada');
+    const again = ada.subscribe(lost.getSubject());
+    await ada.flush();
+    await put('after a new login', again, 2);
+    assert.equal(again.getReceived(), 0);
+    await Promise.all([admin, old, ada].map((nc) => nc.close()));
+    return peer;
+}
+
+// The hub has a domain and the buckets hr and prices. The leaf node has no JetStream, and a user with grants of its own.
+async function startLeaf() {
+    const port = await freePort();
+    const hub = await Peer.start(`jetstream { domain: hub }, leafnodes { listen: "127.0.0.1:${port}" }
+        accounts { A { jetstream: on, users: [${ADMIN},
+            ${user('site', 'read_bucket: hr, write_bucket: prices, call_service: pay, publish { deny: "$KV.prices.fixed" }')}] } }`);
+    const local = `{ user: local, password: p, permissions { read_bucket: prices, publish: "$KV.prices.mine", inbox: _INBOX_site } }`;
+    const leaf = await Peer.start(`default_js_domain { A: hub }
+        accounts { A { users: [{ user: site, password: p }, ${local}] } }
+        leafnodes { remotes: [{ url: "nats-leaf://site:p@127.0.0.1:${port}", account: A }] }`);
+    const [admin, site] = [await connect(hub, 'admin'), await connect(leaf, 'site')];
+    const buckets = new Kvm(jetstream(admin, { ...PATIENT }));
+    const [hr, prices] = [await buckets.create('hr'), await buckets.create('prices')];
+    await until('the link', () => site.request('$JS.hub.API.INFO').then(() => true), WAIT_MS);
+    const close = async () => {
+        await Promise.all([admin.close(), site.close()]);
+        await leaf.close();
+        return hub;
+    };
+    return { hub, leaf, site, hr, prices, close };
+}
+
+async function leafDomain() {
+    const { hub, leaf, site, prices, close } = await startLeaf();
+    const kv = await new Kvm(jetstream(site, { domain: 'hub', ...PATIENT })).open('prices');
+    for (const subject of ['STREAM.DELETE.KV_prices', '$KV.hr.a', '$KV.prices.fixed'])
+        site.publish(`$JS.hub.API.${subject}`, '');
+    await kv.put('a', 'one');
+    assert.equal((await kv.get('a')).string(), 'one');
+    await hub.logs(/no grant for it/);
+    assert.equal(await prices.get('fixed'), null);
+
+    const local = await leaf.connect({ user: 'local', pass: 'p', inboxPrefix: '_INBOX_site' });
+    const own = await new Kvm(jetstream(local, { ...PATIENT })).open('prices');
+    await own.put('mine', 'two');
+    assert.equal((await own.get('a')).string(), 'one');
+    for (const subject of ['$JS.API.STREAM.INFO.KV_hr', '$JS.hub.API.$KV.prices.a', '$JS.other.API.STREAM.INFO.KV_prices']) {
+        local.publish(subject);
+        await leaf.logs(new RegExp(`Publish Violation - Subject ".*${subject.split('API')[1].replace('$', '.')}"`));
+    }
+    local.publish('$KV.prices.mine', '', withHeader('Nats-Rollup', 'all'));
+    await leaf.logs(/rollup of/);
+    await local.close();
+    return close();
+}
+
+async function leafWatcher() {
+    const { hub, site, hr, prices, close } = await startLeaf();
+    const [lost, kept] = [await watch(site, 'site', 'hr', '$JS.hub.API'), await watch(site, 'site', 'prices', '$JS.hub.API')];
+    await hr.put('a', 'before');
+    await next(lost);
+    await reload(hub, 'read_bucket: hr, ', '');
+    await hr.put('a', 'after');
+    await until('the delivery or its refusal', async () => lost.getReceived() + countWithheld(hub) >= 2);
+    await prices.put('a', 'after');
+    await next(kept);
+    assert.equal(lost.getReceived(), 1);
+    return close();
+}
+
+// A consumer shows its subscribers the stored subject, whichever subject it delivers to.
+async function storedSubjects() {
+    const port = await freePort();
+    const peer = await Peer.start(`jetstream {}, leafnodes { listen: "127.0.0.1:${port}" }, authorization { timeout: 30, users: [${ADMIN},
+        ${user('blue', 'manage_stream: [BLUE, COPY], call_service: "pay.quote", publish: "blue.>", subscribe: ["blue.>", push], reply_subjects: push')}] }`);
+    const p = await prober(peer, 'blue');
+    for (const dest of ['>', 'pay.>', '{{wildcard(1)}}.x']) {
+        p.refused('$JS.API.STREAM.CREATE.BLUE', { name: 'BLUE', subjects: ['blue.>'], subject_transform: { src: 'blue.>', dest } });
+        const origin = { name: 'BLUE', subject_transforms: [{ src: 'blue.>', dest }] };
+        for (const config of [{ mirror: origin }, { sources: [origin] }])
+            p.refused('$JS.API.STREAM.CREATE.COPY', { name: 'COPY', ...config });
+    }
+    for (const target of ['pay.quote', 'blue.shared']) {
+        p.refused('$JS.API.CONSUMER.CREATE.BLUE.c', { stream_name: 'BLUE', config: { name: 'c', deliver_subject: target } });
+        p.refused('$JS.API.CONSUMER.MSG.NEXT.BLUE.c', '1', { reply: target });
+        p.refused('$JS.ACK.BLUE.c.1.1.1.1.0', '+NXT', { reply: target });
+    }
+    await p.finish();
+    const [blue, admin] = [await connect(peer, 'blue'), await connect(peer, 'admin')];
+    const jsm = await jetstreamManager(blue, { ...PATIENT });
+    await jsm.streams.add({ name: 'BLUE', subjects: ['blue.*'], subject_transform: { src: 'blue.*', dest: 'blue.kept.{{wildcard(1)}}' } });
+    await jsm.streams.add({ name: 'COPY', sources: [{ name: 'BLUE', subject_transforms: [{ src: 'blue.kept.a', dest: '' }] }] });
+    await jsm.consumers.add('BLUE', { durable_name: 'c', deliver_subject: 'push', ack_policy: 'none' });
+
+    // The user connects as a leaf node, whose own JetStream has stored the subjects.
+    const service = admin.subscribe('pay.>');
+    const leaf = await Peer.start(`jetstream { domain: leaf }, leafnodes { remotes: [{ url: "nats-leaf://blue:p@127.0.0.1:${port}" }] }`);
+    const far = await leaf.connect(), farJsm = await jetstreamManager(far, { ...PATIENT });
+    await farJsm.streams.add({ name: 'FAR', subjects: ['far.>'], subject_transform: { src: 'far.>', dest: '>' } });
+    for (const subject of ['far.pay.refund', 'far.blue.own'])
+        await far.request(subject, '', PATIENT);
+    await until('the interest', async () => far.publish('pay.quote') ?? service.getReceived() > 0);
+    await farJsm.consumers.add('FAR', { durable_name: 'pull', ack_policy: 'none' });
+    far.publish('$JS.API.CONSUMER.MSG.NEXT.FAR.pull', '2', { reply: 'pay.quote' });
+    let subject;
+    while ((subject = (await next(service)).subject) === 'pay.quote');
+    assert.equal(subject, 'blue.own');
+    await Promise.all([blue, admin, far].map((nc) => nc.close()));
+    await leaf.close();
+    return peer;
+}
+
+function check(config) {
+    writeFileSync(join(directory, 'check.conf'), config);
+    return midge(['-t', '-c', 'check.conf']);
+}
+
 // ---- tests ----
 
 const tests = {
@@ -413,6 +570,10 @@ const tests = {
     'no request reaches a neighbour': neighbours,
     'no indirect way passes a grant on one server': () => indirectWays(1),
     'no indirect way passes a grant on three servers': () => indirectWays(3),
+    'a watcher ends with the last grant': lastGrant,
+    'a watcher on a leaf node ends with its grant': leafWatcher,
+    'grants hold across a leaf connection to a domain': leafDomain,
+    'no consumer shows a subject that its user may not publish to': storedSubjects,
 
     async 'a deny list wins, and a reader neither drains, mirrors nor rolls up'() {
         const { peers: [peer], close } = await start(1);
@@ -451,10 +612,6 @@ const tests = {
     },
 
     async 'a wrong grant is an error, and a variable of its name is none'() {
-        const check = (config) => {
-            writeFileSync(join(directory, 'check.conf'), config);
-            return midge(['-t', '-c', 'check.conf']);
-        };
         const ofUser = (permissions) => `authorization { users: [{ user: a, password: p, permissions { ${permissions} } }] }`;
         for (const wrong of ['read_stream: "a.b"', 'read_stream: ">"', 'read_stream: "T_*"', 'read_bucket: "*"', 'read_bucket: []', 'read_bucket: ""',
             'read_bucket: 7', 'use_consumer: ORDERS', 'use_consumer: "a.b.c"', 'call_service: "$JS.API"', 'offer_service: "a.*"', 'inbox: replies',
@@ -472,6 +629,57 @@ const tests = {
         assert.notEqual((await check('cluster { name: C, port: -1, permissions { read_stream: a } }')).code, 0);
         assert.equal((await check(ofUser('inbox: "replies.>", subscribe: $inbox'))).code, 0);
         assert.doesNotMatch(await succeeds(['server', 'permissions', '-c', 'check.conf', 'a']), /publish/);
+    },
+
+    async 'grants that restrict no login are an error'() {
+        const ada = '{ user: ada, password: p }';
+        const configs = (block) => [
+            `authorization { user: ada, password: p, permissions ${block} }`,
+            `authorization { token: t, permissions ${block} }`,
+            `authorization { default_permissions ${block} }`,
+            `authorization { default_permissions ${block}, users: [${ADMIN}] }, accounts { A { users: [${ada}] } }`,
+            `authorization { users: [{ user: ada, password: p, permissions ${block}, authorization { } }] }`,
+            `accounts { A { default_permissions ${block} } }, leafnodes { port: -1, authorization { user: ada, password: p, account: A } }`,
+            `gateway { name: G, port: -1, authorization { user: ada, password: p, permissions ${block} } }`];
+        for (const config of configs('{ read_bucket: a, inbox: _INBOX_a }')) {
+            const { code, out, err } = await check(config);
+            assert.ok(code !== 0 && /grants/.test((out + err).replaceAll(directory, '')), config);
+        }
+        for (const config of [...configs('{ publish: a }'),
+            `authorization { default_permissions { read_bucket: a }, users: [${ada}] }, accounts { S { users: [${ADMIN}] } }, system_account: S`,
+            `authorization { default_permissions { read_bucket: a }, users: [${ada}] }, accounts { A { default_permissions { }, users: [${ADMIN}] } }`,
+            `authorization { default_permissions { read_bucket: a }, users: [${user('ada', 'read_bucket: b')}] }`])
+            assert.equal((await check(config)).code, 0, config);
+    },
+
+    async 'midge -t warns of nested inboxes, and of lists that no leaf node can receive'() {
+        const warnings = async (config) => Object.values(await check(config)).join('');
+        const [jane, doe] = [user('jane', 'read_stream: A'), user('jane.doe', 'read_stream: A')];
+        assert.match(await warnings(`authorization { users: [${doe}, ${jane}] }`), /user "jane" can read the replies to user "jane.doe"/);
+        assert.doesNotMatch(await warnings(`accounts { A { users: [${jane}, ${user('jane_doe', 'read_stream: A')}] }, B { users: [${doe}] } }`), /replies/);
+        const hub = (count) => `leafnodes { port: -1 }
+            authorization { users: [${user('site', `manage_bucket: [${Array.from({ length: count }, (_, i) => `bucket-number-${i}`)}]`)}] }`;
+        const [setting] = /max_control_line: \d+KB/.exec(await warnings(hub(50))) ?? assert.fail('no warning');
+        for (const config of [hub(30), `${setting}\n${hub(50)}`])
+            assert.doesNotMatch(await warnings(config), /max_control_line/);
+    },
+
+    async 'a JWT with many grants logs in, unless max_control_line is set'() {
+        const creds = (...args) => midge(['creds', '-d', 'long', ...args]);
+        await creds('operator', 'Acme');
+        await creds('account', 'shop', '--disk', '1G');
+        const warning = async (name, count) =>
+            (await creds('user', 'shop', name, '--inbox', '_INBOX_a', '--manage-bucket', `${Array.from({ length: count }, (_, i) => `b${i}`)}`)).err;
+        const warnings = [await warning('one', 1), await warning('ten', 10), await warning('forty', 40)];
+        const peer = await Peer.start(`jetstream {}\n${(await creds('config')).out}`);
+        const run = (name, ...args) => [...args, '-s', `127.0.0.1:${peer.port}`, '--creds', `long/shop/${name}.creds`, '--timeout', '30s'];
+        await succeeds(run('ten', 'kv', 'add', 'b9'));
+        assert.match((await midge(run('ten', 'pub', `$KV.b9.${'k'.repeat(5000)}`, 'x'))).err, /control line/);
+        assert.match((await midge(run('forty', 'rtt'))).err, /control line/);
+        await reload(peer, 'jetstream', 'max_control_line: 4096\njetstream');
+        assert.match((await midge(run('ten', 'rtt'))).err, /control line/);
+        [/^$/, /a Go server.* needs max_control_line/, /every server needs max_control_line/].forEach((text, i) => assert.match(warnings[i], text));
+        return peer;
     },
 
     async 'midge creds user takes grants'() {
@@ -493,11 +701,17 @@ const tests = {
     },
 };
 
+const DEFAULT_DOMAIN = /default_js_domain. is a temporary/;
 const REFUSALS = [VIOLATION, /Too many errors, some are not logged/];
 const INDIRECT = [...REFUSALS, /Withheld a consumer's message/, /stalled on flow control/, /wrong deliver subject/, /Problem copy_stopped/];
 expectWarnings({
     'no indirect way passes a grant on one server': INDIRECT,
     'no indirect way passes a grant on three servers': INDIRECT,
+    'a watcher ends with the last grant': [/Withheld a consumer's message/, /can make the server publish/],
+    'a watcher on a leaf node ends with its grant': [/Withheld a consumer's message/, DEFAULT_DOMAIN],
+    'grants hold across a leaf connection to a domain': [...REFUSALS, DEFAULT_DOMAIN],
+    'no consumer shows a subject that its user may not publish to': REFUSALS,
+    'a JWT with many grants logs in, unless max_control_line is set': [/maximum control line exceeded/],
     '*': [PLAINTEXT],
     'no request reaches a neighbour': REFUSALS,
     'a deny list wins, and a reader neither drains, mirrors nor rolls up': REFUSALS,

@@ -58,7 +58,7 @@ static bool peer_may_receive(struct delivery *d, struct account *a, const struct
           leaf_rules_may_consume(rules, m->subject, topic) && has_literal_subscription(d, f, a, m->subject)));
     if (!allowed)
         leaf_withhold(f, d, a, m->subject, queue, topic);
-    return allowed;
+    return allowed && !leaf_withholds_delivery(f, d, a, m);
 }
 
 static bool send_frame(struct delivery *d, struct origin *from, struct account *a,

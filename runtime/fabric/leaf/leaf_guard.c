@@ -72,19 +72,29 @@ void leaf_note_received(struct leaf *f, const struct message *m)
 static bool may_extend_jetstream(const struct leaf *f)
 {
     const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
-    return !leaf_hardening(f)->confine_leaf_mqtt && leaf_rules_same_domain(leaf_rules_of(f)) &&
-           system != NULL && ledger_used(&system->leafnodes) + atomic_load(&system->leafnodes_elsewhere) > 0;
+    return leaf_rules_same_domain(leaf_rules_of(f)) && system != NULL &&
+           ledger_used(&system->leafnodes) + atomic_load(&system->leafnodes_elsewhere) > 0;
 }
 
 static bool hides_mqtt_state(const struct leaf *f, slice subject, slice topic, bool from_peer)
 {
     return topic.len == 0 && leaf_rules_hides_mqtt_state(leaf_rules_of(f), subject, from_peer) &&
-           !may_extend_jetstream(f);
+           (leaf_hardening(f)->confine_leaf_mqtt || !may_extend_jetstream(f));
 }
 
 /* ---- what is withheld ---- */
 
-enum reason { TO_PEER, BY_REMOTE, MQTT_SESSION, MQTT_TOPIC, REPLY, WIDE_FILTER, LOST_RIGHT };
+enum reason {
+    TO_PEER,
+    BY_REMOTE,
+    MQTT_SESSION,
+    MQTT_TOPIC,
+    REPLY,
+    WIDE_FILTER,
+    LOST_RIGHT,
+    NO_GRANT,
+    DELIVERY
+};
 
 static void withhold(struct leaf *f, const struct delivery *d, struct account *a, enum reason reason,
                      slice subject, slice queue, slice topic)
@@ -98,6 +108,7 @@ static void withhold(struct leaf *f, const struct delivery *d, struct account *a
         [REPLY] = "a reply or ack was dropped, its user may not publish to the subject",
         [WIDE_FILTER] = "a request was dropped, its user may not read all subjects of the filter",
         [LOST_RIGHT] = "a message was dropped, its user may no longer publish to the subject",
+        [NO_GRANT] = "a request was dropped, its user has no grant for it",
     };
     char rule[PERMISSIONS_RULE_TEXT];
     if ((reason <= BY_REMOTE && leaf_is_domain_subject(f, subject)) ||
@@ -124,6 +135,21 @@ bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64
     return leaf_rules_to_peer(leaf_rules_of(f), subject, queue, topic) ||
            (is_import_reply(subject) && leaf_rules_may_grant_get(leaf_rules_of(f), subject) &&
             is_granted(f, &f->may_get, subject, now));
+}
+
+bool leaf_withholds_delivery(struct leaf *f, const struct delivery *d, struct account *a,
+                             const struct message *m)
+{
+    if (!leaf_rules_withhold_delivery(leaf_rules_of(f), m) ||
+        (!permissions_have_grants(leaf_rules_user(leaf_rules_of(f))) && may_extend_jetstream(f)))
+        return false;
+    if (withheld_count(d, a, &f->principal.withheld_logged, DELIVERY))
+        link_log(&f->link, LOG_WRN,
+                 "Withheld a consumer's message, because the user \"%s\" may not publish its ack \"%.*s\"; "
+                 "further "
+                 "ones are only counted",
+                 f->user, LOG_SLICE(slice_first(m->reply, 256)));
+    return true;
 }
 
 bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic)
@@ -169,6 +195,8 @@ bool leaf_may_send(struct leaf *f, const struct message *m)
         return drop(f, MQTT_SESSION, subject, topic);
     if (v == LEAF_ALLOW || has_grant(f, subject, m->data))
         return true;
+    if (v == LEAF_NO_GRANT)
+        return drop(f, NO_GRANT, subject, topic);
     if (v != LEAF_VIOLATION)
         return drop(f, v == LEAF_BAD_TOPIC ? MQTT_TOPIC : BY_REMOTE, subject, topic);
     if (principal_may_respond(&f->principal, &l->conn.out, subject, l->conn.loop->now, true))

@@ -121,16 +121,19 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
         snprintf(own_api, sizeof own_api, "$JS.%.*s.API.>", LOG_SLICE(ours));
         add(&gets, slice_str(own_api));
     }
-    struct leaf_rules_config config = {.user = f->principal.perms,
-                                       .sends = info != NULL && info->has_import ? &info->may_import : NULL,
-                                       .gets = info != NULL && info->has_export ? &info->may_export : NULL,
-                                       .accepted = remote == NULL,
-                                       .hub_knows_queues = f->peer_is_midge,
-                                       .same_domain = slice_eq(ours, domain),
-                                       .deny_sends = sends.items,
-                                       .deny_sends_count = sends.count,
-                                       .deny_gets = gets.items,
-                                       .deny_gets_count = gets.count};
+    struct leaf_rules_config config = {
+        .user = f->principal.perms,
+        .sends = info != NULL && info->has_import ? &info->may_import : NULL,
+        .gets = info != NULL && info->has_export ? &info->may_export : NULL,
+        .accepted = remote == NULL,
+        .hub_knows_queues = f->peer_is_midge,
+        .same_domain = slice_eq(ours, domain),
+        .checks_deliveries = principal_must_check_deliveries(f->principal.account, f->principal.perms),
+        .domain = ours,
+        .deny_sends = sends.items,
+        .deny_sends_count = sends.count,
+        .deny_gets = gets.items,
+        .deny_gets_count = gets.count};
     env_random(f->link.params->env, &config.seed, sizeof config.seed);
     struct leaf_rules *rules = leaf_rules_new(&config);
     free(items);

@@ -340,6 +340,10 @@ const struct hardening *leaf_hardening(const struct leaf *f);
 bool leaf_may_send(struct leaf *f, const struct message *m);
 /* [any, online] Returns whether the peer may get a message. The arguments are those of leaf_rules_to_peer. */
 bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64_t now);
+/* [any] Returns whether the message is a consumer's delivery that the peer's user has lost the right to, and
+ * then counts it as withheld. */
+bool leaf_withholds_delivery(struct leaf *f, const struct delivery *d, struct account *a,
+                             const struct message *m);
 /* [any, online] Counts a message of the account that the peer may not get, and logs the first one. */
 void leaf_withhold(struct leaf *f, const struct delivery *d, struct account *a, slice subject, slice queue,
                    slice topic);

@@ -1,5 +1,6 @@
 #include "fabric/leaf/leaf_rules_private.h"
 
+#include "account/grants.h"
 #include "account/reply_prefix.h"
 #include "base/arena.h"
 #include "base/container_of.h"
@@ -36,7 +37,11 @@ struct leaf_rules {
     struct permissions *asks;
     struct rights rights;          /* The lists of `user`. */
     struct codec_permission sends; /* The silent filter on what the peer sends, as lists. */
-    bool same_domain, hub_knows_queues;
+    /* The publish lists that the peer gets. With grants they allow the whole API of `domain`, because a
+     * second entry for each call would double the INFO. */
+    struct codec_permission advertised;
+    slice domain; /* Empty unless the user has grants. */
+    bool same_domain, hub_knows_queues, checks_deliveries;
 };
 
 /* ---- construction ---- */
@@ -109,6 +114,39 @@ static bool compile(struct leaf_rules *r, const struct leaf_rules_config *c)
     return r->quiet != NULL && (c->sends == NULL || r->asks != NULL);
 }
 
+/* MQTT sessions depend on these subjects, but operators do not put them into allow lists (docs/spec/mqtt.md,
+ * 14). */
+static bool is_mqtt(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$MQTT."));
+}
+
+/* Returns whether the lists may allow some subject of the pattern, in some queue group. */
+static bool may_allow_part_of(const struct codec_permission *p, slice subject)
+{
+    bool some = p->allow.count == 0 || is_mqtt(subject);
+    for (size_t i = 0; !some && i < p->allow.count; i++)
+        some = codec_subject_collide(entry_of(p->allow.items[i]).subject, subject);
+    for (size_t i = 0; some && i < p->deny.count; i++) {
+        const struct permission_entry e = entry_of(p->deny.items[i]);
+        some = e.queue.len > 0 || !codec_subject_subset(subject, e.subject);
+    }
+    return some;
+}
+
+/* Sets `advertised` and `domain`. Returns false on allocation failure. */
+static bool extend_grants_to_domain(struct leaf_rules *r, slice domain)
+{
+    r->advertised = r->rights.publish;
+    if (domain.len == 0 || !permissions_have_grants(r->user) || r->advertised.allow.count == 0 ||
+        !may_allow_part_of(&r->advertised, SLICE_LIT("$JS.API.>")))
+        return true;
+    const slice api = arena_printf(r->arena, "$JS.%.*s.API.>", (int)domain.len, (const char *)domain.ptr);
+    r->domain = arena_copy(r->arena, domain);
+    r->advertised.allow = join(r->arena, r->advertised.allow, &api, 1);
+    return !arena_failed(r->arena);
+}
+
 struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
 {
     struct leaf_rules *r = calloc(1, sizeof *r);
@@ -118,8 +156,10 @@ struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
     }
     r->hub_knows_queues = c->hub_knows_queues;
     r->same_domain = c->same_domain;
+    r->checks_deliveries = c->checks_deliveries;
     r->user = c->user == NULL ? NULL : permissions_ref(c->user);
-    if ((r->user == NULL || parse_user_permissions(r, permissions_json(r->user))) && compile(r, c))
+    if ((r->user == NULL || parse_user_permissions(r, permissions_json(r->user))) &&
+        extend_grants_to_domain(r, c->domain) && compile(r, c))
         return r;
     leaf_rules_free(r);
     return NULL;
@@ -154,13 +194,6 @@ static bool is_server_interest(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$LDS.")) || slice_starts(subject, SLICE_LIT("_GR_.")) ||
            slice_starts(subject, SLICE_LIT("$GR.")) || slice_starts(subject, SLICE_LIT("_R_."));
-}
-
-/* MQTT sessions depend on these subjects, but operators do not put them into allow lists (docs/spec/mqtt.md,
- * 14). */
-static bool is_mqtt(slice subject)
-{
-    return slice_starts(subject, SLICE_LIT("$MQTT."));
 }
 
 slice leaf_rules_topic(const struct message *m)
@@ -204,6 +237,18 @@ static bool may_get_topic(const struct permissions *p, slice subject, slice topi
            (permissions_receive(p, subject, SLICE_EMPTY) && permissions_deliver(p, topic, SLICE_EMPTY));
 }
 
+/* Authorizes a subject that the user's lists do not allow as it stands. */
+static enum leaf_verdict authorize_in_domain(const struct leaf_rules *r, slice subject)
+{
+    char text[GRANTS_SUBJECT_MAX];
+    struct codec_out room = codec_out_on(text, sizeof text);
+    slice domain = SLICE_EMPTY;
+    const slice local = grants_subject_in_domain(subject, &domain, &room);
+    if (r->domain.len == 0 || !slice_eq(domain, r->domain))
+        return LEAF_VIOLATION;
+    return permissions_publish_as(r->user, subject, local) ? LEAF_ALLOW : LEAF_NO_GRANT;
+}
+
 enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject, slice topic)
 {
     /* Our hub has already authorized the topic of a delivery. */
@@ -211,7 +256,7 @@ enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject
     if (!may_send(r->quiet, subject) || (!delivery && !may_send_topic(r->quiet, subject, topic)))
         return LEAF_IGNORE;
     if (!may_send(r->user, subject))
-        return LEAF_VIOLATION;
+        return authorize_in_domain(r, subject);
     return may_send_topic(r->user, subject, topic) ? LEAF_ALLOW : LEAF_BAD_TOPIC;
 }
 
@@ -231,6 +276,11 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
            may_get_topic(r->user, subject, topic) && may_get_topic(r->quiet, subject, topic) &&
            !permissions_reads_too_much(r->user, false, subject, queue) &&
            !permissions_reads_too_much(r->quiet, false, subject, queue);
+}
+
+bool leaf_rules_withhold_delivery(const struct leaf_rules *r, const struct message *m)
+{
+    return r->checks_deliveries && grants_withhold_delivery(r->user, m->subject, m->reply);
 }
 
 const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice subject, slice queue,
@@ -265,19 +315,6 @@ bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice top
            leaf_rules_to_peer(r, subject, SLICE_EMPTY, SLICE_EMPTY) &&
            permissions_deliver(r->user, topic, SLICE_EMPTY) &&
            permissions_deliver(r->quiet, topic, SLICE_EMPTY);
-}
-
-/* Returns whether the lists may allow some subject of the pattern, in some queue group. */
-static bool may_allow_part_of(const struct codec_permission *p, slice subject)
-{
-    bool some = p->allow.count == 0 || is_mqtt(subject);
-    for (size_t i = 0; !some && i < p->allow.count; i++)
-        some = codec_subject_collide(entry_of(p->allow.items[i]).subject, subject);
-    for (size_t i = 0; some && i < p->deny.count; i++) {
-        const struct permission_entry e = entry_of(p->deny.items[i]);
-        some = e.queue.len > 0 || !codec_subject_subset(subject, e.subject);
-    }
-    return some;
 }
 
 /* A server that serves MQTT from the other side's JetStream looks the sessions' stream up or creates it. */
@@ -327,7 +364,7 @@ static bool covers(const struct codec_permission *wide, const struct codec_permi
 
 bool leaf_rules_cover(const struct leaf_rules *wide, const struct leaf_rules *narrow)
 {
-    return covers(&wide->rights.publish, &narrow->rights.publish) &&
+    return covers(&wide->advertised, &narrow->advertised) &&
            covers(&wide->rights.subscribe, &narrow->rights.subscribe);
 }
 
@@ -347,13 +384,13 @@ bool leaf_rules_may_advertise(const struct leaf_rules *r, slice subject, slice q
 {
     if (is_server_interest(subject))
         return true;
-    return !leaf_rules_peer_refuses(r, subject, queue) && may_allow_part_of(&r->rights.publish, subject) &&
+    return !leaf_rules_peer_refuses(r, subject, queue) && may_allow_part_of(&r->advertised, subject) &&
            may_allow_part_of(&r->sends, subject);
 }
 
 const struct codec_permission *leaf_rules_sends(const struct leaf_rules *r)
 {
-    return &r->rights.publish;
+    return &r->advertised;
 }
 
 const struct codec_permission *leaf_rules_gets(const struct leaf_rules *r)

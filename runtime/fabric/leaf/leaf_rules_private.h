@@ -23,8 +23,10 @@ struct leaf_rules_config {
     /* This server accepted the connection: `deny_sends` then filters only interest, so the peer may send
      * JetStream requests. */
     bool accepted;
-    bool hub_knows_queues; /* our hub is midge; the Go server judges queue interest as if it were plain */
-    bool same_domain;      /* the peer has named this server's JetStream domain */
+    bool hub_knows_queues;  /* our hub is midge; the Go server judges queue interest as if it were plain */
+    bool same_domain;       /* the peer has named this server's JetStream domain */
+    bool checks_deliveries; /* principal_must_check_deliveries */
+    slice domain; /* this server's JetStream domain, under whose prefix the user's grants also hold */
     /* Subject patterns that the peer may not send, and may not receive. */
     const slice *deny_sends, *deny_gets;
     size_t deny_sends_count, deny_gets_count;
@@ -45,6 +47,7 @@ enum leaf_verdict {
     /* drop silently */
     LEAF_IGNORE,
     LEAF_BAD_TOPIC, /* drop and log: the peer may not know that the lists cover MQTT topics */
+    LEAF_NO_GRANT,  /* drop and log: the peer does not know which calls of the domain the grants allow */
     LEAF_VIOLATION, /* a permissions violation: send an error to the peer and close */
 };
 
@@ -60,6 +63,8 @@ enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject
 enum leaf_verdict leaf_rules_may_subscribe(const struct leaf_rules *r, slice subject, slice queue);
 /* Returns whether the peer may get the message, for its plain subscribers or for a queue group. */
 bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, slice topic);
+/* Returns whether the message is a consumer's delivery that the user has lost the right to. */
+bool leaf_rules_withhold_delivery(const struct leaf_rules *r, const struct message *m);
 /* Returns whether a request or delivery of this side can let the peer send on this subject: no entry denies
  * it. */
 bool leaf_rules_may_grant_send(const struct leaf_rules *r, slice subject);
