@@ -124,7 +124,7 @@ interface ConsumerInfo {
     midge_warnings?: string[];
     midge_blocked_keys?: BlockedKey[];
     midge_ordering?: { blocked_keys: number; look_ahead_full: boolean };
-    midge_dead_letter?: { stored: number; held?: number; error?: string };
+    midge_dead_letter?: { pending: number; stored: number; held?: number; oldest_delivered_seq?: Int; error?: string };
 }
 
 interface ObjectRecord {

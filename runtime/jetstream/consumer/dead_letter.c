@@ -528,6 +528,19 @@ const char *dead_letters_error(const struct consumer *c)
     return c->dead != NULL && c->dead->error[0] != '\0' ? c->dead->error : NULL;
 }
 
+/* Writes the sequence of the oldest message that a client has yet to acknowledge, if there is one. The ack
+ * floor does not show it while a held message keeps the floor down. */
+static void put_oldest_delivered(struct codec_json_writer *w, const struct consumer *c)
+{
+    const struct consumer_state *s = state_of(c);
+    const struct seqmap_entry *e =
+        consumer_state_unacked(s) > dead_letters_count(c) ? seqmap_after(&s->pending, 0) : NULL;
+    while (e != NULL && consumer_is_mark(e->b))
+        e = seqmap_after(&s->pending, e->key);
+    if (e != NULL)
+        codec_json_put_uint(w, "oldest_delivered_seq", e->key);
+}
+
 void dead_letters_write(struct codec_json_writer *w, struct consumer *c)
 {
     static const struct dead_letters none;
@@ -543,8 +556,10 @@ void dead_letters_write(struct codec_json_writer *w, struct consumer *c)
         codec_json_put_uint(w, "evicted", c->evicted);
     codec_json_key(w, SLICE_LIT("no_redrive_since"));
     js_time_write(w, js_time_at(c->no_redrive_since));
-    if (state_of(c)->held > 0)
+    if (state_of(c)->held > 0) {
         codec_json_put_uint(w, "held", state_of(c)->held);
+        put_oldest_delivered(w, c);
+    }
     if (d->error[0] != '\0')
         codec_json_put_string(w, "error", slice_str(d->error));
     codec_json_object_end(w);

@@ -20,16 +20,19 @@ export async function firstMatchFrom(js, info, c, seq) {
         .at(0);
 }
 
+/** @type {(c: ConsumerInfo) => Int | undefined} */
+const namedSequence = (c) => c.midge_stuck?.stream_seq ?? c.midge_dead_letter?.oldest_delivered_seq;
+
 /**
  * Returns the stuck message that the server names, or else the first after the ack floor. A held message keeps the floor
- * down although no worker has it, so the oldest one that blocks a key at a worker is then preferred.
+ * down although no worker has it, so the server then names the oldest one that a worker has.
  * @type {(js: JetStream, info: StreamInfo, c: ConsumerInfo) => Promise<{ message?: StoredMessage, isHeld: boolean }>}
  */
 export async function awaitedMessage(js, info, c) {
-    const holds = Boolean(c.midge_dead_letter?.held);
-    const named = c.midge_stuck ?? (holds ? c.midge_blocked_keys?.find((key) => key.state === 'delivered') : undefined);
+    const holds = Boolean(c.midge_dead_letter?.held),
+        named = namedSequence(c);
     return named
-        ? { message: await js.message(info, { seq: BigInt(named.stream_seq) }), isHeld: false }
+        ? { message: await js.message(info, { seq: BigInt(named) }), isHeld: false }
         : { message: await firstMatchFrom(js, info, c, BigInt(c.ack_floor.stream_seq) + 1n), isHeld: holds };
 }
 
@@ -46,7 +49,7 @@ export function oldestTimes(js) {
     const keyOf = (c) => `${c.stream_name} ${c.name}`;
     /** @type {(c: ConsumerInfo) => string} */
     const versionOf = (c) =>
-        `${c.created} ${c.ack_floor.stream_seq} ${c.midge_stuck?.stream_seq} ${c.midge_dead_letter?.held ? c.ack_floor.last_active : ''}`;
+        `${c.created} ${c.ack_floor.stream_seq} ${namedSequence(c)} ${Boolean(c.midge_dead_letter?.held)}`;
     /** @type {(c: ConsumerInfo) => boolean} */
     const isKnown = (c) => known.get(keyOf(c))?.version === versionOf(c);
     return async (consumers, infos) => {
@@ -58,9 +61,7 @@ export function oldestTimes(js) {
         await mapSome(due.slice(0, READS_MAX), async (c) => {
             const read = async () => {
                 const info = streams.get(c.stream_name) ?? (await js.streamInfo(c.stream_name));
-                // A list of consumers lacks their blocked keys.
-                const whole = c.midge_dead_letter?.held ? await js.consumerInfo(c.stream_name, c.name) : c;
-                const { message, isHeld } = await awaitedMessage(js, info, whole);
+                const { message, isHeld } = await awaitedMessage(js, info, c);
                 return isHeld ? undefined : message?.time;
             };
             known.set(keyOf(c), { version: versionOf(c), turn, time: await read().catch(() => undefined) });
