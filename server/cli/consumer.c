@@ -1,5 +1,6 @@
 /* midge consumer: creating, showing, changing and deleting consumers, and taking their messages. */
 #include "jetstream/config/errors.h"
+#include "jetstream/config/metadata.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
 #include "server/cli/declare/mistakes.h"
@@ -187,6 +188,28 @@ static void print_members(const char *label, slice object)
         output_field(label, cli_format("%.*s %.*s", CLI_S(w.key), CLI_S(w.value)));
 }
 
+/* Prints the settings that most consumers do not have. */
+static void print_optional_settings(slice c)
+{
+    struct json_list waits = json_list_new();
+    int64_t idle = json_get_int(c, "inactive_threshold"), heartbeat = json_get_int(c, "idle_heartbeat"),
+            replicas = json_get_int(c, "num_replicas");
+    for (struct json_walk w = json_walk_of(json_get(c, "backoff")); json_next(&w);)
+        json_list_add(&waits, json_of_text(output_duration(json_get_int(w.value, ""))));
+    output_field("Backoff", json_get_list(json_list_end(&waits), ""));
+    output_field("Inactive threshold", idle > 0 ? output_duration(idle) : SLICE_EMPTY);
+    output_field("Start sequence", json_get(c, "opt_start_seq"));
+    output_field("Start time", json_get_text(c, "opt_start_time"));
+    output_field("Deliver group", json_get_text(c, "deliver_group"));
+    output_field("Heartbeat", heartbeat > 0 ? output_duration(heartbeat) : SLICE_EMPTY);
+    output_field("Priority groups", json_get_list(c, "priority_groups"));
+    output_field("Replay",
+                 slice_str(slice_eq_str(json_get_text(c, "replay_policy"), "original") ? "original" : ""));
+    output_field("Sampled acks", json_get_text(c, "sample_freq"));
+    output_field("Replicas", replicas > 0 ? output_count(replicas) : SLICE_EMPTY);
+    output_field("Options", json_true_members(c));
+}
+
 static void print_info(slice info)
 {
     slice c = json_get(info, "config"), target = json_get_text(c, "deliver_subject");
@@ -205,6 +228,7 @@ static void print_info(slice info)
     output_field("Ack wait", output_duration(json_get_int(c, "ack_wait")));
     output_field("Maximum deliveries", output_count(json_get_int(c, "max_deliver")));
     output_field("Maximum pending", output_count(json_get_int(c, "max_ack_pending")));
+    print_optional_settings(c);
     api_print_metadata(c);
     output_field("Created", output_time(json_get_text(info, "created")));
     output_field("Paused until",
@@ -288,31 +312,71 @@ static void run_add(void)
     note_mistakes(SLICE_EMPTY, config);
 }
 
-/* Returns the risks of the changes. The stream's info is requested only if the filter narrows, so other edits
- * need no permission for it. */
-static struct risks risks_of(const struct config_changes *changes, slice info)
+/* Returns the info of the consumer's stream, or an empty slice if the user may not read it. */
+static slice optional_stream_info(void)
 {
-    slice stream = risks_filter_narrows(changes)
-                       ? api_call(consumer_label(), cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY)
-                       : SLICE_EMPTY;
+    slice info =
+        api_optional(api_subject(cli_format("STREAM.INFO.%s", operand_name(0, "stream"))), SLICE_EMPTY);
+    return api_error(info) == 0 ? info : SLICE_EMPTY;
+}
+
+/* Returns the risks of the changes. If the caller has no `stream` info, that is requested only if the filter
+ * narrows, so other edits need no permission for it. */
+static struct risks risks_of(const struct config_changes *changes, slice info, slice stream)
+{
+    if (stream.len == 0 && risks_filter_narrows(changes))
+        stream = api_call(consumer_label(), cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY);
     return risks_of_consumer(changes, info, json_get_text(stream, "config.retention"));
+}
+
+/* Fails if a flag has removed a `midge.` key from `given`, so that `after` lacks it, but `stored` has it with
+ * the same value. If the stream gives it another value, that is a change, and gets a warning. */
+static void check_removals(slice given, slice after, slice stored)
+{
+    const struct json_index sent = json_index_of(json_get(after, "metadata")),
+                            kept = json_index_of(json_get(stored, "metadata"));
+    bool is_pinned = json_index_get(&sent, SLICE_LIT(JS_PIN_KEY)).len == 0 &&
+                     json_index_get(&kept, SLICE_LIT(JS_PIN_KEY)).len > 0;
+    for (struct json_walk w = json_walk_of(json_get(given, "metadata")); json_next(&w);) {
+        slice value = json_index_get(&kept, w.key);
+        if (!slice_starts(w.key, SLICE_LIT("midge.")) || json_index_get(&sent, w.key).len > 0 ||
+            value.len == 0)
+            continue;
+        slice why =
+            cli_format("%.*s: %.*s cannot be unset, because %s", CLI_S(consumer_label()), CLI_S(w.key),
+                       is_pinned ? "the settings are pinned: use --no-pin"
+                                 : "the stream's metadata sets it: remove it there first, or leave this "
+                                   "consumer out of the stream's midge.consumers");
+        if (slice_eq(json_get_text(value, ""), json_get_text(w.value, "")))
+            cli_fail(CLI_FAILED, "%.*s", CLI_S(why));
+        cli_note("warning: %.*s", CLI_S(why));
+    }
 }
 
 static void run_edit(void)
 {
     slice info = call_consumer_api("INFO", SLICE_EMPTY), before = json_get(info, "config"),
-          after = pin_new_settings(before, with_flags(config_from_file(before)));
+          given = config_from_file(before), after = pin_new_settings(before, with_flags(given));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff",
                  CLI_S(consumer_label()));
-    struct config_changes changes = config_compare(&(struct config_kind){.is_consumer = true}, before,
-                                                   pin_expiry(operand(0), before, after));
-    if (!config_note_changes(&changes))
+    slice expected = pin_expiry(operand(0), before, after), stream = SLICE_EMPTY;
+    if (pin_omits_setting(before, after) && slice_eq_str(connection_info()->go, "midge")) {
+        stream = optional_stream_info();
+        expected = pin_kept_settings(json_get(stream, "config"), before, expected);
+        check_removals(given, after, expected);
+    }
+    struct config_changes changes =
+        config_compare(&(struct config_kind){.is_consumer = true}, before, expected);
+    if (!config_note_changes(&changes)) {
+        if (flag_on("json") && !flag_on("dry-run"))
+            print_info(info);
         return;
+    }
     if (flag_on("dry-run"))
         config_check_update(&(struct config_kind){.is_consumer = true}, &changes, consumer_label());
     if (flag_on("dry-run") || !question_is_skipped()) {
-        const struct risks risks = risks_of(&changes, info);
+        const struct risks risks = risks_of(&changes, info, stream);
         if (flag_on("dry-run")) {
             risks_warn(&risks, consumer_label());
             note_mistakes(info, after);
@@ -322,13 +386,28 @@ static void run_edit(void)
             api_check_unchanged(operand(0), operand(1), before);
     }
     slice updated = put_consumer(before, after, "update"), again = pin_repeat_removal(before, after, updated);
-    print_result(again.len > 0 ? put_consumer(again, again, "update") : updated, "updated");
+    updated = again.len > 0 ? put_consumer(again, again, "update") : updated;
+    print_result(updated, "updated");
+    if (stream.len == 0) /* Without the stream's info, only the reply shows an inherited setting. */
+        check_removals(given, after, json_get(updated, "config"));
     note_mistakes(info, after);
 }
 
 static void run_info(void)
 {
     print_info(call_consumer_api("INFO", SLICE_EMPTY));
+}
+
+/* Returns the consumer's state for a list. That has the names of its problems, if it has any. */
+static slice state_of(slice info)
+{
+    struct json_list states = json_list_new();
+    if (json_get_bool(info, "paused"))
+        json_list_add(&states, SLICE_LIT("\"paused\""));
+    for (struct json_walk w = json_walk_of(json_get(info, "midge_problems")); json_next(&w);)
+        json_list_add(&states, json_get(w.value, "name"));
+    return states.count > 0 ? json_get_list(json_list_end(&states), "")
+                            : slice_str(json_get(info, "midge_stuck").len > 0 ? "redelivering" : "active");
 }
 
 static void run_ls(void)
@@ -356,8 +435,7 @@ static void run_ls(void)
                       slice_str(json_get_text(w.value, "config.deliver_subject").len > 0 ? "push" : "pull"),
                       output_count(json_get_int(w.value, "ack_floor.stream_seq")),
                       output_count(json_get_int(w.value, "num_ack_pending")),
-                      output_count(json_get_int(w.value, "num_pending")),
-                      slice_str(json_get_bool(w.value, "paused") ? "paused" : "active")});
+                      output_count(json_get_int(w.value, "num_pending")), state_of(w.value)});
     output_table_print(&t, "No consumers");
 }
 
@@ -467,18 +545,23 @@ static void run_resume(void)
 static void run_reset(void)
 {
     /* Check that the consumer exists, because a reset of an unknown consumer gets no reply. */
-    call_consumer_api("INFO", SLICE_EMPTY);
-    question_confirm("reset %.*s, which forgets its acks or skips messages", CLI_S(consumer_label()));
+    slice info = call_consumer_api("INFO", SLICE_EMPTY);
+    const struct risks risks = risks_of_reset(info, optional_stream_info(), flag_number("sequence", 0));
+    risks_confirm_always(
+        &risks, consumer_label(),
+        cli_format("reset %.*s, which forgets its acks or skips messages", CLI_S(consumer_label())));
     slice reply = call_consumer_api("RESET", flags_apply(SLICE_LIT("{}")));
     output_line("Consumer %s > %s goes on at message %lld", operand(0), operand(1),
                 (long long)json_get_int(reply, "reset_seq"));
 }
 
-static void need_midge(void)
+/* Fails unless the server is midge and has the consumer. Returns the consumer's info. */
+static slice need_midge(void)
 {
-    call_consumer_api("INFO", SLICE_EMPTY); /* An unknown consumer would have no responder. */
+    slice info = call_consumer_api("INFO", SLICE_EMPTY); /* An unknown consumer would have no responder. */
     if (!slice_eq_str(connection_info()->go, "midge"))
         cli_fail(CLI_FAILED, "%.*s: dead letters need a midge server", CLI_S(consumer_label()));
+    return info;
 }
 
 /* Returns the request body with the value of --key. The empty key is a key like any other: only a request
@@ -534,9 +617,11 @@ static void run_redrive(void)
 static void run_release(void)
 {
     int64_t released = 0;
-    slice request = keyed_request();
-    need_midge();
-    question_confirm("acknowledge the messages that %.*s holds", CLI_S(consumer_label()));
+    slice request = keyed_request(), info = need_midge();
+    const struct risks risks =
+        risks_of_release(info, json_get_text(optional_stream_info(), "config.retention"));
+    risks_confirm_always(&risks, consumer_label(),
+                         cli_format("acknowledge the messages that %.*s holds", CLI_S(consumer_label())));
     for (bool more = true; more;) {
         slice reply = call_consumer_api("RELEASE", request);
         released = api_sum(released, json_get_int(reply, "released"));
@@ -549,10 +634,7 @@ static void run_release(void)
  * consumer. It is empty unless the stream has interest retention. */
 static slice removed_with_consumer(void)
 {
-    slice info =
-        question_is_skipped()
-            ? SLICE_EMPTY
-            : api_optional(api_subject(cli_format("STREAM.INFO.%s", operand_name(0, "stream"))), SLICE_EMPTY);
+    slice info = question_is_skipped() ? SLICE_EMPTY : optional_stream_info();
     long long messages = json_get_int(info, "state.messages");
     if (!slice_eq_str(json_get_text(info, "config.retention"), "interest"))
         return SLICE_EMPTY;

@@ -309,3 +309,13 @@ void json_print(slice json)
     output_raw(json_format(json, 2));
     output_raw(SLICE_LIT("\n"));
 }
+
+slice json_true_members(slice object)
+{
+    struct json_list keys = json_list_new();
+    for (struct json_walk w = json_walk_of(object); json_next(&w);) {
+        if (slice_eq_str(w.value, "true"))
+            json_list_add(&keys, json_of_text(w.key));
+    }
+    return json_get_list(json_list_end(&keys), "");
+}

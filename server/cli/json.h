@@ -39,6 +39,8 @@ bool json_get_bool(slice json, const char *path);
 slice json_get_bytes(slice json, const char *path); /* from base64 */
 /* Returns the strings of an array, with a comma and a blank between them. */
 slice json_get_list(slice json, const char *path);
+/* Returns the keys of the object's members that are true, with a comma and a blank between them. */
+slice json_true_members(slice object);
 
 /* Return a copy of the object in which the member has the JSON `value`. An empty value removes the member.
  * Here a path has at most two keys, and the second may contain dots. */

@@ -105,6 +105,13 @@ static slice operation_of(slice headers)
     return slice_str(codec_headers_get(headers, SLICE_LIT("Nats-Marker-Reason"), &value) ? "PURGE" : "PUT");
 }
 
+static slice with_ttl_header(slice headers, slice ttl)
+{
+    slice lines =
+        headers.len > 0 ? slice_first(headers, headers.len - strlen("\r\n")) : SLICE_LIT("NATS/1.0\r\n");
+    return cli_format("%.*sNats-TTL: %.*s\r\n\r\n", CLI_S(lines), CLI_S(ttl));
+}
+
 static slice with_ttl(slice headers)
 {
     int64_t ns = 0;
@@ -113,9 +120,7 @@ static slice with_ttl(slice headers)
         cli_fail(CLI_USAGE, "--ttl takes a duration such as 30s or 7d, or never, not \"%.*s\"", CLI_S(ttl));
     if (ns == 0 && !slice_eq_str(ttl, "never"))
         return headers;
-    slice lines =
-        headers.len > 0 ? slice_first(headers, headers.len - strlen("\r\n")) : SLICE_LIT("NATS/1.0\r\n");
-    return cli_format("%.*sNats-TTL: %.*s\r\n\r\n", CLI_S(lines), CLI_S(ns > 0 ? output_duration(ns) : ttl));
+    return with_ttl_header(headers, ns > 0 ? output_duration(ns) : ttl);
 }
 
 /* Publishes a value for the key that the operands name. Returns the reply, which may hold an error. In a
@@ -329,12 +334,13 @@ static void run_get(void)
 }
 
 /* Puts the value only if the key's last revision is `revision`, where 0 means that the key has none. Returns
- * the reply, or an empty slice if the revision differs. */
-static slice put_if_last_revision(int64_t revision, slice value)
+ * the reply, or an empty slice if the revision differs. A `ttl` that is not empty becomes the header
+ * Nats-TTL. */
+static slice put_if_last_revision(int64_t revision, slice value, slice ttl)
 {
-    slice ack = try_put(
-        cli_format("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: %lld\r\n\r\n", (long long)revision),
-        value);
+    slice headers =
+        cli_format("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: %lld\r\n\r\n", (long long)revision);
+    slice ack = try_put(ttl.len > 0 ? with_ttl_header(headers, ttl) : headers, value);
     return api_error(ack) == API_WRONG_LAST_SEQUENCE || api_error(ack) == API_WRONG_LAST_SEQUENCE_IN_FLIGHT
                ? SLICE_EMPTY
                : ack;
@@ -342,10 +348,11 @@ static slice put_if_last_revision(int64_t revision, slice value)
 
 static void run_create(void)
 {
-    slice value = given_value(), ack = put_if_last_revision(0, value);
+    slice value = given_value(), ack = put_if_last_revision(0, value, SLICE_EMPTY);
     if (ack.len == 0) {
         slice last = find_entry(0);
-        ack = has_value(last) ? SLICE_EMPTY : put_if_last_revision(json_get_int(last, "seq"), value);
+        ack = has_value(last) ? SLICE_EMPTY
+                              : put_if_last_revision(json_get_int(last, "seq"), value, SLICE_EMPTY);
     }
     if (ack.len == 0)
         cli_fail(CLI_FAILED, "%s > %s exists already", operand(0), operand(1));
@@ -354,8 +361,8 @@ static void run_create(void)
 
 static void run_update(void)
 {
-    slice ack =
-        put_if_last_revision(strcmp(operand(3), "0") == 0 ? 0 : operand_number(3, "REVISION"), given_value());
+    slice ack = put_if_last_revision(strcmp(operand(3), "0") == 0 ? 0 : operand_number(3, "REVISION"),
+                                     given_value(), SLICE_EMPTY);
     if (ack.len == 0)
         cli_fail(CLI_FAILED, "%s > %s was not changed: its last revision is not %s", operand(0), operand(1),
                  operand(3));
@@ -370,13 +377,17 @@ static void run_purge(void)
     output_line("%s > %s was purged", operand(0), operand(1));
 }
 
-/* The earlier value becomes a new revision, so the history shows the revert. */
+/* The earlier value becomes a new revision, so the history shows the revert. The key keeps its time to live,
+ * which begins again. A deleted key gets that of the earlier value. */
 static void run_revert(void)
 {
-    slice earlier = entry_of(operand_number(2, "REVISION")), last = find_entry(0);
+    slice earlier = entry_of(operand_number(2, "REVISION")), last = find_entry(0), ttl;
+    if (!codec_headers_get(json_get_bytes(has_value(last) ? last : earlier, "hdrs"), SLICE_LIT("Nats-TTL"),
+                           &ttl))
+        ttl = SLICE_EMPTY;
     question_confirm("replace revision %lld of key %s of bucket %s by the value of revision %s",
                      (long long)json_get_int(last, "seq"), operand(1), operand(0), operand(2));
-    slice ack = put_if_last_revision(json_get_int(last, "seq"), json_get_bytes(earlier, "data"));
+    slice ack = put_if_last_revision(json_get_int(last, "seq"), json_get_bytes(earlier, "data"), ttl);
     if (ack.len == 0)
         cli_fail(CLI_FAILED, "%s > %s was changed by someone else meanwhile, and was not reverted",
                  operand(0), operand(1));

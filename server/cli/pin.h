@@ -21,6 +21,12 @@ slice pin_new_settings(slice before, slice after);
  * midge.expire_after, that is set to "auto", so that the messages which max_age would remove become dead
  * letters too. */
 slice pin_expiry(const char *stream, slice before, slice after);
+/* Returns whether `after` omits a `midge.` key of `before`. */
+bool pin_omits_setting(slice before, slice after);
+/* Returns the consumer configuration `after` with the settings of `before` that an update cannot remove by
+ * omitting them: those that are pinned, and those that the metadata of `stream` gives to the consumer.
+ * `stream` is a configuration, or empty if it is unknown. */
+slice pin_kept_settings(slice stream, slice before, slice after);
 /* A server with `pin_settings` pins a configuration whose update omits a setting. Returns the configuration
  * to send once more if that has undone a removal in `sent`, and otherwise an empty slice. `info` is the
  * reply. */

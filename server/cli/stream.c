@@ -204,6 +204,33 @@ static void print_tier(slice tier)
     output_field("Tier problem", json_get_text(tier, "problem"));
 }
 
+static void print_mapping(const char *label, slice mapping)
+{
+    slice from = json_get_text(mapping, "src");
+    if (mapping.len > 0)
+        output_field(label, cli_format("%.*s to %.*s%s", CLI_S(from.len > 0 ? from : SLICE_LIT(">")),
+                                       CLI_S(json_get_text(mapping, "dest")),
+                                       json_get_bool(mapping, "headers_only") ? ", headers only" : ""));
+}
+
+/* Prints the settings that most streams do not have. */
+static void print_optional_settings(slice c)
+{
+    int64_t size = json_get_int(c, "max_msg_size"), consumers = json_get_int(c, "max_consumers"),
+            marker = json_get_int(c, "subject_delete_marker_ttl");
+    slice compression = json_get_text(c, "compression");
+    output_field("Maximum message", size > 0 ? output_size(size) : SLICE_EMPTY);
+    output_field("Maximum consumers", consumers > 0 ? output_count(consumers) : SLICE_EMPTY);
+    output_field("Marker TTL", marker > 0 ? output_duration(marker) : SLICE_EMPTY);
+    output_field("Compression", slice_eq_str(compression, "none") ? SLICE_EMPTY : compression);
+    output_field("Persist mode", json_get_text(c, "persist_mode"));
+    output_field("Placement cluster", json_get_text(c, "placement.cluster"));
+    output_field("Placement tags", json_get_list(c, "placement.tags"));
+    print_mapping("Transform", json_get(c, "subject_transform"));
+    print_mapping("Republish", json_get(c, "republish"));
+    output_field("Options", json_true_members(c));
+}
+
 static void print_info(slice info)
 {
     slice c = json_get(info, "config"), s = json_get(info, "state");
@@ -224,6 +251,7 @@ static void print_info(slice info)
     output_field("Maximum bytes", output_size(json_get_int(c, "max_bytes")));
     output_field("Maximum age", age > 0 ? output_duration(age) : SLICE_LIT("unlimited"));
     output_field("Duplicate window", output_duration(json_get_int(c, "duplicate_window")));
+    print_optional_settings(c);
     output_field("Sealed", slice_str(json_get_bool(c, "sealed") ? "yes" : ""));
     api_print_metadata(c);
     output_field("Created", output_time(json_get_text(info, "created")));
@@ -470,10 +498,10 @@ static void run_rmm(void)
 static void run_edit(void)
 {
     const char *name = operand_name(0, "stream");
-    slice info = info_of(name);
-    print_result(stream_update(stream_label(name), info,
-                               with_name(with_flags(config_from_file(json_get(info, "config"))), name)),
-                 "updated");
+    slice info = info_of(name),
+          updated = stream_update(stream_label(name), info,
+                                  with_name(with_flags(config_from_file(json_get(info, "config"))), name));
+    print_result(updated.len == 0 && flag_on("json") && !flag_on("dry-run") ? info : updated, "updated");
 }
 
 static void run_seal(void)

@@ -168,6 +168,41 @@ def test_buckets_are_edited_reverted_and_compacted(p):
     assert re.search(r"Description: +d\n.*History: +9", p.run("kv", "info", "B"), re.S)
     p.run("kv", "create", "B", "brief", "x", "--ttl", "1d")
     assert "Nats-TTL: 24h" in p.run("stream", "get", "KV_B", "--last-for", "$KV.B.brief")
+    first = p.json("kv", "get", "B", "brief")["seq"]
+    for change, ttl in (["put", "B", "brief", "y", "--ttl", "2d"], "48h"), (["del", "B", "brief", "-f"], "24h"):
+        p.run("kv", *change)
+        p.run("kv", "revert", "B", "brief", first, "-f")
+        assert f"Nats-TTL: {ttl}" in p.run("stream", "get", "KV_B", "--last-for", "$KV.B.brief")
+
+
+def test_infos_show_optional_settings(p):
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "S", "--republish-source", "S", "--republish-destination", "r", "--deny-purge")
+    p.run("consumer", "add", "S", "C", "--backoff", "1s,7m", "--inactive-threshold", "9h")
+    assert re.search(r"Republish: +S to r\n +Options: +deny_purge\n", p.run("stream", "info", "S"))
+    assert re.search(r"Backoff: +1s, 7m\w*\n +Inactive threshold: +9h", p.run("consumer", "info", "S", "C"))
+
+
+def test_an_edit_without_a_change_prints_json(p):
+    p.serve(JETSTREAM)
+    for words in ("stream", "S"), ("consumer", "S", "C"):
+        p.run(words[0], "add", *words[1:], "--description", "d")
+        assert p.json(words[0], "edit", *words[1:], "--description", "d")["config"]["description"] == "d"
+
+
+def test_the_list_of_consumers_names_their_problems(p):
+    if p.program != MIDGE:
+        return
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "S")
+    p.run("stream", "add", "DEAD")
+    p.run("consumer", "add", "S", "C", "--order-by", "subject", "--dead-letter", "DEAD", "--stop-key", "true")
+    p.run("pub", "-J", "S", "job")
+    assert p.run("consumer", "ls", "S").endswith(" active\n")
+    p.run("consumer", "next", "S", "C", "--term")
+    while "midge_problems" not in p.json("consumer", "info", "S", "C"):
+        time.sleep(0.05)
+    assert p.run("consumer", "ls", "S").endswith(" key_stopped\n")
 
 
 def test_streams_are_copied_and_sealed(p):

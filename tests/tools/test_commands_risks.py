@@ -215,6 +215,84 @@ def test_questions_say_what_is_removed(p):
     p.run("kv", "edit", "B", "--max-bucket-size", "1MB")
 
 
+def wait_for_letters(p, stream, **counts):
+    while not counts.items() <= p.json("consumer", "info", stream, "C")["midge_dead_letter"].items():
+        time.sleep(0.02)
+
+
+def test_jobs_without_a_dead_letter_are_not_given_up_unasked(p):
+    if p.program != MIDGE:
+        return
+    p.serve(JETSTREAM)
+    for stream, retention in ("Q", "workqueue"), ("I", "interest"), ("L", "limits"):
+        p.run("stream", "add", stream, "--retention", retention)
+        p.run("consumer", "add", stream, "C", "--dead-letter", "typo")
+        p.run("pub", "-J", stream, "job", "--count", 5)
+        p.run("consumer", "next", stream, "C", "--term", "--count", 5)
+        run = attempt(p, "consumer", "edit", stream, "C", "--dead-letter", "")
+        assert run.returncode == (0 if stream == "L" else USAGE) and "gives up 5 messages" in run.stderr, run
+    for value in '""', "null":  # A file cannot remove the key, so all five jobs reach DEAD below.
+        attempt(p, "apply", "-", stdin='{"streams": {"Q": {"consumers": {"C": {"metadata": '
+                '{"midge.dead_letter": %s}}}}}}' % value)
+    # The pin keeps the subject if a whole configuration omits it.
+    run = attempt(p, "consumer", "edit", "Q", "C", "--config", "-",
+                  stdin='{"durable_name": "C", "ack_policy": "explicit", "description": "d"}')
+    assert run.returncode == 0 and "dead_letter" not in run.stderr, run
+    p.run("consumer", "edit", "Q", "C", "--dead-letter", "dead")
+    p.run("stream", "add", "DEAD", "--subjects", "dead")
+    wait_for_letters(p, "Q", pending=0, stored=5)
+    assert "warning" not in attempt(p, "consumer", "edit", "Q", "C", "--dead-letter", "").stderr
+    p.run("consumer", "edit", "I", "C", "--dead-letter", "", "--force")
+
+
+def test_a_reset_says_what_it_skips_and_removes(p):
+    p.serve(JETSTREAM)
+    for stream, retention, says, left in (
+            ("L", "limits", "skips up to 6 messages without an ack\n", 10),
+            ("Q", "workqueue", "skips up to 6 messages without an ack, which stay in the work queue", 10),
+            ("I", "interest", "removes up to 6 messages before sequence 7", 4)):
+        p.run("stream", "add", stream, "--retention", retention)
+        p.run("consumer", "add", stream, "C")
+        p.run("pub", "-J", stream, "m", "--count", 10)
+        assert attempt(p, "consumer", "reset", stream, "C", "--force").stderr == ""
+        assert says in p.run("consumer", "reset", stream, "C", "--sequence", 7, code=USAGE)
+        p.run("consumer", "reset", stream, "C", "--sequence", 7, "--force")
+        while p.json("stream", "info", stream)["state"]["messages"] != left:
+            time.sleep(0.02)
+    assert "the next" not in attempt(p, "consumer", "reset", "L", "C", "--sequence", 11, "--force").stderr
+    assert "the next 19 messages" in attempt(p, "consumer", "reset", "L", "C", "--sequence", 30, "--force").stderr
+
+
+def test_a_release_says_that_a_body_is_lost(p):
+    if p.program != MIDGE:
+        return
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "DEAD", "--max-msg-size", "2KB")
+    p.run("stream", "add", "Q", "--retention", "workqueue")
+    p.run("consumer", "add", "Q", "C", "--dead-letter", "DEAD")
+    assert attempt(p, "consumer", "release", "Q", "C", "--force").stderr == ""
+    p.run("pub", "-J", "Q", "x" * 3000)
+    p.run("consumer", "next", "Q", "C", "--term")
+    wait_for_letters(p, "Q", held=1)
+    assert "1 held messages, and the body of each is lost" in p.run("consumer", "release", "Q", "C", code=USAGE)
+
+
+def test_a_setting_that_stays_is_not_reported_as_unset(p):
+    if p.program != MIDGE:
+        return
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "S", "--metadata", "midge.order_by=subject")
+    p.run("consumer", "add", "S", "C", "--order-by", "token:1")
+    run = attempt(p, "consumer", "edit", "S", "C", "--metadata", "midge.pin=")
+    assert run.returncode == 1 and "--no-pin" in run.stderr, run
+    assert '"token:1" -> "subject"' in attempt(p, "consumer", "edit", "S", "C", "--order-by", "").stderr
+    run = attempt(p, "consumer", "edit", "S", "C", "--order-by", "", "--description", "d")
+    assert run.returncode == 1 and "stream's metadata" in run.stderr, run
+    assert "description" not in p.json("consumer", "info", "S", "C")["config"]
+    p.run("stream", "edit", "S", "--metadata", "midge.consumers=other")
+    assert "midge.order_by" not in p.json("consumer", "edit", "S", "C", "--order-by", "")["config"]["metadata"]
+
+
 def test_a_copy_does_not_publish_the_history_again(p):
     p.serve(JETSTREAM)
     p.run("stream", "add", "O", "--republish-source", "O", "--republish-destination", "mail", "--deny-purge")

@@ -380,18 +380,124 @@ bool risks_filter_narrows(const struct config_changes *c)
            0;
 }
 
+static slice setting_of(slice config, const char *key)
+{
+    return json_get_text(json_get_key(json_get(config, "metadata"), slice_str(key)), "");
+}
+
+static bool stops_keys(slice config)
+{
+    return slice_eq_str(setting_of(config, "midge.stop_key"), "true");
+}
+
+/* Returns how many messages the consumer has yet to deliver, awaits an ack for, or holds. */
+static long long count_unfinished(slice info)
+{
+    return api_sum(api_sum(json_get_int(info, "num_pending"), json_get_int(info, "num_ack_pending")),
+                   json_get_int(info, "midge_dead_letter.held"));
+}
+
+/* Returns midge.expire_after in ns, or INT64_MAX if it is no duration. "auto" expires only the messages that
+ * max_age is about to remove. */
+static int64_t expiry_of(slice config)
+{
+    int64_t ns;
+    return duration_read(setting_of(config, "midge.expire_after"), &ns) && ns > 0 ? ns : INT64_MAX;
+}
+
+/* Adds the risks of the `midge.` settings. Only the removal of the dead-letter subject can remove messages,
+ * because the consumer then acknowledges the terminated ones. */
+static void add_dead_letter_risks(struct risks *r, const struct config_changes *c, slice info,
+                                  slice retention)
+{
+    long long uncopied = json_get_int(info, "midge_dead_letter.pending"),
+              held = json_get_int(info, "midge_dead_letter.held"),
+              waiting = json_get_int(info, "num_pending");
+    bool keeps = slice_eq_str(retention, "limits");
+    if (uncopied > 0 && setting_of(c->after, "midge.dead_letter").len == 0)
+        add_risk(r, keeps ? RISK_FINAL : RISK_REMOVES,
+                 "it gives up %lld messages whose dead letters are not stored yet%s; to keep them, give it a "
+                 "dead-letter subject that a stream takes",
+                 uncopied, keeps ? "" : ", and the stream removes the terminated ones");
+    if (held > 0 && stops_keys(c->before) &&
+        (!stops_keys(c->after) ||
+         !slice_eq(setting_of(c->before, "midge.order_by"), setting_of(c->after, "midge.order_by"))))
+        add_risk(r, RISK_FINAL, "the keys of %lld held messages may go on without them", held);
+    if (waiting > 0 && expiry_of(c->after) < expiry_of(c->before))
+        add_risk(r, RISK_FINAL,
+                 "those of its %lld waiting messages that are older than %.*s become dead letters", waiting,
+                 CLI_S(output_duration(expiry_of(c->after))));
+}
+
 struct risks risks_of_consumer(const struct config_changes *c, slice info, slice retention)
 {
     struct risks r = {.effects = json_list_new()};
+    add_dead_letter_risks(&r, c, info, retention);
     if (is_lowered(c, "inactive_threshold")) {
         add_risk(&r, RISK_REMOVES, "the server deletes it with its position after %.*s without a client",
                  CLI_S(output_duration(json_get_int(c->after, "inactive_threshold"))));
         r.headline = "lets the server delete it when it is idle";
     }
     if (slice_eq_str(retention, "interest") && risks_filter_narrows(c))
+        add_risk(&r, RISK_REMOVES, "the stream removes up to %lld messages that only its old filter needs",
+                 count_unfinished(info));
+    return r;
+}
+
+/* Returns the number of sequences from `first` to before `end`, but at most `most`. */
+static long long count_between(int64_t first, int64_t end, int64_t most)
+{
+    first = first > 0 ? first : 1;
+    return end <= first ? 0 : end - first < most ? end - first : most;
+}
+
+struct risks risks_of_reset(slice info, slice stream, int64_t seq)
+{
+    struct risks r = {.effects = json_list_new()};
+    int64_t first = json_get_int(stream, "state.first_seq"), last = json_get_int(stream, "state.last_seq"),
+            unacked = api_sum(json_get_int(info, "ack_floor.stream_seq"), 1);
+    /* Without a sequence, a reset passes only the messages that have exhausted max_deliver. */
+    if (seq == 0 && json_get_int(info, "config.max_deliver") > 0 &&
+        json_get_int(info, "num_ack_pending") == 0)
+        seq = api_sum(json_get_int(info, "delivered.stream_seq"), 1);
+    else if (seq == 0 && json_get_int(info, "config.max_deliver") > 0)
+        seq = unacked;
+    long long removed = has_word(stream, "config.retention", "interest")
+                            ? count_between(first, seq, json_get_int(stream, "state.messages"))
+                            : 0,
+              skipped = count_between(first > unacked ? first : unacked, seq, count_unfinished(info)),
+              future =
+                  json_get(stream, "state").len > 0 ? count_between(api_sum(last, 1), seq, INT64_MAX) : 0;
+    if (removed > 0)
         add_risk(
-            &r, RISK_REMOVES, "the stream removes up to %lld messages that only its old filter needs",
-            (long long)api_sum(json_get_int(info, "num_pending"), json_get_int(info, "num_ack_pending")));
+            &r, RISK_REMOVES,
+            "the stream removes up to %lld messages before sequence %lld, unless another consumer needs them",
+            removed, (long long)seq);
+    else if (skipped > 0)
+        add_risk(&r, RISK_FINAL, "it skips up to %lld messages without an ack%s", skipped,
+                 has_word(stream, "config.retention", "workqueue") ? ", which stay in the work queue"
+                 : json_get(stream, "state").len == 0              ? ", which an interest stream removes"
+                                                                   : "");
+    if (future > 0)
+        add_risk(
+            &r, RISK_FINAL,
+            "the stream ends at sequence %lld, so the consumer also skips the next %lld messages that arrive",
+            (long long)last, future);
+    return r;
+}
+
+struct risks risks_of_release(slice info, slice retention)
+{
+    struct risks r = {.effects = json_list_new()};
+    long long held = json_get_int(info, "midge_dead_letter.held");
+    /* The info of a consumer that has lost its dead-letter subject does not count the held messages. */
+    if (slice_eq_str(retention, "limits") || (held == 0 && json_get(info, "midge_dead_letter").len > 0))
+        return r;
+    add_risk(&r, RISK_REMOVES, "the stream removes %s held messages, and %s",
+             held > 0 ? cli_str(cli_format("up to %lld", held)) : "any",
+             held > 0 && !stops_keys(json_get(info, "config"))
+                 ? "the body of each is lost, because it was too large for its dead letter"
+                 : "a body that was too large for its dead letter is lost");
     return r;
 }
 
@@ -403,16 +509,28 @@ void risks_warn(const struct risks *r, slice title)
         cli_note("warning: %.*s: %.*s", CLI_S(title), CLI_S(json_get_text(w.value, "text")));
 }
 
+/* Returns the effects on one line, for the error of a command without a terminal. */
+static slice effects_line(const struct risks *r)
+{
+    struct codec_out all = cli_buffer();
+    for (struct json_walk w = json_walk_of(json_list_end(&r->effects)); json_next(&w);)
+        codec_out_put(&all,
+                      cli_format("%s%.*s", all.len > 0 ? "; " : "", CLI_S(json_get_text(w.value, "text"))));
+    return codec_out_slice(&all);
+}
+
+void risks_confirm_always(const struct risks *r, slice title, slice action)
+{
+    if (r->kinds != 0 && !question_has_terminal())
+        question_confirm("%.*s: %.*s", CLI_S(action), CLI_S(effects_line(r)));
+    risks_warn(r, title);
+    question_confirm("%.*s", CLI_S(action));
+}
+
 bool risks_confirm(const struct risks *r, const char *verb, slice title, unsigned stops)
 {
-    if (r->kinds != 0 && !question_is_skipped() && !question_has_terminal() && (r->kinds & stops) != 0) {
-        struct codec_out all = cli_buffer();
-        for (struct json_walk w = json_walk_of(json_list_end(&r->effects)); json_next(&w);)
-            codec_out_put(
-                &all, cli_format("%s%.*s", all.len > 0 ? "; " : "", CLI_S(json_get_text(w.value, "text"))));
-        question_confirm("%s %.*s, which %s: %.*s", verb, CLI_S(title), r->headline,
-                         CLI_S(codec_out_slice(&all)));
-    }
+    if (r->kinds != 0 && !question_is_skipped() && !question_has_terminal() && (r->kinds & stops) != 0)
+        question_confirm("%s %.*s, which %s: %.*s", verb, CLI_S(title), r->headline, CLI_S(effects_line(r)));
     risks_warn(r, title);
     if (r->kinds == 0 || question_is_skipped() || !question_has_terminal())
         return false;

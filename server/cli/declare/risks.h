@@ -36,15 +36,24 @@ struct risks risks_of_stream(const struct config_changes *, slice info);
 typedef slice (*risks_planned_filters)(slice stream);
 /* Like risks_of_stream, for a change that follows changes of its origins' consumers. */
 struct risks risks_of_planned_stream(const struct config_changes *, slice info, risks_planned_filters);
-/* `info` is the consumer's, which must exist. `retention` is its stream's after the change. */
+/* `info` is the consumer's, which must exist. `retention` is its stream's after the change, or empty if it is
+ * unknown. */
 struct risks risks_of_consumer(const struct config_changes *, slice info, slice retention);
 /* Returns whether a consumer loses a subject, so that its stream's retention matters. */
 bool risks_filter_narrows(const struct config_changes *);
+/* Returns what a reset to `seq` skips and removes. 0 stands for the first message without an ack. `stream` is
+ * the stream's info, or empty if it is unknown. */
+struct risks risks_of_reset(slice info, slice stream, int64_t seq);
+/* Returns what a release of the consumer's held messages removes. `retention` is empty if it is unknown. */
+struct risks risks_of_release(slice info, slice retention);
 
 /* Prints a warning for each effect. `title` is a text such as "stream ORDERS". */
 void risks_warn(const struct risks *, slice title);
 /* Prompts on a terminal. Without one it fails for the kinds in `stops`, and warns of the others. Returns
  * whether the user was prompted. `verb` is "change" or "create". */
 bool risks_confirm(const struct risks *, const char *verb, slice title, unsigned stops);
+/* Names the effects, and prompts even if there are none. Without a terminal it fails, unless the question is
+ * skipped. `action` continues "Really". */
+void risks_confirm_always(const struct risks *, slice title, slice action);
 
 #endif

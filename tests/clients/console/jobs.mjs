@@ -249,9 +249,14 @@ export async function buckets(user, site) {
     await site.run('midge kv add brief --marker-ttl 1m && midge kv create brief lease a --ttl 1h');
     await user.go('key', { bucket: 'brief', key: 'lease' });
     await user.click('Edit');
-    await user.fill({ value: 'b' });
+    await user.fill({ value: 'renewed' });
     assert.match(await user.commit('Save', 'revision 2'), / --ttl 1h/);
     assert.match(await site.ask('midge stream get KV_brief 2'), /Nats-TTL: ?1h/);
+    await site.run('midge kv edit brief --history 5 && midge kv del brief lease --force');
+    await user.sees('deleted', '.badge');
+    await user.expand('renewed');
+    await user.click('Restore this value');
+    assert.match(await user.commit('Save', 'revision 4'), / --ttl 1h/);
     await site.run('midge kv del brief --force');
 
     await user.go('key', { bucket: 'settings', key: 'shop.open' });

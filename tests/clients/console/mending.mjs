@@ -273,6 +273,44 @@ async function aHangingWorkerIsSeen(user, { nc, run, take }) {
     await run('midge stream rm KEYS --force && midge stream purge DEAD --force');
 }
 
+// No message waits for the hung job's key, so that job is not among the blocked keys.
+async function aHeldMessageHidesNoHungJob(user, { nc, run, take }) {
+    await run(`midge stream add HELD --subjects 'held.>' --retention workqueue --metadata midge.order_by=subject &&
+        midge consumer add HELD w --wait 1h --dead-letter dead.held --stop-key true`);
+    await publish(nc, 3, (i) => `held.${i}`, (i) => `${i}`);
+    (await take('HELD', 'w')).term();
+    await take('HELD', 'w');
+    await soon('the held message', async () => assert.equal((await api(nc, 'CONSUMER.INFO.HELD.w')).midge_dead_letter.held, 1));
+    await user.go('consumers');
+    await user.lists('td:first-child', ['w']);
+    await user.lists('td.none[data-title="Oldest without ack"]', []);
+    await user.click('w');
+    await user.sees(/Oldest unacknowledged messageMessage 2 on.*Skip this message/s, 'main');
+    await user.click('Release');
+    await user.sees('too large for its dead letter is lost', 'dialog');
+    await user.press('Escape');
+    await user.click('Reset');
+    await user.fill({ sequence: '9' });
+    await user.sees(/skips up to 3 messages.*the next 5 messages/, 'dialog');
+    await user.press('Escape');
+
+    await run('midge consumer edit HELD w --dead-letter typo');
+    await user.go('consumer', { stream: 'HELD', consumer: 'w' });
+    await user.sees('"typo"');
+    await user.click('Edit');
+    await user.fill({ 'midge.order_by': '' });
+    await user.click('Save');
+    await user.sees("the stream's metadata sets it", 'dialog');
+    await user.fill({ 'midge.order_by': 'subject', 'midge.dead_letter': '', 'midge.stop_key': '' });
+    // This job fails while the dialog is open.
+    await run('midge consumer next HELD w --term');
+    await user.fill({ confirmation: 'w' });
+    await user.click('Save');
+    await user.sees(/can remove messages. It gives up 1 message.*Nothing was changed yet/s, 'dialog');
+    await user.press('Escape');
+    await run('midge stream rm HELD --force && midge stream purge DEAD --force');
+}
+
 async function lettersBelongToTheirConsumer(user, { nc, run, take }) {
     await run(`midge stream add AGED --subjects aged --max-age 1d &&
         midge consumer add AGED one --dead-letter dead.both && midge consumer add AGED two --dead-letter dead.both`);
@@ -359,7 +397,7 @@ await runAll({
         const site = { nc, run: (line) => shell(peer, line), take: async (stream, name) => (await js.consumers.get(stream, name)).next({ expires: 60000 }) };
         await site.run('midge health --wait 60s && midge stream add DEAD --subjects "dead.>"');
         await user.visit(peer.console);
-        for (const job of [theOverviewStaysTrue, aHangingWorkerIsSeen, lettersBelongToTheirConsumer, oddMessagesAreFound, alikeProblemsShareALine])
+        for (const job of [theOverviewStaysTrue, aHangingWorkerIsSeen, aHeldMessageHidesNoHungJob, lettersBelongToTheirConsumer, oddMessagesAreFound, alikeProblemsShareALine])
             await job(user, site);
         await nc.close();
         return peer;

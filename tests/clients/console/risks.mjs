@@ -8,15 +8,15 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JetStream, mapSome } from '../../../server/console/page/nats/jetstream.js';
 import { ObjectStore } from '../../../server/console/page/nats/objects.js';
-import { consumerRisks, leavesJobsBehind, loadOrigins, streamRisks, withSafeguards } from '../../../server/console/page/nats/risks.js';
+import { consumerRisks, leavesJobsBehind, loadOrigins, releaseEffects, resetEffects, streamRisks, withKeptSettings, withSafeguards } from '../../../server/console/page/nats/risks.js';
 import { Peer, runAll } from '../peer.mjs';
 import { expectWarnings } from '../warnings.mjs';
 
 const EXAMPLES = JSON.parse(readFileSync(new URL('../../tools/risks.json', import.meta.url)));
 const USAGE = 2;
 
-// Some examples fill a stream, or leave a mirror without room. The server's periodic scan may come at that moment.
-expectWarnings({ 'the console and the commands judge the examples alike': [/^Problem (stream_full|copy_stopped):/] });
+// Some examples fill a stream, leave a mirror without room, or stop a key. The server's periodic scan may come at that moment.
+expectWarnings({ 'the console and the commands judge the examples alike': [/^Problem (stream_full|copy_stopped|key_stopped|dead_letters_failing):/, /no stream listens/] });
 
 async function judgeExample({ name, setup, messages, lags, change, kinds, says = '' }, js, midge) {
     for (const stream of await js.streamNames())
@@ -44,6 +44,43 @@ async function judgeExample({ name, setup, messages, lags, change, kinds, says =
     const { status, stderr } = midge(['stream', info ? 'edit' : 'add', 'S', '--config', '-'], JSON.stringify(after));
     assert.equal(status, kinds.includes('removes') || (kinds.includes('moves') && info) ? USAGE : 0, `${name}: ${stderr}`);
     assert(effects.every(({ text }) => stderr.includes(text)) && /warning|--force/.test(stderr) === kinds.length > 0, `${name}: ${stderr}`);
+}
+
+/** The console's sentences must be the effects that the command names, apart from their punctuation and plurals. */
+async function judgeConsumers(js, midge) {
+    const words = (text) => text.toLowerCase().replace(/s\b/g, '').match(/\w+/g)?.join(' ');
+    const agree = (sentences, count, args, input) => {
+        const effects = midge(args, input).stderr.match(/(?<=(?:warning: consumer \w+ > C|--force is needed[^:\n]*): ).*/g) ?? [];
+        assert.deepEqual([sentences.length, words(sentences.join(' '))], [count, words(effects.join(' '))], args.join(' '));
+    };
+    await js.call('STREAM.CREATE.LETTERS', { name: 'LETTERS', subjects: ['letters.*.a'] });
+    for (const retention of ['limits', 'workqueue', 'interest']) {
+        // The dead letter of key a is stored, so its message is held. No stream takes that of key b.
+        const S = retention, isQueue = retention !== 'limits';
+        for (const line of [`stream add ${S} --subjects ${S}.* --retention ${retention}`,
+            `consumer add ${S} C --order-by token:2 --stop-key true --dead-letter letters.${S}.{{key}}`,
+            `pub -Jq ${S}.a m`, `pub -Jq ${S}.b m --count 4`, `consumer next ${S} C --term --count 2`])
+            assert.equal(midge(line.split(' ')).status, 0, line);
+        let info;
+        while (!(info = await js.consumerInfo(S, 'C')).midge_dead_letter.held)
+            await sleep(20);
+        const stream = await js.streamInfo(S), { metadata } = info.config;
+        for (const [change, kinds] of [
+            [{ 'midge.pin': 'true' }, [isQueue ? 'removes' : 'final', 'final']],
+            [{}, []],
+            [{ ...metadata, 'midge.stop_key': 'false' }, ['final']],
+            [{ ...metadata, 'midge.order_by': 'subject' }, ['final']],
+            [{ ...metadata, 'midge.expire_after': '5s' }, ['final']],
+            [{ ...metadata, 'midge.look_ahead': '1' }, []]]) {
+            const after = { ...info.config, metadata: change };
+            const risks = consumerRisks(info, withKeptSettings(stream.config, info.config, after), retention);
+            assert.deepEqual(risks.map(({ kind }) => kind), kinds);
+            agree(risks.map(({ text }) => text), kinds.length, ['consumer', 'edit', S, 'C', '--config', '-', '--dry-run'], JSON.stringify(after));
+        }
+        for (const [seq, count] of [[0, 0], [1, 0], [3, 1], [6, 1], [9, 2]])
+            agree(resetEffects(info, stream, seq), count, ['consumer', 'reset', S, 'C', ...seq ? ['--sequence', `${seq}`] : []]);
+        agree(releaseEffects(info, retention), Number(isQueue), ['consumer', 'release', S, 'C']);
+    }
 }
 
 await runAll({
@@ -74,6 +111,7 @@ await runAll({
         const worker = await js.consumerInfo('Q', 'C');
         for (const filter of ['q.before', 'q.after'])
             assert.equal(await leavesJobsBehind(js, worker, { filter_subjects: ['q.a', filter] }), filter === 'q.before');
+        await judgeConsumers(js, midge);
         await nc.close();
         return peer;
     },

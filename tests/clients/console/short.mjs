@@ -16,7 +16,7 @@ import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, PLAIN_ERASE } from '../warnin
 // Prints the settings and the contents of all streams, without what depends on time or chance.
 const STATE = `midge export; for s in $(midge stream ls --all --names | grep -v '^OBJ_\\|MQTT\\|^DEAD'); do
     midge stream view --count -1 --json -- "$s" | sed 's/"time":"[^"]*"//; s/"hdrs":"[^"]*"//'; done
-    midge stream subjects DEAD; midge consumer ls ORDERS; midge consumer ls JOBS`;
+    midge stream subjects DEAD; for s in ORDERS JOBS; do midge consumer ls $s | sed -E 's/(active|[a-z]+_[a-z_, ]+)$//'; done`;
 
 async function jobsAndTheirCommands(user) {
     const peer = await startConsole('', ['--mqtt', '-1']), twin = await Peer.start('', undefined, ['-js']);

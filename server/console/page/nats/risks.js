@@ -4,7 +4,7 @@
 // tests/tools/risks.json, so change all three together.
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
-import { plural, size, writeDuration } from '../text/units.js';
+import { plural, readDuration, size, writeDuration } from '../text/units.js';
 import { ERRORS, hasCode } from './jetstream.js';
 import { includes } from './rights.js';
 
@@ -27,6 +27,7 @@ export const HEADLINES = {
 const PROBES_MAX = 16;
 const ORIGIN_MS = 2000;
 const FINAL_SWITCHES = ['deny_delete', 'deny_purge', 'allow_msg_ttl', 'allow_msg_schedules'];
+const INHERITED_KEYS = /^midge\.(order_by|max_pending_per_key|look_ahead|dead_letter|stop_key|expire_after)$/;
 const COMMAND_KEYS = /^midge\.(pin|accept_loss|mirror_resume|tier\.(recover|take_over|read_only|reclaim|skip))$/;
 
 /** @type {(value: unknown) => number} JSON from the user can have any type. */
@@ -267,18 +268,125 @@ export async function loadOrigins(js, info, after, origins) {
 const filtersIn = ({ filter_subjects: several, filter_subject: one }) =>
     several?.length > 0 ? [several].flat().map(String) : [`${one || '>'}`];
 
-/** @type {(info: ConsumerInfo, after: Config, retention: string) => Risk[]} `retention` is that of its stream */
-export function consumerRisks({ config: before, num_pending: pending, num_ack_pending: open }, after, retention) {
-    const idle = number(after.inactive_threshold);
+/** @type {(config: Config) => boolean} */
+const stopsKeys = ({ metadata }) => metadata?.['midge.stop_key'] === 'true';
+
+/** @type {(info: ConsumerInfo) => number} the messages that it has yet to deliver, awaits an ack for, or holds */
+const unfinished = (info) => info.num_pending + info.num_ack_pending + (info.midge_dead_letter?.held ?? 0);
+
+/** @type {(config: Config) => number} in ns. "auto" expires only the messages that max_age is about to remove. */
+function expiryOf({ metadata }) {
+    try {
+        return number(readDuration(`${metadata?.['midge.expire_after']}`)) || Infinity;
+    } catch {
+        return Infinity;
+    }
+}
+
+/**
+ * Only the removal of the dead-letter subject can remove messages, because the consumer then acknowledges the terminated ones.
+ * @type {(info: ConsumerInfo, after: Config, retention: string) => Generator<Risk>}
+ */
+function* deadLetterRisks({ config: before, num_pending: waiting, midge_dead_letter: letters }, after, retention) {
+    const keeps = retention === 'limits';
+    if (letters?.pending && !after.metadata?.['midge.dead_letter'])
+        yield {
+            kind: keeps ? 'final' : 'removes',
+            text:
+                `It gives up ${plural(letters.pending, 'message')} whose dead letters are not stored yet` +
+                `${keeps ? '' : ', and the stream removes the terminated ones'}. ` +
+                'To keep them, give it a dead-letter subject that a stream takes.',
+        };
+    if (
+        letters?.held &&
+        stopsKeys(before) &&
+        (!stopsKeys(after) || before.metadata['midge.order_by'] !== after.metadata['midge.order_by'])
+    )
+        yield { kind: 'final', text: `The keys of ${plural(letters.held, 'held message')} may go on without them.` };
+    if (waiting > 0 && expiryOf(after) < expiryOf(before))
+        yield {
+            kind: 'final',
+            text: `Those of its ${plural(waiting, 'waiting message')} that are older than ${writeDuration(expiryOf(after))} become dead letters.`,
+        };
+}
+
+/** @type {(info: ConsumerInfo, after: Config, retention: string) => Risk[]} the gravest first; `retention` is that of its stream */
+export function consumerRisks(info, after, retention) {
+    const before = info.config,
+        idle = number(after.inactive_threshold);
     const narrows = filtersIn(before).some((old) => !filtersIn(after).some((filter) => includes(filter, old)));
-    return [
+    /** @type {Risk[]} */
+    const removals = [
         idle > 0 &&
             idle < (number(before.inactive_threshold) || Infinity) &&
             `The server deletes it with its position after ${writeDuration(Math.ceil(idle))} without a client.`,
         retention === 'interest' &&
             narrows &&
-            `The stream removes up to ${plural(pending + open, 'message')} that only its old filter needs.`,
+            `The stream removes up to ${plural(unfinished(info), 'message')} that only its old filter needs.`,
     ].flatMap((text) => (text ? [{ kind: 'removes', text }] : []));
+    return [...removals, ...deadLetterRisks(info, after, retention)];
+}
+
+/** @type {(first: Int, end: Int, most?: number) => number} the sequences from `first` to before `end` */
+const between = (first, end, most = Infinity) => Math.min(most, number(BigInt(end) - (BigInt(first) || 1n)));
+
+/**
+ * Returns the sentences that say what a reset skips and removes. Without `given` it goes on at the first message without an ack.
+ * @type {(info: ConsumerInfo, stream: StreamInfo | undefined, given?: Int) => string[]}
+ */
+export function resetEffects(info, stream, given) {
+    const { first_seq: first = 0, last_seq: last = 0, messages = 0 } = stream?.state ?? {},
+        retention = stream?.config.retention,
+        unacked = BigInt(info.ack_floor.stream_seq) + 1n;
+    // Without a sequence, a reset passes only the messages that have exhausted max_deliver.
+    const start = info.num_ack_pending > 0 ? unacked : BigInt(info.delivered.stream_seq) + 1n,
+        seq = given || (info.config.max_deliver > 0 ? start : 0);
+    const removed = retention === 'interest' ? between(first, seq, messages) : 0,
+        skipped = between(first > unacked ? first : unacked, seq, unfinished(info)),
+        future = stream ? between(BigInt(last) + 1n, seq) : 0;
+    const fate =
+        retention === 'workqueue'
+            ? ', which stay in the work queue'
+            : stream
+              ? ''
+              : ', which an interest stream removes';
+    return [
+        removed > 0
+            ? `The stream removes up to ${plural(removed, 'message')} before sequence ${seq}, unless another consumer needs them.`
+            : skipped > 0 && `It skips up to ${plural(skipped, 'message')} without an ack${fate}.`,
+        future > 0 &&
+            `The stream ends at sequence ${last}, so the consumer also skips the next ${plural(future, 'message')} that arrive.`,
+    ].filter((text) => text !== false);
+}
+
+/** @type {(info: ConsumerInfo, retention?: string) => string[]} the sentences that say what a release removes */
+export function releaseEffects({ config, midge_dead_letter: letters }, retention) {
+    // The info of a consumer that has lost its dead-letter subject does not count the held messages.
+    if (retention === 'limits' || (letters && !letters.held)) return [];
+    const held = letters?.held ? `up to ${plural(letters.held, 'held message')}` : 'any held messages';
+    return [
+        letters && !stopsKeys(config)
+            ? `The stream removes ${held}, and the body of each is lost, because it was too large for its dead letter.`
+            : `The stream removes ${held}, and a body that was too large for its dead letter is lost.`,
+    ];
+}
+
+/**
+ * Returns the consumer configuration `after` with the settings of `before` that an update cannot remove by omitting them:
+ * those that are pinned, and those that the metadata of `stream` gives to the consumer.
+ * @type {(stream: Config | undefined, before: Config, after: Config) => Config}
+ */
+export function withKeptSettings(stream, before, after) {
+    const only = stream?.metadata?.['midge.consumers'];
+    const isPinned = before.metadata?.['midge.pin'] === 'true' && after.metadata?.['midge.pin'] === undefined,
+        inherits =
+            before.durable_name &&
+            before.ack_policy === 'explicit' &&
+            (!only || only.split(',').includes(before.durable_name));
+    const kept = isPinned
+        ? Object.entries(before.metadata).filter(([key]) => key.startsWith('midge.'))
+        : Object.entries(stream?.metadata ?? {}).filter(([key]) => inherits && INHERITED_KEYS.test(key));
+    return { ...after, metadata: { ...Object.fromEntries(kept), ...after.metadata } };
 }
 
 /**

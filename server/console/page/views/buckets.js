@@ -366,7 +366,7 @@ export function keyView(context) {
                     key,
                     revision: shown.last?.seq,
                     text: asText(m.data),
-                    ttl: ttlOf(shown.last),
+                    ttl: ttlOf(shown.last && !removal(shown.last) ? shown.last : m),
                 }),
             style,
         );

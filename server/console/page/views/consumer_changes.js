@@ -1,6 +1,13 @@
 // The dialogs that create, edit, pause, reset and delete a consumer, and free it of a message.
 import { ApiError, token } from '../nats/jetstream.js';
-import { consumerRisks, HEADLINES, leavesJobsBehind, withSafeguards } from '../nats/risks.js';
+import {
+    consumerRisks,
+    HEADLINES,
+    leavesJobsBehind,
+    resetEffects,
+    withKeptSettings,
+    withSafeguards,
+} from '../nats/risks.js';
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
 import { localTime, readDuration, readInteger, writeDuration } from '../text/units.js';
@@ -131,10 +138,9 @@ export function createConsumer({ js }, stream) {
 export async function editConsumer({ js }, info) {
     const { stream_name: stream, name, config: before } = info;
     // A user who may not read the stream's settings is asked as if it had interest retention.
-    const retention = await js.streamInfo(stream).then(
-        ({ config }) => config.retention,
-        () => 'interest',
-    );
+    const streamConfig = (await js.streamInfo(stream).catch(() => undefined))?.config,
+        retention = streamConfig?.retention ?? 'interest';
+    let latest = info;
     const shown = withOneFilter(before),
         editor = settingsEditor(CONSUMER_SETTINGS, shown, { existing: true });
     ask(`Edit ${name}`, {
@@ -156,8 +162,18 @@ export async function editConsumer({ js }, info) {
                           filter_subjects: rest.filter_subjects ?? filters,
                       }
                     : withFilters(edited);
-            const risks = consumerRisks(info, config, retention),
-                warning = `${HEADLINES.removes} ${risks.map(({ text }) => text).join(' ')}`;
+            const expected = withKeptSettings(streamConfig, before, withSafeguards(before, config));
+            const stays = Object.keys(before.metadata ?? {}).find(
+                (key) => config.metadata?.[key] === undefined && expected.metadata[key] === before.metadata[key],
+            );
+            if (stays !== undefined)
+                throw new Error(
+                    streamConfig?.metadata?.[stays] === undefined
+                        ? `${stays} cannot be unset, because it is pinned. Keep midge.pin in the metadata.`
+                        : `${stays} cannot be unset, because the stream's metadata sets it. Remove it there first.`,
+                );
+            const risks = consumerRisks(latest, expected, retention),
+                warning = `${HEADLINES[risks[0]?.kind]} ${risks.map(({ text }) => text).join(' ')}`;
             return {
                 preview: editor.preview(differences(shown, withSafeguards(shown, edited, !stream.startsWith('KV_')))),
                 destroys: risks.length > 0 ? { name, warning } : undefined,
@@ -168,9 +184,14 @@ export async function editConsumer({ js }, info) {
                     json && encode(stringify(config)),
                 ),
                 async run() {
-                    if (differences(before, (await js.consumerInfo(stream, name)).config).length > 0)
+                    latest = await js.consumerInfo(stream, name);
+                    if (differences(before, latest.config).length > 0)
                         throw new Error(
                             'Another client has changed this consumer meanwhile. Cancel, and edit it again.',
+                        );
+                    if (consumerRisks(latest, expected, retention).length > risks.length)
+                        throw new Error(
+                            'Nothing was changed yet, because of what the consumer holds now. Read the warning, and confirm it.',
                         );
                     const leaves = retention === 'workqueue' && (await leavesJobsBehind(js, info, config));
                     await put(js, stream, before, config, 'update');
@@ -219,12 +240,15 @@ export function settle({ nc, js }, c, { seq, time, subject }, terminates) {
                     js.streamInfo(c.stream_name),
                     js.consumerInfo(c.stream_name, c.name),
                 ]);
-                // An older message can keep the floor down, so a blocked key also has to be at its worker still.
-                const blocks = (/** @type {ConsumerInfo} */ { midge_blocked_keys: keys }) =>
+                // An older message can keep the floor down, so a message that the info has named must be at its worker still.
+                const isAtWorker = (
+                    /** @type {ConsumerInfo} */ { midge_blocked_keys: keys, midge_dead_letter: letters },
+                ) =>
+                    BigInt(letters?.oldest_delivered_seq ?? 0) === seq ||
                     keys?.some((key) => key.state === 'delivered' && BigInt(key.stream_seq) === seq);
                 if (
                     now.ack_floor.stream_seq >= seq ||
-                    (blocks(c) && !blocks(now)) ||
+                    (isAtWorker(c) && !isAtWorker(now)) ||
                     (await js.message(info, { seq }))?.time !== time
                 )
                     throw new Error('The consumer no longer waits for this message, so nothing was changed.');
@@ -274,8 +298,10 @@ export function resumeConsumer({ js }, { stream_name: stream, name }) {
     });
 }
 
-/** @type {Change} */
-export function resetConsumer({ js }, { stream_name: stream, name }) {
+/** @type {(context: Context, consumer: ConsumerInfo) => Promise<void>} */
+export async function resetConsumer({ js }, info) {
+    const { stream_name: stream, name } = info,
+        streamInfo = await js.streamInfo(stream).catch(() => undefined);
     const start = input('sequence', '', 'the first without an ack');
     ask(`Reset ${name}`, {
         verb: 'Reset',
@@ -285,8 +311,10 @@ export function resetConsumer({ js }, { stream_name: stream, name }) {
             return {
                 destroys: {
                     name,
-                    warning:
+                    warning: [
                         'The consumer skips all earlier messages, and delivers the later ones again, even if they were acknowledged.',
+                        ...resetEffects(info, streamInfo, seq),
+                    ].join(' '),
                 },
                 command: js.command('consumer reset', [stream, name], { sequence: seq, force: true }),
                 run: async () =>

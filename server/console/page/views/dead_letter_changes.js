@@ -2,6 +2,7 @@
 import { NoRespondersError } from '../nats/connection.js';
 import { ERRORS, hasCode, mapSome, token } from '../nats/jetstream.js';
 import { header } from '../nats/protocol.js';
+import { releaseEffects } from '../nats/risks.js';
 import { stringify } from '../text/json.js';
 import { exact, plural } from '../text/units.js';
 import { link } from '../ui/address.js';
@@ -275,14 +276,18 @@ export function discard(context, letters) {
     });
 }
 
-/** @type {(context: Context, consumer: ConsumerInfo, key?: string) => void} */
-export function release({ js }, { stream_name: stream, name: consumer }, key) {
+/** @type {(context: Context, consumer: ConsumerInfo, key?: string) => Promise<void>} */
+export async function release({ js }, info, key) {
+    const { stream_name: stream, name: consumer } = info,
+        retention = (await js.streamInfo(stream).catch(() => undefined))?.config.retention;
     confirm(key === undefined ? `Release all keys of ${consumer}` : `Release key ${key}`, 'Release', {
         destroys: {
             name: consumer,
-            warning:
-                'The failed message counts as acknowledged, ' +
-                'and the later messages of its key are delivered without it. Its dead letter stays.',
+            warning: [
+                'The failed message counts as acknowledged, and the later messages of its key are delivered without it.',
+                'Its dead letter stays.',
+                ...releaseEffects(info, retention),
+            ].join(' '),
         },
         command: js.command('consumer release', [stream, consumer], { key, force: true }),
         async run() {
