@@ -361,7 +361,7 @@ static void run_edit(void)
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff",
                  CLI_S(consumer_label()));
     slice expected = pin_expiry(operand(0), before, after), stream = SLICE_EMPTY;
-    if (pin_omits_setting(before, after) && slice_eq_str(connection_info()->go, "midge")) {
+    if (pin_omits_setting(before, after) && !api_is_go_server()) {
         stream = optional_stream_info();
         expected = pin_kept_settings(json_get(stream, "config"), before, expected);
         check_removals(given, after, expected);

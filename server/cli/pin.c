@@ -1,13 +1,11 @@
 #include "server/cli/pin.h"
 
-#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"
 #include "server/cli/api.h"
 #include "server/cli/arguments.h"
 #include "server/cli/bucket.h"
+#include "server/cli/declare/config.h"
 #include "server/cli/json.h"
-
-#include <stdlib.h>
 
 #define PIN_PATH "metadata." JS_PIN_KEY
 
@@ -65,35 +63,15 @@ bool pin_omits_setting(slice before, slice after)
     return false;
 }
 
-/* Returns the settings that the stream gives to the consumer if an update omits them, as a JSON object. */
-static slice inherited_settings(slice stream, slice consumer)
-{
-    struct js_failure unused;
-    struct stream_config s;
-    struct consumer_config c = {.memory = NULL};
-    struct codec_json_pair *merged = NULL;
-    struct json_list all = json_list_new();
-    bool ok = stream_config_read(stream, false, &s, &unused) &&
-              consumer_config_read(json_set(consumer, "metadata", SLICE_EMPTY), false, &c, &unused) &&
-              consumer_settings_inherit(&c, &s, &merged);
-    for (size_t i = 0; ok && i < c.metadata.count; i++)
-        json_list_put(&all, c.metadata.items[i].key, json_of_text(c.metadata.items[i].value));
-    free(merged);
-    consumer_config_free(&c);
-    stream_config_free(&s);
-    return json_list_end_object(&all);
-}
-
 slice pin_kept_settings(slice stream, slice before, slice after)
 {
-    slice had = json_get(before, "metadata"), has = json_get(after, "metadata");
+    slice had = json_get(before, "metadata");
     bool is_pinned = slice_eq_str(json_get_key(had, SLICE_LIT(JS_PIN_KEY)), "\"true\"") && !names_pin(after);
-    slice kept = is_pinned ? had : stream.len > 0 ? inherited_settings(stream, after) : SLICE_EMPTY;
-    for (struct json_walk w = json_walk_of(kept); json_next(&w);) {
-        if (slice_starts(w.key, SLICE_LIT("midge.")) && json_get_key(has, w.key).len == 0)
+    for (struct json_walk w = json_walk_of(had); is_pinned && json_next(&w);) {
+        if (slice_starts(w.key, SLICE_LIT("midge.")) && !has_setting(after, cli_str(w.key)))
             after = json_set(after, cli_str(cli_format("metadata.%.*s", CLI_S(w.key))), w.value);
     }
-    return after;
+    return stream.len > 0 ? config_inherit(stream, after) : after;
 }
 
 slice pin_repeat_removal(slice before, slice sent, slice info)

@@ -197,6 +197,7 @@ export async function deadLetters(user, site) {
     await user.click('Discard', 'jobs.bob');
     await user.commit('Discard', 'was discarded');
     await user.click('Release', 'bob');
+    await user.sees('Its dead letter stays', 'dialog');
     await user.commit('Release', 'Released 1 message', 'workers');
     assert.match(await site.run('midge consumer next JOBS workers'), /later/);
     await user.go('consumer', { stream: 'JOBS', consumer: 'workers' });

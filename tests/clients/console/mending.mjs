@@ -311,6 +311,17 @@ async function aHeldMessageHidesNoHungJob(user, { nc, run, take }) {
     await run('midge stream rm HELD --force && midge stream purge DEAD --force');
 }
 
+async function aStreamGetsTheSafeguards(user, { nc, run }) {
+    await run('midge stream add SAFE');
+    await user.go('stream', { stream: 'SAFE', tab: 'settings' });
+    await user.click('Edit');
+    const { config } = await api(nc, 'STREAM.INFO.SAFE');
+    await user.fill({ json: JSON.stringify({ ...config, metadata: { 'midge.dead_letter': 'dead.safe' } }) });
+    await user.commit('Save', 'was updated');
+    assert.equal((await api(nc, 'STREAM.INFO.SAFE')).config.metadata['midge.expire_after'], 'auto');
+    await run('midge stream rm SAFE --force');
+}
+
 async function lettersBelongToTheirConsumer(user, { nc, run, take }) {
     await run(`midge stream add AGED --subjects aged --max-age 1d &&
         midge consumer add AGED one --dead-letter dead.both && midge consumer add AGED two --dead-letter dead.both`);
@@ -397,7 +408,8 @@ await runAll({
         const site = { nc, run: (line) => shell(peer, line), take: async (stream, name) => (await js.consumers.get(stream, name)).next({ expires: 60000 }) };
         await site.run('midge health --wait 60s && midge stream add DEAD --subjects "dead.>"');
         await user.visit(peer.console);
-        for (const job of [theOverviewStaysTrue, aHangingWorkerIsSeen, aHeldMessageHidesNoHungJob, lettersBelongToTheirConsumer, oddMessagesAreFound, alikeProblemsShareALine])
+        for (const job of [theOverviewStaysTrue, aHangingWorkerIsSeen, aHeldMessageHidesNoHungJob, aStreamGetsTheSafeguards,
+            lettersBelongToTheirConsumer, oddMessagesAreFound, alikeProblemsShareALine])
             await job(user, site);
         await nc.close();
         return peer;

@@ -5,7 +5,7 @@
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
 import { plural, readDuration, size, writeDuration } from '../text/units.js';
-import { ERRORS, hasCode } from './jetstream.js';
+import { ApiError, ERRORS, hasCode } from './jetstream.js';
 import { includes } from './rights.js';
 
 /** The kinds of risk, the gravest first. */
@@ -424,3 +424,13 @@ export function withSafeguards(before, after, expires = false) {
         metadata['midge.expire_after'] ??= 'auto';
     return { ...after, metadata };
 }
+
+/**
+ * Sends the configuration of the stream, or of one of its consumers, with its safeguards. A bucket gets no expiry.
+ * @type {<T>(stream: string, before: Config, after: Config, send: (config: Config) => Promise<T>) => Promise<T>}
+ */
+export const sendSafeguarded = (stream, before, after, send) =>
+    send(withSafeguards(before, after, !stream.startsWith('KV_'))).catch((error) => {
+        if (!(error instanceof ApiError && error.message.includes('expire_after'))) throw error;
+        return send(withSafeguards(before, after)); // A meta leader of release 0.4.0 refuses "auto".
+    });

@@ -1,10 +1,11 @@
 // The dialogs that create, edit, pause, reset and delete a consumer, and free it of a message.
-import { ApiError, token } from '../nats/jetstream.js';
+import { token } from '../nats/jetstream.js';
 import {
     consumerRisks,
     HEADLINES,
     leavesJobsBehind,
     resetEffects,
+    sendSafeguarded,
     withKeptSettings,
     withSafeguards,
 } from '../nats/risks.js';
@@ -100,12 +101,9 @@ const withFilters = ({ filter_subject: filter, ...rest }) =>
 function put(js, stream, before, config, action) {
     // Permissions can restrict a user to consumers with certain filters, which the subject therefore names.
     const endpoint = `CONSUMER.CREATE.${stream}.${config.name}${config.filter_subject ? `.${config.filter_subject}` : ''}`;
-    const send = (/** @type {boolean} */ expires) =>
-        js.call(endpoint, { stream_name: stream, config: withSafeguards(before, config, expires), action });
-    return send(!stream.startsWith('KV_')).catch((error) => {
-        if (!(error instanceof ApiError && error.message.includes('expire_after'))) throw error;
-        return send(false); // A meta leader of release 0.4.0 refuses "auto".
-    });
+    return sendSafeguarded(stream, before, config, (safe) =>
+        js.call(endpoint, { stream_name: stream, config: safe, action }),
+    );
 }
 
 /** @type {(context: Context, stream: string) => void} */

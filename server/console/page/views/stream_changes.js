@@ -1,7 +1,7 @@
 // The dialogs that create, edit, purge and delete a stream.
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
-import { HEADLINES, loadOrigins, streamRisks, withSafeguards } from '../nats/risks.js';
+import { HEADLINES, loadOrigins, sendSafeguarded, streamRisks, withSafeguards } from '../nats/risks.js';
 import { plural, readInteger } from '../text/units.js';
 import { address, go } from '../ui/address.js';
 import { ask, confirm, field, fields, input } from '../ui/dialog.js';
@@ -128,7 +128,7 @@ export function createStream({ js }) {
                 command: js.command('stream add', [stream], { ...options, force: destroys !== undefined }, json),
                 async run() {
                     await confirmed();
-                    await js.call(`STREAM.CREATE.${stream}`, withSafeguards({}, config));
+                    await sendSafeguarded(stream, {}, config, (safe) => js.call(`STREAM.CREATE.${stream}`, safe));
                     go(address('stream', { stream }));
                     return `Stream ${stream} was created`;
                 },
@@ -158,7 +158,7 @@ export function editStream({ js }, info) {
             )
                 config.duplicate_window = config.max_age;
             const { destroys, confirmed } = risksOf(config),
-                pinned = withSafeguards(before, config);
+                pinned = withSafeguards(before, config, !before.name.startsWith('KV_'));
             return {
                 preview: editor.preview(differences(before, pinned)),
                 destroys,
@@ -167,7 +167,9 @@ export function editStream({ js }, info) {
                     if (differences(before, (await js.streamInfo(stream)).config).length > 0)
                         throw new Error('Another client has changed this stream meanwhile. Cancel, and edit it again.');
                     await confirmed();
-                    await js.call(`STREAM.UPDATE.${stream}`, pinned);
+                    await sendSafeguarded(before.name, before, config, (safe) =>
+                        js.call(`STREAM.UPDATE.${stream}`, safe),
+                    );
                     return `Stream ${stream} was updated`;
                 },
             };
