@@ -283,7 +283,7 @@ bool owner_is_member(const struct store_root *r, slice system_account, slice ser
     return membership_of(r, system_account, server) == MEMBER;
 }
 
-/* ---- the encryption key ---- */
+/* ---- the key of a member ---- */
 
 /* Records whether the store has encrypted files, and whether the configured keys open one of them. */
 struct key_check {
@@ -359,12 +359,6 @@ static bool check_key(const struct store_root *r, const struct owner_survey *v, 
                  : "unable to recover keys: neither jetstream.key nor jetstream.prev_key is the "
                    "key with which the store is encrypted");
     return false;
-}
-
-bool owner_key_is_wrong(const struct store_root *r)
-{
-    char err[OWNER_ERROR_MAX];
-    return r->keys.key.len > 0 && !check_key(r, &(struct owner_survey){.recorded = false}, err);
 }
 
 /* ---- refusals ---- */

@@ -67,8 +67,6 @@ bool owner_is_member(const struct store_root *, slice system_account, slice serv
  * does not open the store. The message names both values, and the command that changes them on purpose. */
 bool owner_admits(const struct store_root *, const struct owner_survey *, const struct store_owner *server,
                   char err[OWNER_ERROR_MAX]);
-/* Returns true if the store has encrypted streams, and the configured keys open none of them. */
-bool owner_key_is_wrong(const struct store_root *);
 /* Makes the store that of a server which owner_admits has admitted. On a full disk the record may stay
  * unwritten, which is no failure unless an adoption depends on it. It can be repeated after a crash. */
 enum store_rc owner_claim(const struct store_root *, const struct owner_survey *,

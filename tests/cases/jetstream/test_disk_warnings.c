@@ -430,23 +430,7 @@ static void a_directory_that_is_deleted_under_a_stream_stops_it(void)
     }
 }
 
-static void a_wrong_key_encrypts_no_new_stream(void)
-{
-    open_rig(1, KEY);
-    CU_ASSERT(create("") && rig_await(r, 0, "s.0", "", "\"seq\":1}"));
-    rig_stop(r, 0);
-    r->jetstream = "key: wrong";
-    rig_start(r, 0);
-    CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.CREATE.T", "{\"name\":\"T\"}", "jetstream.key"));
-    CU_ASSERT(
-        rig_expect(r, 0, "$JS.API.STREAM.CREATE.M", "{\"name\":\"M\",\"storage\":\"memory\"}", "did_create"));
-    CU_ASSERT(rig_expect(r, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\""));
-    CU_ASSERT(rig_expect(r, 0, "$JS.API.STREAM.CREATE.T", "{\"name\":\"T\"}", "did_create"));
-    close_rig();
-}
-
 static const struct unit_test tests[] = {
-    UNIT_TEST(a_wrong_key_encrypts_no_new_stream),
     UNIT_TEST(a_directory_that_is_deleted_under_a_stream_stops_it),
     UNIT_TEST(an_incomplete_end_of_the_journal_is_reported),
     UNIT_TEST(an_incomplete_end_of_the_last_block_is_reported),

@@ -76,18 +76,6 @@ static void start_restore(struct js_account *a, struct js_task *t)
     free(subject.ptr);
 }
 
-/* Returns true if a new stream would be encrypted with a key that opens no stored stream. A member does not
- * start with such a key. */
-static bool would_use_wrong_key(const struct js_node *n, const struct js_task *t)
-{
-    if (t->kind != JS_STREAM_CREATE || t->stream_config.storage != STORE_FILE)
-        return false;
-    const struct js_account *a = n->accounts;
-    while (a != NULL && a->unrecovered == NULL)
-        a = a->next;
-    return a != NULL && owner_key_is_wrong(&n->root);
-}
-
 /* Posts the goal of a creation or an update, which takes the waiter. Returns false with the waiter's failure.
  */
 static bool post_goal(struct js_account *a, struct js_waiter *w)
@@ -97,10 +85,6 @@ static bool post_goal(struct js_account *a, struct js_waiter *w)
         return js_fail_text(&w->failure,
                             t->consumer.len > 0 ? JS_ERR_CONSUMER_STORE_FAILED : JS_ERR_STREAM_STORE_FAILED,
                             "%s", "the files of its deleted predecessor cannot be removed");
-    if (w->with.restore == NULL && would_use_wrong_key(a->node, t))
-        return js_fail_text(
-            &w->failure, JS_ERR_STREAM_STORE_FAILED, "%s",
-            "jetstream.key opens none of the stored streams: correct the key, or delete those streams");
     bool lacks_consumers = false;
     if (t->kind == JS_STREAM_CREATE && w->with.restore == NULL &&
         !js_load_for_create(a, t->stream, &w->with.consumers, &lacks_consumers))
