@@ -167,6 +167,13 @@ void backup_put_consumer(struct byte_buf *out, const struct backup_consumer *c, 
         put_number(out, "midge_lasts_through",
                    c->state->lasts_through < last ? c->state->lasts_through : last);
     }
+    if (c->state->filters != 0) {
+        put_text(out, ",");
+        put_number(out, "midge_filters", c->state->filters);
+        put_text(out, ",");
+        put_number(out, "midge_skipped_through",
+                   c->state->skipped_through < end ? c->state->skipped_through : end);
+    }
     backup_put_remarks(out, ",\"midge_remarks\":", &c->state->remarks);
     put_text(out, "}");
 }
@@ -393,7 +400,7 @@ struct consumer_parts {
     slice config;
     slice state;
     slice remarks;
-    uint64_t lasts_through;
+    uint64_t lasts_through, skipped_through, filters;
 };
 
 static bool take_consumer(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
@@ -404,6 +411,10 @@ static bool take_consumer(void *ctx, const struct codec_json_token *key, enum co
         p->remarks = text;
     if (member_is(key, "midge_lasts_through"))
         return number_of(first, value, &p->lasts_through) && p->lasts_through <= STORE_SEQUENCE_MAX;
+    if (member_is(key, "midge_skipped_through"))
+        return number_of(first, value, &p->skipped_through) && p->skipped_through <= STORE_SEQUENCE_MAX;
+    if (member_is(key, "midge_filters"))
+        return number_of(first, value, &p->filters);
     if (first == CODEC_JSON_OBJECT && member_is(key, "config"))
         p->config = text;
     if (first == CODEC_JSON_OBJECT && member_is(key, "state"))
@@ -434,6 +445,8 @@ enum store_rc backup_get_consumer(slice json, slice *config, struct consumer_sta
         return STORE_CORRUPT;
     *config = p.config;
     state->lasts_through = p.lasts_through;
+    state->skipped_through = p.skipped_through;
+    state->filters = p.filters;
     if (!each_member(p.state, take_consumer_state, &parts))
         return parts.no_memory ? STORE_NO_MEMORY : STORE_CORRUPT;
     enum store_rc rc = backup_get_remarks(p.remarks, &state->remarks);

@@ -14,9 +14,10 @@
  * back. It keeps the restored messages that no consumer takes. A new consumer with another deliver policy
  * than `all` may skip them, so it does not count as one that is back.
  *
- * FACT_AWAITED with the name UNASSIGNED: A replicated interest stream was restored with these durables. Until
- * the meta group has assigned them, only the server that received the backup has them. Whichever replica
- * leads keeps all messages meanwhile. */
+ * FACT_AWAITED with the name UNASSIGNED: A replicated interest stream or work queue was restored with these
+ * durables. Until the meta group has assigned them, only the server that received the backup has them.
+ * Whichever replica leads keeps all messages of an interest stream meanwhile, and the restored jobs of a work
+ * queue. It sweeps afterwards, because a backup can have an ack without the removal that follows it. */
 #include "jetstream/stream/stream_private.h"
 
 #include "jetstream/stream/restored.h"
@@ -114,7 +115,7 @@ bool stream_await_assignments(struct stream *s)
 {
     const struct consumer_registry *m = &s->consumer_registry;
     struct byte_buf names = {0};
-    bool awaits = s->config.retention == RETENTION_INTEREST && s->config.num_replicas > 1;
+    bool awaits = s->config.retention != RETENTION_LIMITS && s->config.num_replicas > 1;
     for (size_t i = 0; awaits && i < m->count; i++) {
         slice name = m->list[i]->config->durable_name;
         if (name.len > 0) {
@@ -128,12 +129,20 @@ bool stream_await_assignments(struct stream *s)
                history_set(s, &(struct fact){FACT_AWAITED, UNASSIGNED, buf_view(&names), stream_last(s)}));
     buf_free(&names);
     history_log_flush(s);
+    if (ok && !awaits && s->config.retention == RETENTION_WORKQUEUE)
+        retention_sweep(s, 1);
     return ok;
 }
 
 bool absent_awaits_assignments(const struct stream *s)
 {
     return s->leads && facts_get(&s->facts, FACT_AWAITED, UNASSIGNED) != NULL;
+}
+
+bool absent_unassigned_may_need(const struct stream *s, uint64_t seq)
+{
+    const struct fact *f = facts_get(&s->facts, FACT_AWAITED, UNASSIGNED);
+    return f != NULL && seq <= f->as_of;
 }
 
 static bool has_name(slice names, slice name)
@@ -184,9 +193,11 @@ void absent_note_assignments(struct stream *s)
     if (m->assignments == ASSIGNMENTS_KNOWN && missing.len > 0 && registry_find(m, missing) == NULL)
         stream_log(
             s, 1,
-            "JetStream stream '%.*s > %.*s' keeps all messages until it has its backup's consumer '%.*s'",
+            "JetStream stream '%.*s > %.*s' keeps %s messages until it has its backup's consumer '%.*s'",
             (int)s->account.len, (const char *)s->account.ptr, (int)s->config.name.len,
-            (const char *)s->config.name.ptr, (int)missing.len, (const char *)missing.ptr);
+            (const char *)s->config.name.ptr,
+            s->config.retention == RETENTION_INTEREST ? "all" : "the restored", (int)missing.len,
+            (const char *)missing.ptr);
     if (m->assignments != ASSIGNMENTS_PROPOSED)
         m->assignments = missing.len == 0 && stream_record(s, FACT_AWAITED, UNASSIGNED, SLICE_EMPTY)
                              ? ASSIGNMENTS_PROPOSED

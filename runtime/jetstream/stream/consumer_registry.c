@@ -245,6 +245,8 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
      * (position_counts). */
     uint64_t floor =
         who->config->deliver_policy == DELIVER_LAST_PER_SUBJECT ? 0 : who->ops->floor(who->consumer);
+    if (deleted)
+        retention_note_deletion(s, who);
     remove_filters(m, who->config, filter_count(who->config), who);
     unlink_matches(m, who);
     list_dead_letters(m, who, false);

@@ -115,6 +115,9 @@ bool retention_step(struct stream *);
 uint64_t retention_leaving_on(const struct stream *, slice subject);
 /* Starts a sweep from sequence `from` to the stream's current end, or extends the running sweep. */
 void retention_sweep(struct stream *, uint64_t from);
+/* Call it before a deleted consumer leaves. A follower of a work queue records the jobs that the consumer has
+ * acknowledged and that are still stored, because the next leader's sweep cannot find them without it. */
+void retention_note_deletion(struct stream *, const struct stream_consumer *);
 /* Starts the sweep that is owed, if any. Maintenance calls it, so a failing disk causes no busy loop. */
 void retention_retry(struct stream *);
 

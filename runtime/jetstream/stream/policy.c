@@ -277,7 +277,7 @@ void stream_set_informed(struct stream *s, bool informed)
 {
     bool was = !s->policy.uninformed;
     s->policy.uninformed = !informed;
-    if (informed && !was && s->leads && s->config.retention == RETENTION_INTEREST)
+    if (informed && !was && s->leads && s->config.retention != RETENTION_LIMITS)
         stream_check_interest(s);
     if (informed && !was && s->config.retention == RETENTION_WORKQUEUE)
         stream_wake(s, STREAM_NOW); /* The work queue's retention may have waited for this. */

@@ -116,6 +116,9 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     n.unproven |= consumed && !n.matched_worker && s->config.retention == RETENTION_WORKQUEUE;
     if (n.unproven && !is_replicated(s)) /* retention_retry repeats this removal after a failed write. */
         buf_u64(&s->consumer_registry.unproven, seq);
+    /* The sweep after the assignments repeats this removal, unless the ack is the only proof. */
+    if (s->config.retention == RETENTION_WORKQUEUE && !n.unproven && absent_unassigned_may_need(s, seq))
+        return true;
     if (s->config.retention == RETENTION_WORKQUEUE)
         return !consumed && (!n.matched || (!n.matched_worker && absent_worker_may_need(s, seq)));
     if (!n.taken && absent_awaited_may_need(s, seq))
@@ -238,6 +241,14 @@ static bool positions_show_ack(const struct stream *s, uint64_t seq)
     return provable;
 }
 
+/* Records an acknowledged job, which this follower removes if it becomes the leader. */
+static void keep_for_election(struct consumer_registry *m, uint64_t seq)
+{
+    if (m->unproven.failed || m->unproven.len >= UNPROVEN_MAX)
+        buf_free(&m->unproven);
+    buf_u64(&m->unproven, seq);
+}
+
 /* On a follower of a work queue, records an acknowledged message that no sweep could find (position_counts),
  * because the leader may fail before it has proposed the removal. The check runs at once, because the
  * consumers may change. */
@@ -253,11 +264,32 @@ static void note_ack_as_follower(struct stream *s, uint64_t seq)
         seq > st.last
             ? m->count == 1 && m->unopened[0] == '\0' && !stream_may_lack_consumers(s)
             : store_subject_at(s->store, seq, &subject) == STORE_OK && !is_needed(s, seq, subject, true);
-    if (!is_finished)
+    if (is_finished)
+        keep_for_election(m, seq);
+}
+
+void retention_note_deletion(struct stream *s, const struct stream_consumer *who)
+{
+    const struct consumer_config *c = who->config;
+    if (s->config.retention != RETENTION_WORKQUEUE || s->leads || !is_replicated(s) ||
+        consumer_is_copier(c) || who->ops->state == NULL)
         return;
-    if (m->unproven.failed || m->unproven.len >= UNPROVEN_MAX)
-        buf_free(&m->unproven);
-    buf_u64(&m->unproven, seq);
+    struct store_filter filter = {.subjects = &c->filter_subject, .count = c->filter_subject.len > 0};
+    if (c->filter_subjects.count > 0)
+        filter =
+            (struct store_filter){.subjects = c->filter_subjects.items, .count = c->filter_subjects.count};
+    const struct consumer_state *state = who->ops->state(who->consumer);
+    struct store_msg msg[SWEEP_STEP];
+    uint64_t next = state->skipped_through + 1;
+    size_t count = 0;
+    if (next > state->delivered.stream)
+        return;
+    /* The deletion cannot wait, so it takes one step and does without a block that must be read first. */
+    (void)store_batch(s->store, filter, next, msg, SWEEP_STEP, &count, &next);
+    for (size_t i = 0; i < count && msg[i].seq <= state->delivered.stream; i++) {
+        if (!is_needed(s, msg[i].seq, msg[i].subject, false))
+            keep_for_election(&s->consumer_registry, msg[i].seq);
+    }
 }
 
 void stream_settled(struct stream *s, uint64_t seq)
@@ -438,8 +470,7 @@ bool retention_step(struct stream *s)
     if (s->consumer_registry.holds > 0 || may_lack_workers(s) || !store_is_loaded(store_local(s->store)))
         return false;
     absent_note_workers(s);
-    if (s->config.retention == RETENTION_INTEREST)
-        absent_note_assignments(s);
+    absent_note_assignments(s);
     bool more = settle(s);
     sweep_early_acks(s);
     return sweep(s) || more;

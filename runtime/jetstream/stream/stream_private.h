@@ -648,6 +648,7 @@ void absent_find_lost(struct stream *);
 void absent_write_awaited(const struct stream *, struct byte_buf *facts);
 /* These return true if a sweep has to keep the message for a consumer that is not there. */
 bool absent_awaited_may_need(const struct stream *, uint64_t seq);
+bool absent_unassigned_may_need(const struct stream *, uint64_t seq);
 bool absent_worker_may_need(const struct stream *, uint64_t seq);
 bool absent_consumer_may_need(const struct stream *, uint64_t seq, slice subject);
 

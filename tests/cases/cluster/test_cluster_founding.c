@@ -718,6 +718,46 @@ static void a_crash_leaves_all_of_a_restore_or_nothing(void)
     CU_ASSERT(whole > 0 && whole < 32);
 }
 
+static bool is_unpacked(void)
+{
+    struct disk_stat st;
+    bool found = false;
+    for (unsigned i = 0; i < rig.count; i++)
+        found |= disk_stat(sim_disk_base(sim_server_disk(rig.servers[i])), RIG_STREAM_DIR "/obs/C", &st) == 0;
+    return found;
+}
+
+/* Like an older backup, that of a stream with limits retention does not say which jobs were skipped. */
+static void a_crash_during_a_restore_keeps_skipped_jobs(void)
+{
+    unsigned whole = 0;
+    for (unsigned n = 0; n < 32; n++) {
+        rig_open(&rig, 1 + n, 3, "");
+        CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, 5, 1, 20));
+        CU_ASSERT(rig_await(
+            &rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"}}",
+            "num_pending"));
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.RESET.S.C", "{\"seq\":4}", "reset_seq"));
+        save_and_delete(0);
+        const struct upload u =
+            begin_restore(0, n % 2 == 0 ? "{\"name\":\"S\",\"retention\":\"workqueue\"}"
+                                        : "{\"name\":\"S\",\"retention\":\"workqueue\",\"num_replicas\":3}");
+        send_backup(&u);
+        for (unsigned step = 0; step < 100000 && !is_unpacked(); step++)
+            rig_run(&rig, RIG_MS / 100);
+        rig_run(&rig, (RIG_MS / 100 << n / 2) - RIG_MS / 100);
+        crash_all(SIM_END_POWER);
+        rig_run(&rig, 20 * RIG_SECOND);
+        if (!rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "stream not found")) {
+            CU_ASSERT(strstr(rig.reply, "\"messages\":5,") != NULL);
+            whole++;
+        }
+        rig_close(&rig);
+    }
+    CU_ASSERT(whole > 0);
+}
+
 /* The receiver is killed ever later in the first election, and stays down while the others could elect one of
  * theirs. */
 static void a_restore_outlasts_a_crash_in_its_first_election(void)
@@ -835,6 +875,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_crash_after_a_restore_keeps_the_stream),
     UNIT_TEST(a_restore_outlasts_a_crash_in_its_first_election),
     UNIT_TEST(a_crash_leaves_all_of_a_restore_or_nothing),
+    UNIT_TEST(a_crash_during_a_restore_keeps_skipped_jobs),
     UNIT_TEST(a_backup_goes_without_lost_watchers),
     UNIT_TEST(only_the_restored_copy_leads_after_a_restart),
     UNIT_TEST(a_failed_update_spares_a_new_consumer),

@@ -297,6 +297,29 @@ ON_BOTH(an_ack_cancels_no_termination_and_no_later_failure)
     CU_ASSERT(says(REDRIVE, "", "'redriven'") && reply_has("'redriven':2,") && !reply_has("skipped"));
 }
 
+/* ---- elections ---- */
+
+static void acks_outlast_a_consumer_that_is_deleted_during_an_election(void)
+{
+    for (unsigned seed = 1; seed <= 4; seed++) {
+        rig_open(&rig, seed, 3, "");
+        stream("CREATE", "S", QUEUE);
+        consumer(seed % 2 == 0 ? "" : ",'filter_subject':'s.a'");
+        publish("s.b", seed % 2 * 300);
+        publish("s.a", 4);
+        NEED(rig_lead_meta(&rig, 0) && rig_lead(&rig, 1) && rig_lead_consumer(&rig, 0, "C"));
+        take(); /* This job stays pending, and the last one is never delivered. */
+        const struct job first = take(), second = take();
+        rig_isolate(&rig, 1, true);
+        answer(first, "+ACK");
+        answer(second, "+ACK");
+        NEED(says(API "CONSUMER.DELETE.S.C", "", "success"));
+        rig_run(&rig, 20 * RIG_SECOND);
+        CU_ASSERT(has_messages("S", seed % 2 * 300 + 2));
+        rig_close(&rig);
+    }
+}
+
 /* ---- copies between streams ---- */
 
 ON_BOTH(refused_copies_are_counted)
@@ -368,6 +391,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_redrive_into_a_work_queue_skips_it_too),
     UNIT_TEST(a_redrive_that_skips_a_job_frees_its_stopped_key),
     UNIT_TEST(an_ack_cancels_no_termination_and_no_later_failure),
+    UNIT_TEST(acks_outlast_a_consumer_that_is_deleted_during_an_election),
     UNIT_TEST(refused_copies_are_counted),
     UNIT_TEST(a_start_that_applies_to_a_new_origin_is_counted),
     UNIT_TEST(quick_changes_of_a_filter_copy_no_job_twice),

@@ -4,6 +4,7 @@
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/bulk_removal.h"
+#include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/loss.h"
 #include "store/backup.h"
@@ -385,6 +386,15 @@ void js_snapshots_end(struct hosted_stream *h)
 
 /* ---- the beginning ---- */
 
+/* Returns whether the state shows which jobs were acknowledged. Only a work queue's consumer records what it
+ * skips, and after a rollback of the stream its position may refer to other messages. */
+static bool shows_acks(const struct hosted_stream *h, const struct consumer_state *state)
+{
+    return stream_config(h->engine)->retention == RETENTION_WORKQUEUE &&
+           state->delivered.stream <=
+               epochs_trusted_through(stream_epochs(h->engine), &(struct consumer_config){0}, state);
+}
+
 /* Adds the consumers that this server leads, whose local state replaces any reported one. Direct consumers
  * are left out, because mirrors and sources create them again when needed. Returns false on allocation
  * failure. */
@@ -405,8 +415,11 @@ static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
         if (!k->known)
             return false;
     }
-    for (const struct js_saved_consumer *k = s->consumers; k != NULL; k = k->next)
+    for (struct js_saved_consumer *k = s->consumers; k != NULL; k = k->next) {
+        if (!shows_acks(h, &k->state))
+            k->state.filters = 0; /* See hosted_protect_skipped_jobs. */
         count++;
+    }
     s->items = calloc(count + 1, sizeof *s->items);
     for (const struct js_saved_consumer *k = s->consumers; s->items != NULL && k != NULL; k = k->next)
         s->items[s->count++] = (struct backup_consumer){

@@ -124,6 +124,11 @@ bool consumer_instance_open(struct consumer_instance *c, struct hosted_stream *s
         rc = consumer_store_flush(c->state, js_shard_wall(s->shard), NULL);
     if (rc == STORE_OK && o.host == NULL && s->restored != NULL)
         rc = load_state_from_backup(s, name, c->state);
+    if (rc == STORE_OK && s->restored != NULL &&
+        hosted_protect_skipped_jobs(stream_config(s->engine), c->state)) {
+        BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+        rc = consumer_store_sync_now(c->state, js_shard_wall(s->shard));
+    }
     if (rc != STORE_OK && o.host != NULL && stored_has_consumer(&s->shard->node->root, s->dir, name))
         stream_note_unopened(s->engine, name);
     if (rc != STORE_OK)

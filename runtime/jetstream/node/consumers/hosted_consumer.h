@@ -262,4 +262,9 @@ void js_confirm_close(struct hosted_stream *);
 enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *, const struct consumer_message *,
                                               slice inbox);
 
+/* Prepares the state of a restored consumer, before the consumer starts and records its filters. A state
+ * without a filter digest does not say which jobs were skipped without an ack, after a new filter or a reset.
+ * Only an ack may then remove a job that the consumer has passed. Returns true if the state has changed. */
+bool hosted_protect_skipped_jobs(const struct stream_config *, struct consumer_store *);
+
 #endif

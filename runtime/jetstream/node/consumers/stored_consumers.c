@@ -24,21 +24,14 @@ static void rewind_if_ahead_of_stream(const struct hosted_stream *h, struct cons
         consumer_rewound(c, st.last, js_shard_now(h->shard));
 }
 
-/* Keeps the messages of a restored work queue from being removed just because the consumer has passed them. A
- * backup does not say which messages a consumer has skipped without an ack, after a new filter or a reset. So
- * only an ack may remove a message that the backup still holds. */
-static void protect_skipped_messages(const struct hosted_stream *h, struct consumer *c)
+bool hosted_protect_skipped_jobs(const struct stream_config *stream, struct consumer_store *store)
 {
-    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
-    struct consumer_store *store = consumer_state_store(c);
     const struct consumer_state *s = consumer_store_state(store);
-    if (stream_config(h->engine)->retention != RETENTION_WORKQUEUE ||
+    if (stream->retention != RETENTION_WORKQUEUE || s->filters != 0 ||
         s->skipped_through >= s->delivered.stream)
-        return;
+        return false;
     consumer_store_raise(store, s->delivered.stream);
-    enum store_rc rc = consumer_store_sync_now(store, js_shard_wall(h->shard));
-    if (rc != STORE_OK)
-        hosted_warn_unrecovered(h, consumer_name(c), store_rc_text(rc));
+    return true;
 }
 
 bool found_consumer_note_state(struct found_consumer *c, const struct consumer_store *store)
@@ -64,8 +57,6 @@ bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, st
         }
         if (opened != NULL && opened->engine != NULL)
             rewind_if_ahead_of_stream(h, opened->engine);
-        if (opened != NULL && opened->engine != NULL && h->restored != NULL)
-            protect_skipped_messages(h, opened->engine);
         if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL &&
             !found_consumer_note_state(c, consumer_state_store(opened->engine)))
             return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);

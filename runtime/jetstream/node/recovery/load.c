@@ -345,17 +345,19 @@ static bool read_restored_state(const struct js_account *a, const struct stream_
     char dir[DISK_PATH_MAX], why[64];
     struct consumer_store *store;
     struct store_host host = a->node->api_shard->host;
-    struct consumer_store_options o = {
-        .host = &host, .dir = dir, .stream = stream->name, .name = c->name, .keys = a->node->options.keys};
+    struct consumer_store_options o = {.host = &host,
+                                       .dir = dir,
+                                       .stream = stream->name,
+                                       .name = c->name,
+                                       .keys = a->node->options.keys,
+                                       .policy = consumer_policy_of(&c->config, stream)};
     host.port = NULL;
     o.keys.info = a->account->name;
     if (!root_asset_path(&a->node->root, &(struct asset_name){a->account->name, stream->name, c->name},
                          dir) ||
         consumer_store_open(&o, &store, why) != STORE_OK)
         return false;
-    const struct consumer_state *s = consumer_store_state(store);
-    if (stream->retention == RETENTION_WORKQUEUE && s->skipped_through < s->delivered.stream)
-        consumer_store_raise(store, s->delivered.stream);
+    (void)hosted_protect_skipped_jobs(stream, store); /* Closing the store writes the change. */
     bool noted = found_consumer_note_state(c, store);
     return consumer_store_close(store, js_node_wall(a->node)) == STORE_OK && noted;
 }
