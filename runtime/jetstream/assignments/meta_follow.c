@@ -278,7 +278,8 @@ static bool target_is_leaving(const struct meta_lead *l, const struct asset_grou
 
 /* Each move needs a Raft group for a while. Too many at once would all be unfinished when the server stops.
  */
-bool meta_lead_move_ephemerals(struct meta_lead *l, slice peer, int64_t now, struct js_failure *f)
+bool meta_lead_move_ephemerals(struct meta_lead *l, slice peer, meta_may_stay_fn *may_stay, void *ctx,
+                               int64_t now, struct js_failure *f)
 {
     enum { MOVING_MAX = 100 };
     size_t moving = count_moving(l, peer);
@@ -288,7 +289,8 @@ bool meta_lead_move_ephemerals(struct meta_lead *l, slice peer, int64_t now, str
             const struct asset_consumer *c = w.stream->consumers.items[i].value;
             const struct codec_json_strings *homes = meta_homes_of_ephemeral(w.stream, c, peer);
             bool was_moving = homes != NULL && c->now->group.has_desired;
-            if (homes == NULL || (was_moving && !target_is_leaving(l, &c->now->group)))
+            if (homes == NULL || (was_moving && !target_is_leaving(l, &c->now->group)) ||
+                (may_stay != NULL && may_stay(ctx, w.stream, c->now)))
                 continue;
             if (!move_ephemeral(l, *c->now, homes, now, f))
                 return false;

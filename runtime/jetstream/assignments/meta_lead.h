@@ -109,9 +109,12 @@ bool meta_lead_check_leave(struct meta_lead *, slice peer, bool wait, struct js_
  * one that it is moving to. Returns NULL for any other consumer. */
 const struct codec_json_strings *meta_homes_of_ephemeral(const struct asset_stream *,
                                                          const struct asset_consumer *, slice peer);
+/* Returns whether a consumer of the stream may stay on a server that stops. */
+typedef bool meta_may_stay_fn(void *ctx, const struct asset_stream *, const struct consumer_assignment *);
 /* Starts moving the next batch of single-replica ephemeral consumers off `peer`, with their state, to servers
- * that accept handovers. */
-bool meta_lead_move_ephemerals(struct meta_lead *, slice peer, int64_t now, struct js_failure *);
+ * that accept handovers. It skips those for which `may_stay` returns true; that function may be NULL. */
+bool meta_lead_move_ephemerals(struct meta_lead *, slice peer, meta_may_stay_fn *may_stay, void *ctx,
+                               int64_t now, struct js_failure *);
 /* Adds servers to streams that have too few, and drops servers that are not in the meta group. Only
  * servers in `joined` are added, or any if it is NULL. Every new leader calls it first. */
 bool meta_lead_repair(struct meta_lead *, const struct peer_set *joined, int64_t now, struct js_failure *);

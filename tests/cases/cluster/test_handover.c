@@ -1,6 +1,7 @@
 /* Requests get a reply when a change of leader is not planned or cannot finish, and a server that leaves gets
  * nothing new. planned_sim.h covers the handovers that succeed. All times are virtual. */
 #include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
 #include "sim/sim_server_private.h"
 #include "sim/rig_consumers.h"
 #include "unit.h"
@@ -205,6 +206,48 @@ static void more_watchers_move_than_may_move_at_once(void)
     rig_run(&rig, 300 * RIG_MS);
     CU_ASSERT_EQUAL(sim_client_count(c, "message-1-"), WATCHERS);
     rig_close(&rig);
+}
+
+static void count_group_files(void *ctx, enum sim_disk_op op, const char *path, uint64_t bytes)
+{
+    (void)bytes;
+    *(unsigned *)ctx += op == SIM_MKDIR && strstr(path, "/_js_/C-") != NULL;
+}
+
+/* Object reads leave such consumers. Server 0 leads the meta group, and server 2 does not. */
+static void push_consumers_without_a_subscriber_stay_on_a_server_that_stops(void)
+{
+    enum { ABANDONED = 30, WATCHERS = 12 };
+    for (unsigned stops = 0; stops <= 2; stops += 2) {
+        unsigned directories = 0;
+        start();
+        for (unsigned i = 0; i < ABANDONED; i++)
+            CU_ASSERT(rig_expect(&rig, 1, "$JS.API.CONSUMER.CREATE.S",
+                                 "{\"stream_name\":\"S\",\"config\":{\"deliver_subject\":\"gone\",\"num_"
+                                 "replicas\":1,\"inactive_threshold\":300000000000}}",
+                                 "num_pending"));
+        sim_disk_on_call(sim_server_disk(rig.servers[stops]), count_group_files, &directories);
+        server_end(sim_server_core(rig.servers[stops]));
+        rig_run(&rig, 2 * RIG_SECOND);
+        CU_ASSERT(rig.servers[stops]->done);
+        CU_ASSERT_EQUAL(directories, 0);
+        sim_disk_on_call(sim_server_disk(rig.servers[stops]), NULL, NULL);
+        rig_stop(&rig, stops);
+        rig_start(&rig, stops);
+        CU_ASSERT(rig_await_monitor(&rig, stops, "HEALTHZ", "\"status\":\"ok\""));
+
+        struct sim_client *c = watch(WATCHERS);
+        rig_stop(&rig, stops);
+        CU_ASSERT(rig_publish(&rig, 1, 1, 1, 1, 20));
+        rig_run(&rig, 300 * RIG_MS);
+        CU_ASSERT_EQUAL(sim_client_count(c, "message-1-"), WATCHERS);
+        rig_start(&rig, stops);
+        CU_ASSERT(rig_await_monitor(&rig, stops, "HEALTHZ", "\"status\":\"ok\""));
+        sim_client_send(c, "SUB gone g\r\n");
+        rig_run(&rig, RIG_SECOND);
+        CU_ASSERT_EQUAL(sim_client_count(c, "message-1-"), ABANDONED);
+        rig_close(&rig);
+    }
 }
 
 static void unfinished_moves_of_watchers_leave_the_others_healthy(void)
@@ -522,6 +565,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(every_ack_is_confirmed_while_a_consumer_gets_replicas),
     UNIT_TEST(a_mirror_does_not_wait_for_missed_heartbeats),
     UNIT_TEST(more_watchers_move_than_may_move_at_once),
+    UNIT_TEST(push_consumers_without_a_subscriber_stay_on_a_server_that_stops),
     UNIT_TEST(unfinished_moves_of_watchers_leave_the_others_healthy),
     UNIT_TEST(a_replaced_leader_replies_until_it_has_a_successor),
     UNIT_TEST(watchers_outlast_the_replacement_of_their_server),

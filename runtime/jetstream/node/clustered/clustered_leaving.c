@@ -15,15 +15,30 @@ static const struct js_peer *self_of(const struct js_clustered *c)
     return js_node_peer(c->node, js_cluster_self(c->node->cluster));
 }
 
+/* Returns whether this is a push consumer without a subscriber, as object reads and key listings leave them.
+ * Nobody waits for such a consumer, and its move would cost a Raft group. A move that has begun is completed.
+ * All servers of a cluster see the same subscriptions, so the meta leader and the server that stops agree. */
+static bool is_abandoned(void *ctx, const struct asset_stream *s, const struct consumer_assignment *k)
+{
+    const struct js_clustered *c = ctx;
+    const struct js_account *a = js_account_find(c->node, s->account);
+    return k->config.deliver_subject.len > 0 && !k->group.has_desired && a != NULL &&
+           a->state == JS_ACCOUNT_ON &&
+           !sublist_has_interest(a->account->sublist, k->config.deliver_subject,
+                                 c->node->api_shard->delivery->scratch);
+}
+
 /* Returns whether this server has a consumer that is moving away, or that the meta leader will move. */
-static bool has_consumers_to_move(const struct js_clustered *c)
+static bool has_consumers_to_move(struct js_clustered *c)
 {
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
     for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
         for (size_t i = 0; i < w.stream->consumers.count; i++) {
             const struct asset_consumer *k = w.stream->consumers.items[i].value;
             const struct codec_json_strings *homes = meta_homes_of_ephemeral(w.stream, k, slice_str(c->self));
-            for (size_t j = 0; homes != NULL && j < homes->count; j++) {
+            if (homes == NULL || is_abandoned(c, w.stream, k->now))
+                continue;
+            for (size_t j = 0; j < homes->count; j++) {
                 const struct js_peer *p = js_peers_named(peers, homes->items[j]);
                 if (p != self_of(c) && js_peer_takes_handovers(p))
                     return true;
@@ -91,16 +106,26 @@ void js_leaving_on_new_leader(struct js_clustered *c)
         js_leaving_note_evacuation(c, self_of(c));
 }
 
+/* [meta leader] A server of another cluster may have subscriptions that are unknown here, so all of its
+ * consumers move. */
+static void move_consumers(struct js_clustered *c, raft_id id)
+{
+    struct js_failure why = {0};
+    const struct js_peer *p = js_node_peer(c->node, id);
+    bool is_local = p != NULL && slice_eq(p->cluster, self_of(c)->cluster);
+    if (!meta_lead_move_ephemerals(c->lead, slice_make(&id, sizeof id), is_local ? is_abandoned : NULL, c,
+                                   js_node_wall(c->node), &why))
+        log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
+}
+
 bool js_leaving_receive(struct js_clustered *c, slice what, slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
-    struct js_failure why = {0};
     bool leaves = slice_eq_str(what, LEAVING);
     if (!leaves && !slice_eq_str(what, EVACUATED))
         return false;
     raft_id id = js_cluster_mark_peer(c->node->cluster, body, leaves ? JS_MARK_LEAVING : JS_MARK_EVACUATED);
-    if (leaves && id != 0 && c->lead != NULL && c->handover.out.state == HANDOVER_STAYS &&
-        !meta_lead_move_ephemerals(c->lead, slice_make(&id, sizeof id), js_node_wall(c->node), &why))
-        log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
+    if (leaves && id != 0 && c->lead != NULL && c->handover.out.state == HANDOVER_STAYS)
+        move_consumers(c, id);
     return true;
 }
