@@ -1,4 +1,5 @@
 #include "base/descriptors_private.h"
+#include "base/parallel.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -554,6 +555,16 @@ void descriptors_sync_with(struct disk *disk, void (*wake)(void *ctx), void *ctx
     pthread_mutex_lock(&d->lock);
     d->wake = wake;
     d->wake_ctx = ctx;
+    pthread_mutex_unlock(&d->lock);
+}
+
+void descriptors_overlap_syncs(struct disk *disk, size_t most)
+{
+    struct budgeted_disk *d = disk_of(disk);
+    if (d == NULL)
+        return;
+    pthread_mutex_lock(&d->lock);
+    d->syncs_at_once = most > 0 && most < PARALLEL_MAX ? most : PARALLEL_MAX;
     pthread_mutex_unlock(&d->lock);
 }
 

@@ -12,7 +12,7 @@
  * also after its owner has closed it, until an fsync of a lasting file with that path has covered the writes.
  * A background thread syncs and closes the oldest kept descriptors beyond a quarter of the budget, and those
  * that are five minutes old. The next fsync of that path reports its error. Beyond the whole budget, a writer
- * syncs one itself, unless it is a loop (blocking.h).
+ * syncs some itself, unless it is a loop (blocking.h).
  *
  * Any thread. Any call on a lasting file may also fail as disk_open does.
  *
@@ -44,6 +44,9 @@ void descriptors_give_way(struct disk *, size_t most);
 /* Registers `wake`, which is called under the disk's lock, on any thread, when descriptors_sync_next has
  * work. NULL unregisters it. */
 void descriptors_sync_with(struct disk *, void (*wake)(void *ctx), void *ctx);
+/* Lets a writer that is beyond the budget sync up to `most` kept descriptors at once, each on its own thread.
+ * With 0 the limit is PARALLEL_MAX (parallel.h). Without this call the disk starts no threads. */
+void descriptors_overlap_syncs(struct disk *, size_t most);
 /* [background thread] Syncs and closes one kept descriptor. Returns false if none is due. */
 bool descriptors_sync_next(struct disk *);
 /* Return the number of descriptors that lasting files have open for I/O, and the number kept until an

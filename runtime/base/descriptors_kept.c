@@ -2,6 +2,7 @@
  * covered the writes. */
 #include "base/blocking.h"
 #include "base/descriptors_private.h"
+#include "base/parallel.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -219,15 +220,28 @@ static bool may_wait(void)
     return policy == NULL;
 }
 
+static void *sync_one(void *disk)
+{
+    struct budgeted_disk *d = disk;
+    pthread_mutex_lock(&d->lock);
+    if (d->kept_count > 0)
+        sync_oldest(d);
+    pthread_mutex_unlock(&d->lock);
+    return NULL;
+}
+
+/* One wait makes room for many files. Otherwise a group commit that writes the files of hundreds of consumers
+ * would wait for as many fsyncs in a row, and every stream with it. */
 bool kept_make_room(struct budgeted_disk *d, size_t most)
 {
     if (d->pause == NULL || !may_wait())
         return false;
     pthread_mutex_lock(&d->lock);
     bool syncs = d->kept_count > most;
-    if (syncs)
-        sync_oldest(d);
+    size_t count = d->kept_count / 4 < d->syncs_at_once ? d->kept_count / 4 : d->syncs_at_once;
     pthread_mutex_unlock(&d->lock);
+    if (syncs)
+        parallel_run(sync_one, d, count);
     return syncs;
 }
 

@@ -44,6 +44,7 @@ struct budgeted_disk {
     uint64_t writes;        /* The number of writes to all lasting files. */
     atomic_size_t failures; /* The number of failed fsyncs of kept descriptors. */
     pthread_cond_t synced;  /* Signalled when the fsync of a kept descriptor has ended. */
+    size_t syncs_at_once;   /* see descriptors_overlap_syncs */
     void (*wake)(void *ctx);
     void *wake_ctx;
 };
@@ -117,8 +118,8 @@ void kept_drop(struct budgeted_disk *, const char *path);
 int kept_take_error(struct lasting_file *);
 /* Returns whether the next fsync of that path has an error to report. */
 bool kept_has_error(struct budgeted_disk *, const char *path);
-/* Syncs and closes the oldest kept descriptor, if more than `most` are kept and the calling thread may wait.
- * Returns whether it has. */
+/* Syncs and closes the oldest kept descriptors, if more than `most` are kept and the calling thread may wait.
+ * It takes at least one, and otherwise at most a quarter of them. Returns whether it has. */
 bool kept_make_room(struct budgeted_disk *, size_t most);
 /* Syncs and closes the oldest kept descriptor if the background thread has work. Returns whether it has done
  * so. */

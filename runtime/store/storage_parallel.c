@@ -1,9 +1,9 @@
 /* Many fsyncs at once. The file system covers those that overlap with one commit and one flush of the device.
  */
+#include "base/parallel.h"
 #include "store/storage_private.h"
 
 enum {
-    THREADS_MAX = 32,
     PER_THREAD = 2, /* One thread is used for every so many calls. */
 };
 
@@ -28,16 +28,10 @@ static void *run_items(void *ctx)
 void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count)
 {
     struct spread s = {.calls = calls};
-    pthread_t threads[THREADS_MAX];
-    size_t started = 0, wanted = st->opt.parallel ? count / PER_THREAD : 0;
+    size_t wanted = st->opt.parallel ? count / PER_THREAD : 0;
     if (st->opt.syncs_max > 0 && wanted > st->opt.syncs_max)
         wanted = st->opt.syncs_max;
     pthread_mutex_init(&s.lock, NULL);
-    while (started + 1 < wanted && started < THREADS_MAX &&
-           pthread_create(&threads[started], NULL, run_items, &s) == 0)
-        started++;
-    run_items(&s);
-    while (started > 0)
-        pthread_join(threads[--started], NULL);
+    parallel_run(run_items, &s, wanted);
     pthread_mutex_destroy(&s.lock);
 }

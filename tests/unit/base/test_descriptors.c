@@ -6,6 +6,8 @@
 #include "store/storage_edit.h"
 #include "unit.h"
 
+#include <stdatomic.h>
+
 static struct sched *sched;
 static struct sim_disk *sim;
 static struct disk *disk;
@@ -271,6 +273,66 @@ static void kept_descriptors_are_bounded_and_no_loop_syncs_them(void)
     end(create("/d/f"));
 }
 
+/* A disk without contents that any thread may use. It counts fsyncs, and fails those of `bad_file`. */
+static const struct disk_ops empty_ops;
+static struct disk_file good_file = {&empty_ops}, bad_file = {&empty_ops};
+static atomic_uint all_syncs;
+static _Thread_local unsigned own_syncs;
+
+static int empty_open(struct disk *d, const char *path, int flags, struct disk_file **out)
+{
+    (void)d;
+    *out = (flags & DISK_WRITE) != 0 && strcmp(path, "/d/5") == 0 ? &bad_file : &good_file;
+    return 0;
+}
+
+static int empty_close(struct disk_file *f)
+{
+    (void)f;
+    return 0;
+}
+
+static ssize_t empty_write(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
+{
+    (void)f;
+    (void)count;
+    (void)at;
+    return (ssize_t)iov->iov_len;
+}
+
+static int empty_sync(struct disk_file *f)
+{
+    all_syncs++;
+    own_syncs++;
+    return f == &bad_file ? -EIO : 0;
+}
+
+static const struct disk_ops empty_ops = {
+    .open = empty_open, .close = empty_close, .pwritev = empty_write, .sync = empty_sync};
+
+static void a_writer_beyond_the_budget_waits_once_for_many_files(void)
+{
+    enum { BUDGET = 200, BEYOND = 320, AT_ONCE = 16 };
+    struct disk empty = {&empty_ops};
+    struct disk_file *f;
+    disk = descriptors_new(&empty, BUDGET);
+    descriptors_wait_with(disk, count_pause);
+    descriptors_overlap_syncs(disk, AT_ONCE);
+    write_files(BUDGET);
+    CU_ASSERT_EQUAL(all_syncs, 0);
+    for (unsigned i = 0; i < BEYOND; i++) {
+        char path[16];
+        snprintf(path, sizeof path, "/e/%u", i);
+        CU_ASSERT(disk_close(create(path)) == 0 && descriptors_kept(disk) <= BUDGET);
+    }
+    CU_ASSERT_EQUAL(own_syncs, BEYOND / AT_ONCE);
+    CU_ASSERT_EQUAL(all_syncs, BEYOND);
+    CU_ASSERT_EQUAL_FATAL(disk_open(disk, "/d/5", DISK_READ, &f), 0);
+    CU_ASSERT_EQUAL(disk_sync(f), -EIO);
+    CU_ASSERT_EQUAL(disk_close(f), 0);
+    descriptors_free(disk);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_fsync_covers_the_writes_of_an_earlier_descriptor),
     UNIT_TEST(a_file_follows_its_renames),
@@ -284,5 +346,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(removed_and_disposable_files_are_not_kept),
     UNIT_TEST(the_error_of_a_background_fsync_reaches_the_owner),
     UNIT_TEST(kept_descriptors_are_bounded_and_no_loop_syncs_them),
+    UNIT_TEST(a_writer_beyond_the_budget_waits_once_for_many_files),
 };
 UNIT_MAIN("the budget of descriptors", tests)

@@ -123,6 +123,8 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, char e
     w->groups = (struct js_storage_thread){.loop = &w->loops->loops[0], .run.fn = run_groups};
     w->bulk = (struct js_storage_thread){.loop = &w->loops->loops[config.count - 1], .run.fn = run_bulk};
     store_run_options(&w->run, &so);
+    if (so.parallel)
+        descriptors_overlap_syncs(o->env->disk, so.syncs_max);
     rc = storage_open(&so, &w->storage);
     if (rc < 0)
         snprintf(err, 256, "could not open the journal in \"%.150s\": %s", so.dir,
