@@ -10,7 +10,7 @@
 
 #define SEGMENT_FILES 16384 /* A segment is also full once it names this many dirty files. */
 
-#define SYNCS_PER_STEP 64 /* The files of an old segment that one step syncs. */
+#define SYNCS_PER_STEP 64 /* The files of an old segment, or released ones, that one step syncs. */
 /* The least time in ns between two retirements that erases cause. */
 #define ERASE_RETIRE_INTERVAL_NS INT64_C(60000000000)
 /* With this many segments, group commits wait for the oldest to retire. */
@@ -346,16 +346,19 @@ static bool is_discarded(const struct storage_file *f)
            disk_stat(f->storage->opt.disk, f->path, &there) == -ENOENT;
 }
 
-/* A file whose fsync fails stays open. The fsync is repeated when the file's segment is to be retired. */
-bool storage_close_released(struct storage *st)
+static void *next_released(void *list)
 {
-    pthread_mutex_lock(&st->lock);
-    struct storage_file *f = st->released;
+    struct storage_file **first = list, *f = *first;
     if (f != NULL)
-        st->released = f->next_released;
-    pthread_mutex_unlock(&st->lock);
-    if (f == NULL)
-        return false;
+        *first = f->next_released;
+    return f;
+}
+
+/* A file whose fsync fails stays open. The fsync is repeated when the file's segment is to be retired. */
+static void close_released(void *list, void *file)
+{
+    struct storage_file *f = file;
+    (void)list;
     if ((f->unsynced && (is_discarded(f) || (f->removed && sync_removal(f)))) ||
         storage_sync_if_dirty(f) == 0) {
         pthread_mutex_lock(&f->syncing);
@@ -366,7 +369,22 @@ bool storage_close_released(struct storage *st)
         disk_close(open);
     }
     storage_file_unref(f);
-    return true;
+}
+
+/* A stop releases the files of all Raft groups at once, and each file takes several fsyncs. */
+bool storage_close_released(struct storage *st)
+{
+    size_t count = 0, unsynced = 0, most = st->opt.parallel ? SYNCS_PER_STEP : 1;
+    pthread_mutex_lock(&st->lock);
+    struct storage_file *first = st->released, **end = &first;
+    for (; *end != NULL && count < most; end = &(*end)->next_released, count++)
+        unsynced += (*end)->unsynced;
+    st->released = *end;
+    *end = NULL;
+    pthread_mutex_unlock(&st->lock);
+    if (count > 0)
+        storage_in_parallel(st, &(struct storage_calls){next_released, close_released, &first}, unsynced);
+    return count > 0;
 }
 
 static struct dirty_list *present_list(struct storage *st)

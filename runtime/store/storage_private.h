@@ -189,9 +189,9 @@ void storage_file_unref(struct storage_file *f);
 /* [any thread] Returns the record of an edited path, with a reference, or NULL if there is none. With
  * `create` a missing record is created, and NULL means allocation failure. */
 struct storage_file *storage_edited_file(struct storage *st, slice path, bool create);
-/* [bulk thread, if there is one] Makes one released file durable and closes it. Otherwise a deleted file
- * would keep its disk space until its segment is retired, which may be never. Returns false if no file was
- * waiting. */
+/* [bulk thread, if there is one] Makes one released file durable and closes it, or many if fsyncs may
+ * overlap. Otherwise a deleted file would keep its disk space until its segment is retired, which may be
+ * never. Returns false if no file was waiting. */
 bool storage_close_released(struct storage *st);
 /* Marks the file as dirty and adds it to the current segment's list, so that it is synced before that segment
  * is retired. */
