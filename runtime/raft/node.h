@@ -118,6 +118,9 @@ enum raft_rc raft_node_draft(struct raft_node *n, slice state);
 void raft_node_save_draft(struct raft_node *n);
 /* Both, for a state that speaks of nothing but itself. */
 enum raft_rc raft_node_snapshot_soon(struct raft_node *n, slice state);
+/* For a group whose files are about to be removed: gives up the drafts, and lets the storage skip the one
+ * that it has not begun to write. */
+void raft_node_cancel_drafts(struct raft_node *n);
 /* Gives up the drafts before a close. Returns true if the storage is writing one, and then calls `ended` with
  * the host's context afterwards. That may close the node. */
 bool raft_node_await_drafts(struct raft_node *n, void (*ended)(void *ctx));

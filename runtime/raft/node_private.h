@@ -54,6 +54,7 @@ struct saving {
     struct draft draft;
     bool out;
     bool is_void;             /* A newer snapshot has superseded this one, and may have removed its file. */
+    atomic_bool is_cancelled; /* see raft_node_cancel_drafts */
     void (*ended)(void *ctx); /* The callback of raft_node_await_drafts, or NULL. */
 };
 

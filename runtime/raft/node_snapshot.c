@@ -66,7 +66,7 @@ enum raft_rc raft_node_draft(struct raft_node *n, slice state)
 static int write_draft(struct storage_job *job)
 {
     const struct saving *s = CONTAINER_OF(job, struct saving, job);
-    return raft_files_save_draft(&s->node->files, &s->draft.file);
+    return s->is_cancelled ? 0 : raft_files_save_draft(&s->node->files, &s->draft.file);
 }
 
 static void on_written(struct storage_job *job, int rc)
@@ -118,6 +118,12 @@ enum raft_rc raft_node_snapshot_soon(struct raft_node *n, slice state)
     if (rc == RAFT_OK)
         raft_node_save_draft(n);
     return rc;
+}
+
+void raft_node_cancel_drafts(struct raft_node *n)
+{
+    raft_node_void_drafts(n);
+    n->saving.is_cancelled = true;
 }
 
 bool raft_node_await_drafts(struct raft_node *n, void (*ended)(void *ctx))

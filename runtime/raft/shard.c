@@ -526,6 +526,8 @@ static void free_group(struct raft_group *g)
         raft_node_sync_submit(g->node, on_synced, g);
         return;
     }
+    if (g->remove)
+        raft_node_cancel_drafts(g->node);
     if (raft_node_await_drafts(g->node, on_drafts_ended))
         return;
     if (!g->remove)

@@ -600,6 +600,26 @@ static void a_draft_that_fails_or_is_overtaken_changes_nothing(void)
     host_free(h);
 }
 
+/* A consumer's move removes its group soon after the first snapshot, which may still wait for the storage. */
+static void a_cancelled_draft_costs_no_fsync_and_leaves_the_log(void)
+{
+    struct host *h = host_new();
+    start_with_storage(h);
+    draft(h, "cancelled");
+    work(h);
+    const uint64_t *calls = sim_disk_counts(h->disk)->calls, before = calls[SIM_SYNC] + calls[SIM_SYNC_DIR];
+    raft_node_save_draft(h->node);
+    raft_node_cancel_drafts(h->node);
+    work(h);
+    CU_ASSERT_EQUAL(calls[SIM_SYNC] + calls[SIM_SYNC_DIR], before);
+    CU_ASSERT_EQUAL(status(h).snapshot_index, 0);
+    end_with_storage(h);
+    start_with_storage(h);
+    CU_ASSERT(h->in_turn && h->entries == 1);
+    end_with_storage(h);
+    host_free(h);
+}
+
 static void a_power_cut_leaves_the_draft_or_the_log(void)
 {
     bool cut = true;
@@ -691,6 +711,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_follower_keeps_the_received_buffer_if_the_log_stores_those_bytes),
     UNIT_TEST(a_draft_takes_the_place_of_the_log_when_the_storage_has_written_it),
     UNIT_TEST(a_draft_that_fails_or_is_overtaken_changes_nothing),
+    UNIT_TEST(a_cancelled_draft_costs_no_fsync_and_leaves_the_log),
     UNIT_TEST(a_power_cut_leaves_the_draft_or_the_log),
     UNIT_TEST(a_failed_read_at_the_start_does_not_cut_the_log),
 };
