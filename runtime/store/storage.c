@@ -528,7 +528,8 @@ static void gather_jobs(struct storage *st)
 {
     struct gather *g = &st->gather;
     if (gather_waits(g, st->requests, monotonic_ns())) {
-        const struct timespec until = {.tv_sec = g->until / 1000000000, .tv_nsec = g->until % 1000000000};
+        const struct timespec until = {.tv_sec = (time_t)(g->until / 1000000000),
+                                       .tv_nsec = (long)(g->until % 1000000000)};
         st->awaited_requests = g->goal;
         while (st->awaited_requests != 0 && pthread_cond_timedwait(&st->gathered, &st->lock, &until) == 0) {
         }
