@@ -32,8 +32,11 @@ static bool is_offline_or_silent(const struct js_node *n, raft_id id)
         return p->reported_at != 0 && env_mono_ns(n->options.env) - p->reported_at > NO_STATSZ_NS;
     bool leads = meta != NULL && js_cluster_leads(n->cluster);
     for (size_t i = 0; leads && raft_peer_at(raft_node_raft(raft_group_node(meta)), i, &s); i++) {
-        if (s.id == id)
-            return s.last_heard > 0 && raft_group_now(meta) - s.last_heard > SILENT_NS;
+        if (s.id != id)
+            continue;
+        /* A member that hung before the election has never replied to this leader. */
+        int64_t since = s.last_heard > 0 ? s.last_heard : js_group_state(meta).leader_since;
+        return since > 0 && raft_group_now(meta) - since > SILENT_NS;
     }
     return false;
 }

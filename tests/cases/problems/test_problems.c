@@ -1149,6 +1149,24 @@ static void a_majority_that_falls_silent_is_a_lost_quorum(void)
     }
 }
 
+/* The new meta leader has never had a reply from the member. */
+static void a_member_that_hung_before_an_election_is_offline(void)
+{
+    begin_wiped();
+    for (unsigned i = 0; i < 3; i++)
+        start_member(i, ROUTE(1) ROUTE(2) ROUTE(3), "jetstream { store_dir: \"/data\" }");
+    wait_seconds(15);
+    NEED(rig_lead_meta(&rig, 0));
+    rig_kill(&rig, 1);
+    start_member(1, ROUTE(1) ROUTE(2) ROUTE(3), "jetstream { store_dir: \"/data\" }");
+    wait_seconds(5);
+    sim_server_stall(rig.servers[2], SIM_STALL_ALL);
+    NEED(rig_lead_meta(&rig, 1));
+    CU_ASSERT(await_line(1, PROBLEM_SERVER_OFFLINE, ": Server s3 is offline: it is connected", 40));
+    sim_server_stall(rig.servers[2], SIM_STALL_NONE);
+    end();
+}
+
 static void a_consumer_on_a_member_without_room_is_offline(void)
 {
     begin(3);
@@ -1322,6 +1340,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_consumer_that_is_created_again_and_again_is_no_problem),
     UNIT_TEST(a_power_cut_after_early_acks_fails_no_stream),
     UNIT_TEST(a_majority_that_falls_silent_is_a_lost_quorum),
+    UNIT_TEST(a_member_that_hung_before_an_election_is_offline),
     UNIT_TEST(a_consumer_on_a_member_without_room_is_offline),
     UNIT_TEST(bounded_streams_are_no_problem),
     UNIT_TEST(a_problem_is_silenced_for_one_stream_or_consumer),
