@@ -228,11 +228,13 @@ static bool gives_back(slice block, const struct codec_value *headers, unsigned 
     return out.len == block.len && codec_out_ok(&out) && memcmp(out.ptr, block.ptr, block.len) == 0;
 }
 
+/* Returns true if each name can be a key in JSON and MessagePack, and is read back unchanged. */
 static bool names_fit(const struct codec_value *headers)
 {
     for (size_t i = 0; i < headers->object.count; i++) {
         slice key = headers->object.items[i].key;
-        if (key.len > 200 || (key.len >= 4 && slice_eq_str(slice_from(key, key.len - 4), "_b64")))
+        if (key.len > 200 || !utf8_valid(key) ||
+            (key.len >= 4 && slice_eq_str(slice_from(key, key.len - 4), "_b64")))
             return false;
     }
     return true;

@@ -118,6 +118,10 @@ static void test_headers(void)
         "\"headers_raw\":\"NATS/1.0\\r\\nA:  1 \\r\\n\\r\\n\",\"payload\":\"\"}\n"
         "{\"event\":\"HPUB\",\"offset\":112,\"subject\":\"f\",\"size\":25,"
         "\"headers_raw\":\"NATS/1.0\\r\\nA_b64: 1234\\r\\n\\r\\n\",\"payload\":\"\"}\n");
+    /* A key of JSON cannot hold a name that is not UTF-8. */
+    stream_is(CODEC_NATS, FROM, 0, BYTES("HPUB f 18 18\r\nNATS/1.0\r\n\xc1: 1\r\n\r\n\r\n"),
+              "{\"event\":\"HPUB\",\"offset\":0,\"subject\":\"f\",\"size\":18,"
+              "\"headers_raw_b64\":\"TkFUUy8xLjANCsE6IDENCg0K\",\"payload\":\"\"}\n");
 }
 
 static void test_server(void)
