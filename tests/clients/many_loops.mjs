@@ -14,7 +14,7 @@ const anonymousMib = (peer) => Number(/RssAnon:\s*(\d+)/.exec(inProc(peer, 'stat
 
 const probe = await Peer.start();
 const onMidge = await isMidge(probe.port);
-const isSanitized = /lib[at]san/.test(inProc(probe, 'maps'));
+const isSanitized = /__[at]san_init/.test(readFileSync(`/proc/${probe.child.pid}/exe`, 'latin1'));
 await probe.close();
 if (!onMidge || isSanitized)
     skip('this measures the allocator of midge, which a sanitizer replaces');
