@@ -1,8 +1,9 @@
 /* closed.h: the connections that closed last, for monitoring.
  *
  * A ring of views, the oldest dropped first: at most `max` of them (max_closed_clients), and at most
- * CLOSED_SUBS_TOTAL subscriptions with them. All functions may be called from any thread; the lock is held
- * for as long as it takes to count references. */
+ * CLOSED_SUBS_TOTAL subscriptions with them. A high limit takes no memory until connections have closed. If
+ * the ring cannot grow, it drops the oldest view early. All functions may be called from any thread; the lock
+ * is held for as long as it takes to count references, or to copy the slots of a ring that grows. */
 #ifndef CLIENT_CLOSED_H
 #define CLIENT_CLOSED_H
 

@@ -3,7 +3,6 @@
 #include "base/hash.h"
 #include "base/s2.h"
 #include "base/size.h"
-#include "client/closed.h"
 #include "net/tls_groups.h"
 #include "unit.h"
 
@@ -30,7 +29,6 @@ static void test_large_limits_do_not_wrap(void)
     CU_ASSERT_EQUAL(size_clamp(7), 7);
     CU_ASSERT(size_clamp(INT64_C(1) << 32) >= INT32_MAX);
     CU_ASSERT_EQUAL(size_clamp(INT64_MAX), PTRDIFF_MAX);
-    CU_ASSERT_PTR_NULL(closed_ring_new(SIZE_MAX / sizeof(void *) + 2));
 }
 
 static void test_literal_of_4_gib_is_refused(void)
