@@ -36,6 +36,17 @@ export async function shell(peer, line, env = {}) {
     return (await running).stdout;
 }
 
+// Runs in the page. Returns each box whose content is too wide, with its widths and the first elements that stick out.
+function findCutOff() {
+    const label = (e) => `${e.localName}.${e.className}: ${e.textContent.slice(0, 80)}`;
+    return [document.documentElement, ...document.querySelectorAll('.rows, .card, dialog')].filter((box) => box.scrollWidth > box.clientWidth + 1)
+        .map((box) => {
+            const edge = box.getBoundingClientRect().left + box.clientLeft + box.clientWidth + 1;
+            const outside = [...box.querySelectorAll('*')].filter((e) => e.getBoundingClientRect().right > edge).slice(0, 5).map(label);
+            return { box: label(box), width: box.clientWidth, content: box.scrollWidth, outside };
+        });
+}
+
 export class User {
     // Gets each command that the console has shown for a change that the user then makes.
     onCommand = async () => {};
@@ -175,8 +186,7 @@ export class User {
         await this.shoot(name);
         for (const [look, width] of [['narrow', 375], ['light', 1280]]) {
             await this.tab.resize(width, 800);
-            assert.deepEqual(await this.tab.run(() => [document.documentElement, ...document.querySelectorAll('.rows, .card, dialog')]
-                .filter((e) => e.scrollWidth > e.clientWidth + 1).map((e) => e.textContent.slice(0, 80))), [], `${name} is cut off (${look})`);
+            assert.deepEqual(await this.tab.run(findCutOff), [], `${name} is cut off (${look})`);
         }
         assert.deepEqual(await this.tab.run(() => [document.querySelectorAll('img:not(.brand img), u').length, window.hit ?? 0, window.violations]), [0, 0, []]);
         assert.doesNotMatch((await this.texts('body'))[0], /undefined|NaN|\[object/);
