@@ -188,10 +188,11 @@ static void send_reply(const struct consumer *c, slice to, bool release, const s
             codec_json_put_string(&w, "left_reason", slice_str(r->why_left));
     }
     codec_json_put_bool(&w, "more", more);
-    if (more)
+    if (r != NULL && more) {
         codec_json_put_uint(&w, "next_seq", r->at);
-    if (more && !release)
-        codec_json_put_uint(&w, "end_seq", r->body.end_seq);
+        if (!release)
+            codec_json_put_uint(&w, "end_seq", r->body.end_seq);
+    }
     codec_json_object_end(&w);
     const struct consumer_message m = {.how = CONSUMER_SEND_REPLY, .to = to, .data = codec_out_slice(&out)};
     if (codec_out_ok(&out))
