@@ -25,7 +25,8 @@ export async function startMonitored(config, program) {
 }
 
 // Starts a server for each of `programs`; undefined is the one under test. `config` is a text, or a function of the index.
-export async function startCluster(config, programs = [undefined, undefined, undefined]) {
+// A server's name is `prefix` and its index.
+export async function startCluster(config, programs = [undefined, undefined, undefined], prefix = 's') {
     const routes = [];
     while (routes.length < programs.length)
         routes.push(await freePort());
@@ -33,7 +34,7 @@ export async function startCluster(config, programs = [undefined, undefined, und
     const tls = `tls { cert_file: "${certs}/peer.pem", key_file: "${certs}/peer-key.pem", ca_file: "${certs}/ca.pem", timeout: 10 }`;
     const peers = [];
     for (const [i, port] of routes.entries())
-        peers.push(await startMonitored(`server_name: s${i}\ncluster { name: east, listen: "127.0.0.1:${port}", routes: ${urls}, ${tls} }
+        peers.push(await startMonitored(`server_name: ${prefix}${i}\ncluster { name: east, listen: "127.0.0.1:${port}", routes: ${urls}, ${tls} }
             ${typeof config === 'function' ? config(i) : config}`, programs[i]));
     return peers;
 }

@@ -170,11 +170,14 @@ async function operatorMode(user) {
     return peer;
 }
 
+// It is wider than a phone's screen, like the text that stands for an unknown name after a restart.
+const LONG_NAME = 'production-messaging-eu-central-1-availability-zone-a-node-';
+
 // One server after the other restarts between the jobs, the console's own included. The page is never loaded again.
 async function rollingRestart(user) {
     const ports = [await freePort(), await freePort(), await freePort()];
     const peers = await startCluster((i) => `${jetstreamOn(i)}authorization { user: admin, password: s3cret }\nmqtt { listen: "127.0.0.1:-1" }
-        websocket { listen: "127.0.0.1:${ports[i]}", no_tls: true, same_origin: true, console: true }`);
+        websocket { listen: "127.0.0.1:${ports[i]}", no_tls: true, same_origin: true, console: true }`, undefined, LONG_NAME);
     const healthy = () => Promise.all(peers.map((peer) => shell(peer, `midge health --wait 90s ${peer.url}`)));
     await healthy();
     const site = Object.assign(await Site.open([peers[0]], ADMIN), { replicas: 3 });
