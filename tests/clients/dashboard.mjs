@@ -11,6 +11,7 @@ import { ACCOUNTS, addConsumer, addExamples, addStream, closeCluster, eventually
 import { nats, runAll } from './peer.mjs';
 import { expectWarnings, PLAINTEXT } from './warnings.mjs';
 
+const NODE = 'production-messaging-eu-central-1-availability-zone-a-node-'; // wider than a phone's screen
 const SIZES = { desktop: [1360, 800], phone: [375, 700] };
 const LONG = 'L'.repeat(200);
 
@@ -45,7 +46,7 @@ async function inspect(tab, name) {
 }
 
 async function browse(tab) {
-    await rows(tab, (r) => assert.deepEqual(r.map((s) => [s.Server, s.State]), [['s0', 'ok'], ['s1', 'ok'], ['s2', 'ok']]));
+    await rows(tab, (r) => assert.deepEqual(r.map((s) => [s.Server, s.State]), [0, 1, 2].map((i) => [NODE + i, 'ok'])));
     await eventually('a chart', async () => assert(await tab.run(() => document.querySelector('polyline').points.length > 1)));
     await sees(tab, '.charts svg', /now.*−5 min/);
     await inspect(tab, 'overview');
@@ -95,10 +96,10 @@ async function browse(tab) {
 async function watchFailures(tab, peers) {
     await click(tab, 'Overview', 'nav');
     await peers[2].stop('SIGKILL');
-    await sees(tab, '#banner.error', /Server s2 is offline.*1 stream is offline: APP > SOLO.*1 stream has a replica that is offline or behind: APP > ORDERS/);
+    await sees(tab, '#banner.error', /Server \S+-2 is offline.*1 stream is offline: APP > SOLO.*1 stream has a replica that is offline or behind: APP > ORDERS/);
     await rows(tab, (r) => assert.deepEqual(r.map((s) => s.State), ['ok', 'ok', 'offline']));
     await inspect(tab, 'dead-server');
-    await click(tab, 's1');
+    await click(tab, `${NODE}1`);
     await sees(tab, '#view', /Streams on this server.*ORDERS/);
     await inspect(tab, 'server');
 
@@ -119,7 +120,7 @@ expectWarnings({
 
 await runAll({
     async 'the dashboard follows a cluster through failures, behind a password and a base path'() {
-        const peers = await startCluster((i) => `${jetstreamOn(i)}${ACCOUNTS}\nhttp_base_path: /ops\nhttp_user: ops\nhttp_password: secret`);
+        const peers = await startCluster((i) => `${jetstreamOn(i)}${ACCOUNTS}\nhttp_base_path: /ops\nhttp_user: ops\nhttp_password: secret`, undefined, NODE);
         const nc = await peers[0].connect({ user: 'app', pass: 'p', name: `<u>${HOSTILE}` });
         nc.subscribe('<u>.watched');
         await addExamples(nc, nats.headers);
