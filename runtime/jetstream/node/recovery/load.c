@@ -58,7 +58,8 @@ static struct js_unrecovered *mark_unrecovered(struct js_account *a, const char 
         return NULL;
     *l = (struct js_unrecovered){.next = a->unrecovered};
     memcpy(l->name, name, len);
-    return a->unrecovered = l;
+    a->unrecovered = l;
+    return l;
 }
 
 static struct js_unrecovered *find_unrecovered(const struct js_account *a, slice stream)
