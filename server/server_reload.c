@@ -64,9 +64,9 @@ static void run_routes(struct net_task *task, struct net_loop *l)
     struct server *s = ((struct control_task *)task)->server;
     const struct options *o = settings_options(client_settings(&s->host));
     struct arena *arena = arena_new(0);
-    const struct client_places urls =
-        arena == NULL ? (struct client_places){0}
-                      : server_client_urls(o, server_port(s), atomic_load(&s->websocket_port), arena);
+    struct client_places urls = {0};
+    if (arena != NULL)
+        urls = server_client_urls(o, server_port(s), atomic_load(&s->websocket_port), arena);
     (void)l;
     server_cluster_reload(s->fabric, o, arena == NULL || arena_failed(arena) ? NULL : &urls,
                           ((struct routes_task *)task)->tls, server_log(s));

@@ -128,7 +128,7 @@ void mqtt_properties_expose(slice lines, mqtt_trace_check *may_trace, void *ctx,
     while (lines.len > 0 && (end = memchr(lines.ptr, '\n', lines.len)) != NULL) {
         slice line = slice_first(lines, (size_t)(end - lines.ptr) + 1);
         const slice prefix = SLICE_LIT(ESCAPED ":");
-        struct codec_mqtt_property p;
+        struct codec_mqtt_property p = {0};
         void *memory = NULL;
         if (slice_starts(line, prefix))
             memory = unescape(slice_from(slice_first(line, line.len - 2), prefix.len), &p);
