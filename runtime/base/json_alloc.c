@@ -11,7 +11,9 @@ enum { ROOM_LEAST = 512, ROOM_PER_BYTE = 128 };
 void *json_read_alloc(const struct codec_json_table *table, void *into, slice json,
                       struct codec_json_options options, struct codec_json_error *error)
 {
-    size_t room = ROOM_LEAST + 2 * json.len, most = ROOM_LEAST + ROOM_PER_BYTE * json.len;
+    /* With a size_t of 32 bits, this bound would wrap around at 32 MiB of JSON. */
+    const uint64_t most = ROOM_LEAST + ROOM_PER_BYTE * (uint64_t)json.len;
+    size_t room = ROOM_LEAST + 2 * json.len;
     *error = (struct codec_json_error){.kind = CODEC_JSON_E_ROOM};
     for (; error->kind == CODEC_JSON_E_ROOM && room <= most; room *= 2) {
         void *block = malloc(room);

@@ -1,6 +1,7 @@
 /* What differs between processors and library versions. `./build.sh cross` runs it on 32 bits, too. */
 #include "base/disk.h"
 #include "base/hash.h"
+#include "base/json_alloc.h"
 #include "base/s2.h"
 #include "base/size.h"
 #include "net/tls_groups.h"
@@ -29,6 +30,31 @@ static void test_large_limits_do_not_wrap(void)
     CU_ASSERT_EQUAL(size_clamp(7), 7);
     CU_ASSERT(size_clamp(INT64_C(1) << 32) >= INT32_MAX);
     CU_ASSERT_EQUAL(size_clamp(INT64_MAX), PTRDIFF_MAX);
+}
+
+struct named {
+    slice name;
+};
+
+static void test_document_of_32_mib_is_read(void)
+{
+    static const struct codec_json_field fields[] = {
+        CODEC_JSON_FIELD(struct named, name, "name", CODEC_JSON_T_STRING, 0)};
+    static const struct codec_json_table table = CODEC_JSON_TABLE("named", struct named, fields);
+    static const char start[] = "{\"name\":\"x\"";
+    const size_t len = (size_t)32 << 20;
+    struct codec_json_error error;
+    struct named read = {0};
+    uint8_t *json = malloc(len);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(json);
+    memset(json, ' ', len);
+    memcpy(json, start, sizeof start - 1);
+    json[len - 1] = '}';
+    void *memory =
+        json_read_alloc(&table, &read, slice_make(json, len), (struct codec_json_options){0}, &error);
+    CU_ASSERT(memory != NULL && slice_eq_str(read.name, "x"));
+    free(memory);
+    free(json);
 }
 
 static void test_literal_of_4_gib_is_refused(void)
@@ -108,8 +134,10 @@ static void test_hybrid_key_exchange_where_openssl_has_it(void)
     EVP_KEYMGMT_free(hybrid);
 }
 
-static const struct unit_test tests[] = {
-    UNIT_TEST(test_hash_is_the_same_without_128_bits), UNIT_TEST(test_large_limits_do_not_wrap),
-    UNIT_TEST(test_literal_of_4_gib_is_refused), UNIT_TEST(test_file_beyond_4_gib),
-    UNIT_TEST(test_hybrid_key_exchange_where_openssl_has_it)};
+static const struct unit_test tests[] = {UNIT_TEST(test_hash_is_the_same_without_128_bits),
+                                         UNIT_TEST(test_large_limits_do_not_wrap),
+                                         UNIT_TEST(test_document_of_32_mib_is_read),
+                                         UNIT_TEST(test_literal_of_4_gib_is_refused),
+                                         UNIT_TEST(test_file_beyond_4_gib),
+                                         UNIT_TEST(test_hybrid_key_exchange_where_openssl_has_it)};
 UNIT_MAIN("portable", tests)

@@ -30,7 +30,7 @@ static void test_a_large_state_waits_for_the_last_upgrade(void)
     CU_ASSERT_EQUAL(c.proposed, 1);
     c.peers[1].large_entries = true;
     f = (struct js_failure){0};
-    CU_ASSERT_TRUE(adopt(&c, "c", len, &f));
+    CU_ASSERT_FATAL(adopt(&c, "c", len, &f));
     CU_ASSERT_EQUAL(c.proposed, 2);
     CU_ASSERT_EQUAL(meta_engine_consumer(cluster_stream(&c, "S"), SLICE_LIT("c"))->state.len, len);
     cluster_close(&c);
