@@ -1,6 +1,7 @@
 /* Restores of what anybody may have made: nothing but a whole stream comes of them, in its place or not at
  * all. */
 #include "restore_rig.h"
+#include "store/backup_json.h"
 #include "store/format/record.h"
 
 /* covers: ST-234 */
@@ -162,6 +163,34 @@ static void test_names_in_a_configuration(void)
     check_meta("{\"\\u004eame\":\"x\",\"a\":1}", MADE ",\"a\":1}");
 }
 
+/* A bound beyond the backup's last message would count the restored queue's next jobs as skipped. */
+static void test_skipped_jobs_end_with_the_backup(void)
+{
+    const struct consumer_state ahead = {.delivered.stream = 9, .skipped_through = 9, .filters = 1};
+    struct consumer_state read = {0};
+    struct byte_buf json = {0};
+    slice config;
+    backup_put_consumer(&json, &(struct backup_consumer){.config = SLICE_LIT("{}"), .state = &ahead}, 5);
+    CU_ASSERT_EQUAL(backup_get_consumer(buf_view(&json), &config, &read), STORE_OK);
+    CU_ASSERT(read.skipped_through == 5 && read.filters == 1);
+    consumer_state_free(&read);
+    buf_free(&json);
+}
+
+static void test_skipped_jobs_beyond_every_sequence(void)
+{
+    for (uint64_t seq = STORE_SEQUENCE_MAX; seq <= STORE_SEQUENCE_MAX + 1; seq++) {
+        struct consumer_state read = {0};
+        char json[128];
+        slice config;
+        snprintf(json, sizeof json, "{\"config\":{},\"state\":{},\"midge_skipped_through\":%llu}",
+                 (unsigned long long)seq);
+        CU_ASSERT_EQUAL(backup_get_consumer(slice_str(json), &config, &read),
+                        seq > STORE_SEQUENCE_MAX ? STORE_CORRUPT : STORE_OK);
+        consumer_state_free(&read);
+    }
+}
+
 /* A tar header gets its checksum anew, so that what was changed in it is looked at. */
 static void sum_again(uint8_t *h)
 {
@@ -313,11 +342,18 @@ static void test_consumers_do_not_delay_a_chunk(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_extended_headers),   UNIT_TEST(test_bad_extended_headers),
-    UNIT_TEST(test_sizes_that_lie),     UNIT_TEST(test_subjects_that_cannot_be),
-    UNIT_TEST(test_far_sequences),      UNIT_TEST(test_names_in_a_configuration),
-    UNIT_TEST(test_any_bytes),          UNIT_TEST(test_parts_of_a_consumer),
-    UNIT_TEST(test_gap_within_a_block), UNIT_TEST(test_consumers_do_not_delay_a_chunk),
+    UNIT_TEST(test_extended_headers),
+    UNIT_TEST(test_bad_extended_headers),
+    UNIT_TEST(test_sizes_that_lie),
+    UNIT_TEST(test_subjects_that_cannot_be),
+    UNIT_TEST(test_far_sequences),
+    UNIT_TEST(test_names_in_a_configuration),
+    UNIT_TEST(test_any_bytes),
+    UNIT_TEST(test_parts_of_a_consumer),
+    UNIT_TEST(test_gap_within_a_block),
+    UNIT_TEST(test_consumers_do_not_delay_a_chunk),
+    UNIT_TEST(test_skipped_jobs_end_with_the_backup),
+    UNIT_TEST(test_skipped_jobs_beyond_every_sequence),
 };
 
 UNIT_MAIN("store restore", tests)
