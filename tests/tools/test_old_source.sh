@@ -4,7 +4,7 @@
 cd "$(dirname "$0")/../.." || exit
 . tests/tools/check.sh
 . tests/tools/consumer.sh
-releases=(91a790f2 153b45f7 2a4934df 9438a35c 315967e 0498dfd)
+releases=(9a8e9bc0 91a790f2 153b45f7 2a4934df 9438a35c 315967e 0498dfd)
 for release in "${releases[@]}"; do
     git cat-file -e "$release^{commit}" 2>/dev/null || skip "the git history lacks release $release"
 done

@@ -206,6 +206,14 @@ static void test_stores_of_0_5_0(void)
     open_twice("91a790f2/cluster-killed", SERVERS_MAX);
 }
 
+static void test_stores_of_0_6_0(void)
+{
+    open_twice("9a8e9bc0/stopped", 1);
+    open_twice("9a8e9bc0/killed", 1);
+    open_twice("9a8e9bc0/cluster-stopped", SERVERS_MAX);
+    open_twice("9a8e9bc0/cluster-killed", SERVERS_MAX);
+}
+
 /* Runs `midge store verify` on a fixture, after a shell command in its directory `jetstream`. */
 static int verify(const char *fixture, const char *command)
 {
@@ -291,6 +299,7 @@ static const struct unit_test tests[] = {UNIT_TEST(test_go_server_reads_recorded
                                          UNIT_TEST(test_one_server_of_0_4_0),
                                          UNIT_TEST(test_cluster_of_0_4_0),
                                          UNIT_TEST(test_stores_of_0_5_0),
+                                         UNIT_TEST(test_stores_of_0_6_0),
                                          UNIT_TEST(test_a_gap_that_the_journal_fills_is_no_damage),
                                          UNIT_TEST(test_file_times_alone_prove_nothing)};
 UNIT_MAIN("store upgrade", tests)
