@@ -178,7 +178,7 @@ struct opt_jetstream {
     bool balance_leaders;
     bool pin_settings;
     bool keep_last_copies, keep_memory_streams, require_mounts;
-    bool duplicates_first, expire_to_dead_letter, start_seq_once, exclusive_copies;
+    bool expire_to_dead_letter, start_seq_once, exclusive_copies;
 };
 
 /* ---- cluster ----------------------------------------------------------------------------------------------

@@ -396,7 +396,7 @@ static const struct opt_key keys[] = {
             OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "midge only. Refuse a reload that takes JetStream from an account whose memory streams have "
             "messages."),
-    SWITCH(duplicates_first, "Check `Nats-Msg-Id` before an expected sequence, as a replicated stream does."),
+    OPT_RETIRED("duplicates_first"),
     SWITCH(expire_to_dead_letter, "Outside buckets, make `auto` the default of `midge.expire_after`."),
     SWITCH(start_seq_once, "Do not apply a source's `opt_start_seq` to an origin that was created again."),
     SWITCH(exclusive_copies,

@@ -37,7 +37,6 @@ static const struct safe_key {
     SETS(RELEASE_0_6_0, jetstream.require_mounts),
     SETS(RELEASE_0_6_0, jetstream.keep_last_copies),
     SETS(RELEASE_0_6_0, jetstream.keep_memory_streams),
-    SETS(RELEASE_0_6_0, jetstream.duplicates_first),
     SETS(RELEASE_0_6_0, jetstream.expire_to_dead_letter),
     SETS(RELEASE_0_6_0, jetstream.start_seq_once),
     SETS(RELEASE_0_6_0, jetstream.exclusive_copies),

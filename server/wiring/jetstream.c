@@ -246,7 +246,6 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .queues_give_way_to_all = o->mqtt.queues_give_way_to_all,
         .pins_settings = js->pin_settings,
         .keeps_last_copies = js->keep_last_copies,
-        .duplicates_first = js->duplicates_first,
         .expires_to_dead_letter = js->expire_to_dead_letter,
         .start_seq_once = js->start_seq_once,
         .exclusive_copies = js->exclusive_copies,

@@ -26,11 +26,6 @@ static enum verdict admit_id(struct incoming *d)
     return rule_duplicate(d);
 }
 
-static enum verdict admit_id_first(struct incoming *d)
-{
-    return d->s->options.duplicates_first ? admit_id(d) : VERDICT_PASS;
-}
-
 static enum verdict admit_last_id(struct incoming *d)
 {
     return d->s->options.log.decides ? rule_expected_last_id(d) : VERDICT_PASS;
@@ -153,10 +148,8 @@ static const struct rule {
     {rule_expected_stream, BOTH | HEADERS},
     {rule_ttl_allowed, BOTH | HEADERS | CLIENTS},
     {admit_ttl, STAGED | HEADERS | CLIENTS}, /* direct: rule_ttl, just before the append */
-    /* A duplicate with a wrong expected sequence gets "duplicate" if it is staged, and by default 10071 if it
-       is direct. */
-    {admit_id, STAGED | HEADERS},
-    {admit_id_first, DIRECT | HEADERS | CLIENTS}, /* staged: admit_id */
+    /* The retry of a stored message expects an outdated sequence, so its ID is checked first. */
+    {admit_id, BOTH | HEADERS},
     {rule_no_source, STAGED | HEADERS | CLIENTS},
     {rule_counter, STAGED},
     {admit_last_seq, STAGED | HEADERS},
@@ -165,7 +158,6 @@ static const struct rule {
     {rule_schedule, BOTH | HEADERS | CLIENTS},
     {rule_scheduler, BOTH | HEADERS | CLIENTS},
     {rule_no_source, DIRECT | HEADERS | CLIENTS},
-    {admit_id, DIRECT | HEADERS},
     {rule_expected_last_id, DIRECT | APPLIED | HEADERS}, /* staged: admit_last_id */
     {admit_rollup, BOTH | APPLIED | HEADERS},
     /* Checked again, because a counter or schedule changes the headers; direct: rule_size */

@@ -224,13 +224,11 @@ struct stream_log {
 struct stream_options {
     const struct stream_config *config; /* validated; copied */
     int64_t created;
-    int64_t wall_offset; /* the wall clock minus the monotonic clock */
-    slice domain;        /* the JetStream domain; may be empty */
-    slice account;       /* the account's name */
-    slice account_hash;  /* for consumer_stream.account_hash */
-    bool ack_v2;         /* for consumer_stream.ack_v2 */
-    /* A message's ID is checked before its expected sequences even in an unreplicated stream. */
-    bool duplicates_first;
+    int64_t wall_offset;         /* the wall clock minus the monotonic clock */
+    slice domain;                /* the JetStream domain; may be empty */
+    slice account;               /* the account's name */
+    slice account_hash;          /* for consumer_stream.account_hash */
+    bool ack_v2;                 /* for consumer_stream.ack_v2 */
     bool expires_to_dead_letter; /* for consumer_stream.expires_to_dead_letter */
     /* The server's max_payload, which bounds a rewritten counter message. 0 or less means no limit. */
     int64_t max_payload;

@@ -86,18 +86,17 @@ static int64_t error_of_publish(const char *headers)
 static void retry_a_conditional_publish(void)
 {
 #define FIRST "Nats-Expected-Last-Subject-Sequence: 0\r\n"
-    int conflict = is_safe || rig.count > 1 ? 0 : 10071;
     stream("CREATE", "S", "");
     CU_ASSERT_EQUAL(error_of_publish("Nats-Msg-Id: a\r\n" FIRST), 0);
-    CU_ASSERT_EQUAL(error_of_publish("Nats-Msg-Id: a\r\n" FIRST), conflict);
+    CU_ASSERT_EQUAL(error_of_publish("Nats-Msg-Id: a\r\n" FIRST), 0);
     crash();
-    CU_ASSERT_EQUAL(error_of_publish("Nats-Msg-Id: a\r\nNats-Expected-Last-Sequence: 0\r\n"), conflict);
+    CU_ASSERT_EQUAL(error_of_publish("Nats-Msg-Id: a\r\nNats-Expected-Last-Sequence: 0\r\n"), 0);
     CU_ASSERT_EQUAL(error_of_publish("Nats-Msg-Id: b\r\n" FIRST), 10071);
 }
 
 static void the_retry_of_a_stored_publish_is_a_duplicate(void)
 {
-    play("duplicates_first: true", retry_a_conditional_publish);
+    play("", retry_a_conditional_publish);
 }
 
 static void let_jobs_expire(void)

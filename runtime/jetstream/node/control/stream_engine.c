@@ -123,7 +123,6 @@ struct stream *hosted_engine_new(struct hosted_stream *h, const struct stream_co
                                .account = h->account->name,
                                .account_hash = slice_make(hash, sizeof hash),
                                .ack_v2 = node->options.ack_v2,
-                               .duplicates_first = node->options.duplicates_first,
                                .expires_to_dead_letter = node->options.expires_to_dead_letter,
                                .max_payload = atomic_load(&node->max_payload),
                                .memory = node->options.env->memory,

@@ -726,10 +726,10 @@ static void test_safe_defaults(void)
     static char page[1 << 15];
     const char *key;
     bool on;
-    struct loaded l =
-        load_text("hardening { map_wills: false }\nSafe_Defaults: 0.6.0\njetstream {}\nmqtt { port: 1 }");
+    struct loaded l = load_text(
+        "hardening { limit_consumers: false }\nSafe_Defaults: 0.6.0\njetstream {}\nmqtt { port: 1 }");
     CU_ASSERT_PTR_NOT_NULL_FATAL(l.o);
-    CU_ASSERT_TRUE(l.o->hardening.check_targets && l.o->jetstream.pin_settings && !l.o->hardening.map_wills);
+    CU_ASSERT_TRUE(l.o->hardening.check_targets && !l.o->hardening.limit_consumers);
     CU_ASSERT_PTR_NULL(options_newer_safe_defaults(l.o));
     config_folder_leave(&folder);
     FILE *f = fopen("docs/safe-defaults.md", "r");
@@ -738,7 +738,7 @@ static void test_safe_defaults(void)
     page[fread(page, 1, sizeof page - 1, f)] = '\0';
     fclose(f);
     for (size_t i = 0; (key = options_safe_default(l.o, i, &on)) != NULL; i++) {
-        CU_ASSERT_EQUAL(on, strcmp(key, "hardening.map_wills") != 0);
+        CU_ASSERT_EQUAL(on, strcmp(key, "hardening.limit_consumers") != 0);
         CU_ASSERT_PTR_NOT_NULL(strstr(page, (const char *)arena_printf(l.arena, "`%s`", key).ptr));
     }
     done(&l);
