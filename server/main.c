@@ -428,6 +428,8 @@ static int check(struct program *p)
         return 1;
     }
     print_safe_defaults(o, p->flags.values[FLAG_ADVICE].on);
+    for (const struct opt_notice *n = o->notices; n != NULL; n = n->next)
+        fprintf(stderr, "nats-server: stricter: %.*s\n", LOG_SLICE(n->text));
     for (size_t i = 0; (wrong = options_advice(o, i)) != NULL; i++)
         fprintf(stderr, "nats-server: warning: %s\n", wrong);
     for (size_t i = 0; p->flags.values[FLAG_ADVICE].on && (wrong = options_hints(o, i)) != NULL; i++)

@@ -38,6 +38,7 @@ struct accounts {
     struct jwt **claims; /* or NULL each */
     struct trust *trust;
     struct callout_config *callout;
+    struct permissions **callout_defaults; /* of each account; NULL without a callout */
     const struct oidc_config *oidc;
     size_t account_count;
     struct account *system;
@@ -355,6 +356,35 @@ static bool has_service(const struct accounts *t, const struct account *a)
            (t->callout->account.len == 0 ? a == t->accounts[0] : slice_eq(a->name, t->callout->account));
 }
 
+static bool add_callout_defaults(struct builder *b)
+{
+    struct accounts *t = b->t;
+    if (t->callout == NULL)
+        return true;
+    t->callout_defaults = calloc(t->account_count, sizeof(struct permissions *));
+    if (t->callout_defaults == NULL)
+        return no_memory(b);
+    for (size_t i = 0; i < t->account_count; i++) {
+        const struct account *a = t->accounts[i];
+        const struct permissions_config *cfg = i == 0 ? b->cfg->default_permissions : NULL;
+        if (i > 0 && i <= b->cfg->account_count)
+            cfg = b->cfg->accounts[i - 1].default_permissions;
+        if (cfg == NULL && !has_service(t, a))
+            continue;
+        t->callout_defaults[i] =
+            has_service(t, a) ? permissions_with_service(b, cfg, a->name) : permissions_for(b, cfg, a->name);
+        if (t->callout_defaults[i] == NULL)
+            return false;
+    }
+    return true;
+}
+
+struct permissions *accounts_callout_defaults(const struct accounts *t, const struct account *a)
+{
+    const struct name_entry *e = t->callout == NULL ? NULL : name_index_at(&t->account_index, a->name);
+    return e == NULL ? NULL : t->callout_defaults[e->at];
+}
+
 bool accounts_is_bcrypt(slice p)
 {
     return p.len >= 7 && p.ptr[0] == '$' && p.ptr[1] == '2' && p.ptr[2] >= 'a' && p.ptr[2] <= 'y' &&
@@ -476,7 +506,8 @@ struct accounts *accounts_new(const struct accounts_config *cfg, struct accounts
     t->proxies = proxies_new(cfg->proxies, cfg->proxy_count);
     if (t->bytes == NULL || t->proxies == NULL)
         no_memory(&b);
-    if (t->bytes == NULL || t->proxies == NULL || !add_accounts(&b) || !add_sharing(&b) || !add_users(&b)) {
+    if (t->bytes == NULL || t->proxies == NULL || !add_accounts(&b) || !add_sharing(&b) || !add_users(&b) ||
+        !add_callout_defaults(&b)) {
         accounts_free(t, r);
         return NULL;
     }
@@ -492,6 +523,9 @@ static void table_dead(struct epoch_node *node)
         permissions_unref(t->users[i].permissions);
     for (size_t i = 0; t->claims != NULL && i <= t->account_count; i++)
         jwt_unref(t->claims[i]); /* one more: of an account that could not be added */
+    for (size_t i = 0; t->callout_defaults != NULL && i < t->account_count; i++)
+        permissions_unref(t->callout_defaults[i]);
+    free(t->callout_defaults);
     trust_unref(t->trust);
     drop_sharing(t->held);
     free(t->claims);
@@ -536,6 +570,10 @@ static void leave_sharing(const struct accounts *old, const struct accounts *now
 
 static void note_grants(const struct accounts *t)
 {
+    for (size_t i = 0; t->callout_defaults != NULL && i < t->account_count; i++) {
+        if (permissions_have_grants(t->callout_defaults[i]))
+            t->accounts[i]->has_had_grants = true;
+    }
     for (size_t i = 0; i < t->user_count; i++) {
         if (permissions_have_grants(t->users[i].permissions))
             t->users[i].account->has_had_grants = true;

@@ -55,7 +55,8 @@ struct account_config {
     slice trace_dest;   /* for messages with W3C trace headers; may be empty */
     int trace_sampling; /* percent of them */
     struct jwt *claims; /* operator mode: that describe it; the table takes a reference */
-    /* For the OIDC rules without permissions; may be NULL. Its users have them already. */
+    /* For OIDC rules and users of the callout without permissions; may be NULL. Its users have them already.
+     */
     const struct permissions_config *default_permissions;
 };
 
@@ -95,7 +96,8 @@ struct accounts_config {
     /* Operator mode: users bring tokens, and what accounts give each other in vain is left out. NULL: none.
      * The table takes a reference. */
     struct trust *trust;
-    const struct callout_config *callout;      /* a service decides who comes in; NULL: none */
+    const struct callout_config *callout;                 /* a service decides who comes in; NULL: none */
+    const struct permissions_config *default_permissions; /* of $G, for users of the callout; may be NULL */
     const struct oidc_config *oidc;            /* must live while the table is current; NULL: none */
     void (*note)(void *ctx, const char *text); /* told what is left out; may be NULL */
     void *note_ctx;
@@ -191,6 +193,9 @@ struct jwt *accounts_claims(const struct accounts *t, slice account);
 
 /* The configured one, or NULL. */
 const struct callout_config *accounts_callout(const struct accounts *t);
+/* Returns the permissions of a user of that callout whose JWT has none, in an account of the table. The
+ * table owns them. NULL allows everything. */
+struct permissions *accounts_callout_defaults(const struct accounts *t, const struct account *a);
 /* The configured OIDC issuers, or NULL. They are valid until epoch_leave, if `t` came from accounts_now. */
 const struct oidc_config *accounts_oidc(const struct accounts *t);
 /* The name that people gave an account, for the log and monitoring: else its own. */

@@ -252,13 +252,17 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
              SHOWN(u->audience), SHOWN(c->account));
         return LOGIN_REFUSED;
     }
-    *perms = claimed_permissions(&u->user.limits.permissions, slice_eq((*account)->name, c->account),
-                                 asked->seed, &none);
-    if (*perms == NULL && !none) {
-        fail(a, "user JWT generated invalid permissions");
-        return LOGIN_REFUSED;
+    if (claimed_has_rules(&u->user.limits.permissions)) {
+        *perms = claimed_permissions(&u->user.limits.permissions, slice_eq((*account)->name, c->account),
+                                     asked->seed, &none);
+        if (*perms == NULL) {
+            fail(a, "user JWT generated invalid permissions");
+            return LOGIN_REFUSED;
+        }
+        claimed_mark_grants(*perms, u);
+    } else if (accounts_callout_defaults(t, *account) != NULL) {
+        *perms = permissions_ref(accounts_callout_defaults(t, *account));
     }
-    claimed_mark_grants(*perms, u);
     login_take_callout_limits(out, &u->user.limits);
     out->expires = u->expires;
     if (left > 0 && (out->expires == 0 || asked->now + left < out->expires))

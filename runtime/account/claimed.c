@@ -273,7 +273,8 @@ static struct permission_list list_of(const struct codec_json_strings *texts, st
     return (struct permission_list){items, texts->count};
 }
 
-/* An explicit empty allow list allows nothing, but only if there is a deny rule too. */
+/* Some JWT libraries write an empty allow list for a missing one. So it allows nothing only where the Go
+ * server says so: for publishing, beside a deny rule. */
 static struct permission_rules rules_of(const struct claim_rules *r, struct permission_entry **room)
 {
     bool any = r->allow.count + r->deny.count > 0;
@@ -310,6 +311,7 @@ struct permissions *claimed_permissions(const struct claim_permissions *p, bool 
         config.publish.deny.count++;
     }
     config.subscribe = rules_of(&p->subscribe, &room);
+    config.subscribe.restricted = false;
     config.max_responses = p->responses.max;
     config.response_ns = p->responses.ttl;
     struct permissions *made = permissions_new(&config, NULL);

@@ -49,6 +49,7 @@ static bool compile_rules(const struct permission_rules *rules, struct compiled_
 {
     if ((rules->allow.count > 0 || rules->restricted) && !compile_list(&rules->allow, &out->allow, bad))
         return false;
+    out->allows_nothing = rules->restricted && rules->allow.count == 0;
     for (size_t i = 0; i < rules->allow.count; i++)
         out->allows_by_queue |= rules->allow.items[i].queue.len > 0;
     return compile_named(&rules->allow, &out->named) &&
@@ -173,6 +174,15 @@ static int64_t or_default(int64_t value, int64_t fallback)
     return value == 0 ? fallback : value;
 }
 
+/* Peers and stored rules take an empty allow list for a missing one, so they get a deny entry instead. */
+static struct permission_rules spelled_out(struct permission_rules rules)
+{
+    static const struct permission_entry everything = {{(const uint8_t *)">", 1}, {NULL, 0}};
+    if (rules.restricted && rules.allow.count == 0)
+        rules.deny = (struct permission_list){&everything, 1};
+    return rules;
+}
+
 struct permissions *permissions_new(const struct permissions_config *cfg, slice *bad)
 {
     slice ignored;
@@ -188,14 +198,16 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
     p->response_ns = or_default(cfg->response_ns, PERMISSIONS_RESPONSE_NS_DEFAULT);
     p->seed = cfg->seed;
     p->has_grants = cfg->has_grants;
-    struct permission_rules publish = cfg->publish, subscribe = cfg->subscribe;
+    struct permissions_config shown = *cfg;
+    shown.publish = cfg->responses ? cfg->publish : spelled_out(cfg->publish);
+    shown.subscribe = spelled_out(cfg->subscribe);
+    struct permission_rules publish = shown.publish, subscribe = shown.subscribe;
     publish.restricted = publish.restricted || cfg->responses;
-    subscribe.restricted = false; /* an empty subscribe list is always an absent one */
     p->read_rules.grow = grow_text;
     read_rules_write(&p->read_rules, &subscribe);
     if (!compile_rules(&publish, &p->publish, bad) || !compile_rules(&subscribe, &p->subscribe, bad) ||
         (cfg->replies.count > 0 && !compile_list(&cfg->replies, &p->replies, bad)) ||
-        !find_inbox_prefix(p, &subscribe.allow) || !write_json(p, cfg) || !codec_out_ok(&p->read_rules)) {
+        !find_inbox_prefix(p, &subscribe.allow) || !write_json(p, &shown) || !codec_out_ok(&p->read_rules)) {
         permissions_unref(p);
         return NULL;
     }
@@ -445,6 +457,8 @@ const char *permissions_rule(const struct permissions *p, bool publish, slice su
     static const struct compiled_rules none;
     const struct compiled_rules *r = p == NULL ? &none : publish ? &p->publish : &p->subscribe;
     const slice forms[] = {subject, reply_prefix_strip(subject)};
+    if (r->allows_nothing && !(publish && p->responses))
+        return "the allow list is empty";
     for (size_t i = 0; r->deny != NULL && i < 2; i++) {
         slice entry = subject_set_find(r->deny, forms[i], queue);
         if (entry.len > 0) {

@@ -30,7 +30,7 @@ struct permission_list {
 struct permission_rules {
     struct permission_list allow;
     struct permission_list deny;
-    bool restricted; /* publish: an empty allow list allows nothing (else it allows all) */
+    bool restricted; /* An empty allow list allows nothing. Otherwise it counts as a missing one. */
 };
 
 enum {

@@ -12,6 +12,7 @@ struct compiled_rules {
     struct subject_set *deny;  /* NULL: nothing */
     struct subject_set *named; /* the entries of `allow` that begin with "$"; NULL: none */
     bool allows_by_queue;      /* an entry of `allow` names a queue */
+    bool allows_nothing;       /* `allow` is empty */
 };
 
 struct permissions {

@@ -1,6 +1,7 @@
 #include "account/principal.h"
 
 #include "account/callout.h"
+#include "account/claimed.h"
 #include "account/reply_prefix.h"
 #include "account/share.h"
 #include "base/duration.h"
@@ -257,13 +258,24 @@ bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *
 
 /* ---- review ---- */
 
+static bool are_alike(const struct permissions *a, const struct permissions *b)
+{
+    if (a == NULL || b == NULL)
+        return a == b;
+    return slice_eq(permissions_json(a), permissions_json(b)) &&
+           permissions_have_grants(a) == permissions_have_grants(b);
+}
+
 /* A user that the configured auth callout service let in is in no table. The service's decision holds for as
- * long as its key is still the configured issuer and the account exists. */
+ * long as its key is still the configured issuer, the account exists, and any default permissions that the
+ * user has got are unchanged. */
 static bool callout_holds(const struct principal *p, const struct accounts *t, const struct login *login)
 {
     const struct callout_config *callout = accounts_callout(t);
     return callout != NULL && slice_eq(callout->issuer, login->user->issuer) &&
-           accounts_find(t, p->account->name) == p->account;
+           accounts_find(t, p->account->name) == p->account &&
+           (claimed_has_rules(&login->user->user.limits.permissions) ||
+            are_alike(p->perms, accounts_callout_defaults(t, p->account)));
 }
 
 /* Returns whether the account of a user JWT still has the claims by which that JWT was judged. */

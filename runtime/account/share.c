@@ -53,7 +53,7 @@ bool share_permits(const struct share *exporter, bool service, slice subject, sl
         if (slice_eq(e->approved[i], importer))
             return true;
     }
-    return e->approved_count == 0;
+    return e->approved_count == 0 && !e->has_empty_list;
 }
 
 static bool same_transform(const struct transform *a, const struct transform *b)

@@ -38,7 +38,7 @@ enum share_response {
 struct export_config {
     bool service;
     slice subject;
-    const slice *accounts; /* The accounts that may import it. An empty list makes the export public. */
+    const slice *accounts; /* The accounts that may import it. NULL makes the export public. */
     size_t account_count;
     /* The position, from 1, of the subject token that must be the importer's name, or 0. */
     int64_t token_position;
@@ -78,7 +78,8 @@ struct share_export {
     int latency_sampling;
     bool allow_trace;
     bool activation;
-    bool closed; /* The export is invalid, so no account may import it. */
+    bool has_empty_list; /* The export is not public, although it may have no approved account. */
+    bool closed;         /* The export is invalid, so no account may import it. */
 };
 
 struct share;

@@ -70,13 +70,21 @@ bool client_read_proxy(struct client *c, slice *in)
         break;
     }
     net_disarm(c->conn.loop, &c->auth_timer);
-    if (e.family != CODEC_PROXY_UNSPEC) {
-        if (!restriction_allows_address(&client_settings(c->host)->proxy_senders, c->ip)) {
-            fail(c, "", "the sender is not in proxy_protocol_from");
-            return false;
-        }
-        codec_proxy_address(e.family, e.source, c->ip);
-        c->port = e.source_port;
+    const struct codec_json_strings *senders = &client_settings(c->host)->proxy_senders;
+    if (e.family == CODEC_PROXY_UNSPEC)
+        return true;
+    if (!restriction_allows_address(senders, c->ip)) {
+        fail(c, "", "the sender is not in proxy_protocol_from");
+        return false;
     }
+    if (senders->count == 0 && !restriction_is_private_address(c->ip)) {
+        log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("public proxy"),
+                        "Ignored the PROXY header of %s, which is a public address: if that is a load "
+                        "balancer, list it in proxy_protocol_from",
+                        c->ip);
+        return true;
+    }
+    codec_proxy_address(e.family, e.source, c->ip);
+    c->port = e.source_port;
     return true;
 }

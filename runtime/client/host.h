@@ -72,7 +72,7 @@ struct client_settings {
     uint32_t max_traced_msg_len; /* 0: no limit */
 
     bool proxy_protocol;                     /* a load balancer may say who the client is */
-    struct codec_json_strings proxy_senders; /* the networks of those; none: all */
+    struct codec_json_strings proxy_senders; /* the networks of those; none: private ones */
     struct hardening hardening;
     enum client_tls_mode tls_mode;
     struct net_tls_context *tls;

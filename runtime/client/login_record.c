@@ -26,6 +26,7 @@ struct record {
     bool has_jwt, has_presented;
     bool anonymous;    /* the server required no login */
     slice callout;     /* the issuer of the configured auth callout */
+    bool defaults;     /* That callout gave no permissions, so the account's default permissions apply. */
     uint64_t oidc;     /* the fingerprint of the rule that admitted an OIDC token */
     slice nkey;        /* The public nkey, if the client logged in as an nkey user of the configuration. */
     uint64_t password; /* a keyed digest of the configured name, and password or token */
@@ -52,6 +53,7 @@ static const struct codec_json_field record_fields[] = {
                             &jwt_table),
     ROW(record, anonymous, BOOL),
     ROW(record, callout, STRING),
+    ROW(record, defaults, BOOL),
     ROW(record, oidc, UINT),
     ROW(record, nkey, STRING),
     ROW(record, password, UINT),
@@ -157,6 +159,7 @@ static bool describe_login(const struct login *l, struct record *r)
     r->has_jwt = l->account != NULL;
     r->has_presented = l->presented != NULL;
     r->callout = r->has_jwt ? SLICE_EMPTY : l->user->issuer;
+    r->defaults = !r->has_jwt && !claimed_has_rules(&l->user->user.limits.permissions);
     return (l->account == NULL || describe_jwt(l->user, l->account, l->called_out, &r->jwt)) &&
            (l->presented == NULL || describe_jwt(l->presented, l->presented_account, false, &r->presented));
 }
@@ -253,9 +256,11 @@ static const char *check_callout_user(struct login_record_check *c, const struct
                                       const struct record *r)
 {
     const struct callout_config *callout = accounts_callout(t);
-    return callout != NULL && slice_eq(callout->issuer, r->callout)
+    if (callout == NULL || !slice_eq(callout->issuer, r->callout))
+        return refuse_unknown(c, r, "the auth callout was removed or has another issuer");
+    return !r->defaults || permissions_publish(accounts_callout_defaults(t, c->account), NULL, c->subject)
                ? NULL
-               : refuse_unknown(c, r, "the auth callout was removed or has another issuer");
+               : forbidden;
 }
 
 /* Returns a reason if the user's password has changed since the login, or NULL. Only a server that has the

@@ -71,6 +71,19 @@ bool restriction_allows_address(const struct codec_json_strings *cidrs, const ch
     return false;
 }
 
+bool restriction_is_private_address(const char *address)
+{
+    static const char *const networks[] = {"127.0.0.0/8",    "10.0.0.0/8",    "172.16.0.0/12",
+                                           "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16",
+                                           "::1/128",        "fc00::/7",      "fe80::/10"};
+    for (size_t i = 0; i < sizeof networks / sizeof networks[0]; i++) {
+        slice network = slice_str(networks[i]);
+        if (restriction_allows_address(&(struct codec_json_strings){&network, 1}, address))
+            return true;
+    }
+    return false;
+}
+
 /* ---- hours ---- */
 
 /* Returns the seconds from `now`, a second of the day, until the window ends. Returns 0 outside the

@@ -20,6 +20,8 @@ bool cidr_block_parse(slice cidr, struct cidr_block *net);
 /* Returns whether the textual IP `address` is in one of the CIDR blocks. An empty list allows every
  * address. */
 bool restriction_allows_address(const struct codec_json_strings *cidrs, const char *address);
+/* Returns whether the textual IP `address` is a loopback, link-local, private or carrier-grade NAT one. */
+bool restriction_is_private_address(const char *address);
 
 /* ---- hours ---- */
 

@@ -15,6 +15,7 @@ struct trust {
     size_t key_count;
     char (*pinned)[CODEC_NKEY_PUBLIC];
     size_t pinned_count;
+    bool has_pinned_list;
     _Atomic uint64_t refusals;
     struct jwt *sentinel;
     char *sentinel_text;
@@ -71,7 +72,8 @@ struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
         add_key(t, cfg->keys[i], false);
     for (size_t i = 0; i < cfg->pinned_count; i++)
         add_pinned(t, cfg->pinned[i]);
-    if (cfg->pinned_count > 0)
+    t->has_pinned_list = cfg->pinned != NULL;
+    if (t->has_pinned_list)
         add_pinned(t, cfg->system_account);
     t->sentinel_text = strndup((const char *)slice_ptr(cfg->sentinel), cfg->sentinel.len);
     t->sentinel = cfg->sentinel.len == 0 ? NULL : jwt_read_kind(cfg->sentinel, JWT_USER, err);
@@ -125,7 +127,7 @@ bool trust_admits(const struct trust *t, slice account)
         if (memcmp(t->pinned[i], account.ptr, account.len) == 0)
             return true;
     }
-    return t->pinned_count == 0;
+    return !t->has_pinned_list;
 }
 
 void trust_count_refusals(struct trust *t, uint64_t more)

@@ -12,7 +12,7 @@ struct trust_config {
     size_t operator_count;
     const slice *keys; /* trusted public keys without a JWT */
     size_t key_count;
-    const slice *pinned; /* the only accounts that may be used; an empty list allows all */
+    const slice *pinned; /* the only accounts that may be used; NULL allows all */
     size_t pinned_count;
     slice system_account; /* is allowed even if `pinned` omits it */
     slice sentinel;       /* the user JWT for clients that present none; empty: they are refused */
@@ -31,7 +31,7 @@ bool trust_has(const struct trust *t, slice key);
 /* Returns whether `key` belongs to an operator with strict signing key usage. Users of the accounts that
  * it signs must be issued by a signing key of the account. */
 bool trust_is_strict(const struct trust *t, slice key);
-/* Returns whether `account` is pinned, or no account is. */
+/* Returns whether `account` is pinned, or there is no such list. */
 bool trust_admits(const struct trust *t, slice account);
 /* Returns the sentinel, borrowed from `t`, or NULL if there is none. */
 struct jwt *trust_sentinel(const struct trust *t);

@@ -338,6 +338,11 @@ static void apply_text(const struct flags *f, enum flag_id id, slice *to)
         *to = f->values[id].text;
 }
 
+static bool is_blank(const struct flags *f, enum flag_id id)
+{
+    return f->values[id].set && f->values[id].text.len == 0;
+}
+
 static void apply_bool(const struct flags *f, enum flag_id id, bool *to)
 {
     if (f->values[id].set)
@@ -413,6 +418,7 @@ void flags_override(const struct flags *f, struct options *o)
     apply_text(f, FLAG_USER, &o->user);
     apply_text(f, FLAG_PASS, &o->password);
     apply_text(f, FLAG_AUTH, &o->token);
+    o->blank_login |= is_blank(f, FLAG_USER) || is_blank(f, FLAG_PASS) || is_blank(f, FLAG_AUTH);
 
     apply_bool(f, FLAG_DEBUG, &o->debug);
     apply_bool(f, FLAG_TRACE, &o->trace);

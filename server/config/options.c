@@ -170,6 +170,7 @@ static bool load(struct opt_reader *r, const struct flags *flags)
     }
     own_strings(r);
     set_defaults(r);
+    opt_add_notices(r);
     return true;
 }
 

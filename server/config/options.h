@@ -279,6 +279,7 @@ struct opt_leafnodes {
     int port;   /* 0: nobody can connect; -1: any free one */
     struct leaf_login *logins;
     size_t login_count;
+    bool blank_login;            /* The single user or password is written, and empty. */
     slice account;               /* of who needs no login */
     double auth_timeout_s;       /* 0: the default */
     struct leaf_remote *remotes; /* to connect to */
@@ -318,10 +319,17 @@ struct opt_gateway {
 /* ---- the whole --------------------------------------------------------------------------------------------
  */
 
+/* A place in the file where midge is stricter than the Go server or an earlier release. */
+struct opt_notice {
+    slice text;
+    struct opt_notice *next;
+};
+
 struct options {
     struct arena *arena;
-    slice config_file; /* -c as given; empty: none */
-    slice digest;      /* "sha256:" + 64 hex digits; empty without a file */
+    struct opt_notice *notices; /* for -t, in the order in which they were found */
+    slice config_file;          /* -c as given; empty: none */
+    slice digest;               /* "sha256:" + 64 hex digits; empty without a file */
     /* The earliest expiry among the files of all TLS blocks, in seconds of Unix time; 0: there is none. */
     int64_t tls_not_after;
     /* Unix time: when the first certificate comes close to its expiry (base/problem.h), and that expiry. */
@@ -347,7 +355,7 @@ struct options {
     bool http_local_only;           /* /clusterz does not query other servers */
     int64_t max_closed_clients;     /* 10000; that monitoring remembers */
     int prof_port;                  /* 0: off; -1: any free port */
-    slice prof_host;                /* empty: the client host */
+    slice prof_host;                /* ask options_prof_host */
     bool prof_tls;
 
     /* limits */
@@ -377,7 +385,7 @@ struct options {
     struct rate_limit rate_limit; /* the default of users */
     bool allow_non_tls;
     bool proxy_protocol;
-    struct opt_list proxy_senders; /* proxy_protocol_from; none: all */
+    struct opt_list proxy_senders; /* proxy_protocol_from; none: private networks */
     int64_t lame_duck_duration_ns; /* 2 minutes */
     int64_t lame_duck_grace_ns;    /* lame_duck_grace_period, 10 s */
 
@@ -404,11 +412,11 @@ struct options {
     slice no_auth_user;      /* name or nkey of one of users */
     slice system_account;    /* as configured; empty: $SYS is made */
     bool no_system_account;
-    struct opt_operator operator;         /* or users bring tokens */
-    const struct callout_config *callout; /* auth_callout; NULL: none */
-    const struct oidc_config *oidc;       /* account/oidc/config.h; NULL: none */
-    bool has_default_permissions;         /* in any block */
-    slice safe_defaults;                  /* a release; empty: none */
+    struct opt_operator operator;                         /* or users bring tokens */
+    const struct callout_config *callout;                 /* auth_callout; NULL: none */
+    const struct oidc_config *oidc;                       /* account/oidc/config.h; NULL: none */
+    const struct permissions_config *default_permissions; /* of $G; NULL: none */
+    slice safe_defaults;                                  /* a release; empty: none */
     struct hardening hardening;
     struct opt_list
         dead_letter_subjects; /* pairs of an account and a pattern, which may be empty; none: all */
@@ -460,6 +468,8 @@ const char *options_safe_default(const struct options *o, size_t i, bool *on);
 /* Returns the latest value of `safe_defaults`, or NULL if the options have it. */
 const char *options_newer_safe_defaults(const struct options *o);
 
+/* Returns the address of `prof_port`, as a text with a NUL after it. */
+slice options_prof_host(const struct options *o);
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */
 bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own);

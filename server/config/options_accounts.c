@@ -41,7 +41,6 @@ static bool set_defaults(struct opt_reader *r, void *into, const struct cfg_entr
 {
     struct authorization *a = into;
     a->defaults = opt_replace_permissions(r, e, a->defaults);
-    r->o->has_default_permissions = true;
     return true;
 }
 
@@ -113,15 +112,14 @@ bool opt_read_authorization(struct opt_reader *r, void *into, const struct cfg_e
     if (!opt_map(r, e->value, &map) || !opt_read_block(r, &opt_authorization_block, &a, map, NULL))
         return true; /* it has been told why */
     o->authorization = true;
-    o->blank_login = a.user.len + a.password.len + a.token.len == 0 &&
-                     (a.user.ptr != NULL || a.password.ptr != NULL || a.token.ptr != NULL);
+    o->blank_login = opt_is_blank(a.user) || opt_is_blank(a.password) || opt_is_blank(a.token);
     o->user = a.user;
     o->password = a.password;
     o->token = a.token;
     o->auth_timeout_s = a.timeout_s;
     o->proxy_required = a.proxy_required;
     o->callout = a.callout;
-    r->default_permissions = a.defaults;
+    o->default_permissions = a.defaults;
     const char *conflict = authorization_conflict(r, &a);
     if (conflict != NULL)
         opt_error(r, e->value, "%s", conflict);
@@ -159,7 +157,6 @@ static bool set_account_defaults(struct opt_reader *r, void *into, const struct 
 {
     struct account_config *a = &((struct account_block *)into)->config;
     a->default_permissions = opt_replace_permissions(r, e, a->default_permissions);
-    r->o->has_default_permissions = true;
     return true;
 }
 

@@ -82,6 +82,11 @@ static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_e
         opt_error(r, e->value, "Cluster permissions do not support dynamic responses");
     if (p != NULL && (p->has_grants || p->replies.count > 0))
         opt_error(r, e->value, "Cluster permissions take neither grants nor reply_subjects");
+    if (p != NULL && ((p->publish.restricted && !p->responses && !opt_denies_all(&p->publish)) ||
+                      (p->subscribe.restricted && !opt_denies_all(&p->subscribe))))
+        opt_error(r, e->value,
+                  "an empty allow list would cut this server off from its cluster: remove it to allow "
+                  "everything, or write `deny: \">\"`");
     cluster_of(into)->permissions = p;
     return true;
 }

@@ -124,6 +124,9 @@ static bool set_export_accounts(struct opt_reader *r, void *into, const struct c
         if (!opt_string(r, list->items[n], &names[n]))
             return false;
     }
+    if (list->count == 0)
+        opt_notice(r, e->value,
+                   "an empty list of accounts lets none import the export: remove it to make that public");
     i->config.accounts = names;
     i->config.account_count = list->count;
     return true;

@@ -55,8 +55,6 @@ static const char *login_without_defaults(const struct options *o, slice account
         if (slice_eq(bound.len > 0 ? bound : SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT), account))
             return "the logins of the leafnodes block: write them as users of the account";
     }
-    if (o->callout != NULL && !o->hardening.require_callout_permissions)
-        return "the users of the auth callout: set hardening.require_callout_permissions";
     return NULL;
 }
 
@@ -75,10 +73,10 @@ void opt_check_default_grants(struct opt_reader *r)
     const struct options *o = r->o;
     for (size_t i = 0; i < o->account_count; i++)
         check_unused_defaults(r, o->accounts[i].name, o->accounts[i].default_permissions);
-    if (!has_grants(r->default_permissions))
+    if (!has_grants(o->default_permissions))
         return;
     const struct user_config *open = find_user(o, is_unrestricted_in_account, o);
-    if (o->user.len + o->token.len > 0 || (o->user_count == 0 && o->oidc == NULL))
+    if (o->user.len + o->token.len > 0 || (o->user_count == 0 && o->oidc == NULL && o->callout == NULL))
         opt_error(r, NULL,
                   "the grants in the authorization block apply only to its `users`: list the user there");
     else if (open != NULL)
@@ -88,7 +86,7 @@ void opt_check_default_grants(struct opt_reader *r)
                   "default_permissions, which may be empty",
                   opt_quote(r, open->account));
     else
-        check_unused_defaults(r, SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT), r->default_permissions);
+        check_unused_defaults(r, SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT), o->default_permissions);
 }
 
 /* ---- warnings ---- */

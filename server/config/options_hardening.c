@@ -124,52 +124,20 @@ bool options_allow_dead_letter(const struct options *o, slice account, slice sub
 
 /* ---- what a configuration leaves open ---- */
 
-static bool has_empty_allow(const struct permission_rules *r)
-{
-    return r->allow.items != NULL && r->allow.count == 0 && !r->restricted &&
-           !(r->deny.count > 0 && slice_eq_str(r->deny.items[0].subject, ">"));
-}
-
-bool opt_has_empty_list(const struct permissions_config *p)
-{
-    return p != NULL && (has_empty_allow(&p->publish) || has_empty_allow(&p->subscribe));
-}
-
-static const char *text_of(slice text)
-{
-    return text.ptr != NULL ? (const char *)text.ptr : "an empty list allows everything";
-}
-
-#define EMPTY_ALLOW " has an empty allow list, which allows everything: write `deny: \">\"` to allow nothing"
-#define EMPTY_KEY   " (hardening.refuse_empty_lists makes this an error)"
-
-static const char *first_empty_list(const struct options *o)
-{
-    for (const struct user_config *u = o->users; u != NULL && u < o->users + o->user_count; u++) {
-        slice name = u->user.len > 0 ? u->user : u->nkey;
-        if (opt_has_empty_list(u->permissions))
-            return text_of(arena_printf(o->arena, "user \"%.*s\"" EMPTY_ALLOW EMPTY_KEY, OPT_S(name)));
-    }
-    for (size_t i = 0; i < o->account_count; i++) {
-        const struct account_config *a = &o->accounts[i];
-        for (size_t k = 0; k < a->export_count; k++) {
-            const struct export_config *e = &a->exports[k];
-            if (e->accounts != NULL && e->account_count == 0 && e->token_position == 0)
-                return text_of(
-                    arena_printf(o->arena,
-                                 "export \"%.*s\" of account \"%.*s\" has an empty list of accounts, which "
-                                 "makes it public: remove the export to shut all out" EMPTY_KEY,
-                                 OPT_S(e->subject), OPT_S(a->name)));
-        }
-    }
-    return opt_has_empty_list(o->cluster.permissions) ? "the cluster" EMPTY_ALLOW EMPTY_KEY : NULL;
-}
-
 const char *opt_check_hardening(const struct options *o)
 {
     if (o->prof_tls && (o->https_port == 0 || o->tls == NULL))
         return "prof_tls needs https, whose certificate it uses";
-    return o->hardening.refuse_empty_lists ? first_empty_list(o) : NULL;
+    const char *blank = opt_check_blank_logins(o);
+    return blank != NULL ? blank : opt_check_public_issuers(o);
+}
+
+slice options_prof_host(const struct options *o)
+{
+    if (o->prof_host.len > 0)
+        return o->prof_host;
+    return opt_is_loopback(o->host) || (o->prof_tls && o->http_password.len > 0) ? o->host
+                                                                                 : SLICE_LIT("127.0.0.1");
 }
 
 static bool has_pin(const struct opt_tls *tls, slice pin)
@@ -327,9 +295,6 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
         {o->dead_letter_subjects.count == 0 && streams && (jwts || restricted), false,
          "a consumer keeps its dead-letter subject after its creator has lost that permission: set "
          "dead_letter_subjects"},
-        {!h->require_callout_permissions && o->callout != NULL && o->has_default_permissions, true,
-         "default_permissions do not apply to the users of the auth callout: set "
-         "hardening.require_callout_permissions"},
         {!h->hide_bearer_jwts && jwts, false,
          "events, and services that are imported with `share`, get the bearer JWTs of clients: set "
          "hardening.hide_bearer_jwts"},
@@ -350,14 +315,16 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
         {!h->limit_consumers && streams && consumer_limits, false,
          "`max_ack_pending: -1` and some direct consumers pass the limits on consumers: set "
          "hardening.limit_consumers"},
-        {o->proxy_protocol && o->proxy_senders.count == 0, !opt_is_loopback(o->host),
-         "any client can choose its address with a PROXY header: set proxy_protocol_from"},
+        {o->proxy_protocol && o->proxy_senders.count == 0, false,
+         "any client in a private network can choose its address with a PROXY header: set "
+         "proxy_protocol_from"},
         {quotas && streams && o->cluster.port != 0, false,
          "an account can exceed its quota by raising num_replicas: set its max_bytes_required"},
         {o->prof_port != 0 && !(o->prof_tls && o->http_password.len > 0) &&
-             !opt_is_loopback(o->prof_host.len > 0 ? o->prof_host : o->host),
+             !opt_is_loopback(options_prof_host(o)),
          true,
-         "prof_port is not protected from other machines: set prof_host, or prof_tls and http_password"},
+         "prof_port is not protected from other machines: remove prof_host, or set prof_tls and "
+         "http_password"},
         {(o->http_port != 0 || o->https_port != 0) && o->http_password.len == 0 && !o->http_local_only &&
              !opt_is_loopback(o->http_host) && (o->cluster.port != 0 || o->gateway.port != 0),
          false,
@@ -368,5 +335,5 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
         if (guards[k].open && guards[k].warns == (urgency == OPT_WARNING) && i-- == 0)
             return guards[k].text;
     }
-    return i == 0 && urgency == OPT_WARNING ? first_empty_list(o) : NULL;
+    return NULL;
 }

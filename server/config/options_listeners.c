@@ -1,5 +1,6 @@
-/* Warns if one listener requires credentials and another does not. All listeners lead to the same subjects,
- * so the credentials then protect little. */
+/* Compares what the listeners ask of a peer. All listeners lead to the same subjects, so one that asks for
+ * nothing undoes the credentials of the others. */
+#include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_read_private.h"
 
 enum kind { MQTT, WEBSOCKET, NATS, LEAF, ROUTE, GATEWAY, KINDS };
@@ -58,6 +59,94 @@ static void list_listeners(const struct options *o, struct listener all[KINDS])
     all[GATEWAY] = (struct listener){"gateway", gateway->port != 0,
                                      gateway->user.len > 0 || verifies(gateway->tls), gateway->host};
 }
+
+/* ---- credentials that a template has left empty ---- */
+
+static bool has_blank(slice user, slice password, slice token)
+{
+    return opt_is_blank(user) || opt_is_blank(password) || opt_is_blank(token);
+}
+
+/* Returns whether an empty user, password or token stands in a block that applies to the listener. */
+static bool has_blank_login(const struct options *o, enum kind kind)
+{
+    const struct opt_listener *own = kind == MQTT ? &o->mqtt.l : &o->websocket.l;
+    switch (kind) {
+    case ROUTE:
+        return has_blank(o->cluster.user, o->cluster.password, SLICE_EMPTY);
+    case GATEWAY:
+        return has_blank(o->gateway.user, o->gateway.password, SLICE_EMPTY);
+    case LEAF:
+        return o->blank_login || o->leafnodes.blank_login;
+    case NATS:
+        return o->blank_login;
+    default:
+        return o->blank_login || has_blank(own->user, own->password, own->token);
+    }
+}
+
+static slice name_if_blank(slice user, slice password)
+{
+    return opt_is_blank(password) ? user : SLICE_EMPTY;
+}
+
+static slice server_user_with_blank_password(const struct options *o)
+{
+    for (const struct user_config *u = o->users; u != NULL && u < o->users + o->user_count; u++) {
+        if (name_if_blank(u->user, u->password).len > 0 && opt_needs_password(o, u->user))
+            return u->user;
+    }
+    /* The single password is a copy, so only `blank_login` tells whether it was written. */
+    return o->blank_login && o->password.len + o->token.len == 0 && opt_needs_password(o, o->user)
+               ? o->user
+               : SLICE_EMPTY;
+}
+
+/* Returns a user of the listener whose password is written and empty, or an empty slice. */
+static slice user_with_blank_password(const struct options *o, enum kind kind)
+{
+    const struct opt_listener *own = kind == MQTT ? &o->mqtt.l : &o->websocket.l;
+    const struct opt_leafnodes *leaf = &o->leafnodes;
+    slice name = SLICE_EMPTY;
+    if (kind == ROUTE)
+        return name_if_blank(o->cluster.user, o->cluster.password);
+    if (kind == GATEWAY)
+        return name_if_blank(o->gateway.user, o->gateway.password);
+    if (kind < NATS && own->user.len + own->token.len > 0)
+        return own->token.len > 0 ? SLICE_EMPTY : name_if_blank(own->user, own->password);
+    if (kind != LEAF || leaf->login_count == 0)
+        return server_user_with_blank_password(o);
+    for (size_t i = 0; name.len == 0 && i < leaf->login_count; i++)
+        name = name_if_blank(leaf->logins[i].user, leaf->logins[i].password);
+    return leaf->tls != NULL && leaf->tls->verify_and_map ? SLICE_EMPTY : name;
+}
+
+const char *opt_check_blank_logins(const struct options *o)
+{
+    struct listener all[KINDS];
+    list_listeners(o, all);
+    for (enum kind k = 0; k < KINDS; k++) {
+        if (!all[k].exists || opt_is_loopback(all[k].host))
+            continue;
+        slice user = user_with_blank_password(o, k), text;
+        if (user.len > 0)
+            text = arena_printf(o->arena,
+                                "user \"%.*s\" has an empty password, so anybody could log in on the %s "
+                                "port: give it one, or remove the key if its name is to be enough",
+                                OPT_S(user), all[k].name);
+        else if (!all[k].guarded && has_blank_login(o, k))
+            text = arena_printf(o->arena,
+                                "an empty user, password or token would open the %s port to anybody: fill "
+                                "it in, or remove the key if the port is to be open",
+                                all[k].name);
+        else
+            continue;
+        return text.ptr != NULL ? (const char *)text.ptr : "out of memory";
+    }
+    return NULL;
+}
+
+/* ---- a listener without credentials beside one with them ---- */
 
 /* Returns "the A port", "the A and B ports" and so on for the kinds whose bits are set. */
 static slice ports_text(const struct options *o, const struct listener all[KINDS], unsigned kinds)

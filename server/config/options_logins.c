@@ -41,18 +41,35 @@ static bool is_selective_condition(const struct oidc_condition *c)
     return is_selective_condition;
 }
 
-static slice fault_of_rule(const struct options *o, const struct oidc_issuer *issuer, size_t i)
+static bool is_selective_rule(const struct oidc_rule *rule)
 {
-    const struct oidc_rule *rule = &issuer->rules[i];
     bool is_selective = false;
     for (size_t k = 0; k < rule->condition_count; k++)
         is_selective |= is_selective_condition(&rule->conditions[k]);
-    if (!is_selective && is_public_issuer(issuer->name))
-        return arena_printf(
-            o->arena,
-            "oidc: rule %zu of issuer \"%.*s\" admits strangers, because anybody can get a token "
-            "there: give it a `match` on a claim that names your organization",
-            i + 1, OPT_S(issuer->name));
+    return is_selective;
+}
+
+const char *opt_check_public_issuers(const struct options *o)
+{
+    for (size_t n = 0; o->oidc != NULL && n < o->oidc->issuer_count; n++) {
+        const struct oidc_issuer *issuer = &o->oidc->issuers[n];
+        for (size_t i = 0; is_public_issuer(issuer->name) && i < issuer->rule_count; i++) {
+            if (is_selective_rule(&issuer->rules[i]))
+                continue;
+            slice text = arena_printf(
+                o->arena,
+                "oidc: rule %zu of issuer \"%.*s\" would admit strangers, because anybody can get a token "
+                "there: give it a `match` on a claim that names your organization",
+                i + 1, OPT_S(issuer->name));
+            return text.ptr != NULL ? (const char *)text.ptr : "out of memory";
+        }
+    }
+    return NULL;
+}
+
+static slice fault_of_rule(const struct options *o, const struct oidc_issuer *issuer, size_t i)
+{
+    const struct oidc_rule *rule = &issuer->rules[i];
     bool hides = false;
     for (size_t k = i + 1; rule->condition_count == 0 && k < issuer->rule_count; k++)
         hides |= !oidc_rules_add_up(rule, &issuer->rules[k]);
@@ -78,9 +95,7 @@ static bool is_left_to_callout(const struct callout_config *callout, slice user)
     return is_left;
 }
 
-/* Returns whether the user needs a password to be protected. It does not if a certificate can name it, if it
- * is a `no_auth_user`, or if the auth callout checks it. */
-static bool needs_password(const struct options *o, slice user)
+bool opt_needs_password(const struct options *o, slice user)
 {
     return !maps_certificates(o->tls) && !maps_certificates(o->websocket.l.tls) &&
            !maps_certificates(o->mqtt.l.tls) && !maps_certificates(o->leafnodes.tls) &&
@@ -103,10 +118,10 @@ static slice fault_of_passwords(const struct options *o)
 {
     struct open_users open = {.count = 0};
     for (size_t i = 0; i < o->user_count; i++) {
-        if (needs_password(o, o->users[i].user))
+        if (opt_needs_password(o, o->users[i].user))
             note_login(&open, o->users[i].user, o->users[i].password);
     }
-    if (needs_password(o, o->user))
+    if (opt_needs_password(o, o->user))
         note_login(&open, o->user, o->password);
     note_login(&open, o->websocket.l.user, o->websocket.l.password);
     note_login(&open, o->mqtt.l.user, o->mqtt.l.password);

@@ -485,7 +485,7 @@ static const char *bind_account(const struct opt_reader *r, struct user_config *
     if (user->account.len == 0 || slice_eq_str(user->account, OPTIONS_GLOBAL_ACCOUNT)) {
         user->account = SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT);
         exists = true;
-        defaults = r->default_permissions;
+        defaults = o->default_permissions;
     }
     if (user->permissions == NULL)
         user->permissions = defaults;
@@ -506,8 +506,6 @@ static const char *permissions_fault(const struct permissions_config *p)
 {
     if (p == NULL)
         return NULL;
-    if (opt_has_empty_list(p))
-        return "an empty allow list would allow everything: write `deny: \">\"` to allow nothing";
     const struct permission_list *lists[] = {&p->publish.allow, &p->publish.deny, &p->subscribe.allow,
                                              &p->subscribe.deny, &p->replies};
     const char *fault = NULL;

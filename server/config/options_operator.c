@@ -133,6 +133,10 @@ bool opt_read_pinned(struct opt_reader *r, void *into, const struct cfg_entry *e
 {
     struct opt_operator *o = &((struct options *)into)->operator;
     o->pinned = read_texts(r, e->value, "resolver_pinned_accounts", &o->pinned_count);
+    if (count_of(e->value) == 0)
+        opt_notice(
+            r, e->value,
+            "an empty resolver_pinned_accounts admits only the system account: remove it to admit all");
     return true;
 }
 

@@ -112,7 +112,8 @@ static bool set_deny(struct opt_reader *r, void *into, const struct cfg_entry *e
 
 static const struct opt_key rule_keys[] = {
     OPT_KEY("allow", OPT_SET("subject or list", set_allow), OPT_UNSET("everything"), OPT_AS_PARENT,
-            "Subjects that are allowed. For `subscribe`, an entry may be `\"SUBJECT QUEUE\"`."),
+            "Subjects that are allowed. An empty list allows none. For `subscribe`, an entry may be "
+            "`\"SUBJECT QUEUE\"`."),
     OPT_KEY("deny", OPT_SET("subject or list", set_deny), OPT_NONE, OPT_AS_PARENT,
             "Subjects that are denied, even if `allow` matches."),
 };
@@ -272,6 +273,25 @@ const struct opt_block opt_permission_block = {OPT_KEYS("Permissions", permissio
                                                .unknown_before = "Unknown field ",
                                                .unknown_after = " parsing permissions"};
 
+/* Makes an allow list that is written, and still empty after the grants, allow nothing. */
+static void close_if_empty(struct opt_reader *r, const struct cfg_value *at, const char *name,
+                           struct permission_rules *rules)
+{
+    if (rules->restricted || rules->allow.items == NULL || rules->allow.count > 0)
+        return;
+    rules->restricted = true;
+    if (!opt_denies_all(rules))
+        opt_notice(r, at, "the empty allow list of `%s` allows nothing: remove it to allow everything", name);
+}
+
+bool opt_denies_all(const struct permission_rules *rules)
+{
+    bool all = false;
+    for (size_t i = 0; i < rules->deny.count; i++)
+        all |= slice_eq_str(rules->deny.items[i].subject, ">") && rules->deny.items[i].queue.len == 0;
+    return all;
+}
+
 /* Whoever may answer and has no list of what to publish may publish nothing else. */
 struct permissions_config *opt_read_permissions(struct opt_reader *r, const struct cfg_value *v)
 {
@@ -284,6 +304,8 @@ struct permissions_config *opt_read_permissions(struct opt_reader *r, const stru
         return NULL;
     if (p->responses && p->publish.allow.count == 0)
         p->publish.restricted = true;
+    close_if_empty(r, v, "publish", &p->publish);
+    close_if_empty(r, v, "subscribe", &p->subscribe);
     return p;
 }
 

@@ -22,7 +22,7 @@ struct opt_reader {
     struct options_report *report;
     struct cfg_map names[OPT_NAME_KINDS]; /* the keys are the names seen so far */
     size_t user_room, account_room;
-    const struct permissions_config *default_permissions; /* of the authorization block */
+    struct opt_notice *last_notice;
 };
 
 /* For "%.*s". */
@@ -34,6 +34,12 @@ __attribute__((format(printf, 3, 4))) void opt_error(struct opt_reader *r, const
                                                      const char *fmt, ...);
 __attribute__((format(printf, 3, 4))) void opt_warning(struct opt_reader *r, const struct cfg_value *at,
                                                        const char *fmt, ...);
+/* Notes for -t that midge is stricter here than the Go server or an earlier release. The text says what is
+ * refused, and what would allow it. Without `at`, it names the key or the user. */
+__attribute__((format(printf, 3, 4))) void opt_notice(struct opt_reader *r, const struct cfg_value *at,
+                                                      const char *fmt, ...);
+/* Adds the notices that depend on several keys, after the defaults are set (options_notices.c). */
+void opt_add_notices(struct opt_reader *r);
 /* "FILE:LINE:COL: ", for an error inside another one. */
 const char *opt_place(struct opt_reader *r, const struct cfg_value *at);
 /* `invalid use of field "FIELD": TEXT` */
@@ -172,8 +178,20 @@ const char *opt_check_names(const struct options *o);
 /* Returns the warning about a name that does not work between servers, after it has counted down `skip` for
  * as many others. Returns NULL if there are too few. */
 const char *opt_name_warning(const struct options *o, size_t *skip);
-/* Returns whether the permissions, which may be NULL, have an empty allow list, which allows everything. */
-bool opt_has_empty_list(const struct permissions_config *p);
+/* Returns whether a deny entry covers every subject. */
+bool opt_denies_all(const struct permission_rules *rules);
+/* Returns whether the file has this text, and it is empty. */
+static inline bool opt_is_blank(slice text)
+{
+    return text.ptr != NULL && text.len == 0;
+}
+/* Returns the error for an empty credential that would admit other machines, or NULL. */
+const char *opt_check_blank_logins(const struct options *o);
+/* Returns whether the user needs a password to be protected. It does not if a certificate can name it, if it
+ * is a `no_auth_user`, or if the auth callout checks it. */
+bool opt_needs_password(const struct options *o, slice user);
+/* Returns the error for an OIDC rule that anybody's token fits, or NULL. */
+const char *opt_check_public_issuers(const struct options *o);
 enum opt_urgency {
     OPT_WARNING, /* The configuration itself has a guard, and shows that somebody can pass it. */
     OPT_HINT,    /* It depends on users, tokens, features or networks that the configuration does not show. */

@@ -326,7 +326,7 @@ static const struct opt_key keys[] = {
     OPT_KEY("proxy_protocol", OPT_FIELD(OPT_BOOL, proxy_protocol), OPT_NONE, OPT_RESTART("ProxyProtocol"),
             "Accept a PROXY protocol header (version 1 or 2) on client connections, and take the client's "
             "address from it."),
-    OPT_KEY("proxy_protocol_from", OPT_SET("list", opt_read_proxy_senders), OPT_UNSET("all"),
+    OPT_KEY("proxy_protocol_from", OPT_SET("list", opt_read_proxy_senders), OPT_UNSET("private networks"),
             OPT_REACH(OPT_LIVE, OPT_KEEP),
             "midge only. The networks, such as `10.0.0.0/24`, from which a PROXY header is accepted."),
     OPT_KEY("dead_letter_subjects", OPT_SET("map", opt_read_dead_letter_subjects), OPT_UNSET("all"),
@@ -445,8 +445,9 @@ static const struct opt_key keys[] = {
             "Port that serves profiles in pprof format."),
     OPT_KEY("prof_block_rate", OPT_FIELD(OPT_INTEGER, prof_block_rate), OPT_UNSET("0"),
             OPT_REACH(OPT_LIVE, OPT_UNRELATED), "A Go runtime setting, which has no effect."),
-    OPT_KEY("prof_host", OPT_FIELD(OPT_STRING, prof_host), OPT_UNSET("`host`"), OPT_RESTART("ProfHost"),
-            "midge only. Address on which `prof_port` listens."),
+    OPT_KEY("prof_host", OPT_FIELD(OPT_STRING, prof_host), OPT_UNSET("loopback"), OPT_RESTART("ProfHost"),
+            "midge only. Address on which `prof_port` listens. With `prof_tls` and `http_password` the "
+            "default is `host`."),
     OPT_KEY("prof_tls", OPT_FIELD(OPT_BOOL, prof_tls), OPT_NONE, OPT_RESTART("ProfTLS"),
             "midge only. Serve `prof_port` with the certificate of `https`."),
     OPT_KEY("debug", OPT_FIELD(OPT_BOOL, debug), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_UNRELATED),

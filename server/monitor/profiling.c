@@ -78,7 +78,7 @@ static bool listen_on(struct monitor *m, const struct options *o, int port)
 {
     struct env_addr addr, bound;
     char why[400], reason[ERRTEXT_MAX];
-    slice host = o->prof_host.len > 0 ? o->prof_host : o->host;
+    slice host = options_prof_host(o);
     bool v6 = memchr(host.ptr, ':', host.len) != NULL;
     int err = net_addr_to_listen(m->config.host->env, (const char *)host.ptr, (uint16_t)port, &addr);
     const char *step = err < 0 ? "lookup" : "bind";

@@ -358,6 +358,7 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
         .default_rate = o->rate_limit,
         .authorization_block = o->authorization,
         .callout = o->callout,
+        .default_permissions = o->default_permissions,
         .oidc = o->oidc,
         .tls_map_types = mapped_types(o),
         .slots = slots,

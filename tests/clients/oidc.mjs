@@ -773,7 +773,6 @@ const tests = {
             [oidc().replace('keys.json', 'none.json'), /jwks_file/],
             [oidc().replace(/"[^"]*keys.json"/, `"${file('big.json', keySet(key).padEnd((1 << 20) + 1))}"`), /jwks_file/],
             [`oidc { issuers: [${issuer('{}')}, ${issuer('{}')}] }`, /listed twice/],
-            [subjects('publish: []'), /empty allow list/],
             [subjects('publish: "a.{{x}}-{{y}}"'), /only one claim/],
             [subjects('subscribe { deny: "a.{{ x}}" }'), /without spaces/],
             [subjects('publish { deny: "a.{{x}" }'), /without spaces/],

@@ -64,6 +64,8 @@ bool sim_run_until(struct sim_world *w, bool (*condition)(void *ctx), void *ctx,
 /* `ip` is numeric, IPv4 or IPv6. Hosts live as long as the world. */
 struct sim_host *sim_host_new(struct sim_world *w, const char *ip);
 void sim_host_add_addr(struct sim_host *h, const char *ip);
+/* Replaces all addresses of a host that has no connections. */
+void sim_host_set_addr(struct sim_host *h, const char *ip);
 /* Let names lead to addresses: each call adds one. Numeric names and "localhost" need none. */
 void sim_name(struct sim_world *w, const char *name, const char *ip);
 

@@ -152,6 +152,12 @@ void sim_host_add_addr(struct sim_host *h, const char *text)
     h->addr[h->addr_count++] = ip;
 }
 
+void sim_host_set_addr(struct sim_host *h, const char *text)
+{
+    h->addr_count = 0;
+    sim_host_add_addr(h, text);
+}
+
 void sim_cut(struct sim_host *from, struct sim_host *to, bool cut)
 {
     uint64_t bit = UINT64_C(1) << to->id;

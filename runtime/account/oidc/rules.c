@@ -399,6 +399,7 @@ static void add_settings(struct permissions_config *sum, const struct permission
     }
     sum->responses |= p->responses;
     sum->publish.restricted |= p->publish.restricted;
+    sum->subscribe.restricted |= p->subscribe.restricted;
     sum->has_grants |= p->has_grants;
 }
 

@@ -82,8 +82,8 @@ static void test_each_open_guard_gets_advice(void)
         CU_ASSERT_EQUAL(occurrences(all_advice_of(example(false)), keys[i]), 1);
     const char *all = all_advice_of(
         LISTEN JETSTREAM
-        "prof_port: 6060, http: 8222\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] }\n" ACCOUNT(
-            "jetstream {max_file: 1M, max_consumers: 5}", ""));
+        "prof_port: 6060, prof_host: 10.0.0.1, http: 8222\ncluster { name: c, port: 6222, routes: "
+        "[\"nats://h:1\"] }\n" ACCOUNT("jetstream {max_file: 1M, max_consumers: 5}", ""));
     CU_ASSERT(strstr(all, "limit_consumers") && strstr(all, "prof_host") && strstr(all, "http_local_only") &&
               strstr(all, "max_bytes_required"));
 }
@@ -138,20 +138,8 @@ static void test_each_listener_without_credentials_is_named(void)
     }
 }
 
-static void test_empty_lists_are_not_silent(void)
+static void test_wrong_hardening_keys_are_errors(void)
 {
-    static const char *const configs[] = {ACCOUNT("", "permissions: {publish: []}"),
-                                          ACCOUNT("", "permissions: {subscribe: {allow: [], deny: a}}"),
-                                          ACCOUNT("default_permissions: {publish: []}", ""),
-                                          ACCOUNT("exports: [{stream: a, accounts: []}]", "")};
-    for (size_t i = 0; i < COUNT(configs); i++) {
-        CU_ASSERT_EQUAL(occurrences(warnings_of(configs[i]), "has an empty"), 1);
-        struct options *o = sim_options_of(configs[i]);
-        o->hardening.refuse_empty_lists = true;
-        CU_ASSERT_PTR_NOT_NULL(options_check(o));
-        options_free(o);
-    }
-    CU_ASSERT_STRING_EQUAL(warnings_of(ACCOUNT("", "permissions: {publish: [], allow_responses: true}")), "");
     CU_ASSERT_FALSE(sim_config_is_good("hardening { check_target: true }"));
     CU_ASSERT_FALSE(sim_config_is_good("proxy_protocol_from: [lb]"));
 }
@@ -294,7 +282,6 @@ static void test_a_callout_user_can_be_made_to_need_permissions(void)
                    "{publish: a} }, AUTH { users: [{user: auth, password: p}] } }\n"
                    "authorization { auth_callout { issuer: %s, account: AUTH, auth_users: [auth] } }\n",
             hardened ? "true" : "false", token_key(CODEC_NKEY_ACCOUNT, 1));
-        CU_ASSERT_EQUAL(occurrences(warnings_of(config), "require_callout_permissions"), !hardened);
         start(config);
         struct guest *service = join(0, GUEST_NATS, "auth", "$SYS.REQ.USER.AUTH");
         struct sim_client *c = log_in("guest");
@@ -1111,7 +1098,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_each_open_guard_gets_advice),
     UNIT_TEST(test_only_what_the_configuration_shows_to_be_open_is_a_warning),
     UNIT_TEST(test_each_listener_without_credentials_is_named),
-    UNIT_TEST(test_empty_lists_are_not_silent),
+    UNIT_TEST(test_wrong_hardening_keys_are_errors),
     UNIT_TEST(test_targets_keep_to_the_publish_list),
     UNIT_TEST(test_targets_follow_mappings_and_imports),
     UNIT_TEST(test_an_importer_chooses_no_response_topic),

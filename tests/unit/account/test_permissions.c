@@ -106,7 +106,7 @@ static void test_empty_lists(void)
     struct permissions_config cfg = {.publish = {.restricted = true}, .subscribe = {.restricted = true}};
     p = permissions_new(&cfg, NULL);
     CU_ASSERT_FALSE(pub(p, NULL, "foo"));
-    CU_ASSERT(sub(p, "foo", ""));
+    CU_ASSERT_FALSE(sub(p, "foo", ""));
     permissions_unref(p);
 }
 
