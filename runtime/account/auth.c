@@ -121,6 +121,7 @@ static enum auth_verdict check_password(struct auth *a, slice configured, slice 
     if (a->verdict != AUTH_OK)
         return a->verdict;
     bool bcrypt = accounts_is_bcrypt(configured);
+    a->has_secret = configured.len > 0;
     if (!bcrypt && same_bytes(configured, given))
         return AUTH_OK;
     if (!bcrypt || configured.len >= AUTH_HASH_MAX) {
@@ -204,6 +205,7 @@ static enum auth_verdict check_signature(struct auth *a, const struct auth_reque
         drop(a, r);
         return refuse(a);
     }
+    a->has_secret = true;
     a->kind = WORK_SIGNATURE;
     take_nonce(a, req->nonce);
     a->verdict = AUTH_WORK;
@@ -339,6 +341,7 @@ static enum auth_verdict judge_token(struct auth *a, const struct accounts *t)
         return refuse(a);
     }
     a->account = account_ref(account);
+    a->has_secret = !a->sentinel;
     a->verdict = AUTH_OK;
     if (a->account != NULL)
         return a->verdict;
@@ -521,6 +524,7 @@ static enum auth_verdict judge_bearer(struct auth *a, const struct accounts *t,
         snprintf(a->oidc.identity, sizeof a->oidc.identity, "%016" PRIx64 "%.*s", a->bearer_lane,
                  (int)token->user.len, (const char *)token->user.ptr);
         a->user = slice_str(a->oidc.identity);
+        a->has_secret = true;
         a->rate = rule->user.rate;
         a->login = (struct login){.expires = token->expires, .oidc_rule = rule->fingerprint};
     }

@@ -111,8 +111,9 @@ struct auth {
     /* That user, or the no_auth_user: somebody whom CONNECT did not name. With AUTH_REFUSED, too. Until
      * epoch_leave; NULL: nobody. */
     const struct user *unnamed;
-    bool sentinel;                      /* it came in by the default sentinel's token */
-    struct login login;                 /* operator mode: the caller's, for login_drop */
+    bool has_secret;    /* The client has proven a password, token or key that it has sent itself. */
+    bool sentinel;      /* it came in by the default sentinel's token */
+    struct login login; /* operator mode: the caller's, for login_drop */
     char wanted[CODEC_NKEY_PUBLIC + 1]; /* with AUTH_FETCH */
     /* With AUTH_OIDC, when `debug` has the reason for a refusal: */
     struct auth_oidc {

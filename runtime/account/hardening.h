@@ -8,15 +8,9 @@
 struct hardening {
     bool check_targets;
     bool check_reads;
-    bool refuse_empty_lists;
     bool require_callout_permissions;
-    bool hide_bearer_jwts;
-    bool confine_leaf_mqtt;
     bool match_websocket_tls;
     bool guard_websocket;
-    bool map_wills;
-    bool charge_wills;
-    bool discard_unchecked_wills;
     bool limit_consumers;
 };
 

@@ -114,6 +114,7 @@ static void apply_callout_result(struct client *c, struct auth_attempt *t, struc
         c->refused_by = r->account; /* The pointer is valid for this turn. */
         return;
     }
+    a->has_secret = o.pass.len + o.auth_token.len + o.jwt.len + o.sig.len > 0;
     o.jwt = SLICE_EMPTY;
     if (r->name.len > 0) {
         o.user = r->name;
@@ -577,6 +578,8 @@ static void recheck(struct client *c)
 
 void client_reloaded(struct client *c)
 {
+    if (!c->conn.closing && !client_check_authority(c))
+        return;
     bool awaits_login = c->auth_required && !c->connected && !c->authenticated;
     if (awaits_login && client_auth_required(c, accounts_now(&c->host->accounts)))
         /* The client has sent no credentials yet. Its CONNECT will be checked against the new users. */

@@ -69,7 +69,7 @@ void client_started(struct client *c); /* TLS is settled: timers run, lines are 
 static inline bool client_auth_required(const struct client *c, const struct accounts *t)
 {
     const struct client_listener *own = client_listener(c);
-    return accounts_auth_required(t) || (own != NULL && own->auth.on);
+    return accounts_auth_required(t) || (own != NULL && own->auth.on) || c->needs_secret != NULL;
 }
 
 /* client_websocket.c */

@@ -128,6 +128,7 @@ struct client {
     void *own; /* The state that the protocol in `speech` keeps for this client. */
     /* The cookies of a WebSocket handshake, until CONNECT has used them, or NULL. */
     struct client_cookies *cookies;
+    const char *needs_secret; /* that of its websocket_request, or NULL */
     /* The list `expired` has subscriptions that the client's loop must remove. */
     _Atomic bool attention;
     bool verbose, pedantic, headers, no_responders;

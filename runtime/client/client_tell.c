@@ -34,8 +34,8 @@ static void fill_client_info(const struct origin_client *who, struct client_info
     }
     out->issuer_key = login_issuer_key(login, c->principal.account);
     if (login != NULL && !login->called_out) {
-        bool hidden = client_settings(c->host)->hardening.hide_bearer_jwts && login->bearer;
-        out->jwt = said == NULL || hidden ? SLICE_EMPTY : said->jwt;
+        /* A bearer JWT is a secret, because it is enough to log in. */
+        out->jwt = said == NULL || login->bearer ? SLICE_EMPTY : said->jwt;
         out->name_tag = login->user->name;
         out->tags = login->user->tags;
     }

@@ -1,6 +1,7 @@
 #include "client/client_private.h"
 
 #include "base/duration.h"
+#include "websocket/upgrade.h"
 
 #include <stdlib.h>
 
@@ -94,6 +95,19 @@ bool client_check_pin(struct client *c)
     return false;
 }
 
+bool client_check_authority(struct client *c)
+{
+    const struct client_settings *s = settings_of(c);
+    struct net_tls_context *tls = c->kind == CLIENT_PLAIN  ? s->tls
+                                  : c->kind == CLIENT_MQTT ? s->mqtt.tls_context
+                                                           : s->upgrade->tls;
+    if (net_tls_is_trusted(tls, c->conn.tls))
+        return true;
+    client_log(c, LOG_ERR, "Closing the connection: " NET_TLS_DISTRUSTED);
+    client_close(c, CLOSE_TLS);
+    return false;
+}
+
 static void read_certificate(struct client *c)
 {
     slice der = net_tls_peer_der(c->conn.tls);
@@ -115,6 +129,8 @@ void client_secured(struct net_conn *conn, const char *error)
         client_close(c, CLOSE_TLS);
         return;
     }
+    if (!client_check_authority(c)) /* A reload may have come during the handshake. */
+        return;
     if (client_tls_map(c))
         read_certificate(c);
     client_log(c, LOG_DBG, "TLS handshake complete");
@@ -279,6 +295,8 @@ void client_begin_upgraded(struct client *c)
         client_close(c, CLOSE_TLS);
         return;
     }
+    if (!client_check_authority(c))
+        return;
     if (c->conn.tls != NULL && client_tls_map(c))
         read_certificate(c);
     client_started(c);

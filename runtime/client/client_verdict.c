@@ -222,6 +222,11 @@ void client_apply_auth_result(struct client *c, struct auth_attempt *t)
     c->principal.judged_by = t->auth.generation;
     if (close_if_account_changed(c, t))
         return;
+    if (t->auth.verdict == AUTH_OK && !t->auth.has_secret && c->needs_secret != NULL) {
+        log_limited(c->host->log, LOG_ERR, "Refused a login without a password, token or key: %s",
+                    c->needs_secret);
+        auth_cancel(&t->auth, &c->conn.loop->reader);
+    }
     if (t->auth.verdict != AUTH_OK || (t->again && t->auth.account != c->principal.account)) {
         if (!t->reload)
             atomic_fetch_add(&c->host->refused_logins[t->auth.refusal], 1);

@@ -101,6 +101,7 @@ void client_accept_websocket(struct client_host *h, struct websocket_upgrade *d,
         return;
     }
     c->cookies = cookies;
+    c->needs_secret = r->needs_secret;
     if (client_begin(c, h, CLIENT_WEBSOCKET, r->forwarded))
         client_begin_upgraded(c);
 }

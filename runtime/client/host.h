@@ -134,6 +134,8 @@ struct client_loop {
 enum { PEER_ROUTES, PEER_GATEWAYS, PEER_LEAFS, PEER_KINDS };
 struct link_settings;
 
+enum { LOGIN_SECRETS_MAX = 128 };
+
 struct client_host {
     struct env *env;
     struct log *log;
@@ -158,7 +160,10 @@ struct client_host {
     _Atomic(struct link_settings *) link_settings[PEER_KINDS]; /* fabric/link/link.h */
     /* How often a link of each kind has been a slow consumer, and how many were closed as stale. */
     _Atomic uint64_t slow_links[PEER_KINDS], stale_links[PEER_KINDS];
-    const uint8_t *seed, *xseed;       /* of the server's own keys: Ed25519 and X25519 */
+    const uint8_t *seed, *xseed; /* of the server's own keys: Ed25519 and X25519 */
+    /* See login_record_add_secret. The first is this server's own, and 0 is none. */
+    _Atomic uint64_t login_secrets[LOGIN_SECRETS_MAX];
+    atomic_uint peer_secrets;          /* how many were ever added for other servers */
     _Atomic int callouts;              /* logins that the auth callout service is asked about */
     _Atomic uint64_t callout_timeouts; /* since the last reply of that service */
     _Atomic int reload_checks;         /* password hashes under way because of a reload */

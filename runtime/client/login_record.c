@@ -2,13 +2,17 @@
 
 #include "account/callout.h"
 #include "account/claimed.h"
+#include "account/loader.h"
 #include "account/oidc/rules.h"
 #include "client/client_private.h"
 #include "client/urls.h"
 #include "delivery/client_info.h"
 
+#include <inttypes.h>
 #include <midge/json.h>
 #include <openssl/evp.h>
+#include <sodium.h>
+#include <stdio.h>
 
 struct stored_jwt {
     slice account, user, signer; /* The signer is empty if it is the account. */
@@ -116,17 +120,54 @@ static struct credentials credentials_of(struct client_host *h, const struct use
     return (struct credentials){single->user, single->token.len > 0 ? single->token : single->password};
 }
 
-/* Sets the record's `password` and `key`. The digest of a plaintext password is keyed with a secret that
- * lasts only for this process. For a bcrypt hash the salt is secret enough, but it may differ between
- * servers, so the key is the server's name. */
-static bool digest_password(struct client_host *h, struct credentials c, bool bcrypt, struct record *r)
+void login_record_add_secret(struct client_host *h, slice id, bool is_own)
 {
-    const slice parts[] = {bcrypt ? client_settings(h)->info.server_name
-                                  : slice_make(h->seed, CODEC_NKEY_KEY),
+    /* The ID has only 47 random bits, so each guess at it is made expensive. */
+    enum { ROUNDS = 4096 };
+    uint8_t state[crypto_hash_sha256_BYTES];
+    uint64_t secret = 0;
+    crypto_hash_sha256(state, id.ptr, id.len);
+    for (int i = 0; i < ROUNDS; i++)
+        crypto_hash_sha256(state, state, sizeof state);
+    for (size_t i = 0; i < sizeof secret; i++)
+        secret = secret << 8 | state[i];
+    const size_t at = is_own ? 0 : 1 + atomic_fetch_add(&h->peer_secrets, 1) % (LOGIN_SECRETS_MAX - 1);
+    atomic_store(&h->login_secrets[at], secret);
+}
+
+/* What the digest of a password is keyed with. */
+enum {
+    /* The server's name, for a bcrypt hash. The salt is secret enough, but may differ between servers. */
+    KEY_OF_NAME,
+    KEY_OF_PROCESS,    /* a secret of this process, for a plaintext password on a server without a store */
+    KEY_OF_OWN_VOLUME, /* login_secrets[0]; the other members' follow */
+    KEYS = KEY_OF_OWN_VOLUME + LOGIN_SECRETS_MAX
+};
+
+static uint64_t volume_secret(struct client_host *h, unsigned key)
+{
+    return key < KEY_OF_OWN_VOLUME ? 0 : atomic_load(&h->login_secrets[key - KEY_OF_OWN_VOLUME]);
+}
+
+/* Sets the record's `password`, `key` and `hashed`. Returns false on allocation failure. */
+static bool digest_password(struct client_host *h, struct credentials c, unsigned key, struct record *r)
+{
+    char secret[sizeof(uint64_t) * 2 + 1];
+    snprintf(secret, sizeof secret, "%016" PRIx64, volume_secret(h, key));
+    const slice parts[] = {key == KEY_OF_NAME      ? client_settings(h)->info.server_name
+                           : key == KEY_OF_PROCESS ? slice_make(h->seed, CODEC_NKEY_KEY)
+                                                   : slice_str(secret),
                            c.name, c.secret};
     r->hashed = 0;
     return digest(parts, 1, &r->key) && digest(parts, 3, &r->password) &&
-           (!bcrypt || digest(parts + 1, 2, &r->hashed));
+           (key != KEY_OF_NAME || digest(parts + 1, 2, &r->hashed));
+}
+
+static unsigned key_for(struct client_host *h, slice password)
+{
+    if (accounts_is_bcrypt(password))
+        return KEY_OF_NAME;
+    return volume_secret(h, KEY_OF_OWN_VOLUME) != 0 ? KEY_OF_OWN_VOLUME : KEY_OF_PROCESS;
 }
 
 /* Returns whether MQTT clients need credentials, or get a `no_auth_user` of the configuration. */
@@ -180,7 +221,7 @@ static bool describe_configured(const struct client *c, struct record *r, bool *
     const struct credentials credentials = credentials_of(c->host, u);
     *configured = u != NULL;
     return credentials.secret.len == 0 ||
-           digest_password(c->host, credentials, accounts_is_bcrypt(credentials.secret), r);
+           digest_password(c->host, credentials, key_for(c->host, credentials.secret), r);
 }
 
 bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *out, bool *configured)
@@ -216,7 +257,7 @@ static const char *check_default_permissions(const struct login_record_check *c,
 }
 
 /* Returns why the stored JWT's user may no longer publish, or NULL. The check is marked incomplete if the
- * account is not loaded, which can happen for a presented JWT, or on a leaf node that shares a store. */
+ * account cannot be loaded. */
 static const char *check_jwt_user(struct login_record_check *c, const struct accounts *t,
                                   const struct stored_jwt *j, bool gives_permissions)
 {
@@ -267,11 +308,13 @@ static const char *check_callout_user(struct login_record_check *c, const struct
  * key of the record's digest can notice a change. Otherwise the check is marked incomplete. */
 static const char *check_password(struct login_record_check *c, const struct user *u, const struct record *r)
 {
-    for (int bcrypt = 0; r->key != 0 && bcrypt < 2; bcrypt++) {
+    for (unsigned key = 0; r->key != 0 && key < KEYS; key++) {
         struct record now;
-        if (!digest_password(c->host, credentials_of(c->host, u), bcrypt, &now))
+        if (key >= KEY_OF_OWN_VOLUME && volume_secret(c->host, key) == 0)
+            continue;
+        if (!digest_password(c->host, credentials_of(c->host, u), key, &now))
             return no_memory;
-        if (bcrypt && now.hashed == r->hashed)
+        if (key == KEY_OF_NAME && now.hashed == r->hashed)
             return NULL;
         if (now.key == r->key)
             return now.password == r->password ? NULL : "its user has another password";
@@ -309,32 +352,60 @@ static const char *check_anonymous(struct login_record_check *c, const struct ac
     return may_publish(u, c->subject) ? NULL : refuse_unknown(c, r, forbidden);
 }
 
-const char *login_record_refusal(struct login_record_check *c)
+static const char *check_login(struct login_record_check *c, const struct record *r)
 {
     const struct accounts *t = accounts_now(&c->host->accounts);
-    uint8_t room[CLIENT_INFO_ROOM];
-    struct codec_arena arena = codec_arena_on(room, sizeof room);
-    const struct codec_json_options options = {.arena = &arena, .borrow = true};
-    struct codec_json_error error;
-    struct record r = {.has_jwt = false};
-    if (c->record.len > 0 && !codec_json_read(&record_table, &r, c->record, &options, &error))
-        return "its login cannot be read";
     if (accounts_find(t, c->account->name) != c->account)
         return "its account was removed";
-    if (r.has_jwt) {
-        const char *why = check_jwt_user(c, t, &r.jwt, true);
-        return why == NULL && r.has_presented ? check_jwt_user(c, t, &r.presented, false) : why;
+    if (r->has_jwt) {
+        const char *why = check_jwt_user(c, t, &r->jwt, true);
+        return why == NULL && r->has_presented ? check_jwt_user(c, t, &r->presented, false) : why;
     }
-    if (r.callout.len > 0)
-        return check_callout_user(c, t, &r);
-    if (r.oidc != 0)
-        return oidc_find_fingerprint(accounts_oidc(t), r.oidc, &(size_t){0}) != NULL
+    if (r->callout.len > 0)
+        return check_callout_user(c, t, r);
+    if (r->oidc != 0)
+        return oidc_find_fingerprint(accounts_oidc(t), r->oidc, &(size_t){0}) != NULL
                    ? NULL
-                   : refuse_unknown(c, &r, "the OIDC rule that admitted its user was changed or removed");
-    if (c->configured || r.nkey.len > 0)
-        return check_configured_user(c, t, &r);
-    if (r.anonymous)
-        return check_anonymous(c, t, &r);
-    c->incomplete = r.key == 0 && requires_login(c->host, t); /* An earlier release has stored no login. */
-    return check_password(c, NULL, &r);
+                   : refuse_unknown(c, r, "the OIDC rule that admitted its user was changed or removed");
+    if (c->configured || r->nkey.len > 0)
+        return check_configured_user(c, t, r);
+    if (r->anonymous)
+        return check_anonymous(c, t, r);
+    c->incomplete = r->key == 0 && requires_login(c->host, t); /* An earlier release has stored no login. */
+    return check_password(c, NULL, r);
+}
+
+/* The record borrows from the text and the room. */
+static bool read_record(slice text, uint8_t room[CLIENT_INFO_ROOM], struct record *r)
+{
+    struct codec_arena arena = codec_arena_on(room, CLIENT_INFO_ROOM);
+    const struct codec_json_options options = {.arena = &arena, .borrow = true};
+    struct codec_json_error error;
+    *r = (struct record){.has_jwt = false};
+    return text.len == 0 || codec_json_read(&record_table, r, text, &options, &error);
+}
+
+const char *login_record_refusal(struct login_record_check *c)
+{
+    uint8_t room[CLIENT_INFO_ROOM];
+    struct record r;
+    if (!read_record(c->record, room, &r))
+        return "its login cannot be read";
+    const char *why = check_login(c, &r);
+    if (why != NULL || !c->incomplete)
+        return why;
+    return refuse_unknown(c, &r,
+                          r.key != 0 ? "this server cannot check its password: give the user the same bcrypt "
+                                       "hash on every server"
+                                     : "this server cannot check its user");
+}
+
+bool login_record_awaits_account(struct client_host *h, slice record)
+{
+    uint8_t room[CLIENT_INFO_ROOM];
+    struct record r;
+    return read_record(record, room, &r) && r.has_presented &&
+           accounts_can_load(&h->accounts, r.presented.account) &&
+           accounts_lookup(&h->accounts, r.presented.account) == NULL &&
+           !accounts_is_gone(&h->accounts, r.presented.account);
 }

@@ -25,10 +25,18 @@ struct login_record_check {
     slice record; /* untrusted; may be empty */
     slice user;
     bool configured, is_leaf;
-    bool incomplete; /* output: this server cannot know whether the user was revoked */
+    bool incomplete; /* output: the login was at another site, and this server cannot check it */
 };
 
-/* Returns why the user may no longer publish to the subject, as a static text, or NULL. */
+/* Returns why the user may no longer publish to the subject, as a static text, or NULL. A login at this site
+ * that cannot be checked is refused. */
 const char *login_record_refusal(struct login_record_check *c);
+/* Returns true while an account that the check needs is being loaded. Ask again after ACCOUNTS_RETRY_NS. */
+bool login_record_awaits_account(struct client_host *h, slice record);
+
+/* [any] Derives a secret that keys the digests of plaintext passwords, in about two milliseconds. The ID is
+ * that of this server's volume, or of another member's. Such an ID outlasts a restart, and the members know
+ * each other's. Beyond LOGIN_SECRETS_MAX, the oldest secret of another member is forgotten. */
+void login_record_add_secret(struct client_host *h, slice id, bool is_own);
 
 #endif

@@ -307,6 +307,7 @@ void net_tls_context_drop(struct net_tls_context *ctx)
         SSL_CTX_free(ctx->pairs[i]);
     free(ctx->pairs);
     free(ctx->pins);
+    free(ctx->authorities);
     free(ctx->ciphers);
     free(ctx->ciphersuites);
     free(ctx->curves);

@@ -21,6 +21,9 @@ struct net_tls_context {
     size_t pair_count;
     bool insecure;  /* The certificate of a dialled server is not verified. */
     bool of_system; /* The context trusts the system's authorities. */
+    /* The SHA-256 digests of the certificates in the CA file, in ascending order. */
+    uint8_t (*authorities)[32];
+    size_t authority_count;
     bool has_roots; /* The system's authorities have been loaded. `roots` guards it. */
     pthread_mutex_t roots;
     net_tls_security *security; /* OpenSSL's default callback. */

@@ -444,14 +444,99 @@ static void read_extensions(X509_STORE *store)
     }
 }
 
+static int by_digest(const void *a, const void *b)
+{
+    return memcmp(a, b, SHA256_DIGEST_LENGTH);
+}
+
+/* Returns false on allocation failure. */
+static bool list_authorities(struct net_tls_context *ctx)
+{
+    STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx->ssl));
+    ctx->authorities = calloc((size_t)sk_X509_OBJECT_num(objects) + 1, sizeof *ctx->authorities);
+    for (int i = 0; ctx->authorities != NULL && i < sk_X509_OBJECT_num(objects); i++) {
+        const X509 *x = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
+        if (x != NULL && X509_digest(x, EVP_sha256(), ctx->authorities[ctx->authority_count++], NULL) != 1)
+            return false;
+    }
+    if (ctx->authorities != NULL)
+        qsort(ctx->authorities, ctx->authority_count, sizeof *ctx->authorities, by_digest);
+    return ctx->authorities != NULL;
+}
+
 bool net_tls_trust(struct net_tls_context *ctx, const char *ca_file)
 {
     SSL_CTX *ssl = ctx->ssl;
-    if (ca_file != NULL ? !load_authorities(ssl, ca_file) : !trust_system(ctx))
+    if (ca_file != NULL ? !load_authorities(ssl, ca_file) || !list_authorities(ctx) : !trust_system(ctx))
         return false;
     X509_STORE_set_get_issuer(SSL_CTX_get_cert_store(ssl), find_issuer);
     read_extensions(SSL_CTX_get_cert_store(ssl));
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_cert_verify_callback(ssl, on_verify_certificate, NULL);
     return true;
+}
+
+/* ---- after a reload ---- */
+
+static bool has_authority(const struct net_tls_context *ctx, const uint8_t digest[SHA256_DIGEST_LENGTH])
+{
+    return ctx->authority_count > 0 && bsearch(digest, ctx->authorities, ctx->authority_count,
+                                               sizeof *ctx->authorities, by_digest) != NULL;
+}
+
+static bool keeps_all_authorities(const struct net_tls_context *before, const struct net_tls_context *now)
+{
+    bool keeps = before->of_system == now->of_system;
+    for (size_t i = 0; keeps && i < before->authority_count; i++)
+        keeps = has_authority(now, before->authorities[i]);
+    return keeps;
+}
+
+/* A resumed session has no verified chain, so the result is false for it. */
+static bool keeps_authority_of(const struct net_tls *t, const struct net_tls_context *now)
+{
+    const STACK_OF(X509) *chain = SSL_get0_verified_chain(t->ssl);
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    return sk_X509_num(chain) > 0 &&
+           X509_digest(sk_X509_value(chain, sk_X509_num(chain) - 1), EVP_sha256(), digest, NULL) == 1 &&
+           has_authority(now, digest);
+}
+
+/* Dates do not count, because a connection outlasts its certificate. */
+static bool has_chain_to(const struct net_tls *t, struct net_tls_context *now)
+{
+    struct net_tls renewed = {.ctx = now};
+    X509_STORE_CTX *store = X509_STORE_CTX_new();
+    bool found =
+        store != NULL &&
+        X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(now->ssl), SSL_get0_peer_certificate(t->ssl),
+                            SSL_get_peer_cert_chain(t->ssl)) == 1 &&
+        X509_STORE_CTX_set_app_data(store, &renewed) == 1;
+    if (found) {
+        X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(store);
+        X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_ANY);
+        X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+        X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_NO_CHECK_TIME);
+        X509_STORE_CTX_set_verify_cb(store, rebuild_chain);
+        found = X509_verify_cert(store) == 1 && issuers_are_authorities(store);
+    }
+    X509_STORE_CTX_free(store);
+    ERR_clear_error();
+    return found;
+}
+
+static bool verifies_peer_of(const struct net_tls_context *ctx, const struct net_tls *t)
+{
+    return t->server != NULL ? !ctx->insecure : (SSL_CTX_get_verify_mode(ctx->ssl) & SSL_VERIFY_PEER) != 0;
+}
+
+bool net_tls_is_trusted(struct net_tls_context *ctx, const struct net_tls *t)
+{
+    if (ctx == NULL || t == NULL || !t->ready)
+        return true;
+    struct net_tls_context *now = net_tls_newest(ctx);
+    bool trusted = now == t->ctx || !verifies_peer_of(t->ctx, t) || !verifies_peer_of(now, t) ||
+                   keeps_all_authorities(t->ctx, now) || keeps_authority_of(t, now) || has_chain_to(t, now);
+    net_tls_context_drop(now);
+    return trusted;
 }

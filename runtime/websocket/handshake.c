@@ -205,12 +205,6 @@ static bool read_head(slice head, const struct websocket_settings *s, struct see
 
 /* ---- origins ---- */
 
-static bool same_origin(const struct websocket_origin *a, const struct websocket_origin *b)
-{
-    return a->port == b->port && equals_ignoring_case(a->host, b->host) &&
-           equals_ignoring_case(a->scheme, b->scheme);
-}
-
 static bool has_loopback_host(const struct seen *h)
 {
     struct websocket_origin own;
@@ -223,10 +217,11 @@ static bool is_own_site(const struct seen *h, bool tls, const struct websocket_s
                         const struct websocket_origin *from)
 {
     struct websocket_origin own;
-    if (site->url.len > 0 && websocket_origin_read(site->url, &own) == NULL && same_origin(from, &own))
+    if (site->url.len > 0 && websocket_origin_read(site->url, &own) == NULL &&
+        websocket_same_origin(from, &own))
         return true;
     return (tls || has_loopback_host(h)) && websocket_origin_of_host(h->host, tls, &own) == NULL &&
-           same_origin(from, &own);
+           websocket_same_origin(from, &own);
 }
 
 /* Returns NULL if the request's origin is allowed, and otherwise the reason. */
@@ -251,14 +246,40 @@ static const char *check_origin(const struct seen *h, bool tls, const struct web
         wrong = websocket_origin_of_host(h->host, tls, &own);
         if (wrong != NULL)
             return wrong;
-        if (!same_origin(&from, &own))
+        if (!websocket_same_origin(&from, &own))
             return "not same origin";
     }
     for (size_t i = 0; i < s->origin_count; i++) {
-        if (same_origin(&from, &s->origins[i]))
+        if (websocket_same_origin(&from, &s->origins[i]))
             return NULL;
     }
     return s->origin_count == 0 ? NULL : "not in the allowed list";
+}
+
+/* A browser lends its cookies, its certificate and its place on this machine to every page. This takes them
+ * from the page of another site. */
+static void distrust_foreign_page(const struct seen *h, bool tls, const struct websocket_settings *s,
+                                  struct websocket_request *out)
+{
+    const slice text = h->origin.len > 0 ? h->origin : h->ws_origin;
+    struct websocket_origin from, own;
+    /* With a list, check_origin has refused every origin but the listed ones and the listener's own. */
+    if (s->origin_count > 0 || websocket_origin_is_local(text))
+        return;
+    const bool is_read = websocket_origin_read(text, &from) == NULL;
+    if (is_read && s->site != NULL && is_own_site(h, tls, s->site, &from))
+        return;
+    const bool same_host = is_read && websocket_origin_of_host(h->host, tls, &own) == NULL &&
+                           equals_ignoring_case(from.host, own.host) &&
+                           (!tls || equals_ignoring_case(from.scheme, own.scheme));
+    for (int i = 0; !same_host && i < WEBSOCKET_COOKIES; i++) {
+        out->has_foreign_cookies |= out->cookies[i].len > 0;
+        out->cookies[i] = SLICE_EMPTY;
+    }
+    /* Without TLS the host proves nothing, because a site can point its name at loopback. A page cannot add
+     * X-Forwarded-For, so that header shows a proxy which publishes the port on purpose. */
+    if ((s->verifies && !same_host) || (s->on_loopback && !h->has_forwarded && !(same_host && tls)))
+        out->needs_secret = "it comes from a page of another site; list that in websocket.allowed_origins";
 }
 
 /* ---- validation ---- */
@@ -388,6 +409,7 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
     };
     out->forwarded = !s->local_only && is_address(h.forwarded) ? h.forwarded : SLICE_EMPTY;
     memcpy(out->cookies, h.cookies, sizeof out->cookies);
+    distrust_foreign_page(&h, tls, s, out);
 }
 
 /* ---- the response ---- */

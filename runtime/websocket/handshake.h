@@ -43,6 +43,8 @@ struct websocket_settings {
     /* Requires a loopback Host, refuses leaf nodes and MQTT, and ignores X-Forwarded-For. With `same_origin`,
      * a page of another site then cannot connect, even if its name resolves to a loopback address. */
     bool local_only;
+    bool verifies;    /* The listener demands a certificate, which a browser shows for any page. */
+    bool on_loopback; /* Only this machine can reach the listener, and so can any page in its browser. */
 };
 
 #define WEBSOCKET_REASON_MAX 512
@@ -62,6 +64,10 @@ struct websocket_request {
     struct websocket_params params;
     slice forwarded; /* X-Forwarded-For if it is an IP address, otherwise empty */
     slice cookies[WEBSOCKET_COOKIES];
+    /* The request has cookies that would log in, but they are left out because its page is another site's. */
+    bool has_foreign_cookies;
+    /* If this is not NULL, the peer must prove a password, token or key. The static text says why. */
+    const char *needs_secret;
 };
 
 /* Returns the length of the head at the start of `in`, or 0 if it is incomplete. `from` is the number of
@@ -91,7 +97,12 @@ const char *websocket_origin_read(slice text, struct websocket_origin *out);
 /* Like websocket_origin_read, for a Host header: "host", "host:port" or "[v6]:port". `tls` selects the
  * scheme and the default port. */
 const char *websocket_origin_of_host(slice host, bool tls, struct websocket_origin *out);
-/* Returns whether the host, without brackets and port, is "localhost" or a loopback address. */
+/* Returns whether the host, without brackets and port, is a loopback address, "localhost", or a name below
+ * that. */
 bool websocket_is_loopback(slice host);
+/* Returns whether the value of an Origin header names no page of another machine: it is empty, has a loopback
+ * host, or has the scheme of an application or extension. */
+bool websocket_origin_is_local(slice text);
+bool websocket_same_origin(const struct websocket_origin *a, const struct websocket_origin *b);
 
 #endif

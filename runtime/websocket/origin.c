@@ -40,11 +40,38 @@ const char *websocket_origin_of_host(slice host, bool tls, struct websocket_orig
     return read_address(host, out);
 }
 
+static bool equals_ignoring_case(slice a, slice b)
+{
+    return a.len == b.len &&
+           (a.len == 0 || strncasecmp((const char *)a.ptr, (const char *)b.ptr, a.len) == 0);
+}
+
+bool websocket_same_origin(const struct websocket_origin *a, const struct websocket_origin *b)
+{
+    return a->port == b->port && equals_ignoring_case(a->host, b->host) &&
+           equals_ignoring_case(a->scheme, b->scheme);
+}
+
+bool websocket_origin_is_local(slice text)
+{
+    struct websocket_origin from;
+    if (text.len == 0)
+        return true;
+    if (websocket_origin_read(text, &from) != NULL) /* Any page can make its origin "null". */
+        return false;
+    return websocket_is_loopback(from.host) ||
+           (from.scheme.len > 0 && !equals_ignoring_case(from.scheme, SLICE_LIT("http")) &&
+            !equals_ignoring_case(from.scheme, SLICE_LIT("https")));
+}
+
 bool websocket_is_loopback(slice host)
 {
     char text[INET6_ADDRSTRLEN];
     struct in_addr four;
     struct in6_addr six;
+    if (host.len > strlen(".localhost") &&
+        equals_ignoring_case(slice_from(host, host.len - strlen(".localhost")), SLICE_LIT(".localhost")))
+        return true;
     if (host.len == 0 || host.len >= sizeof text || memchr(host.ptr, '\0', host.len) != NULL)
         return false;
     memcpy(text, host.ptr, host.len);

@@ -352,6 +352,7 @@ struct options {
     int https_port;                 /* the same */
     slice http_base_path;           /* as configured */
     slice http_user, http_password; /* both or neither; the password may be a bcrypt hash */
+    struct opt_list http_origins;   /* the sites whose pages may read a port on loopback */
     bool http_local_only;           /* /clusterz does not query other servers */
     int64_t max_closed_clients;     /* 10000; that monitoring remembers */
     int prof_port;                  /* 0: off; -1: any free port */
@@ -470,12 +471,15 @@ const char *options_newer_safe_defaults(const struct options *o);
 
 /* Returns the address of `prof_port`, as a text with a NUL after it. */
 slice options_prof_host(const struct options *o);
+/* Returns whether this block, which may be NULL, demands a certificate or a pinned key, and the WebSocket
+ * port does not. */
+bool options_websocket_skips_certificate(const struct options *o, const struct opt_tls *own);
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */
 bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own);
-/* Returns whether MQTT clients need a login, and NATS clients, or leaf nodes, on the WebSocket port need
- * none. */
-bool options_websocket_bypasses_mqtt(const struct options *o, bool for_leaf);
+/* Returns whether guard_websocket refuses NATS clients, or leaf nodes, on the WebSocket port, because MQTT
+ * clients need a login and they would need none. */
+bool options_websocket_is_for_mqtt(const struct options *o, bool for_leaf);
 /* Returns whether dead_letter_subjects allows the account this subject. */
 bool options_allow_dead_letter(const struct options *, slice account, slice subject);
 

@@ -367,6 +367,7 @@ static void compare_monitoring(struct compare *c)
     if (!slice_eq(c->a->http_user, c->b->http_user) || !slice_eq(c->a->http_password, c->b->http_password))
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: monitoring %s",
                 c->b->http_password.len > 0 ? "credentials" : "no longer asks for a password");
+    compare_list(c, "http_origins", &c->a->http_origins, &c->b->http_origins);
     free_bool(c, OPTIONS_AREA_LABELS, "http_local_only", c->a->http_local_only, c->b->http_local_only);
 }
 

@@ -5,6 +5,7 @@
 #include "account/oidc/config.h"
 #include "identity/restrictions.h"
 #include "server/config/options_read_private.h"
+#include "websocket/handshake.h"
 
 #include <midge/subject.h>
 
@@ -18,21 +19,20 @@ static const struct opt_key keys[] = {
     SWITCH(check_reads,
            "Let a user give a stream only subjects that it may subscribe to, and only mirrors and "
            "sources of what it may read."),
-    SWITCH(refuse_empty_lists,
-           "Refuse a configuration with an empty allow list, or an export with `accounts: []`."),
+    OPT_RETIRED("refuse_empty_lists"),
     SWITCH(require_callout_permissions,
            "Refuse a user of the configured auth callout whose JWT has no permissions."),
-    SWITCH(hide_bearer_jwts, "Keep bearer JWTs out of events and of the information that imports share."),
-    SWITCH(confine_leaf_mqtt, "Give a leaf node no MQTT sessions or topics beyond its user's lists."),
+    OPT_RETIRED("hide_bearer_jwts"),
+    OPT_RETIRED("confine_leaf_mqtt"),
     SWITCH(match_websocket_tls, "Refuse leaf nodes and MQTT clients on a WebSocket port that asks less of "
-                                "their certificates than their own port."),
-    SWITCH(guard_websocket, "If MQTT clients need a login, refuse NATS clients and leaf nodes that would "
-                            "need none on the WebSocket port."),
-    SWITCH(map_wills,
-           "Apply the mappings of a client's own account to its will, instead of the top-level ones."),
-    SWITCH(charge_wills, "Count wills toward rate limits."),
-    SWITCH(discard_unchecked_wills,
-           "Discard a stored will if this server cannot check that its user may still log in."),
+                                "their certificates than their own port, even if they have a password."),
+    OPT_KEY("guard_websocket", OPT_FIELD(OPT_BOOL, guard_websocket), OPT_DEFAULT(true),
+            OPT_RESTART("hardening.guard_websocket"),
+            "If MQTT clients need a login, refuse NATS clients and leaf nodes that would need none on the "
+            "WebSocket port. `false` allows an anonymous dashboard beside devices with passwords."),
+    OPT_RETIRED("map_wills"),
+    OPT_RETIRED("charge_wills"),
+    OPT_RETIRED("discard_unchecked_wills"),
     SWITCH(limit_consumers,
            "Refuse `max_ack_pending: -1` under a limit, count the consumers of leaf nodes' mirrors and "
            "sources toward `max_consumers`, and delete counted `direct` consumers on a former leader."),
@@ -69,6 +69,27 @@ bool opt_read_proxy_senders(struct opt_reader *r, void *into, const struct cfg_e
                       opt_quote(r, networks[i]));
     }
     ((struct options *)into)->proxy_senders = (struct opt_list){networks, networks == NULL ? 0 : list->count};
+    return true;
+}
+
+bool opt_read_http_origins(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    const struct cfg_list *list;
+    struct websocket_origin origin;
+    if (e->value->used) /* Earlier releases accept a variable of this name. */
+        return true;
+    if (!opt_list(r, e->value, &list))
+        return false;
+    slice *texts = arena_array(r->arena, list->count, sizeof *texts);
+    for (size_t i = 0; texts != NULL && i < list->count; i++) {
+        if (!opt_string(r, list->items[i], &texts[i]))
+            return false;
+        if (websocket_origin_read(texts[i], &origin) != NULL || origin.host.len == 0)
+            opt_error(r, list->items[i],
+                      "http_origins: %s is no origin such as \"https://dashboard.example\"",
+                      opt_quote(r, texts[i]));
+    }
+    ((struct options *)into)->http_origins = (struct opt_list){texts, texts == NULL ? 0 : list->count};
     return true;
 }
 
@@ -149,17 +170,24 @@ static bool has_pin(const struct opt_tls *tls, slice pin)
     return false;
 }
 
-bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own)
+bool options_websocket_skips_certificate(const struct options *o, const struct opt_tls *own)
 {
     const struct opt_tls *ws = o->websocket.l.tls;
     if (o->websocket.l.port == 0 || own == NULL || (!own->verify && own->pinned.count == 0))
         return false;
-    if (ws == NULL || !ws->verify || !slice_eq(ws->ca_file, own->ca_file))
+    if (ws == NULL || !ws->verify)
         return true;
     bool pinned = ws->pinned.count > 0;
     for (size_t i = 0; pinned && i < ws->pinned.count; i++)
         pinned = has_pin(own, ws->pinned.items[i]);
     return own->pinned.count > 0 && !pinned;
+}
+
+bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own)
+{
+    return options_websocket_skips_certificate(o, own) ||
+           (o->websocket.l.port != 0 && own != NULL && (own->verify || own->pinned.count > 0) &&
+            !slice_eq(o->websocket.l.tls->ca_file, own->ca_file));
 }
 
 static bool may_publish_some(const struct permission_rules *r, slice pattern)
@@ -220,19 +248,6 @@ static bool can_read_through_streams(const struct user_config *u)
             may_publish_some(&p->publish, SLICE_LIT("$JS.API.STREAM.UPDATE.*")));
 }
 
-static bool may_be_confined_leaf(const struct user_config *u)
-{
-    const struct permissions_config *p = u->permissions;
-    return p != NULL && p->publish.allow.count + p->subscribe.allow.count > 0 &&
-           (u->connection_types == 0 ||
-            (u->connection_types & (ACCOUNT_CONN_LEAFNODE | ACCOUNT_CONN_LEAFNODE_WS)));
-}
-
-static bool has_rate(const struct user_config *u)
-{
-    return rate_limit_applies(&u->rate);
-}
-
 static bool any_configured_user(const struct options *o, bool (*holds)(const struct user_config *))
 {
     for (size_t i = 0; i < o->user_count; i++) {
@@ -257,18 +272,16 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
 {
     const struct hardening *h = &o->hardening;
     bool jwts = opt_operator_mode(&o->operator); /* The users of JWTs are not known yet. */
-    bool mqtt = o->mqtt.l.port != 0, streams = o->jetstream.enabled;
-    bool mappings = jwts, rates = rate_limit_applies(&o->rate_limit) || any_user(o, has_rate), quotas = false;
+    bool streams = o->jetstream.enabled;
+    bool quotas = false;
     bool has_peers = o->leafnodes.port != 0 || o->cluster.port != 0;
     bool consumer_limits = jwts || o->jetstream.limits.max_ack_pending > 0;
     for (size_t k = 0; k < o->account_count; k++) {
         const struct account_jetstream *js = &o->accounts[k].jetstream;
-        mappings |= o->accounts[k].mapping_count > 0;
-        rates |= rate_limit_applies(&o->accounts[k].rate);
         quotas |= js->enabled && (js->max_storage > 0 || js->max_memory > 0) && !js->max_bytes_required;
         consumer_limits |= js->enabled && (js->max_ack_pending > 0 || (js->max_consumers > 0 && has_peers));
     }
-    bool restricted = any_user(o, can_bypass_publish_list), confined = any_user(o, may_be_confined_leaf);
+    bool restricted = any_user(o, can_bypass_publish_list);
     /* Only configured users matter here, because the targets of an OIDC token's user are always checked. */
     bool unchecked = any_configured_user(o, has_unchecked_targets);
     bool shared_inbox = any_configured_user(o, shares_inbox);
@@ -295,23 +308,6 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
         {o->dead_letter_subjects.count == 0 && streams && (jwts || restricted), false,
          "a consumer keeps its dead-letter subject after its creator has lost that permission: set "
          "dead_letter_subjects"},
-        {!h->hide_bearer_jwts && jwts, false,
-         "events, and services that are imported with `share`, get the bearer JWTs of clients: set "
-         "hardening.hide_bearer_jwts"},
-        {!h->confine_leaf_mqtt && mqtt && o->leafnodes.port != 0 && (jwts || confined), confined,
-         "a leaf node can get MQTT sessions and topics beyond its allow lists: set "
-         "hardening.confine_leaf_mqtt"},
-        {!h->match_websocket_tls && (options_websocket_tls_is_weaker(o, o->leafnodes.tls) ||
-                                     options_websocket_tls_is_weaker(o, o->mqtt.l.tls)),
-         true,
-         "the verify and pinned_certs of leafnodes and mqtt do not apply on the WebSocket port: set "
-         "hardening.match_websocket_tls"},
-        {!h->guard_websocket && options_websocket_bypasses_mqtt(o, false), false,
-         "the login of the mqtt block does not guard the WebSocket port: set hardening.guard_websocket"},
-        {!h->map_wills && mqtt && mappings, false,
-         "MQTT wills ignore the mappings of their account: set hardening.map_wills"},
-        {!h->charge_wills && mqtt && rates, false,
-         "MQTT wills pass the rate limits: set hardening.charge_wills"},
         {!h->limit_consumers && streams && consumer_limits, false,
          "`max_ack_pending: -1` and some direct consumers pass the limits on consumers: set "
          "hardening.limit_consumers"},

@@ -34,16 +34,23 @@ static bool has_users(const struct options *o)
     return options_auth_required(o) && !has_only_system_users(o);
 }
 
-bool options_websocket_bypasses_mqtt(const struct options *o, bool for_leaf)
+bool options_websocket_is_for_mqtt(const struct options *o, bool for_leaf)
 {
-    return o->mqtt.l.port != 0 && has_own_login(&o->mqtt.l) && o->websocket.l.port != 0 &&
-           !has_own_login(&o->websocket.l) && !has_users(o) && !(for_leaf && o->leafnodes.login_count > 0);
+    return o->hardening.guard_websocket && !o->websocket.by_flag && o->mqtt.l.port != 0 &&
+           has_own_login(&o->mqtt.l) && o->websocket.l.port != 0 && !has_own_login(&o->websocket.l) &&
+           !has_users(o) && !(for_leaf && o->leafnodes.login_count > 0);
+}
+
+bool opt_websocket_admits_anonymous(const struct options *o)
+{
+    const struct opt_listener *ws = &o->websocket.l;
+    return ws->no_auth_user.len > 0 || (!has_own_login(ws) && (!has_users(o) || o->no_auth_user.len > 0));
 }
 
 static void list_listeners(const struct options *o, struct listener all[KINDS])
 {
     bool users = has_users(o);
-    bool only_mqtt = o->hardening.guard_websocket && options_websocket_bypasses_mqtt(o, false);
+    bool only_mqtt = options_websocket_is_for_mqtt(o, false);
     const struct opt_listener *mqtt = &o->mqtt.l, *ws = &o->websocket.l;
     const struct opt_leafnodes *leaf = &o->leafnodes;
     const struct opt_cluster *route = &o->cluster;
@@ -178,7 +185,7 @@ const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urge
     if (first_guarded > NATS || (remote | local) == 0)
         return NULL;
     /* The ports between servers are usually on a private network, unless this is a broker with a password for
-     * its devices. A proxy or any page in a local browser can reach a WebSocket port on loopback. Other ports
+     * its devices. A proxy can reach a WebSocket port on loopback. Other ports
      * there matter only if the credentials are meant for local programs. */
     unsigned inner = first_guarded == MQTT && !all[NATS].guarded ? 0 : 1u << ROUTE | 1u << GATEWAY;
     unsigned reachable =

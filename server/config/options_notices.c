@@ -31,6 +31,9 @@ static void note_callout_defaults(struct opt_reader *r, slice account, const str
 static void note_logins(struct opt_reader *r)
 {
     const struct options *o = r->o;
+    if (opt_operator_mode(&o->operator))
+        opt_notice(r, NULL,
+                   "operator: events and shared imports omit bearer JWTs: read their name, tags and issuer");
     note_callout_defaults(r, SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT), o->default_permissions);
     for (size_t i = 0; i < o->account_count; i++)
         note_callout_defaults(r, o->accounts[i].name, o->accounts[i].default_permissions);
@@ -47,8 +50,90 @@ static void note_listeners(struct opt_reader *r)
         opt_notice(r, NULL, "prof_port listens only on loopback: set prof_host to reach it from elsewhere");
 }
 
+static void note_websocket(struct opt_reader *r)
+{
+    const struct options *o = r->o;
+    const struct opt_websocket *w = &o->websocket;
+    const bool cookies =
+        w->jwt_cookie.len + w->user_cookie.len + w->pass_cookie.len + w->token_cookie.len > 0;
+    const bool anonymous = opt_is_loopback(w->l.host) && opt_websocket_admits_anonymous(o);
+    if (w->l.port == 0)
+        return;
+    if (options_websocket_is_for_mqtt(o, false))
+        opt_notice(
+            r, NULL,
+            "websocket refuses NATS clients, because only MQTT clients need a login: give it one, or set "
+            "hardening.guard_websocket to false");
+    const struct opt_tls *const blocks[] = {o->mqtt.l.tls, o->leafnodes.tls};
+    for (size_t i = 0; i < 2; i++) {
+        if (options_websocket_skips_certificate(o, blocks[i]))
+            opt_notice(
+                r, NULL,
+                "websocket admits %s only with a password, token or key, because their own port demands "
+                "a certificate: give it the same verify and pinned_certs",
+                i == 0 ? "MQTT clients" : "leaf nodes");
+    }
+    if (w->origins.count == 0 && (cookies || anonymous || (w->l.tls != NULL && w->l.tls->verify)))
+        opt_notice(
+            r, NULL,
+            "websocket admits no page of another site by a cookie, by a certificate, or without a login "
+            "on loopback: list such sites in allowed_origins");
+}
+
+static void note_monitoring(struct opt_reader *r)
+{
+    const struct options *o = r->o;
+    if ((o->http_port != 0 || o->https_port != 0) && o->http_password.len == 0 &&
+        o->http_origins.count == 0 && opt_is_loopback(o->http_host))
+        opt_notice(r, NULL,
+                   "the monitoring port refuses the pages of other sites: list them in http_origins");
+}
+
+static bool has_allow_list(const struct permissions_config *p)
+{
+    return p != NULL && p->publish.allow.count + p->subscribe.allow.count > 0;
+}
+
+static void note_mqtt(struct opt_reader *r)
+{
+    const struct options *o = r->o;
+    const unsigned leaf_types = ACCOUNT_CONN_LEAFNODE | ACCOUNT_CONN_LEAFNODE_WS;
+    bool maps = o->mapping_count > 0, limits = rate_limit_applies(&o->rate_limit), confines = false;
+    if (o->mqtt.l.port == 0)
+        return;
+    for (size_t i = 0; i < o->account_count; i++) {
+        maps |= o->accounts[i].mapping_count > 0;
+        limits |= rate_limit_applies(&o->accounts[i].rate);
+    }
+    for (const struct user_config *u = o->users; u != NULL && u < o->users + o->user_count; u++) {
+        limits |= rate_limit_applies(&u->rate);
+        confines |= has_allow_list(u->permissions) &&
+                    (u->connection_types == 0 || (u->connection_types & leaf_types));
+    }
+    if (maps && o->account_count > 0)
+        opt_notice(
+            r, NULL,
+            "the mappings of an account also apply to its MQTT wills: subscribe to the mapped subject");
+    if (limits)
+        opt_notice(r, NULL, "rate_limit also counts MQTT wills: leave room for them");
+    if (confines && o->leafnodes.port != 0)
+        opt_notice(
+            r, NULL,
+            "a leaf node gets MQTT's sessions and topics only within the allow lists of its user: allow "
+            "the topics, and $MQTT.> if it keeps sessions here");
+    if (!o->jetstream.enabled &&
+        (options_plaintext_passwords(o) || o->mqtt.l.password.len + o->mqtt.l.token.len > 0))
+        opt_notice(
+            r, NULL,
+            "without JetStream here, a crash discards the MQTT wills of users with plaintext passwords: "
+            "give them the same bcrypt hash on every server");
+}
+
 void opt_add_notices(struct opt_reader *r)
 {
     note_logins(r);
     note_listeners(r);
+    note_websocket(r);
+    note_monitoring(r);
+    note_mqtt(r);
 }

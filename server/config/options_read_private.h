@@ -171,6 +171,7 @@ bool opt_read_safe_defaults(struct opt_reader *r, void *into, const struct cfg_e
 /* options_hardening.c: the setters of its keys, and a part of options_check. */
 bool opt_read_hardening(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_proxy_senders(struct opt_reader *r, void *into, const struct cfg_entry *e);
+bool opt_read_http_origins(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_dead_letter_subjects(struct opt_reader *r, void *into, const struct cfg_entry *e);
 const char *opt_check_hardening(const struct options *o);
 /* Returns the error for a name that would lose data, or NULL. */
@@ -185,6 +186,8 @@ static inline bool opt_is_blank(slice text)
 {
     return text.ptr != NULL && text.len == 0;
 }
+/* Returns whether a client without credentials can use the WebSocket port. */
+bool opt_websocket_admits_anonymous(const struct options *o);
 /* Returns the error for an empty credential that would admit other machines, or NULL. */
 const char *opt_check_blank_logins(const struct options *o);
 /* Returns whether the user needs a password to be protected. It does not if a certificate can name it, if it

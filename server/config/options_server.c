@@ -437,6 +437,10 @@ static const struct opt_key keys[] = {
     OPT_KEY(
         "http_local_only", OPT_FIELD(OPT_BOOL, http_local_only), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_UNRELATED),
         "midge only. Keeps the streams and numbers of other servers out of `/clusterz` and the dashboard."),
+    OPT_KEY("http_origins", OPT_SET("list", opt_read_http_origins), OPT_UNSET("local pages"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "midge only. Other sites, such as `https://dashboard.example`, whose "
+            "[pages](security.md#pages-of-other-sites) may read a monitoring port on loopback."),
     OPT_KEY("https_port", OPT_FIELD(OPT_INT, https_port), OPT_UNSET("off"), OPT_RESTART("HTTPSPort"),
             "Port for HTTPS monitoring. Needs `tls`."),
     OPT_KEY("max_closed_clients", OPT_FIELD(OPT_INTEGER, max_closed_clients), OPT_DEFAULT(10000),

@@ -406,7 +406,7 @@ static const struct opt_key keys[] = {
             OPT_REACH(OPT_AS_PARENT, OPT_KEEP),
             "Several certificates, chosen by SNI, instead of `cert_file` and `key_file`."),
     OPT_KEY("ca_file", OPT_SET("string", set_ca_file), OPT_UNSET("the system's"),
-            OPT_REACH(OPT_AS_PARENT, OPT_KEEP),
+            OPT_REACH(OPT_AS_PARENT, OPT_MAY_CLOSE),
             "Authorities against which peers' certificates are verified."),
     OPT_KEY("verify", OPT_SET("boolean", set_verify), OPT_UNSET("`false`"),
             OPT_REACH(OPT_AS_PARENT, OPT_KEEP), "Require and verify a client certificate."),

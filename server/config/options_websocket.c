@@ -95,7 +95,8 @@ static const struct opt_key keys[] = {
             "Require the `Origin` header to match the request's host."),
     OPT_KEY("allowed_origins allowed_origin allow_origins allow_origin origins origin",
             OPT_SET("string or list", set_origins), OPT_UNSET("all"), OPT_RESTART_CUSTOM,
-            "Origins from which browsers may connect."),
+            "Origins from which browsers may connect. Without it, [pages of other "
+            "sites](security.md#pages-of-other-sites) must send a password."),
     OPT_KEY("handshake_timeout", OPT_FIELD_SET(OPT_DURATION, handshake_timeout_ns, set_handshake_timeout),
             OPT_UNSET("1m"), OPT_RESTART("Websocket"), "Time in which the upgrade request must arrive."),
     OPT_KEY("compression compress", OPT_FIELD(OPT_BOOL, compress), OPT_NONE, OPT_RESTART("Websocket"),

@@ -2,6 +2,7 @@
 
 #include "account/auth.h"
 #include "base/container_of.h"
+#include "server/monitor/foreign_pages.h"
 #include "server/monitor/view_request.h"
 #include "server/monitor/http.h"
 
@@ -277,6 +278,12 @@ void access_check(struct monitor *m, struct http_request *r,
                   void (*serve)(struct monitor *m, struct http_request *r))
 {
     struct net_loop *l = http_loop(r);
+    const char *foreign = foreign_page_refusal(client_settings(m->config.host)->owner, r);
+    if (foreign != NULL) {
+        log_limited(m->config.host->log, LOG_WRN, "Monitoring refused a request, because %s", foreign);
+        reply(r, 403, foreign);
+        return;
+    }
     bool waits = r->authorization.len > 0 &&
                  guesses_must_wait(&m->config.host->guesses, GUESS_COUNT_KEY, SLICE_EMPTY, l->now);
     struct attempt *t = waits ? malloc(sizeof *t) : NULL;

@@ -4,7 +4,9 @@
 #include "base/duration.h"
 #include "base/time_text.h"
 #include "base/url.h"
+#include "net/addr.h"
 #include "net/listener.h"
+#include "websocket/handshake.h"
 #include "net/tls.h"
 #include "server/monitor/query.h"
 #include "server/monitor/sending.h"
@@ -31,6 +33,7 @@ struct http_server {
     struct http_config config;
     struct net_listener *listener;
     _Atomic int conns;
+    atomic_bool on_loopback;
 };
 
 struct http_conn {
@@ -41,10 +44,10 @@ struct http_conn {
     struct sending sending; /* The body of the latest response, while it is being sent. */
     /* The request timeout, the idle timeout, or the poll for the end of a write, depending on the state. */
     struct net_timer timer;
-    int64_t poll;           /* The current interval, in ns, of the poll for the end of a write. */
-    uint8_t *target;        /* A copy of the request target. request.path and request.query point into it. */
-    uint8_t *authorization; /* A copy of the request's Authorization header. */
-    uint64_t body;          /* bytes of the request's body so far */
+    int64_t poll;    /* The current interval, in ns, of the poll for the end of a write. */
+    uint8_t *target; /* A copy of the request target. request.path and request.query point into it. */
+    uint8_t *authorization, *origin, *host; /* Copies of the values of these headers. */
+    uint64_t body;                          /* bytes of the request's body so far */
     /* The minor HTTP version of the request: 1 for HTTP/1.1. */
     uint8_t minor;
     bool has_host, keep_alive;
@@ -116,6 +119,8 @@ static const char *status_text(int status)
         return "Bad Request";
     case 401:
         return "Unauthorized";
+    case 403:
+        return "Forbidden";
     case 404:
         return "Not Found";
     case 413:
@@ -188,7 +193,9 @@ static void forget_request(struct http_conn *c)
 {
     free(c->target);
     free(c->authorization);
-    c->target = c->authorization = NULL;
+    free(c->origin);
+    free(c->host);
+    c->target = c->authorization = c->origin = c->host = NULL;
     c->has_host = false;
     c->body = 0;
     c->poll = 0;
@@ -253,7 +260,9 @@ static void split_target(struct http_conn *c, size_t len)
 static void on_request_line(struct http_conn *c, const struct codec_http_event *e)
 {
     c->minor = e->start.minor;
-    c->request = (struct http_request){.head = slice_eq_str(e->start.method, "HEAD")};
+    c->request = (struct http_request){.head = slice_eq_str(e->start.method, "HEAD"),
+                                       .on_loopback = atomic_load(&c->server->on_loopback),
+                                       .is_secure = c->conn.tls != NULL};
     c->target = malloc(e->start.target.len + 1);
     if (c->target == NULL) {
         net_conn_close(&c->conn, 0);
@@ -276,15 +285,18 @@ static void dispatch_request(void *ctx)
     c->server->config.answer(&c->request, c->server->config.ctx);
 }
 
-/* Stores the first Authorization header. On allocation failure the request has none, and is refused if a
- * password is required. */
-static void keep_authorization(struct http_conn *c, slice value)
+/* Keeps the first value of a header in *copy, and points *field at it. An allocation failure closes the
+ * connection. */
+static void keep_header(struct http_conn *c, slice value, uint8_t **copy, slice *field)
 {
     value = slice_first(value, HTTP_AUTHORIZATION_MAX);
-    if (c->authorization != NULL || value.len == 0 || (c->authorization = malloc(value.len)) == NULL)
+    if (*copy != NULL || value.len == 0)
         return;
-    memcpy(c->authorization, value.ptr, value.len);
-    c->request.authorization = slice_make(c->authorization, value.len);
+    *copy = malloc(value.len);
+    if (*copy == NULL)
+        net_conn_close(&c->conn, 0);
+    else
+        *field = slice_make(memcpy(*copy, value.ptr, value.len), value.len);
 }
 
 /* Returns whether an Accept header names OpenMetrics with a weight above 0. */
@@ -306,12 +318,26 @@ static bool accepts_openmetrics(slice value)
     return false;
 }
 
+static bool is_named(slice name, const char *wanted)
+{
+    return name.len == strlen(wanted) && strncasecmp((const char *)name.ptr, wanted, name.len) == 0;
+}
+
 static void on_header(struct http_conn *c, slice name, slice value)
 {
-    if (name.len == 13 && strncasecmp((const char *)name.ptr, "authorization", 13) == 0)
-        keep_authorization(c, value);
-    if (name.len == 6 && strncasecmp((const char *)name.ptr, "accept", 6) == 0 && value.len > 0)
-        c->request.openmetrics = accepts_openmetrics(value);
+    struct http_request *r = &c->request;
+    if (is_named(name, "authorization"))
+        keep_header(c, value, &c->authorization, &r->authorization);
+    else if (is_named(name, "origin"))
+        keep_header(c, value, &c->origin, &r->origin);
+    else if (is_named(name, "host"))
+        keep_header(c, value, &c->host, &r->host);
+    else if (is_named(name, "accept") && value.len > 0)
+        r->openmetrics = accepts_openmetrics(value);
+    r->by_browser |= is_named(name, "accept-language") || is_named(name, "sec-fetch-site") ||
+                     (is_named(name, "user-agent") && slice_starts(value, SLICE_LIT("Mozilla/")));
+    r->forwarded |=
+        is_named(name, "x-forwarded-for") || is_named(name, "forwarded") || is_named(name, "x-real-ip");
 }
 
 static void on_event(struct http_conn *c, const struct codec_http_event *e)
@@ -442,6 +468,8 @@ static void on_free(struct net_conn *conn)
 {
     free(conn_of(conn)->target);
     free(conn_of(conn)->authorization);
+    free(conn_of(conn)->origin);
+    free(conn_of(conn)->host);
     sending_drop(&conn_of(conn)->sending);
     free(conn);
 }
@@ -523,6 +551,9 @@ struct http_server *http_server_new(const struct http_config *config)
 
 int http_server_listen(struct http_server *s, const struct env_addr *addr, struct env_addr *bound)
 {
+    char text[NET_ADDR_TEXT];
+    net_addr_text(addr, text);
+    atomic_store(&s->on_loopback, websocket_is_loopback(slice_str(text)));
     return net_listener_open(s->listener, addr, bound);
 }
 

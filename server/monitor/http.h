@@ -26,6 +26,11 @@ struct http_request {
     slice path;          /* decoded */
     slice query;         /* not decoded, and without '?' */
     slice authorization; /* the value of that header; empty: none */
+    slice origin, host;  /* likewise */
+    bool on_loopback;    /* Only this machine can reach the port. */
+    bool is_secure;      /* The request has come over TLS. */
+    bool by_browser;     /* It has a header that every browser sends, and that a page cannot remove. */
+    bool forwarded;      /* It has a header that proxies add. */
     bool head;           /* the method is HEAD, so no body is sent */
     bool openmetrics;    /* The client's Accept header allows the OpenMetrics format. */
 };

@@ -132,6 +132,8 @@ struct survey_server {
     char peer[9];   /* its Raft ID */
     bool member;    /* The server is a member of the meta group. */
     bool jetstream; /* The server runs JetStream in this domain, perhaps without being a member yet. */
+    /* This port has no password, and the server has not said that its own has none. */
+    bool is_guarded;
     /* The survey has sent its requests to this server. */
     bool queried;
     /* The server's health reply lists its problems, so none are inferred from its statistics. */
@@ -154,6 +156,7 @@ struct survey {
     bool clustered; /* JetStream is clustered. */
     /* The survey was made while the monitoring port could show only this server's own data. */
     bool local_only;
+    bool is_public; /* The survey was made for a port without a password. */
     /* Another server has reported that its monitoring port has a password (http_password). */
     bool met_password;
     struct survey_server *servers; /* this server, then the others by name */
@@ -169,6 +172,8 @@ struct survey {
 const char *survey_state_name(enum survey_state state);
 /* Returns the state that the problem gives an item, or SURVEY_OK. */
 enum survey_state survey_state_of(enum problem);
+/* Returns whether the survey has data of other servers that the port may no longer show. */
+bool survey_shows_too_much(const struct survey *s, const struct monitor *m);
 /* [any] Releases a reference to the survey. NULL is allowed. */
 void survey_drop(struct survey *s);
 

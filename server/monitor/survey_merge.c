@@ -74,13 +74,27 @@ static void add_stream_row(struct merger *m, const struct survey_server *server,
     }
 }
 
+/* A port without a password names a stream or consumer only if a server with such a port has a replica. */
+static bool may_show(const struct survey *s, const struct survey_assignment *a)
+{
+    for (size_t i = 0; s->is_public && i < s->server_count; i++) {
+        for (size_t k = 0; !s->servers[i].is_guarded && k < a->peer_count; k++) {
+            if (a->peers[k] == raft_id_of(s->servers[i].peer))
+                return true;
+        }
+    }
+    return !s->is_public;
+}
+
 static void add_all_sightings(struct merger *m, const struct jsz_row *reports)
 {
     const struct survey *s = m->survey;
     m->count = 0;
     for (const struct survey_assignment *a = s->table == NULL ? NULL : s->table->assignments; a != NULL;
-         a = a->next)
-        add_sighting(m, (struct sighting){a->name, .assignment = a});
+         a = a->next) {
+        if (may_show(s, a))
+            add_sighting(m, (struct sighting){a->name, .assignment = a});
+    }
     for (size_t i = 0; i < s->server_count; i++) {
         for (size_t k = 0; k < reports[i].accounts.count; k++) {
             const struct account_row *a = (const struct account_row *)reports[i].accounts.items + k;

@@ -346,6 +346,14 @@ static void put_notes(struct writer *out, const struct survey *s)
                  s->local_only
                      ? "http_local_only is set, or this port lacks the password that another one has"
                      : "this server has no system account");
+    for (size_t i = 0; !s->local_only && s->table != NULL && i < s->server_count; i++) {
+        const struct survey_server *v = &s->servers[i];
+        if (s->is_public && v->is_guarded && v->item.numbers[SURVEY_STREAMS] > 0)
+            put_note(out, PROBLEM_NOTE, "partial", v->item.name,
+                     "The streams of server %.*s are left out, because it may have a password and this port "
+                     "has none: set http_password.",
+                     LOG_SLICE(slice_first(v->item.name, NAME_BYTES)));
+    }
     if (s->omitted_servers > 0)
         put_note(out, PROBLEM_NOTE, "omitted_servers", SLICE_EMPTY, "Only the first %d servers are shown.",
                  SURVEY_SERVERS_MAX);

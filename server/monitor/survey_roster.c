@@ -227,8 +227,13 @@ bool survey_list_servers(struct survey *s, const struct monitor *m, const struct
     s->servers[0].requested = node != NULL ? SURVEY_EVERYTHING : SURVEY_NOTHING;
     add_other_servers(s, peers, r);
     qsort(s->servers + 1, s->server_count - 1, sizeof *s->servers, by_name);
-    for (size_t i = 1; i < s->server_count; i++)
-        s->servers[i].queried = can_query && !s->local_only && is_server_id(s->servers[i].id);
+    const struct options *o = client_settings(m->config.host)->owner;
+    for (struct survey_server *v = s->servers + 1; v < s->servers + s->server_count; v++) {
+        const struct js_peer *p = peers == NULL ? NULL : js_peers_find(peers, raft_id_of(v->peer));
+        v->queried = can_query && !s->local_only && is_server_id(v->id);
+        v->is_guarded = o->http_password.len == 0 && (p == NULL || !p->has_open_port);
+    }
+    s->is_public = o->http_password.len == 0;
     if (s->table != NULL && !s->local_only)
         survey_choose_details(s);
     return !arena_failed(s->arena);

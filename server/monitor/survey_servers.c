@@ -193,6 +193,7 @@ void survey_read_servers(struct survey *s, const struct survey_replies *replies,
             continue;
         take_varz(s, server, &v);
         s->met_password |= i > 0 && v.http_auth > 0;
+        server->is_guarded = v.http_auth > 0;
         take_health(s, server, scratch, unwrap_reply(scratch, replies, i, SURVEY_HEALTHZ));
         if (i == 0)
             local = v.jetstream.meta;

@@ -4,6 +4,7 @@
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "base/mounts.h"
+#include "client/login_record.h"
 #include "jetstream/node/view.h"
 #include "server/process/processors.h"
 #include "base/size.h"
@@ -206,6 +207,11 @@ bool jetstream_may_reload(const struct js_node *n, const struct options *o, char
     return account.len == 0;
 }
 
+static void add_login_secret(void *host, slice volume, bool is_own)
+{
+    login_record_add_secret(host, volume, is_own);
+}
+
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
                                void (*identified)(void *ctx, uint64_t id, uint64_t members),
                                bool (*recall_finding)(void *ctx, const struct finding *, int64_t *age),
@@ -288,6 +294,8 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .ctx = ctx},
         .recall_finding = recall_finding,
         .recall_ctx = ctx,
+        .knows_volume = o->mqtt.l.port != 0 ? add_login_secret : NULL,
+        .knows_volume_ctx = h,
     };
     char why[JS_NODE_ERROR_MAX];
     log_inf(h->log, "Starting JetStream");

@@ -67,6 +67,8 @@ struct websocket_upgrade_config *websocket_config_new(const struct options *o, s
         .max_payload = o->max_payload > 0 ? (uint32_t)o->max_payload : UINT32_C(1) << 30,
         .site = site,
         .local_only = w->by_flag,
+        .verifies = w->l.tls != NULL && w->l.tls->verify,
+        .on_loopback = websocket_is_loopback(w->l.host),
     };
     return c;
 }
@@ -93,25 +95,44 @@ static bool repeats(void *ctx, const char *address, slice text)
     return log_peer_repeats(((struct websocket_server *)ctx)->clients, LOG_ERR, address, text);
 }
 
-static void on_open(void *ctx, struct websocket_upgrade *d, const struct websocket_request *r)
+/* Returns the rule that keeps this kind of peer off the port, and how to admit it, or NULL. `tls` is the
+ * block of the peer's own port. */
+static const char *refusal_of(const struct options *o, enum websocket_path path, const struct opt_tls *tls)
 {
+    if (path != WEBSOCKET_MQTT && options_websocket_is_for_mqtt(o, path == WEBSOCKET_LEAF))
+        return "only MQTT clients need a login: give it one too, or set hardening.guard_websocket to false";
+    if (o->hardening.match_websocket_tls && options_websocket_tls_is_weaker(o, tls))
+        return "of hardening.match_websocket_tls: give the websocket block the same ca_file, verify and pins";
+    return NULL;
+}
+
+static void on_open(void *ctx, struct websocket_upgrade *d, const struct websocket_request *upgrade)
+{
+    static const char *const peers[] = {[WEBSOCKET_CLIENT] = "a NATS client",
+                                        [WEBSOCKET_LEAF] = "a leaf node",
+                                        [WEBSOCKET_MQTT] = "an MQTT client"};
     struct websocket_server *s = ctx;
     const struct options *o = client_settings(s->clients)->owner;
-    if (r->path != WEBSOCKET_MQTT && o->hardening.guard_websocket &&
-        options_websocket_bypasses_mqtt(o, r->path != WEBSOCKET_CLIENT))
-        log_limited(s->clients->log, LOG_ERR,
-                    "Refused %s on the WebSocket port, because of hardening.guard_websocket",
-                    r->path == WEBSOCKET_CLIENT ? "a NATS client" : "a leaf node");
-    else if (r->path == WEBSOCKET_CLIENT)
-        client_accept_websocket(s->clients, d, r);
-    else if (o->hardening.match_websocket_tls &&
-             options_websocket_tls_is_weaker(o, r->path == WEBSOCKET_MQTT ? o->mqtt.l.tls : o->leafnodes.tls))
-        log_limited(s->clients->log, LOG_ERR,
-                    "Refused %s on the WebSocket port, because of hardening.match_websocket_tls",
-                    r->path == WEBSOCKET_MQTT ? "an MQTT client" : "a leaf node");
-    else if (r->path == WEBSOCKET_MQTT)
-        mqtt_accept_websocket(s->mqtt, d, r);
-    else if (!leaf_nodes_accept_websocket(atomic_load(&s->leafs), d, r))
+    struct websocket_request r = *upgrade;
+    const struct opt_tls *tls = r.path == WEBSOCKET_MQTT   ? o->mqtt.l.tls
+                                : r.path == WEBSOCKET_LEAF ? o->leafnodes.tls
+                                                           : NULL;
+    const char *refusal = refusal_of(o, r.path, tls);
+    if (r.has_foreign_cookies)
+        log_limited(s->clients->log, LOG_WRN,
+                    "Ignored the login cookies of a page of another site: list that in "
+                    "websocket.allowed_origins");
+    if (r.needs_secret == NULL && options_websocket_skips_certificate(o, tls))
+        r.needs_secret =
+            "its own port demands a certificate; give the websocket block the same verify and pins";
+    if (refusal != NULL)
+        log_limited(s->clients->log, LOG_ERR, "Refused %s on the WebSocket port, because %s", peers[r.path],
+                    refusal);
+    else if (r.path == WEBSOCKET_CLIENT)
+        client_accept_websocket(s->clients, d, &r);
+    else if (r.path == WEBSOCKET_MQTT)
+        mqtt_accept_websocket(s->mqtt, d, &r);
+    else if (!leaf_nodes_accept_websocket(atomic_load(&s->leafs), d, &r))
         log_err(s->clients->log, "Not configured to accept leaf node connections");
 }
 

@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "client/callout_ask.h"
 #include "fabric/leaf/leaf_private.h"
+#include "websocket/upgrade.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -133,6 +134,11 @@ static void finish_check(struct leaf_check *c)
     f->principal.judged_by = c->auth.generation;
     if (!c->again) /* Other loops read the name of an admitted connection. */
         snprintf(f->user, sizeof f->user, "%.*s", LOG_SLICE(user_name(c)));
+    if (c->auth.verdict == AUTH_OK && !c->auth.has_secret && f->link.needs_secret != NULL) {
+        link_log(&f->link, LOG_ERR, "Refused a login without a password, token or key: %s",
+                 f->link.needs_secret);
+        auth_cancel(&c->auth, &c->loop->reader);
+    }
     if (c->overloaded || (c->auth.verdict != AUTH_OK && c->auth.no_memory)) {
         link_refuse(&f->link, "Authentication Timeout", "Authentication Timeout");
     } else if (c->auth.verdict != AUTH_OK) {
@@ -259,6 +265,8 @@ static void on_callout_result(void *ctx, struct client_callout_result *r)
         c->auth.account = account_ref(r->account);
         c->auth.permissions = r->permissions;
         c->auth.login = r->login;
+        c->auth.has_secret =
+            c->request.password.len + c->request.token.len + c->request.jwt.len + c->request.sig.len > 0;
         c->auth.verdict = AUTH_OK;
         c->auth.generation = f == NULL ? 0 : accounts_generation(table_of(f));
     }
@@ -416,6 +424,19 @@ static bool check_websocket_pin(struct leaf *f)
     return false;
 }
 
+/* Closes an accepted connection, and returns false, if a reload has removed the authority of its certificate.
+ */
+static bool check_authority(struct leaf *f)
+{
+    struct leaf_nodes *n = leaf_nodes_of(f);
+    if (f->link.websocket)
+        return link_stays_trusted(&f->link, client_settings(n->options.client_host)->upgrade->tls);
+    struct leaf_inbound_state *now = leaf_inbound_state_use(n);
+    bool stays = link_stays_trusted(&f->link, now->inbound.tls);
+    leaf_inbound_state_drop(now);
+    return stays;
+}
+
 static void end_delay(void *ctx)
 {
     struct leaf_check *c = ctx;
@@ -432,7 +453,7 @@ static void end_delay(void *ctx)
 void leaf_authenticate(struct leaf *f, struct leaf_check *c)
 {
     const struct codec_leaf_connect *said = &c->connect;
-    if (!check_websocket_pin(f)) {
+    if (!check_websocket_pin(f) || !check_authority(f)) {
         free(c);
         return;
     }
@@ -491,7 +512,7 @@ void leaf_reauthenticate(struct leaf *f)
         review_dialled(f, t);
         return;
     }
-    if (!check_websocket_pin(f))
+    if (!check_websocket_pin(f) || !check_authority(f))
         return;
     /* `c` is NULL while a check is running. */
     enum principal_review r = c == NULL ? PRINCIPAL_CURRENT : review(f, c, t);

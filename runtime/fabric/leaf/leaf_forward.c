@@ -48,14 +48,10 @@ static bool peer_may_receive(struct delivery *d, struct account *a, const struct
                              const struct message *m)
 {
     struct leaf *f = leaf_of(link_of_peer(to->peer));
-    const struct leaf_rules *rules = leaf_rules_of(f);
     slice topic = leaf_rules_topic(m);
     slice queue = to->group_count > 0 ? to->groups[0] : SLICE_EMPTY;
-    bool allowed =
-        !leaf_withholds_mqtt_state(f, m->subject, topic) &&
-        (leaf_may_get(f, m->subject, queue, topic, d->loop->now) ||
-         (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && !leaf_hardening(f)->confine_leaf_mqtt &&
-          leaf_rules_may_consume(rules, m->subject, topic) && has_literal_subscription(d, f, a, m->subject)));
+    bool allowed = !leaf_withholds_mqtt_state(f, d, m->subject, topic) &&
+                   leaf_may_get(f, m->subject, queue, topic, d->loop->now);
     if (!allowed)
         leaf_withhold(f, d, a, m->subject, queue, topic);
     return allowed && !leaf_withholds_delivery(f, d, a, m);

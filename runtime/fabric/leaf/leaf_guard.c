@@ -4,6 +4,8 @@
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 
+#include <stdio.h>
+
 const struct hardening *leaf_hardening(const struct leaf *f)
 {
     return &client_settings(leaf_nodes_of(f)->options.client_host)->hardening;
@@ -67,19 +69,42 @@ void leaf_note_received(struct leaf *f, const struct message *m)
 
 /* ---- MQTT's sessions ---- */
 
-/* Returns whether the peer may be a part of this side's JetStream. It then calls the API through the system
- * account, and needs no permission for it in this one. */
-static bool may_extend_jetstream(const struct leaf *f)
+/* Returns whether the peer itself has a link in the system account, to any server of this cluster. Its
+ * interest in the requests to its own ID shows that. */
+static bool has_system_link(const struct leaf *f, struct delivery *d)
 {
-    const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
-    return leaf_rules_same_domain(leaf_rules_of(f)) && system != NULL &&
-           ledger_used(&system->leafnodes) + atomic_load(&system->leafnodes_elsewhere) > 0;
+    struct account *system = accounts_system(accounts_now(f->link.params->accounts));
+    char text[sizeof "$SYS.REQ.SERVER..VARZ" + sizeof f->server_id];
+    bool found = false;
+    if (system == NULL || f->server_id[0] == '\0' || d->depth + 1 >= DELIVERY_DEPTH_MAX)
+        return false;
+    snprintf(text, sizeof text, "$SYS.REQ.SERVER.%s.VARZ", f->server_id);
+    const slice subject = slice_str(text), own_prefix = slice_first(subject, subject.len - strlen("VARZ"));
+    d->depth++; /* The match of the message itself may be in use. */
+    const struct sublist_result *r = delivery_match(d, system, subject);
+    for (uint32_t i = 0; !found && i < r->plain_count; i++)
+        found = leaf_is_origin_of(r->plain[i]) && slice_starts(sub_subject(r->plain[i]), own_prefix);
+    d->depth--;
+    return found;
 }
 
-static bool hides_mqtt_state(const struct leaf *f, slice subject, slice topic, bool from_peer)
+/* Returns whether the peer is a part of this side's JetStream. It then calls the API through the system
+ * account, and needs no permission for it in this one. */
+static bool extends_jetstream(const struct leaf *f, struct delivery *d)
+{
+    return leaf_rules_same_domain(leaf_rules_of(f)) && has_system_link(f, d);
+}
+
+static bool hides_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic,
+                             bool from_peer)
 {
     return topic.len == 0 && leaf_rules_hides_mqtt_state(leaf_rules_of(f), subject, from_peer) &&
-           (leaf_hardening(f)->confine_leaf_mqtt || !may_extend_jetstream(f));
+           !extends_jetstream(f, d);
+}
+
+static struct delivery *own_delivery(const struct leaf *f)
+{
+    return delivery_on(f->link.params->delivery, f->link.conn.loop);
 }
 
 /* ---- what is withheld ---- */
@@ -137,11 +162,10 @@ bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64
             is_granted(f, &f->may_get, subject, now));
 }
 
-bool leaf_withholds_delivery(struct leaf *f, const struct delivery *d, struct account *a,
-                             const struct message *m)
+bool leaf_withholds_delivery(struct leaf *f, struct delivery *d, struct account *a, const struct message *m)
 {
     if (!leaf_rules_withhold_delivery(leaf_rules_of(f), m) ||
-        (!permissions_have_grants(leaf_rules_user(leaf_rules_of(f))) && may_extend_jetstream(f)))
+        (!permissions_have_grants(leaf_rules_user(leaf_rules_of(f))) && extends_jetstream(f, d)))
         return false;
     if (withheld_count(d, a, &f->principal.withheld_logged, DELIVERY))
         link_log(&f->link, LOG_WRN,
@@ -152,9 +176,9 @@ bool leaf_withholds_delivery(struct leaf *f, const struct delivery *d, struct ac
     return true;
 }
 
-bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic)
+bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic)
 {
-    return hides_mqtt_state(f, reply_prefix_strip(subject), topic, false);
+    return hides_mqtt_state(f, d, reply_prefix_strip(subject), topic, false);
 }
 
 /* ---- from the peer ---- */
@@ -163,7 +187,7 @@ bool leaf_peer_may_publish(struct link *l, slice subject)
 {
     subject = reply_prefix_strip(subject);
     return rules_allow_from_peer(leaf_of(l), subject) &&
-           !hides_mqtt_state(leaf_of(l), subject, SLICE_EMPTY, true);
+           !hides_mqtt_state(leaf_of(l), own_delivery(leaf_of(l)), subject, SLICE_EMPTY, true);
 }
 
 /* A delivery lets the peer settle that message. It does not let it pull the next one. */
@@ -177,8 +201,7 @@ static bool has_grant(struct leaf *f, slice subject, slice payload)
 /* Accounts for a message of the peer that is dropped without an error. Returns false. */
 static bool drop(struct leaf *f, enum reason reason, slice subject, slice topic)
 {
-    withhold(f, delivery_on(f->link.params->delivery, f->link.conn.loop), f->principal.account, reason,
-             subject, SLICE_EMPTY, topic);
+    withhold(f, own_delivery(f), f->principal.account, reason, subject, SLICE_EMPTY, topic);
     return false;
 }
 
@@ -191,7 +214,7 @@ bool leaf_may_send(struct leaf *f, const struct message *m)
     if (prefixed && slice_starts(subject, SLICE_LIT("$JS.API.")))
         return false;
     enum leaf_verdict v = leaf_rules_from_peer(leaf_rules_of(f), subject, topic);
-    if (v == LEAF_ALLOW && hides_mqtt_state(f, subject, topic, true))
+    if (v == LEAF_ALLOW && hides_mqtt_state(f, own_delivery(f), subject, topic, true))
         return drop(f, MQTT_SESSION, subject, topic);
     if (v == LEAF_ALLOW || has_grant(f, subject, m->data))
         return true;

@@ -146,6 +146,12 @@ void leaf_send_first_info(struct leaf *f)
 
 /* ---- binding the peer to its account ---- */
 
+static void store_server_id(struct leaf *f, slice id)
+{
+    if (codec_nkey_is(id, CODEC_NKEY_SERVER))
+        copy_text(f->server_id, sizeof f->server_id, id);
+}
+
 static void store_peer_names(struct leaf *f, slice cluster, slice name)
 {
     copy_text(f->cluster, sizeof f->cluster, cluster);
@@ -245,6 +251,7 @@ void leaf_admit(struct leaf *f, const struct codec_leaf_connect *c, struct accou
     l->peer.traces = c->protocol >= LINK_TRACES;
     f->isolated = o->isolate || c->isolate;
     store_peer_names(f, c->cluster, c->name);
+    store_server_id(f, c->server_id);
     f->domain_hash = c->domain.len > 0 && slice_eq(c->name, c->server_id) ? hash_bytes(c->domain, 0) : 0;
     if (c->cluster.len > 0 && !slice_eq(c->cluster, c->name) &&
         codec_nkey_is(c->server_id, CODEC_NKEY_SERVER))
@@ -403,6 +410,7 @@ static void on_first_hub_info(struct leaf *f, const struct codec_info *info)
     if (!bind_account_or_refuse(f, a))
         return;
     store_peer_names(f, info->cluster, info->server_name);
+    store_server_id(f, info->server_id);
     f->headers = info->headers && leaf_nodes_of(f)->options.info.headers;
     f->peer_max_payload = info->max_payload;
     f->peer_is_midge = slice_starts(info->go, SLICE_LIT("midge"));

@@ -229,6 +229,12 @@ static enum remote_sub_kind kind_of(const struct sub *sub)
     return cluster_of(sub).len > 0 ? REMOTE_SUB_REMOTE : REMOTE_SUB_SERVER;
 }
 
+bool leaf_is_origin_of(const struct sub *sub)
+{
+    const enum delivery_kind by = delivery_kind(sub);
+    return (by == DELIVERY_LEAF || by == DELIVERY_ROUTE) && kind_of(sub) >= REMOTE_SUB_REMOTE;
+}
+
 static bool receives_kind(const struct leaf *to, enum remote_sub_kind kind)
 {
     return kind == REMOTE_SUB_IMPORT || ((kind == REMOTE_SUB_SERVER || !to->isolated) &&

@@ -97,6 +97,7 @@ struct leaf {
     const char *upgrade_error; /* why the upgrade failed */
     char cluster[ROUTE_NAME];  /* The peer's cluster name. peer.cluster points here. */
     char name[256], remote_account[ROUTE_NAME];
+    char server_id[CODEC_NKEY_PUBLIC + 1]; /* as the peer states it; empty if it is no server key */
     uint64_t domain_hash;        /* of an accepted peer that has a domain but no server_name; otherwise 0 */
     char user[256], version[32]; /* The user name and server version of an accepted spoke. */
     /* The time of the last PONG that was sent while the rate limit paused reading. */
@@ -342,15 +343,14 @@ bool leaf_may_send(struct leaf *f, const struct message *m);
 bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64_t now);
 /* [any] Returns whether the message is a consumer's delivery that the peer's user has lost the right to, and
  * then counts it as withheld. */
-bool leaf_withholds_delivery(struct leaf *f, const struct delivery *d, struct account *a,
-                             const struct message *m);
+bool leaf_withholds_delivery(struct leaf *f, struct delivery *d, struct account *a, const struct message *m);
 /* [any, online] Counts a message of the account that the peer may not get, and logs the first one. */
 void leaf_withhold(struct leaf *f, const struct delivery *d, struct account *a, slice subject, slice queue,
                    slice topic);
 /* Returns whether the subject is blocked to separate two JetStream domains, rather than by permissions. */
 bool leaf_is_domain_subject(const struct leaf *f, slice subject);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
-bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic);
+bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic);
 /* leaf_mqtt.c: [any, online] Returns whether an edge server keeps this interest from its hub. */
 bool leaf_mqtt_hides(const struct leaf *f, slice subject);
 /* Stops hiding MQTT interest if the peer's message shows that a server on its side uses this domain's MQTT
@@ -448,6 +448,8 @@ static inline struct leaf *leaf_of_sub(const struct sub *s)
     const struct delivery_peer *p = (const struct delivery_peer *)s->target;
     return delivery_kind(s) == DELIVERY_LEAF && p->behind == NULL ? leaf_of(link_of_peer(p)) : NULL;
 }
+/* Returns whether the subscription has come over a leaf connection of any server in this cluster. */
+bool leaf_is_origin_of(const struct sub *s);
 static inline struct leaf_nodes *leaf_nodes_of(const struct leaf *f)
 {
     return f->link.owner;

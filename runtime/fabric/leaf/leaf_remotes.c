@@ -249,7 +249,7 @@ static void reload_remote(struct leaf_dial *d, const struct leaf_remote *r)
     if (d->leaf != NULL && d->leaf->secured && r->tls != NULL &&
         !net_tls_is_pinned(r->tls, d->leaf->link.conn.tls))
         link_close(&d->leaf->link, "TLS Handshake Failure");
-    else if (d->leaf != NULL)
+    else if (d->leaf != NULL && (!d->leaf->secured || link_stays_trusted(&d->leaf->link, r->tls)))
         link_update_compression(&d->leaf->link, &r->effective_compression);
 }
 

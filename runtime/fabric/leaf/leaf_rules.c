@@ -309,14 +309,6 @@ bool leaf_rules_may_grant_get(const struct leaf_rules *r, slice subject)
            permissions_deliver(r->quiet, subject, SLICE_EMPTY);
 }
 
-bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice topic)
-{
-    return permissions_publish(r->user, NULL, SLICE_LIT("$JS.API.CONSUMER.CREATE.$MQTT_msgs")) &&
-           leaf_rules_to_peer(r, subject, SLICE_EMPTY, SLICE_EMPTY) &&
-           permissions_deliver(r->user, topic, SLICE_EMPTY) &&
-           permissions_deliver(r->quiet, topic, SLICE_EMPTY);
-}
-
 /* A server that serves MQTT from the other side's JetStream looks the sessions' stream up or creates it. */
 static bool allows_mqtt_api(const struct codec_permission *p)
 {

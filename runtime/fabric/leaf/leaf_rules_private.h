@@ -74,10 +74,6 @@ bool leaf_rules_may_grant_send(const struct leaf_rules *r, slice subject);
 bool leaf_rules_may_grant_get(const struct leaf_rules *r, slice subject);
 /* MQTT's consumers deliver on subjects with this prefix. */
 #define LEAF_MQTT_DELIVERY "$MQTT.sub."
-/* Returns whether the peer may get a delivery of an MQTT consumer of its own although its allow list lacks
- * the topic: it may if it can create such consumers, which read the stream anyway, and no entry denies the
- * topic. */
-bool leaf_rules_may_consume(const struct leaf_rules *r, slice subject, slice topic);
 /* MQTT's own subjects pass an allow list only for a peer that shares the sessions' streams. Returns whether
  * `subject` is one of them, and the user's lists allow neither it nor the API of those streams. */
 bool leaf_rules_hides_mqtt_state(const struct leaf_rules *r, slice subject, bool from_peer);

@@ -904,12 +904,21 @@ static bool is_pinned(const struct link *l)
     return false;
 }
 
+bool link_stays_trusted(struct link *l, struct net_tls_context *tls)
+{
+    if (l->to_proxy || net_tls_is_trusted(tls, l->conn.tls))
+        return true;
+    link_log(l, LOG_ERR, "Closing the connection: " NET_TLS_DISTRUSTED);
+    link_close(l, "TLS Handshake Failure");
+    return false;
+}
+
 bool link_stays_pinned(struct link *l)
 {
     bool stays = is_pinned(l);
     if (!stays)
         link_close(l, "TLS Handshake Failure");
-    return stays;
+    return stays && link_stays_trusted(l, l->params->tls);
 }
 
 static void on_secured(struct net_conn *conn, const char *error)
@@ -1087,6 +1096,7 @@ bool link_begin_websocket(const struct link_kind *kind, const struct link_params
         free(l);
         return false;
     }
+    l->needs_secret = r->needs_secret;
     begin(l, kind, params, owner, number, NULL);
     return true;
 }

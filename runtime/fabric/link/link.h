@@ -187,9 +187,10 @@ struct link {
     /* The compression mode of the output. It is negotiated from the peer's INFO, which sets `agreed`;
      * nothing is compressed before that. */
     _Atomic(enum compression_mode) effective_compression;
-    struct net_layer *pack; /* the compression layer; NULL: none */
-    bool websocket;         /* the connection was accepted over WebSocket */
-    bool late_closes;       /* The value of link_settings.late_closes at the last read. */
+    struct net_layer *pack;   /* the compression layer; NULL: none */
+    bool websocket;           /* the connection was accepted over WebSocket */
+    const char *needs_secret; /* that of its websocket_request, or NULL */
+    bool late_closes;         /* The value of link_settings.late_closes at the last read. */
     bool agreed;
     bool input_is_compressed; /* buffered input after the current line is compressed */
     _Atomic int64_t rtt;      /* ns; monitoring reads this and the following fields */
@@ -259,6 +260,9 @@ void link_update_compression(struct link *l, const struct compression *c);
 void link_renew(struct link *l, struct touched *t);
 /* Checks the peer's key against the current pins. If none matches, closes the link and returns false. */
 bool link_stays_pinned(struct link *l);
+/* Closes the link, and returns false, if `tls` has lost the authority of the peer's certificate.
+ * link_stays_pinned includes this check for the link's own context. */
+bool link_stays_trusted(struct link *l, struct net_tls_context *tls);
 /* Returns the compression mode to announce in INFO, or an empty slice to omit it. */
 slice link_compression(const struct link *l);
 /* Cancels the authentication timeout. Call it when the handshake is complete. */

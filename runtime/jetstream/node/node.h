@@ -53,6 +53,9 @@ struct js_node_options {
     struct net_loops *loops; /* at least two workers: the shards, and last the API loop */
     struct delivery_host *delivery;
     const struct accounts_ref *accounts;
+    /* [any] Gets the ID of this server's volume, and that of each other member. It may be NULL. */
+    void (*knows_volume)(void *ctx, slice id, bool is_own);
+    void *knows_volume_ctx;
     const char *dir;     /* the store directory; streams are in its subdirectory "jetstream" */
     int64_t max_memory;  /* bytes; -1: no limit */
     int64_t max_storage; /* bytes; -1: no limit */

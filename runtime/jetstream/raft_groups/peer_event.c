@@ -146,6 +146,7 @@ void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer 
         .large_entries = (s->flags & JS_PEER_LARGE_ENTRIES) != 0,
         .pending_requests = (s->flags & JS_PEER_PENDING) != 0,
         .reports_absence = (s->flags & JS_PEER_REPORTS_ABSENCE) != 0,
+        .has_open_port = (s->flags & JS_PEER_HTTP_PASSWORD) == 0,
         .has_clock = has_clock,
         .clock = has_clock ? wall - now : 0,
         .max_memory = js->config.max_memory,

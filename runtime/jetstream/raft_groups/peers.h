@@ -22,6 +22,8 @@ raft_id js_peer_id(slice server_name);
 /* Bits of the `flags` that a clustered server announces, far above the Go server's. */
 #define JS_PEER_CONSUMER_SETTINGS (UINT64_C(1) << 30)
 #define JS_PEER_MQTT_QUEUES       (UINT64_C(1) << 24)
+/* The server's monitoring port has a password. */
+#define JS_PEER_HTTP_PASSWORD (UINT64_C(1) << 20)
 /* The server reads meta entries of up to META_ENTRY_MAX. */
 #define JS_PEER_LARGE_ENTRIES   (UINT64_C(1) << 25)
 #define JS_PEER_TIER            (UINT64_C(1) << 26)
@@ -53,6 +55,7 @@ struct js_peer {
     bool mqtt_queues;       /* it supports the queues of MQTT sessions */
     bool large_entries;     /* it announces JS_PEER_LARGE_ENTRIES */
     bool has_tier;          /* its configuration has a tier */
+    bool has_open_port;     /* It has reported since this process began, and without JS_PEER_HTTP_PASSWORD. */
     bool has_clock;
     int64_t clock;     /* The peer's wall clock minus this server's monotonic clock, in ns. */
     int64_t own_clock; /* This server's wall clock minus its monotonic clock, in ns, when `clock` arrived. */

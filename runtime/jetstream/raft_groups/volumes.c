@@ -24,6 +24,12 @@ static size_t find(const struct js_volumes *v, raft_id server)
     return at;
 }
 
+static void report_volume(const struct js_cluster *c, raft_id volume)
+{
+    if (c->options.knows_volume != NULL)
+        c->options.knows_volume(c->options.knows_volume_ctx, slice_make(&volume, sizeof volume), false);
+}
+
 /* The file is an array of records, whose fields are text. A damaged record only makes the server that it
  * describes more careful, and is then replaced. */
 int js_volumes_open(struct js_cluster *c)
@@ -37,6 +43,8 @@ int js_volumes_open(struct js_cluster *c)
         memcpy(v->records, file.ptr, file.len);
         v->count = file.len / sizeof v->records[0];
     }
+    for (size_t i = 0; i < v->count; i++)
+        report_volume(c, v->records[i].volume);
     buf_free(&file);
     return files_trouble(rc) ? files_errno(rc) : 0;
 }
@@ -51,6 +59,7 @@ static void record(struct js_cluster *c, const struct raft_status *s, struct js_
     }
     v->count -= v->count == RAFT_PEERS_MAX;
     v->records[v->count++] = r;
+    report_volume(c, r.volume);
     int rc = path_of(c, path) ? storage_put_later(c->options.ports[c->api_loop->index], path,
                                                   slice_make(v->records, v->count * sizeof r))
                               : -ENAMETOOLONG;

@@ -377,6 +377,7 @@ void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
         free_client(c);
         return;
     }
+    c->needs_secret = r->needs_secret;
     if (client_begin(c, h->clients, CLIENT_MQTT_WEBSOCKET, r->forwarded))
         client_begin_upgraded(c);
 }

@@ -29,11 +29,7 @@ static bool accept_will(struct client *c, const struct codec_mqtt_connect *p)
         refuse_now(c, MQTT_QOS, "server does not accept QoS2 for Will messages");
         return false;
     }
-    m->will = mqtt_will_new(c, p);
-    if (m->will != NULL && m->will->lost) {
-        mqtt_free_will(c);
-        return true;
-    }
+    m->will = mqtt_will_new(p);
     if (m->will == NULL || m->will->subject.len == 0 || !mqtt_will_fits_link(m->host, m->will)) {
         if (m->will != NULL && mqtt_is_v5(c))
             mqtt_send_connack(c, false, MQTT_BAD_TOPIC);

@@ -469,7 +469,6 @@ void mqtt_token(struct mqtt_host *h, char out[MQTT_TOKEN + 1]);
 struct mqtt_will {
     uint8_t qos;
     bool retain;
-    bool lost;      /* a subject mapping dropped it */
     uint32_t delay; /* the will delay in seconds */
     /* The login sets `configured`, `user` and `login`. */
     bool configured; /* The will's user is defined in the configuration. */

@@ -58,11 +58,14 @@ void mqtt_ack_wait(struct mqtt_ack *a);
 void mqtt_ack_settle(struct mqtt_ack *a);
 
 /* will.c */
-/* Copies the will of a CONNECT; the caller owns it. The subject is mapped in the global account, since the
- * client has not logged in yet, and is empty if the topic is invalid. Returns NULL on allocation failure. */
-struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p);
+/* Copies the will of a CONNECT; the caller owns it. The subject is not mapped yet, and is empty if the
+ * topic is invalid. Returns NULL on allocation failure. */
+struct mqtt_will *mqtt_will_new(const struct codec_mqtt_connect *p);
 /* Publishes and frees s->will if it is due, unless its user may no longer publish it. */
 void mqtt_will_settle(struct mqtt_session *s);
+/* Returns whether an account is being loaded, without which the will's user cannot be checked. The will may
+ * be NULL. */
+bool mqtt_will_awaits_account(const struct mqtt_host *h, const struct mqtt_will *w);
 /* Returns whether the client has a will to store in its session record, so that it is published even after a
  * server crash. */
 bool mqtt_will_belongs_in_record(struct client *c);

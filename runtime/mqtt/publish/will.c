@@ -11,13 +11,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p)
+struct mqtt_will *mqtt_will_new(const struct codec_mqtt_connect *p)
 {
     struct codec_mqtt_property delay;
     uint8_t *text = malloc(MQTT_SUBJECT_ROOM(p->will_topic.len));
-    slice said = text == NULL ? SLICE_EMPTY : slice_make(text, mqtt_subject_of(p->will_topic, false, text));
     slice subject =
-        said.len == 0 || client_settings(c->host)->hardening.map_wills ? said : client_map_subject(c, said);
+        text == NULL ? SLICE_EMPTY : slice_make(text, mqtt_subject_of(p->will_topic, false, text));
     struct mqtt_will *w =
         text == NULL ? NULL : malloc(sizeof *w + subject.len + p->will_payload.len + p->will_properties.len);
     if (w != NULL) {
@@ -26,7 +25,6 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
         w->login = SLICE_EMPTY;
         w->qos = p->will_qos;
         w->retain = p->will_retain;
-        w->lost = said.len > 0 && subject.len == 0;
         w->subject = bytes_keep(&at, subject);
         w->payload = bytes_keep(&at, p->will_payload);
         w->properties = bytes_keep(&at, p->will_properties);
@@ -54,12 +52,11 @@ static struct mqtt_will *copy_with_login(struct client *c, const struct mqtt_wil
     return copy;
 }
 
-/* Gives the will its user, and with `maps` the account's mapping. Returns false on allocation failure. */
-static bool bind_will(struct client *c, bool maps)
+/* Gives the will its user, and its account's mapping. Returns false on allocation failure. */
+static bool bind_will(struct client *c)
 {
     struct mqtt_will mapped = *mqtt_of(c)->will;
-    if (maps)
-        mapped.subject = client_map_subject(c, mapped.subject);
+    mapped.subject = client_map_subject(c, mapped.subject);
     struct mqtt_will *w = mapped.subject.len == 0 ? NULL : copy_with_login(c, &mapped);
     mqtt_free_will(c);
     if (w == NULL)
@@ -74,16 +71,15 @@ static bool bind_will(struct client *c, bool maps)
 
 bool mqtt_will_admit(struct client *c)
 {
-    const struct hardening *h = &client_settings(c->host)->hardening;
     if (mqtt_of(c)->will == NULL)
         return true;
-    bool overdrawn = h->charge_wills && rate_gate_is_overdrawn(c->principal.rate, c->conn.loop->now);
-    if (!overdrawn && bind_will(c, h->map_wills))
+    bool overdrawn = rate_gate_is_overdrawn(c->principal.rate, c->conn.loop->now);
+    if (!overdrawn && bind_will(c))
         return true;
     mqtt_free_will(c);
     mqtt_send_connack(c, false, MQTT_UNAVAILABLE);
     mqtt_fail(c, "unable to connect: %s",
-              overdrawn ? "the rate limit has no room for a will (hardening.charge_wills)" : "out of memory");
+              overdrawn ? "its rate_limit is a minute behind, and has no room for a will" : "out of memory");
     return false;
 }
 
@@ -148,17 +144,20 @@ static bool is_still_allowed(const struct mqtt_session *s, const struct mqtt_wil
                                        .configured = w->configured,
                                        .is_leaf = mqtt_settings_now(s->account->host).hubs > 0};
     const char *refusal = login_record_refusal(&check);
-    if (refusal == NULL && check.incomplete && client_settings(check.host)->hardening.discard_unchecked_wills)
-        refusal = "this server cannot check its user (hardening.discard_unchecked_wills)";
     if (refusal != NULL)
         log_limited(check.host->log, LOG_WRN, "MQTT account \"%.*s\": a will is discarded: %s",
                     LOG_SLICE(check.account->name), refusal);
     else if (check.incomplete)
         log_limited(check.host->log, LOG_WRN,
-                    "MQTT account \"%.*s\": a will is published although this server cannot check whether "
-                    "its user was revoked",
+                    "MQTT account \"%.*s\": a will from beyond a leaf link is published although this server "
+                    "cannot check whether its user was revoked",
                     LOG_SLICE(check.account->name));
     return refusal == NULL;
+}
+
+bool mqtt_will_awaits_account(const struct mqtt_host *h, const struct mqtt_will *w)
+{
+    return w != NULL && login_record_awaits_account(h->clients, w->login);
 }
 
 void mqtt_will_settle(struct mqtt_session *s)
@@ -274,9 +273,7 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
     struct mqtt_will *w = m->will;
     if (w == NULL || !may_publish(c, w, why))
         return;
-    if (client_settings(c->host)->hardening.charge_wills)
-        rate_gate_charge(c->principal.rate, (uint32_t)(w->payload.len + w->properties.len),
-                         c->conn.loop->now);
+    rate_gate_charge(c->principal.rate, (uint32_t)(w->payload.len + w->properties.len), c->conn.loop->now);
     const struct mqtt_publisher publisher = mqtt_publisher_of(c);
     bool outlasts = s->arms_will && mqtt_will_survives_shutdown(m->host, w);
     if (s->lifecycle.clean || (why == CLOSE_SHUTDOWN && !outlasts))

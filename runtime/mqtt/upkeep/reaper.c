@@ -254,6 +254,12 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
         mqtt_session_close(s);
         return;
     }
+    if (mqtt_will_awaits_account(r->account->host, w->note.connected != 0 ? w->note.will : s->will)) {
+        schedule(w, ACCOUNTS_RETRY_NS);
+        mqtt_session_unload(s);
+        mqtt_session_close(s);
+        return;
+    }
     struct mqtt_lifecycle *life = &s->lifecycle;
     bool knows_time = mqtt_clock_check(r->account->host);
     int64_t now = wall_now(r), expiry = mqtt_session_expiry(s);

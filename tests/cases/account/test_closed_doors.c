@@ -263,6 +263,27 @@ static void test_profiles_stay_on_loopback(void)
     }
 }
 
+static void test_each_stricter_listener_gets_a_notice(void)
+{
+#define BROKER "server_name: s, jetstream {}, mqtt { port: 1, authorization { token: t } }\n"
+    static const char *const rows[][2] = {
+        {BROKER WS(""), "guard_websocket to false"},
+        {BROKER WS("") "hardening { guard_websocket: false }", NULL},
+        {WS("host: 127.0.0.1"), "allowed_origins"},
+        {WS("host: 127.0.0.1, authorization { token: t }"), NULL},
+        {WS("token_cookie: t"), "allowed_origins"},
+        {WS("token_cookie: t, allowed_origins: \"https://a.invalid\""), NULL},
+        {"http: \"127.0.0.1:1\"", "http_origins"},
+        {"http: 1", NULL},
+        {"proxy_protocol: true", "proxy_protocol_from"},
+        {BROKER "rate_limit { msgs: 1 }", "counts MQTT wills"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const char *all = notices_of(rows[i][0]);
+        CU_ASSERT(rows[i][1] == NULL ? all[0] == '\0' : occurrences(all, rows[i][1]) == 1);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_an_empty_list_allows_nothing),
     UNIT_TEST(test_a_reload_can_empty_a_list),
@@ -276,5 +297,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_which_addresses_are_private),
     UNIT_TEST(test_a_public_sender_chooses_no_address),
     UNIT_TEST(test_profiles_stay_on_loopback),
+    UNIT_TEST(test_each_stricter_listener_gets_a_notice),
 };
 UNIT_MAIN("closed_doors", tests)

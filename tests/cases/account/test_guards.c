@@ -75,8 +75,7 @@ static void test_the_example_sets_every_switch_and_gets_no_warning(void)
 
 static void test_each_open_guard_gets_advice(void)
 {
-    static const char *const keys[] = {"check_targets",   "confine_leaf_mqtt",   "map_wills",
-                                       "charge_wills",    "proxy_protocol_from", "dead_letter_subjects",
+    static const char *const keys[] = {"check_targets", "proxy_protocol_from", "dead_letter_subjects",
                                        "limit_consumers", "check_reads"};
     for (size_t i = 0; i < COUNT(keys); i++)
         CU_ASSERT_EQUAL(occurrences(all_advice_of(example(false)), keys[i]), 1);
@@ -91,7 +90,7 @@ static void test_each_open_guard_gets_advice(void)
 static void test_only_what_the_configuration_shows_to_be_open_is_a_warning(void)
 {
     const char *warnings = warnings_of(example(false));
-    CU_ASSERT(strstr(warnings, "check_targets") && strstr(warnings, "confine_leaf_mqtt"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(warnings, "check_targets"));
     CU_ASSERT_PTR_NULL(strstr(warnings, "dead_letter_subjects"));
     const char *ordinary =
         LISTEN JETSTREAM "http: 8222\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] }\n" ACCOUNT(
@@ -103,7 +102,6 @@ static void test_only_what_the_configuration_shows_to_be_open_is_a_warning(void)
 static void test_each_listener_without_credentials_is_named(void)
 {
 #define BROKER "server_name: s\n" JETSTREAM "mqtt { port: 1883, authorization { user: u, password: p } }\n"
-#define GUARD  "the login of the mqtt block does not guard the WebSocket port: set hardening.guard_websocket\n"
 #define LOCAL  "listen: 127.0.0.1:4222\n"
 #define NEEDS  "the MQTT port needs credentials, but "
     static const struct {
@@ -111,14 +109,12 @@ static void test_each_listener_without_credentials_is_named(void)
     } rows[] = {
         {BROKER, NEEDS "anybody can use the same topics on the NATS port without any\n", ""},
         {BROKER LOCAL, "", NEEDS "local programs can use the same topics on the NATS port without any\n"},
-        {BROKER LOCAL "websocket { port: 80, no_tls: true }",
+        {BROKER LOCAL "websocket { port: 80, no_tls: true }\nhardening { guard_websocket: false }",
          NEEDS "anybody can use the same topics on the WebSocket port without any, and so can local programs "
                "on the NATS port\n",
-         GUARD},
-        {BROKER LOCAL "websocket { port: 80, no_tls: true }\nhardening { guard_websocket: true }", "",
+         ""},
+        {BROKER LOCAL "websocket { port: 80, no_tls: true }", "",
          NEEDS "local programs can use the same topics on the NATS port without any\n"},
-        {BROKER LOCAL "websocket { listen: 127.0.0.1:80, no_tls: true }",
-         NEEDS "local programs can use the same topics on the WebSocket and NATS ports without any\n", GUARD},
         {BROKER "leafnodes { port: 7422 }\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] "
                 "}\ngateway { name: c, port: 7222 }",
          NEEDS
@@ -242,34 +238,6 @@ static void test_only_a_load_balancer_names_the_address(void)
             CU_ASSERT_EQUAL(is_inside(c), !hardened || listed);
             CU_ASSERT(sim_server_reload(server, replaced(example(hardened), "10.0.9.", "10.0.1.")));
         }
-        end();
-    }
-}
-
-static void test_a_system_leaf_opens_no_sessions_to_another(void)
-{
-    for (int hardened = 0; hardened < 2; hardened++) {
-        start(example(hardened));
-        struct guest *admin = join(0, GUEST_NATS, "admin", "$MQTT.sess.x");
-        join(1, GUEST_LEAF, "ops", NULL);
-        guest_publish(join(2, GUEST_LEAF, "site", NULL), "$MQTT.sess.x", "", "", 0);
-        CU_ASSERT_EQUAL(messages_of(admin), !hardened);
-        end();
-    }
-}
-
-static void test_wills_are_mapped_and_charged(void)
-{
-    enum { WILLS = 100 };
-    for (int hardened = 0; hardened < 2; hardened++) {
-        unsigned logins = 0;
-        start(example(hardened));
-        struct guest *admin = join(0, GUEST_NATS, "admin", hardened ? "dev.status" : "dev.state");
-        while (logins < WILLS && guest_open(&guests[1], server, GUEST_MQTT, "device", "d", "dev.state"))
-            logins++;
-        CU_ASSERT(hardened ? logins > 60 && logins < WILLS : logins == WILLS);
-        CU_ASSERT(guest_open(&guests[1], server, GUEST_MQTT, "device", "d", NULL));
-        CU_ASSERT_EQUAL(messages_of(admin), logins);
         end();
     }
 }
@@ -1016,22 +984,17 @@ static void test_a_server_that_can_miss_revocations_warns(void)
     end();
 }
 
-static void test_bearer_jwts_can_be_hidden(void)
+static void test_an_event_has_no_bearer_jwt(void)
 {
-    for (int hardened = 0; hardened < 2; hardened++) {
-        const char *config =
-            operator_config(1, hardened ? MQTT "hardening { hide_bearer_jwts: true }" : MQTT);
-        CU_ASSERT_EQUAL(occurrences(all_advice_of(config), "hide_bearer_jwts"), !hardened);
-        CU_ASSERT_STRING_EQUAL(warnings_of(config), "");
-        start(config);
-        CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "")));
-        struct sim_client *watcher = bearer(server, SYSTEM, 0, "");
-        sim_client_send(watcher, "SUB $SYS.ACCOUNT.%s.CONNECT 1\r\n", account_key(OWNER));
-        sim_client_sync(watcher);
-        bearer(server, OWNER, 0, "");
-        CU_ASSERT_EQUAL(occurrences(sim_client_expect(watcher, "}}"), "\"jwt\""), !hardened);
-        end();
-    }
+    start(operator_config(1, ""));
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "")));
+    struct sim_client *watcher = bearer(server, SYSTEM, 0, "");
+    sim_client_send(watcher, "SUB $SYS.ACCOUNT.%s.CONNECT 1\r\n", account_key(OWNER));
+    sim_client_sync(watcher);
+    bearer(server, OWNER, 0, "");
+    const char *event = sim_client_expect(watcher, "}}");
+    CU_ASSERT(occurrences(event, "\"issuer_key\"") == 1 && occurrences(event, "\"jwt\"") == 0);
+    end();
 }
 
 static void test_an_allocation_failure_is_no_wrong_login(void)
@@ -1103,8 +1066,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_targets_follow_mappings_and_imports),
     UNIT_TEST(test_an_importer_chooses_no_response_topic),
     UNIT_TEST(test_only_a_load_balancer_names_the_address),
-    UNIT_TEST(test_a_system_leaf_opens_no_sessions_to_another),
-    UNIT_TEST(test_wills_are_mapped_and_charged),
     UNIT_TEST(test_a_callout_user_can_be_made_to_need_permissions),
     UNIT_TEST(test_a_dead_letter_cannot_be_forged),
     UNIT_TEST(test_a_leaf_node_cannot_forge_a_dead_letter),
@@ -1137,7 +1098,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_dropped_memory_streams_are_logged),
     UNIT_TEST(test_a_returning_server_learns_of_a_revocation),
     UNIT_TEST(test_a_server_that_can_miss_revocations_warns),
-    UNIT_TEST(test_bearer_jwts_can_be_hidden),
+    UNIT_TEST(test_an_event_has_no_bearer_jwt),
     UNIT_TEST(test_an_allocation_failure_is_no_wrong_login),
     UNIT_TEST(test_an_erased_message_leaves_the_journal_and_the_raft_log),
 };

@@ -299,6 +299,21 @@ static void test_the_will_of_a_revoked_jwt_is_discarded(void)
     }
 }
 
+/* After the crash no connection makes the server load the account of the presented JWT. */
+static void test_a_will_waits_for_the_account_of_its_callout(void)
+{
+    for (int is_revoked = 0; is_revoked < 2; is_revoked++) {
+        start_operator();
+        struct sim_client *c = connect_device("u", user_jwt(AUTH, DEVICE, 0, ""));
+        sim_client_close(c);
+        sim_server_run(server, SECOND);
+        update_account(AUTH, is_revoked ? REVOKES(5) : REVOKES(4), "");
+        disconnect(c, true);
+        expect_will(bearer(server, OWNER, 0, ""), is_revoked ? "was revoked" : NULL);
+        end();
+    }
+}
+
 static void test_a_will_follows_a_reauthentication(void)
 {
     for (int i = 0; i < 4; i++) {
@@ -312,7 +327,7 @@ static void test_a_will_follows_a_reauthentication(void)
     }
 }
 
-static void test_a_will_that_cannot_be_checked_gets_a_warning(void)
+static void test_a_will_without_a_known_login_is_discarded(void)
 {
     static const char *const logins[] = {"", ",\"login\":{\"jwt\":{\"account\":\"X\"}}",
                                          ",\"login\":{\"jwt\":1}"};
@@ -327,8 +342,8 @@ static void test_a_will_that_cannot_be_checked_gets_a_warning(void)
                     "{\"id\":\"d\",\"left\":1,\"will\":{\"due\":%lld,\"subject\":\"gone\",\"user\":\"u\"%s}}",
                     (long long)(wall() + WILL_DELAY) * SECOND, logins[i]));
         disconnect(c, true);
-        expect_will(bearer(server, OWNER, 0, ""), is_damaged ? "its login cannot be read" : NULL);
-        CU_ASSERT_EQUAL(in_log("cannot check whether its user was revoked"), !is_damaged);
+        expect_will(bearer(server, OWNER, 0, ""),
+                    is_damaged ? "its login cannot be read" : "cannot check its user");
         end();
     }
 }
@@ -359,6 +374,7 @@ static void test_the_will_of_a_changed_user_is_discarded(void)
         {USERS(USER("p"), ""), USERS(USER("p"), ""), true, NULL},
         {USERS(USER(HASH), ""), USERS(USER(HASH), ""), true, NULL},
         {USERS(USER("p"), ""), USERS(USER("q"), ""), false, "another password"},
+        {USERS(USER("p"), ""), USERS(USER("q"), ""), true, "another password"},
         {USERS(USER(HASH), ""), USERS(USER(OTHER_HASH), ""), true, "another password"},
         {USERS(USER("p"), ""), USERS("", USER("p")), false, "does not have its user"},
         {USERS(USER("p"), ""), USERS("", USER("p")), true, "does not have its user"},
@@ -369,18 +385,6 @@ static void test_the_will_of_a_changed_user_is_discarded(void)
         disconnect(connect_device("u", "p"), rows[i].crashes);
         CU_ASSERT(sim_server_reload(server, configure(rows[i].after)));
         expect_will(log_in("admin"), rows[i].refusal);
-        end();
-    }
-}
-
-static void test_a_password_that_cannot_be_compared_gets_a_warning(void)
-{
-    for (int i = 0; i < 4; i++) {
-        bool crashes = i & 1, is_hashed = i & 2;
-        start(configure(is_hashed ? USERS(USER(HASH), "") : USERS(USER("p"), "")));
-        disconnect(connect_device("u", "p"), crashes);
-        expect_will(log_in("admin"), NULL);
-        CU_ASSERT_EQUAL(in_log("cannot check whether its user was revoked"), crashes && !is_hashed);
         end();
     }
 }
@@ -503,43 +507,29 @@ static const char *member_config(unsigned n, const char *users)
 
 static void test_a_cluster_checks_the_wills_of_a_crashed_member(void)
 {
-    for (int is_removed = 0; is_removed < 2; is_removed++) {
+    static const struct {
+        const char *own, *others, *refusal;
+    } rows[] = {
+        {USERS(USER(HASH), ""), USERS(USER(HASH), ""), NULL},
+        {USERS(USER(HASH), ""), USERS("", ""), "does not have its user"},
+        {USERS(USER(HASH), ""), USERS(USER(OTHER_HASH), ""), "cannot check its password"},
+        {USERS(USER("p"), ""), USERS(USER("p"), ""), NULL},
+        {USERS(USER("p"), ""), USERS(USER("q"), ""), "another password"},
+    };
+    for (size_t row = 0; row < COUNT(rows); row++) {
         struct sim_server *others[2];
-        start(member_config(1, USERS(USER(HASH), "")));
-        for (unsigned i = 0; i < COUNT(others); i++)
-            others[i] = sim_server_beside(
-                server, 1, member_config(i + 2, is_removed ? USERS("", "") : USERS(USER(REHASH), "")));
+        start(member_config(1, rows[row].own));
+        for (unsigned i = 0; i < COUNT(others); i++) {
+            others[i] = sim_server_beside(server, 1, member_config(i + 2, rows[row].others));
+            sim_server_log(others[i], log_file);
+        }
         sim_server_run(server, 15 * SECOND);
         join(1, GUEST_MQTT, "admin", NULL);
         connect_device("u", "p");
         sim_server_end(server, SIM_END_KILL);
         server = others[0];
         sim_server_run(server, 30 * SECOND);
-        expect_will(log_in("admin"), is_removed ? "does not have its user" : NULL);
-        end();
-    }
-}
-
-static void test_a_will_that_cannot_be_checked_can_be_discarded(void)
-{
-#define STRICT(password) USERS(USER(password), "") "\nhardening { discard_unchecked_wills: true }"
-    start(configure(STRICT("p")));
-    disconnect(connect_device("u", "p"), true);
-    expect_will(log_in("admin"), "cannot check its user");
-    end();
-    for (int has_same_hash = 0; has_same_hash < 2; has_same_hash++) {
-        struct sim_server *others[2];
-        start(member_config(1, STRICT(HASH)));
-        for (unsigned i = 0; i < COUNT(others); i++)
-            others[i] = sim_server_beside(
-                server, 1, member_config(i + 2, has_same_hash ? STRICT(HASH) : STRICT(OTHER_HASH)));
-        sim_server_run(server, 15 * SECOND);
-        join(1, GUEST_MQTT, "admin", NULL);
-        connect_device("u", "p");
-        sim_server_end(server, SIM_END_KILL);
-        server = others[0];
-        sim_server_run(server, 30 * SECOND);
-        expect_will(log_in("admin"), has_same_hash ? NULL : "cannot check its user");
+        expect_will(log_in("admin"), rows[row].refusal);
         end();
     }
 }
@@ -605,16 +595,15 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_revocation_during_the_callout_counts),
     UNIT_TEST(test_reauthentication_replaces_the_presented_jwt),
     UNIT_TEST(test_the_will_of_a_revoked_jwt_is_discarded),
+    UNIT_TEST(test_a_will_waits_for_the_account_of_its_callout),
     UNIT_TEST(test_a_will_follows_a_reauthentication),
-    UNIT_TEST(test_a_will_that_cannot_be_checked_gets_a_warning),
+    UNIT_TEST(test_a_will_without_a_known_login_is_discarded),
     UNIT_TEST(test_the_will_of_a_changed_user_is_discarded),
-    UNIT_TEST(test_a_password_that_cannot_be_compared_gets_a_warning),
     UNIT_TEST(test_an_anonymous_will_ends_when_a_login_is_required),
     UNIT_TEST(test_a_will_outlasts_a_reload_that_its_client_has_passed),
     UNIT_TEST(test_the_will_of_a_removed_nkey_is_discarded),
     UNIT_TEST(test_a_will_ends_with_the_issuer_of_its_callout),
     UNIT_TEST(test_a_hub_keeps_the_will_of_a_user_of_its_leaf_node),
     UNIT_TEST(test_a_cluster_checks_the_wills_of_a_crashed_member),
-    UNIT_TEST(test_a_will_that_cannot_be_checked_can_be_discarded),
 };
 UNIT_MAIN("revocations", tests)

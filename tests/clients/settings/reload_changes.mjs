@@ -40,7 +40,8 @@ export function changesOf(site) {
     add('Top level', ALL, '', {
         server_tags: ['Zone:1'], server_metadata: { rack: '7' }, max_connections: 500, max_control_line: 16384, ping_interval: '1m', ping_max: 5,
         write_deadline: '20s', no_fast_producer_stall: true, busy_poll: false, rate_limit: RATE, dead_letter_subjects: { A: ['dead.>'] },
-        connect_error_reports: 9, reconnect_error_reports: 9, mappings: { from: 'to' }, http_local_only: true, prof_block_rate: 1, debug: true,
+        connect_error_reports: 9, reconnect_error_reports: 9, mappings: { from: 'to' }, http_local_only: true,
+        http_origins: ['https://dashboard.invalid'], prof_block_rate: 1, debug: true,
         trace: true, trace_verbose: true, trace_headers: true, max_traced_msg_len: 10, logtime: false, logtime_utc: true,
     });
     for (const bytes of [4096, 1 << 20])

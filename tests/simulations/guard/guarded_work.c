@@ -47,10 +47,10 @@ static void start_hub(struct work *w, const char *publish, const char *subscribe
     const char *hardened = rng_chance(&w->rng, 0.5) ? "true" : "false";
     start(w, AT_HUB,
           token_format(JETSTREAM("hub") "leafnodes { listen: \"10.0.0.1:7422\" }\nhardening { check_targets: "
-                                        "%s, confine_leaf_mqtt: %s }\n%s\n" ADMIN
+                                        "%s }\n%s\n" ADMIN
                                         "{user: small, password: p, rate_limit: {msgs: %u}, permissions: "
                                         "{publish: [%s], subscribe: [%s]}}] } }\n",
-                       hardened, hardened, more, "on", w->rate, publish, subscribe));
+                       hardened, more, "on", w->rate, publish, subscribe));
     sim_conn_open(&w->admins[AT_HUB], w->servers[AT_HUB], false);
 }
 

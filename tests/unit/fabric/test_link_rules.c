@@ -26,18 +26,16 @@ static void a_stored_mqtt_message_is_judged_by_its_topic(void)
 {
     static const struct {
         const char *allow, *deny;
-        bool passes, may_consume;
+        bool passes;
     } cases[] = {
-        {NULL, NULL, true, true},        {"t", NULL, true, false},       {"u", NULL, false, false},
-        {NULL, "t", false, false},       {"$MQTT.>", NULL, true, false}, {"$MQTT.>", "t", false, false},
-        {NULL, "$MQTT.>", false, false},
+        {NULL, NULL, true},      {"t", NULL, true},       {"u", NULL, false},       {NULL, "t", false},
+        {"$MQTT.>", NULL, true}, {"$MQTT.>", "t", false}, {NULL, "$MQTT.>", false},
     };
     const slice subject = SLICE_LIT(STORED), topic = SLICE_LIT("t");
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct leaf_rules *r = rules_of_user(cases[i].allow, cases[i].deny);
         CU_ASSERT_EQUAL(leaf_rules_from_peer(r, subject, topic) == LEAF_ALLOW, cases[i].passes);
         CU_ASSERT_EQUAL(leaf_rules_to_peer(r, subject, SLICE_EMPTY, topic), cases[i].passes);
-        CU_ASSERT_EQUAL(leaf_rules_may_consume(r, subject, topic), cases[i].may_consume);
         leaf_rules_free(r);
     }
 }
@@ -50,7 +48,6 @@ static void the_deny_lists_of_a_remote_hold_for_topics_and_replies(void)
     CU_ASSERT_PTR_NOT_NULL_FATAL(r);
     CU_ASSERT_EQUAL(leaf_rules_from_peer(r, SLICE_LIT(STORED), topic), LEAF_IGNORE);
     CU_ASSERT_FALSE(leaf_rules_to_peer(r, SLICE_LIT(STORED), SLICE_EMPTY, topic));
-    CU_ASSERT_FALSE(leaf_rules_may_consume(r, SLICE_LIT(STORED), topic));
     CU_ASSERT_FALSE(leaf_rules_may_grant_send(r, topic));
     CU_ASSERT_TRUE(leaf_rules_may_grant_send(r, SLICE_LIT("u")));
     leaf_rules_free(r);

@@ -143,6 +143,8 @@ bool js_clustered_open(struct js_node *n)
         .connected = o->clustering.connected,
         .identified = o->clustering.identified,
         .connected_ctx = o->clustering.ctx,
+        .knows_volume = o->knows_volume,
+        .knows_volume_ctx = o->knows_volume_ctx,
         .has_hub = o->clustering.has_hub,
         .meta = &js_clustered_upper,
         .meta_ctx = n->clustered,

@@ -182,6 +182,8 @@ bool js_store_dir_claim(struct js_node *n, struct owner_survey *found, char err[
     if (rc == STORE_OK) /* A store without streams may be cloned for another member. */
         rc = volume_open(&n->volume, &n->root,
                          confirmed.single || (self.member && !slice_eq(found->owner.server, self.server)));
+    if (rc == STORE_OK && n->volume.id[0] != '\0' && n->options.knows_volume != NULL)
+        n->options.knows_volume(n->options.knows_volume_ctx, slice_str(n->volume.id), true);
     n->writer.has_started = rc == STORE_OK;
     if (rc == STORE_OK && has_segment)
         store_run_begin(&n->writer.run, n->writer.storage);

@@ -1,0 +1,53 @@
+#include "server/monitor/foreign_pages.h"
+
+#include "websocket/handshake.h"
+
+static bool is_listed(const struct options *o, const struct websocket_origin *from, bool any_port)
+{
+    for (size_t i = 0; i < o->http_origins.count; i++) {
+        struct websocket_origin listed;
+        if (websocket_origin_read(o->http_origins.items[i], &listed) != NULL)
+            continue;
+        if (any_port)
+            listed = (struct websocket_origin){from->scheme, listed.host, from->port};
+        if (websocket_same_origin(from, &listed))
+            return true;
+    }
+    return false;
+}
+
+static bool is_numeric(slice host)
+{
+    size_t i = 0;
+    while (i < host.len && (host.ptr[i] == '.' || (host.ptr[i] >= '0' && host.ptr[i] <= '9')))
+        i++;
+    return i == host.len || memchr(host.ptr, ':', host.len) != NULL;
+}
+
+/* Returns whether the Host header has a name that another site may have pointed at loopback. Its page is then
+ * of the same origin as this port, and sends no Origin. Such a page can add a proxy's headers, but it must
+ * name the port at which it reaches this server. */
+static bool has_foreign_host(const struct options *o, const struct http_request *r)
+{
+    enum { HTTP_PORT = 80 };
+    struct websocket_origin host;
+    if (websocket_origin_of_host(r->host, false, &host) != NULL)
+        return true;
+    if (r->is_secure || (r->forwarded && host.port == HTTP_PORT && o->http_port != HTTP_PORT))
+        return false;
+    return !websocket_is_loopback(host.host) && !is_numeric(host.host) && !is_listed(o, &host, true);
+}
+
+const char *foreign_page_refusal(const struct options *o, const struct http_request *r)
+{
+    struct websocket_origin from;
+    /* No page has the password, and no reply lets another site read it with the browser's credentials. */
+    if (!r->on_loopback || o->http_password.len > 0)
+        return NULL;
+    if (!websocket_origin_is_local(r->origin) &&
+        (websocket_origin_read(r->origin, &from) != NULL || !is_listed(o, &from, false)))
+        return "a page of another site may not read a port on loopback: list its origin in http_origins";
+    if (r->by_browser && has_foreign_host(o, r))
+        return "a browser must call a port on loopback by a loopback name: list this one in http_origins";
+    return NULL;
+}

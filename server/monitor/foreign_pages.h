@@ -1,0 +1,15 @@
+/* foreign_pages.h: keeps the pages of other sites from a monitoring or profiling port on loopback, which a
+ * browser on this machine reaches for any page.
+ *
+ * The function is pure, may run on any thread, and keeps nothing of its arguments. */
+#ifndef SERVER_MONITOR_FOREIGN_PAGES_H
+#define SERVER_MONITOR_FOREIGN_PAGES_H
+
+#include "server/config/options.h"
+#include "server/monitor/http.h"
+
+/* Returns why the request is refused, and what would allow it, as a static text. Returns NULL if it may
+ * pass. */
+const char *foreign_page_refusal(const struct options *o, const struct http_request *r);
+
+#endif
