@@ -4,6 +4,7 @@
 #include "account/claimed.h"
 #include "account/loader.h"
 #include "account/oidc/rules.h"
+#include "account/read_rules.h"
 #include "client/client_private.h"
 #include "client/urls.h"
 #include "delivery/client_info.h"
@@ -238,6 +239,19 @@ bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *
         return false;
     codec_json_write(&w, &record_table, &r);
     return codec_out_ok(out);
+}
+
+bool login_record_digests(const struct client *c, uint64_t *user, uint64_t *reader)
+{
+    const struct login *login = client_login_of(c);
+    const struct codec_connect said = client_options_so_far(c);
+    const slice rules = read_rules_of(c->principal.perms);
+    /* Beside a JWT or an nkey, the client chooses its user name freely. */
+    const slice name = login != NULL && !login->called_out ? login->user->subject
+                       : said.nkey.len > 0                 ? said.nkey
+                                                           : said.user;
+    *user = 0;
+    return (name.len == 0 || digest(&name, 1, user)) && digest(&rules, 1, reader);
 }
 
 /* ---- checking ---- */

@@ -18,6 +18,10 @@
  * Returns false on allocation failure. */
 bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *out, bool *configured);
 
+/* Stores digests of who the client has proven to be, and of its subscribe lists. The first is 0 for a client
+ * without a name. Returns false on allocation failure. */
+bool login_record_digests(const struct client *c, uint64_t *user, uint64_t *reader);
+
 struct login_record_check {
     struct client_host *host;
     const struct account *account; /* The account in which the message is to be published. */

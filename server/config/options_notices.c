@@ -99,6 +99,7 @@ static void note_mqtt(struct opt_reader *r)
     const struct options *o = r->o;
     const unsigned leaf_types = ACCOUNT_CONN_LEAFNODE | ACCOUNT_CONN_LEAFNODE_WS;
     bool maps = o->mapping_count > 0, limits = rate_limit_applies(&o->rate_limit), confines = false;
+    bool has_readers = false;
     if (o->mqtt.l.port == 0)
         return;
     for (size_t i = 0; i < o->account_count; i++) {
@@ -107,6 +108,8 @@ static void note_mqtt(struct opt_reader *r)
     }
     for (const struct user_config *u = o->users; u != NULL && u < o->users + o->user_count; u++) {
         limits |= rate_limit_applies(&u->rate);
+        has_readers |= u->permissions != NULL &&
+                       u->permissions->subscribe.allow.count + u->permissions->subscribe.deny.count > 0;
         confines |= has_allow_list(u->permissions) &&
                     (u->connection_types == 0 || (u->connection_types & leaf_types));
     }
@@ -116,6 +119,11 @@ static void note_mqtt(struct opt_reader *r)
             "the mappings of an account also apply to its MQTT wills: subscribe to the mapped subject");
     if (limits)
         opt_notice(r, NULL, "rate_limit also counts MQTT wills: leave room for them");
+    if (has_readers)
+        opt_notice(
+            r, NULL,
+            "an MQTT user takes the client ID of another only if it may subscribe to all filters of that "
+            "session: allow those, or run `midge mqtt rm` first");
     if (confines && o->leafnodes.port != 0)
         opt_notice(
             r, NULL,

@@ -1,4 +1,5 @@
 /* Handles CONNECT, and opens or takes over the client's session. */
+#include "account/read_rules.h"
 #include "mqtt/upkeep/reaper.h"
 #include "mqtt/retained/retained.h"
 #include "mqtt/connection/connection_private.h"
@@ -219,7 +220,7 @@ static void save_record(struct mqtt_session *s)
         .created = s->present && s->lifecycle.created != 0 ? s->lifecycle.created : now,
         .connected = now,
         .silence = m->host->alone ? 0 : m->keep_alive};
-    if (s->abandoned || !mqtt_session_prepare(s)) {
+    if (s->abandoned || !mqtt_record_owner(s->client, &s->lifecycle) || !mqtt_session_prepare(s)) {
         refuse_record(s, MQTT_UNAVAILABLE,
                       s->abandoned ? "ending the previous session failed" : "out of memory");
         return;
@@ -268,17 +269,31 @@ static void resume_or_discard_session(struct mqtt_session *s)
     mqtt_session_then(s, save_record);
 }
 
-static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+/* Returns whether the response has a record that the client may take. Otherwise refuses the login, unless
+ * there is no record. */
+static bool may_take_record(struct mqtt_session *s, struct mqtt_js_response *answer)
 {
     char text[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
-    (void)ctx;
-    if (answer->outcome == MQTT_ABSENT)
-        return;
+    if (answer->outcome == MQTT_ABSENT || s->closed)
+        return false;
     if (!mqtt_response_has(answer, answer->has_message)) {
         snprintf(text, sizeof text, "loading session record: %s", mqtt_error_text(&answer->error, why));
         refuse_record(s, MQTT_UNAVAILABLE, text);
-        return;
+        return false;
     }
+    const char *refusal = mqtt_record_refusal(s->client, answer->message.data);
+    if (refusal != NULL)
+        refuse_record(s, strcmp(refusal, MQTT_FOREIGN_ID) == 0 ? MQTT_BAD_CLIENT_ID : MQTT_UNAVAILABLE,
+                      refusal);
+    return refusal == NULL;
+}
+
+static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    char text[2 * MQTT_ERROR_MAX];
+    (void)ctx;
+    if (!may_take_record(s, answer))
+        return;
     const char *wrong = mqtt_record_read(s, answer->message.data);
     s->present = true;
     s->seq = answer->message.seq;
@@ -315,12 +330,24 @@ static void on_contested_record(struct mqtt_session *s, void *ctx, struct mqtt_j
     free(owner);
 }
 
+static void on_record_of_open_session(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    (void)ctx;
+    s->may_evict = answer->outcome == MQTT_ABSENT || may_take_record(s, answer);
+    if (s->may_evict)
+        mqtt_session_then(s, claim);
+}
+
+/* A user with subscribe lists closes another connection only after the record has allowed that. */
 static void claim(struct mqtt_session *s)
 {
-    enum mqtt_claim result = mqtt_session_claim(s, true);
+    const bool evicts = s->may_evict || read_rules_of(s->client->principal.perms).len == 0;
+    enum mqtt_claim result = mqtt_session_claim(s, evicts);
     s->took_over |= result == MQTT_CLAIM_BUSY;
     if (result == MQTT_CLAIM_OTHER_ID)
         mqtt_session_load(s, on_contested_record, NULL);
+    else if (result == MQTT_CLAIM_BUSY && !evicts)
+        mqtt_session_load(s, on_record_of_open_session, NULL);
     else if (atomic_load(&s->account->host->ending))
         client_close(s->client, CLOSE_SHUTDOWN);
     else

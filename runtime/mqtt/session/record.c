@@ -5,6 +5,7 @@
  *
  * | member | content |
  * | expiry, created, connected, left, silence | struct mqtt_lifecycle |
+ * | user, reader | likewise: who has the client ID (mqtt_record_refusal) |
  * | options | MQTT_OPTIONS_ALL of the filters that have any |
  * | delivery.last_id, delivery.id_offset | as in struct mqtt_queue |
  * | delivery.cursors | that of the PUBREL feed, then two for each filter in the order of "subs" |
@@ -17,6 +18,7 @@
  * | queue_left | the name of a queue that is a leftover |
  * | will | until it is published or withdrawn (will.c); release 0.3.0 ignores it without `due` | */
 #include "account/read_rules.h"
+#include "client/login_record.h"
 #include "mqtt/session/queue_private.h"
 
 #include <midge/json.h>
@@ -297,6 +299,10 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
         put_unless_zero(&w, "left", s->lifecycle.left);
         put_unless_zero(&w, "silence", s->lifecycle.left == 0 ? s->lifecycle.silence : 0);
     }
+    if (s->lifecycle.user != 0 && s->filters.count > 0) {
+        codec_json_put_uint(&w, "user", s->lifecycle.user);
+        codec_json_put_uint(&w, "reader", s->lifecycle.reader);
+    }
     write_will(s, &w);
     write_filters(s, &w);
     bool ok = write_consumers(s, &w);
@@ -332,6 +338,7 @@ struct record {
     struct mqtt_session *session;
     struct mqtt_filter **filters;
     size_t filter_count;
+    const struct permissions *newcomer; /* while mqtt_record_refusal checks the filters */
 };
 
 struct consumer_config {
@@ -369,6 +376,8 @@ static const struct codec_json_field record_fields[] = {
     ROW(struct record, lifecycle.connected, "connected", INT),
     ROW(struct record, lifecycle.left, "left", INT),
     ROW(struct record, lifecycle.silence, "silence", INT),
+    ROW(struct record, lifecycle.user, "user", UINT),
+    ROW(struct record, lifecycle.reader, "reader", UINT),
     ROW(struct record, subs, "subs", RAW),
     ROW(struct record, cons, "cons", RAW),
     ROW(struct record, pubrel, "pubrel", RAW),
@@ -690,6 +699,39 @@ char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecyc
     *lifecycle = r.lifecycle;
     free(r.memory);
     return id;
+}
+
+bool mqtt_record_owner(const struct client *c, struct mqtt_lifecycle *lifecycle)
+{
+    return login_record_digests(c, &lifecycle->user, &lifecycle->reader);
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): it is a member_reader */
+static bool may_read_filter(struct record *r, uint8_t *key, size_t len, slice qos)
+{
+    slice subject = slice_make(key, len), group = mqtt_take_group(&subject);
+    (void)qos;
+    return group.len > 0 ? permissions_subscribe(r->newcomer, subject, group)
+                         : read_rules_cover(read_rules_of(r->newcomer), subject);
+}
+
+/* A user who may read all that the session gets could take its messages anyway. The session's own user keeps
+ * it after it has lost a permission, and so does a successor with the same lists, such as a renewed JWT. */
+const char *mqtt_record_refusal(const struct client *c, slice json)
+{
+    struct record r;
+    struct mqtt_lifecycle own;
+    const char *why = NULL;
+    if (read_rules_of(c->principal.perms).len == 0)
+        return NULL;
+    if (!parse(json, &r) || !mqtt_record_owner(c, &own)) {
+        why = "its record cannot be checked";
+    } else if (r.lifecycle.user != 0 && r.lifecycle.user != own.user && r.lifecycle.reader != own.reader) {
+        r.newcomer = c->principal.perms;
+        why = read_members(&r, r.subs, may_read_filter) ? NULL : MQTT_FOREIGN_ID;
+    }
+    free(r.memory);
+    return why;
 }
 
 int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struct mqtt_host *h, int64_t now)

@@ -544,6 +544,8 @@ struct mqtt_lifecycle {
     int64_t will_due;
     /* The record has a will. In an open session, it means that the record may have one. */
     bool has_will;
+    /* Digests of the last user and of its subscribe lists. The first is 0 if that user is unknown. */
+    uint64_t user, reader;
     enum mqtt_form form; /* The form that the record had when it was read. */
 };
 
@@ -579,6 +581,7 @@ struct mqtt_session {
     bool uncertain;   /* the last connection ended without a save */
     bool has_staged;  /* $MQTT_qos2in may hold messages of this session. */
     bool handed_over; /* the other server may have saved the record since it was loaded */
+    bool may_evict;   /* The record allows this user to take the session from an open connection. */
     bool took_over;   /* The login may have closed another connection. */
     bool has_will;    /* the connection began with a will */
     bool arms_will;   /* the record is to hold the will of the open connection */
@@ -746,6 +749,15 @@ const char *mqtt_record_read(struct mqtt_session *s, slice json);
  * NULL. After NULL the response has an error, which this function may have set, unless the record is
  * malformed. */
 char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecycle *lifecycle);
+/* Sets `user` and `reader` for this client. Returns false on allocation failure. */
+bool mqtt_record_owner(const struct client *c, struct mqtt_lifecycle *lifecycle);
+#define MQTT_FOREIGN_ID                                                                                    \
+    "the client ID belongs to another user, whose filters this user may not subscribe to (choose another " \
+    "ID, "                                                                                                 \
+    "or run `midge mqtt rm`)"
+/* Returns MQTT_FOREIGN_ID if the client may not take this record's session, and otherwise NULL. Any other
+ * text means that the record could not be checked. */
+const char *mqtt_record_refusal(const struct client *c, slice json);
 /* Returns the best estimate of when a session lost its connection, given that its server no longer has it
  * open. */
 int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struct mqtt_host *h, int64_t now);

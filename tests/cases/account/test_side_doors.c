@@ -1,4 +1,5 @@
-/* Every way in asks the same: leaf nodes beside MQTT, wills, and a monitoring port beside protected ones. */
+/* Every way in asks the same: leaf nodes beside MQTT, wills, client IDs, and a monitoring port beside
+ * protected ones. */
 #include "simulations/guard/guard_rig.h"
 
 #define USERS                                                                                    \
@@ -73,6 +74,52 @@ static void test_wills_are_mapped_and_charged(void)
     end();
 }
 
+static const char *tenants(unsigned n, const char *own)
+{
+    return token_format(
+        "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nmqtt { listen: \"10.0.0.%u:1883\" }\n" JETSTREAM
+        "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }\n"
+        "authorization { users: [{user: admin, password: p}\n"
+        "{user: owner, password: p, permissions {subscribe: %s}}, {user: twin, password: p, permissions "
+        "{subscribe: [own.a]}}\n{user: wider, password: p, permissions {subscribe: \"own.>\"}}\n"
+        "{user: other, password: p, permissions {subscribe: other}}] }\n",
+        n, n, n, n, n == 1 ? 2u : 1u, own);
+}
+
+static void test_a_user_takes_only_a_session_that_it_may_read(void)
+{
+    struct sim_server *all[3];
+    struct guest *owner = &guests[1], *newcomer = &guests[2];
+    start(tenants(1, "own.a"));
+    all[0] = server;
+    for (unsigned i = 1; i < 3; i++)
+        all[i] = sim_server_beside(server, 1, tenants(i + 1, "own.a"));
+    sim_server_run(server, 15 * SECOND);
+    struct guest *admin = join(0, GUEST_MQTT, "admin", NULL);
+    for (unsigned i = 0; i < 4; i++) {
+        const bool is_connected = i & 1;
+        CU_ASSERT_FATAL(guest_open(owner, server, GUEST_MQTT, "owner", "d", NULL));
+        guest_subscribe(owner, "own.*", "", 1, GUEST_QOS_1);
+        sim_server_run(server, SECOND);
+        if (!is_connected)
+            guest_close(owner);
+        CU_ASSERT_FALSE(guest_open(newcomer, all[i / 2], GUEST_MQTT, "other", "d", NULL));
+        guest_publish(admin, "own.a", "", "", GUEST_QOS_1);
+        sim_server_run(server, SECOND);
+        CU_ASSERT(is_connected || guest_open(owner, server, GUEST_MQTT, "owner", "d", NULL));
+        CU_ASSERT_EQUAL(messages_of(owner), 1);
+        sim_server_run(server, SECOND);
+    }
+    CU_ASSERT(in_log("belongs to another user") > 0);
+    CU_ASSERT(sim_server_reload(server, tenants(1, "own.b")));
+    CU_ASSERT(guest_open(owner, server, GUEST_MQTT, "owner", "d", NULL));
+    CU_ASSERT(sim_server_reload(server, tenants(1, "own.a")));
+    CU_ASSERT(guest_open(owner, server, GUEST_MQTT, "owner", "d", NULL));
+    CU_ASSERT(guest_open(newcomer, server, GUEST_MQTT, "twin", "d", NULL));
+    CU_ASSERT(guest_open(owner, all[1], GUEST_MQTT, "wider", "d", NULL));
+    end();
+}
+
 static bool names_the_stream(void)
 {
     struct sim_client *c = sim_peer_new(server, 8222);
@@ -104,6 +151,7 @@ static void test_an_open_port_names_no_stream_of_a_protected_server(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_only_the_peer_with_a_system_link_reaches_the_sessions),
     UNIT_TEST(test_wills_are_mapped_and_charged),
+    UNIT_TEST(test_a_user_takes_only_a_session_that_it_may_read),
     UNIT_TEST(test_an_open_port_names_no_stream_of_a_protected_server),
 };
 UNIT_MAIN("side_doors", tests)
