@@ -67,6 +67,17 @@ static void read_seed(slice text, const char *source, uint8_t seed[CODEC_NKEY_KE
     cli_fail(CLI_USAGE, "%s has no seed of a user", source);
 }
 
+/* Finds the JWT on a line of its own, with or without banners and indentation. */
+static slice find_jwt(slice text, const char *source)
+{
+    while (text.len > 0) {
+        const slice line = jwt_in_file(cli_split(&text, '\n'), NULL);
+        if (slice_starts(line, SLICE_LIT("ey")) && memchr(line.ptr, '.', line.len) != NULL)
+            return line;
+    }
+    cli_fail(CLI_USAGE, "%s has no JWT; for a seed alone, use --nkey", source);
+}
+
 static void sign(struct codec_connect *c, slice nonce, slice text, const char *source)
 {
     uint8_t seed[CODEC_NKEY_KEY], key[CODEC_NKEY_KEY], signature[NKEY_SIG];
@@ -120,10 +131,7 @@ slice dial_connect_line(const struct server_url *url, const struct codec_info *i
     if (s->creds != NULL) {
         slice text = secret_read(s->creds, "--creds");
         const char *shown = secret_shown(s->creds, "--creds");
-        c.jwt = jwt_in_file(text, NULL);
-        /* A text without a dot may be a seed, which must not be sent. */
-        if (memchr(slice_ptr(c.jwt), '.', c.jwt.len) == NULL)
-            cli_fail(CLI_USAGE, "%s has no JWT; for a seed alone, use --nkey", shown);
+        c.jwt = find_jwt(text, shown);
         sign(&c, info->nonce, text, shown);
     } else if (s->nkey != NULL) {
         sign(&c, info->nonce, secret_read(s->nkey, "--nkey"), secret_shown(s->nkey, "--nkey"));
@@ -131,5 +139,6 @@ slice dial_connect_line(const struct server_url *url, const struct codec_info *i
         sign(&c, info->nonce, slice_str(s->seed), "--seed");
     }
     codec_connect_write(&out, &c);
+    secret_refuse_seed(codec_out_slice(&out), "the JWT, token, password or name");
     return codec_out_slice(&out);
 }

@@ -6,6 +6,7 @@
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/settings.h"
+#include "server/cli/secret.h"
 
 #include <glob.h>
 #include <midge/subject.h>
@@ -28,7 +29,9 @@ static slice read_account(const char *name)
         cli_str(cli_format("%s/%s/account.jwt", flag_given("dir") ? flag_text("dir") : ".", name));
     if (access(path, F_OK) != 0)
         cli_fail(CLI_NOT_FOUND, "there is no account %s: %s is missing", name, path);
-    return jwt_in_file(cli_read_file(path, JWT_MAX), NULL);
+    const slice text = jwt_in_file(cli_read_file(path, JWT_MAX), NULL);
+    secret_refuse_seed(text, path);
+    return text;
 }
 
 static bool covers(const struct claim_revocations *list, const struct claim_revocation *r)

@@ -1,5 +1,6 @@
 #include "server/cli/secret.h"
 
+#include <midge/nkeys.h>
 #include <limits.h>
 #include <midge/base64.h>
 #include <midge/nkeys.h>
@@ -80,4 +81,14 @@ slice secret_read(const char *source, const char *what)
     source += starts(source, SECRET_FILE_SCHEME) ? strlen(SECRET_FILE_SCHEME) : 0;
     secret_need_path(source, what);
     return cli_read_file(source, SECRET_MAX);
+}
+
+void secret_refuse_seed(slice text, const char *what)
+{
+    uint8_t seed[CODEC_NKEY_KEY];
+    enum codec_nkey_kind kind;
+    for (size_t at = 0; at + CODEC_NKEY_SEED <= text.len; at++) {
+        if (codec_nkey_decode_seed(slice_make(text.ptr + at, CODEC_NKEY_SEED), &kind, seed))
+            cli_fail(CLI_USAGE, "%s has a private seed, which is never sent", what);
+    }
 }

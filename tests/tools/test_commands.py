@@ -1171,6 +1171,15 @@ def test_credentials(p):
     p.serve(config)
     p.run("pub", "a", "x", "--creds", "A/ada.creds")
     p.run("pub", "admin", "x", "--creds", "A/ada.creds", code=REFUSED)
+    text = (p.dir / "A/ada.creds").read_text()
+    jwt, seed = re.findall(r"^(?:ey|SU)\S+", text, re.M)
+    for layout in (text.replace("\n", "\n    "), f"{jwt}\r\n{seed}\r\n", f"{seed}\n{jwt}"):
+        (p.dir / "pasted.creds").write_text(layout)
+        p.run("pub", "a", "x", "--creds", "pasted.creds")
+    (p.dir / "pasted.creds").write_text(f"{jwt} {seed}\n{seed}\n")
+    for wrong in (("--creds", "pasted.creds"), ("--token-file", "A/ada.creds"), ("--token", seed)):
+        assert "private seed" in p.run("pub", "a", "x", *wrong, code=USAGE)
+    assert "private seed" in p.run("pub", "a", "x", env={"NATS_JWT": text, "NATS_SEED": seed}, code=USAGE)
     before = p.run("creds", "ls", "A")
     p.run("creds", "renew", "A", "ada", "--expires", "30d")
     assert p.run("creds", "ls", "A") != before and p.run("creds", "ls", "A").split()[:5] == before.split()[:5]
