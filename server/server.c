@@ -7,6 +7,7 @@
 #include "delivery/import_stream.h"
 #include "delivery/internal_sub.h"
 #include "fabric/view.h"
+#include "jetstream/api/request_guard.h"
 #include "jetstream/api/screen.h"
 #include "tier/service.h"
 #include "jetstream/node/view.h"
@@ -434,6 +435,8 @@ static bool make_host(struct server *s, char *err)
     s->delivery.ops[DELIVERY_SERVICE] = &delivery_service_ops;
     s->delivery.log = h->log;
     s->delivery.allows_dead_letter = allows_dead_letter;
+    s->delivery.judge_request = js_guard_request;
+    s->delivery.captures = js_guard_captures;
     s->delivery.screen = js_screen;
     s->delivery.needs_screen = js_needs_screen;
     if (!imports_init(&s->imports, &s->delivery, &h->accounts, s->settings->info.server_name))

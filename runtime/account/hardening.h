@@ -6,8 +6,9 @@
 #include <stdbool.h>
 
 struct hardening {
-    bool check_targets;
-    bool check_reads;
+    /* Each of these two keys has three values. `true` sets the first field, and `false` the second. */
+    bool check_targets, ignore_targets;
+    bool check_reads, ignore_reads;
     bool require_callout_permissions;
     bool match_websocket_tls;
     bool guard_websocket;

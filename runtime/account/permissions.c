@@ -166,7 +166,7 @@ void permissions_mark_grants(struct permissions *p)
 bool permissions_name_reply(const struct permissions *p, slice subject)
 {
     return p != NULL && p->replies != NULL && subject.len > 0 &&
-           subject_set_ask(p->replies, subject, SLICE_EMPTY).plain;
+           subject_set_covers(p->replies, subject, SLICE_EMPTY);
 }
 
 static int64_t or_default(int64_t value, int64_t fallback)
@@ -269,6 +269,28 @@ static bool allows_all(const struct compiled_rules *r, slice pattern, slice queu
 bool permissions_publish_all(const struct permissions *p, slice pattern)
 {
     return p == NULL || allows_all(&p->publish, pattern, SLICE_EMPTY);
+}
+
+bool permissions_publish_allow_covers(const struct permissions *p, slice pattern)
+{
+    return p == NULL || p->publish.allow == NULL ||
+           subject_set_covers(p->publish.allow, pattern, SLICE_EMPTY);
+}
+
+static bool overlaps_users_subjects(slice entry, slice pattern)
+{
+    return (entry.ptr[0] != '$' || slice_starts(entry, SLICE_LIT("$KV.")) ||
+            slice_starts(entry, SLICE_LIT("$O.")) || slice_starts(entry, SLICE_LIT("$MQTT."))) &&
+           codec_subject_collide(entry, pattern);
+}
+
+slice permissions_find_deny(const struct permissions *p, bool publish, slice pattern, bool spares_servers)
+{
+    const struct subject_set *deny = p == NULL ? NULL : publish ? p->publish.deny : p->subscribe.deny;
+    return deny == NULL
+               ? SLICE_EMPTY
+               : subject_set_find_if(deny, pattern, SLICE_EMPTY,
+                                     spares_servers ? overlaps_users_subjects : codec_subject_collide);
 }
 
 bool permissions_publish_some(const struct permissions *p, slice pattern)

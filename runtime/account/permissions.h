@@ -74,7 +74,7 @@ slice permissions_json(const struct permissions *p);
 bool permissions_have_grants(const struct permissions *p);
 /* Sets that mark on permissions that no other thread has seen yet. */
 void permissions_mark_grants(struct permissions *p);
-/* [any] Returns whether `reply_subjects` has the subject. p may be NULL. */
+/* [any] Returns whether an entry of `reply_subjects` covers the pattern. p may be NULL. */
 bool permissions_name_reply(const struct permissions *p, slice subject);
 /* [any] Returns the first inbox prefix that the subscribe list allows, if it does not allow "_INBOX" itself,
  * and otherwise an empty slice. The permissions own it, and may be NULL. */
@@ -91,6 +91,12 @@ void permissions_cache_free(struct permissions_cache *c);
 bool permissions_publish(const struct permissions *p, struct permissions_cache **cache, slice subject);
 /* [any] Returns whether one allow entry covers the whole pattern, and no deny entry overlaps it. */
 bool permissions_publish_all(const struct permissions *p, slice pattern);
+/* [any] The same, but it ignores the deny list. */
+bool permissions_publish_allow_covers(const struct permissions *p, slice pattern);
+/* [any] Returns an entry of the publish or subscribe deny list that overlaps the pattern, or an empty slice.
+ * `spares_servers` skips the entries for the servers' own subjects, such as "$SYS.>". The permissions own the
+ * result. Takes time in proportion to the list. */
+slice permissions_find_deny(const struct permissions *p, bool publish, slice pattern, bool spares_servers);
 /* [any] Returns whether an allow entry overlaps the pattern, and no deny entry covers it. Takes time in
  * proportion to the allow list. */
 bool permissions_publish_some(const struct permissions *p, slice pattern);

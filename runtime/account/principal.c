@@ -39,6 +39,8 @@ void principal_set_permissions(struct principal *p, struct outbox *o, struct per
     permissions_unref(old);
     permissions_cache_free(p->publish_cache);
     p->publish_cache = NULL;
+    free(p->reply_memo);
+    p->reply_memo = NULL;
 }
 
 /* The ack subject of another account's consumer does not show the prefix under which the user reaches it. */

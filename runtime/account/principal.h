@@ -19,6 +19,7 @@ struct principal {
     struct account *account;
     struct permissions *perms; /* a reference; NULL: everything is allowed */
     struct permissions_cache *publish_cache;
+    struct reply_memo *reply_memo;      /* delivery/targets.h; one allocation, or NULL */
     struct permissions_replies replies; /* the reply subjects that allow_responses has opened */
     struct principal_login *login;      /* private; NULL: it logged in without a JWT */
     struct rate_gate *rate;             /* NULL: no rate limit applies */

@@ -124,9 +124,17 @@ struct share {
     size_t service_export_count, stream_export_count;
     struct service_import *services;
     size_t service_count;
+    uint64_t import_initials; /* share_may_import */
     struct share_stream *streams;
     size_t stream_count;
 };
+
+/* Returns false if the first byte of the subject, which must not be empty, shows that no service import takes
+ * it. The imports that every account has from the system account do not count. */
+static inline bool share_may_import(const struct share *s, slice subject)
+{
+    return (s->import_initials >> (subject.ptr[0] & 63) & 1) != 0;
+}
 
 struct sharing {
     struct arena *arena;

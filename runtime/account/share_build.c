@@ -425,6 +425,9 @@ static void import_service(struct builder *b, struct share *s, const struct impo
         fault(b, "Error adding service import %s: %s", quoted(b, c->subject), why);
     else
         add_service(b, s, exporter, c, local);
+    if (local.len > 0)
+        s->import_initials |=
+            local.ptr[0] == '*' || local.ptr[0] == '>' ? UINT64_MAX : UINT64_C(1) << (local.ptr[0] & 63);
 }
 
 /* ---- the system services that every account imports (22.4) ---- */

@@ -6,7 +6,7 @@
 #include "delivery/api_guard.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
-#include "delivery/stream_reads.h"
+#include "delivery/targets.h"
 
 #include "base/duration.h"
 
@@ -235,37 +235,51 @@ static __attribute__((noinline)) bool may_publish(struct client *c, slice subjec
     return false;
 }
 
-/* Users with OIDC tokens or grants are always checked, because no program of the Go server's time depends on
- * the gap.
- */
-static bool checks_targets(const struct client *c)
-{
-    return c->principal.perms != NULL &&
-           (client_settings(c->host)->hardening.check_targets ||
-            principal_oidc_login(&c->principal) != NULL || permissions_have_grants(c->principal.perms));
-}
-
 __attribute__((noinline)) bool client_may_use_targets(struct client *c, const struct message *m)
 {
     char q[CLIENT_QUOTE_MAX];
-    const bool checks_reads =
-        client_settings(c->host)->hardening.check_reads || permissions_have_grants(c->principal.perms);
-    if (c->principal.perms == NULL || (m->hdr.len == 0 && !checks_targets(c) && !checks_reads))
+    if (c->principal.perms == NULL || m->subject.len == 0)
         return true;
-    struct targets_check check = {.permissions = c->principal.perms,
-                                  .share = account_share(c->principal.account)};
-    if (targets_allow_dead_letter(&check, m->hdr) &&
-        targets_allow_response_topic(&check, client_delivery(c), c->principal.account, m->hdr) &&
-        (!checks_targets(c) || targets_allowed(&check, m)) &&
-        (!checks_reads || stream_reads_allowed(&check, m)))
+    struct targets_check check = {.delivery = client_delivery(c),
+                                  .principal = &c->principal,
+                                  .conn = &c->conn,
+                                  .hardening = &client_settings(c->host)->hardening};
+    if (targets_allow_dead_letter(&check, m->hdr) && targets_allowed(&check, m))
         return true;
-    /* Clients find the request by the subject, so the target follows it. */
-    char both[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX];
-    snprintf(both, sizeof both, "%s (%.*s)", client_quote(m->subject, q), (int)check.target_len,
-             check.refusal);
-    refuse(c, "Publish to", both);
+    /* Clients find the request by the subject, so the target and the rule follow it. */
+    char all[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + sizeof " ()"];
+    snprintf(all, sizeof all, "%s (%.*s)%s", client_quote(m->subject, q), (int)check.target_len,
+             check.refusal, check.refusal + check.target_len);
+    refuse(c, "Publish to", all);
     client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q, check.refusal);
     return false;
+}
+
+/* Returns whether the reply subject needs no check beyond this one. */
+static inline bool has_plain_reply(const struct client *c, const struct share *share, slice subject,
+                                   slice reply)
+{
+    return c->principal.perms == NULL
+               ? !is_forbidden_reply(c, reply)
+               : targets_know_reply(client_delivery(c), &c->principal, share, subject, reply);
+}
+
+static inline bool may_be_call(const struct client *c, const struct share *share, slice subject)
+{
+    return subject.len > 0 && targets_may_be_call(client_delivery(c), c->principal.account, share, subject);
+}
+
+static __attribute__((noinline)) bool check_targets(struct client *c, const struct codec_client_pub *pub,
+                                                    slice subject, slice payload)
+{
+    if (pub->has_reply && is_forbidden_reply(c, pub->reply)) {
+        refuse_reply(c, pub->reply);
+        return false;
+    }
+    return client_may_use_targets(c, &(struct message){.subject = subject,
+                                                       .reply = pub->reply,
+                                                       .hdr = slice_first(payload, pub->hdr_size),
+                                                       .data = slice_from(payload, pub->hdr_size)});
 }
 
 /* Map the subject, and ask whether it may be published: permissions are about the mapped one. */
@@ -337,15 +351,12 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
     slice subject = pub->subject;
     if (!admit(c, share, &subject))
         return;
-    if (pub->has_reply && is_forbidden_reply(c, pub->reply)) {
-        refuse_reply(c, pub->reply);
-        return;
-    }
-    if (c->principal.perms != NULL &&
-        !client_may_use_targets(c, &(struct message){.subject = subject,
-                                                     .reply = pub->reply,
-                                                     .hdr = slice_first(payload, pub->hdr_size),
-                                                     .data = slice_from(payload, pub->hdr_size)}))
+    const bool has_targets =
+        (pub->has_reply && !has_plain_reply(c, share, subject, pub->reply)) ||
+        (c->principal.perms != NULL &&
+         ((pub->hdr_size > 0 && targets_are_in_headers(slice_first(payload, pub->hdr_size))) ||
+          may_be_call(c, share, subject)));
+    if (has_targets && !check_targets(c, pub, subject, payload))
         return;
     if (c->verbose)
         client_ok(c);
@@ -361,16 +372,17 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
 
 static bool allows_runs(struct client *c)
 {
-    return !c->verbose && !client_checks_each_publish(c) && !client_tracing(c) && !checks_targets(c) &&
+    return !c->verbose && !client_checks_each_publish(c) && !client_tracing(c) &&
            codec_client_at_verb(&c->parser);
 }
 
 /* A permission to respond counts each message, so it is not enough. */
-static inline bool is_allowed_in_run(struct client *c, slice subject)
+static inline bool is_allowed_in_run(struct client *c, const struct share *share, slice subject)
 {
     return is_free(c, subject) ||
            (!is_reserved(c, subject) &&
-            permissions_publish(c->principal.perms, &c->principal.publish_cache, subject));
+            permissions_publish(c->principal.perms, &c->principal.publish_cache, subject) &&
+            (c->principal.perms == NULL || !may_be_call(c, share, subject)));
 }
 
 static bool has_plain_headers(const struct client *c, const struct codec_client_pub *pub)
@@ -381,13 +393,16 @@ static bool has_plain_headers(const struct client *c, const struct codec_client_
 }
 
 /* Parses the next event, and returns whether it is a whole message that needs no check but of its subject. */
-static inline __attribute__((always_inline)) bool
-next_is_plain(const struct client *c, struct codec_client *parser, slice *in, struct codec_client_event *ev)
+static inline __attribute__((always_inline)) bool next_is_plain(const struct client *c,
+                                                                const struct share *share,
+                                                                struct codec_client *parser, slice *in,
+                                                                struct codec_client_event *ev)
 {
     const struct codec_client_pub *pub = &ev->pub;
     return codec_client_next(parser, in, ev) == CODEC_EVENT &&
            (ev->kind == CODEC_CLIENT_PUB || ev->kind == CODEC_CLIENT_HPUB) && pub->payload_complete &&
-           client_pub_line_is_plain(c, pub) && !(pub->has_reply && is_forbidden_reply(c, pub->reply)) &&
+           client_pub_line_is_plain(c, pub) &&
+           (!pub->has_reply || has_plain_reply(c, share, pub->subject, pub->reply)) &&
            (pub->hdr_size == 0 || has_plain_headers(c, pub));
 }
 
@@ -406,25 +421,29 @@ static size_t gather_run(struct client *c, slice in, struct codec_client_event e
     struct account *a = c->principal.account;
     const struct share *share = account_share(a);
     struct codec_client parser = c->parser;
-    if (!next_is_plain(c, &parser, &in, &events[0]))
+    if (!next_is_plain(c, share, &parser, &in, &events[0]))
         return 0;
     const slice first = events[0].pub.subject;
     const enum mapping_kind mapping = mapping_of(share, first);
     if (mapping == MAPPING_FIXED)
         *mapped = delivery_map_subject(d, share, first);
     const slice routed = mapping == MAPPING_FIXED ? *mapped : first;
-    if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_run(c, routed))
+    if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_run(c, share, routed))
+        return 0;
+    /* The reply subjects of a run are judged by the subject that the client has sent. */
+    if (mapping == MAPPING_FIXED && c->principal.perms != NULL && targets_is_jetstream_subject(routed) &&
+        !targets_is_jetstream_subject(first))
         return 0;
     const enum run_scope scope = delivery_run_begin(d, &c->origin, a, routed);
     if (scope == RUN_IMPOSSIBLE)
         return 0;
     const bool may_vary = scope == RUN_MANY_SUBJECTS && mapping == MAPPING_KEEPS;
     size_t n = 1;
-    for (; n < RUN_MESSAGES_MAX && next_is_plain(c, &parser, &in, &events[n]); n++) {
+    for (; n < RUN_MESSAGES_MAX && next_is_plain(c, share, &parser, &in, &events[n]); n++) {
         const slice subject = events[n].pub.subject;
         if (!bytes_equal(subject, first) &&
-            !(may_vary && delivery_run_admits(d, &c->origin, a, subject) && is_allowed_in_run(c, subject) &&
-              mapping_of(share, subject) == MAPPING_KEEPS))
+            !(may_vary && delivery_run_admits(d, &c->origin, a, subject) &&
+              is_allowed_in_run(c, share, subject) && mapping_of(share, subject) == MAPPING_KEEPS))
             break;
     }
     return n;

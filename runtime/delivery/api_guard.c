@@ -36,12 +36,18 @@ bool api_guard_is_call(slice subject)
 
 /* ---- where a subject leads ---- */
 
+struct search {
+    unsigned budget;
+    bool (*accepts)(void *ctx, slice call); /* NULL: the search accepts no call */
+    void *ctx;
+};
+
 /* A subject's arrival in an account. Each takes one level of the loop's scratch memory, as a publish does. */
 struct arrival {
     struct delivery *delivery;
     struct account *account;
     const struct import_step *steps;
-    unsigned *budget;
+    struct search *search;
 };
 
 static bool cannot_reach_api(struct arrival *, const struct share *, slice subject);
@@ -63,7 +69,7 @@ static bool import_cannot_reach_api(const struct arrival *at, const struct sub *
         return true;
     const struct import_step step = {im, im->export, at->steps};
     const slice there = import_exporter_subject(im, subject, &d->levels[d->depth].subject);
-    return there.len > 0 && cannot_reach_api(&(struct arrival){d, im->exporter->account, &step, at->budget},
+    return there.len > 0 && cannot_reach_api(&(struct arrival){d, im->exporter->account, &step, at->search},
                                              im->exporter, there);
 }
 
@@ -72,9 +78,11 @@ static bool mapped_cannot_reach_api(void *arrival, slice subject)
 {
     const struct arrival *at = arrival;
     struct delivery *d = at->delivery;
-    if (api_guard_is_call(subject) || *at->budget == 0)
+    struct search *s = at->search;
+    if (s->budget == 0 ||
+        (api_guard_is_call(subject) && (s->accepts == NULL || !s->accepts(s->ctx, subject))))
         return false;
-    --*at->budget;
+    s->budget--;
     if (d->depth + 1 == DELIVERY_DEPTH_MAX) /* No publish gets further. */
         return true;
     bool stays = true;
@@ -115,12 +123,19 @@ bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
 {
     if (is_plainly_local(account_share(a), subject))
         return false;
-    unsigned budget = STEPS_MAX;
+    struct search search = {.budget = STEPS_MAX};
     subject = reply_prefix_strip(subject);
     /* The subject itself is checked too, because the server's own replies are not mapped. So a mapping away
      * from the API does not make it safe. */
     return api_guard_is_call(subject) ||
-           !cannot_reach_api(&(struct arrival){d, a, NULL, &budget}, account_share(a), subject);
+           !cannot_reach_api(&(struct arrival){d, a, NULL, &search}, account_share(a), subject);
+}
+
+bool api_guard_all_imported_calls(struct delivery *d, struct account *a, slice subject,
+                                  bool (*accepts)(void *ctx, slice call), void *ctx)
+{
+    struct search search = {STEPS_MAX, accepts, ctx};
+    return mapped_cannot_reach_api(&(struct arrival){d, a, NULL, &search}, subject);
 }
 
 /* ---- messages that are not requests ---- */

@@ -34,6 +34,12 @@ static inline bool api_guard_reaches_api(struct delivery *d, struct account *a, 
     return subject.len > 0 && !api_guard_is_inbox(subject) && api_guard_follow(d, a, subject);
 }
 
+/* [online] Follows a mapped subject through the service imports, and returns whether `accepts` is true for
+ * each call of the API that it becomes. Returns false if the search is too long. `accepts` must not match or
+ * publish. The match of the current message stays valid. */
+bool api_guard_all_imported_calls(struct delivery *, struct account *, slice subject,
+                                  bool (*accepts)(void *ctx, slice call), void *ctx);
+
 /* Returns whether the message is something other than a request: a reply, a delivery or a republished
  * message. */
 static inline bool api_guard_is_unrequested(const struct origin *from)

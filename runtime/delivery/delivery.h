@@ -59,6 +59,13 @@ static inline enum delivery_kind delivery_kind(const struct sub *s)
     return (enum delivery_kind)(s->flags >> DELIVERY_KIND_SHIFT & 7);
 }
 
+/* Returns whether the subscriber is beyond a leaf connection of this server or of another in its cluster. */
+static inline bool delivery_is_beyond_leaf(const struct sub *s)
+{
+    return delivery_kind(s) == DELIVERY_LEAF ||
+           (delivery_kind(s) == DELIVERY_ROUTE && (s->flags & DELIVERY_SUB_LEAF_ORIGIN) != 0);
+}
+
 /* Records the subscription's creation time. Until its interest has reached other clusters, replies to it
  * need gateway reply mapping (mapped_reply.h). */
 static inline void delivery_set_created(struct sub *s, struct env *env)
@@ -174,8 +181,11 @@ struct delivery_frame {
 
 struct codec_json_writer;
 struct delivery;
+struct meta;
 struct msg_trace;
 struct permissions;
+struct targets_call;
+struct targets_check;
 
 /* The operations of one kind. */
 struct delivery_ops {
@@ -219,6 +229,9 @@ struct delivery_publisher {
     void *ctx;
 };
 
+/* DELIVERY_CAPTURE_UNKNOWN: this server does not know all streams of its cluster. */
+enum delivery_capture { DELIVERY_NOT_CAPTURED, DELIVERY_CAPTURED, DELIVERY_CAPTURE_UNKNOWN };
+
 /* The state that all loops share. It is set up before they start. */
 struct delivery_host {
     struct env *env;
@@ -245,6 +258,14 @@ struct delivery_host {
                    const struct delivery_publisher *, uint32_t *takers);
     /* [any loop] Returns false if `screen` passes every message on this subject. Set together with it. */
     bool (*needs_screen)(slice subject);
+    /* [any loop] For targets.h; jetstream/api/request_guard.h describes both. They are required if a user has
+     * permissions. */
+    bool (*judge_request)(struct targets_check *, const struct targets_call *, const struct message *);
+    enum delivery_capture (*captures)(struct delivery_host *, slice account, slice pattern);
+    /* JetStream's catalog for those two, or NULL. A cluster's member first sets `catalog_is_current`. */
+    struct meta *_Atomic catalog;
+    const atomic_bool *catalog_is_current;
+    _Atomic uint64_t catalog_changes; /* grows after a stream has got new subjects */
     /* [any loop] Returns whether the configuration allows the account a dead letter on this subject. */
     bool (*allows_dead_letter)(struct delivery_host *, slice account, slice subject);
     /* Writes the `"server": {...}` field of the server's own messages. May be NULL. */

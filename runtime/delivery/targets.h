@@ -1,53 +1,158 @@
-/* targets.h: authorizes the subjects on which a message makes the server, or a responder, publish.
+/* targets.h: authorizes the subjects on which a message makes the server, or a responder, act.
  *
- * These *targets* are its reply subject or MQTT response topic, the target of a schedule, a consumer's
- * deliver subject, and a stream's `republish` destination and external prefixes. The Go server checks no
- * permission for them, so only `hardening.check_targets`, a token or a grant does. api_guard.h always keeps
- * them from the API. The functions run on the publisher's loop and keep nothing.
- */
+ * These *targets* are its reply subject or MQTT response topic, the target and source of a schedule, and
+ * whatever a request to the JetStream API configures. delivery_host.judge_request reads those requests, and
+ * applies the rules of this file to them. docs/security-reference.md states the rules. api_guard.h keeps all
+ * targets from the API, whatever the user may do.
+ *
+ * The functions run on the publisher's loop, which must be online. They keep nothing but the principal's
+ * reply_memo. On allocation failure they refuse the message.
+ *
+ * Tests: test_on_behalf, test_guards, test_guard_sim */
 #ifndef DELIVERY_TARGETS_H
 #define DELIVERY_TARGETS_H
 
-#include "account/permissions.h"
-#include "delivery/delivery.h"
-
-#include <midge/json.h>
+#include "account/hardening.h"
+#include "account/principal.h"
+#include "account/share.h"
+#include "codec/bytes.h"
+#include "delivery/api_guard.h"
 
 /* An MQTT 5 subscriber gets this header's value as the response topic of a message without a reply subject.
  */
 #define TARGETS_RESPONSE_TOPIC "Nmqtt-Reply"
 
-enum { TARGETS_REFUSAL_MAX = 2 * PERMISSIONS_RULE_TEXT + 64 };
+enum { TARGETS_REFUSAL_MAX = 3 * PERMISSIONS_RULE_TEXT };
 
+/* What `hardening.check_targets` or `check_reads` means for one user. */
+enum targets_level { TARGETS_UNCHECKED, TARGETS_DEFAULT, TARGETS_STRICT };
+
+/* The check of one message of a user with permissions. */
 struct targets_check {
-    const struct permissions *permissions; /* The publisher's permissions; may be NULL. */
-    const struct share *share;             /* The share of the publisher's account; may be NULL. */
-    /* The publisher is a leaf node, which may also use the servers' own reply subjects. */
-    bool is_server;
-    char refusal[TARGETS_REFUSAL_MAX]; /* output, for the log: the target and the rule */
-    size_t target_len;                 /* output: the bytes of `refusal` that name the target */
+    struct delivery *delivery;
+    struct principal *principal;
+    struct net_conn *conn;
+    const struct hardening *hardening;
+    /* For a leaf node, the subject before the account's mappings, to which its lists apply. It is empty for a
+     * client. A leaf node may also use the servers' own reply subjects. */
+    slice leaf_subject;
+
+    /* targets_allowed sets the other fields. */
+    const struct permissions *permissions;
+    const struct share *share; /* may be NULL */
+    enum targets_level targets, reads;
+    /* A leaf node's message passes, but without its reply subject. A one-way link carries requests that the
+     * leaf node answers itself, and the hub's subscribers must still get them. */
+    bool drops_reply;
+    char refusal[TARGETS_REFUSAL_MAX]; /* the target and the rule */
+    size_t target_len;                 /* the bytes of `refusal` that name the target */
 };
 
-/* Returns whether the publisher may use every target itself. A reply or deliver subject may also be an inbox,
- * or one of its `reply_subjects`, that it may subscribe to. No target may lead into the JetStream API. A
- * request whose targets cannot be read is refused, and so are a restore and a mirror, source or transform for
- * one of MQTT's streams. With grants, a consumer may deliver only to those inboxes, and the destination of a
- * transform needs the publish permission too. */
+/* Returns whether the publisher may use every target of the message. If not, c->refusal says why. */
 bool targets_allowed(struct targets_check *c, const struct message *m);
 
-/* Returns false if the headers name an MQTT response topic that leads to the JetStream API (api_guard.h). */
-bool targets_allow_response_topic(struct targets_check *c, struct delivery *, struct account *, slice hdr);
-/* Returns whether the headers have a response topic or claim to be a dead letter's, and so need a check. */
+/* ---- messages that need no check ---- */
+
+/* Reply subjects that a connection was last allowed to name, as the pattern `text`>, `text`* or `text`.
+ * None of them is reserved, mapped or imported. */
+enum { REPLY_MEMO_MAX = 116 };
+struct reply_memo {
+    uint64_t stamp; /* targets_stamp */
+    uint8_t len;
+    char wildcard;     /* '>', '*' or 0 */
+    bool is_own_inbox; /* JetStream may reply there without a further check. */
+    uint8_t text[REPLY_MEMO_MAX];
+};
+
+/* Returns a number that grows when the account's imports or mappings, or any stream's subjects, change. */
+static inline uint64_t targets_stamp(const struct delivery *d, const struct share *share)
+{
+    return share->generation + atomic_load_explicit(&d->host->catalog_changes, memory_order_relaxed);
+}
+
+static inline bool targets_is_jetstream_subject(slice subject)
+{
+    return subject.len > 0 && subject.ptr[0] == '$' && slice_starts(subject, SLICE_LIT("$JS."));
+}
+
+/* Returns whether an earlier check has shown that the user may name this reply subject. It then cannot lead
+ * to the API either. */
+static inline bool targets_know_reply(const struct delivery *d, const struct principal *p,
+                                      const struct share *share, slice subject, slice reply)
+{
+    const struct reply_memo *k = p->reply_memo;
+    if (k == NULL || share == NULL || reply.len < k->len || k->stamp != targets_stamp(d, share) ||
+        !bytes_equal(slice_make(reply.ptr, k->len), slice_make(k->text, k->len)))
+        return false;
+    const size_t rest = reply.len - k->len;
+    return (k->wildcard == '>'   ? rest > 0
+            : k->wildcard == '*' ? rest > 0 && memchr(reply.ptr + k->len, '.', rest) == NULL
+                                 : rest == 0) &&
+           (k->is_own_inbox || !targets_is_jetstream_subject(subject));
+}
+
+bool targets_find_call(struct delivery *, struct account *, slice subject);
+/* Returns whether the message may be a request that configures a stream or consumer. `subject` is mapped, and
+ * not empty. The match of the current message stays valid. */
+static inline bool targets_may_be_call(struct delivery *d, struct account *a, const struct share *share,
+                                       slice subject)
+{
+    return (targets_is_jetstream_subject(subject) || share == NULL || share_may_import(share, subject) ||
+            ledger_used(&a->leafnodes) > 0 ||
+            atomic_load_explicit(&a->leafnodes_elsewhere, memory_order_relaxed) > 0) &&
+           targets_find_call(d, a, subject);
+}
+
+/* Returns whether the headers may name a target, or claim to be a dead letter's. */
 bool targets_are_in_headers(slice hdr);
+/* Returns whether the subject is one of those on which servers take replies and acks. */
+bool targets_is_servers_inbox(slice subject);
+
+/* ---- for delivery_host.judge_request ---- */
+
+enum targets_call_kind {
+    TARGETS_CALL_STREAM, /* a create or an update */
+    TARGETS_CALL_CONSUMER,
+    TARGETS_CALL_SNAPSHOT,
+    TARGETS_CALL_RESTORE
+};
+
+/* A request that configures something. The slices are valid during the check. */
+struct targets_call {
+    enum targets_call_kind kind;
+    slice stream, consumer; /* from the subject; `consumer` may be empty */
+    /* The prefixes under which the user's lists name the API that gets the request. Any may be empty. */
+    slice prefixes[3];
+    bool is_local; /* It goes to the JetStream of the user's own account and this server's domain. */
+    /* The subject only resembles a call, but goes to a leaf connection, whose far end may import the API. */
+    bool is_uncertain;
+};
 
 /* Writes the refusal, and returns false. */
-bool targets_refuse(struct targets_check *c, const char *what, slice subject, const char *rule);
-/* Returns whether the subject is that call of the JetStream API, such as ".STREAM.CREATE.", under any prefix.
- */
-bool targets_is_call(slice subject, const char *name);
-/* Reads a request's body into `out`, or refuses it. The caller frees *memory in either case. */
-bool targets_read_request(struct targets_check *c, const struct message *, const struct codec_json_table *,
-                          void *out, void **memory);
+__attribute__((format(printf, 4, 5))) bool targets_refuse(struct targets_check *c, const char *what,
+                                                          slice subject, const char *rule, ...);
+/* Returns whether the user may publish to all of PREFIX + `call`, for one of the request's prefixes. */
+bool targets_may_call(const struct targets_check *, const struct targets_call *, slice call);
+/* Returns whether the user may create and update streams of every name, or for a restore may restore them. */
+bool targets_administers(const struct targets_check *, const struct targets_call *);
+
+/* Each of these returns whether the user may make the server act on all subjects of the pattern, and
+ * otherwise writes the refusal. With `administers`, only deny entries count. */
+bool targets_may_publish(struct targets_check *, const char *what, slice pattern, bool administers);
+/* The same for messages that the server forwards with their stored headers. */
+bool targets_may_forward(struct targets_check *, const char *what, slice pattern, bool administers);
+/* The same for JetStream's deliveries, which may also go where the user may only subscribe. */
+bool targets_may_deliver(struct targets_check *, const char *what, slice pattern, slice queue,
+                         bool administers);
+/* With grants, a consumer may deliver only to the user's inboxes. */
+bool targets_may_consume_on(struct targets_check *, const char *what, slice subject);
+/* The server reads the subjects for the user. With `renames`, it shows their messages under others. */
+bool targets_may_read(struct targets_check *, const char *what, slice pattern, bool renames,
+                      bool administers);
+/* Returns whether no entry of the subscribe deny list overlaps the pattern. */
+bool targets_may_see(struct targets_check *, const char *what, slice pattern, bool renames);
+
+/* ---- dead letters ---- */
 
 /* Returns false if the headers claim to be a dead letter's, unless the publisher may both publish to the
  * original subject and request the redrive. A redrive would put the message into that stream. */

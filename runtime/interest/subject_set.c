@@ -247,8 +247,8 @@ struct subject_set_hit subject_set_ask(const struct subject_set *set, slice subj
     return hit;
 }
 
-static slice find_entry(const struct subject_set *set, slice subject, slice queue,
-                        bool (*fits)(slice pattern, slice subject))
+slice subject_set_find_if(const struct subject_set *set, slice subject, slice queue,
+                          bool (*fits)(slice pattern, slice subject))
 {
     for (const struct entry *e = set->entries; e != NULL; e = e->next) {
         slice pattern = slice_make(e->bytes, e->subject_len);
@@ -263,12 +263,12 @@ static slice find_entry(const struct subject_set *set, slice subject, slice queu
 
 bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue)
 {
-    return find_entry(set, pattern, queue, codec_subject_collide).len > 0;
+    return subject_set_find_if(set, pattern, queue, codec_subject_collide).len > 0;
 }
 
 slice subject_set_find(const struct subject_set *set, slice subject, slice queue)
 {
-    return find_entry(set, subject, queue, codec_subject_matches);
+    return subject_set_find_if(set, subject, queue, codec_subject_matches);
 }
 
 static bool node_covers(const struct node *n, slice rest, slice queue)

@@ -43,5 +43,8 @@ bool subject_set_covers(const struct subject_set *set, slice pattern, slice queu
 /* Returns the pattern of an entry that matches the subject, or an empty slice. The set owns it. Queues count
  * as in subject_set_overlaps. Walks the whole list. */
 slice subject_set_find(const struct subject_set *set, slice subject, slice queue);
+/* The same for the first entry for which `fits` is true. */
+slice subject_set_find_if(const struct subject_set *set, slice subject, slice queue,
+                          bool (*fits)(slice entry, slice subject));
 
 #endif

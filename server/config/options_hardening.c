@@ -11,14 +11,40 @@
 
 /* ---- the keys ---- */
 
+static bool read_check(struct opt_reader *r, const struct cfg_entry *e, bool *strict, bool *off)
+{
+    if (!opt_bool(r, e->value, strict))
+        return false;
+    *off = !*strict;
+    return true;
+}
+
+static bool set_check_targets(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct hardening *h = into;
+    return read_check(r, e, &h->check_targets, &h->ignore_targets);
+}
+
+static bool set_check_reads(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct hardening *h = into;
+    return read_check(r, e, &h->check_reads, &h->ignore_reads);
+}
+
 #define OPT_OWNER struct hardening
 #define SWITCH(name, doc) \
     OPT_KEY(#name, OPT_FIELD(OPT_BOOL, name), OPT_NONE, OPT_RESTART("hardening." #name), doc)
 static const struct opt_key keys[] = {
-    SWITCH(check_targets, "Apply publish permissions to reply, deliver, republish and schedule subjects."),
-    SWITCH(check_reads,
-           "Let a user give a stream only subjects that it may subscribe to, and only mirrors and "
-           "sources of what it may read."),
+    OPT_KEY(
+        "check_targets", OPT_FIELD_SET(OPT_BOOL, check_targets, set_check_targets),
+        OPT_UNSET("the default rules"), OPT_RESTART("hardening.check_targets"),
+        "How permissions apply to reply, deliver, republish and schedule subjects. With `true` they need the "
+        "publish permission, also for administrators. With `false` they are not checked."),
+    OPT_KEY(
+        "check_reads", OPT_FIELD_SET(OPT_BOOL, check_reads, set_check_reads), OPT_UNSET("the default rules"),
+        OPT_RESTART("hardening.check_reads"),
+        "How permissions apply to the subjects and origins of a stream. With `true` its subjects need the "
+        "subscribe permission, also for administrators. With `false` they are not checked."),
     OPT_RETIRED("refuse_empty_lists"),
     SWITCH(require_callout_permissions,
            "Refuse a user of the configured auth callout whose JWT has no permissions."),
@@ -296,12 +322,12 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
         bool open, warns;
         const char *text;
     } guards[] = {
-        {!h->check_targets && streams && (jwts || unchecked), unchecked,
-         "a user of the JetStream API can make the server publish where that user may not: set "
-         "hardening.check_targets"},
-        {!h->check_reads && streams && (jwts || any_user(o, can_read_through_streams)), false,
-         "a user who may create or update a stream can read the whole account through it: set "
-         "hardening.check_reads"},
+        {h->ignore_targets && streams && (jwts || unchecked), unchecked,
+         "a user of the JetStream API can make the server publish where that user may not: remove "
+         "`hardening.check_targets: false`"},
+        {h->ignore_reads && streams && (jwts || any_user(o, can_read_through_streams)), false,
+         "a user who may create or update a stream can read the whole account through it: remove "
+         "`hardening.check_reads: false`"},
         {shared_inbox, o->user_count > 1 || o->oidc != NULL,
          "a user with grants can read the replies to other users in the shared _INBOX: give it an `inbox` of "
          "its own"},

@@ -189,11 +189,11 @@ async function aMoveBackLosesNothing() {
 
 expectWarnings({
     '*': [PLAINTEXT],
-    'beside the Go server': [/set hardening\.check_targets/, /is a Go server or an earlier midge/],
+    'beside the Go server': [/is a Go server or an earlier midge/],
     'a move back loses nothing': [/has a setting that cannot work/],
-    'every way into one server': [/set hardening\.check_targets/, /has a setting that cannot work/,
+    'every way into one server': [/has a setting that cannot work/,
         /Restore for stream 'A > SAVED' failed/],
-    'every way into three servers': [/set hardening\.check_targets/, /has a setting that cannot work/,
+    'every way into three servers': [/has a setting that cannot work/,
         /Restore for stream 'A > SAVED' failed/, /Stream restore failed for 'A > SAVED'/,
         /JetStream removes stream 'A > SAVED', because its restore was not completed/],
     'in operator mode, with a quota': [/resource limits exceeded for account/, /its dead letter to 'dead/,

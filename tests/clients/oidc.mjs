@@ -266,7 +266,7 @@ const tests = {
         await nc.close();
         const request = (reply) => converse(peer.port, `${connectLine({ auth_token: ada })}PUB billing ${reply} 0\r\n\r\n`);
         assert.equal(await request('resp.a'), 'PONG');
-        assert.equal(await request('resp.b'), 'Permissions Violation for Publish to "billing" (reply "resp.b")');
+        assert.equal(await request('resp.b'), 'Permissions Violation for Publish to "billing" (reply "resp.b"): hardening.check_targets: it needs an entry in publish or reply_subjects');
         return peer;
     },
 

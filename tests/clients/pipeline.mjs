@@ -383,8 +383,7 @@ expectWarnings({
         /^Problem (dead_letters_failing|key_stopped):/],
     'obstacles on three servers whose leaders change': [/an update has removed midge\./, /has a setting that cannot work/,
         /^Problem (copy_stopped|key_stopped|stream_full):/],
-    'permissions hold for settings on a stream, for every key, and for a redrive': [/set hardening\.check_targets/,
-        /has a setting that cannot work/],
+    'permissions hold for settings on a stream, for every key, and for a redrive': [/has a setting that cannot work/],
     'a full account moves its jobs to the dead-letter stream': [/resource limits exceeded for account/, /its dead letter to 'dead/,
         /^Problem (account_near_limit|dead_letters_failing):/],
 });

@@ -5,7 +5,7 @@
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_warnings.h"
 #include "delivery/mqtt_edge.h"
-#include "delivery/stream_reads.h"
+#include "delivery/targets.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 #include "fabric/traced.h"
@@ -217,12 +217,6 @@ static bool requester_may_publish(void *ctx, slice subject)
     return allowed;
 }
 
-static bool checks_targets(const struct leaf *f)
-{
-    return f->principal.perms != NULL &&
-           (leaf_hardening(f)->check_targets || permissions_have_grants(f->principal.perms));
-}
-
 /* Returns whether the message is a dead letter that can be checked against the user's permissions. It warns
  * once of any other dead letter, because a hub does not know which accounts and domains lie beyond a link. */
 static bool checks_dead_letter(struct leaf *f, const struct message *m)
@@ -248,26 +242,47 @@ static bool leads_to_api(const struct leaf *f, slice reply)
            api_guard_reaches_api(d, f->principal.account, reply);
 }
 
-static bool passes_permissions(struct leaf *f, struct delivery *d, struct targets_check *c,
-                               const struct message *m)
+/* Returns whether the permissions must be asked about more than the subject, which is mapped. */
+static bool has_targets(const struct leaf *f, slice subject, slice reply, slice hdr)
 {
-    return (!checks_dead_letter(f, m) || targets_allow_dead_letter(c, m->hdr)) &&
-           (m->hdr.len == 0 || targets_allow_response_topic(c, d, f->principal.account, m->hdr)) &&
-           (!checks_targets(f) || targets_allowed(c, m)) &&
-           (!(leaf_hardening(f)->check_reads || permissions_have_grants(f->principal.perms)) ||
-            stream_reads_allowed(c, m));
+    const struct principal *p = &f->principal;
+    if (p->perms == NULL)
+        return false;
+    struct delivery *d = delivery_on(f->link.params->delivery, f->link.conn.loop);
+    const struct share *share = account_share(p->account);
+    return permissions_have_grants(p->perms) || (hdr.len > 0 && targets_are_in_headers(hdr)) ||
+           (reply.len > 0 && !targets_know_reply(d, p, share, subject, reply) &&
+            !targets_is_servers_inbox(reply)) ||
+           targets_may_be_call(d, p->account, share, subject);
 }
 
-static bool may_use_targets(struct leaf *f, struct delivery *d, const struct message *m)
+static void drop_reply(struct leaf *f, struct message *m, const char *refusal)
+{
+    if (!f->warned_of_replies)
+        link_log(&f->link, LOG_WRN,
+                 "A message passed without its reply subject - User \"%s\" (%s); further ones are not logged",
+                 f->user, refusal);
+    f->warned_of_replies = true;
+    m->reply = m->mapped_reply = SLICE_EMPTY;
+}
+
+static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, struct message *m)
 {
     const bool replies_to_api = leads_to_api(f, m->reply);
-    if (!replies_to_api && f->principal.perms == NULL)
+    if (!replies_to_api && !has_targets(f, m->subject, m->reply, m->hdr))
         return true;
-    struct targets_check check = {
-        .permissions = f->principal.perms, .share = account_share(f->principal.account), .is_server = true};
+    struct targets_check check = {.delivery = d,
+                                  .principal = &f->principal,
+                                  .conn = &f->link.conn,
+                                  .hardening = leaf_hardening(f),
+                                  .leaf_subject = sent};
     if (replies_to_api ? targets_refuse(&check, "reply", m->reply, "it leads to the JetStream API")
-                       : passes_permissions(f, d, &check, m))
+                       : (!checks_dead_letter(f, m) || targets_allow_dead_letter(&check, m->hdr)) &&
+                             targets_allowed(&check, m)) {
+        if (check.drops_reply)
+            drop_reply(f, m, check.refusal);
         return true;
+    }
     link_log(&f->link, LOG_ERR, "Publish Violation: a message was dropped - User \"%s\" (%s)", f->user,
              check.refusal);
     return false;
@@ -313,7 +328,7 @@ struct account *leaf_account_of_run(struct link *l, slice account, struct origin
     struct leaf *f = leaf_of(l);
     (void)account;
     *from = origin_of(l);
-    return f->at != NULL && !checks_targets(f) ? f->principal.account : NULL;
+    return f->at != NULL ? f->principal.account : NULL;
 }
 
 bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool known_subject)
@@ -321,8 +336,7 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
     const struct principal *p = &leaf_of(l)->principal;
     const struct share *share = account_share(p->account);
     return leaf_size_fits(leaf_of(l), m->size, m->hdr_size) && !leads_to_api(leaf_of(l), m->reply) &&
-           (p->perms == NULL || m->hdr_size == 0 ||
-            !targets_are_in_headers(slice_first(m->payload, m->hdr_size))) &&
+           !has_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size)) &&
            (known_subject || (is_ordinary(m->subject) && leaf_peer_may_publish(l, m->subject) &&
                               (share == NULL || share->mappings == NULL ||
                                account_mappings_kind(share->mappings, m->subject) == MAPPING_KEEPS)));
@@ -362,7 +376,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
                       !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
-        if (m.message.subject.len > 0 && may_use_targets(f, d, &m.message))
+        if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message))
             publish(f, d, &from, before, &m.message);
     }
     traced_end(&t, d);

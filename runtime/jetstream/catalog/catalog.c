@@ -91,6 +91,52 @@ bool meta_captures(struct meta *m, slice account, slice subject)
     return captures;
 }
 
+bool meta_stores_replies(struct meta *m, slice account, slice pattern)
+{
+    pthread_mutex_lock(&m->lock);
+    const struct meta_account *a = meta_account(m, account);
+    const struct meta_stream *s =
+        a == NULL ? NULL
+                  : subject_owners_find(&a->subject_owners, pattern, slice_starts(pattern, SLICE_LIT("_")));
+    bool stores = s != NULL && !slice_eq_str(s->config.subjects.items[0], ">");
+    pthread_mutex_unlock(&m->lock);
+    return stores;
+}
+
+bool meta_has_account(struct meta *m, slice account)
+{
+    pthread_mutex_lock(&m->lock);
+    bool has = meta_account(m, account) != NULL;
+    pthread_mutex_unlock(&m->lock);
+    return has;
+}
+
+static const struct meta_stream *find_stream(const struct meta *m, slice account, slice stream)
+{
+    const struct meta_account *a = meta_account(m, account);
+    return a == NULL ? NULL : meta_stream(a, stream);
+}
+
+bool meta_copy_stream(struct meta *m, slice account, slice stream, struct stream_config *out)
+{
+    *out = (struct stream_config){0};
+    pthread_mutex_lock(&m->lock);
+    const struct meta_stream *s = find_stream(m, account, stream);
+    bool copied = s != NULL && stream_config_copy(out, &s->config);
+    pthread_mutex_unlock(&m->lock);
+    return copied;
+}
+
+bool meta_delivers_to(struct meta *m, slice account, slice stream, slice consumer, slice subject)
+{
+    pthread_mutex_lock(&m->lock);
+    const struct meta_stream *s = find_stream(m, account, stream);
+    const struct meta_consumer *c = s == NULL ? NULL : meta_consumer(s, consumer);
+    bool delivers = c != NULL && slice_eq(c->config.deliver_subject, subject);
+    pthread_mutex_unlock(&m->lock);
+    return delivers;
+}
+
 bool meta_check_twins(const struct meta *m, const struct names *siblings, slice name, enum js_error error,
                       struct js_failure *f)
 {

@@ -37,6 +37,7 @@ struct meta_options {
     bool (*all_mapped)(void *ctx, slice account, slice subject, bool (*fn)(void *fn_ctx, slice subject),
                        void *fn_ctx);
     void *ctx;
+    _Atomic uint64_t *changes; /* incremented after a stream has got subjects; may be NULL */
 };
 
 /* An account's limits: either one set at index 0 or, if `tiered`, one for each number of replicas. */

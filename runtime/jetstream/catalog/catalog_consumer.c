@@ -22,8 +22,12 @@ struct meta_consumer *meta_consumer_load(struct meta_stream *s, slice name, stru
     if (c != NULL)
         c->name = slice_make(memcpy(c + 1, slice_ptr(name), name.len), name.len);
     meta_count(s, -1);
+    pthread_mutex_lock(&s->account->meta->lock);
     bool ok = c != NULL && (why != NULL || offline == NULL) && meta_consumer(s, name) == NULL &&
               names_put(&s->consumers, c->name, c);
+    if (ok)
+        c->config = *config;
+    pthread_mutex_unlock(&s->account->meta->lock);
     meta_count(s, 1);
     if (!ok) {
         free(c);
@@ -31,7 +35,6 @@ struct meta_consumer *meta_consumer_load(struct meta_stream *s, slice name, stru
         return NULL;
     }
     c->stream = s;
-    c->config = *config;
     c->created = created;
     c->serial = c->revision = ++s->account->meta->serials;
     c->offline = why;
@@ -42,7 +45,9 @@ struct meta_consumer *meta_consumer_load(struct meta_stream *s, slice name, stru
 void meta_consumer_drop(struct meta_consumer *c)
 {
     meta_count(c->stream, -1);
+    pthread_mutex_lock(&c->stream->account->meta->lock);
     names_take(&c->stream->consumers, c->name);
+    pthread_mutex_unlock(&c->stream->account->meta->lock);
     meta_count(c->stream, 1);
     consumer_config_free(&c->config);
     free(c->offline);
@@ -52,7 +57,9 @@ void meta_consumer_drop(struct meta_consumer *c)
 static void swap_config(struct meta_consumer *c, struct consumer_config *config)
 {
     struct consumer_config old = c->config;
+    pthread_mutex_lock(&c->stream->account->meta->lock);
     c->config = *config;
+    pthread_mutex_unlock(&c->stream->account->meta->lock);
     c->revision = ++c->stream->account->meta->serials;
     *config = old;
 }

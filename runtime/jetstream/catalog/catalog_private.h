@@ -6,10 +6,11 @@
 #include "jetstream/catalog/catalog.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 struct meta {
-    /* The lock that lets meta_captures run on any thread. The catalog's thread holds it while it changes
-     * `accounts`, an account's `subject_owners`, or the configuration of a stream in that index. */
+    /* The lock that lets the queries of captures.h run on any thread. The catalog's thread holds it while it
+     * changes a map of names, an account's `subject_owners`, or a configuration. */
     pthread_mutex_t lock;
     struct meta_options options;
     struct names accounts; /* name -> struct meta_account */

@@ -110,6 +110,29 @@ static bool reserve_subjects(struct meta_account *a, size_t more)
     return ok;
 }
 
+/* The caller holds the lock. */
+static void index_subjects(struct meta_stream *s)
+{
+    _Atomic uint64_t *changes = s->account->meta->options.changes;
+    subject_owners_add(&s->account->subject_owners, &s->config.subjects, s);
+    if (changes != NULL)
+        atomic_fetch_add(changes, 1);
+}
+
+/* Enters the stream with its configuration. Returns false on allocation failure. */
+static bool enter(struct meta_account *a, struct meta_stream *s, const struct stream_config *c)
+{
+    s->account = a;
+    s->config = *c;
+    pthread_mutex_lock(&a->meta->lock);
+    bool ok =
+        subject_owners_reserve(&a->subject_owners, c->subjects.count) && names_put(&a->streams, s->name, s);
+    if (ok)
+        index_subjects(s);
+    pthread_mutex_unlock(&a->meta->lock);
+    return ok;
+}
+
 struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_config *c, int64_t created,
                                      const char *offline)
 {
@@ -117,21 +140,15 @@ struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_confi
     char *why = offline == NULL ? NULL : strdup(offline);
     if (s != NULL)
         s->name = slice_make(memcpy(s + 1, slice_ptr(c->name), c->name.len), c->name.len);
-    if (s == NULL || (why == NULL && offline != NULL) || meta_stream(a, c->name) != NULL ||
-        !reserve_subjects(a, c->subjects.count) || !names_put(&a->streams, s->name, s)) {
+    if (s == NULL || (why == NULL && offline != NULL) || meta_stream(a, c->name) != NULL || !enter(a, s, c)) {
         free(s);
         free(why);
         return NULL;
     }
-    s->account = a;
-    s->config = *c;
     s->created = created;
     s->serial = s->revision = ++a->meta->serials;
     s->offline = why;
     *c = (struct stream_config){0};
-    pthread_mutex_lock(&a->meta->lock);
-    subject_owners_add(&a->subject_owners, &s->config.subjects, s);
-    pthread_mutex_unlock(&a->meta->lock);
     meta_count(s, 1);
     return s;
 }
@@ -223,7 +240,7 @@ static void swap_config(struct meta_stream *s, struct stream_config *c)
     s->config = *c;
     *c = old;
     s->revision = ++a->meta->serials;
-    subject_owners_add(&a->subject_owners, &s->config.subjects, s);
+    index_subjects(s);
     pthread_mutex_unlock(&a->meta->lock);
     meta_count(s, 1);
 }
@@ -268,8 +285,8 @@ void meta_stream_drop(struct meta_stream *s)
     meta_count(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
     subject_owners_remove(&s->account->subject_owners, s);
-    pthread_mutex_unlock(&s->account->meta->lock);
     names_take(&s->account->streams, s->name);
+    pthread_mutex_unlock(&s->account->meta->lock);
     free(s->consumers.items);
     stream_config_free(&s->config);
     free(s->offline);

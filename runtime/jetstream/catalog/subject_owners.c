@@ -100,11 +100,12 @@ static const void *find_overlap_by_prefix(const struct subject_owners *c, slice 
     return NULL;
 }
 
-static const void *find_overlap_of_subject(const struct subject_owners *c, slice subject, const void *owner)
+static const void *find_overlap_of_subject(const struct subject_owners *c, slice subject, const void *owner,
+                                           bool skips_leading_wildcards)
 {
     size_t fixed = literal_prefix_len(subject);
     /* First search the patterns that share leading tokens with this subject and continue with a wildcard. */
-    for (size_t i = 0; i < fixed; i++) {
+    for (size_t i = skips_leading_wildcards; i < fixed; i++) {
         bool boundary = i == 0 || subject.ptr[i - 1] == '.';
         const void *other =
             boundary ? find_overlap_by_prefix(c, slice_first(subject, i), true, subject, owner) : NULL;
@@ -116,6 +117,11 @@ static const void *find_overlap_of_subject(const struct subject_owners *c, slice
     return find_overlap_by_prefix(c, slice_first(subject, fixed), fixed == subject.len, subject, owner);
 }
 
+const void *subject_owners_find(const struct subject_owners *c, slice pattern, bool skips_leading_wildcards)
+{
+    return find_overlap_of_subject(c, pattern, NULL, skips_leading_wildcards);
+}
+
 const void *subject_owners_find_overlap(const struct subject_owners *c,
                                         const struct codec_json_strings *subjects, const void *owner)
 {
@@ -124,7 +130,7 @@ const void *subject_owners_find_overlap(const struct subject_owners *c,
     size_t work = 0;
     if (subjects->count <= FEW_SUBJECTS || !overlap_index_init(&set, subjects->items, subjects->count)) {
         for (size_t i = 0; other == NULL && i < subjects->count; i++)
-            other = find_overlap_of_subject(c, subjects->items[i], owner);
+            other = find_overlap_of_subject(c, subjects->items[i], owner, false);
         return other;
     }
     for (size_t i = 0; other == NULL && i < c->count; i++) {

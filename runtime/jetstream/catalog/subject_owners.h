@@ -33,5 +33,8 @@ void subject_owners_remove(struct subject_owners *, const void *owner);
 /* Returns an owner other than `owner` whose subjects overlap these, or NULL. */
 const void *subject_owners_find_overlap(const struct subject_owners *,
                                         const struct codec_json_strings *subjects, const void *owner);
+/* Returns an owner of a subject that overlaps the pattern, or NULL. For a pattern with a literal first token,
+ * it can skip the subjects that begin with a wildcard. */
+const void *subject_owners_find(const struct subject_owners *, slice pattern, bool skips_leading_wildcards);
 
 #endif

@@ -143,7 +143,8 @@ static bool make_engines(struct js_node *n)
                                     .ignores_case = root_ignores_case(&n->root),
                                     .has_interest = api_interest,
                                     .all_mapped = api_all_mapped,
-                                    .ctx = n};
+                                    .ctx = n,
+                                    .changes = &o->delivery->catalog_changes};
     if (mo.ignores_case)
         log_wrn(o->log,
                 "The file system of \"%s\" ignores case. JetStream refuses an account, stream or consumer "
@@ -287,6 +288,8 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
     js_store_dir_log_fsync(n);
     n->api_loop = &o->loops->loops[o->loops->count - 1];
     n->api_shard = &n->shards[o->loops->count - 1];
+    o->delivery->catalog_is_current = o->clustering.on ? &n->member.is_led : NULL;
+    atomic_store(&o->delivery->catalog, n->meta);
     return n;
 }
 

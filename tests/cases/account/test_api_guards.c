@@ -232,7 +232,7 @@ static void test_a_leaf_node_is_a_creator_too(void)
 
 static void test_check_targets_leaves_reads_alone(void)
 {
-    start(LISTEN JETSTREAM "hardening { check_targets: true }\n" CREATOR);
+    start(LISTEN JETSTREAM "hardening { check_targets: true, check_reads: false }\n" CREATOR);
     CU_ASSERT(creates(log_in("u"), "S", ",'subjects':['other'],'sources':[{'name':'HR'}]"));
     end();
 }
@@ -256,7 +256,9 @@ static void test_open_logins_get_a_warning(void)
         {"leafnodes { listen: \"127.0.0.1:7422\", authorization { user: site } }",
          "user \"site\" has an empty"},
         {USERS("{user: guest}") "no_auth_user: guest", NULL},
-        {JETSTREAM USERS("{user: a, password: p, permissions {publish: \"$JS.ACK.S.c.>\"}}"),
+        {JETSTREAM USERS("{user: a, password: p, permissions {publish: \"$JS.ACK.S.c.>\"}}"), NULL},
+        {JETSTREAM "hardening { check_targets: false }\n" USERS(
+             "{user: a, password: p, permissions {publish: \"$JS.ACK.S.c.>\"}}"),
          "check_targets"},
     };
     for (size_t i = 0; i < COUNT(rows); i++) {

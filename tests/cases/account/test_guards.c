@@ -37,7 +37,9 @@ static const char *example(bool hardened)
         replaced(token_format("HASH: p%.*s", (int)strcspn(at, "`"), at), "127.0.0.1:", "10.0.0.1:");
     if (hardened)
         return text;
-    text = replaced(replaced(text, "safe_defaults", "#"), "proxy_protocol_from", "#");
+    text =
+        replaced(replaced(text, "safe_defaults", "hardening { check_targets: false, check_reads: false } #"),
+                 "proxy_protocol_from", "#");
     return replaced(text, "dead_letter_subjects", "#");
 }
 
@@ -64,7 +66,9 @@ static const char *all_advice_of(const char *config)
 static void test_the_example_sets_every_switch_and_gets_no_warning(void)
 {
     struct options *o = sim_options_of(example(true));
-    CU_ASSERT_PTR_NULL(memchr(&o->hardening, false, sizeof o->hardening));
+    struct hardening strict = o->hardening;
+    strict.ignore_targets = strict.ignore_reads = true; /* These two say that their keys are false. */
+    CU_ASSERT_PTR_NULL(memchr(&strict, false, sizeof strict));
     CU_ASSERT_PTR_NULL(options_advice(o, 0));
     CU_ASSERT_PTR_NULL(options_hints(o, 0));
     options_free(o);
@@ -177,7 +181,7 @@ static void test_targets_keep_to_the_publish_list(void)
         {"$JS.API.STREAM.CREATE.S", "", "", "{\"mirror\":{\"external\":{\"api\":\"$JS.API\"}}}", true},
     };
     for (int hardened = 0; hardened < 2; hardened++) {
-        start(token_format("%s\nhardening { check_reads: false }", example(hardened)));
+        start(token_format("%s\n%s", example(hardened), hardened ? "hardening { check_reads: false }" : ""));
         struct sim_client *shop = log_in("shop");
         for (size_t i = 0; i < COUNT(rows); i++)
             CU_ASSERT_EQUAL(

@@ -384,11 +384,11 @@ const only = new RegExp(process.env.ONLY ?? '');
 
 expectWarnings({
     '*': [PLAINTEXT, PLAIN_WEBSOCKET, /^Problem key_stopped:/],
-    passwordsAndPermissions: [/set hardening\.check_targets/, LOGIN_REFUSED, PLAIN_ERASE, VIOLATION],
+    passwordsAndPermissions: [LOGIN_REFUSED, PLAIN_ERASE, VIOLATION],
     operatorMode: [PLAIN_ERASE, VIOLATION],
     rollingRestart: [PLAIN_ERASE],
     tlsProxyAndDashboard: [/^Problem stream_full:/],
-    oidc: [/set hardening\.check_targets/, VIOLATION],
+    oidc: [VIOLATION],
 });
 
 await runAll(Object.fromEntries([passwordsAndPermissions, operatorMode, rollingRestart, tlsProxyAndDashboard, oidc, sizes].filter((test) => only.test(test.name))

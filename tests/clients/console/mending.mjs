@@ -388,7 +388,7 @@ async function alikeProblemsShareALine(user, { run }) {
 }
 
 expectWarnings({
-    '*': [PLAINTEXT, PLAIN_ERASE, /set hardening\.check_targets/, /^Problem (consumer_stalled|stream_slow):/],
+    '*': [PLAINTEXT, PLAIN_ERASE, /^Problem (consumer_stalled|stream_slow):/],
     details: [/^Problem (key_stopped|consumer_unread|dead_letters_failing):/, /no stream listens/],
 });
 

@@ -242,6 +242,8 @@ static void exchange(struct run *g)
      */
     if (u->kind == GUEST_NATS && rng_chance(&g->rng, 0.1))
         transmit(g, sender, subject, "in.\rx", 0);
+    if (inbox[0] != '\0' && !oracle_names_reply(u, inbox))
+        g->flight_count = 0;
     transmit(g, sender, subject, inbox, stored ? GUEST_QOS_1 : 0);
     for (unsigned n = 0; n < g->flight_count; n++) {
         for (unsigned i = 0; i < PLAN_USERS * PLAN_SUBS; i++)

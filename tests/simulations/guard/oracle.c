@@ -66,6 +66,12 @@ bool oracle_sends(const struct guard_plan *p, const struct plan_user *u, const c
            may_publish(&u->rights, leaf ? oracle_bare(subject) : f->subject, leaf && asked);
 }
 
+bool oracle_names_reply(const struct plan_user *u, const char *reply)
+{
+    return u->kind == GUEST_LEAF || may_publish(&u->rights, reply, false) ||
+           oracle_admits(&u->rights.subscribe, reply, "");
+}
+
 static bool route_admits(const struct guard_plan *p, enum place from, const char *subject)
 {
     return oracle_admits(&p->route_export[from], subject, "") &&

@@ -26,6 +26,9 @@ bool oracle_admits(const struct plan_rules *, const char *subject, const char *q
  * subject. */
 bool oracle_sends(const struct guard_plan *, const struct plan_user *, const char *subject, bool asked,
                   struct flight *);
+/* Returns whether the user's publish passes with this reply subject, which no stream or import takes. A leaf
+ * node's passes in any case, if need be without it. */
+bool oracle_names_reply(const struct plan_user *, const char *reply);
 /* Carries the message to another server for this subscription, or for an unknown one if its pattern is NULL.
  */
 enum reach oracle_carries(const struct guard_plan *, struct flight *, enum place to, struct plan_entry sub);

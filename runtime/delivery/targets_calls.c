@@ -1,0 +1,183 @@
+/* Finds the requests to the JetStream API among a user's messages. */
+#include "account/reply_prefix.h"
+#include "delivery/targets_private.h"
+
+#include <midge/subject.h>
+#include <stdlib.h>
+
+#define API  SLICE_LIT("$JS.API")
+#define NEXT ".CONSUMER.MSG.NEXT."
+
+static const struct call_row {
+    const char *name;
+    enum targets_call_kind kind;
+} calls[] = {
+    {".CONSUMER.CREATE.", TARGETS_CALL_CONSUMER}, {".CONSUMER.DURABLE.CREATE.", TARGETS_CALL_CONSUMER},
+    {".STREAM.CREATE.", TARGETS_CALL_STREAM},     {".STREAM.UPDATE.", TARGETS_CALL_STREAM},
+    {".STREAM.SNAPSHOT.", TARGETS_CALL_SNAPSHOT}, {".STREAM.RESTORE.", TARGETS_CALL_RESTORE}};
+
+/* Returns the row of the call with which the text begins, or NULL. */
+static const struct call_row *row_of(slice text)
+{
+    if (!slice_starts(text, SLICE_LIT(".STREAM.")) &&
+        (!slice_starts(text, SLICE_LIT(".CONSUMER.")) || slice_starts(text, SLICE_LIT(NEXT))))
+        return NULL;
+    for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
+        if (slice_starts(text, slice_str(calls[i].name)))
+            return &calls[i];
+    }
+    return NULL;
+}
+
+/* Returns the end of the subject from the first call's name on, or an empty slice. Each name has an M. */
+static slice search_call(slice subject)
+{
+    if (subject.len == 0 || memchr(subject.ptr, 'M', subject.len) == NULL)
+        return SLICE_EMPTY;
+    for (size_t at = 1; at < subject.len; at++) {
+        if (subject.ptr[at] == '.' && row_of(slice_from(subject, at)) != NULL)
+            return slice_from(subject, at);
+    }
+    return SLICE_EMPTY;
+}
+
+/* Returns what follows the prefix in a subject of the API. In "$JS.API.API.", the first is a domain. */
+static slice after_prefix(slice subject)
+{
+    const uint8_t *dot = memchr(subject.ptr + sizeof "$JS", '.', subject.len - sizeof "$JS");
+    const slice rest = slice_from(subject, (size_t)(dot - subject.ptr));
+    return slice_starts(rest, SLICE_LIT(".API.")) ? slice_from(rest, sizeof ".API" - 1) : rest;
+}
+
+/* A call as the API gets it. */
+struct found {
+    slice call;             /* the end of its subject, such as ".STREAM.CREATE.S" */
+    struct codec_out *copy; /* holds `call` if it has passed an import; NULL: the caller needs no text */
+    bool is_imported, is_uncertain;
+};
+
+static bool passes_other_calls(void *found, slice subject)
+{
+    struct found *f = found;
+    const slice call = after_prefix(reply_prefix_strip(subject));
+    if (row_of(call) == NULL)
+        return true;
+    if (f->copy != NULL) {
+        codec_out_put(f->copy, call);
+        f->call = codec_out_ok(f->copy) ? codec_out_slice(f->copy) : SLICE_EMPTY;
+    }
+    return false;
+}
+
+static bool goes_to_leaf(struct delivery *d, struct account *a, slice subject)
+{
+    bool found = false;
+    d->depth++; /* The match of the current message must stay valid. */
+    const struct sublist_result *r = delivery_match(d, a, subject);
+    for (uint32_t i = 0; !found && i < r->plain_count; i++)
+        found = delivery_is_beyond_leaf(r->plain[i]);
+    d->depth--;
+    return found;
+}
+
+/* If the imports cannot be followed to their end, it returns true with an empty f->call. */
+static bool find_call(struct delivery *d, struct account *a, slice subject, struct found *f)
+{
+    const struct share *share = account_share(a);
+    subject = reply_prefix_strip(subject);
+    if (api_guard_is_call(subject) && row_of(after_prefix(subject)) != NULL) {
+        f->call = after_prefix(subject);
+        return true;
+    }
+    if (share != NULL && share_may_import(share, subject) &&
+        !api_guard_all_imported_calls(d, a, subject, passes_other_calls, f)) {
+        f->is_imported = true;
+        return true;
+    }
+    if (targets_is_jetstream_subject(subject) &&
+        (api_guard_is_call(subject) || targets_is_servers_inbox(subject)))
+        return false;
+    f->call = search_call(subject);
+    f->is_uncertain = true;
+    return f->call.len > 0 && goes_to_leaf(d, a, subject);
+}
+
+bool targets_find_call(struct delivery *d, struct account *a, slice subject)
+{
+    return find_call(d, a, subject, &(struct found){.copy = NULL});
+}
+
+/* Returns the subject without the call, or an empty slice if a mapping or import has renamed the call. */
+static slice prefix_of(slice subject, slice call)
+{
+    subject = reply_prefix_strip(subject);
+    const size_t len = subject.len > call.len ? subject.len - call.len : 0;
+    return slice_first(subject, slice_eq(slice_from(subject, len), call) ? len : 0);
+}
+
+static bool judge(struct targets_check *c, const struct message *m, const struct found *f)
+{
+    const struct call_row *row = row_of(f->call);
+    if (row == NULL)
+        return targets_refuse(c, "request", m->subject, "its way to the JetStream API is too long");
+    const slice prefix = prefix_of(m->subject, f->call);
+    /* Grants name the local API, and hold in the domain that the user reaches (grants.h). */
+    struct targets_call call = {.kind = row->kind,
+                                .prefixes = {prefix, prefix_of(c->leaf_subject, f->call),
+                                             permissions_have_grants(c->permissions) ? API : SLICE_EMPTY},
+                                .is_local = !f->is_imported && slice_eq(prefix, API),
+                                .is_uncertain = f->is_uncertain};
+    slice names = slice_from(f->call, strlen(row->name));
+    if (codec_subject_token(&names, &call.stream))
+        codec_subject_token(&names, &call.consumer);
+    return c->delivery->host->judge_request(c, &call, m);
+}
+
+bool targets_allow_request(struct targets_check *c, const struct message *m)
+{
+    struct codec_out copy = {.grow = delivery_text_grow};
+    struct found f = {.copy = &copy};
+    const bool allowed = !find_call(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
+    free(copy.ptr);
+    return allowed;
+}
+
+bool targets_may_call(const struct targets_check *c, const struct targets_call *request, slice call)
+{
+    bool allowed = false;
+    for (size_t i = 0; !allowed && i < sizeof request->prefixes / sizeof request->prefixes[0]; i++) {
+        struct codec_out pattern = {.grow = delivery_text_grow};
+        codec_out_put(&pattern, request->prefixes[i]);
+        codec_out_put(&pattern, call);
+        allowed = codec_out_ok(&pattern) && codec_subject_is_valid(codec_out_slice(&pattern)) &&
+                  permissions_publish_all(c->permissions, codec_out_slice(&pattern));
+        free(pattern.ptr);
+    }
+    return allowed;
+}
+
+bool targets_administers(const struct targets_check *c, const struct targets_call *call)
+{
+    return (targets_may_call(c, call, SLICE_LIT(".STREAM.CREATE.*")) &&
+            targets_may_call(c, call, SLICE_LIT(".STREAM.UPDATE.*"))) ||
+           (call->kind == TARGETS_CALL_RESTORE && targets_may_call(c, call, SLICE_LIT(".STREAM.RESTORE.*")));
+}
+
+static bool is_no_pull(void *ctx, slice subject)
+{
+    (void)ctx;
+    return !slice_starts(after_prefix(reply_prefix_strip(subject)), SLICE_LIT(NEXT));
+}
+
+/* An ack can also request the next message. */
+bool targets_is_pull(const struct targets_check *c, slice subject)
+{
+    struct account *a = c->principal->account;
+    subject = reply_prefix_strip(subject);
+    if (api_guard_is_call(subject) ? !is_no_pull(NULL, subject)
+                                   : slice_starts(subject, SLICE_LIT("$JS.ACK.")))
+        return true;
+    return !api_guard_all_imported_calls(c->delivery, a, subject, is_no_pull, NULL) ||
+           (memmem(subject.ptr, subject.len, NEXT, sizeof NEXT - 1) != NULL &&
+            goes_to_leaf(c->delivery, a, subject));
+}

@@ -1,0 +1,341 @@
+/* The rules for one target: what the server may publish, deliver and read for a user. */
+#include "account/mapping.h"
+#include "account/reply_prefix.h"
+#include "base/log.h"
+#include "delivery/targets_private.h"
+
+#include <midge/subject.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TARGETS "hardening.check_targets: "
+#define READS   "hardening.check_reads: "
+
+enum { SUBJECT_MAX = 1024, MEMO_TOKENS = 3 };
+
+bool targets_refuse(struct targets_check *c, const char *what, slice subject, const char *rule, ...)
+{
+    va_list args;
+    c->target_len = (size_t)snprintf(c->refusal, sizeof c->refusal, "%s \"%.*s\"", what,
+                                     LOG_SLICE(slice_first(subject, PERMISSIONS_RULE_TEXT)));
+    memcpy(c->refusal + c->target_len, ": ", 2);
+    va_start(args, rule);
+    vsnprintf(c->refusal + c->target_len + 2, sizeof c->refusal - c->target_len - 2, rule, args);
+    va_end(args);
+    for (char *at = c->refusal; *at != '\0'; at++) /* A JSON string may have line breaks. */
+        *at = (char)((uint8_t)*at < ' ' ? '?' : *at);
+    return false;
+}
+
+static bool begins_with_wildcard(slice pattern)
+{
+    return slice_eq_str(pattern, ">") || slice_eq_str(pattern, "*") || slice_starts(pattern, SLICE_LIT("*."));
+}
+
+/* ---- publishing ---- */
+
+bool targets_may_publish(struct targets_check *c, const char *what, slice pattern, bool administers)
+{
+    if (pattern.len == 0)
+        return true;
+    const slice deny = permissions_find_deny(c->permissions, true, pattern, false);
+    if (deny.len > 0)
+        return targets_refuse(c, what, pattern, TARGETS "publish has the deny entry \"%.*s\"",
+                              LOG_SLICE(deny));
+    if (permissions_reserved_publish(pattern, false))
+        return targets_refuse(c, what, pattern, "it is reserved for the server");
+    return administers || permissions_publish_all(c->permissions, pattern) ||
+           targets_refuse(c, what, pattern, TARGETS "it needs an entry in publish that covers it");
+}
+
+bool targets_may_empty_buckets(struct targets_check *c, const char *what, slice pattern)
+{
+    char text[SUBJECT_MAX];
+    struct codec_out all = codec_out_on(text, sizeof text);
+    slice rest = pattern, space, bucket;
+    if (!permissions_have_grants(c->permissions) ||
+        !(codec_subject_collide(pattern, SLICE_LIT("$KV.*.>")) ||
+          codec_subject_collide(pattern, SLICE_LIT("$O.*.>"))) ||
+        !codec_subject_token(&rest, &space) || !codec_subject_token(&rest, &bucket) ||
+        slice_eq_str(bucket, ">"))
+        return true;
+    codec_out_put(&all, slice_first(pattern, space.len + 1 + bucket.len));
+    codec_out_put(&all, SLICE_LIT(".>"));
+    return targets_may_publish(c, what, codec_out_ok(&all) ? codec_out_slice(&all) : SLICE_LIT(">"), false);
+}
+
+static bool overlaps_api(slice pattern)
+{
+    return codec_subject_collide(pattern, SLICE_LIT("$JS.API.>")) ||
+           codec_subject_collide(pattern, SLICE_LIT("$JS.*.API.>"));
+}
+
+/* Returns whether a service import takes a subject of the pattern: any import, or only one of the API. */
+static bool is_imported(const struct share *share, slice pattern, bool of_api)
+{
+    for (size_t i = 0; share != NULL && i < share->service_count; i++) {
+        const struct service_import *import = &share->services[i];
+        if ((!of_api || (targets_is_jetstream_subject(import->subject) && overlaps_api(import->subject))) &&
+            codec_subject_collide(pattern, import->local))
+            return true;
+    }
+    return false;
+}
+
+/* A bucket would obey the Nats-Rollup header of a stored message that is forwarded to it. The strict check
+ * also keeps targets from the API, for the Go servers and earlier releases of a cluster. */
+bool targets_may_forward(struct targets_check *c, const char *what, slice pattern, bool administers)
+{
+    return pattern.len == 0 ||
+           (targets_may_publish(c, what, pattern, administers) &&
+            targets_may_empty_buckets(c, "forwarding into", pattern) &&
+            (c->targets != TARGETS_STRICT ||
+             !(overlaps_api(pattern) || is_imported(c->share, pattern, true)) ||
+             targets_refuse(c, what, pattern, "hardening.check_targets keeps it from the JetStream API")));
+}
+
+/* ---- replies and deliveries ---- */
+
+bool targets_is_servers_inbox(slice subject)
+{
+    static const char *const prefixes[] = {"$JS.ACK.", "_R_.",       "$JSC.R.",    "$JS.S.",        "$JS.M.",
+                                           "$JS.FC.",  "$MQTT.JSA.", "$MQTT.sub.", "$MQTT.deliver."};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (slice_starts(subject, slice_str(prefixes[i])))
+            return true;
+    }
+    return false;
+}
+
+static bool may_subscribe(const struct targets_check *c, slice pattern, slice queue)
+{
+    return codec_subject_has_wildcard(pattern)
+               ? !permissions_exceeds_allow(c->permissions, pattern, queue) &&
+                     permissions_find_deny(c->permissions, false, pattern, false).len == 0
+               : permissions_receive(c->permissions, pattern, queue);
+}
+
+static bool is_own_inbox(const struct targets_check *c, slice pattern)
+{
+    const bool is_inbox = slice_starts(pattern, SLICE_LIT("_INBOX")) ||
+                          (permissions_name_reply(c->permissions, pattern) && !overlaps_api(pattern));
+    return (is_inbox && may_subscribe(c, pattern, SLICE_EMPTY)) ||
+           (c->leaf_subject.len > 0 && targets_is_servers_inbox(pattern));
+}
+
+/* Returns whether the subject has a subscriber that may be a stream which the catalog does not show. Like
+ * delivery_host.captures, it ignores those that would take any inbox. */
+static bool may_reach_unknown_stream(const struct targets_check *c, slice subject, bool knows_cluster)
+{
+    struct delivery *d = c->delivery;
+    bool found = false;
+    d->depth++; /* The match of the current message must stay valid. */
+    const struct sublist_result *r = delivery_match(d, c->principal->account, subject);
+    for (uint32_t i = 0; !found && i < r->plain_count; i++) {
+        const enum delivery_kind kind = delivery_kind(r->plain[i]);
+        const slice pattern = sub_subject(r->plain[i]);
+        found = !slice_eq_str(pattern, ">") && !(subject.ptr[0] == '_' && begins_with_wildcard(pattern)) &&
+                (delivery_is_beyond_leaf(r->plain[i]) || kind == DELIVERY_SERVICE ||
+                 (kind == DELIVERY_ROUTE && !knows_cluster));
+    }
+    d->depth--;
+    return found;
+}
+
+/* Returns what would take a message on the subject for more than a reply, or NULL. A leaf node's own
+ * subscribers cannot be told from streams, so only the catalog counts for it. */
+static const char *taker_of(const struct targets_check *c, slice pattern, bool by_jetstream)
+{
+    struct delivery_host *h = c->delivery->host;
+    if (is_imported(c->share, pattern, false))
+        return "a service import takes it";
+    const enum delivery_capture capture = h->captures(h, c->principal->account->name, pattern);
+    if (capture == DELIVERY_CAPTURED)
+        return "a stream captures it";
+    return by_jetstream && c->leaf_subject.len == 0 &&
+                   may_reach_unknown_stream(c, pattern, capture == DELIVERY_NOT_CAPTURED)
+               ? "a stream on another server may capture it"
+               : NULL;
+}
+
+static bool may_receive_on(struct targets_check *c, const char *what, slice pattern, slice queue,
+                           bool by_jetstream, bool administers)
+{
+    pattern = reply_prefix_strip(pattern);
+    if (pattern.len == 0 || is_own_inbox(c, pattern) || targets_may_forward(c, what, pattern, administers))
+        return true;
+    if (!may_subscribe(c, pattern, queue))
+        return permissions_find_deny(c->permissions, true, pattern, false).len == 0 &&
+               !permissions_publish_all(c->permissions, pattern) &&
+               targets_refuse(c, what, pattern, TARGETS "it needs an entry in %s that covers it",
+                              c->targets == TARGETS_STRICT && !slice_starts(pattern, SLICE_LIT("_INBOX"))
+                                  ? "publish, or in both subscribe and reply_subjects,"
+                                  : "subscribe or publish");
+    if (c->targets == TARGETS_STRICT)
+        return !permissions_publish_all(c->permissions, pattern) &&
+               targets_refuse(c, what, pattern, TARGETS "it needs an entry in publish or reply_subjects");
+    const char *taker = taker_of(c, pattern, by_jetstream);
+    return taker == NULL ||
+           targets_refuse(c, what, pattern, TARGETS "%s, so it needs an entry in publish or reply_subjects",
+                          taker);
+}
+
+bool targets_may_deliver(struct targets_check *c, const char *what, slice pattern, slice queue,
+                         bool administers)
+{
+    return may_receive_on(c, what, pattern, queue, true, administers);
+}
+
+/* A subscriber sees a consumer's message under its stored subject, and takes it for a message that has just
+ * been published there. So the right to publish to a subject does not let a user with grants consume to it.
+ */
+bool targets_may_consume_on(struct targets_check *c, const char *what, slice subject)
+{
+    subject = reply_prefix_strip(subject);
+    return subject.len == 0 || !permissions_have_grants(c->permissions) || is_own_inbox(c, subject) ||
+           targets_refuse(c, what, subject,
+                          "with grants, a consumer delivers only to inboxes and reply_subjects of its user");
+}
+
+/* The account's mappings apply to what a responder publishes. */
+static bool may_receive_mapped(void *check, slice subject)
+{
+    return may_receive_on(check, "mapped reply", subject, SLICE_EMPTY, false, false);
+}
+
+static bool is_mapped(const struct share *share, slice pattern)
+{
+    slice source;
+    for (size_t i = 0; (source = account_mappings_source(share->mappings, i)).len > 0; i++) {
+        if (codec_subject_collide(source, pattern))
+            return true;
+    }
+    return false;
+}
+
+/* Stores `text` + `wildcard` in the memo if all its subjects pass as replies, and returns whether they do. */
+static bool note_replies(struct targets_check *c, slice text, char wildcard, uint64_t stamp)
+{
+    struct reply_memo memo = {.stamp = stamp, .len = (uint8_t)text.len, .wildcard = wildcard};
+    if (text.len >= sizeof memo.text)
+        return false;
+    memcpy(memo.text, text.ptr, text.len);
+    memo.text[text.len] = (uint8_t)wildcard;
+    const slice pattern = slice_make(memo.text, text.len + (wildcard != 0));
+    memo.is_own_inbox =
+        c->targets == TARGETS_UNCHECKED || is_own_inbox(c, pattern) ||
+        (!permissions_have_grants(c->permissions) && targets_may_forward(c, "", pattern, false));
+    if ((!memo.is_own_inbox && !may_receive_on(c, "", pattern, SLICE_EMPTY, false, false)) ||
+        is_mapped(c->share, pattern) || is_imported(c->share, pattern, false))
+        return false;
+    struct principal *p = c->principal;
+    if (p->reply_memo != NULL || (p->reply_memo = malloc(sizeof memo)) != NULL)
+        *p->reply_memo = memo;
+    return true;
+}
+
+/* Notes the widest pattern around an allowed reply subject. A client's next replies differ only at the end.
+ */
+static void remember(struct targets_check *c, slice reply)
+{
+    /* The strict rule for pulls differs from that for other requests, under any prefix of the API. */
+    const bool needs_inbox = permissions_have_grants(c->permissions);
+    if (c->share == NULL || reply.ptr[0] == '$' || permissions_reserved_reply(reply) ||
+        !codec_subject_is_literal(reply) || (needs_inbox && !is_own_inbox(c, reply)) ||
+        targets_know_reply(c->delivery, c->principal, c->share, SLICE_EMPTY, reply))
+        return;
+    const uint64_t stamp = targets_stamp(c->delivery, c->share);
+    size_t end = 0, tokens = 0;
+    for (size_t i = 0; i < reply.len; i++) {
+        if (reply.ptr[i] != '.')
+            continue;
+        end = i + 1;
+        if (++tokens <= MEMO_TOKENS && (!needs_inbox || slice_starts(reply, SLICE_LIT("_INBOX"))) &&
+            note_replies(c, slice_first(reply, end), '>', stamp))
+            return;
+    }
+    if (end == 0 || needs_inbox || !note_replies(c, slice_first(reply, end), '*', stamp))
+        (void)note_replies(c, reply, 0, stamp); /* Without a memo, the next reply is checked again. */
+}
+
+bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstream)
+{
+    if (reply.len == 0)
+        return true;
+    if (c->targets != TARGETS_UNCHECKED) {
+        /* A router passes on the reply subject of a request that it may answer. */
+        if (c->targets == TARGETS_DEFAULT &&
+            principal_may_respond(c->principal, &c->conn->out, reply, c->conn->loop->now, false))
+            return true;
+        if (!may_receive_on(c, "reply", reply, SLICE_EMPTY, by_jetstream, false))
+            return false;
+        c->refusal[0] = '\0';
+        if (c->share != NULL && is_mapped(c->share, reply) &&
+            !account_mappings_all(c->share->mappings, reply, may_receive_mapped, c))
+            return c->refusal[0] == '\0' && targets_refuse(c, "mapped reply", reply, "it is too long");
+    }
+    remember(c, reply);
+    return true;
+}
+
+/* ---- reading ---- */
+
+/* A leading wildcard stands for an application's token, so the servers' own subjects are not meant. If one of
+ * their messages is stored all the same, the deny entry still withholds it, unless it is renamed. Their
+ * second tokens begin with a capital or an underscore. */
+static bool spares_servers_subjects(slice pattern, bool renames)
+{
+    return begins_with_wildcard(pattern) &&
+           (!renames || (pattern.len > 2 && pattern.ptr[2] >= 'a' && pattern.ptr[2] <= 'z'));
+}
+
+bool targets_may_see(struct targets_check *c, const char *what, slice pattern, bool renames)
+{
+    const slice deny =
+        permissions_find_deny(c->permissions, false, pattern, spares_servers_subjects(pattern, renames));
+    return deny.len == 0 ||
+           targets_refuse(c, what, pattern, READS "subscribe has the deny entry \"%.*s\"", LOG_SLICE(deny));
+}
+
+static bool may_subscribe_to_all(const struct permissions *p, slice pattern)
+{
+    return permissions_subscribe(p, pattern, SLICE_EMPTY) &&
+           !permissions_needs_filter(p, pattern, SLICE_EMPTY);
+}
+
+/* Returns whether the pattern takes replies that the user may not read. Libraries put a random token after
+ * the prefix of an inbox, so a leading wildcard reaches them only if another wildcard follows. */
+static bool takes_foreign_replies(const struct targets_check *c, slice pattern)
+{
+    char text[SUBJECT_MAX];
+    struct codec_out inboxes = codec_out_on(text, sizeof text);
+    if (api_guard_is_inbox(pattern) || slice_starts(pattern, SLICE_LIT("_GR_.")))
+        return !permissions_subscribe(c->permissions, pattern, SLICE_EMPTY) ||
+               !may_subscribe(c, pattern, SLICE_EMPTY);
+    const slice rest = slice_eq_str(pattern, ">") ? pattern : slice_from(pattern, 2);
+    if (!begins_with_wildcard(pattern) || !begins_with_wildcard(rest))
+        return false;
+    codec_out_put(&inboxes, SLICE_LIT("_INBOX."));
+    codec_out_put(&inboxes, rest);
+    return !codec_out_ok(&inboxes) || !may_subscribe(c, codec_out_slice(&inboxes), SLICE_EMPTY);
+}
+
+bool targets_may_read(struct targets_check *c, const char *what, slice pattern, bool renames,
+                      bool administers)
+{
+    const struct permissions *p = c->permissions;
+    if (!targets_may_see(c, what, pattern, renames))
+        return false;
+    if (c->reads == TARGETS_STRICT)
+        return (codec_subject_is_valid(pattern) && may_subscribe_to_all(p, pattern)) ||
+               targets_refuse(c, what, pattern, READS "it needs an entry in subscribe that covers it");
+    if (takes_foreign_replies(c, pattern))
+        return targets_refuse(c, what, pattern,
+                              READS "it includes inboxes, so it needs an entry in subscribe that covers it");
+    if (administers || !permissions_exceeds_allow(p, pattern, SLICE_EMPTY) ||
+        (permissions_publish_allow_covers(p, pattern) &&
+         permissions_find_deny(p, true, pattern, begins_with_wildcard(pattern)).len == 0))
+        return true;
+    return targets_refuse(c, what, pattern, READS "it needs an entry in subscribe or publish that covers it");
+}

@@ -1,0 +1,239 @@
+#include "jetstream/config/effects.h"
+
+#include "jetstream/config/consumer_settings.h"
+
+#include <midge/subject.h>
+
+#define ALL SLICE_LIT(">")
+
+struct lister {
+    effect_fn fn;
+    void *ctx;
+};
+
+static bool list(const struct lister *l, struct effect e)
+{
+    return l->fn(l->ctx, &e);
+}
+
+static slice or_all(slice pattern)
+{
+    return pattern.len > 0 ? pattern : ALL;
+}
+
+/* Lists the effect with the subject `before` + `name` + `after`. A prefix may end in a dot. */
+static bool list_joined(const struct lister *l, struct effect e, slice before, slice name, const char *after)
+{
+    char text[EFFECT_SUBJECT_MAX];
+    struct codec_out out = codec_out_on(text, sizeof text);
+    codec_out_put(&out, slice_first(before, before.len - (before.ptr[before.len - 1] == '.')));
+    if (name.len > 0)
+        codec_out_byte(&out, '.');
+    codec_out_put(&out, name);
+    codec_out_put(&out, slice_str(after));
+    e.subject = codec_out_ok(&out) ? codec_out_slice(&out) : ALL;
+    return list(l, e);
+}
+
+/* ---- transforms ---- */
+
+static bool has_text(slice token, const char *text)
+{
+    return memmem(token.ptr, token.len, text, strlen(text)) != NULL;
+}
+
+/* Lists the effect with the pattern of all that the destination can become. A reference or function gives one
+ * token, except for those that split or slice (interest/transform.h). */
+static bool list_destination(const struct lister *l, struct effect e, slice dest)
+{
+    char text[EFFECT_SUBJECT_MAX];
+    struct codec_out out = codec_out_on(text, sizeof text);
+    bool is_open = false;
+    for (slice token; !is_open && codec_subject_token(&dest, &token);) {
+        const bool is_reference = token.len > 1 && token.ptr[0] == '$' && token.ptr[1] <= '9',
+                   is_function = slice_starts(token, SLICE_LIT("{{"));
+        is_open = is_function && (has_text(token, "plit") || has_text(token, "lice"));
+        if (out.len > 0)
+            codec_out_byte(&out, '.');
+        codec_out_put(&out, is_open ? ALL : is_reference || is_function ? SLICE_LIT("*") : token);
+    }
+    e.subject = codec_out_ok(&out) ? or_all(codec_out_slice(&out)) : ALL;
+    return list(l, e);
+}
+
+/* A transform without a destination only filters. */
+static bool changes_subjects(const struct subject_mapping *m)
+{
+    return m->dest.len > 0 && !slice_eq(or_all(m->src), m->dest);
+}
+
+static bool list_transform(const struct lister *l, const struct subject_mapping *m)
+{
+    const struct effect e = {.kind = EFFECT_RENAME, .setting = "transform to", .from = or_all(m->src)};
+    return !changes_subjects(m) || list_destination(l, e, m->dest);
+}
+
+/* Returns the republish as the validation completes it: from ">" to ">", it follows the transform of the
+ * stream's only subject. */
+static struct subject_mapping republish_of(const struct stream_config *c)
+{
+    const struct subject_mapping r = {or_all(c->republish.src), c->republish.dest};
+    const bool is_implicit = slice_eq(r.src, ALL) && slice_eq(r.dest, ALL) && c->has_subject_transform &&
+                             c->subjects.count == 1 &&
+                             slice_eq(c->subject_transform.src, c->subjects.items[0]);
+    return is_implicit ? (struct subject_mapping){c->subject_transform.dest, c->subject_transform.dest} : r;
+}
+
+/* Lists a capture or a read, and then again each part of it that the stream's transform or republish gives
+ * other subjects. */
+static bool list_input(const struct lister *l, const struct stream_config *c, struct effect e)
+{
+    const struct subject_mapping none = {SLICE_EMPTY, SLICE_EMPTY},
+                                 ways[] = {c->has_subject_transform ? c->subject_transform : none,
+                                           c->has_republish ? republish_of(c) : none};
+    const slice whole = e.subject;
+    bool more = list(l, e);
+    e.renames = true;
+    for (size_t i = 0; more && i < sizeof ways / sizeof ways[0]; i++) {
+        const slice src = or_all(ways[i].src);
+        e.subject = codec_subject_subset(src, whole) ? src : whole;
+        more = !changes_subjects(&ways[i]) || !codec_subject_collide(src, whole) || list(l, e);
+    }
+    return more;
+}
+
+/* ---- mirrors and sources ---- */
+
+static bool list_reads(const struct lister *l, const struct stream_config *c, const struct stream_source *o)
+{
+    const struct subject_mapping *transforms = o->subject_transforms.items;
+    struct effect e = {.kind = EFFECT_READ, .setting = "origin", .origin = o, .is_mirror = o == &c->mirror};
+    /* An existing consumer delivers what it likes, so the filters of the mirror or source do not count. */
+    e.subject = o->has_consumer ? ALL : or_all(o->filter_subject);
+    bool more = (o->subject_transforms.count > 0 && !o->has_consumer) || list_input(l, c, e);
+    for (size_t i = 0; more && i < o->subject_transforms.count; i++) {
+        e.subject = or_all(transforms[i].src);
+        e.renames = changes_subjects(&transforms[i]);
+        more = list_input(l, c, e) && list_transform(l, &transforms[i]);
+    }
+    return more;
+}
+
+static bool list_origin(const struct lister *l, const struct stream_config *c, const struct stream_source *o)
+{
+    const struct effect call = {.kind = EFFECT_CALL, .setting = "external api", .origin = o},
+                        deliver = {.kind = EFFECT_DELIVER, .setting = "external deliver", .origin = o},
+                        listen = {.kind = EFFECT_CAPTURE,
+                                  .setting = "deliver_subject of the origin",
+                                  .subject = o->consumer.deliver_subject,
+                                  .origin = o};
+    return (o->external.api.len == 0 || list_joined(l, call, o->external.api, SLICE_EMPTY, ".CONSUMER.>")) &&
+           (o->external.deliver.len == 0 ||
+            list_joined(l, deliver, o->external.deliver, SLICE_EMPTY, ".>")) &&
+           list_reads(l, c, o) && (listen.subject.len == 0 || list(l, listen));
+}
+
+/* The validation gives the mirror of a local stream that stream's allow_direct. */
+static bool list_mirror(const struct lister *l, const struct stream_config *c)
+{
+    const struct effect answer = {
+        .kind = EFFECT_ANSWER, .setting = "mirror_direct for", .origin = &c->mirror, .is_mirror = true};
+    return list_origin(l, c, &c->mirror) &&
+           ((c->mirror.has_external && !c->mirror_direct) ||
+            list_joined(l, answer, SLICE_LIT("$JS.API.DIRECT.GET"), c->mirror.name, ".>"));
+}
+
+/* ---- streams and consumers ---- */
+
+static bool list_dead_letters(const struct lister *l, const struct consumer_config *c)
+{
+    char text[EFFECT_SUBJECT_MAX];
+    struct codec_out out = codec_out_on(text, sizeof text);
+    const struct consumer_settings settings = consumer_settings_of(c);
+    if (settings.dead_letter.len == 0)
+        return true;
+    consumer_settings_put_pattern(&settings, &out);
+    return list(l, (struct effect){.kind = EFFECT_DEAD_LETTER,
+                                   .setting = "midge.dead_letter",
+                                   .subject = codec_out_ok(&out) ? codec_out_slice(&out) : ALL});
+}
+
+static bool list_outputs(const struct lister *l, const struct stream_config *c, bool has_origins)
+{
+    const struct subject_mapping republish = republish_of(c);
+    const struct effect publish = {.kind = EFFECT_PUBLISH, .setting = "republish", .from = republish.src};
+    /* MQTT publishes what its streams hold, so another way into them reaches every topic. */
+    const bool feeds_mqtt =
+        slice_starts(c->name, SLICE_LIT("$MQTT_")) && (has_origins || c->has_subject_transform);
+    return (!stream_config_republishes(c) || list_destination(l, publish, republish.dest)) &&
+           (!c->has_subject_transform || list_transform(l, &c->subject_transform)) &&
+           (!feeds_mqtt ||
+            list(l, (struct effect){.kind = EFFECT_PUBLISH, .setting = "MQTT topics", .subject = ALL}));
+}
+
+bool stream_effects(const struct stream_config *c, effect_fn fn, void *ctx)
+{
+    const struct lister l = {fn, ctx};
+    const bool has_origins = c->has_mirror || c->sources.count > 0;
+    struct effect capture = {.kind = EFFECT_CAPTURE, .setting = "stream subject", .subject = c->name};
+    bool more = list_outputs(&l, c, has_origins) &&
+                (has_origins || c->subjects.count > 0 || c->name.len == 0 || list_input(&l, c, capture));
+    for (size_t i = 0; more && i < c->subjects.count; i++) {
+        capture.subject = c->subjects.items[i];
+        more = list_input(&l, c, capture);
+    }
+    for (size_t i = 0; more && i < c->sources.count; i++)
+        more = list_origin(&l, c, stream_config_source(c, i));
+    struct codec_json_pair room[CONSUMER_SETTINGS];
+    const struct consumer_config inherited = consumer_settings_of_stream(c, room);
+    return more && (!c->has_mirror || list_mirror(&l, c)) && list_dead_letters(&l, &inherited);
+}
+
+bool consumer_effects(const struct consumer_config *c, effect_fn fn, void *ctx)
+{
+    const struct lister l = {fn, ctx};
+    const struct effect deliver = {.kind = EFFECT_DELIVER,
+                                   .setting = "deliver_subject",
+                                   .subject = c->deliver_subject,
+                                   .queue = c->deliver_group};
+    return (deliver.subject.len == 0 || list(&l, deliver)) && list_dead_letters(&l, c);
+}
+
+/* ---- comparing ---- */
+
+static bool is_same_origin(const struct stream_source *a, const struct stream_source *b)
+{
+    if (a == NULL || b == NULL)
+        return a == b;
+    return slice_eq(a->name, b->name) && a->has_external == b->has_external &&
+           slice_eq(a->external.api, b->external.api) && slice_eq(a->external.deliver, b->external.deliver) &&
+           a->has_consumer == b->has_consumer && slice_eq(a->consumer.name, b->consumer.name) &&
+           slice_eq(a->consumer.deliver_subject, b->consumer.deliver_subject);
+}
+
+/* Another destination within the same pattern would move messages to subjects that they did not reach. */
+bool effect_includes(const struct effect *wide, const struct effect *narrow)
+{
+    const bool is_input = wide->kind == EFFECT_CAPTURE || wide->kind == EFFECT_READ;
+    return wide->kind == narrow->kind && is_same_origin(wide->origin, narrow->origin) &&
+           wide->renames >= narrow->renames && wide->is_mirror == narrow->is_mirror &&
+           slice_eq(wide->from, narrow->from) &&
+           (is_input ? codec_subject_subset(narrow->subject, wide->subject)
+                     : slice_eq(narrow->subject, wide->subject));
+}
+
+static bool does_not_cover(void *wanted, const struct effect *e)
+{
+    const struct effect *w = wanted;
+    return e->kind != w->kind || !codec_subject_matches(e->subject, w->subject);
+}
+
+bool stream_has_effect(const struct stream_config *c, enum effect_kind kind, slice subject)
+{
+    return !stream_effects(c, does_not_cover, &(struct effect){.kind = kind, .subject = subject});
+}
+
+bool consumer_has_effect(const struct consumer_config *c, enum effect_kind kind, slice subject)
+{
+    return !consumer_effects(c, does_not_cover, &(struct effect){.kind = kind, .subject = subject});
+}

@@ -1,0 +1,59 @@
+/* effects.h: lists what a stream or consumer will do with subjects, from its configuration alone.
+ *
+ * The guard of API requests (api/request_guard.h) authorizes this list, and checked servers assert that a
+ * running stream or consumer keeps to it. So a setting that names a subject or another stream needs an effect
+ * here. The list leaves out the subjects that the server derives from the asset's own name or from a random
+ * number: its gets, acks, advisories and inboxes.
+ *
+ * The functions are pure, allocate nothing and cannot fail. They accept a configuration that was not
+ * validated, and any thread may call them.
+ *
+ * Tests: test_on_behalf, test_guard_sim */
+#ifndef JETSTREAM_CONFIG_EFFECTS_H
+#define JETSTREAM_CONFIG_EFFECTS_H
+
+#include "jetstream/config/consumer_config.h"
+
+enum effect_kind {
+    EFFECT_CAPTURE,     /* The stream stores what is published on the subject. */
+    EFFECT_READ,        /* It copies the messages of `origin` that match the subject. */
+    EFFECT_CALL,        /* It sends the requests for an external `origin` to the subject. */
+    EFFECT_ANSWER,      /* It replies to the direct gets of `origin` in its own account and domain. */
+    EFFECT_RENAME,      /* It stores messages under the subject, which consumers then show. */
+    EFFECT_PUBLISH,     /* It publishes messages on the subject. */
+    EFFECT_DELIVER,     /* A consumer delivers to the subject, for subscribers in `queue`. */
+    EFFECT_DEAD_LETTER, /* A consumer publishes dead letters on the subject; api/screen.h authorizes that. */
+};
+
+/* The slices are valid during the call that gets the effect. */
+struct effect {
+    enum effect_kind kind;
+    const char *setting; /* names the cause in a refusal */
+    slice subject;       /* a pattern */
+    /* For a rename or a publish: the pattern of the messages that it takes. */
+    slice from;
+    const struct stream_source *origin; /* NULL: the effect concerns no mirror or source */
+    slice queue;
+    /* For a capture or a read: the messages can appear under another subject, where no deny entry knows
+     * them. */
+    bool renames;
+    bool is_mirror;
+};
+
+/* Returns false to end the list. */
+typedef bool (*effect_fn)(void *ctx, const struct effect *);
+
+/* Both call `fn` for each effect, and return whether all calls have returned true. A pattern of more than
+ * EFFECT_SUBJECT_MAX bytes that would have to be built is listed as ">". */
+enum { EFFECT_SUBJECT_MAX = 4096 };
+bool stream_effects(const struct stream_config *, effect_fn fn, void *ctx);
+bool consumer_effects(const struct consumer_config *, effect_fn fn, void *ctx);
+
+/* Returns whether whatever has the effect `wide` already does all that `narrow` does. */
+bool effect_includes(const struct effect *wide, const struct effect *narrow);
+
+/* Both return whether an effect of that kind covers the subject. */
+bool stream_has_effect(const struct stream_config *, enum effect_kind, slice subject);
+bool consumer_has_effect(const struct consumer_config *, enum effect_kind, slice subject);
+
+#endif

@@ -1,0 +1,350 @@
+/* What the server does on a user's behalf: the default rules for reply subjects, streams and consumers,
+ * beside the strict ones and none. The simulation `behalf` has the random cases. */
+#include "sim/json_edit.h"
+#include "simulations/guard/guard_rig.h"
+
+#define REFUSED "Permissions Violation for Publish"
+
+/* The levels of both keys, as bits of the set of levels that allow a row. */
+enum { OFF = 1, DEFAULT = 2, STRICT = 4, USUAL = OFF | DEFAULT, ALWAYS = USUAL | STRICT };
+
+static const char *hardening(unsigned level)
+{
+    return level == DEFAULT ? ""
+           : level == OFF   ? "hardening { check_targets: false, check_reads: false }\n"
+                            : "hardening { check_targets: true, check_reads: true }\n";
+}
+
+/* In the text, ' stands for a double quote. */
+static const char *quoted(const char *text)
+{
+    char copy[2048];
+    snprintf(copy, sizeof copy, "%s", text);
+    for (char *at = copy; (at = strchr(at, '\'')) != NULL;)
+        *at = '"';
+    return token_format("%s", copy);
+}
+
+static const char *api(struct sim_client *c, const char *call, const char *body)
+{
+    return request(c, text_of("$JS.API.%s", call), "_INBOX.r", "", quoted(body));
+}
+
+static bool has(const char *text, const char *part)
+{
+    return strstr(text, part) != NULL;
+}
+
+static const char *create(struct sim_client *c, const char *name, const char *members)
+{
+    return api(c, text_of("STREAM.CREATE.%s", name), text_of("{'name':'%s'%s}", name, members));
+}
+
+static void add_stream(struct sim_client *c, const char *name, const char *members)
+{
+    CU_ASSERT(has(create(c, name, members), "\"state\""));
+}
+
+static const char *config_with(unsigned level, const char *permissions)
+{
+    return token_format(LISTEN JETSTREAM LEAFS "%s" ACCOUNT("jetstream: on", "permissions {%s}"),
+                        hardening(level), quoted(permissions));
+}
+
+/* ---- new streams and consumers ---- */
+
+struct row {
+    const char *call, *body;
+    unsigned allowed;
+    const char *rule; /* a part of the refusal by the default rules */
+};
+
+static void play(const char *permissions, const struct row *rows, size_t count)
+{
+    for (unsigned level = OFF; level <= STRICT; level *= 2) {
+        start(config_with(level, permissions));
+        struct sim_client *admin = log_in("admin"), *c = log_in("u");
+        add_stream(admin, "HR", ",'subjects':['hr.>'],'allow_direct':true");
+        add_stream(admin, "OPEN", ",'subjects':['open.>'],'allow_direct':true");
+        add_stream(admin, "JOBS", ",'subjects':['jobs.>'],'retention':'workqueue'");
+        for (const struct row *r = rows; r < rows + count; r++) {
+            const char *got = api(c, r->call, r->body);
+            const bool is_right = has(got, REFUSED) == ((r->allowed & level) == 0) &&
+                                  (level != DEFAULT || r->rule == NULL || has(got, quoted(r->rule)));
+            if (!is_right)
+                printf("level %u: %s %s: %s\n", level, r->call, r->body, got);
+            CU_ASSERT(is_right);
+            api(admin, "STREAM.DELETE.S", "");
+        }
+        end();
+    }
+}
+
+#define STREAM(members)  "STREAM.CREATE.S", "{'name':'S'," members "}"
+#define RESTORE(members) "STREAM.RESTORE.R", "{'config':{" members "}}"
+#define PUSH(stream, to) \
+    "CONSUMER.CREATE." stream, "{'stream_name':'" stream "','config':{'deliver_subject':" to "}}"
+#define EXTERNAL(name, more) \
+    "'mirror':{'name':'" name "','external':{'api':'team.api','deliver':'team.to'}}" more
+
+static void test_a_team_configures_only_what_it_may_do(void)
+{
+    static const struct row rows[] = {
+        {STREAM("'subjects':['team.>']"), ALWAYS, NULL},
+        {STREAM("'subjects':['out.>']"), USUAL, NULL},
+        {STREAM("'subjects':['team.a','pay.>']"), OFF,
+         "(stream subject 'pay.>'): hardening.check_reads: it needs"},
+        {STREAM("'subjects':['news.*']"), OFF, "deny entry 'news.secret'"},
+        {STREAM("'subjects':['_INBOX_other.>']"), OFF, "it includes inboxes"},
+        {STREAM("'max_msgs':1"), OFF, "(stream subject 'S')"},
+        {STREAM("'subjects':['team.*'],'republish':{'src':'team.*','dest':'live.{{wildcard(1)}}'}"), ALWAYS,
+         NULL},
+        {STREAM("'subjects':['team.*'],'republish':{'src':'team.*','dest':'live.{{split(1,-)}}'}"), OFF,
+         "'live.>'"},
+        {STREAM("'subjects':['team.a'],'republish':{'src':'team.a','dest':'news.a'}"), OFF,
+         "an entry in publish"},
+        {STREAM("'subjects':['team.a'],'subject_transform':{'src':'team.a','dest':'out.a'}"), ALWAYS, NULL},
+        {STREAM("'subjects':['team.a'],'subject_transform':{'src':'team.a','dest':'door'}"), OFF,
+         "transform to"},
+        {STREAM("'sources':[{'name':'OPEN','subject_transforms':[{'src':'open.a','dest':'door'}]}]"), OFF,
+         "'door'"},
+        {STREAM("'mirror':{'name':'OPEN'}"), ALWAYS, NULL},
+        {STREAM("'mirror':{'name':'HR'}"), OFF, "'$JS.API.CONSUMER.CREATE.HR.>' in publish"},
+        {STREAM("'sources':[{'name':'JOBS'}]"), OFF, "(origin 'JOBS')"},
+        {STREAM(EXTERNAL("HR", "")), ALWAYS, NULL},
+        {STREAM(EXTERNAL("S", ",'mirror_direct':true")), ALWAYS, NULL},
+        {STREAM(EXTERNAL("HR", ",'mirror_direct':true")), OFF, "'$JS.API.STREAM.UPDATE.HR' in publish"},
+        {STREAM(EXTERNAL("*", ",'mirror_direct':true")), OFF, "mirror_direct"},
+        {STREAM("'mirror':{'name':'OPEN','consumer':{'name':'c','deliver_subject':'team.a'}}"), OFF,
+         "mirror_direct"},
+        {STREAM("'sources':[{'name':'X','external':{'api':'team.api','deliver':'hr'}}]"), OFF,
+         "external deliver"},
+        {STREAM("'retention':'none'"), OFF, "its body cannot be read"},
+        {PUSH("OPEN", "'out.a'"), ALWAYS, NULL},
+        {PUSH("OPEN", "'news.a'"), USUAL, NULL},
+        {PUSH("OPEN", "'work','deliver_group':'packers'"), USUAL, NULL},
+        {PUSH("OPEN", "'work'"), OFF, "an entry in subscribe or publish"},
+        {PUSH("OPEN", "'jobs.a'"), OFF,
+         "a stream captures it, so it needs an entry in publish or reply_subjects"},
+        {"STREAM.SNAPSHOT.OPEN", "{'deliver_subject':'door'}", OFF, "deliver_subject"},
+        {RESTORE("'subjects':['team.r']"), USUAL, NULL},
+        {RESTORE("'subjects':['pay.>']"), OFF, "'pay.>'"},
+    };
+    play("publish: ['team.>', 'out.>', 'live.*', '_INBOX_other.>', '$JS.API.STREAM.*.S', "
+         "'$JS.API.STREAM.RESTORE.R',"
+         "  '$JS.API.CONSUMER.CREATE.OPEN', '$JS.API.STREAM.SNAPSHOT.OPEN', '$JS.API.STREAM.MSG.GET.JOBS']\n"
+         "subscribe {allow: ['team.>', 'news.*', 'jobs.a', 'work packers', '_INBOX.>'], deny: news.secret}",
+         rows, COUNT(rows));
+}
+
+static void test_only_deny_entries_hold_an_administrator(void)
+{
+    static const struct row rows[] = {
+        {STREAM("'subjects':['pay.>'],'republish':{'src':'pay.>','dest':'live.>'}"), USUAL, NULL},
+        {STREAM("'subjects':['*.stock.*'],'no_ack':true"), OFF, "deny entry 'hr.stock.*'"},
+        {STREAM("'subjects':['*.inventory.*'],'no_ack':true"), USUAL, NULL},
+        {STREAM("'subjects':['$SYS.ACCOUNT.>']"), OFF, "deny entry '$SYS.>'"},
+        {STREAM("'subjects':['_INBOX_other.>']"), OFF, "it includes inboxes"},
+        {STREAM("'subjects':['a'],'republish':{'src':'a','dest':'door'}"), OFF,
+         "publish has the deny entry 'door'"},
+        {STREAM("'sources':[{'name':'HR'}]"), ALWAYS, NULL},
+        {STREAM("'sources':[{'name':'HR','subject_transforms':[{'src':'>','dest':'x.>'}]}]"), OFF,
+         "'hr.stock.*'"},
+        {STREAM("'mirror':{'name':'HR'},'republish':{'src':'>','dest':'x.>'}"), OFF, "renamed copy"},
+        {STREAM("'sources':[{'name':'OPEN','subject_transforms':[{'src':'>','dest':'x.>'}]}]"), ALWAYS, NULL},
+        {STREAM("'sources':[{'name':'JOBS'}]"), OFF, "(origin 'JOBS')"},
+        {STREAM(
+             "'mirror':{'name':'FAR','external':{'api':'$JS.far.API','deliver':'far'}},'mirror_direct':true"),
+         USUAL, NULL},
+        {PUSH("OPEN", "'deliver.billing'"), USUAL, NULL},
+        {PUSH("OPEN", "'door'"), OFF, "deny entry 'door'"},
+        {RESTORE("'subjects':['pay.>']"), USUAL, NULL},
+    };
+    play("publish {allow: '$JS.API.>', deny: [door, '$SYS.>', '$JS.API.CONSUMER.*.JOBS', "
+         "'$JS.API.CONSUMER.*.JOBS.>',"
+         "  '$JS.API.CONSUMER.DURABLE.CREATE.JOBS.*']}\n"
+         "subscribe {allow: '_INBOX.>', deny: ['$SYS.>', 'hr.stock.*']}",
+         rows, COUNT(rows));
+}
+
+static void test_a_backup_user_restores_any_stream(void)
+{
+    static const struct row rows[] = {
+        {RESTORE("'subjects':['pay.>'],'republish':{'src':'>','dest':'live.>'},'sources':[{'name':'HR'}]"),
+         USUAL, NULL}};
+    play("publish: '$JS.API.STREAM.RESTORE.*', subscribe: '_INBOX.>'", rows, COUNT(rows));
+}
+
+static void test_grants_stay_strict(void)
+{
+    static const struct row rows[] = {{STREAM("'subjects':['team.>']"), ALWAYS, NULL},
+                                      {STREAM("'subjects':['out.>']"), 0, "an entry in subscribe"},
+                                      {STREAM(EXTERNAL("HR", "")), ALWAYS, NULL},
+                                      {STREAM(EXTERNAL("HR", ",'mirror_direct':true")), 0, "mirror_direct"}};
+    play("manage_stream: S, publish: ['team.>', 'out.>'], subscribe: ['team.>', '_INBOX.>']", rows,
+         COUNT(rows));
+}
+
+/* ---- updates ---- */
+
+static void test_an_update_is_judged_by_what_it_adds(void)
+{
+#define PRESENT "'sources':[{'name':'HR'}],'republish':{'src':'pay.a','dest':'door'}"
+    static const struct {
+        const char *members;
+        bool allowed;
+    } rows[] = {
+        {"'subjects':['pay.>','tax.>'],'max_msgs':9," PRESENT, true},
+        {"'subjects':['pay.>','team.a']," PRESENT, true},
+        {"'subjects':['pay.>','tax.>']," PRESENT, false},
+        {"'subjects':['pay.>'],'sources':[{'name':'HR'},{'name':'X'}]", false},
+        {"'subjects':['pay.>','team.a'],'republish':{'src':'team.a','dest':'door'}", false},
+        {"'subjects':['pay.>'],'republish':{'src':'pay.b','dest':'team.b'}", false},
+        {"'subjects':['pay.a']", true},
+    };
+    start(config_with(DEFAULT,
+                      "publish: ['team.>', '$JS.API.*.*.S', '$JS.API.*.*.S.*'], subscribe: '_INBOX.>'"));
+    struct sim_client *admin = log_in("admin"), *c = log_in("u");
+    add_stream(admin, "S", ",'subjects':['pay.>','tax.>']," PRESENT);
+    add_stream(c, "S", ",'subjects':['pay.>','tax.>']," PRESENT);
+    for (size_t i = 0; i < COUNT(rows); i++)
+        CU_ASSERT(has(api(c, "STREAM.UPDATE.S", text_of("{'name':'S',%s}", rows[i].members)),
+                      rows[i].allowed ? "\"state\"" : REFUSED));
+#define DURABLE(name, more)    \
+    "CONSUMER.CREATE.S." name, \
+        "{'stream_name':'S','config':{'durable_name':'" name "','deliver_subject':'door'" more "}}"
+    CU_ASSERT(has(api(admin, DURABLE("c", "")), "\"created\""));
+    CU_ASSERT(has(api(c, DURABLE("c", ",'max_deliver':3")), "\"max_deliver\":3"));
+    CU_ASSERT(has(api(c, DURABLE("d", "")), REFUSED));
+    end();
+}
+
+/* ---- reply subjects ---- */
+
+static bool may_name(struct sim_client *c, const char *subject, const char *reply)
+{
+    return !has(request(c, subject, reply, "", ""), REFUSED);
+}
+
+static void test_a_readable_reply_subject_ends_when_a_stream_takes_it(void)
+{
+    start(config_with(DEFAULT,
+                      "publish: ask, subscribe {allow: ['prices.>', '_viewer.>', 'one.*'], deny: prices.x}"));
+    struct sim_client *admin = log_in("admin"), *c = log_in("u");
+    CU_ASSERT(may_name(c, "ask", "one.a") && !may_name(c, "ask", "one.a.b") &&
+              !may_name(c, "ask", "_INBOX.r"));
+    CU_ASSERT(may_name(c, "ask", "prices.a") && !may_name(c, "ask", "prices.x") &&
+              may_name(c, "ask", "prices.a.b"));
+    add_stream(admin, "WIDE", ",'subjects':['*.*.*'],'no_ack':true");
+    for (int i = 0; i < 8; i++) /* Several in one read would form a run. */
+        sim_client_send(c, "PUB ask prices.a.b 0\r\n\r\n");
+    CU_ASSERT_EQUAL(sim_client_count(c, "a stream captures it"), 8);
+    CU_ASSERT(may_name(c, "ask", "_viewer.a.b"));
+    add_stream(admin, "NARROW", ",'subjects':['_viewer.a']");
+    CU_ASSERT(may_name(c, "ask", "_viewer.a.b") && !may_name(c, "ask", "_viewer.a"));
+    CU_ASSERT(sim_server_reload(server, config_with(DEFAULT, "publish: ask, subscribe: other")));
+    CU_ASSERT_FALSE(may_name(c, "ask", "_viewer.a.b"));
+    end();
+}
+
+static void test_jetstream_replies_to_nothing_that_a_leaf_node_may_store(void)
+{
+    start(config_with(DEFAULT, "publish: [ask, '$JS.API.DIRECT.GET.P'], subscribe: 'prices.>'"));
+    struct sim_client *c = log_in("u");
+    struct guest *leaf = join(0, GUEST_LEAF, "admin", ">");
+    CU_ASSERT(may_name(c, "$JS.API.DIRECT.GET.P", "prices.a"));
+    guest_subscribe(leaf, "prices.*", "", 2, 0);
+    sim_server_run(server, SECOND);
+    CU_ASSERT(may_name(c, "ask", "prices.a") && !may_name(c, "$JS.API.DIRECT.GET.P", "prices.a"));
+    end();
+}
+
+static void test_a_one_way_link_carries_requests_without_their_reply_subjects(void)
+{
+    struct guest_message m;
+    start(config_with(DEFAULT, "publish: 'site.>', subscribe: 'to.site'"));
+    struct guest *admin = join(0, GUEST_NATS, "admin", "site.a"), *leaf = join(1, GUEST_LEAF, "u", NULL);
+    guest_publish(leaf, "site.a", "door", "", 0);
+    guest_publish(leaf, "site.a", "to.site", "", 0);
+    sim_server_run(server, SECOND);
+    CU_ASSERT(guest_next(admin, &m) && m.reply[0] == '\0');
+    CU_ASSERT(guest_next(admin, &m) && strcmp(m.reply, "to.site") == 0);
+    CU_ASSERT_EQUAL(in_log("passed without its reply subject - User \"u\" (reply \"door\""), 1);
+    end();
+}
+
+static void test_a_router_passes_on_a_reply_subject(void)
+{
+    start(config_with(DEFAULT, "publish: back, subscribe: front, allow_responses: true"));
+    struct sim_client *admin = log_in("admin"), *c = log_in("u");
+    sim_client_send(c, "SUB front 1\r\n");
+    CU_ASSERT_FALSE(may_name(c, "back", "_INBOX.a"));
+    request(admin, "front", "_INBOX.a", "", "");
+    CU_ASSERT(may_name(c, "back", "_INBOX.a") && !may_name(c, "back", "_INBOX.b"));
+    end();
+}
+
+static void test_a_schedule_keeps_to_the_lists(void)
+{
+    start(config_with(DEFAULT, "publish: 'team.>', subscribe: ['news', '_INBOX.>']"));
+    struct sim_client *c = log_in("u");
+#define SCHEDULES(headers) \
+    !has(request(c, "team.s", "", "Nats-Schedule: @hourly\r\n" headers "\r\n", ""), REFUSED)
+    CU_ASSERT(SCHEDULES("Nats-Schedule-Target: team.t\r\nNats-Schedule-Source: news"));
+    CU_ASSERT_FALSE(SCHEDULES("Nats-Schedule-Target: news"));
+    CU_ASSERT_FALSE(SCHEDULES("Nats-Schedule-Target: team.t\r\nNats-Schedule-Source: hr"));
+    end();
+}
+
+/* ---- which subjects are calls ---- */
+
+static void test_calls_are_found_by_where_they_lead(void)
+{
+    static const char foreign[] = "{\"name\":\"S\",\"subjects\":[\"hr\"]}";
+    start(LISTEN JETSTREAM LEAFS
+          "accounts { B { jetstream: on, exports: [{service: \"$JS.API.>\"}] }\n"
+          "A { imports: [{service: {account: B, subject: \"$JS.API.STREAM.CREATE.*\"}, to: \"a.make.*\"}]\n"
+          "users: [{user: admin, password: p}, {user: u, password: p, permissions {publish: \"a.>\", "
+          "subscribe {deny: hr}}}] } }\n");
+    struct sim_client *c = log_in("u");
+    CU_ASSERT(has(request(c, "a.make.S", "_INBOX.r", "", foreign), "(stream subject \"hr\")"));
+    CU_ASSERT(
+        has(request(c, "a.make.S", "_INBOX.r", "", quoted("{'name':'S','subjects':['a.x']}")), "\"state\""));
+    join(0, GUEST_LEAF, "admin", "a.far.>");
+    CU_ASSERT_FALSE(has(request(c, "a.audit.STREAM.CREATE.S", "", "", foreign), REFUSED));
+    CU_ASSERT_FALSE(has(request(c, "a.far.STREAM.CREATE.S", "", "", "done"), REFUSED));
+    for (int i = 0; i < 8; i++)
+        sim_client_send(c, "PUB a.far.STREAM.CREATE.S %zu\r\n%s\r\n", strlen(foreign), foreign);
+    CU_ASSERT_EQUAL(sim_client_count(c, "(stream subject \"hr\")"), 8);
+    end();
+}
+
+static void test_a_leaf_user_administers_under_the_domain(void)
+{
+    start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT(
+        "jetstream: on",
+        "permissions {publish {allow: \"$JS.hub.API.>\", deny: door}, subscribe: \"_INBOX.>\"}"));
+    struct guest *leaf = join(0, GUEST_LEAF, "u", NULL);
+    guest_publish(leaf, "$JS.hub.API.STREAM.CREATE.S", "", quoted("{'name':'S','republish':{'dest':'door'}}"),
+                  0);
+    guest_publish(leaf, "$JS.hub.API.STREAM.CREATE.T", "", quoted("{'name':'T','subjects':['any']}"), 0);
+    sim_server_run(server, SECOND);
+    CU_ASSERT(has(api(log_in("admin"), "STREAM.NAMES", ""), "[\"T\"]"));
+    end();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_team_configures_only_what_it_may_do),
+    UNIT_TEST(test_only_deny_entries_hold_an_administrator),
+    UNIT_TEST(test_a_backup_user_restores_any_stream),
+    UNIT_TEST(test_grants_stay_strict),
+    UNIT_TEST(test_an_update_is_judged_by_what_it_adds),
+    UNIT_TEST(test_a_readable_reply_subject_ends_when_a_stream_takes_it),
+    UNIT_TEST(test_jetstream_replies_to_nothing_that_a_leaf_node_may_store),
+    UNIT_TEST(test_a_one_way_link_carries_requests_without_their_reply_subjects),
+    UNIT_TEST(test_a_router_passes_on_a_reply_subject),
+    UNIT_TEST(test_a_schedule_keeps_to_the_lists),
+    UNIT_TEST(test_calls_are_found_by_where_they_lead),
+    UNIT_TEST(test_a_leaf_user_administers_under_the_domain),
+};
+UNIT_MAIN("on a user's behalf", tests)
