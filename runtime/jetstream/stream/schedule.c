@@ -90,23 +90,51 @@ static int64_t next_transition(const struct schedule_zone *z, int64_t from, int6
     return to;
 }
 
-/* Finds the first second after `after` at which the zone's clocks match. So a local time that daylight saving
- * skips does not match, and one that it repeats matches twice. Each step covers the rest of one local day, or
- * the time up to a transition. */
+/* Sets `*next` to the first local time from `local` on that matches on its day, and returns true. Otherwise
+ * it sets `*next` to the next midnight. */
+static bool match_on_day(const struct cron *c, int64_t local, int64_t *next)
+{
+    struct tm t;
+    int64_t day = floor_day(local);
+    time_t midnight = (time_t)day;
+    int64_t second =
+        gmtime_r(&midnight, &t) != NULL && day_matches(c, &t) ? second_of_day(c, local - day) : -1;
+    *next = day + (second < 0 ? DAY : second);
+    return second >= 0;
+}
+
+/* Returns the local time after the latest one that the zone's clocks have shown before `at`. */
+static int64_t first_new_local_time(const struct schedule_zone *z, int64_t at)
+{
+    int64_t last = at - 1, local = last + ahead(z, last);
+    int32_t earlier = ahead(z, last - DAY);
+    if (earlier > ahead(z, last)) {
+        int64_t shown = next_transition(z, last - DAY, last) - 1 + earlier;
+        local = shown > local ? shown : local;
+    }
+    return local + 1;
+}
+
+/* Finds the first second after `after` at which the pattern fires. Each step covers the rest of one local
+ * day, or the time up to a transition.
+ *
+ * A pattern that names its hours fires once for each local time: at the transition if daylight saving skips
+ * that time, and only the first time if it repeats it. A pattern for every hour follows the clocks, and so
+ * keeps its interval. */
 static bool next_match(const struct cron *c, const struct schedule_zone *z, int64_t after, int64_t *due)
 {
+    const uint64_t every_hour = (UINT64_C(1) << 24) - 1;
+    const bool names_hours = (c->hour & every_hour) != every_hour;
     for (int64_t from = after + 1; from - after <= DAY * 366 * (YEARS_MAX + 1);) {
-        struct tm t;
         int32_t offset = ahead(z, from);
-        int64_t day = floor_day(from + offset);
-        time_t midnight = (time_t)day;
-        if (gmtime_r(&midnight, &t) == NULL)
-            return false;
-        int64_t second = day_matches(c, &t) ? second_of_day(c, from + offset - day) : -1;
-        int64_t to = day + (second < 0 ? DAY : second) - offset;
+        int64_t local = names_hours ? first_new_local_time(z, from) : from + offset;
+        bool matches = match_on_day(c, local, &local);
+        while (!matches && local <= from + offset) /* The skipped time crosses midnight. */
+            matches = match_on_day(c, local, &local);
+        int64_t to = local - offset > from ? local - offset : from;
         if (ahead(z, to) != offset) {
             from = next_transition(z, from, to);
-        } else if (second < 0) {
+        } else if (!matches) {
             from = to;
         } else {
             *due = to;

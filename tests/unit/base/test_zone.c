@@ -138,22 +138,32 @@ static void check_next(const char *rule, const char *pattern, const char *after,
     zone_free(zone);
 }
 
-static void test_skipped_hour_does_not_fire(void)
+static void test_skipped_time_fires_at_the_transition(void)
 {
-    check_next(BERLIN, "0 30 2 * * *", "2027-03-27T02:30:00+01:00", "2027-03-29T02:30:00+02:00");
+    check_next(BERLIN, "0 30 2 * * *", "2027-03-27T02:30:00+01:00", "2027-03-28T03:00:00+02:00");
+    check_next(BERLIN, "0 30 2 * * *", "2027-03-28T01:59:59+01:00", "2027-03-28T03:00:00+02:00");
+    check_next(BERLIN, "0 30 2 * * *", "2027-03-28T03:00:00+02:00", "2027-03-29T02:30:00+02:00");
+    check_next(BERLIN, "0 */10 2 * * *", "2027-03-28T03:00:00+02:00", "2027-03-29T02:00:00+02:00");
+    check_next(BERLIN, "0 30 2 * * 1", "2027-03-27T02:30:00+01:00", "2027-03-29T02:30:00+02:00");
+    check_next(BERLIN, "0 30 * * * *", "2027-03-28T01:30:00+01:00", "2027-03-28T03:30:00+02:00");
     check_next(BERLIN, "0 0 3 * * *", "2027-03-27T03:00:00+01:00", "2027-03-28T03:00:00+02:00");
     check_next(BERLIN, "* * * * * *", "2027-03-28T01:59:59+01:00", "2027-03-28T03:00:00+02:00");
     check_next(BERLIN, "0 0 12 1 7 *", "2027-01-01T00:00:00+01:00", "2027-07-01T12:00:00+02:00");
     /* Midnight itself is skipped. */
     check_next("CST5CDT,M3.2.0/0,M11.1.0/1", "@daily", "2027-03-13T00:00:00-05:00",
-               "2027-03-15T00:00:00-04:00");
+               "2027-03-14T01:00:00-04:00");
 }
 
-static void test_repeated_hour_fires_twice(void)
+static void test_repeated_time_fires_once(void)
 {
     check_next(BERLIN, "0 30 2 * * *", "2027-10-30T02:30:00+02:00", "2027-10-31T02:30:00+02:00");
-    check_next(BERLIN, "0 30 2 * * *", "2027-10-31T02:30:00+02:00", "2027-10-31T02:30:00+01:00");
-    check_next(BERLIN, "0 30 2 * * *", "2027-10-31T02:30:00+01:00", "2027-11-01T02:30:00+01:00");
+    check_next(BERLIN, "0 30 2 * * *", "2027-10-31T02:30:00+02:00", "2027-11-01T02:30:00+01:00");
+    check_next(BERLIN, "0 30 2 * * *", "2027-10-31T02:10:00+01:00", "2027-11-01T02:30:00+01:00");
+    check_next(BERLIN, "0 30 2,3 * * *", "2027-10-31T02:30:00+02:00", "2027-10-31T03:30:00+01:00");
+    check_next(BERLIN, "0 30 * * * *", "2027-10-31T02:30:00+02:00", "2027-10-31T02:30:00+01:00");
+    /* The hour before midnight is repeated. */
+    check_next("CST5CDT,M3.2.0/0,M11.1.0/0", "0 30 23 * * *", "2027-11-06T23:30:00-04:00",
+               "2027-11-07T23:30:00-05:00");
     check_next(BERLIN, "0 * * * * *", "2027-10-31T02:59:00+02:00", "2027-10-31T02:00:00+01:00");
 }
 
@@ -161,7 +171,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_rules_agree_with_libc),
     UNIT_TEST(test_daylight_all_year),
     UNIT_TEST(test_bad_input),
-    UNIT_TEST(test_skipped_hour_does_not_fire),
-    UNIT_TEST(test_repeated_hour_fires_twice),
+    UNIT_TEST(test_skipped_time_fires_at_the_transition),
+    UNIT_TEST(test_repeated_time_fires_once),
 };
 UNIT_MAIN("zone", tests)
