@@ -472,6 +472,10 @@ static __attribute__((noinline)) uint32_t deliver_all(struct delivery *d, struct
 {
     struct delivery_level *l = &d->levels[d->depth];
     const uint64_t number = m->number;
+    struct passed_imports passed, *outer = d->passed;
+    passed.service_count = 0;
+    passed.exporter = NULL;
+    d->passed = &passed; /* cppcheck-suppress autoVariables; until the end of this call */
     d->offers += delivery_cost(&l->result);
     if (l->result.group_count > 0)
         number_if_asked(d, from, m);
@@ -483,6 +487,7 @@ static __attribute__((noinline)) uint32_t deliver_all(struct delivery *d, struct
     if (l->peers != NULL)
         n += peer_list_send(l->peers, d, from, a, m);
     m->number = number;
+    d->passed = outer;
     return n;
 }
 

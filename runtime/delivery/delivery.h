@@ -184,6 +184,7 @@ struct delivery;
 struct meta;
 struct msg_trace;
 struct permissions;
+struct service_import;
 struct targets_call;
 struct targets_check;
 
@@ -205,6 +206,9 @@ struct delivery_ops {
     /* [any loop] Remote kinds, optional: returns whether the connection's permissions let this message pass
      * to a member of the queue group. If not, another member is chosen. */
     bool (*accepts)(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue);
+    /* [the peer's loop] Leaf connections: returns whether the peer that has sent the current message also
+     * carries it in the exporter's account, under this subject. */
+    bool (*has_imported)(const struct origin *from, const struct account *exporter, slice subject);
 };
 
 /* A server function that handles a request at once, on the publisher's loop. */
@@ -275,6 +279,16 @@ struct delivery_host {
     unsigned count;
 };
 
+/* The imports that the current message passes on this side of a leaf connection (leaf_imports.c). */
+enum { PASSED_IMPORTS_MAX = 8 };
+struct passed_imports {
+    const struct service_import *services[PASSED_IMPORTS_MAX];
+    size_t service_count;
+    /* After a stream import, the exporter and its subject for the message. Otherwise the exporter is NULL. */
+    const struct account *exporter;
+    slice subject;
+};
+
 /* Scratch memory for one level of nested publishes. */
 struct delivery_level {
     struct sublist_result result;
@@ -296,6 +310,7 @@ struct delivery {
     /* The generation of the accounts table whose imports apply to the current message. */
     uint64_t generation;
     const struct import_step *steps;       /* the imports that the message has passed */
+    struct passed_imports *passed;         /* NULL while no peer can get the message */
     struct codec_out local_subject;        /* The subject of a message after a stream import. */
     struct codec_out mapped_reply;         /* the mapped reply of a response to another cluster */
     const struct delivery_ops *const *ops; /* by kind: those of the host, or of `trace` */

@@ -78,4 +78,9 @@ bool import_is_pending(const struct delivery *d, struct account *owner, slice re
  * subscription for responses still matches it then. */
 bool import_is_abandoned(const struct delivery *d, struct account *owner, slice reply);
 
+struct service_import;
+/* import_service.c: returns the exporter's subject for a request, which may lie in `text`. It is empty on
+ * allocation failure. */
+slice import_exporter_subject(const struct service_import *, slice subject, struct codec_out *text);
+
 #endif

@@ -94,9 +94,6 @@ struct crossing {
     const struct service_import *import; /* NULL: the message is a response */
     slice before;                        /* the subject before the import */
 };
-/* import_service.c: returns the exporter's subject for a request, which may lie in `text`. It is empty on
- * allocation failure. */
-slice import_exporter_subject(const struct service_import *, slice subject, struct codec_out *text);
 /* Applies the target account's mappings and publishes there. Returns the number of
  * receivers. */
 uint32_t import_cross(struct delivery *d, struct origin *from, const struct crossing *way, struct message *m);

@@ -23,13 +23,28 @@ static bool bypasses_api_import(const struct service_import *im, slice subject)
                                     slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT.")));
 }
 
-static bool import_applies(const struct delivery *d, const struct origin *from,
-                           const struct service_import *im, slice subject)
+/* Returns whether the message has passed this import before it reached this server. The server at which it
+ * enters a cluster applies the imports, and a leaf connection marks those that its far side has applied. */
+static bool is_applied(struct delivery *d, const struct origin *from, const struct service_import *im,
+                       slice subject)
+{
+    if (from->from == FROM_ROUTE || from->from == FROM_GATEWAY)
+        return true;
+    return (from->from == FROM_LEAF || from->from == FROM_SPOKE) && from->group_count > 0 &&
+           !from->imported &&
+           d->host->ops[DELIVERY_LEAF]->has_imported(
+               from, im->exporter->account,
+               import_exporter_subject(im, subject, &d->levels[d->depth + 1].subject));
+}
+
+static bool import_applies(struct delivery *d, const struct origin *from, const struct service_import *im,
+                           slice subject)
 {
     if (im->importer->generation != d->generation || bypasses_api_import(im, subject))
         return false;
-    /* The server at which the message entered the cluster has applied the import. */
-    if (from->from == FROM_ROUTE || from->from == FROM_GATEWAY)
+    if (d->passed != NULL && d->passed->service_count < PASSED_IMPORTS_MAX)
+        d->passed->services[d->passed->service_count++] = im;
+    if (is_applied(d, from, im, subject))
         return false;
     for (const struct import_step *s = d->steps; s != NULL; s = s->before) {
         if (s->export == im->export)

@@ -144,8 +144,12 @@ static bool forward_to_leaf(struct delivery *d, struct origin *from, struct acco
     struct origin crossed = *from;
     crossed.imported = true;
     crossed.mqtt_copy = mqtt_copy_after_import(from, p->importer, p->import, m, there.subject);
+    struct passed_imports passed = {.exporter = p->import->exporter, .subject = m->subject},
+                          *outer = d->passed;
+    d->passed = &passed; /* cppcheck-suppress autoVariables; until the end of this call */
     bool sent = d->trace == NULL ? mqtt_copy_send(d, &crossed, p->importer, &frame, &there)
                                  : forward_to_leaf_traced(d, &crossed, p, &frame, &there);
+    d->passed = outer;
     from->stall = crossed.stall;
     m->body = there.body;
     m->hdr = there.hdr;
@@ -262,9 +266,7 @@ static bool put_overlap(slice a, slice b, struct codec_out *out)
     }
 }
 
-/* Writes the exporter's subject for the part of the import that overlaps the subscription's subject, `asked`.
- * Returns 1, or 0 if they do not overlap, or -ENOMEM. */
-static int put_exporter_subject(const struct stream_import *im, slice asked, struct codec_out *out)
+int import_stream_exporter_subject(const struct stream_import *im, slice asked, struct codec_out *out)
 {
     struct codec_out overlap = {.grow = delivery_text_grow};
     bool some = put_overlap(asked, im->local, &overlap), had_memory = !some || codec_out_ok(&overlap);
@@ -351,7 +353,7 @@ static bool ensure_shadow(struct shadows *t, struct account *a, struct stream_im
                           struct epoch_reader *r)
 {
     struct codec_out subject = {.grow = delivery_text_grow};
-    int needed = keep_shadow(t, im, s) ? 0 : put_exporter_subject(im, sub_subject(s), &subject);
+    int needed = keep_shadow(t, im, s) ? 0 : import_stream_exporter_subject(im, sub_subject(s), &subject);
     bool ok = needed == 0 || (needed > 0 && add_shadow(t, a, im, s, codec_out_slice(&subject), r));
     free(subject.ptr);
     return ok;

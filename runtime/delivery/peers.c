@@ -3,6 +3,8 @@
 #include "delivery/mapped_reply.h"
 #include "delivery/mqtt_copy.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- the rules ---- */
@@ -71,6 +73,25 @@ bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to
     /* A Go server keeps no list of tried servers. It learns that our members are gone before the message
      * returns, but it would keep sending the message to members that deny the subject. */
     return !members_here && !from->imported && !from->answer;
+}
+
+/* ---- numbers ---- */
+
+slice peers_number_group(uint64_t number, char text[PEERS_NUMBER_TEXT])
+{
+    snprintf(text, PEERS_NUMBER_TEXT, PEERS_NUMBER "%016" PRIx64, number);
+    return slice_str(text);
+}
+
+uint64_t peers_take_number(struct origin *from)
+{
+    char text[PEERS_NUMBER_TEXT] = "";
+    slice last = from->group_count > 0 ? from->groups[from->group_count - 1] : SLICE_EMPTY;
+    if (last.len != sizeof text - 1 || !slice_starts(last, SLICE_LIT(PEERS_NUMBER)))
+        return 0;
+    from->group_count--;
+    memcpy(text, last.ptr, last.len);
+    return strtoull(text + sizeof PEERS_NUMBER - 1, NULL, 16);
 }
 
 /* ---- the list ---- */

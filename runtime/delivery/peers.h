@@ -28,10 +28,17 @@ bool peers_may_forward(const struct origin *from, const struct delivery_peer *to
  * gives it a number instead: each of its loops counts from a random 64-bit value. A frame to another midge
  * server ends its list of groups with PEERS_NUMBER and that number in hexadecimal digits.
  *
- * A hub sends to each server of a leaf cluster separately, so its messages get no number there. Both names
+ * A hub sends to each server of a leaf cluster separately, so the hub numbers those messages. Both names
  * begin with PEERS_ONCE, which earlier releases reserve and ignore. */
 #define PEERS_NUMBERED PEERS_ONCE "numbered"
 #define PEERS_NUMBER   PEERS_ONCE "#"
+
+enum { PEERS_NUMBER_TEXT = sizeof PEERS_NUMBER + 16 };
+/* Writes the group that carries a number, and returns it. */
+slice peers_number_group(uint64_t number, char text[PEERS_NUMBER_TEXT]);
+/* Removes the number from the end of a received frame's groups, and returns it. Returns 0 if there is none.
+ */
+uint64_t peers_take_number(struct origin *from);
 
 /* A frame whose list of groups has this name carries no request (api_guard.h). */
 #define PEERS_UNREQUESTED PEERS_ONCE "unrequested"

@@ -12,7 +12,8 @@
  *
  * While an ID is missing, a peer is *disjoint* if its meta group has another lowest and another highest
  * member. It gets no client's request. The servers' own traffic passes, so blank groups can merge, and a
- * member that lags can catch up. */
+ * member that lags can catch up. A server without a local ID that reaches two JetStreams cannot know which
+ * its clients mean, so both count as disjoint, and the requests get no responders. */
 #include "fabric/gateway/gateway_private.h"
 
 #define ID_TEXT(id) (int)sizeof(id), (const char *)&(id)
@@ -73,15 +74,33 @@ static bool are_disjoint(uint64_t ours, uint64_t theirs)
     return ours != 0 && theirs != 0 && (uint32_t)ours != (uint32_t)theirs && ours >> 32 != theirs >> 32;
 }
 
+/* Returns another outbound connection that leads to a different JetStream, or NULL. */
+static const struct gateway *rival_of(const struct gateway_set *set, uint64_t id)
+{
+    for (size_t i = 0; id != 0 && set != NULL && i < set->count; i++) {
+        uint64_t other = atomic_load(&set->gateways[i]->cluster_id);
+        if (gateway_outbound(set->gateways[i]) && other != 0 && other != id)
+            return set->gateways[i];
+    }
+    return NULL;
+}
+
 /* Updates the connection's `foreign` and `disjoint` flags. Without a local ID, a foreign connection stays
  * foreign, so that losing another connection does not redirect requests to it. */
 static void note_if_foreign(struct gateway *g)
 {
     const struct gateway_set *set = gateways_now(gateways_of(g));
     uint64_t ours = local_id(gateways_of(g)), theirs = atomic_load(&g->cluster_id);
-    atomic_store(&g->disjoint,
-                 (ours == 0 || ours != theirs) &&
-                     are_disjoint(atomic_load(&gateways_of(g)->members), atomic_load(&g->members)));
+    const struct gateway *rival = ours == 0 ? rival_of(set, theirs) : NULL;
+    bool disjoint =
+        rival != NULL || ((ours == 0 || ours != theirs) &&
+                          are_disjoint(atomic_load(&gateways_of(g)->members), atomic_load(&g->members)));
+    if (!atomic_exchange(&g->disjoint, disjoint) && rival != NULL)
+        link_log(
+            &g->link, LOG_ERR,
+            "Gateway \"%s\" carries no JetStream requests while gateway \"%s\" leads to a JetStream that "
+            "was founded separately: connect the clients to their own cluster",
+            g->name, rival->name);
     if (atomic_load(&g->foreign) && (ours == 0 || ours != theirs))
         return;
     for (size_t i = 0; ours == 0 && set != NULL && i < set->count; i++)
@@ -157,6 +176,12 @@ void gateways_set_cluster_id(struct gateways *gs, uint64_t id, uint64_t members)
     bool regrouped = atomic_exchange(&gs->members, members) != members;
     if (atomic_exchange(&gs->cluster_id, id) != id || regrouped)
         on_each_loop(gs, own_id_changed);
+}
+
+void gateways_review_identities(struct gateways *gs)
+{
+    if (local_id(gs) == 0)
+        on_each_loop(gs, review_outbound);
 }
 
 void gateways_on_route_gossip(struct gateways *gs, struct route *from, const struct codec_info *info)

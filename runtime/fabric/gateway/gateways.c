@@ -105,6 +105,8 @@ bool gateways_register(struct gateway *g)
         atomic_store(&gs->options.params.delivery->gateways_open_by, 0);
     pthread_mutex_unlock(&gs->lock);
     gateways_update_optimistic(gs);
+    if (g->registered && atomic_load(&g->cluster_id) != 0)
+        gateways_review_identities(gs);
     return g->registered;
 }
 
@@ -120,6 +122,8 @@ void gateways_unregister(struct gateway *g)
     g->registered = false;
     pthread_mutex_unlock(&gs->lock);
     gateways_update_optimistic(gs);
+    if (atomic_load(&g->cluster_id) != 0 && !g->link.conn.loop->stopping)
+        gateways_review_identities(gs);
 }
 
 /* ---- accounts ---- */

@@ -199,7 +199,6 @@ static void on_pong(struct link *l)
     if (leaf_of(l)->at == NULL)
         return;
     leaf_follow_max_payload(leaf_of(l)); /* A reload does not see a connection during its handshake. */
-    leaf_check_imports(leaf_of(l));
     if (l->dial == NULL)
         return;
     struct account *a = leaf_of(l)->at->account;

@@ -20,12 +20,23 @@ void leaf_choice_begin(struct leaf *f)
                  hash_bytes(f->principal.account->name, hash_bytes(cluster, 0)));
 }
 
+static bool is_reserved(slice subject)
+{
+    static const char *const prefixes[] = {"$JS.API.", "$JSC.", "$NRG.", "$SYS.", "$LDS.",
+                                           "$MQTT.",   "$GR.",  "_GR_.", "_R_."};
+    bool may_be = slice_starts(subject, SLICE_LIT("$")) || slice_starts(subject, SLICE_LIT("_"));
+    for (size_t i = 0; may_be && i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (slice_starts(subject, slice_str(prefixes[i])))
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether the hub chooses a server for this subject. It does not for the server's own subjects and
  * replies, nor where its permissions refuse the queue group, because it would then choose no server. */
 bool leaf_choice_applies(struct leaf *f, slice subject)
 {
-    return f->choice_group[0] != '\0' && !slice_starts(subject, SLICE_LIT("$")) &&
-           !slice_starts(subject, SLICE_LIT("_R_.")) && !slice_starts(subject, SLICE_LIT("_GR_.")) &&
+    return f->choice_group[0] != '\0' && !is_reserved(subject) &&
            leaf_rules_may_advertise(leaf_rules_of(f), subject, slice_str(f->choice_group));
 }
 

@@ -9,7 +9,6 @@
  * old connection always gets that PING. */
 #include "fabric/leaf/leaf_private.h"
 
-#include "account/share.h"
 #include "base/hash.h"
 #include "fabric/gateway/gateway_hooks.h"
 #include "fabric/link/interest_key.h"
@@ -99,53 +98,4 @@ void leaf_on_note(struct fabric *fabric, struct link *from, slice verb, slice wo
          at = table_next(at))
         link_request_liveness_check(&CONTAINER_OF(at, struct leaf, by_name)->link, t);
     pthread_mutex_unlock(&a->lock);
-}
-
-/* ---- one site in two accounts ---- */
-
-static bool peer_subscribes(struct leaf *f, slice subject)
-{
-    struct interest_key key;
-    interest_key_make(&key, CODEC_LEAF, &(struct codec_fabric_interest){.subject = subject});
-    bool found = key.text.len > 0 && sid_map_find(&f->subs, key.text) != NULL;
-    interest_key_free(&key);
-    return found;
-}
-
-static bool peer_also_links(const struct leaf *f, const struct account *other)
-{
-    const struct account_link *at = fabric_account(leaf_nodes_of(f)->fabric, other);
-    struct leaf_account *a = at == NULL ? NULL : at->leafs;
-    if (a == NULL)
-        return false;
-    pthread_mutex_lock(&a->lock);
-    const struct leaf *o = a->leafs;
-    while (o != NULL && (strcmp(o->name, f->name) != 0 || strcmp(o->cluster, f->cluster) != 0))
-        o = o->next;
-    pthread_mutex_unlock(&a->lock);
-    return o != NULL;
-}
-
-/* A server advertises its service imports as interest in their subjects. */
-void leaf_check_imports(struct leaf *f)
-{
-    const struct share *share = account_share(f->principal.account);
-    if (f->has_checked_imports || f->name[0] == '\0' || f->at->leafs->warned_of_imports)
-        return;
-    f->has_checked_imports = true;
-    for (size_t i = 0; share != NULL && i < share->service_count; i++) {
-        const struct service_import *im = &share->services[i];
-        const struct account *exporter = im->exporter->account;
-        if (exporter->system || exporter == f->principal.account || !peer_subscribes(f, im->local) ||
-            !peer_also_links(f, exporter))
-            continue;
-        if (!atomic_exchange(&f->at->leafs->warned_of_imports, true))
-            link_log(
-                &f->link, LOG_WRN,
-                "Account \"%.*s\" imports \"%.*s\" from \"%.*s\", and server \"%s\" links both accounts and "
-                "seems to have that import too. Imported messages then arrive twice: link only one of "
-                "the accounts, or import on one server only",
-                LOG_SLICE(share->name), LOG_SLICE(im->local), LOG_SLICE(exporter->name), f->name);
-        return;
-    }
 }

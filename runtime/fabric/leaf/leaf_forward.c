@@ -5,6 +5,7 @@
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_warnings.h"
 #include "delivery/mqtt_edge.h"
+#include "delivery/peers.h"
 #include "delivery/targets.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
@@ -70,11 +71,17 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_LMSG};
     struct frame_texts texts;
     leaf_note_sent(f, m, d->loop->now);
-    const struct frame_marks marks = {f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY,
-                                      f->link.header_allowance > 0 && api_guard_needs_mark(from, m)};
-    bool sent = frame_fill(&e, &texts, to, marks, m) && known && leaf_peer_takes_size(f, m) &&
+    const struct frame_marks marks = {
+        f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY,
+        f->link.header_allowance > 0 && api_guard_needs_mark(from, m),
+        f->link.header_allowance > 0 && !f->link.peer.spoke && to->plain ? m->number : 0};
+    struct delivery_frame marked = *to;
+    struct leaf_import_marks imports;
+    known = leaf_mark_imports(d, f, m->subject, &marked, &imports) && known;
+    bool sent = frame_fill(&e, &texts, &marked, marks, m) && known && leaf_peer_takes_size(f, m) &&
                 link_send(&f->link, d, &e, m);
     frame_texts_free(&texts);
+    free(imports.groups);
     if (sent)
         frame_count_out(d, a, ACCOUNT_LEAFS, m);
     free(hdr.ptr);
@@ -176,7 +183,7 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
 }
 
 const struct delivery_ops leaf_delivery_ops = {
-    .send = send_message, .send_run = send_run, .accepts = accepts};
+    .send = send_message, .send_run = send_run, .accepts = accepts, .has_imported = leaf_has_imported};
 
 /* ---- from the peer ---- */
 
@@ -353,6 +360,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     struct traced t;
     if (f->at == NULL || !frame_read(&m, &from, in, payload, body))
         return;
+    m.message.number = l->peer.spoke ? peers_take_number(&from) : 0;
     if (!admit(f, &m.message, &room) || leaf_mqtt_take(f, d, &from, &m.message)) {
         frame_read_free(&m, &from);
         return;
@@ -360,7 +368,8 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     leaf_note_received(f, &m.message);
     leaf_mqtt_note(f, &m.message);
     slice via = frame_via(&from);
-    from.requeued = via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via);
+    from.requeued = (via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via)) ||
+                    leaf_repeats_stream_import(f, &from, m.message.subject);
     frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);
     if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
         slice before = m.message.subject;

@@ -14,6 +14,7 @@
  *     leaf_interest.c     interest in both directions
  *     leaf_duplicates.c   the old connection of a leaf node that has connected again
  *     leaf_choice.c       which server of a leaf cluster serves imported queue groups
+ *     leaf_imports.c      imports that both ends have
  *     leaf_forward.c      messages
  *     leaf_alias.c        the hub's account name in Nats-Request-Info
  *     leaf_mqtt.c         the MQTT messages that an edge receives
@@ -90,7 +91,7 @@ struct leaf {
     bool headers;          /* the peer supports headers */
     bool isolated;         /* The peer receives no interest of other leaf nodes. */
     atomic_bool hides_api; /* neither this server nor the account has JetStream */
-    bool warned_of_dead_letters, warned_of_replies, has_checked_imports;
+    bool warned_of_dead_letters, warned_of_replies;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
     struct http_head http;     /* the response of a proxy, or of a hub to the upgrade */
@@ -149,7 +150,6 @@ struct leaf_account {
     /* The remote_subs that are not the head of their list, keyed by the address of `sub`. */
     struct table later_subs;
     struct leaf_catalog catalog;
-    atomic_bool warned_of_imports;
     char loop_subject[32]; /* a unique "$LDS." subject; interest in it from a peer reveals a loop */
 };
 
@@ -398,9 +398,23 @@ void leaf_drop_interest(struct leaf *f);
 void leaf_claim_name(struct leaf_account *a, struct leaf *f);
 /* [under a->lock] Removes the connection from `accepted`. */
 void leaf_release_name(struct leaf_account *a, struct leaf *f);
-/* Warns, once for an account, if both ends seem to apply one of its service imports. Call it when the peer
- * has had time to connect its other accounts and to advertise its interest. */
-void leaf_check_imports(struct leaf *f);
+
+/* ---- leaf_imports.c ---- */
+
+enum { LEAF_IMPORT_MARK = 32 };
+struct leaf_import_marks {
+    char texts[PASSED_IMPORTS_MAX][LEAF_IMPORT_MARK];
+    slice *groups; /* The caller frees this. */
+};
+/* [any, online] Adds the marks of the imports that the current message has passed to the frame's groups,
+ * which then point into `room`. Returns false on allocation failure. */
+bool leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
+                       struct leaf_import_marks *room);
+/* Implements delivery_ops.has_imported. */
+bool leaf_has_imported(const struct origin *from, const struct account *exporter, slice subject);
+/* Returns whether the plain subscribers get the peer's message through one of this server's stream imports.
+ */
+bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from, slice subject);
 
 /* ---- leaf_forward.c ---- */
 

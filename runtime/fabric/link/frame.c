@@ -11,7 +11,8 @@
  * frees the text. */
 static char *join(struct frame_marks marks, const slice *names, size_t count, size_t *len)
 {
-    size_t need = marks.first.len + 1 + sizeof PEERS_UNREQUESTED;
+    size_t need = marks.first.len + 1 + sizeof PEERS_UNREQUESTED + PEERS_NUMBER_TEXT;
+    char number[PEERS_NUMBER_TEXT];
     for (size_t i = 0; i < count; i++)
         need += names[i].len + 1;
     char *text = malloc(need);
@@ -19,8 +20,10 @@ static char *join(struct frame_marks marks, const slice *names, size_t count, si
         return NULL;
     memcpy(text, slice_ptr(marks.first), marks.first.len);
     *len = marks.first.len;
-    for (size_t i = !marks.unrequested; i <= count; i++) {
-        const slice name = i == 0 ? SLICE_LIT(PEERS_UNREQUESTED) : names[i - 1];
+    for (size_t i = !marks.unrequested; i <= count + (marks.number != 0); i++) {
+        const slice name = i == 0       ? SLICE_LIT(PEERS_UNREQUESTED)
+                           : i <= count ? names[i - 1]
+                                        : peers_number_group(marks.number, number);
         if (*len > 0)
             text[(*len)++] = ' ';
         memcpy(text + *len, name.ptr, name.len);
@@ -61,7 +64,7 @@ static slice reply_for(const struct message *m, char **made)
 bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
                 struct frame_marks marks, const struct message *m)
 {
-    size_t len = 0, count = to->group_count + (marks.first.len > 0) + marks.unrequested;
+    size_t len = 0, count = to->group_count + (marks.first.len > 0) + marks.unrequested + (marks.number != 0);
     slice reply = reply_for(m, &texts->reply);
     texts->queues = count == 0 ? NULL : join(marks, to->groups, to->group_count, &len);
     e->kind = CODEC_FABRIC_MSG;

@@ -31,6 +31,7 @@ static inline slice frame_via(const struct origin *from)
 struct frame_marks {
     slice first;      /* such as the result of frame_via; may be empty */
     bool unrequested; /* adds PEERS_UNREQUESTED */
+    uint64_t number;  /* Unless it is 0, it follows the groups (PEERS_NUMBER). */
 };
 
 /* Fills `e` with the subject, reply, marks, queue groups and sizes. The caller adds

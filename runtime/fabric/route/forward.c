@@ -94,9 +94,9 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
                                    .msg = {.origin = leaf ? from->cluster : SLICE_EMPTY,
                                            .account = r->account[0] != '\0' ? SLICE_EMPTY : a->name}};
     struct frame_texts texts;
-    const struct frame_marks marks = {mark,
-                                      api_guard_needs_mark(from, m) &&
-                                          atomic_load_explicit(&to->peer->requeues, memory_order_relaxed)};
+    const bool is_midge = atomic_load_explicit(&to->peer->requeues, memory_order_relaxed);
+    const struct frame_marks marks = {mark, api_guard_needs_mark(from, m) && is_midge,
+                                      is_midge && to->plain ? m->number : 0};
     size_t waits = frame_fill(&e, &texts, to, marks, m) ? link_send(&r->link, d, &e, m) : 0;
     frame_texts_free(&texts);
     pace(from, waits, message_size(m));
@@ -156,55 +156,19 @@ static bool requeue(struct delivery *d, struct origin *from, struct account *a,
     return sent;
 }
 
-enum { NUMBER_DIGITS = 16, NUMBER_LEN = sizeof PEERS_NUMBER - 1 + NUMBER_DIGITS };
-
-/* Does what send_frame does, and adds the message's number for a midge server (peers.h). */
-static bool send_numbered(struct delivery *d, struct origin *from, struct account *a, slice mark,
-                          const struct delivery_frame *to, struct message *m)
-{
-    if (m->number == 0 || !to->plain || !atomic_load_explicit(&to->peer->requeues, memory_order_relaxed))
-        return send_frame(d, from, a, mark, to, m);
-    char number[NUMBER_LEN + 1];
-    struct delivery_frame numbered = *to;
-    slice *groups = malloc((to->group_count + 1) * sizeof *groups);
-    if (groups == NULL)
-        return false;
-    for (size_t i = 0; i < to->group_count; i++)
-        groups[i] = to->groups[i];
-    snprintf(number, sizeof number, PEERS_NUMBER "%016" PRIx64, m->number);
-    groups[numbered.group_count++] = slice_str(number);
-    numbered.groups = groups;
-    bool sent = send_frame(d, from, a, mark, &numbered, m);
-    free(groups);
-    return sent;
-}
-
-/* Removes the number from the end of a received frame's groups, and returns it. Returns 0 if there is none.
- */
-static uint64_t take_number(struct origin *from)
-{
-    char digits[NUMBER_DIGITS + 1] = "";
-    slice last = from->group_count > 0 ? from->groups[from->group_count - 1] : SLICE_EMPTY;
-    if (last.len != NUMBER_LEN || !slice_starts(last, SLICE_LIT(PEERS_NUMBER)))
-        return 0;
-    from->group_count--;
-    memcpy(digits, last.ptr + NUMBER_LEN - NUMBER_DIGITS, NUMBER_DIGITS);
-    return strtoull(digits, NULL, 16);
-}
-
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
     char own[MARK_MAX];
     bool marks = to->group_count > 0 && atomic_load_explicit(&to->peer->requeues, memory_order_relaxed);
-    if (marks && (from->from == FROM_ROUTE || from->choice == HUB_CHOSE_THIS) && !to->plain)
+    if (marks && (from->from == FROM_ROUTE || from->choice == HUB_CHOSE_THIS || from->requeued) && !to->plain)
         return requeue(d, from, a, to, m);
     /* The publisher wants no echo, but a message that was requeued back here would not be recognized as its
      * own. This server's mark at the start of the list prevents that, without making the frame a requeued
      * one. */
     if (marks && from->no_echo && publisher_is_queue_member(d, from, a, m->subject))
-        return send_numbered(d, from, a, own_mark(to, own), to, m);
-    return send_numbered(d, from, a, frame_via(from), to, m);
+        return send_frame(d, from, a, own_mark(to, own), to, m);
+    return send_frame(d, from, a, frame_via(from), to, m);
 }
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
@@ -259,7 +223,7 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice p
         !frame_read(&f, &from, in, payload, body))
         return;
     frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);
-    f.message.number = take_number(&from);
+    f.message.number = peers_take_number(&from);
     from.requeued = from.group_count > 1 && peers_is_tried_mark(from.groups[from.group_count - 1]);
     if (traced_begin(&t, l, d, a, &f.message) &&
         !gateways_route_mapped_reply(fabric_of(r)->gateways, d, &from, a, &f.message))

@@ -178,17 +178,28 @@ static void become_north(const char *system_account)
     rig_run(&rig, 15 * RIG_SECOND);
 }
 
-static void a_third_cluster_reaches_one_jetstream(void)
+static void a_third_cluster_does_not_guess_its_jetstream(void)
 {
     for (unsigned seed = 0; seed < 4; seed++) {
         open_apart(seed, false);
         fill(WEST, 0);
         add_gateways(false);
         become_north("SYS");
-        CU_ASSERT(rig_expect(&rig, SERVERS - 1, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+        CU_ASSERT_FALSE(rig_expect(&rig, SERVERS - 1, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
         rig_run(&rig, RIG_SECOND);
-        bool east = rig_expect(&rig, EAST, INFO, "", "\"messages\":3,");
-        CU_ASSERT(east != rig_expect(&rig, WEST, INFO, "", "\"messages\":0,"));
+        CU_ASSERT(rig_expect(&rig, EAST, INFO, "", "\"messages\":3,"));
+        CU_ASSERT(rig_expect(&rig, WEST, INFO, "", "\"messages\":0,"));
+        /* Without the cluster that it has reached second, it serves the first. */
+        bool served = false;
+        for (unsigned gone = 0; !served && gone <= WEST; gone += WEST) {
+            for (unsigned i = gone; i < gone + SIZE && i < SERVERS - 1; i++)
+                rig_stop(&rig, i);
+            served = rig_await(&rig, SERVERS - 1, INFO, "", "\"messages\":");
+            for (unsigned i = gone; !served && i < gone + SIZE && i < SERVERS - 1; i++)
+                sim_server_again(rig.servers[i], config_of(i, true));
+            rig_run(&rig, 30 * RIG_SECOND);
+        }
+        CU_ASSERT(served);
         rig_close(&rig);
     }
 }
@@ -267,7 +278,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_server_without_jetstream_belongs_to_its_cluster),
     UNIT_TEST(no_request_crosses_while_the_gateways_connect),
     UNIT_TEST(no_request_leaves_a_cluster_without_an_id),
-    UNIT_TEST(a_third_cluster_reaches_one_jetstream),
+    UNIT_TEST(a_third_cluster_does_not_guess_its_jetstream),
     UNIT_TEST(another_system_account_is_not_refused),
     UNIT_TEST(an_empty_cluster_replaces_no_assignments),
     UNIT_TEST(clusters_with_streams_and_no_id_stay_apart),

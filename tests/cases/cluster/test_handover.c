@@ -433,7 +433,7 @@ static void a_list_that_meets_a_creation_is_complete(void)
     rig_close(&rig);
 }
 
-static void publishes_from_a_distant_hub_outlast_step_downs(void)
+static void publish_from_a_distant_hub(bool are_equal)
 {
     enum { PUBLISHES = 800 };
     start();
@@ -452,12 +452,18 @@ static void publishes_from_a_distant_hub_outlast_step_downs(void)
     for (unsigned i = 0; i < PUBLISHES; i++) {
         if (i % 200 == 20)
             ask(rig_client(&rig, 1, false), "$JS.API.STREAM.LEADER.STEPDOWN.S", "");
-        sim_client_send(c, "PUB s.1 _A.p%u 0\r\n\r\n", i);
+        sim_client_send(c, "PUB s.1 _A.p%u 0\r\n\r\n", are_equal ? 0 : i);
         rig_run(&rig, 10 * RIG_MS);
     }
     rig_run(&rig, RIG_SECOND);
     CU_ASSERT_EQUAL(sim_client_count(c, "\"seq\""), PUBLISHES);
     rig_close(&rig);
+}
+
+static void publishes_from_a_distant_hub_outlast_step_downs(void)
+{
+    publish_from_a_distant_hub(false);
+    publish_from_a_distant_hub(true);
 }
 
 /* Creates six streams with one replica, and returns how many of them s3 got. */

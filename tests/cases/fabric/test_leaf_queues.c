@@ -19,7 +19,7 @@ static void start(const char *permissions)
         snprintf(text, sizeof text,
                  "host: \"10.0.0.%u\"\nserver_name: s%u\naccounts {\n"
                  "APP { users: [{user: APP, password: p}], exports: [{service: job}] }\n"
-                 "UP { users: [{user: UP, password: p}], mappings { old: new }\n"
+                 "UP { users: [{user: UP, password: p}], mappings { old: new, \"$SRV.old\": \"$SRV.new\" }\n"
                  "     imports: [{service: {account: APP, subject: job}}] } }\n"
                  "cluster { name: site, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.2:6222\"] }\n"
                  "leafnodes { remotes: [{url: \"nats://l:p@10.0.0.1:7422\", account: UP}] }\n",
@@ -72,6 +72,7 @@ static void a_group_gets_each_message_once(void)
         start("");
         CU_ASSERT_EQUAL(deliveries("APP", "job", "job", with_members), JOBS);
         CU_ASSERT_EQUAL(deliveries("UP", "old", "new", with_members), JOBS);
+        CU_ASSERT_EQUAL(deliveries("UP", "$SRV.old", "$SRV.new", with_members), JOBS);
         sim_server_free(servers[0]);
     }
 }

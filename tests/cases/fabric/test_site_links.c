@@ -121,34 +121,7 @@ static void a_hub_reports_that_a_site_has_connected(void)
 
 #define ACCOUNTS(more)                                        \
     "accounts { A { users: [{ user: a, password: a }], " more \
-    " }, B { users: [{ user: b, password: b }], exports: [{ service: charge }] } }\nno_auth_user: a\n"
-#define IMPORT                "imports: [{ service: { account: B, subject: charge } }]"
-#define REMOTE(user, account) "{ url: \"nats://" user ":" user "@10.0.0.1:7422\", account: " account " }"
-
-static bool warns_of_site(const char *site)
-{
-    char *text;
-    size_t size;
-    FILE *log = open_memstream(&text, &size);
-    add_server(HUB(1) ACCOUNTS(IMPORT));
-    sim_server_log(servers[0], log);
-    add_server(site);
-    run(5 * SECOND);
-    close_world();
-    fclose(log);
-    bool warned = strstr(text, "Account \"A\" imports \"charge\" from \"B\"") != NULL;
-    free(text);
-    return warned;
-}
-
-static void the_log_names_an_import_that_both_ends_apply(void)
-{
-    CU_ASSERT_TRUE(
-        warns_of_site(ACCOUNTS(IMPORT) "leafnodes { remotes: [" REMOTE("a", "A") "," REMOTE("b", "B") "] }"));
-    CU_ASSERT_FALSE(
-        warns_of_site(ACCOUNTS("") "leafnodes { remotes: [" REMOTE("a", "A") "," REMOTE("b", "B") "] }"));
-    CU_ASSERT_FALSE(warns_of_site(ACCOUNTS(IMPORT) "leafnodes { remotes: [" REMOTE("a", "A") "] }"));
-}
+    " }, B { users: [{ user: b, password: b }] } }\nno_auth_user: a\n"
 
 /* Another member of the cluster may have JetStream for an account that is configured for it. */
 static void a_hub_advertises_jetstream_only_where_it_may_exist(void)
@@ -213,7 +186,6 @@ static void a_source_copies_what_a_restored_site_stored_with_an_old_clock(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_source_copies_what_a_restored_site_stored_with_an_old_clock),
-    UNIT_TEST(the_log_names_an_import_that_both_ends_apply),
     UNIT_TEST(a_hub_advertises_jetstream_only_where_it_may_exist),
     UNIT_TEST(a_tls_handshake_has_its_own_two_seconds),
     UNIT_TEST(a_dead_connection_ends_when_its_site_connects_elsewhere),

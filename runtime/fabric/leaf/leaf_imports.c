@@ -1,0 +1,136 @@
+/* Applies an import once although both ends have it, and the site links both the importer and the exporter.
+ *
+ * A message then crosses twice: in the importer's account, and in the exporter's. The frame in the importer's
+ * account carries a *mark*, a pseudo-group with a hash of the exporter and of its subject for the message.
+ * The receiver of a mark does not apply that service import again, or leaves the plain subscribers to that
+ * stream import.
+ *
+ * Only the site, which dials, is sure to have both connections on one server. So the hub marks every import
+ * and believes every mark, whereas the site does either only if its exporter's connection lets the message
+ * pass. A mark names the exporter as the hub does. Go servers get no marks. */
+#include "fabric/leaf/leaf_private.h"
+
+#include "account/share.h"
+#include "base/hash.h"
+#include "delivery/import.h"
+#include "delivery/import_stream.h"
+#include "delivery/peers.h"
+
+#include <inttypes.h>
+#include <midge/subject.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define MARK_PREFIX PEERS_ONCE "i"
+
+static slice write_mark(slice hub_account, slice subject, char text[LEAF_IMPORT_MARK])
+{
+    snprintf(text, LEAF_IMPORT_MARK, MARK_PREFIX "%016" PRIx64,
+             hash_bytes(subject, hash_bytes(hub_account, 0)));
+    return slice_str(text);
+}
+
+static bool leads_to_same_hub(const struct leaf *f, const struct leaf *other)
+{
+    return other->link.dial != NULL && other->remote_account[0] != '\0' &&
+           (f->cluster[0] != '\0' ? strcmp(f->cluster, other->cluster) : strcmp(f->name, other->name)) == 0;
+}
+
+static bool lets_pass(const struct leaf *f, slice subject, bool to_peer)
+{
+    return to_peer ? leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY)
+                   : leaf_rules_from_peer(leaf_rules_of(f), subject, SLICE_EMPTY) == LEAF_ALLOW;
+}
+
+/* Returns the mark of an import, or an empty slice if the message does not cross in the exporter's account.
+ */
+static slice mark_of(const struct leaf *f, const struct account *exporter, slice subject, bool to_peer,
+                     char text[LEAF_IMPORT_MARK])
+{
+    if (exporter->system || exporter == f->principal.account || subject.len == 0)
+        return SLICE_EMPTY;
+    if (f->link.dial == NULL)
+        return write_mark(exporter->name, subject, text);
+    const struct account_link *at = fabric_account(leaf_nodes_of(f)->fabric, exporter);
+    struct leaf_account *a = at == NULL ? NULL : at->leafs;
+    if (a == NULL)
+        return SLICE_EMPTY;
+    pthread_mutex_lock(&a->lock);
+    const struct leaf *o = a->leafs;
+    while (o != NULL && !(leads_to_same_hub(f, o) && lets_pass(o, subject, to_peer)))
+        o = o->next;
+    slice mark = o == NULL ? SLICE_EMPTY : write_mark(slice_str(o->remote_account), subject, text);
+    pthread_mutex_unlock(&a->lock);
+    return mark;
+}
+
+/* ---- to the peer ---- */
+
+bool leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
+                       struct leaf_import_marks *room)
+{
+    const struct passed_imports *passed = d->passed;
+    struct codec_out text = {.grow = delivery_text_grow};
+    size_t count = 0;
+    room->groups = NULL;
+    if (passed == NULL || f->link.header_allowance == 0)
+        return true;
+    if (passed->exporter != NULL)
+        count += mark_of(f, passed->exporter, passed->subject, true, room->texts[count]).len > 0;
+    for (size_t i = 0; i < passed->service_count; i++) {
+        const struct service_import *im = passed->services[i];
+        /* The list also has the imports of messages that this one has caused. */
+        if (im->importer->account == f->principal.account && codec_subject_matches(im->local, subject))
+            count += mark_of(f, im->exporter->account, import_exporter_subject(im, subject, &text), true,
+                             room->texts[count])
+                         .len > 0;
+    }
+    free(text.ptr);
+    if (count == 0)
+        return true;
+    room->groups = malloc((to->group_count + count) * sizeof *room->groups);
+    if (room->groups == NULL)
+        return false;
+    for (size_t i = 0; i < to->group_count + count; i++)
+        room->groups[i] = i < to->group_count ? to->groups[i] : slice_str(room->texts[i - to->group_count]);
+    to->groups = room->groups;
+    to->group_count += count;
+    return true;
+}
+
+/* ---- from the peer ---- */
+
+static bool has_marks(const struct origin *from)
+{
+    return from->group_count > 0 && slice_starts(from->groups[from->group_count - 1], SLICE_LIT(MARK_PREFIX));
+}
+
+bool leaf_has_imported(const struct origin *from, const struct account *exporter, slice subject)
+{
+    char text[LEAF_IMPORT_MARK];
+    if (!has_marks(from))
+        return false;
+    const struct leaf *f = leaf_of(link_of_peer(from->self));
+    slice mark = mark_of(f, exporter, subject, false, text);
+    for (size_t i = 0; mark.len > 0 && i < from->group_count; i++) {
+        if (slice_eq(from->groups[i], mark))
+            return true;
+    }
+    return false;
+}
+
+bool leaf_repeats_stream_import(const struct leaf *f, const struct origin *from, slice subject)
+{
+    const struct share *share = has_marks(from) ? account_share(f->principal.account) : NULL;
+    struct codec_out text = {.grow = delivery_text_grow};
+    bool repeats = false;
+    for (size_t i = 0; share != NULL && !repeats && i < share->stream_count; i++) {
+        const struct stream_import *im = share->streams[i].import;
+        text.len = 0;
+        repeats = codec_subject_matches(im->local, subject) &&
+                  import_stream_exporter_subject(im, subject, &text) > 0 &&
+                  leaf_has_imported(from, im->exporter, codec_out_slice(&text));
+    }
+    free(text.ptr);
+    return repeats;
+}
