@@ -168,6 +168,10 @@ static void queue_request(struct consumer *c, const struct consumer_request *ask
         c->waiting.swept = now;
         (void)waiting_sweep(c, false, now);
     }
+    /* A replica that has not applied a rollup yet would deliver what it has replaced. */
+    if (!p->no_wait && c->stream->config->allow_rollup_hdrs && !asked->late && c->sink->postpone != NULL &&
+        c->sink->postpone(c->ctx, asked))
+        return;
     if (!admit_no_wait(c, asked, p, now))
         return;
     struct request *r = make_request(p, asked->reply, now);

@@ -2,6 +2,7 @@
 
 #include "jetstream/node/clustered/clustered_decide.h"
 #include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/clustered/clustered_query.h"
 #include "jetstream/node/requests/requests.h"
 
 #define TIMEOUT (4 * NS_PER_SECOND) /* Clients usually wait five seconds. */
@@ -45,9 +46,12 @@ static void complete_delete(const struct js_clustered *c, struct js_task *t, enu
 
 /* Completes a task that has waited for its proposal. Unless the proposal is committed, the outcome is unknown
  * and the client gets no reply. */
-static void complete_proposal(const struct js_clustered *c, struct js_task *t, bool committed)
+static void complete_proposal(struct js_clustered *c, struct js_task *t, bool committed)
 {
-    js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, js_node_wall(c->node));
+    if (committed && t->kind == JS_CONSUMER_PAUSE)
+        js_clustered_await_pause(c, t);
+    else
+        js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, js_node_wall(c->node));
 }
 
 static void review_held_task(void *ctx)

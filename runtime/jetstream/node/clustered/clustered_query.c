@@ -1,6 +1,7 @@
 #include "jetstream/node/clustered/clustered_query.h"
 
 #include "jetstream/assignments/meta_view.h"
+#include "jetstream/config/document.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_backup.h"
 #include "jetstream/node/clustered/clustered_converge.h"
@@ -130,6 +131,66 @@ void js_clustered_query(struct js_clustered *c, struct js_task *t)
         send_info_query(q);
 }
 
+/* ---- pauses ---- */
+
+struct pause_info {
+    void *memory;
+    bool paused;
+};
+
+static const struct codec_json_field pause_rows[] = {
+    CODEC_JSON_FIELD(struct pause_info, paused, "paused", CODEC_JSON_T_BOOL, 0)};
+static const struct codec_json_table pause_table =
+    CODEC_JSON_TABLE("server.ConsumerInfo", struct pause_info, pause_rows);
+
+static bool says_paused(slice body)
+{
+    struct pause_info info = {.paused = false};
+    struct js_failure unread = {0};
+    if (!js_document_read(&pause_table, &info, body, false, &unread))
+        return false;
+    bool paused = info.paused;
+    js_document_free(&pause_table, &info);
+    return paused;
+}
+
+/* Returns whether the table says that the consumer is paused, and enough of its servers are online to
+ * deliver. */
+static bool may_deliver_in_pause(struct js_clustered *c, const struct js_task *t)
+{
+    const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
+    const struct consumer_assignment *a = s == NULL ? NULL : meta_engine_consumer(s, t->consumer);
+    return a != NULL && a->config.has_pause_until &&
+           js_time_ns(a->config.pause_until) > js_node_wall(c->node) &&
+           js_clustered_online(c, &a->group) > a->group.peers.count / 2;
+}
+
+static void send_pause_query(void *ctx)
+{
+    struct clustered_query *q = ctx;
+    struct js_clustered *c = q->clustered;
+    const struct js_task *t = q->task;
+    bool is_due = !may_deliver_in_pause(c, t);
+    if (is_due || q->waited >= TIMEOUT) {
+        js_api_done(js_clustered_query_free(q), &(struct js_task_result){.elsewhere = !is_due},
+                    js_node_wall(c->node));
+        return;
+    }
+    int64_t wait = q->waited == 0 ? TIMEOUT / 1024 : q->waited < TIMEOUT / 16 ? q->waited : TIMEOUT / 16;
+    q->waited += wait;
+    js_node_arm(c->node, &q->pending.timer, wait, send_pause_query, q);
+    js_clustered_send_query(c, q->token, &(struct asset_name){t->account, t->stream, t->consumer},
+                            SLICE_EMPTY);
+}
+
+void js_clustered_await_pause(struct js_clustered *c, struct js_task *t)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    struct clustered_query *q = js_clustered_query_new(c, t, send_pause_query);
+    if (q != NULL)
+        send_pause_query(q);
+}
+
 void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -139,7 +200,7 @@ void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
         js_converge_on_reply(c, id, body);
     else if (a->task->kind == JS_STREAM_SNAPSHOT)
         js_clustered_backup_on_reply(a, body);
-    else
+    else if (a->task->kind != JS_CONSUMER_PAUSE || says_paused(body))
         js_api_done(js_clustered_query_free(a), &(struct js_task_result){.object = body},
                     js_node_wall(c->node));
 }
