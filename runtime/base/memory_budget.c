@@ -1,7 +1,8 @@
 #include "base/memory_budget.h"
 
-#define MEASUREMENTS 256 /* The number of measurements while the parts grow by the whole limit. */
-#define MARGIN       50  /* 1/MARGIN of the limit is freed in addition to the excess. */
+#define MEASUREMENTS    256 /* The number of measurements while the parts grow by the whole limit. */
+#define MARGIN          50  /* 1/MARGIN of the limit is freed in addition to the excess. */
+#define CLIENTS_PERCENT 93
 
 static int64_t threshold(int64_t limit, enum memory_pressure p)
 {
@@ -45,14 +46,19 @@ void memory_budget_refresh(struct memory_budget *b)
         measure(b, MEMORY_TIGHT);
 }
 
+static void note_growth(struct memory_budget *b, int64_t bytes)
+{
+    if (atomic_fetch_add_explicit(&b->grown, bytes, memory_order_relaxed) + bytes >= b->limit / MEASUREMENTS)
+        measure(b, (enum memory_pressure)atomic_load(&b->soft_pressure));
+}
+
 void memory_budget_add(struct memory_budget *b, enum memory_part part, int64_t bytes)
 {
     if (b == NULL || bytes == 0)
         return;
     atomic_fetch_add_explicit(&b->parts[part], bytes, memory_order_relaxed);
-    if (bytes > 0 &&
-        atomic_fetch_add_explicit(&b->grown, bytes, memory_order_relaxed) + bytes >= b->limit / MEASUREMENTS)
-        measure(b, (enum memory_pressure)atomic_load(&b->soft_pressure));
+    if (bytes > 0)
+        note_growth(b, bytes);
 }
 
 bool memory_budget_admits(const struct memory_budget *b, int64_t bytes)
@@ -64,6 +70,23 @@ bool memory_budget_admits(const struct memory_budget *b, int64_t bytes)
         atomic_load_explicit(&b->size, memory_order_relaxed) + bytes - threshold(ceiling, MEMORY_FULL);
     return over < 0 || (over < ceiling / 10 && over < atomic_load(&b->parts[MEMORY_OUTBOXES]) +
                                                           atomic_load(&b->parts[MEMORY_QUEUES]));
+}
+
+bool memory_budget_admits_client(struct memory_budget *b, int64_t bytes)
+{
+    if (b == NULL)
+        return true;
+    int64_t lasting = atomic_load(&b->size) - b->parts[MEMORY_OUTBOXES] - b->parts[MEMORY_QUEUES];
+    if (lasting >= memory_budget_ceiling(b) / 100 * CLIENTS_PERCENT)
+        return false;
+    note_growth(b, bytes);
+    return true;
+}
+
+bool memory_budget_admits_subject(const struct memory_budget *b)
+{
+    return memory_budget_pressure(b) < MEMORY_FULL || b->parts[MEMORY_INDEXES] < b->limit / 32 ||
+           memory_budget_admits(b, 0);
 }
 
 bool memory_budget_defers_delivery(const struct memory_budget *b, int64_t bytes)

@@ -9,9 +9,13 @@
  *     75 %   consumers pause and publishers are slowed, where an outbox or a stream's queue has a backlog
  *     85 %   memory streams and atomic batches refuse messages; backlogs do not count toward this size
  *     90 %   the connection with the largest backlog is closed, and a stream with a backlog refuses publishes
+ *     93 %   new connections and subscriptions are refused; backlogs do not count toward this size
+ *
+ * The queues of all streams share a quarter of the limit, and less from 75 % on. From 85 % on, file streams
+ * refuse new subjects if the indexes have 1/32 of the limit.
  *
  * The limit may be soft, as GOMEMLIMIT is, with a higher *ceiling* at which the process would be killed. The
- * last two rows then go by the ceiling, except for backlogs that take half of the soft limit by themselves.
+ * last three rows then go by the ceiling, except for backlogs that take half of the soft limit by themselves.
  *
  * A message that replaces another one in a memory stream is refused only at 90 %. A consumer's large message
  * waits if it would take the size to 85 %.
@@ -102,8 +106,16 @@ static inline enum memory_pressure memory_budget_pressure_on(const struct memory
  */
 static inline int64_t memory_budget_window(const struct memory_budget *b, int64_t usual)
 {
-    int64_t most = b == NULL ? usual : b->limit >> (memory_budget_pressure(b) == MEMORY_AMPLE ? 5 : 8);
+    enum memory_pressure p = memory_budget_pressure(b);
+    int64_t most = b == NULL ? usual : b->limit >> (p == MEMORY_AMPLE ? 5 : p < MEMORY_EXHAUSTED ? 8 : 11);
     return most < usual ? most : usual;
+}
+/* Returns the bytes that the queues of all streams share. Near the limit that is too little to count as the
+ * cause, so that slowed publishers are never refused. */
+static inline int64_t memory_budget_queue_room(const struct memory_budget *b)
+{
+    int p = atomic_load_explicit(&b->soft_pressure, memory_order_relaxed);
+    return b->limit >> (p < MEMORY_SHORT ? 2 : p == MEMORY_SHORT ? 4 : 5);
 }
 /* Returns the smaller of `usual` and the memory limit divided by `divisor`. */
 static inline int64_t memory_budget_share(const struct memory_budget *b, int64_t divisor, int64_t usual)
@@ -119,6 +131,11 @@ static inline int64_t memory_budget_ceiling(const struct memory_budget *b)
 /* Returns true if the server may store `bytes` more bytes that it cannot free under pressure, such as a
  * message of a memory stream. */
 bool memory_budget_admits(const struct memory_budget *, int64_t bytes);
+/* Returns true if the server may take a connection or subscription of about `bytes`, which then count toward
+ * the next measurement. */
+bool memory_budget_admits_client(struct memory_budget *, int64_t bytes);
+/* Returns true if the index of a file stream may take another subject. */
+bool memory_budget_admits_subject(const struct memory_budget *);
 /* Returns true if a delivery of `bytes` bytes should wait until the outboxes have drained, even if the
  * recipient's outbox has no backlog. Without backlogs it returns false, so a message of any size is delivered
  * in the end. */

@@ -1,5 +1,6 @@
 #include "client/client_private.h"
 
+#include "base/memory_budget.h"
 #include "delivery/peers.h"
 #include "interest/shared_queue.h"
 
@@ -64,6 +65,19 @@ static void warn_if_wide(const struct client *c, const struct sub *sub)
         subject);
 }
 
+/* Returns whether the memory limit refuses the subscription. Every client may have a few, so that it can
+ * still make requests. */
+static bool lacks_memory_for(const struct client *c, const struct codec_client_sub *ev)
+{
+    enum { SUBSCRIPTION_BYTES = 256, FEW_SUBSCRIPTIONS = 32 };
+    if (c->subs.count < FEW_SUBSCRIPTIONS ||
+        memory_budget_admits_client(c->host->env->memory, SUBSCRIPTION_BYTES + (int64_t)ev->subject.len))
+        return false;
+    log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("memory for subscriptions"),
+                    "The server is near its memory limit, and refuses new subscriptions");
+    return true;
+}
+
 /* The checks of section 8.1 in their order; each says its own error. */
 static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
 {
@@ -75,7 +89,7 @@ static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
         return refuse(c, ev);
     if (s->max_sub_tokens > 0 && codec_subject_scan(ev->subject).tokens > s->max_sub_tokens)
         return refuse_tokens(c, ev);
-    if (principal_is_full(&c->principal, c->subs.count)) {
+    if (principal_is_full(&c->principal, c->subs.count) || lacks_memory_for(c, ev)) {
         client_subs_exceeded(c);
         return false;
     }

@@ -1,5 +1,6 @@
 #include "client/client_private.h"
 
+#include "base/memory_budget.h"
 #include "base/duration.h"
 #include "websocket/upgrade.h"
 
@@ -241,11 +242,16 @@ size_t client_sniff(struct client *c, slice in)
 /* Reserve a place; false when the server is full: INFO is out, then the error. */
 static bool reserve_place(struct client *c)
 {
+    /* The estimate of a connection's size, and the number that cannot be the cause of a shortage. */
+    enum { CONNECTION_BYTES = 16 << 10, FEW_CONNECTIONS = 32 };
     struct client_host *h = c->host;
-    c->counted = ledger_reserve(&h->connections, 1);
+    bool fits = memory_budget_admits_client(h->env->memory, CONNECTION_BYTES) ||
+                ledger_used(&h->connections) < FEW_CONNECTIONS;
+    c->counted = fits && ledger_reserve(&h->connections, 1);
     if (c->counted)
         return true;
-    client_log(c, LOG_ERR, "maximum connections exceeded");
+    client_log(c, LOG_ERR, "maximum connections exceeded%s",
+               fits ? "" : ": the server is near its memory limit");
     client_err(c, "maximum connections exceeded");
     client_close(c, CLOSE_MAX_CONNS);
     return false;

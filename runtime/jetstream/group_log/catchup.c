@@ -9,6 +9,7 @@ static const struct codec_json_field fields[] = {
     CODEC_JSON_FIELD(struct catchup_request, peer, "peer", CODEC_JSON_T_STRING, CODEC_JSON_OMIT_EMPTY),
     CODEC_JSON_FIELD(struct catchup_request, deletes, "midge_deletes", CODEC_JSON_T_BOOL,
                      CODEC_JSON_OMIT_EMPTY),
+    CODEC_JSON_FIELD(struct catchup_request, ids, "midge_ids", CODEC_JSON_T_BOOL, CODEC_JSON_OMIT_EMPTY),
     CODEC_JSON_FIELD(struct catchup_request, first, "first_seq", CODEC_JSON_T_UINT, 0),
     CODEC_JSON_FIELD(struct catchup_request, last, "last_seq", CODEC_JSON_T_UINT, 0),
     CODEC_JSON_FIELD(struct catchup_request, ranges, "delete_ranges", CODEC_JSON_T_BOOL, 0),

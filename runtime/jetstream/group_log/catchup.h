@@ -31,6 +31,9 @@
  * removes them too. It is sent before the last message. Its count of failed entries holds instead the last
  * log index that has changed the leader's store. */
 #define CATCHUP_DELETES 0xd1
+/* The first byte of a part of the duplicate window, which precedes the last message if the snapshot had no
+ * IDs. The offset of the part and the size of the whole follow as varints. */
+#define CATCHUP_IDS 0xd3
 
 /* The transport to the other servers, in the system account. All functions are required. */
 struct catchup_link {
@@ -47,6 +50,7 @@ struct catchup_request {
     uint64_t last;
     bool ranges;          /* the requester understands ENTRY_REMOVE_RANGE */
     bool deletes;         /* the requester understands CATCHUP_DELETES; Go servers ignore this field */
+    bool ids;             /* The requester wants CATCHUP_IDS. */
     uint64_t min_applied; /* the feeder must have applied the log up to this index */
 };
 /* Appends the request as JSON. */
@@ -58,6 +62,7 @@ enum entry_rc catchup_read_request(slice body, struct entry_scratch *, struct ca
 
 struct catchup_fetch {
     const struct catchup_link *link;
+    struct byte_buf ids; /* The parts of CATCHUP_IDS that have arrived. */
     struct stream *stream;
     struct entry_scratch room;
     uint64_t last;

@@ -3,6 +3,7 @@
 
 #include "base/ack_window.h"
 #include "base/duration.h"
+#include "jetstream/stream/history.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #define ACK_TIMEOUT (10 * NS_PER_SECOND) /* A replica that sends no ack for this long counts as gone. */
 #define TICK        (NS_PER_SECOND / 2)
 #define STEP_SIZE   512 /* The most messages that one turn sends. */
+#define IDS_PART    ((size_t)64 << 10)
 
 struct catchup_feed {
     const struct catchup_link *link;
@@ -29,6 +31,9 @@ struct catchup_feed {
      * that time. */
     bool sent_deletes;
     bool sent_with_last;
+    bool owes_ids;
+    struct byte_buf ids; /* The duplicate window, while it is being sent. */
+    size_t ids_sent;
     bool failed;
     int64_t bytes; /* The bytes that are sent and not yet acknowledged. */
     uint64_t msgs;
@@ -56,6 +61,7 @@ struct catchup_feed *catchup_feed_new(const struct catchup_link *link, struct st
     f->ranges = r->ranges;
     f->heard = f->turned = now;
     f->deletes = r->deletes;
+    f->owes_ids = r->ids;
     struct store_state st;
     store_state(stream_store(s), &st);
     f->opens_with_deletes = r->deletes && r->first > 1 && st.msgs < st.last;
@@ -72,6 +78,7 @@ void catchup_feed_free(struct catchup_feed *f)
     f->link->subscribe(f->link->ctx, slice_str(f->acks), false);
     ledger_release(f->total, f->bytes);
     buf_free(&f->body);
+    buf_free(&f->ids);
     free(f);
 }
 
@@ -159,8 +166,29 @@ static bool send_last_deletes(struct catchup_feed *f, bool has_last)
     return true;
 }
 
-/* Sends the next message, or the gap or CATCHUP_DELETES that precedes it. Returns false if nothing can be
- * sent now. */
+/* Sends the next part of the duplicate window. Returns false if the window of the feed is full. */
+static bool send_ids(struct catchup_feed *f)
+{
+    if (f->ids.len == 0)
+        stream_ids_write(f->stream, f->last, &f->ids);
+    f->failed |= f->ids.failed;
+    slice part = slice_first(slice_from(buf_view(&f->ids), f->ids_sent), IDS_PART);
+    f->body.len = 0;
+    buf_u8(&f->body, CATCHUP_IDS);
+    buf_uv(&f->body, f->ids_sent);
+    buf_uv(&f->body, f->ids.len);
+    buf_slice(&f->body, part);
+    if (f->failed || f->body.failed || (part.len > 0 && !send(f, true)))
+        return false;
+    f->ids_sent += part.len;
+    f->owes_ids = f->ids_sent < f->ids.len;
+    if (!f->owes_ids)
+        buf_free(&f->ids);
+    return true;
+}
+
+/* Sends the next message, or the gap, CATCHUP_IDS or CATCHUP_DELETES that precedes it. Returns false if
+ * nothing can be sent now. */
 static bool send_next(struct catchup_feed *f)
 {
     struct store_msg m;
@@ -170,6 +198,8 @@ static bool send_next(struct catchup_feed *f)
         return false;
     }
     uint64_t seq = rc == STORE_OK && m.seq <= f->last ? m.seq : f->last + 1;
+    if (seq >= f->last && f->owes_ids)
+        return send_ids(f);
     if (seq >= f->last && send_last_deletes(f, seq == f->last))
         return true; /* `m` is no longer valid */
     if (f->opens_with_deletes) {

@@ -3,6 +3,7 @@
 #include "jetstream/group_log/catchup_private.h"
 
 #include "base/duration.h"
+#include "jetstream/stream/history.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -58,6 +59,7 @@ void catchup_fetch_end(struct catchup_fetch *f)
         return;
     unsubscribe_inbox(f);
     entry_scratch_free(&f->room);
+    buf_free(&f->ids);
     *f = (struct catchup_fetch){.at = STORE_TIME_NONE};
 }
 
@@ -69,6 +71,7 @@ static void send_request(struct catchup_fetch *f, slice sync, int64_t now)
                                       .last = f->last,
                                       .ranges = true,
                                       .deletes = true,
+                                      .ids = !stream_has_snapshot_ids(f->stream),
                                       .min_applied = f->min_applied};
     catchup_put_request(&body, &r);
     if (!f->asked) {
@@ -127,14 +130,36 @@ static const char *apply_deletes(struct catchup_fetch *f, slice state)
     return rc == STORE_OK ? NULL : store_rc_text(rc);
 }
 
-/* Stores one received message or gap at the end of the stream, or applies CATCHUP_DELETES. Returns NULL on
- * success, and otherwise the reason of the failure. */
+/* Collects a part of the feeder's duplicate window, and adopts the whole. Returns NULL, or why it failed. */
+static const char *take_ids(struct catchup_fetch *f, slice body)
+{
+    struct byte_reader r = byte_reader_of(body);
+    uint64_t offset = take_uv(&r), size = take_uv(&r);
+    if (offset == 0)
+        f->ids.len = 0;
+    if (r.bad || offset != f->ids.len)
+        return "bad catchup msg";
+    buf_slice(&f->ids, take_bytes(&r, reader_left(&r)));
+    if (!f->ids.failed && f->ids.len < size)
+        return NULL;
+    enum store_rc rc = f->ids.failed ? STORE_NO_MEMORY : stream_ids_read(f->stream, buf_view(&f->ids));
+    buf_free(&f->ids);
+    if (rc == STORE_BAD_STATE) /* The feeder has another hash function, so a retry would fail too. */
+        fetch_log(f, 2, "Stream '%.*s' could not use the message ids of a catchup",
+                  (int)stream_config(f->stream)->name.len, (const char *)stream_config(f->stream)->name.ptr);
+    return rc == STORE_NO_MEMORY ? "out of memory" : NULL;
+}
+
+/* Stores one received message or gap at the end of the stream, or applies CATCHUP_DELETES or CATCHUP_IDS.
+ * Returns NULL on success, and otherwise the reason of the failure. */
 static const char *store(struct catchup_fetch *f, slice body, int64_t now)
 {
     struct entry e;
     uint64_t last = stream_last_seq(f);
     if (body.ptr[0] == CATCHUP_DELETES)
         return apply_deletes(f, slice_from(body, 1));
+    if (body.ptr[0] == CATCHUP_IDS)
+        return take_ids(f, slice_from(body, 1));
     enum entry_rc rc = entry_read(body, &f->room, &e);
     if (rc == ENTRY_NO_MEMORY)
         return "out of memory";

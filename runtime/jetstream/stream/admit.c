@@ -3,6 +3,7 @@
  * A message is *direct* if it is stored at once. It is *staged* if it goes through the log or is part of a
  * batch, and the rules then also count the messages in flight. */
 #include "jetstream/stream/mqtt_drain.h"
+#include "jetstream/stream/replacement.h"
 #include "jetstream/stream/stream_private.h"
 
 #include "store/msg_ttl.h"
@@ -76,6 +77,16 @@ static uint64_t count_in_flight(const struct inflight *f, slice subject)
     return s == NULL ? 0 : s->msgs;
 }
 
+/* Returns whether a message without room is offered again, because those in flight may only replace stored
+ * ones. A fast batch has counted its message, and so cannot wait. */
+static bool awaits_replacements(const struct incoming *d)
+{
+    char text[FAST_REPLY_MAX];
+    struct fast_position place;
+    return d->s->config.max_msgs_per_subject > 0 && d->s->inflight.msgs > 0 && !d->entry->sourced &&
+           !d->entry->mirrored && !fast_position_read(&d->entry->message, text, &place);
+}
+
 /* Refuses a message that exceeds a limit with discard new. */
 static enum verdict admit_limits(struct incoming *d)
 {
@@ -96,10 +107,12 @@ static enum verdict admit_limits(struct incoming *d)
     uint64_t msgs = st.msgs + d->s->inflight.growth.msgs + d->batch->msgs + 1;
     uint64_t bytes = st.bytes + d->s->inflight.growth.bytes + d->batch->bytes +
                      message_size(c->storage, d->subject, d->hdr, d->data);
-    if (c->max_msgs > 0 && !copy.replaces && msgs > (uint64_t)c->max_msgs)
-        rc = STORE_MAX_MSGS;
-    else if (c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes)
+    if (c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes && !replacement_adds_no_bytes(d))
         rc = STORE_MAX_BYTES;
+    if (c->max_msgs > 0 && msgs > (uint64_t)c->max_msgs && !replacement_adds_no_message(d))
+        rc = STORE_MAX_MSGS;
+    if (rc != STORE_OK && awaits_replacements(d))
+        return VERDICT_LATER;
     if (rc == STORE_OK && (c->discard_new_per_subject || copy.never_evicts) && c->max_msgs_per_subject > 0 &&
         header_value(&d->headers, HEADER_ROLLUP).len == 0) {
         store_subject_state(d->s->store, d->subject, &on);
@@ -227,7 +240,7 @@ enum js_error quota_reserve(const struct incoming *d, int64_t bytes)
     enum js_error error = o->quota.reserve(o->quota.ctx, bytes);
     if (error == JS_OK && d->s->drain_ceiling != 0)
         mqtt_drain_note_room(d->s);
-    if (error != JS_ERR_ACCOUNT_RESOURCES_EXCEEDED || !mqtt_drain_admits(d))
+    if (error != JS_ERR_ACCOUNT_RESOURCES_EXCEEDED || !(mqtt_drain_admits(d) || replacement_adds_no_bytes(d)))
         return error;
     o->quota.changed(o->quota.ctx, bytes);
     return JS_OK;
@@ -241,6 +254,9 @@ enum verdict admit_quota(struct incoming *d, uint64_t bytes)
     if (v != VERDICT_PASS)
         return v;
     enum js_error error = quota_reserve(d, needed);
+    if (error != JS_OK && d->entry != NULL && !header_found(&d->headers, HEADER_BATCH_ID) &&
+        awaits_replacements(d))
+        return VERDICT_LATER;
     if (error != JS_OK)
         return refuse(d, error);
     q->changed(q->ctx, -needed);

@@ -8,6 +8,7 @@
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/stream/loops.h"
+#include "jetstream/stream/replacement.h"
 #include "jetstream/stream/republished.h"
 
 #include <inttypes.h>
@@ -222,39 +223,13 @@ static enum stream_applied refused_by_rule(struct stream *s, const struct incomi
     return own ? handle_store_error(s, d, STORE_NO_MEMORY) : reply_refusal(s, d);
 }
 
-/* Returns how many messages the limits may remove during this append without a loss. That is all of them,
- * unless the message is a delete marker or the last one of a schedule. Those replace another message, but the
- * limits come first. Replicas of the Go server do the same, so the leader only warns. */
-static uint64_t harmless_evictions(const struct incoming *d, struct store_state *before)
+/* Returns true if the store must refuse the message at a limit with discard new. */
+static bool store_checks_limits(const struct incoming *d)
 {
-    struct stream *s = d->s;
-    struct store_subject_state schedule = {0};
-    if (d->hdr.len == 0 || !s->leads || d->entry->mirrored || d->entry->copied || d->entry->batch.len > 0 ||
-        header_found(&d->headers, HEADER_STREAM_SOURCE))
-        return UINT64_MAX;
-    slice ended = schedule_ended_by(d);
-    if (ended.len == 0 && !header_found(&d->headers, HEADER_MARKER_REASON))
-        return UINT64_MAX;
-    const struct store_limits *l = &s->policy.current.limits;
-    store_state(s->store, before);
-    uint64_t bytes = before->bytes + message_size(s->config.storage, d->subject, d->hdr, d->data);
-    if (!(l->max_msgs > 0 && before->msgs >= (uint64_t)l->max_msgs) &&
-        !(l->max_bytes > 0 && bytes > (uint64_t)l->max_bytes))
-        return UINT64_MAX;
-    return ended.len > 0 && store_subject_state(s->store, ended, &schedule) == STORE_OK &&
-           schedule.first == before->first;
-}
-
-static void warn_of_eviction(const struct incoming *d, const struct store_state *before, uint64_t harmless)
-{
-    struct store_state after;
-    store_state(d->s->store, &after);
-    if (after.first > before->first && before->msgs + 1 - after.msgs > harmless)
-        warn_of_full_stream(d->s,
-                            schedule_ended_by(d).len > 0
-                                ? "has evicted its oldest message for the last message of a schedule on"
-                                : "has evicted its oldest message for the delete marker of",
-                            d->subject, d->now);
+    if (d->admitted)
+        return d->entry->mirrored && !d->entry->copied && !is_replicated(d->s);
+    return (d->entry->copy != COPY_MARKER && d->entry->copy != COPY_SCHEDULE) ||
+           !replacement_adds_no_bytes(d);
 }
 
 static enum stream_applied append_incoming(struct stream *s, struct incoming *d, int64_t now, uint64_t *seq)
@@ -263,29 +238,25 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
         release_reserved_quota(s);
         return refused_by_rule(s, d);
     }
-    struct store_append a = {
-        .seq = d->entry->mirrored ? d->entry->seq : 0,
-        .ts = d->ts,
-        .ttl_s = d->ttl,
-        .subject = d->subject,
-        .hdr = d->hdr,
-        .data = d->data,
-        .refuse_over_limit = !d->admitted || (d->entry->mirrored && !d->entry->copied && !is_replicated(s)),
-        .more = d->entry->more || d->entry->batch.len > 0,
-        .rollup = header_found(&d->headers, HEADER_ROLLUP)};
+    const bool defers_limits = replacement_precedes_limits(d);
+    struct store_append a = {.seq = d->entry->mirrored ? d->entry->seq : 0,
+                             .ts = d->ts,
+                             .ttl_s = d->ttl,
+                             .subject = d->subject,
+                             .hdr = d->hdr,
+                             .data = d->data,
+                             .refuse_over_limit = store_checks_limits(d),
+                             .more = d->entry->more || d->entry->batch.len > 0 || defers_limits,
+                             .rollup = header_found(&d->headers, HEADER_ROLLUP)};
     slice copy_to;
     uint64_t last = 0;
     bool copied = republish_to(s, d->subject, now, &copy_to) && dead_copy_addressee(d->hdr).len == 0 &&
                   (stream_last_of(s, d->subject, &last) == STORE_OK || s->tier != NULL);
-    struct store_state before;
-    uint64_t harmless = harmless_evictions(d, &before);
     enum store_rc rc = history_begin(d) ? store_append(s->store, &a, d->ts, seq) : STORE_NO_MEMORY;
     if (rc != STORE_OK) {
         history_abort(d);
         return handle_store_error(s, d, rc);
     }
-    if (harmless != UINT64_MAX)
-        warn_of_eviction(d, &before, harmless);
     record_msg_id(s, d, *seq);
     expiry_stored(s, d->ttl, sooner(d->ts, stream_wall(s, now)));
     if (s->tier != NULL && is_replicated(s))
@@ -295,6 +266,10 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)
         return handle_store_error(s, d, rc);
+    if (defers_limits) {
+        store_enforce_limits(s->store, d->subject);
+        store_enforce_limits(s->store, SLICE_EMPTY);
+    }
     /* True within an unfinished batch of an unreplicated stream. */
     bool is_revocable = d->entry->more && d->entry->as_stored;
     if (copied && !loop_ends_republish(s, &d->entry->message, now))
@@ -446,10 +421,13 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
         repeat_rollup(s, &d, seq);
     if (!finish)
         return STREAM_APPLIED;
-    if (e->batch.len == 0 && stream_resume_policy(s) != STORE_OK)
+    const bool defers_limits = replacement_precedes_limits(&d);
+    if (e->batch.len == 0 && !defers_limits && stream_resume_policy(s) != STORE_OK)
         return STREAM_BROKEN;
     (void)rule_rollup(&d); /* sets d.rollup, and refuses nothing that was admitted */
-    return roll_up(s, &d, seq) == STORE_OK ? STREAM_APPLIED : STREAM_BROKEN;
+    return roll_up(s, &d, seq) == STORE_OK && (!defers_limits || stream_resume_policy(s) == STORE_OK)
+               ? STREAM_APPLIED
+               : STREAM_BROKEN;
 }
 
 static enum stream_applied applied_from_store_rc(enum store_rc rc)

@@ -37,18 +37,19 @@ void on_expired(void *ctx, const struct store_msg *m, enum store_expire_why why,
     buf_slice(&s->expired, m->subject);
 }
 
-void warn_of_full_stream(struct stream *s, const char *what, slice subject, int64_t now)
+static void warn_of_omitted_marker(struct stream *s, slice subject, int64_t now)
 {
     if (now < s->warn_full_at)
         return;
     s->warn_full_at = now + 60 * NS_PER_SECOND;
-    stream_log(s, 2, "JetStream stream '%.*s > %.*s' has no room, and %s '%.*s'", (int)s->account.len,
-               (const char *)s->account.ptr, (int)s->config.name.len, (const char *)s->config.name.ptr, what,
-               (int)slice_first(subject, 256).len, (const char *)subject.ptr);
+    stream_log(s, 2, "JetStream stream '%.*s > %.*s' has no room, and omits the delete marker of '%.*s'",
+               (int)s->account.len, (const char *)s->account.ptr, (int)s->config.name.len,
+               (const char *)s->config.name.ptr, (int)slice_first(subject, 256).len,
+               (const char *)subject.ptr);
 }
 
-/* Stores a subject's delete marker, whose rollup removes the expired message. Returns false if a limit or the
- * quota refuses it. */
+/* Stores a subject's delete marker, whose rollup removes the expired message. Returns false if the server
+ * has no room for it. */
 static bool store_marker(struct stream *s, slice subject, int64_t now)
 {
     uint8_t block[MARKER_MAX];
@@ -69,7 +70,7 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
                              .message = {.subject = subject, .hdr = codec_out_slice(&out)}};
     bool refused = stream_ingest(s, &e, now) == STREAM_REFUSED;
     if (refused && !s->config.sealed && s->leads)
-        warn_of_full_stream(s, "omits the delete marker of", subject, now);
+        warn_of_omitted_marker(s, subject, now);
     return !refused;
 }
 
@@ -138,6 +139,65 @@ bool expire(struct stream *s, size_t budget, int64_t now)
     if (s->expired.len > 0)
         handle_expired(s, false, now);
     return s->expire_at != STORE_TIME_NONE && s->expire_at <= wall;
+}
+
+/* ---- timestamps in the future ---- */
+
+#define FUTURE_MARGIN (10 * NS_PER_SECOND) /* The clocks of a cluster may differ by that much. */
+#define FUTURE_STEP   2048                 /* The most messages that one call removes. */
+
+/* Finds a message that follows the first ones whose timestamps are after `future`, and its own is not.
+ * Returns false if there is none, or the store has to read first. */
+static bool find_witness(struct stream *s, const struct store_state *st, int64_t future,
+                         struct store_msg *found)
+{
+    struct store_msg m;
+    *found = (struct store_msg){0};
+    for (uint64_t low = st->first, high = st->last; low <= high;) {
+        uint64_t middle = low + (high - low) / 2;
+        enum store_rc rc = store_next(s->store, STORE_ALL, middle, &m, NULL);
+        if (rc != STORE_OK && rc != STORE_EOF && rc != STORE_NOT_FOUND)
+            return false;
+        if (rc == STORE_OK && m.ts > future) {
+            low = m.seq + 1;
+            continue;
+        }
+        *found = rc == STORE_OK ? (struct store_msg){.seq = m.seq, .ts = m.ts} : *found;
+        high = middle - 1;
+    }
+    return found->seq != 0;
+}
+
+/* A message is at least as old as every later one, whatever its timestamp says. So those with timestamps in
+ * the future expire with the next message that has none. */
+int64_t expire_future_stamps(struct stream *s, int64_t now)
+{
+    const struct store_limits *l = &s->policy.current.limits;
+    const int64_t wall = stream_wall(s, now), future = wall + FUTURE_MARGIN;
+    struct store_state st;
+    struct store_msg witness, m = {0};
+    if (l->max_age_ns <= 0 || !s->leads || !s->ready || s->tier != NULL || s->policy.suspended)
+        return STORE_TIME_NONE;
+    store_state(s->store, &st);
+    if (st.msgs == 0 || st.first_ts <= future || st.last_ts > future)
+        return STORE_TIME_NONE;
+    if (now < s->future_at)
+        return s->future_at;
+    s->future_at = now + NS_PER_SECOND;
+    if (!stream_may_expire(s) || !find_witness(s, &st, future, &witness) || witness.ts > wall - l->max_age_ns)
+        return s->future_at;
+    for (unsigned n = 0;
+         n < FUTURE_STEP && store_next(s->store, STORE_ALL, m.seq + 1, &m, NULL) == STORE_OK &&
+         m.seq < witness.seq && m.ts > future;
+         n++) {
+        if (!msg_outlives_max_age(m.hdr, l->allow_ttl, l->marker_ttl_ns > 0))
+            on_expired(s, &m, STORE_EXPIRED_AGE, l->marker_ttl_ns > 0);
+    }
+    if (s->expired.len > 0)
+        s->future_at = now + EXPIRE_MIN_DELAY;
+    handle_expired(s, true, now);
+    s->expire_at = sooner(s->expire_at, wall + EXPIRE_MIN_DELAY);
+    return s->future_at;
 }
 
 void expiry_stored(struct stream *s, int64_t ttl_s, int64_t ts)

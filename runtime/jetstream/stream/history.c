@@ -232,19 +232,50 @@ enum store_rc stream_facts_read(struct stream *s, slice bytes, uint64_t last)
     return STORE_OK;
 }
 
+/* Returns true if the duplicate window may have the ID of a message that is gone. */
+static bool has_ids_of_removed(const struct stream *s)
+{
+    struct store_state st;
+    store_state(s->store, &st);
+    return s->ids.count > 0 && (msg_ids_oldest(&s->ids) < st.first || st.first + st.msgs <= st.last);
+}
+
+void stream_ids_write(const struct stream *s, uint64_t through, struct byte_buf *out)
+{
+    if (has_ids_of_removed(s))
+        msg_ids_write(&s->ids, through, out);
+}
+
+enum store_rc stream_ids_read(struct stream *s, slice bytes)
+{
+    uint64_t through;
+    enum store_rc rc = msg_ids_read(&s->ids, bytes, &through);
+    history_log_invalidate(s);
+    s->forget_at = STORE_TIME_NONE;
+    return rc;
+}
+
+bool stream_has_snapshot_ids(const struct stream *s)
+{
+    return s->history.has_snapshot_ids;
+}
+
 void stream_backup_history(const struct stream *s, struct byte_buf *out)
 {
     char identity[8];
-    struct byte_buf facts = {0};
+    struct byte_buf facts = {0}, ids = {0};
     uint8_t room[UV_MAX_BYTES];
     stream_facts_write(s, &facts);
     absent_write_awaited(s, &facts);
     js_time_identity(s->options.created, identity);
     fact_write(&facts, &(struct fact){FACT_ANCESTOR, slice_make(identity, sizeof identity),
                                       slice_make(room, put_uv(room, stream_visible(s))), 0});
-    positions_write(s, buf_view(&facts), out);
-    out->failed |= facts.failed;
+    if (s->ids.count <= IDS_FILE_MAX)
+        stream_ids_write(s, stream_visible(s), &ids);
+    positions_write(s, buf_view(&facts), buf_view(&ids), out);
+    out->failed |= facts.failed || ids.failed;
     buf_free(&facts);
+    buf_free(&ids);
 }
 
 void stream_ancestors_write(const struct stream *s, struct codec_json_writer *w)
@@ -272,7 +303,7 @@ void stream_history_write(const struct stream *s, struct byte_buf *out)
 bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
 {
     struct byte_reader r = byte_reader_of(bytes);
-    uint64_t through;
+    s->history.has_snapshot_ids = false;
     msg_ids_undo(&s->ids, last); /* The log entries after `last` add their IDs again. */
     if (bytes.len == 0) {
         recover_last_id(s, last);
@@ -285,10 +316,10 @@ bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
     s->last_id_lost = !out_set(&s->last_id, last_id) || lost;
     if (reader_left(&r) == 0)
         return true;
-    if (msg_ids_read(&s->ids, take_bytes(&r, reader_left(&r)), &through) != STORE_OK)
+    s->history.has_snapshot_ids = stream_ids_read(s, take_bytes(&r, reader_left(&r))) == STORE_OK;
+    if (!s->history.has_snapshot_ids)
         stream_log(s, 2, "Stream '%.*s' could not use the message ids of a snapshot", (int)s->config.name.len,
                    (const char *)s->config.name.ptr);
-    s->forget_at = STORE_TIME_NONE;
     return true;
 }
 
@@ -306,14 +337,14 @@ void stream_restore_last_time(struct stream *s, int64_t ts)
 
 /* ---- opening and closing ---- */
 
-/* Returns the facts that a restore has left in sources.db. */
-static slice restored_facts(slice file)
+/* Returns what a restore has left in sources.db under this name. */
+static slice restored(slice file, slice name)
 {
     struct side_reader r;
     struct source_entry e;
     for (enum side_fault f = side_open(&r, file); f == SIDE_GOOD;) {
         f = side_get_source(&r, &e);
-        if (f == SIDE_GOOD && slice_eq(e.name, STREAM_FACTS_SOURCE))
+        if (f == SIDE_GOOD && slice_eq(e.name, name))
             return e.identity;
     }
     return SLICE_EMPTY;
@@ -328,11 +359,14 @@ enum store_rc stream_history_open(struct stream *s, struct store *store, const s
     enum store_rc rc = s->history.store != NULL ? history_log_read(s, st.last, now) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
-    if (id_window(s) > 0 && msg_ids_file_through(files[CHECKPOINT_IDS]) > s->ids_through) {
-        rc = msg_ids_read(&s->ids, files[CHECKPOINT_IDS], &s->ids_through);
+    slice ids = files[CHECKPOINT_IDS].len > 0 ? files[CHECKPOINT_IDS]
+                                              : restored(files[CHECKPOINT_SOURCES], STREAM_IDS_SOURCE);
+    if (id_window(s) > 0 && msg_ids_file_through(ids) > s->ids_through) {
+        rc = msg_ids_read(&s->ids, ids, &s->ids_through);
         history_log_invalidate(s);
     }
-    slice facts = s->facts.index.count == 0 ? restored_facts(files[CHECKPOINT_SOURCES]) : SLICE_EMPTY;
+    slice facts =
+        s->facts.index.count == 0 ? restored(files[CHECKPOINT_SOURCES], STREAM_FACTS_SOURCE) : SLICE_EMPTY;
     if (rc != STORE_NO_MEMORY && facts.len > 0)
         rc = stream_facts_read(s, facts, st.last);
     schedules_read(s, files[CHECKPOINT_SCHEDULES]);
@@ -363,7 +397,7 @@ bool stream_checkpoint_write(const struct stream *s, enum checkpoint_file file, 
     if (file == CHECKPOINT_SOURCES && !stream_knows_positions(s))
         return false;
     if (file == CHECKPOINT_SOURCES && s->config.sources.count > 0)
-        positions_write(s, SLICE_EMPTY, out);
+        positions_write(s, SLICE_EMPTY, SLICE_EMPTY, out);
     if (file == CHECKPOINT_IDS && needs_ids_file(s, now))
         msg_ids_write(&s->ids, stream_visible(s), out);
     return true;

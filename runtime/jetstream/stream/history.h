@@ -55,6 +55,8 @@ bool stream_knows_positions(const struct stream *);
 #define STREAM_HISTORY_IDS_MAX 500000
 /* The facts travel as the identity of a source with this name, which other servers ignore. */
 #define STREAM_FACTS_SOURCE SLICE_LIT("$midge.facts")
+/* So does the duplicate window in a backup. */
+#define STREAM_IDS_SOURCE SLICE_LIT("$midge.ids")
 
 /* Appends the last message id and the duplicate window. That includes the ids of stored messages, which a
  * later entry may remove. */
@@ -69,7 +71,13 @@ enum store_rc stream_facts_read(struct stream *, slice bytes, uint64_t last);
 /* Takes a position from the Go server's part of a snapshot that ends at `as_of`, unless a later one is known.
  * Returns false on allocation failure. */
 bool stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity, uint64_t as_of);
-/* Appends the sources.db that a backup carries, with the facts. */
+/* Appends the duplicate window up to sequence `through`, unless the stored messages have all its IDs. */
+void stream_ids_write(const struct stream *, uint64_t through, struct byte_buf *);
+/* Replaces the duplicate window by that of another replica. Returns the errors of msg_ids_read. */
+enum store_rc stream_ids_read(struct stream *, slice bytes);
+/* Returns whether the last snapshot has brought the duplicate window. */
+bool stream_has_snapshot_ids(const struct stream *);
+/* Appends the sources.db that a backup carries, with the facts and the duplicate window. */
 void stream_backup_history(const struct stream *, struct byte_buf *);
 /* If the stream was restored, writes the JSON member from which a mirror or source learns the backups that it
  * descends from. */

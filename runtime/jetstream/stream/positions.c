@@ -228,11 +228,12 @@ void stream_each_source(const struct stream *s, void *ctx,
 
 /* A list without positions is written too: it replaces an outdated file, and tells a restore that nothing was
  * copied. The stamp 0 makes a reader search the messages. */
-void positions_write(const struct stream *s, slice backup_facts, struct byte_buf *out)
+void positions_write(const struct stream *s, slice backup_facts, slice backup_ids, struct byte_buf *out)
 {
     struct byte_buf list = {0};
     bool backup = backup_facts.len > 0;
-    uint64_t count = backup, last = backup ? stream_last(s) : s->history.settled;
+    uint64_t count = (uint64_t)backup + (backup_ids.len > 0),
+             last = backup ? stream_last(s) : s->history.settled;
     slice name;
     for (struct byte_reader r = tracked_names(s); next_name(&r, &name);) {
         const struct source_position p =
@@ -243,6 +244,8 @@ void positions_write(const struct stream *s, slice backup_facts, struct byte_buf
     }
     if (backup)
         side_put_source(&list, &(struct source_entry){STREAM_FACTS_SOURCE, 0, backup_facts});
+    if (backup_ids.len > 0)
+        side_put_source(&list, &(struct source_entry){STREAM_IDS_SOURCE, 0, backup_ids});
     side_put_head(out, count, stream_knows_positions(s) ? last + 1 : 0);
     buf_slice(out, buf_view(&list));
     out->failed |= list.failed;

@@ -214,10 +214,18 @@ enum store_rc recover_lost_sequences(struct stream *s, int64_t now)
                                   : STORE_NO_MEMORY;
 }
 
+/* Returns true if the last message has ended a schedule. note_write gives that rollup the second slot. */
+static bool ends_with_schedule(const struct stream *s)
+{
+    const struct fact *f = facts_get(&s->facts, FACT_ROLLUP, SLICE_LIT("\1"));
+    return f != NULL && f->as_of == stream_last(s) && s->tier == NULL && !is_replicated(s);
+}
+
 /* Cuts off a partial batch and then gives the store its limits. Neither step may wait for a job. A store
  * without its limits can hold evicted messages, and does not record the evictions that only index.db knows.
  * Any removal or update in that state would leave room for those messages, and so bring them back.
- * Only the rollups of a complete batch may come first, because the store records its evictions before one.
+ * Only the rollups of a complete batch and the end of a schedule may come first, because the store records
+ * its evictions before those.
  *
  * A stream that allows no atomic batches can end in one only if it was updated while its server was down
  * after a crash. Other such streams save the read of their last block. */
@@ -225,7 +233,7 @@ static void restore_limits(struct stream *s, int64_t now)
 {
     enum store_rc rc =
         s->config.allow_atomic || store_was_rebuilt(store_local(s->store)) ? recover_tail(s, now) : STORE_OK;
-    if (rc == STORE_OK && tail_work_at(s, stream_last(s)) == TAIL_ROLL_UP_BATCH)
+    if (rc == STORE_OK && (tail_work_at(s, stream_last(s)) == TAIL_ROLL_UP_BATCH || ends_with_schedule(s)))
         rc = recover_rollups(s);  /* The evictions before a batch are recorded, so none comes back. */
     s->rewound |= rc != STORE_OK; /* stream_roll_back repeats the cut, and refuses writes until then. */
     enum store_rc limited = policy_configure(s, &s->config, SLICE_EMPTY, now);

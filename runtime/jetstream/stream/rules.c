@@ -2,6 +2,7 @@
 #include "jetstream/stream/mqtt_drain.h"
 #include "jetstream/stream/stream_private.h"
 
+#include "base/memory_budget.h"
 #include "base/duration.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "store/format/record.h"
@@ -302,11 +303,21 @@ static bool replaces_in_memory(const struct incoming *d)
                                                (c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes));
 }
 
+static bool adds_to_file_index(const struct incoming *d)
+{
+    struct store_subject_state on = {0};
+    if (d->s->config.storage != STORE_FILE || d->entry == NULL)
+        return false;
+    enum store_rc rc = store_subject_state(d->s->store, d->subject, &on);
+    return rc == STORE_NOT_FOUND || (rc == STORE_OK && on.msgs == 0);
+}
+
 enum verdict rule_server_room(struct incoming *d)
 {
     const struct stream_quota *q = &d->s->options.quota;
     bool has_room = q->server_has_room(q->ctx, false) ||
                     (replaces_in_memory(d) && q->server_has_room(q->ctx, true)) || mqtt_drain_admits(d);
+    has_room = has_room && (memory_budget_admits_subject(d->s->options.memory) || !adds_to_file_index(d));
     return has_room ? check_disk_room(d) : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 

@@ -440,17 +440,26 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
     return STORE_OK;
 }
 
+/* Returns the time by which IDs expire. They have the leader's timestamps, so a replica goes by the last of
+ * those until a quorum has confirmed its own clock. */
+static int64_t time_for_ids(struct stream *s, int64_t wall)
+{
+    s->clock_confirmed = s->clock_confirmed || !is_replicated(s) || stream_may_expire(s);
+    return s->clock_confirmed || stream_last_time(s) > wall ? wall : stream_last_time(s);
+}
+
 static void expire_msg_ids(struct stream *s, int64_t wall)
 {
+    int64_t time = s->ids.count > 0 ? time_for_ids(s, wall) : wall;
     size_t lasting = lasting_ids(s), excess = s->ids.count > lasting ? s->ids.count - lasting : 0;
     if (excess == 0) /* A rollback may have removed the ID for which `forget_at` was set. */
         s->forget_at = STORE_TIME_NONE;
     if (excess == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > wall))
         return;
-    msg_ids_expire(&s->ids, wall, id_window(s),
+    msg_ids_expire(&s->ids, time, id_window(s),
                    lasting > 0 && excess < ID_EXPIRY_STEP ? excess : ID_EXPIRY_STEP, &s->forget_at);
     /* Ids that are still overdue go in the next turn, so that expiry keeps up with any rate of publishes. */
-    if (s->forget_at > wall && s->forget_at < wall + ID_EXPIRY_INTERVAL_NS)
+    if (s->forget_at > time && s->forget_at < wall + ID_EXPIRY_INTERVAL_NS)
         s->forget_at = wall + ID_EXPIRY_INTERVAL_NS;
 }
 
@@ -554,7 +563,9 @@ void stream_set_wall_offset(struct stream *s, int64_t offset, int64_t now)
 {
     if (s->ids.count > 0 && offset != s->view.wall_offset)
         history_log_invalidate(s);
-    msg_ids_shift(&s->ids, offset - s->view.wall_offset, now + offset);
+    /* A replica whose clock was never confirmed is being corrected, and its IDs have the right times. */
+    bool is_step = s->clock_confirmed || !is_replicated(s);
+    msg_ids_shift(&s->ids, is_step ? offset - s->view.wall_offset : 0, now + offset);
     s->view.wall_offset = offset;
     if (s->store == NULL)
         return;
@@ -590,6 +601,7 @@ void stream_turn(struct stream *s, int64_t now)
     fast_batches_expire(s, now);
     more |= run_long_work(s, now);
     more |= retention_step(s);
+    int64_t future_at = expire_future_stamps(s, now);
     int64_t tier_at = s->tier != NULL ? tiering_turn(s, now) : STORE_TIME_NONE;
     uint64_t tier_saw = s->tier != NULL ? stream_visible(s) : 0;
     history_turn(s);
@@ -602,6 +614,7 @@ void stream_turn(struct stream *s, int64_t now)
     maintain(s, now);
     s->in_turn = false;
     int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
+    due = sooner(due, future_at);
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */
         stream_wake(s, more ? STREAM_NOW : s->ready ? sooner(due, tier_at) : now + NS_PER_S);
 }

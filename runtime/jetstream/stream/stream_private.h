@@ -88,6 +88,7 @@ struct history_state {
     /* The sequence of the last message with notes in the newest file, or 0. `noted_ts` is its timestamp. */
     uint64_t noted_seq;
     int64_t noted_ts;
+    bool has_snapshot_ids;
     struct byte_buf note;
 };
 
@@ -185,7 +186,9 @@ struct stream {
     struct mappings mappings;
     uint64_t mapped;        /* subjects transformed so far */
     int64_t warn_of_age_at; /* The earliest time for the next warning that max_age will end a schedule. */
-    int64_t warn_full_at;   /* The earliest time for the next warning of warn_of_full_stream. */
+    int64_t future_at;      /* The earliest time for the next search of expire_future_stamps. */
+    bool clock_confirmed;   /* A quorum has agreed with the clock since the stream was opened. */
+    int64_t warn_full_at;   /* The earliest time for the next warning of an omitted marker. */
     struct misses misses;
     int64_t warn_again; /* The earliest time for the next warning about republishing, loops or schedules. */
 
@@ -444,9 +447,9 @@ static inline int64_t sooner(int64_t a, int64_t b)
 
 /* Implements store_hooks.expired: queues the message for a removal or a delete marker. */
 void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool last_of_subject);
-/* Warns, at most once a minute, that the stream had no room for a delete marker or a schedule's message on
- * the subject. `what` describes the consequence. */
-void warn_of_full_stream(struct stream *, const char *what, slice subject, int64_t now);
+/* Expires the first messages if a clock that was ahead has stamped them, and max_age has passed all the same.
+ * Returns when to call it again, or STORE_TIME_NONE. */
+int64_t expire_future_stamps(struct stream *, int64_t now);
 /* Takes one step of expiry. Returns true if more messages are due. */
 bool expire(struct stream *, size_t budget, int64_t now);
 /* Advances `expire_at` for a message that was just stored. */
@@ -663,7 +666,7 @@ bool positions_note(struct incoming *);
 /* Returns true if the stream knows a later position than this FACT_POSITION, as during a replay. */
 bool position_is_outdated(const struct stream *, const struct fact *);
 /* Appends sources.db: as of the last durable message, or with `backup_facts` as of the last one. */
-void positions_write(const struct stream *, slice backup_facts, struct byte_buf *);
+void positions_write(const struct stream *, slice backup_facts, slice backup_ids, struct byte_buf *);
 
 /* ---- recover.c ---- */
 

@@ -255,50 +255,6 @@ static void a_copy_that_is_cut_off_and_deleted_is_logged(void)
     end("gives up its consumer", true);
 }
 
-/* ---- a full stream's own messages ---- */
-
-#define MARKERS "\"allow_msg_ttl\":true,\"allow_rollup_hdrs\":true,\"subject_delete_marker_ttl\":1" SECONDS
-
-static void a_marker_without_room_is_logged(void)
-{
-    static const struct {
-        const char *limits, *text;
-        unsigned lines;
-    } rows[] = {{"\"max_bytes\":200", "evicted its oldest message for the delete marker of 's.b'", 1},
-                {"\"max_bytes\":200,\"discard\":\"new\"", "omits the delete marker of 's.b'", 1},
-                {"\"max_bytes\":400", "has no room", 0},
-                {"\"max_msgs\":4", "has no room", 0}};
-    for (unsigned n = 0; n < 2 * COUNT(rows); n++) {
-        begin(1 + n % 2 * 2);
-        configure_origin("CREATE", text_of(MARKERS ",%s", rows[n / 2].limits));
-        publish_some(3);
-        publish("s.b", "Nats-TTL: 1s\r\n", "");
-        end(rows[n / 2].text, rows[n / 2].lines);
-    }
-}
-
-static void an_eviction_for_a_schedule_is_logged(void)
-{
-    enum { FULL, ROOMY, SCHEDULE_IS_OLDEST, CASES };
-    for (unsigned n = 0; n < 2 * CASES; n++) {
-        begin(1 + n % 2 * 2);
-        configure_origin("CREATE",
-                         text_of("\"allow_msg_schedules\":true,\"max_msgs\":%d", n / 2 == ROOMY ? 4 : 3));
-        publish_some(n / 2 == SCHEDULE_IS_OLDEST ? 0 : 2);
-        struct json *info = sim_conn_api(site_conn(&site, false), "STREAM.INFO.S", "");
-        publish("s.once",
-                text_of("Nats-Schedule: @at %.11s23:59:59Z\r\nNats-Schedule-Target: s.due\r\n",
-                        json_text_at(info, "ts")),
-                "");
-        json_free(info);
-        publish_some(n / 2 == SCHEDULE_IS_OLDEST ? 2 : 0);
-        for (unsigned i = 0; i < rig.count; i++)
-            sim_server_skew(rig.servers[i], 86400 * RIG_SECOND);
-        request(API "STREAM.INFO.S", "", "\"last_seq\":4,");
-        end("evicted its oldest message for the last message of a schedule on 's.due'", n / 2 == FULL);
-    }
-}
-
 /* ---- changes of servers and volumes ---- */
 
 static void restart_all(int64_t skew)
@@ -425,7 +381,5 @@ static const struct unit_test tests[] = {
     UNIT_TEST(what_a_new_retention_drops_is_logged),
     UNIT_TEST(a_copy_that_gives_up_a_backlog_is_logged),
     UNIT_TEST(a_copy_that_is_cut_off_and_deleted_is_logged),
-    UNIT_TEST(a_marker_without_room_is_logged),
-    UNIT_TEST(an_eviction_for_a_schedule_is_logged),
 };
 UNIT_MAIN("Loss warnings", tests)

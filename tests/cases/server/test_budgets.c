@@ -3,6 +3,8 @@
 #include "base/descriptors.h"
 #include "base/memory_budget.h"
 #include "sim/cluster_rig.h"
+#include "sim/json_edit.h"
+#include "sim/sim_bytes.h"
 #include "unit.h"
 
 #define MIB (INT64_C(1) << 20)
@@ -348,7 +350,69 @@ static void large_deliveries_wait_for_room(void)
     close_limited();
 }
 
+/* Together the bursts are larger than the limit, but none fills the queue of its stream by half. */
+static void many_streams_share_the_room_for_queues(void)
+{
+    enum { STREAMS = 30, EACH = 100 };
+    struct sim_client *publishers[STREAMS];
+    open_limited();
+    for (unsigned i = 0; i < STREAMS; i++) {
+        CU_ASSERT_FATAL(rig_expect(&rig, 0, text_of("$JS.API.STREAM.CREATE.S%u", i),
+                                   text_of("{\"name\":\"S%u\"}", i), "did_create"));
+        publishers[i] = rig_client(&rig, 0, false);
+    }
+    sim_server_stall(rig.servers[0], SIM_STALL_ALL);
+    for (unsigned n = 0; n < STREAMS * EACH; n++)
+        sim_client_send(publishers[n % STREAMS], "PUB S%u %d\r\n%0*d\r\n", n % STREAMS, SIZE, SIZE, 0);
+    rig_run(&rig, RIG_SECOND);
+    sim_server_stall(rig.servers[0], SIM_STALL_NONE);
+    for (unsigned i = 0; i < STREAMS; i++)
+        CU_ASSERT_FATAL(rig_await(&rig, 0, text_of("$JS.API.STREAM.INFO.S%u", i), "", "\"messages\":100,"));
+    close_limited();
+}
+
+static void connections_and_subscriptions_end_at_the_limit(void)
+{
+    open_limited();
+    struct sim_client *c = rig_client(&rig, 0, false);
+    set_base(94);
+    unsigned admitted = 0;
+    for (unsigned i = 0; i < 40; i++) {
+        struct sim_client *other = sim_client_new(rig.servers[0], false);
+        sim_client_send(c, "SUB many.%u %u\r\n", i, 100 + i);
+        rig_run(&rig, RIG_MS);
+        admitted += strstr(sim_client_text(other), "maximum connections exceeded") == NULL;
+    }
+    CU_ASSERT(admitted > 20 && admitted < 32);
+    unsigned refused = sim_client_count(c, "maximum subscriptions exceeded");
+    CU_ASSERT(refused >= 8 && refused < 20);
+    set_base(50);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.INFO", "", "\"streams\":0"));
+    CU_ASSERT_FALSE(sim_client_is_closed(rig_client(&rig, 0, false)));
+    close_limited();
+}
+
+static void a_large_index_takes_no_more_subjects(void)
+{
+    open_limited();
+    create_stream("file");
+    struct sim_client *c = rig_client(&rig, 0, false);
+    for (unsigned i = 0; i < 10000; i++)
+        sim_client_send(c, "PUB s.%u.%060u 0\r\n\r\n", i, 0u);
+    CU_ASSERT(rig_expect(&rig, 0, "s.known", "x", "\"seq\""));
+    rig_run(&rig, 30 * RIG_SECOND);
+    set_base(82);
+    CU_ASSERT(rig_expect(&rig, 0, "s.new", "x", "10023"));
+    CU_ASSERT(rig_expect(&rig, 0, "s.known", "x", "\"seq\""));
+    set_base(50);
+    CU_ASSERT(rig_expect(&rig, 0, "s.new", "x", "\"seq\""));
+    close_limited();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(many_streams_share_the_room_for_queues),
+    UNIT_TEST(connections_and_subscriptions_end_at_the_limit),
+    UNIT_TEST(a_large_index_takes_no_more_subjects),
     UNIT_TEST(the_largest_backlogs_are_closed),
     UNIT_TEST(a_backlog_that_is_not_the_cause_stays),
     UNIT_TEST(consumers_pause_and_lose_nothing),

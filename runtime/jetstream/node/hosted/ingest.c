@@ -6,10 +6,10 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/stream/backpressure.h"
 
-/* The pacing of publishers (delivery/pacing.h) depends on how full the queue is, in thousandths. At
- * PACED_FROM publishers may send as fast as would fill an empty queue in FASTEST_FILL, and each further
- * PACE_STEP halves that speed. */
-enum { FULL = 1000, PACED_FROM = 250, PACE_STEP = 40, FILL_IF_MEMORY_SHORT = 600, URGENT_FROM = 800 };
+/* The pacing of publishers (delivery/pacing.h) depends on how full the stream's queue is, or the room that
+ * all queues share under a memory limit, in thousandths. At PACED_FROM publishers may send as fast as would
+ * fill an empty queue in FASTEST_FILL, and each further PACE_STEP halves that speed. */
+enum { FULL = 1000, PACED_FROM = 250, PACE_STEP = 40, URGENT_FROM = 800 };
 #define FASTEST_FILL (32 * NS_PER_MS)
 /* Pacing stops after this time without progress. The publishes have timed out by then, and pacing would only
  * delay their clients' other work. */
@@ -89,6 +89,22 @@ static void pace_for_republish(struct hosted_stream *h, struct delivery *d, size
         pacing_charge(&d->pacing, (struct pace){cost, 0}, sub_subject(d->served), count, 0);
 }
 
+static struct pace pace_at(int64_t fill, int64_t most_msgs, int64_t room)
+{
+    if (fill < PACED_FROM)
+        return (struct pace){0, 0};
+    int64_t time = FASTEST_FILL << (((fill < FULL ? fill : FULL) - PACED_FROM) / PACE_STEP);
+    return (struct pace){share_of(time, most_msgs), share_of(time * 1024, room)};
+}
+
+/* Returns how full the room is that all streams share, or 0 for a stream without a backlog of `bytes`. */
+static int64_t shared_fill(const struct hosted_stream *h, size_t bytes)
+{
+    const struct memory_budget *b = budget_of(h);
+    return b == NULL || bytes < BACKLOG_MIN ? 0
+                                            : b->parts[MEMORY_QUEUES] * FULL / memory_budget_queue_room(b);
+}
+
 /* Charges the publisher for messages that it adds to the queue. */
 static void pace(struct hosted_stream *h, struct delivery *d, size_t count, size_t size)
 {
@@ -96,20 +112,19 @@ static void pace(struct hosted_stream *h, struct delivery *d, size_t count, size
     size_t msgs = atomic_load_explicit(&h->ingest.waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->ingest.waiting_bytes, memory_order_relaxed);
     int64_t room = memory_budget_share(budget_of(h), 8, (int64_t)o->max_buffered_size);
-    bool is_short = pressure_on(h, bytes) >= MEMORY_SHORT;
-    if (!is_short && msgs <= o->max_buffered_msgs / (FULL / PACED_FROM) &&
+    int64_t shared = shared_fill(h, bytes);
+    if (shared <= PACED_FROM && msgs <= o->max_buffered_msgs / (FULL / PACED_FROM) &&
         (int64_t)bytes <= room / (FULL / PACED_FROM))
         return;
     if (d->loop->now - atomic_load_explicit(&h->ingest.moved_at, memory_order_relaxed) > STUCK)
         return;
     int64_t by_count = (int64_t)(msgs * FULL / o->max_buffered_msgs), by_size = (int64_t)bytes * FULL / room;
     int64_t fill = by_count > by_size ? by_count : by_size;
-    if (is_short && fill < FILL_IF_MEMORY_SHORT)
-        fill = FILL_IF_MEMORY_SHORT;
-    int64_t time = FASTEST_FILL << (((fill < FULL ? fill : FULL) - PACED_FROM) / PACE_STEP);
-    const struct pace pace = {share_of(time, (int64_t)o->max_buffered_msgs), share_of(time * 1024, room)};
+    struct pace pace = pace_at(fill, (int64_t)o->max_buffered_msgs, room);
+    int64_t per_kib = shared > 0 ? pace_at(shared, 1, memory_budget_queue_room(budget_of(h))).per_kib : 0;
+    pace.per_kib = per_kib > pace.per_kib ? per_kib : pace.per_kib;
     pacing_charge(&d->pacing, pace, sub_subject(d->served), count, size);
-    d->pacing.is_urgent = fill >= URGENT_FROM;
+    d->pacing.is_urgent = fill >= URGENT_FROM || shared >= URGENT_FROM;
 }
 
 static void count(struct hosted_stream *h, struct delivery *d, size_t msgs, size_t size)
@@ -184,7 +199,7 @@ static bool takes_runs(struct delivery_service *ingress)
     return h->name[0] != '$' && accepts(h, SLICE_EMPTY) &&
            h->ingest.waiting + RUN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
            h->ingest.waiting_bytes + RUN_BYTES_MAX < o->max_buffered_size / 2 &&
-           pressure_on(h, h->ingest.waiting_bytes) < MEMORY_SHORT;
+           shared_fill(h, h->ingest.waiting_bytes) < FULL / 2;
 }
 
 static void take_run(struct delivery_service *ingress, struct delivery *d, struct origin *from,

@@ -69,7 +69,8 @@ bool js_quota_is_reached(struct js_node *n, enum store_kind kind)
 {
     bool memory = kind == STORE_MEMORY;
     int64_t used = usage_of(n, memory);
-    return used > 0 && !is_within(n, memory, used, limit_of(n, memory));
+    return used > 0 && (!is_within(n, memory, used, limit_of(n, memory)) ||
+                        (memory && !memory_budget_admits(n->options.env->memory, 0)));
 }
 
 static bool server_has_room(void *ctx, bool replaces)
@@ -149,7 +150,7 @@ static enum js_error charge(struct hosted_stream *h, int64_t bytes, int64_t grow
     enum js_error error =
         account_usage_check(&a->usage, follow_tier(h), stream_config(h->engine)->storage, (uint64_t)growth);
     if (error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED)
-        error = check_overdraft(h, growth);
+        error = growth == 0 && bytes > 0 ? JS_OK : check_overdraft(h, growth);
     if (error == JS_OK)
         changed(h, bytes);
     else if (error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED && may_log(h, &a->limit_logged))
@@ -180,7 +181,8 @@ bool js_quota_overdraw(void *stream, int64_t bytes)
     return fits;
 }
 
-/* The memory check counts staged bytes three times, because a commit copies its batch twice. */
+/* The memory check counts staged bytes three times, because a commit copies its batch twice. In a stream that
+ * discards old messages, open batches of up to its max_bytes count like publishes, by what they will add. */
 enum js_error js_quota_stage(void *stream, int64_t bytes)
 {
     struct hosted_stream *h = stream;
@@ -191,6 +193,8 @@ enum js_error js_quota_stage(void *stream, int64_t bytes)
     else if (budget != NULL &&
              !fits_in_memory(h, 3 * bytes + 2 * atomic_load(&budget->parts[MEMORY_BATCHES])))
         error = JS_ERR_INSUFFICIENT_RESOURCES;
+    else if ((h->quota.bytes + bytes) / 2 < stream_config(h->engine)->max_bytes)
+        error = reserve(h, bytes);
     else
         error = charge(h, bytes, bytes);
     if (error == JS_OK)

@@ -75,9 +75,10 @@ static void test_request(void)
         rig_publish(&r, "s.a", NULL, "");
     catchup_fetch_begin(&f, &link, r.stream, "BXScrY9i", 40, 50, r.now);
     catchup_fetch_turn(&f, SLICE_LIT(SYNC), r.now);
-    sent(&w, SYNC " ($JSC.R.AAAAAAAA) "
-                  "{\"peer\":\"BXScrY9i\",\"midge_deletes\":true," /* which a Go server ignores */
-                  "\"first_seq\":13,\"last_seq\":40,\"delete_ranges\":true,\"min_applied\":50}\n");
+    sent(&w, SYNC
+         " ($JSC.R.AAAAAAAA) "
+         "{\"peer\":\"BXScrY9i\",\"midge_deletes\":true,\"midge_ids\":true," /* which a Go server ignores */
+         "\"first_seq\":13,\"last_seq\":40,\"delete_ranges\":true,\"min_applied\":50}\n");
     CU_ASSERT_EQUAL(w.hears, 1);
     catchup_fetch_end(&f);
     CU_ASSERT_EQUAL(w.hears, 0);
@@ -193,6 +194,57 @@ static struct catchup_feed *new_feed(const struct catchup_link *link, struct str
     struct catchup_feed *f = catchup_feed_new(link, r->stream, &q, SLICE_LIT("$JSC.R.x"), total, r->now);
     CU_ASSERT_PTR_NOT_NULL_FATAL(f);
     return f;
+}
+
+struct pipe {
+    struct wire wire; /* Must be the first member. */
+    struct catchup_fetch *fetch;
+    bool done;
+};
+
+static void pass_on(void *ctx, slice subject, slice reply, slice body)
+{
+    struct pipe *p = ctx;
+    (void)reply;
+    p->wire.messages++;
+    p->done = p->done || catchup_fetch_message(p->fetch, subject, SLICE_EMPTY, body, 1);
+}
+
+/* The IDs take two parts. */
+static void test_ids_of_removed_messages(void)
+{
+    enum { COUNT = 6000 };
+    static struct wire w;
+    struct stream_rig from, to;
+    struct catchup_fetch fetch = {0};
+    static struct pipe p;
+    struct ledger total;
+    bool more, removed;
+    char hdr[64];
+    const struct catchup_link asks = link_of(&w), feeds = {&p, on_subscribe, pass_on, on_random, on_log};
+    const struct catchup_request q = {.first = 1, .last = COUNT, .ranges = true, .ids = true};
+    rig_start(&from, "\"subjects\":[\"s.>\"]", "memory");
+    rig_start(&to, "\"subjects\":[\"s.>\"]", "memory");
+    for (unsigned i = 1; i <= COUNT; i++) {
+        snprintf(hdr, sizeof hdr, "Nats-Msg-Id: %u\r\n", i);
+        rig_publish(&from, "s.a", hdr, "");
+        store_remove(stream_store(from.stream), i, STORE_REMOVE, &removed);
+    }
+    p.fetch = &fetch;
+    ledger_init(&total, 64 << 20);
+    catchup_fetch_begin(&fetch, &asks, to.stream, "BXScrY9i", COUNT, 1, to.now);
+    catchup_fetch_turn(&fetch, SLICE_LIT(SYNC), to.now);
+    struct catchup_feed *f = catchup_feed_new(&feeds, from.stream, &q, slice_str(w.heard), &total, from.now);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(f);
+    while (catchup_feed_turn(f, 0, from.now, &more))
+        CU_ASSERT_FATAL(catchup_feed_on_ack(f, SLICE_LIT("$JSC.ACK.AAAAAAAA.70000"), SLICE_EMPTY, from.now));
+    CU_ASSERT(p.done && p.wire.messages == 4);
+    CU_ASSERT_PTR_NOT_NULL(
+        strstr(rig_publish(&to, "s.a", "Nats-Msg-Id: 7\r\n", ""), "\"seq\":7,\"duplicate\""));
+    catchup_feed_free(f);
+    catchup_fetch_end(&fetch);
+    rig_stop(&from);
+    rig_stop(&to);
 }
 
 /* How many messages go before it waits. */
@@ -346,6 +398,7 @@ UNIT_ENTRY(argc, argv)
     static const struct unit_test tests[] = {
         UNIT_TEST(test_request),
         UNIT_TEST(test_feed),
+        UNIT_TEST(test_ids_of_removed_messages),
         UNIT_TEST(test_bad_messages),
         UNIT_TEST(test_the_window_follows_the_acks),
         UNIT_TEST(test_a_timeout_keeps_the_inbox),

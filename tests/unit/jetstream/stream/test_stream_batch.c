@@ -66,7 +66,7 @@ static void test_checks(void)
 static void test_limits(void)
 {
     PLAY(ANY ",\"discard\":\"new\",\"max_msgs\":1,\"max_msgs_per_subject\":1", PUT("s.a"),
-         {"s.a", LAST("x", 1, "1"), "", ERROR(503, 10077, "maximum messages exceeded")},
+         {"s.b", LAST("x", 1, "1"), "", ERROR(503, 10077, "maximum messages exceeded")},
          {"s.a", NULL, "", "{\"stream\":\"S\",\"seq\":2}"});
     PLAY(ANY ",\"max_msgs_per_subject\":1,\"max_msgs\":3", PUT("s.a"), PUT("s.b"),
          {"s.a", PART("x", 1), "", ""}, {"s.b", PART("x", 2), "", ""}, {"s.c", PART("x", 3), "", ""},

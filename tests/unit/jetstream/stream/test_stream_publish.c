@@ -44,9 +44,9 @@ static void test_message_ids(void)
          {"s.a", "Nats-Expected-Last-Msg-Id: x\n", "", ERROR(400, 10070, "wrong last msg ID: ")},
          {"s.a", "Nats-Msg-Id: y\nNats-Msg-Id: w\n", "", SEEN(2)},
          {"s.a", "Nats-Msg-Id: w\nNats-Msg-Id: y\n", "", ACK(4)},
-         {"s.a", "Nats-Msg-Id: y\nNats-Expected-Last-Sequence: 1\n", "",
+         {"s.a", "Nats-Msg-Id: v\nNats-Expected-Last-Sequence: 1\n", "",
           ERROR(400, 10071, "wrong last sequence: 4")},
-         {"s.a", "Nats-Msg-Id: y\nNats-Stream-Source: a b c\n", "",
+         {"s.a", "Nats-Msg-Id: v\nNats-Stream-Source: a b c\n", "",
           ERROR(400, 10227, "message stream source header is not allowed")});
 }
 

@@ -220,6 +220,12 @@ static void test_step_down(void)
     stop(&g);
 }
 
+static bool has_to_wait(struct stream_rig *r, const char *subject, const char *data)
+{
+    const struct stream_publish p = {.message = {.subject = slice_str(subject), .data = slice_str(data)}};
+    return !stream_publish(r->stream, &p, r->now);
+}
+
 /* Puts that replace each other in flight do not fill a bucket. Puts of different keys do. */
 static void check_burst_of_puts(const char *limit, int64_t quota, const char *error)
 {
@@ -234,7 +240,7 @@ static void check_burst_of_puts(const char *limit, int64_t quota, const char *er
     for (int i = 0; i < 20; i++)
         CU_ASSERT_STRING_EQUAL(rig_publish(leader, i % 2 ? "s.a" : "s.b", NULL, "1"), "");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.c", NULL, "1"), "");
-    SAYS(rig_publish(leader, "s.d", NULL, "1"), error);
+    CU_ASSERT(has_to_wait(leader, "s.d", "1"));
     CU_ASSERT_STRING_EQUAL(commit(&g), "{\"stream\":\"S\",\"seq\":21}");
     store_state(stream_store(leader->stream), &st);
     CU_ASSERT_EQUAL(st.msgs, 5);
@@ -258,7 +264,7 @@ static void test_larger_put_keeps_its_room(void)
     start(&g, "\"subjects\":[\"s.>\"],\"discard\":\"new\",\"max_msgs_per_subject\":1,\"max_bytes\":50");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a", NULL, "0123456789"), "");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a", NULL, "1"), "");
-    SAYS(rig_publish(leader, "s.b", NULL, "0123456789"), "maximum bytes exceeded");
+    CU_ASSERT(has_to_wait(leader, "s.b", "0123456789"));
     commit(&g);
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.b", NULL, "0123456789"), "");
     commit(&g);

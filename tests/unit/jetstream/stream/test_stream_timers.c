@@ -54,7 +54,11 @@ static void test_refused_schedule_fires_when_there_is_room(void)
 {
     struct stream_rig r;
     rig_start(&r, SCHEDULES, "file");
-    rig_publish(&r, "s.a", "Nats-Schedule: @at 2000-01-01T00:00:00Z\n" TO, "");
+    /* The copy of the source is much larger than the schedule that it replaces. */
+    char large[400] = "";
+    memset(large, 'x', sizeof large - 1);
+    rig_publish(&r, "s.large", NULL, large);
+    rig_publish(&r, "s.a", "Nats-Schedule: @at 2000-01-01T00:00:00Z\nNats-Schedule-Source: s.large\n" TO, "");
     r.limit = r.used;
     rig_pass(&r, 12 * SECOND);
     CU_ASSERT_EQUAL(fired(&r), 0);
@@ -123,14 +127,14 @@ static void test_interest_stream_keeps_its_schedules(void)
 }
 
 /* Expiry is what gives a full account room again, so it cannot wait for room for its marker. */
-static void test_message_expires_though_its_marker_is_refused(void)
+static void test_a_full_account_takes_a_marker(void)
 {
     struct stream_rig r;
     rig_start(&r, MARKERS, "file");
     rig_publish(&r, "s.a", NULL, "x");
     r.limit = r.used;
     rig_pass(&r, 2 * SECOND);
-    CU_ASSERT_EQUAL(state_of(&r).msgs, 0);
+    CU_ASSERT(state_of(&r).msgs == 1 && state_of(&r).first == 2);
     rig_stop(&r);
 }
 
@@ -180,6 +184,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_schedule_beyond_max_age_is_refused),
     UNIT_TEST(test_schedule_with_a_missing_zone_is_kept),
     UNIT_TEST(test_interest_stream_keeps_its_schedules),
-    UNIT_TEST(test_message_expires_though_its_marker_is_refused),
+    UNIT_TEST(test_a_full_account_takes_a_marker),
 };
 UNIT_MAIN("stream_timers", tests)
