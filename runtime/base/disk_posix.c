@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -31,6 +32,7 @@ struct posix_file {
     struct disk_file base;
     int fd;
     bool locked;
+    enum { DSYNC_UNKNOWN, DSYNC_TRUSTED, DSYNC_DOUBTED } dsync; /* see trusts_dsync */
 };
 
 static const struct disk_ops posix_ops;
@@ -212,16 +214,37 @@ static bool is_refusal(int error)
     return error == EINVAL || error == EOPNOTSUPP || error == ENOSYS || error == EPERM || error == EINTR;
 }
 
+/* Returns whether the file system is known to make a write with RWF_DSYNC durable. FUSE with direct I/O only
+ * passes a flag to its daemon, which most daemons ignore, and other remote file systems may do the same. */
+static bool trusts_dsync(struct posix_file *f)
+{
+    static const uint32_t known[] = {0xef53 /* ext4 */,     0x58465342 /* XFS */, 0x9123683e /* Btrfs */,
+                                     0xf2f52010 /* F2FS */, 0x2fc12fc1 /* ZFS */, 0x01021994 /* tmpfs */};
+    struct statfs st;
+    if (f->dsync != DSYNC_UNKNOWN)
+        return f->dsync == DSYNC_TRUSTED;
+    bool is_described = fstatfs(f->fd, &st) == 0;
+    f->dsync = DSYNC_DOUBTED;
+    for (size_t i = 0; is_described && i < sizeof known / sizeof known[0]; i++) {
+        if ((uint32_t)st.f_type == known[i])
+            f->dsync = DSYNC_TRUSTED;
+    }
+    return f->dsync == DSYNC_TRUSTED;
+}
+
 static int posix_pwritev_synced(struct disk_file *f, const struct iovec *iov, int count, uint64_t at)
 {
     blocking_sync("pwritev_synced");
+    bool is_trusted = trusts_dsync(CONTAINER_OF(f, struct posix_file, base));
     size_t want = 0;
     for (int i = 0; i < count; i++)
         want += iov[i].iov_len;
     uint64_t begin = now_ns();
-    ssize_t n = pwritev2(fd_of(f), iov, count, (off_t)at, RWF_DSYNC);
+    ssize_t n = pwritev2(fd_of(f), iov, count, (off_t)at, is_trusted ? RWF_DSYNC : 0);
     if (n < 0 && !is_refusal(errno))
         return -errno;
+    if (n == (ssize_t)want && !is_trusted)
+        return posix_sync(f);
     if (n == (ssize_t)want) {
         count_sync(begin);
         return 0;

@@ -1,16 +1,19 @@
 /* Preloaded into the server by test_start.sh: a file system with 4,096,000,000 bytes free for users, which
  * cannot fsync a directory. DIRECTORY_ERROR=EIO makes that a real failure. With REFUSES_CALLS in the
  * environment, the kernel has no IPv6, and a filter refuses the optional system calls. While the file
- * that SLOW_WHILE names exists, each fsync and each synchronous write takes more than a second. */
+ * that SLOW_WHILE names exists, each fsync and each synchronous write takes more than a second. With
+ * FUSE_SYNCS, the file system is FUSE, and each fsync of the journal adds a byte to the file of that name. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -31,8 +34,30 @@ static void delay_if_slow(void)
         nanosleep(&(struct timespec){.tv_sec = 1, .tv_nsec = 100000000}, NULL);
 }
 
+int fstatfs(int fd, struct statfs *out)
+{
+    int rc = (int)syscall(SYS_fstatfs, fd, out);
+    if (getenv("FUSE_SYNCS") != NULL)
+        out->f_type = 0x65735546;
+    return rc;
+}
+
+static void count_journal_sync(int fd)
+{
+    char link[64], path[4096] = "";
+    const char *counter = getenv("FUSE_SYNCS");
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    if (counter == NULL || readlink(link, path, sizeof path - 1) < 0 || strstr(path, "journal") == NULL)
+        return;
+    int out = open(counter, O_WRONLY | O_APPEND | O_CREAT, 0600);
+    if (out < 0 || write(out, "x", 1) != 1)
+        abort();
+    close(out);
+}
+
 int fdatasync(int fd)
 {
+    count_journal_sync(fd);
     delay_if_slow();
     return (int)syscall(SYS_fdatasync, fd);
 }
