@@ -3,6 +3,9 @@
 #include "sim/cluster_rig.h"
 #include "sim/conditions.h"
 #include "sim/events.h"
+#include "sim/sim_disk.h"
+#include "sim/volume_snapshot.h"
+#include "store/files.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -11,17 +14,19 @@
 
 #define STREAM_INFO   "$JS.API.STREAM.INFO.S"
 #define CONSUMER_INFO "$JS.API.CONSUMER.INFO.S.w"
+#define COMMIT_INDEX  "/data/jetstream/SYS/_js_/_meta_/commit.idx"
 #define TIMEOUT       (300 * RIG_MS) /* short, so that changes overlap */
 #define CALM          (120 * RIG_SECOND)
 
-enum { SERVERS = 5, STEPS = 150, SEQS = STEPS + 2 };
+enum { SERVERS = 5, STEPS = 150, BURST = 8, SEQS = STEPS * (BURST + 1) + 2 };
 
 static struct game {
     struct cluster_rig rig;
     FILE *log;
     struct event_site site;
     const char *retention;
-    bool single; /* the stream may have one replica */
+    bool single;   /* the stream may have one replica */
+    unsigned only; /* the number of the server that gets all requests, from 1; 0: any */
     unsigned published, last_acked;
     unsigned bodies[SEQS]; /* by sequence: the number in an acknowledged or delivered message; 0: unknown */
     bool delivered[SEQS], confirmed[SEQS];
@@ -70,7 +75,7 @@ __attribute__((format(printf, 1, 2))) static void violation(const char *format, 
 /* Sends a request through a random server. Returns "" if that is down, or no reply comes in time. */
 static const char *request(bool system, const char *subject, const char *body)
 {
-    unsigned server = below(SERVERS);
+    unsigned server = g.only != 0 ? g.only - 1 : below(SERVERS);
     if (!site_is_up(&g.site, server))
         return "";
     trace("s%u %s %s", server + 1, subject, body);
@@ -135,15 +140,19 @@ static void consume(void)
 
 /* ---- changes and faults ---- */
 
-static const char *configure(const char *subject)
+static const char *scale(const char *subject, unsigned size)
 {
-    static const unsigned sizes[] = {2, 3, 3, 5, 1, 1};
     char body[160];
-    unsigned size = sizes[below(g.single ? 6 : 4)];
     snprintf(body, sizeof body,
              "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"%s\",\"num_replicas\":%u}", g.retention,
              size);
     return request(false, subject, body);
+}
+
+static const char *configure(const char *subject)
+{
+    static const unsigned sizes[] = {2, 3, 3, 5, 1, 1};
+    return scale(subject, sizes[below(g.single ? 6 : 4)]);
 }
 
 static void apply(uint32_t kinds)
@@ -178,6 +187,93 @@ static void reset_links_at_times(void *rig, unsigned server, bool up)
                   sim_server_host(g.rig.servers[(server + i) % SERVERS]));
 }
 
+/* Returns the stream's leader, or any server if that is unknown. */
+static unsigned find_leader(void)
+{
+    unsigned number = number_after(request(false, STREAM_INFO, ""), "\"leader\":\"s");
+    return number > 0 ? number - 1 : fault_below(SERVERS);
+}
+
+static void end_server(unsigned server, uint32_t kinds)
+{
+    if (site_is_up(&g.site, server))
+        (void)event_apply_any(&g.site, kinds, server, "S");
+}
+
+/* Cuts a server's power. The meta group's commit index is never synced, so it may return to `earlier`. */
+static void cut_power(unsigned server, const struct byte_buf *earlier)
+{
+    end_server(server, EVENT_BIT(EVENT_POWER_CUT));
+    if (earlier->len > 0 && fault_below(4) != 0 &&
+        files_write_plain(volume_disk(g.rig.servers[server]), COMMIT_INDEX, buf_view(earlier)) != STORE_OK)
+        violation("the commit index of s%u cannot be set back", server + 1);
+}
+
+/* The leader loses power just after a change has begun, and gets publishes as soon as it is back. If the
+ * others are killed too, it runs for a while with the assignments from its own disk. */
+static void cut_power_in_a_change(void)
+{
+    if (g.single && below(2) == 0) { /* A stream with one replica has no log that could protect it. */
+        events_end(&g.site);
+        rig_run(&g.rig, 5 * RIG_SECOND);
+        scale("$JS.API.STREAM.UPDATE.S", 1);
+        rig_run(&g.rig, 3 * RIG_SECOND);
+    }
+    unsigned leader = find_leader();
+    bool is_alone = fault_below(2) == 0;
+    struct byte_buf commit = {0};
+    if (site_is_up(&g.site, leader)) /* Without the file, `commit` stays empty. */
+        (void)files_read(volume_disk(g.rig.servers[leader]), COMMIT_INDEX, 64, &commit);
+    if (below(2) == 0)
+        scale("$JS.API.STREAM.UPDATE.S", 2 + below(4));
+    else if (site_is_up(&g.site, leader))
+        (void)event_apply(&g.site,
+                          (struct event){below(2) == 0 ? EVENT_MOVE : EVENT_REPLACE_PEER, leader, "S", 3});
+    rig_run(&g.rig, (int64_t)fault_below(fault_below(4) == 0 ? 30 : 1500) * RIG_MS);
+    cut_power(leader, &commit);
+    buf_free(&commit);
+    for (unsigned i = 1; is_alone && i < SERVERS; i++)
+        end_server((leader + i) % SERVERS, EVENT_BIT(EVENT_KILL));
+    site_start(&g.site, leader);
+    site_start(&g.site, (leader + 1) % SERVERS); /* A server without any peer opens no stream. */
+    g.only = leader + 1;
+    for (unsigned i = 0; i < BURST; i++) {
+        if (i % 4 == 3)
+            consume();
+        else
+            publish();
+        rig_run(&g.rig, (is_alone ? 2000 : 100) * RIG_MS);
+    }
+    g.only = 0;
+    if (!is_alone)
+        return;
+    end_server(leader, EVENT_BIT(EVENT_KILL)); /* The others then continue from their own logs. */
+    for (unsigned i = 1; i < SERVERS; i++)
+        site_start(&g.site, (leader + i) % SERVERS);
+    rig_run(&g.rig, 5 * RIG_SECOND);
+    publish();
+    site_start(&g.site, leader);
+}
+
+/* The leader's fsyncs fail and drop their pages, while clients go on. It may end before the disk works. */
+static void fail_fsyncs(void)
+{
+    unsigned server = find_leader();
+    if (!site_is_up(&g.site, server))
+        return;
+    (void)event_apply(&g.site, (struct event){EVENT_FAILING_DISK, server, "S", 3 * fault_below(24)});
+    for (unsigned i = 0; i < BURST / 2; i++) {
+        unsigned what = below(4);
+        if (what < 2)
+            publish();
+        else
+            what == 2 ? consume() : change();
+    }
+    if (fault_below(2) == 0)
+        end_server(server, EVENT_BIT(EVENT_KILL) | EVENT_BIT(EVENT_POWER_CUT));
+    sim_disk_heal(sim_server_disk(g.rig.servers[server]));
+}
+
 static void step(void)
 {
     unsigned what = below(18), server = fault_below(SERVERS);
@@ -187,6 +283,10 @@ static void step(void)
         conditions_clear(g.rig.servers, SERVERS);
     if (fault_below(10) == 0)
         apply(EVENT_ENDS);
+    else if (fault_below(25) == 0)
+        cut_power_in_a_change();
+    else if (fault_below(40) == 0)
+        fail_fsyncs();
     else if (what < 7)
         publish();
     else if (what < 11)

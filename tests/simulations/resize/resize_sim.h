@@ -4,6 +4,7 @@
  * publish and consume meanwhile. Any number of servers may stop, be killed or lose power, but no disk is lost
  * and no server leaves the cluster. So no acknowledged message may be lost, and after the faults the stream
  * and the consumer must reach their targets. No confirmed ack may be forgotten.
+ * Some power cuts hit the leader just after a change has begun, and its fsyncs may fail and drop their pages.
  * After that, changes must also end while one replica stays dead.
  * Clocks, links and disks have the troubles of conditions.h.
  * Single-threaded; the seed determines the run. */

@@ -4,6 +4,7 @@
  *
  * In the environment, SEEDS sets the number of seeds, and SEED selects one. */
 #include "jetstream/assignments/converge.h"
+#include "jetstream/node/clustered/clustered_stored.h"
 #include "simulations/resize/resize_sim.h"
 #include "store/consumer/consumer_state.h"
 #include "unit.h"
@@ -14,7 +15,15 @@ static enum bug {
     NO_BUG,
     LEADER_STAYS,   /* a leader that must leave its group does not hand over */
     ACKS_FORGOTTEN, /* a consumer's state is empty when it is read from a file or a snapshot */
+    OLD_ASSIGNMENT, /* after a power cut, a stream runs alone although it has founded a Raft group */
 } bug;
+
+bool __real_js_stored_has_unknown_log(const struct js_clustered *c);
+bool __wrap_js_stored_has_unknown_log(const struct js_clustered *c);
+bool __wrap_js_stored_has_unknown_log(const struct js_clustered *c)
+{
+    return bug != OLD_ASSIGNMENT && __real_js_stored_has_unknown_log(c);
+}
 
 void __real_converge_next(const struct converge_input *in, struct converge_step *step);
 void __wrap_converge_next(const struct converge_input *in, struct converge_step *step);
@@ -47,9 +56,15 @@ static void forgotten_acks_are_found(void)
     CU_ASSERT(sim_seeds_find_bug(&bug, ACKS_FORGOTTEN, SEARCHED_SEEDS, resize_sim));
 }
 
+static void a_stream_that_runs_past_its_log_is_found(void)
+{
+    CU_ASSERT(sim_seeds_find_bug(&bug, OLD_ASSIGNMENT, SEARCHED_SEEDS, resize_sim));
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(nothing_is_lost_and_every_change_ends),
     UNIT_TEST(a_move_that_never_ends_is_found),
     UNIT_TEST(forgotten_acks_are_found),
+    UNIT_TEST(a_stream_that_runs_past_its_log_is_found),
 };
 UNIT_MAIN("scaling and moving beside crashes", tests)

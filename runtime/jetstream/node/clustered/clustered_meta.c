@@ -349,6 +349,8 @@ bool js_clustered_has_all_commits(const struct js_clustered *c)
  * waited for them. */
 static void caught_up(struct js_clustered *c)
 {
+    if (!c->settled)
+        js_stored_compare_logs(c);
     /* After an earlier failure, `recover` settles the table instead. */
     if (!c->failed && !meta_engine_settle(c->table))
         js_clustered_out_of_memory(c);

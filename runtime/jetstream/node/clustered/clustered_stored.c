@@ -20,6 +20,7 @@ struct clustered_stored {
     bool current;
     bool reviewed;            /* The first review_all has ended. */
     bool had_log;             /* the meta group had files at the start */
+    bool has_unknown_log;     /* see js_stored_has_unknown_log */
     struct files_list groups; /* the Raft groups that had directories at the start */
     /* The entries of `groups` that no assignment has named. They are kept until the table is current. */
     struct names unnamed;
@@ -75,6 +76,36 @@ void js_stored_sync_marks(const struct js_clustered *c)
 bool js_stored_had_log(const struct js_clustered *c)
 {
     return c->stored->had_log;
+}
+
+/* ---- Raft logs that are ahead of the table ---- */
+
+static bool has_stored_log(const struct clustered_stored *d, const struct asset_group *g)
+{
+    return group_has_log(g) && names_get(&d->unnamed, g->name) != NULL;
+}
+
+void js_stored_compare_logs(struct js_clustered *c)
+{
+    struct clustered_stored *d = c->stored;
+    size_t stored = 0, assigned = 0;
+    for (size_t i = 0; i < d->unnamed.count; i++) {
+        slice name = d->unnamed.items[i].name;
+        stored += slice_starts(name, SLICE_LIT("S-")) || slice_starts(name, SLICE_LIT("C-"));
+    }
+    for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
+        assigned += has_stored_log(d, &w.stream->now->group);
+        for (size_t i = 0; i < w.stream->consumers.count; i++) {
+            const struct asset_consumer *k = w.stream->consumers.items[i].value;
+            assigned += k->now != NULL && has_stored_log(d, &k->now->group);
+        }
+    }
+    d->has_unknown_log = assigned < stored;
+}
+
+bool js_stored_has_unknown_log(const struct js_clustered *c)
+{
+    return c->stored->has_unknown_log;
 }
 
 /* ---- one stream ---- */

@@ -256,11 +256,12 @@ static enum copy_fact stored_consumers_differ(const struct js_clustered *c, cons
 
 /* Returns whether the stored stream or its consumers differ from the table. A stream whose assignment was
  * just updated counts as different too, because only the review of all streams starts a waiting stream
- * together with its consumers. */
+ * together with its consumers. So does every stream beside an unknown Raft log, which may be its own: the
+ * stream would take messages past that log, and lose them when it returns to the group. */
 static enum copy_fact differs_from_table(const struct js_clustered *c, const struct found_stream *s)
 {
     const struct stream_assignment *a = s->known->now;
-    if (is_assignment_of_stored(s->copy->old, s) ||
+    if (is_assignment_of_stored(s->copy->old, s) || js_stored_has_unknown_log(c) ||
         (!group_has_log(&a->group) && retention_rules_differ(&s->config, &a->config)))
         return COPY_YES;
     return stored_consumers_differ(c, s);
