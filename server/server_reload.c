@@ -284,9 +284,8 @@ bool server_reload(struct server *s, struct options *options, char *err)
                                         .member = s->jetstream != NULL &&
                                                   js_view_options(s->jetstream)->clustering.on};
     options_compare(s->options, options, bound, arena, diff);
-    if (diff->error != NULL || !jetstream_may_reload(s->jetstream, options, err, SETTINGS_ERROR_MAX)) {
-        if (diff->error != NULL)
-            server_fail(err, diff->error);
+    if (diff->error != NULL) {
+        server_fail(err, diff->error);
         arena_free(arena);
         options_free(options);
         return false;

@@ -70,6 +70,8 @@ struct raft_log_files {
  * *damaged tells whether something was. -ENOKEY, -EKEYREJECTED: it is encrypted; nothing was changed. */
 int raft_log_open_files(const struct raft_log_files *config, struct raft_log **out, bool *damaged);
 int raft_log_open_memory(uint64_t base, struct raft_log **out);
+/* Makes a log in memory with the entries of `from`. Returns 0 or -errno. */
+int raft_log_copy(struct raft_log *from, struct raft_log **out);
 
 /* Entry last + 1. It can be read at once and is safe after a sync. */
 static inline int raft_log_append(struct raft_log *l, slice body, int64_t wall_ns)

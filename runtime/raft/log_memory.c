@@ -116,3 +116,20 @@ int raft_log_open_memory(uint64_t index, struct raft_log **out)
     *out = &l->base;
     return 0;
 }
+
+int raft_log_copy(struct raft_log *from, struct raft_log **out)
+{
+    struct raft_log *to = NULL;
+    int rc = raft_log_open_memory(from->first - 1, &to);
+    for (uint64_t i = from->first; rc == 0 && i <= from->last; i++) {
+        slice body;
+        rc = raft_log_read(from, i, &body);
+        if (rc == 0)
+            rc = raft_log_append(to, body, from->read_wall);
+    }
+    if (rc == 0)
+        *out = to;
+    else
+        raft_log_close(to);
+    return rc;
+}

@@ -836,6 +836,9 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
     n->files.port = c->port;
     n->files.is_read_early = !c->raft.managed;
     n->config.opening_port = NULL;
+    n->config.former_log = NULL;
+    if (rc == 0 && c->former_log != NULL && !fresh)
+        rc = raft_log_copy(c->former_log, &n->log);
     if (rc == 0)
         rc = load_state(n, c, fresh, &stored, ids);
     if (rc == 0 && closed != NULL && closed->discards)
@@ -868,6 +871,12 @@ bool raft_node_time_of(struct raft_node *n, uint64_t index, int64_t *wall)
 int raft_node_open(const struct raft_node_config *c, int64_t now, int64_t wall, struct raft_node **out)
 {
     return raft_node_load(c, NULL, now, wall, out);
+}
+
+struct raft_log *raft_node_copy_log(struct raft_node *n)
+{
+    struct raft_log *copy = NULL;
+    return n->volatile_log && raft_log_copy(n->log, &copy) == 0 ? copy : NULL;
 }
 
 void raft_node_adopt(struct raft_node *n, void *ctx, int64_t wall)

@@ -20,6 +20,7 @@
 
 struct disk;
 struct storage_port;
+struct raft_log;
 struct raft_log_keys;
 struct raft_node;
 
@@ -52,6 +53,9 @@ struct raft_node_config {
     bool keep_commit;  /* the meta group: commit.idx */
     bool was_open; /* this process may have had the directory open before, and the journal may hold its writes
                     */
+    /* NULL, or the result of raft_node_copy_log for this member, whose log is volatile. The node copies it.
+     */
+    struct raft_log *former_log;
     struct raft_config raft;
     struct raft_peers boot; /* the members when the folder does not say; size 0: fail without */
     const struct raft_host *host;
@@ -72,6 +76,9 @@ int raft_node_reopen(struct raft_node **n, int64_t now, int64_t wall, uint64_t s
 /* Before a node is closed whose files stay: hands the names and peers that no sync has carried to the
  * storage. */
 void raft_node_leave_files(struct raft_node *n);
+/* Returns a copy of a volatile log, with which the member can open again after a close, or NULL. The caller
+ * closes it. */
+struct raft_log *raft_node_copy_log(struct raft_node *n);
 /* Nothing more is written; it waits for a draft that the storage has. */
 void raft_node_close(struct raft_node *n);
 

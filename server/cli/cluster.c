@@ -190,10 +190,9 @@ static void run_step_down(void)
 static void request_server_departure(slice subject, slice body, const char *waiver, const char *advice)
 {
     slice reply =
-        api_try(subject, flag_on(waiver) ? body : json_set(body, "midge_keep_copies", SLICE_LIT("true")));
-    /* The meta leader is configured with `keep_last_copies`, so the check must be turned off explicitly. */
-    if (api_error(reply) == API_PEER_REMAP && flag_on(waiver))
-        reply = api_try(subject, json_set(body, "midge_keep_copies", SLICE_LIT("false")));
+        api_try(subject, json_set(body, "midge_keep_copies", slice_str(flag_on(waiver) ? "false" : "true")));
+    if (api_error(reply) == API_INVALID_JSON && flag_on(waiver))
+        reply = api_try(subject, body);
     if (api_error(reply) == API_PEER_REMAP)
         cli_fail(CLI_FAILED, "server %s: %.*s. Nothing was changed: %s with --%s", operand(0),
                  CLI_S(json_get_text(reply, "error.description")), advice, waiver);

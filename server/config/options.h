@@ -177,7 +177,6 @@ struct opt_jetstream {
     bool acks_written; /* `replica_ack: written` */
     bool balance_leaders;
     bool pin_settings;
-    bool keep_last_copies, keep_memory_streams, require_mounts;
     bool expire_to_dead_letter, start_seq_once, exclusive_copies;
 };
 

@@ -778,9 +778,6 @@ static void compare_jetstream(struct compare *c)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream limits");
     if (!same_tier(&a->tier, &b->tier))
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream tier");
-    if (a->keep_memory_streams != b->keep_memory_streams)
-        changed(c, 0, "Reloaded: JetStream keep_memory_streams = %s",
-                b->keep_memory_streams ? "true" : "false");
     if (a->pin_settings != b->pin_settings)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream pin_settings = %s",
                 b->pin_settings ? "true" : "false");

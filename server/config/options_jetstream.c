@@ -317,7 +317,7 @@ static const struct opt_key keys[] = {
     OPT_KEY("enabled enable", OPT_FIELD(OPT_BOOL, enabled), OPT_UNSET("`true`"),
             OPT_REACH(OPT_LIVE, OPT_UNRELATED), "`false` turns JetStream off although the block is present."),
     OPT_KEY("store_dir store storedir", OPT_SET("string", opt_set_store_dir),
-            OPT_UNSET("a temporary directory"), OPT_RESTART_CUSTOM,
+            OPT_UNSET("`~/.local/state/midge`, or a temporary directory"), OPT_RESTART_CUSTOM,
             "Directory under which the data is kept, in `jetstream/`. Always set it in production."),
     OPT_KEY("max_memory_store max_mem_store max_mem", OPT_SET("size", set_max_memory),
             OPT_UNSET("75% of RAM, or of the cgroup limit or `GOMEMLIMIT` if lower"),
@@ -388,14 +388,9 @@ static const struct opt_key keys[] = {
         OPT_REACH(OPT_LIVE, OPT_UNRELATED),
         "midge only. Keep the `midge.` settings that an update of a stream or consumer omits, unless it has "
         "`midge.pin: false`."),
-    SWITCH(require_mounts,
-           "Refuse to start if `store_dir` lies on a volume of `/etc/fstab` that is not mounted."),
-    SWITCH(keep_last_copies, "Refuse to remove or evacuate a server if a stream would lose its data, unless "
-                             "the request has `\"midge_keep_copies\":false`."),
-    OPT_KEY("keep_memory_streams", OPT_FIELD(OPT_BOOL, keep_memory_streams), OPT_NONE,
-            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
-            "midge only. Refuse a reload that takes JetStream from an account whose memory streams have "
-            "messages."),
+    OPT_RETIRED("require_mounts"),
+    OPT_RETIRED("keep_last_copies"),
+    OPT_RETIRED("keep_memory_streams"),
     OPT_RETIRED("duplicates_first"),
     SWITCH(expire_to_dead_letter, "Outside buckets, make `auto` the default of `midge.expire_after`."),
     SWITCH(start_seq_once, "Do not apply a source's `opt_start_seq` to an origin that was created again."),

@@ -3,12 +3,12 @@
 #include "base/duration.h"
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
-#include "base/mounts.h"
 #include "client/login_record.h"
 #include "jetstream/node/view.h"
 #include "server/process/processors.h"
 #include "base/size.h"
 #include "server/wiring/mqtt.h"
+#include "server/wiring/store_place.h"
 #include "server/wiring/tier.h"
 
 #include <midge/subject.h>
@@ -67,20 +67,6 @@ static int64_t storage_for_streams(struct disk *disk, const char *dir)
     if (strcmp(path, dir) == 0)
         nftw(dir, add_size, 16, FTW_PHYS);
     return ((int64_t)free_bytes + store_bytes) / 4 * 3;
-}
-
-/* Returns the configured store directory, or else the temporary directory that the Go server would choose. */
-static const char *store_dir(const struct options *o, struct log *log, char temporary[DISK_PATH_MAX])
-{
-    const struct opt_jetstream *js = &o->jetstream;
-    const char *tmp = getenv("TMPDIR");
-    if (js->store_dir.len > 0)
-        return (const char *)js->store_dir.ptr;
-    log_wrn(log, "Temporary storage directory used, data could be lost on system reboot");
-    bool sized = js->has_max_memory && js->max_memory > 0 && js->has_max_storage && js->max_storage > 0;
-    snprintf(temporary, DISK_PATH_MAX, "%s%s", tmp != NULL && tmp[0] != '\0' ? tmp : "/tmp",
-             sized ? "" : "/nats");
-    return temporary;
 }
 
 static struct js_server_limits limits_of(const struct options *o)
@@ -162,51 +148,6 @@ bool jetstream_is_clustered(const struct options *o)
             jetstream_has_hub(o));
 }
 
-/* Warns if the store lies on a volume that is not mounted, because the server would then look new. With
- * require_mounts it returns false with a message instead. */
-static bool check_mount(const struct opt_jetstream *js, struct client_host *h, const char *dir,
-                        char err[JETSTREAM_ERROR_MAX])
-{
-    char point[DISK_PATH_MAX];
-    if (!mounts_find_missing(h->env->disk, dir, point))
-        return true;
-    if (js->require_mounts)
-        snprintf(err, JETSTREAM_ERROR_MAX,
-                 "Can't start JetStream: the store lies on \"%.200s\", which is in fstab but is not mounted. "
-                 "Mount it, or set jetstream.require_mounts to false",
-                 point);
-    else
-        log_wrn(h->log,
-                "The store lies on \"%s\", which is in fstab but is not mounted, so JetStream starts without "
-                "that volume's streams. jetstream.require_mounts refuses such a start",
-                point);
-    return !js->require_mounts;
-}
-
-/* Returns whether the account has JetStream under the new options. While JetStream is enabled, a reload never
- * takes it from $G, and in operator mode the account's JWT decides. */
-static bool keeps_jetstream(const void *options, slice account)
-{
-    const struct options *o = options;
-    bool keeps = opt_operator_mode(&o->operator) || slice_eq_str(account, ACCOUNT_GLOBAL);
-    for (size_t i = 0; !keeps && i < o->account_count; i++)
-        keeps = o->accounts[i].jetstream.enabled && slice_eq(o->accounts[i].name, account);
-    return keeps && o->jetstream.enabled;
-}
-
-bool jetstream_may_reload(const struct js_node *n, const struct options *o, char *err, size_t size)
-{
-    slice account = n != NULL && o->jetstream.keep_memory_streams
-                        ? js_view_memory_at_risk(n, keeps_jetstream, o)
-                        : SLICE_EMPTY;
-    if (account.len > 0)
-        snprintf(err, size,
-                 "account \"%.*s\" would lose JetStream, and the messages of its memory streams. Purge or "
-                 "delete those first, or set jetstream.keep_memory_streams to false",
-                 LOG_SLICE(slice_first(account, 64)));
-    return account.len == 0;
-}
-
 static void add_login_secret(void *host, slice volume, bool is_own)
 {
     login_record_add_secret(host, volume, is_own);
@@ -227,9 +168,9 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
     }
     if (hub && !shared)
         log_inf(h->log, "Standalone server started in clustered mode do not support extending domains");
-    char temporary[DISK_PATH_MAX];
-    const char *dir = store_dir(o, h->log, temporary);
-    if (!check_mount(js, h, dir, err))
+    char chosen[DISK_PATH_MAX];
+    const char *dir = store_place_choose(js, h->env->disk, h->log, chosen, err, JETSTREAM_ERROR_MAX);
+    if (dir == NULL)
         return NULL;
     const struct js_node_options no = {
         .env = h->env,
@@ -251,7 +192,6 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .max_queued_bytes = (uint64_t)o->mqtt.max_queued_bytes,
         .queues_give_way_to_all = o->mqtt.queues_give_way_to_all,
         .pins_settings = js->pin_settings,
-        .keeps_last_copies = js->keep_last_copies,
         .expires_to_dead_letter = js->expire_to_dead_letter,
         .start_seq_once = js->start_seq_once,
         .exclusive_copies = js->exclusive_copies,

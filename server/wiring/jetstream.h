@@ -37,8 +37,4 @@ bool jetstream_map_domain(const struct options *o, struct accounts_config *confi
  * options. */
 const char *opt_check_default_domains(const struct options *o);
 
-/* [control thread] Returns false with a message if `keep_memory_streams` refuses these options. The node may
- * be NULL. */
-bool jetstream_may_reload(const struct js_node *, const struct options *, char *err, size_t size);
-
 #endif

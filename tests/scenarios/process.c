@@ -41,8 +41,11 @@ static void child_exec(char *const argv[], const struct process_options *o, pid_
         setenv("SSL_CERT_FILE", o->roots, 1);
         setenv("SSL_CERT_DIR", o->roots, 1);
     }
-    if (o->tmp != NULL)
+    if (o->tmp != NULL) {
         setenv("TMPDIR", o->tmp, 1);
+        setenv("HOME", o->tmp, 1); /* The user may have a store there. */
+        unsetenv("XDG_STATE_HOME");
+    }
     syscall(SYS_close_range, 3, ~0u, 0); /* musl has no function for it */
     if (chdir(o->dir) == 0)
         execv(argv[0], argv);

@@ -1351,7 +1351,6 @@ def test_cluster(p):
             "accounts { A { jetstream: on, users: [{user: a, password: a}] }\n"
             "$SYS { users: [{user: s, password: s}] } }\n"
             f"server_tags: n{i}\n"
-            + ("" if p.program == GO else "safe_defaults: 0.6.0\n")  # --lose-data overrides keep_last_copies.
             + (f"http: 127.0.0.1:{monitor}" if i == 2 else ""), f"n{i}"))
     system = ["--user", "s", "--password", "s"]
     p.run("health", f"http://127.0.0.1:{monitor}", "--wait", "60s")

@@ -40,15 +40,20 @@ start_with_fstab() { # start_with_fstab CONFIGURATION [AWAITED_LINE]
     wait_for "${2:-Server is ready}|\[FTL\]" "$work/log" >/dev/null
     stop_all
 }
-start_with_fstab "safe_defaults: 0.6.0, jetstream { store_dir: '$work/link/new/store' }"
+start_with_fstab "jetstream { store_dir: '$work/link/new/store' }"
 check 'a store on a volume that is not mounted is refused' grep -q 'FTL.*empty volume", which is in fstab' "$work/log"
 check 'nothing is written there' test ! -e "$work/link/new"
-start_with_fstab "safe_defaults: 0.6.0, jetstream { store_dir: '$work/empty volume 2', tier { url: 'file://$work/link/tier' } }" 'tier (cannot|is ready)'
+start_with_fstab "jetstream { store_dir: '$work/empty volume 2', tier { url: 'file://$work/link/tier' } }" 'tier (cannot|is ready)'
 check 'a store beside that volume starts' test -d "$work/empty volume 2/jetstream"
 check 'a tier on that volume is not used' grep -q 'tier cannot be used.*is in fstab' "$work/log"
 check 'nothing is written there either' test ! -e "$work/link/tier"
+mkdir "$work/link/jetstream"
 start_with_fstab "jetstream { store_dir: '$work/empty volume' }"
-check 'by default the start only warns' grep -q 'WRN.*is in fstab but is not mounted' "$work/log"
+check 'an empty directory is no store' grep -q 'FTL.*which is in fstab' "$work/log"
+cp -a "$work/empty volume 2/jetstream" "$work/link/"
+start_with_fstab "jetstream { store_dir: '$work/empty volume' }"
+check 'a store that exists there is used' grep -q 'Server is ready' "$work/log"
+check 'that start warns' grep -q 'WRN.*is in fstab but is not mounted' "$work/log"
 
 start_on_odd_disk() { # start_on_odd_disk DIRECTORY_ERROR [ADDRESS]
     rm -f "$work/log"
@@ -87,6 +92,22 @@ publishes_until() { # publishes_until TEXT
     done
     false
 }
+
+# shellcheck disable=SC2317 # called through check
+syncs_each_publish() {
+    local i
+    for ((i = 0; i < 20; i++)); do
+        : >"$work/syncs"
+        answers s x '"seq"' && test -s "$work/syncs" || return
+    done
+}
+FUSE_SYNCS=$work/syncs start_on_odd_disk fuse
+open_client 3 "$port"
+say 3 'CONNECT {"verbose":false}\r\nSUB reply 1\r\n'
+check 'a stream is created on FUSE' answers "\$JS.API.STREAM.CREATE.S" "$(create 100000)" did_create
+check 'an fsync of the journal precedes each ack there' syncs_each_publish
+stop_all
+
 SLOW_WHILE=$work/slow-now start_on_odd_disk slow
 open_client 3 "$port"
 say 3 'CONNECT {"verbose":false}\r\nSUB reply 1\r\n'

@@ -102,7 +102,7 @@ struct js_replace_request {
     slice id;             /* for JS_SERVER_REMOVE: its id; empty: use `peer` */
     bool wait;            /* keep the server until the others have the data */
     bool keep_copies;     /* for JS_SERVER_REMOVE: refuse what meta_lead_check_leave refuses */
-    bool gives_up_copies; /* The request overrides the server's `keep_last_copies`. */
+    bool gives_up_copies; /* The streams that only that server holds begin again, empty. */
 };
 
 struct js_move_request {

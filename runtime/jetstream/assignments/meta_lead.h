@@ -99,8 +99,16 @@ bool meta_lead_move_stream(struct meta_lead *, const struct meta_request *, slic
 bool meta_lead_replace_peer(struct meta_lead *, const struct meta_request *, slice stream, slice consumer,
                             slice peer, bool wait, struct js_failure *);
 /* Reassigns all that a server runs, as far as other servers have room. Without `wait` the server has left
- * the meta group; with `wait` it is being drained. */
+ * the meta group; with `wait` it is being drained. A file stream that has no other copy keeps its assignment,
+ * and *awaits* that server. */
 bool meta_lead_leave_server(struct meta_lead *, slice peer, bool wait, int64_t now, struct js_failure *);
+/* Works like meta_lead_leave_server without `wait`, but such streams begin again, empty. */
+bool meta_lead_give_up_server(struct meta_lead *, slice peer, int64_t now, struct js_failure *);
+/* Returns whether the stream awaits servers that have left the meta group. */
+bool meta_lead_awaits_removed(struct meta_lead *, const struct stream_assignment *);
+/* Assigns such a stream to other servers, on which it begins again, empty. */
+bool meta_lead_begin_again(struct meta_lead *, const struct stream_assignment *, int64_t now,
+                           struct js_failure *);
 /* Checks what meta_lead_leave_server would do, without proposing anything. Fails with JS_ERR_PEER_REMAP and a
  * list of names if a stream or durable consumer would lose its only replica or, with `wait`, if a stream
  * would get no replacement. */

@@ -10,6 +10,7 @@ struct leaving {
     struct peer_set ids;
     bool wait;                   /* The servers stay until the others have the data. */
     bool may_return;             /* The servers remain members of the cluster. */
+    bool gives_up;               /* An operator has given up the only copies on these servers. */
     size_t replicas;             /* The group grows to this size if enough servers are available. */
     const struct peer_set *only; /* The only servers that may be added, or NULL for any. */
     int64_t now;
@@ -128,15 +129,25 @@ static bool can_hand_over_ephemeral(const struct meta_lead *l, const struct asse
     return false;
 }
 
-/* Builds the group without the leaving servers. Returns false if nothing would change or no server would be
- * left. */
+/* Returns whether a file stream has all its copies on servers that have left the cluster. It then keeps its
+ * assignment, so that it stays offline until one of them returns. */
+static bool awaits_removed(const struct meta_lead *l, const struct stream_assignment *a,
+                           const struct leaving *w)
+{
+    const struct copies c = locate_replicas(&l->placement_view, &a->group, &w->ids);
+    return a->config.storage == STORE_FILE && !w->wait && !w->may_return && !w->gives_up && c.leaves &&
+           !c.stays;
+}
+
+/* Builds the group without the leaving servers. Returns false if nothing would change, or if no server or no
+ * copy would be left. */
 static bool reassign(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
                      struct group_builder *d)
 {
     const struct asset_group *g = &a->group;
     struct peer_set base = target_or_current_peers(g), stay = base, excluded = {0}, next;
     slice cluster = g->has_desired ? g->desired.cluster : g->cluster;
-    if (!regroup_begin(d, g))
+    if (awaits_removed(l, a, w) || !regroup_begin(d, g))
         return false;
     for (size_t i = 0; i < w->ids.count; i++)
         peer_set_remove(&stay, w->ids.ids[i]);
@@ -297,6 +308,14 @@ bool meta_lead_leave_server(struct meta_lead *l, slice peer, bool wait, int64_t 
     return each_stream(l, leave, &w, f);
 }
 
+bool meta_lead_give_up_server(struct meta_lead *l, slice peer, int64_t now, struct js_failure *f)
+{
+    struct leaving w = {.gives_up = true, .now = now};
+    peer_set_add(&w.ids, peer);
+    lead_refresh(l, true);
+    return each_stream(l, leave, &w, f);
+}
+
 /* Appends a name to the failure's list. Returns false when the list is full. */
 static bool list_asset(struct js_failure *f, const struct stream_assignment *a, slice consumer)
 {
@@ -372,6 +391,21 @@ static struct peer_set peers_outside_meta_group(const struct placement_state *s,
             peer_set_add(&out, all.ids[i]);
     }
     return out;
+}
+
+bool meta_lead_awaits_removed(struct meta_lead *l, const struct stream_assignment *a)
+{
+    const struct leaving w = {.ids = peers_outside_meta_group(lead_refresh(l, false), &a->group)};
+    return awaits_removed(l, a, &w);
+}
+
+bool meta_lead_begin_again(struct meta_lead *l, const struct stream_assignment *a, int64_t now,
+                           struct js_failure *f)
+{
+    const struct leaving w = {
+        .ids = peers_outside_meta_group(lead_refresh(l, true), &a->group), .gives_up = true, .now = now};
+    struct group_builder d;
+    return reassign(l, a, &w, &d) ? propose_with_consumers(l, a, &d, f) : js_fail(f, JS_ERR_PEER_REMAP);
 }
 
 static bool repair(struct meta_lead *l, const struct asset_stream *s, const struct leaving *how,

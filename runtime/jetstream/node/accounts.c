@@ -6,6 +6,7 @@
 #include "delivery/import.h"
 #include "jetstream/directory/account_dirs.h"
 #include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/requests/requests.h"
@@ -144,6 +145,8 @@ static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc 
         answer.failure = &why;
     }
     struct js_account *a = js_account_find(n, task->account);
+    if (a != NULL && answer.failure == NULL)
+        js_dormant_drop(a, SLICE_EMPTY);
     if (a != NULL && a->state == JS_ACCOUNT_ON && answer.failure == NULL)
         js_load_mark_recovered(a, SLICE_EMPTY);
     js_api_done(task, &answer, js_node_wall(n));
@@ -172,6 +175,11 @@ static void closed(struct js_goal *g)
     struct js_account *a = g->account;
     if (g->want == JS_WANT_REMOVED && g->result == JS_GOAL_ENDED)
         js_api_stream_deleted(a->node->api, a->account->name, g->name, js_node_wall(a->node));
+    if (g->dormant != NULL && names_put(&a->dormant, g->dormant->config.name, g->dormant))
+        g->dormant = NULL;
+    if (g->dormant != NULL)
+        log_err(a->node->options.log, "out of memory: stream '%.*s > %.*s' loses what it has in memory",
+                LOG_SLICE(a->account->name), LOG_SLICE(g->name));
     count_stream_closed(a, g->rc);
 }
 
@@ -185,6 +193,7 @@ static void close_all(struct js_account *a, bool destroy)
         struct js_goal *g = js_goal_new(destroy ? JS_WANT_REMOVED : JS_WANT_CLOSED, name, SLICE_EMPTY);
         if (g != NULL) {
             g->advises = destroy;
+            g->goes_dormant = !destroy;
             g->why = JS_REMOVAL_DELETED;
             g->finished = closed;
             a->closing += js_goal_post(g, a); /* Posting the goal cannot fail for a hosted stream. */
@@ -198,7 +207,8 @@ static void close_all(struct js_account *a, bool destroy)
     count_stream_closed(a, STORE_OK);
 }
 
-/* Begins to close the account's streams, each on its own loop. Their files stay. */
+/* Begins to close the account's streams, each on its own loop. Their files stay, and so does what they have
+ * in memory (hosted/dormant.h). */
 static void disable(struct js_account *a)
 {
     JS_ASSERT_API_LOOP(a->node);
@@ -207,7 +217,8 @@ static void disable(struct js_account *a)
     if (in_memory > 0)
         log_wrn(
             a->node->options.log,
-            "Account '%.*s' has lost JetStream, so this server drops the %llu bytes of its memory streams",
+            "Account '%.*s' has lost JetStream. This server keeps the %llu bytes of its memory streams until "
+            "it has JetStream again, it is purged, or the server stops",
             LOG_SLICE(a->account->name), (unsigned long long)in_memory);
     a->state = JS_ACCOUNT_ENDING;
     atomic_store(&a->has_jetstream, false);
@@ -399,6 +410,8 @@ void js_account_free(struct js_account *a)
 {
     js_load_end(a);
     js_early_free(a);
+    js_dormant_drop(a, SLICE_EMPTY);
+    free(a->dormant.items);
     js_load_mark_recovered(a, SLICE_EMPTY);
     sub_free(a->enqueue_sub);
     free(a->streams.items);

@@ -70,7 +70,6 @@ struct js_node_options {
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     bool queues_give_way_to_all;                    /* see struct queue_limits */
     bool pins_settings;                             /* see js_metadata_pin_all */
-    bool keeps_last_copies;                         /* the default of a request's `midge_keep_copies` */
     bool expires_to_dead_letter;                    /* see struct stream_options */
     bool start_seq_once, exclusive_copies;          /* see struct sourcing_options */
     bool mqtt_edge;                                 /* delivery/mqtt_edge.h */

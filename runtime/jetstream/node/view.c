@@ -58,18 +58,6 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
     }
 }
 
-slice js_view_memory_at_risk(const struct js_node *n, bool (*keeps)(const void *ctx, slice account),
-                             const void *ctx)
-{
-    for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
-        const slice name = slice_make(a->name, a->name_len);
-        if (atomic_load(&a->has_jetstream) && account_usage_local(&a->usage, USAGE_ALL, STORE_MEMORY) > 0 &&
-            !keeps(ctx, name))
-            return name;
-    }
-    return SLICE_EMPTY;
-}
-
 bool js_view_cluster_captures(const struct js_node *n, slice account, slice subject)
 {
     return n->options.clustering.on && meta_captures(n->meta, account, subject);

@@ -32,10 +32,6 @@ struct net_loop *js_view_api_loop(const struct js_node *);
 /* [API loop] Calls `fn` for each account that has JetStream. */
 void js_view_accounts(const struct js_node *, void (*fn)(void *ctx, const struct js_account_view *),
                       void *ctx);
-/* [any] Returns the name of an account that has messages in memory streams here and that `keeps` rejects, or
- * an empty slice. The name lives as long as the node. */
-slice js_view_memory_at_risk(const struct js_node *, bool (*keeps)(const void *ctx, slice account),
-                             const void *ctx);
 /* [any] Returns the result of meta_captures in a cluster, and false on a standalone server. */
 bool js_view_cluster_captures(const struct js_node *, slice account, slice subject);
 /* [API loop] Returns the number of requests in the API queues of the accounts. */

@@ -82,6 +82,7 @@ struct raft_node_config js_group_node_config(const struct js_group_config *g)
     return (struct raft_node_config){
         .group = g->name,
         .block_size = RAFT_LOG_BLOCK,
+        .former_log = g->former_log,
         .raft = {.managed = true,
                  .initializing = g->fresh,
                  .preferred = g->preferred,

@@ -47,6 +47,7 @@ struct js_group_config {
     bool fresh;
     bool preferred;                 /* chosen as the first leader, so it campaigns at once */
     bool learner;                   /* joins a group that has data, and does not vote until it is a member */
+    struct raft_log *former_log;    /* as in struct raft_node_config */
     const struct raft_upper *upper; /* The callbacks, which are copied. */
     void *ctx;
 };

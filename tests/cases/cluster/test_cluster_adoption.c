@@ -223,9 +223,9 @@ static void expect_one_item(unsigned server)
 
 static void a_delete_of_the_empty_stream_spares_the_removed_servers_copy(void)
 {
-    char peer[32];
+    char peer[64];
     unsigned host = stop_only_copy(), other = (host + 1) % 3;
-    snprintf(peer, sizeof peer, "{\"peer\":\"s%u\"}", host + 1);
+    snprintf(peer, sizeof peer, "{\"peer\":\"s%u\",\"midge_keep_copies\":false}", host + 1);
     CU_ASSERT_FATAL(rig_await_system(&rig, other, "$JS.API.SERVER.REMOVE", peer, "\"success\":true"));
     demand(other, "$JS.API.STREAM.INFO.S", "", "\"messages\":0,");
     demand(other, "$JS.API.STREAM.DELETE.S", "", "\"success\":true");

@@ -149,7 +149,8 @@ static void the_only_replica_is_not_dropped_while_it_is_down(void)
     rig_close(&rig);
 }
 
-/* The operator gives the messages up by removing the server from the cluster. */
+/* The operator gives the messages up by removing the server from the cluster, and letting the stream begin
+ * again. */
 static void the_removal_of_its_server_ends_that_wait(void)
 {
     rig_open(&rig, 1, 3, "");
@@ -161,6 +162,7 @@ static void the_removal_of_its_server_ends_that_wait(void)
     rig_kill(&rig, order[0]);
     CU_ASSERT(rig_await(&rig, order[1], "$JS.API.STREAM.PEER.REMOVE.S", peer(order[0]), "\"success\":true"));
     CU_ASSERT(rig_await_system(&rig, order[1], "$JS.API.SERVER.REMOVE", peer(order[0]), "\"success\":true"));
+    CU_ASSERT(rig_await(&rig, order[1], "$JS.API.STREAM.BEGIN_AGAIN.S", "", "\"success\":true"));
     rig_run(&rig, 20 * RIG_SECOND);
     CU_ASSERT(rig_publish(&rig, order[1], 1, 1, 1, 20));
     CU_ASSERT(rig_await(&rig, order[1], "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", "message-1-"));

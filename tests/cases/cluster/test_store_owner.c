@@ -425,8 +425,8 @@ static void no_former_replica_is_adopted(void)
 static void the_only_copy_on_a_removed_server_is_set_aside(void)
 {
     unsigned s = open_cluster("1", NULL), other = (s + 1) % OPERATOR_SERVERS;
-    char body[32];
-    snprintf(body, sizeof body, "{\"peer\":\"s%u\"}", s + 1);
+    char body[64];
+    snprintf(body, sizeof body, "{\"peer\":\"s%u\",\"midge_keep_copies\":false}", s + 1);
     operator_end(&o, s, SIM_END_KILL);
     CU_ASSERT_FATAL(rig_await_system(&o.rig, other, "$JS.API.SERVER.REMOVE", body, "\"success\":true"));
     demand(other, INFO, "", "\"messages\":0,");

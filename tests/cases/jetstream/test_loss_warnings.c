@@ -345,8 +345,10 @@ static void the_removal_of_an_only_copy_is_logged(void)
         begin(3);
         request(API "STREAM.CREATE.S", "{\"name\":\"S\"}", "\"state\"");
         CU_ASSERT(rig_replicas(&rig, 0, order) == 1 && rig_lead_meta(&rig, order[2]));
-        CU_ASSERT(rig_await_system(&rig, order[2], API "SERVER.REMOVE",
-                                   text_of("{\"peer\":\"s%u\"}", order[!holds] + 1), "\"success\":true"));
+        CU_ASSERT(
+            rig_await_system(&rig, order[2], API "SERVER.REMOVE",
+                             text_of("{\"peer\":\"s%u\",\"midge_keep_copies\":false}", order[!holds] + 1),
+                             "\"success\":true"));
         end("asked to give up copies", holds);
     }
 }

@@ -148,52 +148,6 @@ static void a_start_applies_only_to_the_first_origin(void)
     play("start_seq_once: true", create_the_origin_again);
 }
 
-static void take_jetstream_away(void)
-{
-    stream("CREATE", "S", ",'storage':'memory'");
-    publish("s.a", 2);
-    rig_run(&rig, RIG_SECOND);
-    rig.limits = "disabled";
-    CU_ASSERT_EQUAL(rig_reload(&rig, 0), !is_safe);
-    if (!is_safe)
-        return;
-    rig.limits = NULL;
-    rig.jetstream = "keep_memory_streams: true, enabled: false";
-    CU_ASSERT_FALSE(rig_reload(&rig, 0));
-    rig.jetstream = "keep_memory_streams: true";
-    CU_ASSERT(rig_reload(&rig, 0) && settles_at("S", 2));
-    NEED(says(API "STREAM.PURGE.S", "", "success"));
-    rig_run(&rig, RIG_SECOND);
-    rig.limits = "disabled";
-    CU_ASSERT(rig_reload(&rig, 0));
-}
-
-static void a_reload_keeps_memory_streams(void)
-{
-    play("keep_memory_streams: true", take_jetstream_away);
-}
-
-static void a_server_keeps_the_only_replica(void)
-{
-    unsigned order[RIG_SERVERS_MAX];
-    for (unsigned n = 0; n < 2; n++) {
-        rig_open(&rig, 1, 3, n == 1 ? "keep_last_copies: true" : "");
-        NEED(says(API "STREAM.CREATE.S", "{'name':'S','subjects':['s.>']}", "'state'") &&
-             rig_publish(&rig, 0, 1, 2, 1, 20));
-        NEED(rig_replicas(&rig, 0, order) == 1 && rig_lead_meta(&rig, order[1]));
-        const char *peer = text_of("\"peer\":\"s%u\"", order[0] + 1);
-        CU_ASSERT(rig_await_system(&rig, order[1], API "SERVER.REMOVE", text_of("{%s}", peer),
-                                   n == 1 ? "10075" : "\"success\":true"));
-        if (n == 1) {
-            CU_ASSERT(settles_at("S", 2));
-            CU_ASSERT(rig_await_system(
-                &rig, order[1], API "SERVER.REMOVE",
-                text_of("{\"peer\":\"s%u\",\"midge_keep_copies\":false}", order[0] + 1), "\"success\":true"));
-        }
-        rig_close(&rig);
-    }
-}
-
 /* ---- two sites with one domain ---- */
 
 static struct sim_server *hub, *sites[2];
@@ -354,8 +308,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_job_becomes_a_dead_letter_before_max_age),
     UNIT_TEST(a_start_applies_only_to_the_first_origin),
     UNIT_TEST(a_removed_start_skips_nothing_more),
-    UNIT_TEST(a_reload_keeps_memory_streams),
-    UNIT_TEST(a_server_keeps_the_only_replica),
     UNIT_TEST(a_second_live_site_never_takes_the_consumer),
     UNIT_TEST(a_cluster_yields_only_to_another_site),
     UNIT_TEST(a_rebuilt_site_takes_the_consumer_over),

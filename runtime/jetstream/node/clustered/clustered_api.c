@@ -4,6 +4,7 @@
 #include "delivery/client_info.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered_accounts.h"
+#include "jetstream/node/clustered/clustered_begin.h"
 #include "jetstream/node/clustered/clustered_converge.h"
 #include "jetstream/node/clustered/clustered_decide.h"
 #include "jetstream/node/clustered/clustered_deferred.h"
@@ -221,6 +222,9 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
         return JS_REFUSE;
     }
+    if (scene.leader && (asked == JS_SCOPE_STREAM || asked == JS_SCOPE_STREAM_INFO) &&
+        js_clustered_find_abandoned(c, account, stream) != NULL)
+        return JS_HANDLE_HERE;
     enum js_disposition d = api_responder(&scene, asked, account, stream, consumer, why);
     if (d == JS_HANDLE_HERE && asked == JS_SCOPE_STREAM_INFO && cannot_describe(c, account, stream)) {
         js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);

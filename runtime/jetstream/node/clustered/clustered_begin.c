@@ -3,6 +3,7 @@
 #include "base/log_fields.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered_holder.h"
+#include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_run.h"
 #include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/clustered/copy_evidence.h"
@@ -19,12 +20,49 @@ static bool awaits_volume(const struct js_clustered *c, const struct asset_strea
     return v.reason == COPY_MISSING || v.reason == COPY_OUTDATED;
 }
 
+static bool has_removed_server(const struct js_clustered *c, const struct asset_group *g)
+{
+    const struct raft_status meta = js_group_state(js_cluster_meta(c->node->cluster));
+    for (size_t i = 0; i < g->peers.count; i++) {
+        slice id = g->peers.items[i];
+        if (id.len == sizeof(raft_id) && !js_group_has_member(&meta, raft_id_of((const char *)id.ptr)))
+            return true;
+    }
+    return false;
+}
+
+const struct asset_stream *js_clustered_find_abandoned(const struct js_clustered *c, slice account,
+                                                       slice stream)
+{
+    const struct asset_stream *s =
+        c->lead == NULL ? NULL : meta_engine_stream(js_clustered_table(c), account, stream);
+    return s != NULL && s->stopped == NULL && has_removed_server(c, &s->now->group) &&
+                   meta_lead_awaits_removed(c->lead, s->now)
+               ? s
+               : NULL;
+}
+
+static bool begin_on_other_servers(struct js_clustered *c, const struct asset_stream *s,
+                                   struct js_failure *why)
+{
+    if (!meta_lead_begin_again(c->lead, s->now, js_node_wall(c->node), why))
+        return false;
+    log_about(
+        c->node->options.log, LOG_WRN, log_stream(s->account, s->name),
+        "JetStream stream '%.*s > %.*s' begins again without its removed server, as a client has requested",
+        LOG_SLICE(s->account), LOG_SLICE(s->name));
+    return true;
+}
+
 bool js_clustered_begin_again(struct js_clustered *c, slice account, slice stream, struct js_failure *why)
 {
     JS_ASSERT_API_LOOP(c->node);
     if (!js_stored_is_reviewed(c) || c->staging || c->failed)
         return js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
-    const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
+    const struct asset_stream *s = js_clustered_find_abandoned(c, account, stream);
+    if (s != NULL)
+        return begin_on_other_servers(c, s, why);
+    s = meta_engine_stream(c->table, account, stream);
     if (s == NULL)
         return js_fail(why, JS_ERR_STREAM_NOT_FOUND);
     if (!awaits_volume(c, s))

@@ -5,12 +5,23 @@
  * confirmation lives in memory. It is no longer needed once the meta leader has recorded the new volume, or
  * the stream's Raft group has a log. After an earlier restart the stream waits again, and has lost nothing.
  *
+ * A stream is *abandoned* if all its copies are on servers that were removed from the cluster. The meta
+ * leader serves its requests, and assigns it to other servers.
+ *
  * Owner thread: the API loop. */
 #ifndef JETSTREAM_NODE_CLUSTERED_BEGIN_H
 #define JETSTREAM_NODE_CLUSTERED_BEGIN_H
 
 #include "jetstream/node/clustered/clustered.h"
 
+#define JS_ABANDONED_TEXT                                                                                    \
+    "its only copy is on a server that was removed from the cluster. Start that server, delete the stream, " \
+    "or "                                                                                                    \
+    "let it begin again, empty, with `midge cluster begin-again`"
+
+/* Returns the stream if it is abandoned and this server is the meta leader, and otherwise NULL. */
+const struct asset_stream *js_clustered_find_abandoned(const struct js_clustered *, slice account,
+                                                       slice stream);
 /* Runs the stream and its consumers on this volume. Returns false with the failure, and without a change, if
  * the stream does not wait for a volume here. */
 bool js_clustered_begin_again(struct js_clustered *, slice account, slice stream, struct js_failure *);

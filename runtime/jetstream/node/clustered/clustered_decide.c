@@ -233,6 +233,13 @@ static bool can_run_here(struct js_clustered *c, const struct js_task *t, bool *
 static void run_or_query(struct js_clustered *c, struct js_task *t)
 {
     struct js_task_extras with = {.restore = NULL};
+    struct js_failure why = {0};
+    if (t->consumer.len == 0 && !slice_eq_str(t->subject, "$JS.API.STREAM.LIST") &&
+        js_clustered_find_abandoned(c, t->account, t->stream) != NULL) {
+        js_fail_text(&why, JS_ERR_STREAM_OFFLINE_REASON, "%s", JS_ABANDONED_TEXT);
+        complete_task(c, t, &(struct js_task_result){.failure = &why});
+        return;
+    }
     if (can_run_here(c, t, &with.lingers) || t->kind == JS_STEP_DOWN)
         js_clustered_start_task(c, t, &with);
     else if ((t->kind == JS_STREAM_INFO || t->kind == JS_CONSUMER_INFO) &&

@@ -13,6 +13,7 @@
 #include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/clustered/clustered_sweep.h"
 #include "jetstream/node/clustered/copy_evidence.h"
+#include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/control/task_queue.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -253,6 +254,15 @@ static bool make_room_for_consumer(struct js_clustered *c, const struct meta_cha
     return js_delete_local_consumer(js_account_find(c->node, m->account), surplus, JS_REMOVAL_REQUESTED);
 }
 
+/* Frees the dormant record of a stream that was deleted, or has left this server. */
+static void drop_obsolete_dormant(const struct js_clustered *c, const struct meta_change *m)
+{
+    struct js_account *a = js_account_find(c->node, m->account);
+    if (a != NULL && m->consumer == NULL &&
+        (m->effect == META_REMOVED || !js_clustered_runs_here(c, &m->stream->group)))
+        js_dormant_drop(a, m->stream->config.name);
+}
+
 /* Acts on one change of the table. Returns false on allocation failure, after which the call may be
  * repeated. */
 static bool run_change(struct js_clustered *c, const struct meta_change *m, bool again)
@@ -261,6 +271,7 @@ static bool run_change(struct js_clustered *c, const struct meta_change *m, bool
     if (m->consumer != NULL && js_clustered_restore_intercepts(c, m))
         return true;
     js_stored_note_group(c, m);
+    drop_obsolete_dormant(c, m);
     /* js_clustered_account runs the assignment when the account has been loaded. */
     if (js_clustered_lacks_account(c, m->account)) {
         if (m->consumer == NULL && m->effect != META_RUN)

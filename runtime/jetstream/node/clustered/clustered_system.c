@@ -48,25 +48,39 @@ static bool removal_keeps_replicas(struct js_clustered *c, raft_id id, bool wait
                            : meta_lead_check_leave(c->lead, slice_str(text), wait, why);
 }
 
+/* A server that has lost power or hangs counts as online for minutes, so its replies to heartbeats decide. */
+static bool is_running(struct js_clustered *c, raft_id id)
+{
+    struct raft_group *meta = js_cluster_meta(c->node->cluster);
+    struct raft_peer_status p;
+    if (id == js_cluster_self(c->node->cluster))
+        return true;
+    for (size_t i = 0; raft_peer_at(raft_node_raft(raft_group_node(meta)), i, &p); i++) {
+        if (p.id == id)
+            return js_clustered_is_online(c, slice_make(&id, sizeof id)) &&
+                   raft_group_now(meta) - p.last_heard < 3 * RAFT_BEAT;
+    }
+    return false;
+}
+
 void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct js_failure why = {0};
     raft_id id = find_requested_member(c, &t->replace);
     bool loses_copies = id != 0 && !removal_keeps_replicas(c, id, t->replace.wait, &why);
-    bool by_default =
-        c->node->options.keeps_last_copies && !t->replace.gives_up_copies && !t->replace.keep_copies;
-    if (loses_copies && by_default && c->lead != NULL)
-        log_wrn(c->node->options.log,
-                "JetStream keeps a server, because of keep_last_copies: %s. `midge cluster remove` and "
-                "`midge cluster evacuate` can override that",
-                why.text);
-    if (loses_copies && (t->replace.keep_copies || by_default)) {
+    /* A running server can still be evacuated. The streams of a dead one stay offline instead. */
+    bool can_evacuate = !t->replace.wait && !t->replace.gives_up_copies && is_running(c, id);
+    if (loses_copies && (t->replace.keep_copies || can_evacuate)) {
         complete_task(c, t, &why);
         return;
     }
     if (loses_copies && c->lead != NULL)
-        log_wrn(c->node->options.log, "JetStream was asked to give up copies with a server: %s", why.text);
+        log_wrn(c->node->options.log, "JetStream %s: %s",
+                t->replace.wait              ? "evacuates a server in part"
+                : t->replace.gives_up_copies ? "was asked to give up copies with a server"
+                                             : "removes a server, whose file streams then stay offline",
+                why.text);
     why = (struct js_failure){0};
     if (t->replace.wait) {
         evacuate(c, t, id);
@@ -160,7 +174,10 @@ void js_clustered_server_removed(struct js_clustered *c, raft_id id, bool was_cu
     if (id != 0 && c->lead != NULL) {
         char text[9];
         raft_id_text(id, text);
-        if (!meta_lead_leave_server(c->lead, slice_str(text), false, js_node_wall(c->node), &why))
+        bool gives_up = t != NULL && id == c->removal->server && t->replace.gives_up_copies;
+        int64_t now = js_node_wall(c->node);
+        if (gives_up ? !meta_lead_give_up_server(c->lead, slice_str(text), now, &why)
+                     : !meta_lead_leave_server(c->lead, slice_str(text), false, now, &why))
             log_err(c->node->options.log, "JetStream cluster leader: %s", why.text);
         why.error = JS_OK;
     }

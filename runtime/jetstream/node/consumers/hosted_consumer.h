@@ -235,7 +235,7 @@ void hosted_states_keep(struct hosted_stream *);
 enum store_rc hosted_states_restore(const struct hosted_stream *, slice consumer, int64_t created,
                                     struct consumer_store *);
 void hosted_states_forget(struct hosted_stream *, slice consumer);
-void hosted_states_free(struct hosted_stream *);
+void hosted_states_free(struct names *kept_states);
 
 /* ==== confirm.c: delays a reply about an R1 consumer until what it confirms is durable.
  *

@@ -82,9 +82,9 @@ void hosted_states_forget(struct hosted_stream *h, slice consumer)
     free_state(names_take(&h->consumers.kept_states, consumer));
 }
 
-void hosted_states_free(struct hosted_stream *h)
+void hosted_states_free(struct names *states)
 {
-    for (size_t i = 0; i < h->consumers.kept_states.count; i++)
-        free_state(h->consumers.kept_states.items[i].value);
-    free(h->consumers.kept_states.items);
+    for (size_t i = 0; i < states->count; i++)
+        free_state(states->items[i].value);
+    free(states->items);
 }

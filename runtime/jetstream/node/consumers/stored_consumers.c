@@ -55,6 +55,8 @@ bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, st
                 return false;
             hosted_warn_unrecovered(h, c->name, why->text);
         }
+        if (opened != NULL)
+            hosted_states_forget(h, c->name);
         if (opened != NULL && opened->engine != NULL)
             rewind_if_ahead_of_stream(h, opened->engine);
         if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL &&

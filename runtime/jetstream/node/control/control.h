@@ -47,6 +47,7 @@ struct stream_control {
     struct hosted_stream *predecessor; /* see hosted_stream_start_after; only while the stream is NEW */
     /* A failed removal may have left the predecessor's files in the directory. */
     bool has_remains;
+    bool keeps_store; /* Closing the stream passes its store to its dormant record. */
 
     /* These fields belong to the stream's turns. */
     struct long_task upkeep; /* Is queued while the store has a maintenance backlog. */

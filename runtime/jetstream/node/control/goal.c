@@ -3,6 +3,7 @@
 #include "base/log_fields.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/stream/policy.h"
@@ -342,7 +343,9 @@ static void end_stream(struct js_goal *g)
         hosted_consumers_advise_deleted(h);
     if (g->want == JS_WANT_SUSPENDED)
         hosted_states_keep(h);
-    g->rc = removes ? remove_asset(g, g->why) : hosted_stream_close(h, false);
+    g->rc = removes           ? remove_asset(g, g->why)
+            : g->goes_dormant ? js_dormancy_begin(g)
+                              : hosted_stream_close(h, false);
     if (removes)
         confirm_removal(g);
     else

@@ -84,6 +84,7 @@ struct js_goal {
     bool shared;   /* other servers have the same goal, and one of them may reply */
     /* The goal creates a new asset, whose assignment the meta leader removes if that fails. */
     bool revocable;
+    bool goes_dormant; /* With JS_WANT_CLOSED, `dormant` gets what the stream has only in memory. */
     /* The stream's directory may have more consumers than `consumers` lists. */
     bool lacks_consumers;
     enum js_removal_reason why;       /* The reason for JS_WANT_EMPTIED and JS_WANT_REMOVED. */
@@ -106,7 +107,8 @@ struct js_goal {
     struct js_shard *shard;
     enum js_goal_result result;
     struct js_failure failure;
-    enum store_rc rc; /* The result of closing the stream, or a disk error. */
+    struct dormant_stream *dormant; /* The goal owns it, unless `finished` takes it. */
+    enum store_rc rc;               /* The result of closing the stream, or a disk error. */
     /* This server replies, because it led the asset that it updated or removed, or because the removed asset
      * had no leader. */
     bool led;

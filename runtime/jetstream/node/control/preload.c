@@ -1,5 +1,6 @@
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/hosted/dormant.h"
 #include "jetstream/raft_groups/group_load.h"
 
 #define LOOK_AHEAD (2 * JS_OPEN_JOBS_MAX) /* The number of deferred tasks that the look-ahead examines. */
@@ -40,6 +41,8 @@ static void done(void *ctx)
 static struct js_preload *start(struct hosted_stream *h, slice name, const struct replica_config *c)
 {
     struct js_shard *s = h->shard;
+    if (dormant_log(h->dormant, c->group.name) != NULL) /* Only the stream's loop may read that log. */
+        return NULL;
     struct js_preload *p = calloc(1, sizeof *p);
     if (p != NULL)
         p->group = js_group_load_new(s->node->cluster, s->loop->index, &c->group, s->node->writer.storage);

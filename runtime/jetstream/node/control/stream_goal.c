@@ -1,6 +1,7 @@
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/replica/replica.h"
@@ -43,6 +44,7 @@ static bool subscribe(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     assert(g->step == STREAM_GOAL_SUBSCRIBE && h->engine == NULL);
+    js_dormancy_end(g);
     if (g->replica != NULL) {
         h->replica = replica_new(h, g->replica, &stream_handover_ops);
         if (h->replica == NULL)

@@ -4,6 +4,7 @@
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "store/dispose.h"
 #include "store/mem_store.h"
@@ -38,6 +39,7 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     h->control->stream = h;
     h->shard = s;
     h->js_account = a;
+    h->dormant = names_take(&a->dormant, name);
     h->requester.tell = describe_requester;
     atomic_init(&h->role.led_since, s->node->api_loop->now);
     h->turn.fn = hosted_stream_on_turn;
@@ -115,6 +117,11 @@ static enum store_rc open_memory(struct hosted_stream *h, const struct stream_co
     *store = js_refill_take(h, &hooks, &rc);
     if (*store != NULL || rc != STORE_OK)
         return rc;
+    *store = dormant_take_store(h->dormant);
+    if (*store != NULL) {
+        mem_store_move(*store, &hooks);
+        return STORE_OK;
+    }
     struct mem_store_options o = {.limits = stream_store_limits(c),
                                   .hooks = hooks,
                                   .first_seq = first_seq_of(h, c),
@@ -204,7 +211,8 @@ static void free_released_stream(struct net_task *task, struct net_loop *l)
     free(h->consumers.hosted.items);
     free(h->consumers.prepared.items);
     free(h->consumers.members.items);
-    hosted_states_free(h);
+    hosted_states_free(&h->consumers.kept_states);
+    js_dormant_free(h->dormant);
     memory_budget_follow(l->env->memory, MEMORY_QUEUES, (int64_t)h->ingest.waiting_bytes, 0);
     free(h->dir);
     epoch_retire(&l->reader, &h->control->dead, free_hosted);
@@ -261,7 +269,9 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     hosted_stream_set_state(h, HOSTED_STREAM_CLOSING);
     replica_close(h, destroy);
     struct store *store = stream_end(h->engine);
-    if (store != NULL)
+    if (store != NULL && h->control->keeps_store)
+        dormant_put_store(h->dormant, store);
+    else if (store != NULL)
         rc = destroy ? store_dispose(store, h->shard->loop->el) : store_close(store, js_shard_wall(h->shard));
     storage_unplug(h->shard->host.port);
     hosted_queues_close(h);

@@ -164,7 +164,8 @@ struct hosted_stream {
     char *dir;                              /* NULL unless it has had file storage */
     /* The backup's directory while the stream opens from a backup, and otherwise NULL. */
     const char *restored;
-    bool just_created; /* A goal has opened it as R1 since the server started. */
+    struct dormant_stream *dormant; /* what the stream had in memory before it was last closed, or NULL */
+    bool just_created;              /* A goal has opened it as R1 since the server started. */
     /* The stream's messages and prepared consumers wait for a current table, because the meta log may still
      * hold a delete of the stream; see recovery/early.c. */
     bool awaits_table;

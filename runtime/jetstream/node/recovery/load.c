@@ -6,6 +6,7 @@
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/removal.h"
+#include "jetstream/node/hosted/dormant.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/stream/policy.h"
 #include "store/storage_edit.h"
@@ -426,6 +427,43 @@ static void remove_if_empty(struct js_account *a, const char *name, const char *
         js_load_mark_recovered(a, slice_str(name));
 }
 
+/* Moves the dormant consumers of the stream to the list and into the catalog, and returns the list. */
+static struct found_consumer *add_dormant_consumers(struct js_loader *l, struct meta_stream *m,
+                                                    struct found_consumer *all)
+{
+    struct dormant_stream *d = names_get(&l->account->dormant, m->name);
+    for (struct found_consumer *c; d != NULL && d->created == m->created && (c = d->consumers) != NULL;) {
+        d->consumers = c->next;
+        c->next = all;
+        all = c;
+        l->no_memory |= meta_consumer(m, c->name) == NULL && !catalog_stored_consumer(m, c);
+    }
+    return all;
+}
+
+/* Starts to open the memory streams that the account had when it lost JetStream. */
+static void load_dormant_streams(struct js_loader *l)
+{
+    struct js_account *a = l->account;
+    struct meta_account *shown = meta_account(l->node->meta, a->account->name);
+    for (size_t i = a->dormant.count; i-- > 0;) { /* Opening a stream takes its record out. */
+        const struct dormant_stream *d = a->dormant.items[i].value;
+        struct stream_config config;
+        if (d->store == NULL || meta_stream(shown, d->config.name) != NULL)
+            continue;
+        struct meta_stream *m = stream_config_copy(&config, &d->config)
+                                    ? meta_stream_load(shown, &config, d->created, NULL)
+                                    : NULL;
+        l->no_memory = l->incomplete = l->unreadable = false;
+        if (m != NULL) {
+            recovery(l, m, add_dormant_consumers(l, m, NULL));
+        } else {
+            log_err(l->node->options.log, "out of memory for stream '%.*s'", LOG_SLICE(d->config.name));
+            stream_config_free(&config);
+        }
+    }
+}
+
 /* Reads a stored stream and its consumers into the catalog, and starts to open it. A stream that cannot be
  * read stays unrecovered. */
 static void read_stream(struct js_loader *l, const char *name)
@@ -467,7 +505,7 @@ static void read_stream(struct js_loader *l, const char *name)
         js_load_mark_recovered(l->account, slice_str(name));
         return;
     }
-    recovery(l, m, consumers);
+    recovery(l, m, add_dormant_consumers(l, m, consumers));
 }
 
 bool js_load_again(struct js_account *a, slice stream)
@@ -584,6 +622,7 @@ static void run_load(struct net_task *task, struct net_loop *loop)
         net_post(loop, task);
         return;
     }
+    load_dormant_streams(l);
     known_streams_each_missing(&l->node->root, a->account->name, mark_missing, a, l->node->options.log);
     void (*done)(struct js_account *) = l->done;
     js_load_end(a);

@@ -3,6 +3,7 @@
 #include "base/letter_case.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/group_log/role.h"
+#include "jetstream/node/hosted/dormant.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/stream/tiering.h"
 
@@ -132,7 +133,11 @@ void group_member_follow_replica_ack(struct group_member *m, bool always_synced)
 int group_member_join(struct group_member *m, const struct raft_upper *upper)
 {
     m->config.upper = upper;
+    m->config.former_log = dormant_log(m->stream->dormant, m->config.name);
     int rc = js_group_open(m->node->cluster, m->stream->shard->loop->index, &m->config, &m->group);
+    m->config.former_log = NULL;
+    if (rc == 0)
+        dormant_drop_log(m->stream->dormant, m->config.name);
     if (rc == 0)
         begin_wait_for_copy(m);
     if (rc == 0 && atomic_load(&m->node->lame_duck))

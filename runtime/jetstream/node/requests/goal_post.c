@@ -1,6 +1,7 @@
 /* The API loop's half of a goal: which hosted stream gets it, and what follows when it returns. */
 #include "base/arena.h"
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/requests/requests.h"
 
@@ -23,6 +24,7 @@ void js_goal_free(struct js_goal *g)
     if (g == NULL)
         return;
     js_waiter_free(g->client);
+    js_dormant_free(g->dormant);
     stream_config_free(&g->own.config);
     consumer_config_free(&g->own.consumer_config);
     arena_free(g->own.arena);

@@ -1,0 +1,21 @@
+/* dormancy.h: closes a stream into a dormant record (hosted/dormant.h), and opens it from one.
+ *
+ * Owner thread: the stream's loop, unless a comment names another. */
+#ifndef JETSTREAM_NODE_DORMANCY_H
+#define JETSTREAM_NODE_DORMANCY_H
+
+#include "jetstream/node/control/goal.h"
+#include "jetstream/node/hosted/dormant.h"
+
+/* Closes the goal's stream, and gives the goal what the stream had only in memory, if anything. An allocation
+ * failure is logged, and loses that part. Returns the result of closing. */
+enum store_rc js_dormancy_begin(struct js_goal *);
+/* Call it before the goal's stream opens. It prepares the stream's record for that, or frees it if the
+ * stream has been replaced or has changed its Raft group. */
+void js_dormancy_end(const struct js_goal *);
+/* [the record's owner] NULL is allowed. */
+void js_dormant_free(struct dormant_stream *);
+/* [API loop] Frees the account's record of that stream, or all its records for an empty name. */
+void js_dormant_drop(struct js_account *, slice stream);
+
+#endif
