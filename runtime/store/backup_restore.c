@@ -9,6 +9,7 @@
 #include "store/meta_file.h"
 #include "store/msg_ttl.h"
 #include "store/repair.h"
+#include "store/index_seal.h"
 #include "store/source_table.h"
 #include "store/format/record.h"
 #include "store/mem_store.h"
@@ -95,8 +96,14 @@ static enum store_rc write_sources(struct restore *r, slice sources)
     r->has_sources = sources.len > 0;
     if (!r->has_sources)
         return STORE_OK;
-    return files_path(path, r->opt.staging, SOURCE_TABLE_FILE) ? files_write_plain(r->disk, path, sources)
-                                                               : STORE_INVALID;
+    if (!files_path(path, r->opt.staging, SOURCE_TABLE_FILE))
+        return STORE_INVALID;
+    struct byte_buf file = {0};
+    buf_bytes(&file, sources.ptr, sources.len);
+    index_seal(&r->opt.store.keys, r->opt.store.host, &file);
+    enum store_rc rc = file.failed ? STORE_NO_MEMORY : files_write_plain(r->disk, path, buf_view(&file));
+    buf_free(&file);
+    return rc;
 }
 
 static enum store_rc admit(struct restore *r, uint64_t msgs, uint64_t bytes)

@@ -12,7 +12,7 @@
 
 #define SYNCS_PER_STEP 64 /* The files of an old segment, or released ones, that one step syncs. */
 /* The least time in ns between two retirements that erases cause. */
-#define ERASE_RETIRE_INTERVAL_NS INT64_C(60000000000)
+#define ERASE_RETIRE_INTERVAL_NS INT64_C(5000000000)
 /* With this many segments, group commits wait for the oldest to retire. */
 #define SEGMENTS_MAX 16
 

@@ -7,6 +7,7 @@
 #include "store/storage_job.h"
 
 #include "base/array.h"
+#include "store/index_seal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -392,6 +393,9 @@ static void check_side_file(struct check *c, const char *path, const char *shown
     enum store_rc rc = files_read(c->tree->disk, path, 1ULL << 32, &file);
     if (rc == STORE_OK) {
         c->bytes += file.len;
+        const struct store_keys keys = {.key = c->tree->opt->key, .prev_key = c->tree->opt->prev_key};
+        /* A file that does not open is empty, and so is reported below. */
+        (void)index_unseal(&keys, &file);
         enum side_fault fault = side_open(&r, buf_view(&file));
         while (fault == SIDE_GOOD)
             fault = next_entry(&r, name);

@@ -282,6 +282,8 @@ static void apply_remove(struct stream_group *g, const struct entry_remove *r, i
         return;
     if (stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
+    if (e.erase && (gone > 0 || group_is_replaying(g)))
+        group_save_after_erase(g, now);
     if (group_leads(g) && r->requester.client.len > 0)
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }

@@ -1049,15 +1049,51 @@ static void test_an_erased_message_leaves_the_journal_and_the_raft_log(void)
     static struct cluster_rig rig;
     rig_open(&rig, 1, 3, "");
     CU_ASSERT(rig_create(&rig, 0, "\"num_replicas\":3"));
-    CU_ASSERT(rig_expect(&rig, 0, "s.a", "confidential", "\"seq\":1"));
-    CU_ASSERT(rig_expect(&rig, 0, "s.a", "public", "\"seq\":2"));
-    rig_run(&rig, SECOND);
-    CU_ASSERT(count_confidential_files(rig.servers[0]) > 1);
-    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":1}", "\"success\":true"));
-    rig_run(&rig, 150 * SECOND);
-    for (unsigned i = 0; i < 3; i++)
-        CU_ASSERT_EQUAL(count_confidential_files(rig.servers[i]), 0);
+    for (unsigned seq = 1; seq < 5; seq += 2) {
+        CU_ASSERT(rig_expect(&rig, 0, "s.a", "confidential", token_format("\"seq\":%u", seq)));
+        CU_ASSERT(rig_expect(&rig, 0, "s.a", "public", "\"seq\":"));
+        rig_run(&rig, SECOND);
+        CU_ASSERT(count_confidential_files(rig.servers[0]) > 1);
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.MSG.DELETE.S", token_format("{\"seq\":%u}", seq),
+                             "\"success\":true"));
+        rig_run(&rig, 15 * SECOND);
+        for (unsigned i = 0; i < 3; i++)
+            CU_ASSERT_EQUAL(count_confidential_files(rig.servers[i]), 0);
+    }
     rig_close(&rig);
+}
+
+static void test_an_encrypted_stream_has_no_plain_index(void)
+{
+    static const char config[] =
+        LISTEN "jetstream { store_dir: \"/data\", max_file: 1G, key: k }\n" ACCOUNT("jetstream: on", "");
+    start(config);
+    struct sim_client *c = log_in("u");
+    request(c, "$JS.API.STREAM.CREATE.O", "_INBOX.r", "", "{\"name\":\"O\",\"subjects\":[\"confidential\"]}");
+    request(c, "$JS.API.STREAM.CREATE.COPY", "_INBOX.r", "",
+            "{\"name\":\"COPY\",\"sources\":[{\"name\":\"O\",\"filter_subject\":\"confidential\"}]}");
+    request(c, "$JS.API.STREAM.CREATE.S", "_INBOX.r", "",
+            "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_schedules\":true}");
+    CU_ASSERT_EQUAL(occurrences(request(c, "s.confidential", "_INBOX.r",
+                                        "Nats-Schedule: @every 1h\r\nNats-Schedule-Target: s.due\r\n", ""),
+                                "\"seq\":1"),
+                    1);
+    request(c, "confidential", "_INBOX.r", "Nats-Msg-Id: confidential\r\n", "");
+    for (int run = 0; run < 2; run++) {
+        sim_server_end(server, SIM_END_STOP);
+        CU_ASSERT_EQUAL(count_confidential_files(server), 0);
+        sim_server_again(server, config);
+        sim_server_run(server, 5 * SECOND);
+        c = log_in("u");
+        CU_ASSERT_EQUAL(
+            occurrences(request(c, "confidential", "_INBOX.r", "Nats-Msg-Id: confidential\r\n", ""),
+                        "\"duplicate\""),
+            1);
+        CU_ASSERT_EQUAL(
+            occurrences(request(c, "$JS.API.STREAM.INFO.COPY", "_INBOX.r", "", ""), "\"messages\":1,"), 1);
+    }
+    CU_ASSERT_EQUAL(in_log("could not decrypt") + in_log("Error decoding"), 0);
+    end();
 }
 
 static const struct unit_test tests[] = {
@@ -1105,5 +1141,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_an_event_has_no_bearer_jwt),
     UNIT_TEST(test_an_allocation_failure_is_no_wrong_login),
     UNIT_TEST(test_an_erased_message_leaves_the_journal_and_the_raft_log),
+    UNIT_TEST(test_an_encrypted_stream_has_no_plain_index),
 };
 UNIT_MAIN("guards", tests)

@@ -231,17 +231,12 @@ static void the_first_erase_without_a_key_warns(void)
 
 static void a_key_warns_of_what_it_does_not_cover(void)
 {
-    static const char *const configs[] = {"", ",\"allow_msg_ttl\":true", ",\"allow_msg_schedules\":true",
-                                          ",\"sources\":[{\"name\":\"O\"}]"};
-    for (unsigned i = 0; i < 8; i++) {
-        bool encrypted = i / 4;
+    for (int encrypted = 0; encrypted < 2; encrypted++) {
         open_rig(1, encrypted ? KEY : "");
-        CU_ASSERT(create(configs[i % 4]) && logged("its backup is not") == 0);
+        CU_ASSERT(create("") && logged("its backup is not") == 0);
         CU_ASSERT(
             rig_expect(r, 0, "$JS.API.STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"chunks\"}", "\"state\""));
-        CU_ASSERT_EQUAL(logged("its backup is not"), encrypted);
-        rig_stop(r, 0);
-        CU_ASSERT_EQUAL(logged("stored without encryption"), encrypted && i % 4 > 0);
+        CU_ASSERT_EQUAL(logged("its backup is not"), (unsigned)encrypted);
         close_rig();
     }
 }

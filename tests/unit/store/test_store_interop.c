@@ -271,11 +271,15 @@ static void compare(struct store *s, const struct told *t)
     }
 }
 
-/* The server has nothing to complain about in what it found. */
+/* The server has nothing to complain about in what it found, except that it rebuilds a sealed thw.db. */
 static void check_no_complaint(const struct go_server *g)
 {
     char *log = go_log(g), *save = NULL;
+    const bool is_encrypted = strstr(log, "Encryption:") != NULL;
     for (char *line = strtok_r(log, "\n", &save); line != NULL; line = strtok_r(NULL, "\n", &save)) {
+        if (is_encrypted && (strstr(line, "thw: encoded version not known") != NULL ||
+                             strstr(line, "TTL state is outdated") != NULL))
+            continue;
         bool bad =
             strstr(line, "[WRN]") != NULL || strstr(line, "[ERR]") != NULL || strstr(line, "[FTL]") != NULL;
         CU_ASSERT(!bad);

@@ -1,4 +1,5 @@
 /* The file store with keys: what is coded and how, and what a wrong key or damage leaves alone. */
+#include "store/index_seal.h"
 #include "store_blocks.h"
 
 /* covers: ST-82 ST-98 */
@@ -24,11 +25,19 @@ static void test_encrypted_files(void)
         struct side_reader r;
         int64_t expires;
         uint64_t seq;
-        CU_ASSERT_EQUAL(side_open(&r, slice_make(ttls, len)), SIDE_GOOD);
+        struct byte_buf file = {0};
+        buf_bytes(&file, ttls, len);
+        CU_ASSERT_EQUAL(side_open(&r, buf_view(&file)), SIDE_VERSION);
+        CU_ASSERT_FALSE(index_unseal(&(struct store_keys){.key = SLICE_LIT("other")}, &file));
+        buf_bytes(&file, ttls, len);
+        CU_ASSERT(
+            index_unseal(&(struct store_keys){.key = SLICE_LIT("other"), .prev_key = o.keys.key}, &file));
+        CU_ASSERT_EQUAL(side_open(&r, buf_view(&file)), SIDE_GOOD);
         CU_ASSERT_EQUAL(side_get_ttl(&r, &expires, &seq), SIDE_GOOD);
         CU_ASSERT_EQUAL(expires, FIXTURE_NOW + 3600 * SECOND);
         CU_ASSERT_EQUAL(seq, 16);
         free(ttls);
+        buf_free(&file);
         /* index.db compares the last block's plain bytes: it fits, and nobody complains. */
         s = fixture_open(&o);
         CU_ASSERT_STRING_EQUAL(f.log, "");

@@ -1,7 +1,7 @@
 #include "jetstream/node/hosted/hosted.h"
-#include "jetstream/node/hosted/plain_data.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/msg_ids.h"
+#include "store/index_seal.h"
 #include "store/source_table.h"
 #include "store/storage_edit.h"
 
@@ -66,6 +66,8 @@ enum store_rc hosted_checkpoint_load(struct hosted_stream *h, struct store *stor
     enum store_rc rc = STORE_OK;
     for (size_t i = 0; rc == STORE_OK && i < CHECKPOINT_FILES; i++) {
         rc = hosted_file_read(h, file_names[i], FILE_MAX, &bytes[i]);
+        if (!index_unseal(&h->shard->node->options.keys, &bytes[i]))
+            warn(h, "decrypt", file_names[i], STORE_WRONG_KEY);
         files[i] = buf_view(&bytes[i]);
     }
     if (rc == STORE_OK)
@@ -80,7 +82,6 @@ enum store_rc hosted_checkpoint_load(struct hosted_stream *h, struct store *stor
         (void)store_close(store, js_shard_wall(h->shard));
     h->checkpoint.due = js_shard_now(h->shard) + SAVE_INTERVAL;
     h->checkpoint.written = 0;
-    js_plain_note_files(h);
     return rc;
 }
 
@@ -93,7 +94,7 @@ static bool save(struct hosted_stream *h, enum checkpoint_file file)
     if (!files_path(path, h->dir, file_names[file]) ||
         !stream_checkpoint_write(h->engine, file, js_shard_now(h->shard), &bytes))
         return false;
-    js_plain_note_files(h); /* An update of the stream may have added files with readable data. */
+    index_seal(&h->shard->node->options.keys, &h->shard->host, &bytes);
     if (bytes.failed)
         warn(h, "write", path, STORE_NO_MEMORY);
     else if (bytes.len > 0 && file == CHECKPOINT_IDS)

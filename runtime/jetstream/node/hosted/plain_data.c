@@ -5,7 +5,7 @@
 #include "jetstream/stream/tiering.h"
 
 /* The bits of js_node.plain_warnings. */
-enum warning { OF_ERASE = 1, OF_TIER = 2, OF_BACKUP = 4, OF_FILES = 8 };
+enum warning { OF_ERASE = 1, OF_TIER = 2, OF_BACKUP = 4 };
 
 static void warn_once(const struct hosted_stream *h, enum warning kind, const char *text)
 {
@@ -28,7 +28,7 @@ void js_plain_note_erase(const struct hosted_stream *h)
         return;
     warn_once(
         h, OF_ERASE,
-        "is not encrypted, so an erased message can stay readable on the disk for some minutes, and its "
+        "is not encrypted, so an erased message can stay readable on the disk for some seconds, and its "
         "ID and subject for longer");
     if (stream_tier(h->engine) != NULL)
         warn_once(
@@ -42,13 +42,4 @@ void js_plain_note_backup(const struct hosted_stream *h)
 {
     if (has_key(h))
         warn_once(h, OF_BACKUP, "is encrypted, but its backup is not");
-}
-
-void js_plain_note_files(const struct hosted_stream *h)
-{
-    const struct stream_config *c = stream_config(h->engine);
-    if (has_key(h) && (c->allow_msg_ttl || c->allow_msg_schedules || c->sources.count > 0))
-        warn_once(h, OF_FILES,
-                  "is encrypted, but the times of its TTLs, its schedules and the names and filters of its "
-                  "sources are stored without encryption, as in the Go server");
 }

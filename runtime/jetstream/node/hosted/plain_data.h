@@ -11,7 +11,5 @@ struct hosted_stream;
 void js_plain_note_erase(const struct hosted_stream *);
 /* A client has requested a backup. */
 void js_plain_note_backup(const struct hosted_stream *);
-/* The stream has been opened, or writes the files that the Go server reads without a key. */
-void js_plain_note_files(const struct hosted_stream *);
 
 #endif

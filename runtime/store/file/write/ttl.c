@@ -2,6 +2,7 @@
 #include "store/file/write/write.h"
 
 #include "store/format/side_files.h"
+#include "store/index_seal.h"
 #include "store/msg_ttl.h"
 
 #include <errno.h>
@@ -37,6 +38,7 @@ void fs_encode_ttls(struct file_store *fs, struct byte_buf *out)
     side_put_head(out, fs->ttl.count, fs->last + 1);
     for (size_t i = 0; i < fs->ttl.count; i++)
         side_put_ttl(out, fs->ttl.items[i].at, fs->ttl.items[i].seq);
+    index_seal(&fs->keys, &fs->host, out);
 }
 
 static enum store_rc write_ttls(struct file_store *fs)
@@ -78,6 +80,7 @@ static enum store_rc read_ttls(struct file_store *fs, uint64_t *stamp)
     enum store_rc rc = files_read(fs->host.disk, path, 1ULL << 32, &b);
     if (rc == STORE_NOT_FOUND || rc == STORE_OK) {
         struct side_reader r;
+        (void)index_unseal(&fs->keys, &b); /* A file that does not open is empty, and so counts as damaged. */
         enum side_fault f = rc == STORE_OK ? side_open(&r, buf_view(&b)) : SIDE_SHORT;
         bool present = rc == STORE_OK;
         int64_t expires;

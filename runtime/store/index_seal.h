@@ -1,0 +1,23 @@
+/* index_seal.h: encrypts the index files of an encrypted stream: thw.db, sched.db, sources.db and ids.db.
+ *
+ * A sealed file is INDEX_SEAL_MAGIC, a nonce, and the plain file under XChaCha20-Poly1305. Its key depends
+ * only on the server's, so the file may move to another account. A reader that does not know the format finds
+ * an unknown version, and rebuilds the index from the messages.
+ *
+ * The functions keep no state, and may run on any thread. They work in place. An allocation failure sets
+ * `failed` in the buffer. */
+#ifndef STORE_INDEX_SEAL_H
+#define STORE_INDEX_SEAL_H
+
+#include "store/file_store.h"
+#include "store/format/bytes.h"
+
+#define INDEX_SEAL_MAGIC "\xffMIDGE-SEALED-1"
+
+/* Seals the bytes, unless there is no key or they are empty. */
+void index_seal(const struct store_keys *, const struct store_host *, struct byte_buf *bytes);
+/* Opens sealed bytes with the key or the previous key, and leaves plain ones as they are. It empties the
+ * buffer, and returns false, if they are damaged or neither key fits. */
+bool index_unseal(const struct store_keys *, struct byte_buf *bytes);
+
+#endif
