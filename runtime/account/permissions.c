@@ -160,7 +160,15 @@ bool permissions_have_grants(const struct permissions *p)
 
 void permissions_mark_grants(struct permissions *p)
 {
+    const struct subject_set *allow = p->subscribe.allow;
     p->has_grants = true;
+    p->shares_inbox = allow != NULL && subject_set_covers(allow, SLICE_LIT("_INBOX.>"), SLICE_EMPTY) &&
+                      !subject_set_covers(allow, SLICE_LIT(">"), SLICE_EMPTY);
+}
+
+bool permissions_deny_reading(const struct permissions *p)
+{
+    return p != NULL && p->subscribe.deny != NULL;
 }
 
 bool permissions_name_reply(const struct permissions *p, slice subject)
@@ -197,7 +205,6 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
     p->max_responses = or_default(cfg->max_responses, PERMISSIONS_RESPONSES_DEFAULT);
     p->response_ns = or_default(cfg->response_ns, PERMISSIONS_RESPONSE_NS_DEFAULT);
     p->seed = cfg->seed;
-    p->has_grants = cfg->has_grants;
     struct permissions_config shown = *cfg;
     shown.publish = cfg->responses ? cfg->publish : spelled_out(cfg->publish);
     shown.subscribe = spelled_out(cfg->subscribe);
@@ -211,6 +218,8 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
         permissions_unref(p);
         return NULL;
     }
+    if (cfg->has_grants)
+        permissions_mark_grants(p);
     return p;
 }
 
@@ -404,6 +413,24 @@ bool permissions_receive(const struct permissions *p, slice subject, slice queue
     return permissions_deliver(p, subject, queue);
 }
 
+bool permissions_guard_inbox(const struct permissions *p, slice subject)
+{
+    return p != NULL && p->shares_inbox && slice_starts(subject, SLICE_LIT("_INBOX."));
+}
+
+bool permissions_is_one_inbox(slice pattern)
+{
+    slice rest = slice_from(pattern, sizeof "_INBOX." - 1), token;
+    return slice_starts(pattern, SLICE_LIT("_INBOX.")) && codec_subject_token(&rest, &token) &&
+           !codec_subject_has_wildcard(token);
+}
+
+bool permissions_subscribe(const struct permissions *p, slice subject, slice queue)
+{
+    return permissions_receive(p, subject, queue) &&
+           (!permissions_guard_inbox(p, subject) || permissions_is_one_inbox(subject));
+}
+
 bool permissions_subscribe_part(const struct permissions *p, slice subject, slice queue)
 {
     if (permissions_subscribe(p, subject, queue))
@@ -492,6 +519,10 @@ const char *permissions_rule(const struct permissions *p, bool publish, slice su
         return "the lists do not allow its whole filter";
     if (publish ? !permissions_publish(p, NULL, subject) : !permissions_receive(p, subject, queue))
         return "not in the allow list";
+    if (!publish && permissions_guard_inbox(p, subject))
+        return "with grants, a subscription to the shared _INBOX needs a literal second token: give the user "
+               "an "
+               "`inbox` of its own for wider ones";
     return r->deny != NULL && slice_starts(forms[1], SLICE_LIT("$MQTT."))
                ? "the deny list also applies below $MQTT."
                : "reserved for the server";

@@ -158,10 +158,16 @@ bool permissions_receive(const struct permissions *p, slice subject, slice queue
 
 /* [any] Returns whether a subscription is accepted. Its wildcards count as literal tokens, so the allow entry
  * `foo.*` accepts `foo.>`, whose messages must then be checked (permissions_needs_filter). */
-static inline bool permissions_subscribe(const struct permissions *p, slice subject, slice queue)
-{
-    return permissions_receive(p, subject, queue);
-}
+bool permissions_subscribe(const struct permissions *p, slice subject, slice queue);
+
+/* [any] Returns whether the subject lies in "_INBOX.>", which the user has grants and shares with others.
+ * Only a subscription for which permissions_is_one_inbox holds may then get it. Libraries choose a random
+ * second token, which keeps their replies apart. */
+bool permissions_guard_inbox(const struct permissions *p, slice subject);
+bool permissions_is_one_inbox(slice pattern);
+
+/* [any] Returns whether there is a deny list for subscribing. */
+bool permissions_deny_reading(const struct permissions *p);
 
 /* [any] Also returns true for a plain subscription with wildcards of which the allow list admits only a part.
  * The caller must then check the subject of each message with permissions_receive. */

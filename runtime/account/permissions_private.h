@@ -22,6 +22,7 @@ struct permissions {
     struct subject_set *replies; /* NULL: none */
     struct codec_out inbox_prefix;
     bool has_grants;
+    bool shares_inbox; /* permissions_guard_inbox */
     uint64_t seed;
     bool responses;
     int64_t max_responses; /* negative: unlimited */

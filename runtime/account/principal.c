@@ -31,6 +31,7 @@ void principal_set_permissions(struct principal *p, struct outbox *o, struct per
         atomic_store(&p->withheld_logged, 0);
     outbox_lock(o);
     p->perms = perms;
+    p->denies_reading = permissions_deny_reading(perms);
     /* If the new permissions allow responses too, the connection may still reply to the requests that it has
      * received. */
     if (!permissions_tracks_replies(perms))

@@ -29,6 +29,7 @@ struct principal {
     uint32_t free_acks;
     bool limited;                /* True if `rate` is set. */
     bool checks_deliveries;      /* A client's principal_must_check_deliveries, under the outbox lock. */
+    bool denies_reading;         /* permissions_deny_reading of `perms`, under the same lock */
     atomic_uint withheld_logged; /* delivery/withheld.h */
     uint32_t max_subs;           /* The subscription limit. 0 means no limit, unless `no_subs` is set. */
     bool no_subs;                /* The user's or the account's JWT allows no subscription at all. */

@@ -7,6 +7,8 @@
 #define CLIENT_CLIENT_PRINCIPAL_H
 
 #include "client/client_protocol.h"
+#include "delivery/get_reply.h"
+#include "delivery/targets.h"
 
 /* The account that the client is bound to; NULL after it has closed. */
 static inline struct account *client_account(const struct client *c)
@@ -64,6 +66,26 @@ static inline bool client_may_receive(struct client *c, const struct delivery *d
     client_withhold(c, d, a, subject, queue);
     return false;
 }
+
+/* [its loop, or any loop under the outbox lock] Returns whether the subscription is too wide for a message in
+ * the shared inbox (permissions_guard_inbox). */
+static inline bool client_is_kept_from_inbox(const struct client *c, const struct sub *sub, slice subject)
+{
+    return permissions_guard_inbox(c->principal.perms, subject) &&
+           !permissions_is_one_inbox(sub_subject(sub));
+}
+
+/* [its loop, or any loop under the outbox lock] Returns whether the deny list also covers stored messages. */
+static inline bool client_hides_stored(const struct client *c)
+{
+    return c->principal.denies_reading &&
+           targets_check_reads(&client_settings(c->host)->hardening, &c->principal);
+}
+
+/* [its loop, or any loop under the outbox lock] Returns whether the deny list covers the stored message in
+ * the reply to a get. If so, counts it as withheld. */
+enum get_reply client_judge_get(struct client *c, const struct delivery *d, const struct sub *sub,
+                                const struct message *m);
 
 /* [its loop, or any loop under the outbox lock] Returns whether the permissions admit a part of a
  * subscription (permissions_subscribe_part). */

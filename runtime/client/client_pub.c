@@ -266,7 +266,7 @@ static inline bool has_plain_reply(const struct client *c, const struct share *s
 
 static inline bool may_be_call(const struct client *c, const struct share *share, slice subject)
 {
-    return subject.len > 0 && targets_may_be_call(client_delivery(c), c->principal.account, share, subject);
+    return subject.len > 0 && targets_may_be_call(client_delivery(c), &c->principal, share, subject);
 }
 
 static __attribute__((noinline)) bool check_targets(struct client *c, const struct codec_client_pub *pub,

@@ -74,6 +74,7 @@ static bool is_denied_by_permissions(const struct client *to, const struct sub *
 {
     const struct permissions *p = to->principal.perms;
     return !permissions_receive(p, m->subject, sub_queue(sub)) ||
+           client_is_kept_from_inbox(to, sub, m->subject) ||
            (m->shown.len > 0 && !permissions_deliver(p, m->shown, sub_queue(sub))) ||
            permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || is_withdrawn_delivery(to, m);
 }
@@ -117,6 +118,54 @@ static __attribute__((noinline)) bool withhold_if_denied(const struct delivery *
     return true;
 }
 
+/* A consumer's delivery to an inbox needs the check too, although the subscription itself allows nothing that
+ * is denied. */
+static inline bool needs_check(const struct client *to, const struct sub *sub, const struct message *m)
+{
+    return (sub->flags & CLIENT_SUB_FILTERED) || (m->shown.len > 0 && client_hides_stored(to));
+}
+
+enum get_reply client_judge_get(struct client *c, const struct delivery *d, const struct sub *sub,
+                                const struct message *m)
+{
+    char text[CLIENT_QUOTE_MAX];
+    struct codec_out subject = codec_out_on(text, sizeof text);
+    const enum get_reply kind = get_reply_judge(c->principal.perms, m, sub_queue(sub), &subject);
+    if (kind != GET_REPLY_ALLOWED)
+        client_withhold(c, d, d->account, codec_out_slice(&subject), sub_queue(sub));
+    return kind;
+}
+
+/* Returns whether the message is the denied reply to a get. The client then has an error in its place, unless
+ * more of a batch follows. The caller holds the outbox lock. */
+static __attribute__((noinline)) bool replace_denied_get(struct delivery *d, struct client *to,
+                                                         struct sub *sub, const struct message *m)
+{
+    const enum get_reply kind = client_judge_get(to, d, sub, m);
+    if (kind == GET_REPLY_ALLOWED || kind == GET_REPLY_DENIED_IN_BATCH)
+        return kind != GET_REPLY_ALLOWED;
+    struct message_sizes sizes;
+    struct message error = get_reply_refusal(kind, m);
+    message_sizes(&error, &sizes);
+    begin_count(&to->conn.out, sub);
+    message_frame(&error, sub_sid(sub), error.hdr.len > 0 && to->headers, &to->conn.out, &d->loop->touched);
+    end_count(to, sub, 1);
+    return true;
+}
+
+/* Returns how many of the run's first messages are no denied reply to a get. */
+static __attribute__((noinline)) size_t count_allowed(const struct client *to, const struct sub *sub,
+                                                      struct message_run run)
+{
+    for (size_t i = 0; i < run.count; i++) {
+        const struct message m = message_of_run(run, i);
+        struct codec_out no_room = codec_out_on(NULL, 0);
+        if (get_reply_judge(to->principal.perms, &m, sub_queue(sub), &no_room) != GET_REPLY_ALLOWED)
+            return i;
+    }
+    return run.count;
+}
+
 /* Decides whether the client takes this message now. The caller holds the outbox lock. */
 static inline enum delivery_verdict judge(const struct delivery *d, struct client *to,
                                           const struct origin *from, const struct sub *sub,
@@ -130,7 +179,7 @@ static inline enum delivery_verdict judge(const struct delivery *d, struct clien
     if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall &&
         outbox_is_nearly_full(o))
         return DELIVERY_NO;
-    if ((sub->flags & CLIENT_SUB_FILTERED) && withhold_if_denied(d, to, sub, m))
+    if (needs_check(to, sub, m) && withhold_if_denied(d, to, sub, m))
         return DELIVERY_NO;
     return DELIVERY_YES;
 }
@@ -160,10 +209,14 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     if (verdict == DELIVERY_NOT_NOW || (o->stalls && verdict == DELIVERY_YES))
         note_stall(from, o);
     if (verdict != DELIVERY_YES) {
-        d->denied_shown |= (sub->flags & CLIENT_SUB_FILTERED) && m->shown.len > 0 &&
+        d->denied_shown |= needs_check(to, sub, m) && m->shown.len > 0 &&
                            !permissions_deliver(to->principal.perms, m->shown, sub_queue(sub));
         outbox_unlock(o);
         return verdict;
+    }
+    if (client_hides_stored(to) && replace_denied_get(d, to, sub, m)) {
+        outbox_unlock(o);
+        return DELIVERY_YES;
     }
     bool hmsg = m->hdr.len > 0 && to->headers;
     begin_count(o, sub);
@@ -201,6 +254,11 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
                                                       : is_denied_by_permissions(to, sub, &m))
             run.count = i;
     }
+    if (client_hides_stored(to) && (run.count = count_allowed(to, sub, run)) == 0) {
+        outbox_unlock(o);
+        struct message first = message_of_run(run, 0);
+        return client_take(d, from, sub, &first) == DELIVERY_YES;
+    }
     uint64_t msgs = o->msgs, bytes = o->bytes;
     begin_count(o, sub);
     message_frame_run(run, sub_sid(sub), to->headers, o, &d->loop->touched);
@@ -228,7 +286,7 @@ static const char *non_delivery_reason(const struct client *to, const struct ori
     const struct outbox *o = &to->conn.out;
     if ((const void *)to == from->self && from->no_echo)
         return "Not delivered because of no echo";
-    if ((sub->flags & CLIENT_SUB_FILTERED) && is_denied_by_permissions(to, sub, m))
+    if (needs_check(to, sub, m) && is_denied_by_permissions(to, sub, m))
         return "Not delivered because subscription denies this subject";
     if (sub_closed(sub))
         return sub->max > 0 && sub->delivered >= sub->max ? "Not delivered because auto-unsubscribe exceeded"

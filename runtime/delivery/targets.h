@@ -51,6 +51,12 @@ struct targets_check {
 /* Returns whether the publisher may use every target of the message. If not, c->refusal says why. */
 bool targets_allowed(struct targets_check *c, const struct message *m);
 
+/* Returns whether the user's reads are checked at any level. */
+static inline bool targets_check_reads(const struct hardening *h, const struct principal *p)
+{
+    return !h->ignore_reads || permissions_have_grants(p->perms) || principal_oidc_login(p) != NULL;
+}
+
 /* ---- messages that need no check ---- */
 
 /* Reply subjects that a connection was last allowed to name, as the pattern `text`>, `text`* or `text`.
@@ -91,16 +97,17 @@ static inline bool targets_know_reply(const struct delivery *d, const struct pri
            (k->is_own_inbox || !targets_is_jetstream_subject(subject));
 }
 
-bool targets_find_call(struct delivery *, struct account *, slice subject);
-/* Returns whether the message may be a request that configures a stream or consumer. `subject` is mapped, and
- * not empty. The match of the current message stays valid. */
-static inline bool targets_may_be_call(struct delivery *d, struct account *a, const struct share *share,
-                                       slice subject)
+bool targets_find_call(struct delivery *, const struct principal *, slice subject);
+/* Returns whether the message may be a request that delivery_host.judge_request must see. `subject` is
+ * mapped, and not empty. The match of the current message stays valid. */
+static inline bool targets_may_be_call(struct delivery *d, const struct principal *p,
+                                       const struct share *share, slice subject)
 {
+    const struct account *a = p->account;
     return (targets_is_jetstream_subject(subject) || share == NULL || share_may_import(share, subject) ||
             ledger_used(&a->leafnodes) > 0 ||
             atomic_load_explicit(&a->leafnodes_elsewhere, memory_order_relaxed) > 0) &&
-           targets_find_call(d, a, subject);
+           targets_find_call(d, p, subject);
 }
 
 /* Returns whether the headers may name a target, or claim to be a dead letter's. */
@@ -114,13 +121,14 @@ enum targets_call_kind {
     TARGETS_CALL_STREAM, /* a create or an update */
     TARGETS_CALL_CONSUMER,
     TARGETS_CALL_SNAPSHOT,
-    TARGETS_CALL_RESTORE
+    TARGETS_CALL_RESTORE,
+    TARGETS_CALL_GET /* a direct get, only of a user with a subscribe deny list */
 };
 
 /* A request that configures something. The slices are valid during the check. */
 struct targets_call {
     enum targets_call_kind kind;
-    slice stream, consumer; /* from the subject; `consumer` may be empty */
+    slice stream, rest; /* from the subject; `rest` follows the stream's name, and may be empty */
     /* The prefixes under which the user's lists name the API that gets the request. Any may be empty. */
     slice prefixes[3];
     bool is_local; /* It goes to the JetStream of the user's own account and this server's domain. */

@@ -11,14 +11,19 @@
 static const struct call_row {
     const char *name;
     enum targets_call_kind kind;
-} calls[] = {
-    {".CONSUMER.CREATE.", TARGETS_CALL_CONSUMER}, {".CONSUMER.DURABLE.CREATE.", TARGETS_CALL_CONSUMER},
-    {".STREAM.CREATE.", TARGETS_CALL_STREAM},     {".STREAM.UPDATE.", TARGETS_CALL_STREAM},
-    {".STREAM.SNAPSHOT.", TARGETS_CALL_SNAPSHOT}, {".STREAM.RESTORE.", TARGETS_CALL_RESTORE}};
+} calls[] = {{".CONSUMER.CREATE.", TARGETS_CALL_CONSUMER},
+             {".CONSUMER.DURABLE.CREATE.", TARGETS_CALL_CONSUMER},
+             {".STREAM.CREATE.", TARGETS_CALL_STREAM},
+             {".STREAM.UPDATE.", TARGETS_CALL_STREAM},
+             {".STREAM.SNAPSHOT.", TARGETS_CALL_SNAPSHOT},
+             {".STREAM.RESTORE.", TARGETS_CALL_RESTORE}},
+  direct_get = {".DIRECT.GET.", TARGETS_CALL_GET};
 
 /* Returns the row of the call with which the text begins, or NULL. */
-static const struct call_row *row_of(slice text)
+static const struct call_row *row_of(slice text, bool with_gets)
 {
+    if (with_gets && slice_starts(text, slice_str(direct_get.name)))
+        return &direct_get;
     if (!slice_starts(text, SLICE_LIT(".STREAM.")) &&
         (!slice_starts(text, SLICE_LIT(".CONSUMER.")) || slice_starts(text, SLICE_LIT(NEXT))))
         return NULL;
@@ -29,13 +34,13 @@ static const struct call_row *row_of(slice text)
     return NULL;
 }
 
-/* Returns the end of the subject from the first call's name on, or an empty slice. Each name has an M. */
-static slice search_call(slice subject)
+/* Returns the end of the subject from the first call's name on, or an empty slice. Each name has an E. */
+static slice search_call(slice subject, bool with_gets)
 {
-    if (subject.len == 0 || memchr(subject.ptr, 'M', subject.len) == NULL)
+    if (subject.len == 0 || memchr(subject.ptr, 'E', subject.len) == NULL)
         return SLICE_EMPTY;
     for (size_t at = 1; at < subject.len; at++) {
-        if (subject.ptr[at] == '.' && row_of(slice_from(subject, at)) != NULL)
+        if (subject.ptr[at] == '.' && row_of(slice_from(subject, at), with_gets) != NULL)
             return slice_from(subject, at);
     }
     return SLICE_EMPTY;
@@ -53,6 +58,7 @@ static slice after_prefix(slice subject)
 struct found {
     slice call;             /* the end of its subject, such as ".STREAM.CREATE.S" */
     struct codec_out *copy; /* holds `call` if it has passed an import; NULL: the caller needs no text */
+    bool with_gets;         /* the input: a direct get counts as a call */
     bool is_imported, is_uncertain;
 };
 
@@ -60,7 +66,7 @@ static bool passes_other_calls(void *found, slice subject)
 {
     struct found *f = found;
     const slice call = after_prefix(reply_prefix_strip(subject));
-    if (row_of(call) == NULL)
+    if (row_of(call, f->with_gets) == NULL)
         return true;
     if (f->copy != NULL) {
         codec_out_put(f->copy, call);
@@ -85,7 +91,7 @@ static bool find_call(struct delivery *d, struct account *a, slice subject, stru
 {
     const struct share *share = account_share(a);
     subject = reply_prefix_strip(subject);
-    if (api_guard_is_call(subject) && row_of(after_prefix(subject)) != NULL) {
+    if (api_guard_is_call(subject) && row_of(after_prefix(subject), f->with_gets) != NULL) {
         f->call = after_prefix(subject);
         return true;
     }
@@ -97,14 +103,14 @@ static bool find_call(struct delivery *d, struct account *a, slice subject, stru
     if (targets_is_jetstream_subject(subject) &&
         (api_guard_is_call(subject) || targets_is_servers_inbox(subject)))
         return false;
-    f->call = search_call(subject);
+    f->call = search_call(subject, f->with_gets);
     f->is_uncertain = true;
     return f->call.len > 0 && goes_to_leaf(d, a, subject);
 }
 
-bool targets_find_call(struct delivery *d, struct account *a, slice subject)
+bool targets_find_call(struct delivery *d, const struct principal *p, slice subject)
 {
-    return find_call(d, a, subject, &(struct found){.copy = NULL});
+    return find_call(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
 }
 
 /* Returns the subject without the call, or an empty slice if a mapping or import has renamed the call. */
@@ -117,7 +123,7 @@ static slice prefix_of(slice subject, slice call)
 
 static bool judge(struct targets_check *c, const struct message *m, const struct found *f)
 {
-    const struct call_row *row = row_of(f->call);
+    const struct call_row *row = row_of(f->call, f->with_gets);
     if (row == NULL)
         return targets_refuse(c, "request", m->subject, "its way to the JetStream API is too long");
     const slice prefix = prefix_of(m->subject, f->call);
@@ -127,16 +133,15 @@ static bool judge(struct targets_check *c, const struct message *m, const struct
                                              permissions_have_grants(c->permissions) ? API : SLICE_EMPTY},
                                 .is_local = !f->is_imported && slice_eq(prefix, API),
                                 .is_uncertain = f->is_uncertain};
-    slice names = slice_from(f->call, strlen(row->name));
-    if (codec_subject_token(&names, &call.stream))
-        codec_subject_token(&names, &call.consumer);
+    call.rest = slice_from(f->call, strlen(row->name));
+    codec_subject_token(&call.rest, &call.stream);
     return c->delivery->host->judge_request(c, &call, m);
 }
 
 bool targets_allow_request(struct targets_check *c, const struct message *m)
 {
     struct codec_out copy = {.grow = delivery_text_grow};
-    struct found f = {.copy = &copy};
+    struct found f = {.copy = &copy, .with_gets = c->principal->denies_reading && c->leaf_subject.len == 0};
     const bool allowed = !find_call(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
     free(copy.ptr);
     return allowed;

@@ -242,27 +242,6 @@ static bool has_unchecked_targets(const struct user_config *u)
     return can_bypass_publish_list(u) && !u->permissions->has_grants;
 }
 
-static bool shares_inbox(const struct user_config *u)
-{
-    return u->permissions != NULL && u->permissions->shares_inbox;
-}
-
-/* Returns whether a user of the issuer can end up with the shared inbox. A rule that is combined with another
- * can get a private inbox from that one. */
-static bool rules_share_inbox(const struct oidc_issuer *issuer)
-{
-    const struct oidc_rule *end = issuer->rules + issuer->rule_count;
-    for (const struct oidc_rule *rule = issuer->rules; rule < end; rule++) {
-        bool shares = shares_inbox(&rule->user);
-        for (const struct oidc_rule *other = issuer->rules; shares && other < end; other++)
-            shares = !oidc_rules_add_up(rule, other) || other->user.permissions == NULL ||
-                     !grants_has_own_inbox(other->user.permissions);
-        if (shares)
-            return true;
-    }
-    return false;
-}
-
 /* Returns whether the user can bypass its permission lists by creating or updating a stream: the stream's
  * subjects bypass a subscribe list, and its mirror or sources a publish list. */
 static bool can_read_through_streams(const struct user_config *u)
@@ -310,9 +289,6 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
     bool restricted = any_user(o, can_bypass_publish_list);
     /* Only configured users matter here, because the targets of an OIDC token's user are always checked. */
     bool unchecked = any_configured_user(o, has_unchecked_targets);
-    bool shared_inbox = any_configured_user(o, shares_inbox);
-    for (size_t k = 0; o->oidc != NULL && k < o->oidc->issuer_count; k++)
-        shared_inbox |= rules_share_inbox(&o->oidc->issuers[k]);
     const char *login = urgency == OPT_WARNING ? opt_weak_login_warning(o, &i) : NULL;
     if (login == NULL && urgency == OPT_WARNING)
         login = opt_grants_warning(o, &i);
@@ -328,9 +304,6 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
         {h->ignore_reads && streams && (jwts || any_user(o, can_read_through_streams)), false,
          "a user who may create or update a stream can read the whole account through it: remove "
          "`hardening.check_reads: false`"},
-        {shared_inbox, o->user_count > 1 || o->oidc != NULL,
-         "a user with grants can read the replies to other users in the shared _INBOX: give it an `inbox` of "
-         "its own"},
         {o->dead_letter_subjects.count == 0 && streams && (jwts || restricted), false,
          "a consumer keeps its dead-letter subject after its creator has lost that permission: set "
          "dead_letter_subjects"},

@@ -368,10 +368,6 @@ static slice with_grants(slice nats, const struct call *c)
     arena_free(arena);
     if (p.responses && json_member(nats, "resp").len == 0)
         nats = json_with(nats, "resp", SLICE_LIT("{\"max\":1}"));
-    if (p.shares_inbox)
-        fputs("midge creds: warning: without --inbox, this user can read the replies to other users in "
-              "_INBOX\n",
-              stderr);
     return with_tag(nats, GRANTS_TAG);
 }
 

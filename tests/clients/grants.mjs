@@ -598,7 +598,6 @@ const tests = {
         const printed = await succeeds(['server', 'permissions', ...flags]);
         const peer = await Peer.start(`authorization { default_permissions { ${Object.entries(GRANTS).map(line)} }
             users: [{ user: a, password: p }, { user: b, password: p, ${printed} }] }`);
-        await peer.logs(/can read the replies to other users/);
         const lists = [];
         for (const name of ['a', 'b']) {
             const nc = await peer.connect({ user: name, pass: 'p' });
@@ -715,7 +714,6 @@ expectWarnings({
     '*': [PLAINTEXT],
     'no request reaches a neighbour': REFUSALS,
     'a deny list wins, and a reader neither drains, mirrors nor rolls up': REFUSALS,
-    'default permissions take grants, and the printed lists are the same': [/can read the replies to other users/],
     'midge creds user takes grants': REFUSALS,
 });
 

@@ -43,6 +43,31 @@ static bool has_literal_subscription(struct delivery *d, struct leaf *f, struct 
     return found;
 }
 
+static bool has_one_inbox(const struct leaf *f, struct sub *const *subs, uint32_t count)
+{
+    bool found = false;
+    for (uint32_t i = 0; !found && i < count; i++)
+        found = leaf_of_sub(subs[i]) == f && permissions_is_one_inbox(sub_subject(subs[i]));
+    return found;
+}
+
+/* Returns whether the subject lies in the shared inbox, and the peer has only subscriptions that are too wide
+ * for it (permissions_guard_inbox). */
+static bool is_kept_from_inbox(struct delivery *d, struct leaf *f, struct account *a, slice subject)
+{
+    if (!permissions_guard_inbox(leaf_rules_user(leaf_rules_of(f)), subject))
+        return false;
+    if (d->depth + 1 == DELIVERY_DEPTH_MAX)
+        return true;
+    d->depth++; /* the match of the message itself is still in use */
+    const struct sublist_result *r = delivery_match(d, a, subject);
+    bool found = has_one_inbox(f, r->plain, r->plain_count);
+    for (uint32_t i = 0; !found && i < r->group_count; i++)
+        found = has_one_inbox(f, r->groups[i].members, r->groups[i].count);
+    d->depth--;
+    return !found;
+}
+
 /* Returns whether the peer may receive the message, and counts it as withheld otherwise. All groups of the
  * frame have passed `accepts`, so only the first is checked. */
 static bool peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
@@ -52,6 +77,7 @@ static bool peer_may_receive(struct delivery *d, struct account *a, const struct
     slice topic = leaf_rules_topic(m);
     slice queue = to->group_count > 0 ? to->groups[0] : SLICE_EMPTY;
     bool allowed = !leaf_withholds_mqtt_state(f, d, m->subject, topic) &&
+                   !is_kept_from_inbox(d, f, a, m->subject) &&
                    leaf_may_get(f, m->subject, queue, topic, d->loop->now);
     if (!allowed)
         leaf_withhold(f, d, a, m->subject, queue, topic);
@@ -260,7 +286,7 @@ static bool has_targets(const struct leaf *f, slice subject, slice reply, slice 
     return permissions_have_grants(p->perms) || (hdr.len > 0 && targets_are_in_headers(hdr)) ||
            (reply.len > 0 && !targets_know_reply(d, p, share, subject, reply) &&
             !targets_is_servers_inbox(reply)) ||
-           targets_may_be_call(d, p->account, share, subject);
+           targets_may_be_call(d, p, share, subject);
 }
 
 static void drop_reply(struct leaf *f, struct message *m, const char *refusal)

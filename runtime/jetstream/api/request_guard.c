@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "jetstream/catalog/captures.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/effects.h"
 #include "jetstream/config/fields.h"
@@ -13,6 +14,8 @@
 
 /* An update that needs more comparisons with the present effects is judged as if it added the rest. */
 enum { COMPARISONS_MAX = 1 << 21 };
+/* A search follows this many origins, and takes the others for streams that can hold any subject. */
+enum { STREAMS_MAX = 32 };
 
 struct judge {
     struct targets_check *check;
@@ -112,20 +115,58 @@ static bool may_request_messages(const struct judge *j, const struct stream_sour
            gets_suffice(j, o);
 }
 
-/* A deny entry withholds a stored message by its subject, so the user may not have that one renamed. */
-static bool may_rename_copies(const struct judge *j, const struct effect *e)
+/* The search for a denied subject among those that a stream can hold. */
+struct holdings {
+    const struct judge *judge;
+    const char *what;
+    slice filter;
+    unsigned *streams_left;
+};
+
+static bool holds_nothing_denied(const struct holdings *, const struct stream_source *);
+
+/* NOLINTNEXTLINE(misc-no-recursion): STREAMS_MAX bounds it. */
+static bool brings_nothing_denied(void *holdings, const struct effect *e)
 {
-    static const char what[] = "renamed copy of";
-    struct stream_config origin;
-    if (targets_may_see(j->check, what, e->subject, false))
+    struct holdings h = *(const struct holdings *)holdings;
+    if (!codec_subject_collide(e->subject, h.filter))
         return true;
-    bool allowed = find_origin(j, e->origin, &origin) && !origin.has_mirror && origin.sources.count == 0 &&
-                   !origin.has_subject_transform;
-    for (size_t i = 0; allowed && i < origin.subjects.count; i++)
-        allowed = !codec_subject_collide(origin.subjects.items[i], e->subject) ||
-                  targets_may_see(j->check, what, origin.subjects.items[i], true);
+    h.filter = codec_subject_subset(h.filter, e->subject) ? h.filter : e->subject;
+    if (e->kind == EFFECT_READ)
+        return e->renames || holds_nothing_denied(&h, e->origin);
+    return (e->kind != EFFECT_CAPTURE && e->kind != EFFECT_RENAME) ||
+           targets_may_see(h.judge->check, h.what, h.filter, true);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static bool holds_nothing_denied(const struct holdings *h, const struct stream_source *o)
+{
+    struct stream_config origin;
+    if (*h->streams_left == 0 || !find_origin(h->judge, o, &origin))
+        return targets_may_see(h->judge->check, h->what, h->filter, false);
+    --*h->streams_left;
+    const bool allowed = stream_effects(&origin, brings_nothing_denied, (void *)h);
     stream_config_free(&origin);
     return allowed;
+}
+
+/* A deny entry withholds a stored message by its subject. So the user may not get messages without theirs, if
+ * the stream can hold a denied one within the filter. */
+static bool may_hide_subjects(const struct judge *j, const char *what, const struct stream_source *o,
+                              slice filter)
+{
+    unsigned streams_left = STREAMS_MAX;
+    filter = filter.len > 0 ? filter : SLICE_LIT(">");
+    return j->check->reads == TARGETS_UNCHECKED ||
+           permissions_find_deny(j->check->permissions, false, filter, false).len == 0 ||
+           holds_nothing_denied(&(struct holdings){j, what, filter, &streams_left}, o);
+}
+
+/* The same for the stream that the request names. A leaf node's deny list does not cover stored messages. */
+static bool may_get_bare(const struct judge *j, const char *what, slice filter)
+{
+    return j->check->leaf_subject.len > 0 ||
+           may_hide_subjects(j, what, &(struct stream_source){.name = j->call->stream}, filter);
 }
 
 static bool may_copy(const struct judge *j, const struct effect *e)
@@ -143,7 +184,7 @@ static bool may_copy(const struct judge *j, const struct effect *e)
         !may_call(j, o->external.api, ".STREAM.UPDATE.", o->name, "", SLICE_EMPTY))
         return targets_refuse(c, "mirror of", o->name,
                               "with grants, only a user who manages a stream may mirror it");
-    return !e->renames || may_rename_copies(j, e);
+    return !e->renames || may_hide_subjects(j, "renamed copy of", o, e->subject);
 }
 
 /* The user can supply the messages of an external origin or of an existing consumer, and so would choose the
@@ -248,8 +289,10 @@ static bool is_present(struct judge *j, const struct effect *e)
     const struct targets_call *call = j->call;
     if (j->catalog == NULL || (call->kind != TARGETS_CALL_STREAM && call->kind != TARGETS_CALL_CONSUMER))
         return false;
+    slice rest = call->rest, consumer;
     if (call->kind == TARGETS_CALL_CONSUMER)
-        return meta_delivers_to(j->catalog, j->account, call->stream, call->consumer, e->subject);
+        return codec_subject_token(&rest, &consumer) &&
+               meta_delivers_to(j->catalog, j->account, call->stream, consumer, e->subject);
     if (!j->has_asked_catalog) /* After a failure the copy is empty, and has no effects. */
         (void)meta_copy_stream(j->catalog, j->account, call->stream, &j->present);
     j->has_asked_catalog = true;
@@ -292,7 +335,16 @@ static const struct codec_json_field restore_rows[] = {
 static const struct codec_json_table restore_table =
     CODEC_JSON_TABLE("server.JSApiStreamRestoreRequest", struct restore_body, restore_rows);
 
+struct get_body {
+    void *memory;
+    bool no_hdr;
+};
+static const struct codec_json_field get_rows[] = {FIELD(struct get_body, no_hdr, CODEC_JSON_T_BOOL, KEEP)};
+static const struct codec_json_table get_table =
+    CODEC_JSON_TABLE("server.JSApiMsgGetRequest", struct get_body, get_rows);
+
 union request_body {
+    struct get_body get;
     struct stream_config stream; /* also that of a restore */
     struct consumer_body consumer;
     struct snapshot_body snapshot;
@@ -319,9 +371,14 @@ static bool may_restore(const struct judge *j, slice subject)
 static bool allows_body(struct judge *j, union request_body *b, slice subject)
 {
     if (j->call->kind == TARGETS_CALL_CONSUMER)
-        return consumer_effects(&b->consumer.config, allows, j);
+        return consumer_effects(&b->consumer.config, allows, j) &&
+               (consumer_settings_of(&b->consumer.config).dead_letter.len == 0 ||
+                may_get_bare(j, "dead letters of", b->consumer.config.filter_subject));
+    if (j->call->kind == TARGETS_CALL_GET)
+        return !b->get.no_hdr || may_get_bare(j, "no_hdr for", j->call->rest);
     if (j->call->kind == TARGETS_CALL_SNAPSHOT)
-        return allows(j, &(struct effect){.kind = EFFECT_DELIVER,
+        return may_get_bare(j, "backup of", SLICE_EMPTY) &&
+               allows(j, &(struct effect){.kind = EFFECT_DELIVER,
                                           .setting = "deliver_subject",
                                           .subject = b->snapshot.deliver_subject});
     if (b->stream.name.len == 0)
@@ -336,12 +393,12 @@ bool js_guard_request(struct targets_check *c, const struct targets_call *call, 
     static const struct codec_json_table *const tables[] = {[TARGETS_CALL_STREAM] = &stream_config_table,
                                                             [TARGETS_CALL_CONSUMER] = &consumer_table,
                                                             [TARGETS_CALL_SNAPSHOT] = &snapshot_table,
-                                                            [TARGETS_CALL_RESTORE] = &restore_table};
+                                                            [TARGETS_CALL_RESTORE] = &restore_table,
+                                                            [TARGETS_CALL_GET] = &get_table};
     const struct account *a = c->principal->account;
     const bool is_strict = c->targets == TARGETS_STRICT || c->reads == TARGETS_STRICT;
     /* The system account carries the requests of other accounts, which were judged where they entered. */
-    if ((!is_strict && a->system) || (c->targets == TARGETS_UNCHECKED && call->kind != TARGETS_CALL_STREAM &&
-                                      call->kind != TARGETS_CALL_RESTORE))
+    if ((!is_strict && a->system) || (call->kind == TARGETS_CALL_GET && m->data.len == 0))
         return true;
     struct judge j = {.check = c,
                       .call = call,

@@ -1,6 +1,7 @@
 #include "jetstream/config/effects.h"
 
 #include "jetstream/config/consumer_settings.h"
+#include "jetstream/config/metadata.h"
 
 #include <midge/subject.h>
 
@@ -84,13 +85,14 @@ static struct subject_mapping republish_of(const struct stream_config *c)
     return is_implicit ? (struct subject_mapping){c->subject_transform.dest, c->subject_transform.dest} : r;
 }
 
-/* Lists a capture or a read, and then again each part of it that the stream's transform or republish gives
- * other subjects. */
+/* Lists a capture or a read, and then again each part of it that the stream's transform, republish or dead
+ * letters give other subjects. */
 static bool list_input(const struct lister *l, const struct stream_config *c, struct effect e)
 {
     const struct subject_mapping none = {SLICE_EMPTY, SLICE_EMPTY},
                                  ways[] = {c->has_subject_transform ? c->subject_transform : none,
-                                           c->has_republish ? republish_of(c) : none};
+                                           c->has_republish ? republish_of(c) : none,
+                                           {ALL, js_metadata_get(&c->metadata, "midge.dead_letter")}};
     const slice whole = e.subject;
     bool more = list(l, e);
     e.renames = true;

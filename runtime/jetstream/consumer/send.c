@@ -55,8 +55,8 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     return SENT;
 }
 
-/* Goes on after a message that no waiting pull may get. With acks it becomes pending, so that another
- * receiver can get it after the ack wait. */
+/* Goes on after a message that no subscriber or waiting pull may get. With acks it becomes pending, so that
+ * another receiver can get it after the ack wait. */
 static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, int64_t now)
 {
     if (c->config.ack_policy == CONSUMER_ACK_NONE) {
@@ -82,7 +82,9 @@ static enum sent push(struct consumer *c, const struct candidate *m, const struc
     slice to = c->config.deliver_subject;
     enum consumer_verdict v = deliver_to_sink(c, to, reply, msg);
     c->blocked = v == CONSUMER_BACKPRESSURE;
-    if (v == CONSUMER_NO_INTEREST || v == CONSUMER_FORBIDDEN)
+    if (v == CONSUMER_FORBIDDEN)
+        return pass_forbidden(c, m, now);
+    if (v == CONSUMER_NO_INTEREST)
         set_timer(c, TIMER_READY, now + RETRY);
     if (v != CONSUMER_TAKEN)
         return SENT_WAIT;

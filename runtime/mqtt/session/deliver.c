@@ -212,7 +212,18 @@ uint8_t mqtt_retain_flag(uint32_t options, slice hdr)
 static bool denies(const struct delivery *d, struct client *to, const struct sub *sub, slice subject)
 {
     return (sub->flags & CLIENT_SUB_FILTERED) &&
-           !client_may_receive(to, d, d->account, subject, sub_queue(sub));
+           (!client_may_receive(to, d, d->account, subject, sub_queue(sub)) ||
+            client_is_kept_from_inbox(to, sub, subject));
+}
+
+/* A device can name its topic as the response topic of a get, or get a consumer's messages from another
+ * server. */
+static bool denies_stored(const struct delivery *d, struct client *to, const struct sub *sub,
+                          const struct message *m)
+{
+    return client_hides_stored(to) &&
+           (m->shown.len > 0 ? !permissions_deliver(to->principal.perms, m->shown, sub_queue(sub))
+                             : client_judge_get(to, d, sub, m) != GET_REPLY_ALLOWED);
 }
 
 static bool begins(slice s, const char *with)
@@ -292,7 +303,7 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
                          .flags = retained || mqtt_retain_flag(sub->max, m->hdr)};
     outbox_lock(o);
     bool listens = o->state == OUTBOX_OPEN && !sub_closed(sub);
-    bool open = listens && !denies(d, to, sub, p.subject);
+    bool open = listens && !denies(d, to, sub, p.subject) && !denies_stored(d, to, sub, m);
     if (open && o->stalls && from->patient) {
         outbox_unlock(o);
         return DELIVERY_NOT_NOW;

@@ -296,6 +296,119 @@ static void test_a_schedule_keeps_to_the_lists(void)
     end();
 }
 
+/* ---- stored messages ---- */
+
+#define CLERK "subscribe {deny: ['hr.pay.>', 'hr.a<b']}"
+
+static void fill_hr(struct sim_client *admin)
+{
+    add_stream(admin, "HR",
+               ",'subjects':['hr.>'],'allow_direct':true,'republish':{'src':'hr.pay.1','dest':'told'}");
+    request(admin, "hr.pay.1", "_INBOX.r", "Nats-Subject: hr.news\r\nNats-Last-Sequence: 1\r\n", "secret");
+    request(admin, "hr.news", "_INBOX.r", "Nats-Subject: hr.pay.1\r\n", "party");
+    request(admin, "hr.a<b", "_INBOX.r", "", "secret");
+}
+
+static void check_clerk(struct sim_client *c, bool is_open)
+{
+    static const struct {
+        const char *call, *body, *instead;
+    } rows[] = {
+        {"DIRECT.GET.HR", "{'seq':1}", "NATS/1.0 403"},
+        {"DIRECT.GET.HR.hr.pay.1", "", "NATS/1.0 403"},
+        {"DIRECT.GET.HR", "{'seq':1,'batch':9}", "party"},
+        {"DIRECT.GET.HR", "{'multi_last':['hr.>']}", "party"},
+        {"DIRECT.GET.HR", "{'seq':1,'no_hdr':true}", "(no_hdr for \"hr.>\")"},
+        {"STREAM.MSG.GET.HR", "{'seq':1}", "\"code\":403"},
+        {"STREAM.MSG.GET.HR", "{'seq':3,'no_hdr':true}", "\"code\":403"},
+        {"CONSUMER.CREATE.HR.c",
+         "{'stream_name':'HR','config':{'name':'c','inactive_threshold':60000000000}}", NULL},
+        {"CONSUMER.MSG.NEXT.HR.c", "{'batch':3,'no_wait':true}", "party"},
+        {"CONSUMER.CREATE.HR", "{'stream_name':'HR','config':{'deliver_subject':'_INBOX.r'}}", "party"}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const char *got = api(c, rows[i].call, rows[i].body);
+        CU_ASSERT(rows[i].instead == NULL || (has(got, "secret") || has(got, "c2VjcmV0")) == is_open);
+        CU_ASSERT(rows[i].instead == NULL || is_open || has(got, rows[i].instead));
+    }
+    CU_ASSERT(has(api(c, "DIRECT.GET.HR", "{'seq':2}"), "party"));
+    CU_ASSERT_FALSE(has(api(c, "DIRECT.GET.HR.hr.news", "{'no_hdr':true}"), REFUSED));
+    CU_ASSERT(has(api(c, "STREAM.MSG.GET.HR", "{'seq':2}"), "cGFydHk="));
+}
+
+static void test_a_deny_entry_covers_stored_messages(void)
+{
+    for (unsigned level = OFF; level <= DEFAULT; level *= 2) {
+        start(config_with(level, CLERK));
+        struct guest *audience = join(0, GUEST_NATS, "u", "told");
+        fill_hr(log_in("admin"));
+        CU_ASSERT_EQUAL(messages_of(audience), 1);
+        check_clerk(log_in("u"), level == OFF);
+        end();
+    }
+}
+
+static void test_a_deny_entry_covers_the_streams_of_another_server(void)
+{
+    start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT("jetstream: on", ""));
+    struct sim_server *site = sim_server_beside(
+        server, 1,
+        token_format(
+            "listen: \"10.0.0.2:4222\"\nleafnodes { remotes: [{url: \"nats://admin:p@10.0.0.1:7422\", "
+            "account: A}] }\ndefault_js_domain { A: hub }\n" ACCOUNT("", "permissions {%s}"),
+            quoted(CLERK)));
+    fill_hr(log_in("admin"));
+    struct sim_client *c = connect_to(site, "\"user\":\"u\",\"pass\":\"p\"");
+    for (int i = 0; i < 8; i++) /* Their replies can form a run. */
+        sim_client_send(c, "SUB in 1\r\nPUB $JS.API.DIRECT.GET.HR.hr.pay.1 in 0\r\n\r\n");
+    sim_server_run(server, SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(c, "NATS/1.0 403"), 8);
+    CU_ASSERT(has(api(c, "STREAM.MSG.GET.HR", "{'seq':1}"), "\"code\":403"));
+    CU_ASSERT(has(api(c, "DIRECT.GET.HR", "{'seq':2,'no_hdr':true}"), REFUSED));
+    end();
+}
+
+static void test_a_denied_message_leaves_under_no_other_subject(void)
+{
+#define DEAD(stream, more)                                                                  \
+    "CONSUMER.CREATE." stream ".d",                                                         \
+        "{'stream_name':'" stream "','config':{'durable_name':'d','ack_policy':'explicit'," \
+        "'max_deliver':1,'metadata':{'midge.dead_letter':'dead'}" more "}}"
+    static const struct row rows[] = {
+        {"STREAM.SNAPSHOT.HR", "{'deliver_subject':'_INBOX.s'}", OFF, "backup of"},
+        {"STREAM.SNAPSHOT.OPEN", "{'deliver_subject':'_INBOX.s'}", ALWAYS, NULL},
+        {"STREAM.CREATE.T", "{'name':'T','sources':[{'name':'OPEN'},{'name':'HR'}]}", ALWAYS, NULL},
+        {"STREAM.SNAPSHOT.T", "{'deliver_subject':'_INBOX.s'}", OFF, "backup of"},
+        {"STREAM.CREATE.U", "{'name':'U','sources':[{'name':'OPEN'},{'name':'HR','filter_subject':'hr.a'}]}",
+         ALWAYS, NULL},
+        {"STREAM.SNAPSHOT.U", "{'deliver_subject':'_INBOX.s'}", ALWAYS, NULL},
+        {DEAD("HR", ""), OFF, "dead letters of"},
+        {DEAD("HR", ",'filter_subject':'hr.news'"), ALWAYS, NULL},
+        {DEAD("OPEN", ""), ALWAYS, NULL},
+        {STREAM("'sources':[{'name':'HR'}],'metadata':{'midge.dead_letter':'dead'}"), OFF, "renamed copy"}};
+    play(CLERK, rows, COUNT(rows));
+}
+
+/* ---- the shared inbox ---- */
+
+static void test_a_user_with_grants_reads_only_inboxes_that_it_names(void)
+{
+    start(config_with(DEFAULT, "read_bucket: b, subscribe: '*'"));
+    struct guest *admin = join(0, GUEST_NATS, "admin", NULL), *leaf = join(1, GUEST_LEAF, "u", ">");
+    struct sim_client *c = log_in("u");
+    sim_client_send(c, "SUB _INBOX.> 1\r\nSUB _INBOX.*.* 2\r\nSUB > 3\r\nSUB _INBOX.mine.* 4\r\n");
+    CU_ASSERT_EQUAL(sim_client_count(c, "Permissions Violation for Subscription"), 2);
+    CU_ASSERT(in_log("needs a literal second token") > 0);
+    guest_subscribe(leaf, "_INBOX.site.*", "", 2, 0);
+    sim_server_run(server, SECOND);
+    guest_publish(admin, "_INBOX.other.1", "", "", 0);
+    guest_publish(admin, "_INBOX.mine.1", "", "", 0);
+    guest_publish(admin, "_INBOX.site.1", "", "", 0);
+    CU_ASSERT_EQUAL(messages_of(leaf), 1);
+    const char *got = sim_client_sync(c);
+    CU_ASSERT(occurrences(got, "MSG _INBOX") == 1 && has(got, "MSG _INBOX.mine.1 4"));
+    end();
+}
+
 /* ---- which subjects are calls ---- */
 
 static void test_calls_are_found_by_where_they_lead(void)
@@ -344,6 +457,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_one_way_link_carries_requests_without_their_reply_subjects),
     UNIT_TEST(test_a_router_passes_on_a_reply_subject),
     UNIT_TEST(test_a_schedule_keeps_to_the_lists),
+    UNIT_TEST(test_a_deny_entry_covers_stored_messages),
+    UNIT_TEST(test_a_deny_entry_covers_the_streams_of_another_server),
+    UNIT_TEST(test_a_denied_message_leaves_under_no_other_subject),
+    UNIT_TEST(test_a_user_with_grants_reads_only_inboxes_that_it_names),
     UNIT_TEST(test_calls_are_found_by_where_they_lead),
     UNIT_TEST(test_a_leaf_user_administers_under_the_domain),
 };
