@@ -173,7 +173,7 @@ struct opt_jetstream {
     int64_t max_catchup, max_buffered_size, max_buffered_msgs, request_queue, info_queue; /* 0: the default */
     int64_t max_concurrent_io, meta_compact, meta_compact_size;
     bool meta_compact_sync;
-    bool stale_reads;
+    bool has_stale_reads, stale_reads;
     bool acks_written; /* `replica_ack: written` */
     bool balance_leaders;
     bool pin_settings;

@@ -119,7 +119,8 @@ static size_t merge(struct problem_list *old, struct problem_list *fresh, bool h
         struct problem_record *r =
             order < 0 ? keep_unreported_record(old->records[i++], has_jetstream) : fresh->records[k++];
         if (order >= 0)
-            r->since = r->recurs_since = now;
+            r->since = r->recurs_since =
+                now - (r->finding.is_inherited ? problem_table[r->finding.problem].delay * NS_PER_SECOND : 0);
         if (order == 0) {
             struct problem_record *before = old->records[i++];
             r->is_logged = before->is_logged;

@@ -153,6 +153,11 @@ static void add_login_secret(void *host, slice volume, bool is_own)
     login_record_add_secret(host, volume, is_own);
 }
 
+static enum js_stale_reads stale_reads_of(const struct opt_jetstream *js)
+{
+    return !js->has_stale_reads ? JS_STALE_INFOS : js->stale_reads ? JS_STALE_ALL : JS_STALE_NONE;
+}
+
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
                                void (*identified)(void *ctx, uint64_t id, uint64_t members),
                                bool (*recall_finding)(void *ctx, const struct finding *, int64_t *age),
@@ -221,7 +226,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .expected = servers_expected(o),
                        .max_ha_assets = js->limits.max_ha_assets,
                        .unique_tag = js->unique_tag,
-                       .no_stale_reads = !js->stale_reads,
+                       .stale_reads = stale_reads_of(js),
                        .acks_written = js->acks_written,
                        .balances_leaders = js->balance_leaders,
                        .meta_entries = js->meta_compact,
@@ -267,7 +272,7 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         .max_ha_assets = js->limits.max_ha_assets,
         .meta_entries = js->meta_compact,
         .meta_bytes = js->meta_compact_size,
-        .no_stale_reads = !js->stale_reads,
+        .stale_reads = stale_reads_of(js),
         .acks_written = js->acks_written,
         .balances_leaders = js->balance_leaders,
     };

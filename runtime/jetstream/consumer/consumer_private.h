@@ -183,6 +183,7 @@ struct consumer {
     struct names members;
     uint64_t expired_through;  /* no pending message up to this sequence is left to expire */
     struct codec_out original; /* the restored headers of the last redriven message */
+    int64_t inherits_until;    /* Until then, dead letters that fail have failed under the previous leader. */
     bool unread;               /* no client has used the consumer since its backlog was reported */
 
     struct waiting waiting;

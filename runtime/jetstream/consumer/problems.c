@@ -56,6 +56,28 @@ void check_readers(struct consumer *c, int64_t now)
     c->unread = true;
 }
 
+/* A message that the store would have to read first has not been written or read lately. */
+static bool is_next_older(const struct consumer *c, int64_t time)
+{
+    struct store_msg next;
+    enum store_rc rc = store_next(c->stream->store, filter_of(c), c->next, &next, NULL);
+    return rc == STORE_AGAIN || (rc == STORE_OK && next.ts < time);
+}
+
+void consumer_inherit_problems(struct consumer *c, int64_t followed, int64_t now)
+{
+    const struct consumer_state *s = state_of(c);
+    const struct seqmap_entry *oldest = seqmap_after(&s->pending, 0);
+    const int64_t delay = problem_table[PROBLEM_DEAD_LETTERS_FAILING].delay * NS_PER_SECOND;
+    const int64_t idle_before = wall_of(c, now) - UNREAD_AFTER;
+    if (now - followed >= delay && oldest != NULL && consumer_is_dying(oldest->b))
+        c->inherits_until = now + 2 * delay;
+    c->unread = now - followed >= UNREAD_AFTER && s->delivered_at < idle_before &&
+                s->acked_at < idle_before &&
+                (consumer_state_unacked(s) == 0 || longest_ack_wait(c) <= UNREAD_AFTER) &&
+                is_next_older(c, idle_before);
+}
+
 bool is_unread(const struct consumer *c, int64_t now)
 {
     return c->unread && lacks_reader(c, now) && has_backlog(c);
@@ -131,8 +153,10 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
                             const struct finding_sink *sink)
 {
     const char *error = dead_letters_error(c);
+    struct finding failing = about;
+    failing.is_inherited = now < c->inherits_until;
     if (error != NULL)
-        problem_report(sink, PROBLEM_DEAD_LETTERS_FAILING, about, "%s", error);
+        problem_report(sink, PROBLEM_DEAD_LETTERS_FAILING, failing, "%s", error);
     if (state_of(c)->held > 0 && is_ordered(c))
         problem_report(sink, PROBLEM_KEY_STOPPED, about, "dead letters that hold a key: %llu",
                        (unsigned long long)state_of(c)->held);

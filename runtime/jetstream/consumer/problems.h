@@ -8,6 +8,9 @@
 
 struct consumer;
 
+/* Continues the problems of the previous leader. This replica has followed the log since the monotonic time
+ * `followed`. */
+void consumer_inherit_problems(struct consumer *, int64_t followed, int64_t now);
 /* Reports its findings under the names in `about`. It changes nothing, and its cost does not depend on the
  * number of messages. */
 void consumer_find_problems(const struct consumer *, int64_t now, struct finding about,

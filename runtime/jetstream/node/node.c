@@ -231,7 +231,7 @@ static void publish_limits(struct js_node *n, const struct js_node_limits *l)
     atomic_store(&n->max_ha_assets, l->max_ha_assets);
     atomic_store(&n->meta_entries, l->meta_entries);
     atomic_store(&n->meta_bytes, l->meta_bytes);
-    atomic_store(&n->no_stale_reads, l->no_stale_reads);
+    atomic_store(&n->stale_reads, l->stale_reads);
     atomic_store(&n->acks_written, l->acks_written);
     if (n->cluster != NULL)
         js_balance_enable(n->cluster, l->balances_leaders);
@@ -274,7 +274,7 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
                                                .meta_entries = o->clustering.meta_entries,
                                                .meta_bytes = o->clustering.meta_bytes,
                                                .acks_written = o->clustering.acks_written,
-                                               .no_stale_reads = o->clustering.no_stale_reads});
+                                               .stale_reads = o->clustering.stale_reads});
     bool ok = keep_options(n, o) && js_store_dir_open(n, err) && js_store_dir_survey(n, &found, err) &&
               open_storage(n, o, err) && (!found.before_replay || js_store_dir_survey(n, &found, err)) &&
               make_shards(n) && js_store_dir_claim(n, &found, err) && js_set_aside_open(n) &&

@@ -22,6 +22,13 @@
 struct finding;
 struct js_node;
 
+/* What a server answers although it may be outdated, with the header Midge-Stale. */
+enum js_stale_reads {
+    JS_STALE_INFOS, /* infos, and the gets of a mirror that is cut off from its origin */
+    JS_STALE_ALL,   /* also the gets of a replica without a quorum: `stale_reads: true` */
+    JS_STALE_NONE,  /* `stale_reads: false` */
+};
+
 /* The options of a server in a JetStream cluster. */
 struct js_node_clustering {
     bool on;
@@ -36,10 +43,10 @@ struct js_node_clustering {
     int64_t max_catchup;    /* bytes in flight to all replicas that catch up; 0: the default */
     bool snapshots_sources; /* feature flag js_snapshot_sources */
     bool no_ranges;         /* feature flag js_raft_delete_range is off, for the sake of older servers */
-    bool no_stale_reads;    /* a replica without a leader refuses reads */
-    bool acks_written;      /* `replica_ack: written` */
-    bool balances_leaders;  /* raft_groups/balance.h */
-    bool has_hub;           /* this server is a leaf node, and may extend its hub's JetStream */
+    enum js_stale_reads stale_reads;
+    bool acks_written;     /* `replica_ack: written` */
+    bool balances_leaders; /* raft_groups/balance.h */
+    bool has_hub;          /* this server is a leaf node, and may extend its hub's JetStream */
     /* [any loop] Returns whether this server has a connection to another one. */
     bool (*connected)(void *ctx);
     void (*identified)(void *ctx, uint64_t id, uint64_t members); /* see js_cluster_options */
@@ -117,7 +124,8 @@ struct js_node_limits {
     bool queues_give_way_to_all, pins_settings;
     struct js_batch_limits batches;
     int64_t max_ha_assets, meta_entries, meta_bytes; /* as in struct js_node_clustering */
-    bool no_stale_reads, acks_written, balances_leaders;
+    enum js_stale_reads stale_reads;
+    bool acks_written, balances_leaders;
 };
 /* [any] Copies the limits, which the API loop applies soon. Returns false on allocation failure, and then
  * changes nothing. */

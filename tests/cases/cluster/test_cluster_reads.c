@@ -46,7 +46,7 @@ static void a_batch_comes_whole_from_a_quiet_stream(void)
 
 static void a_cut_off_replica_marks_its_replies(void)
 {
-    open_stream("", 1);
+    open_stream("stale_reads: true", 1);
     CU_ASSERT_PTR_NULL(strstr(get(2, "{\"seq\":1}"), "Midge-Stale"));
     rig_isolate(&rig, 2, true);
     CU_ASSERT(rig_publish(&rig, 0, 2, 2, 1, 20));
@@ -62,9 +62,22 @@ static void a_cut_off_replica_marks_its_replies(void)
     rig_close(&rig);
 }
 
-static void a_cut_off_replica_can_refuse(void)
+static void a_cut_off_meta_leader_lists_nothing(void)
 {
-    open_stream("stale_reads: false", 1);
+    open_stream("", 1);
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, 2));
+    struct sim_client *c = rig_client(&rig, 2, false);
+    rig_isolate(&rig, 2, true);
+    rig_run(&rig, 4 * RIG_SECOND);
+    sim_client_send(c, "PUB $JS.API.STREAM.NAMES _A.1 0\r\n\r\nPUB $JS.API.STREAM.INFO.T _A.2 0\r\n\r\n");
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_EQUAL(count_of(sim_client_text(c), "\"err_code\":10008"), 2);
+    rig_close(&rig);
+}
+
+static void a_cut_off_replica_refuses_gets(void)
+{
+    open_stream("", 1);
     rig_isolate(&rig, 2, true);
     CU_ASSERT_PTR_NOT_NULL(strstr(get(2, "{\"seq\":1}"), "NATS/1.0 503 No Quorum\r\n"));
     CU_ASSERT_PTR_NULL(strstr(rig.reply, "message-1-"));
@@ -91,7 +104,7 @@ static void a_reload_lets_a_cut_off_replica_answer(void)
     open_stream("stale_reads: false", 1);
     rig_isolate(&rig, 2, true);
     CU_ASSERT_PTR_NOT_NULL(strstr(get(2, "{\"seq\":1}"), "503 No Quorum"));
-    rig.jetstream = "";
+    rig.jetstream = "stale_reads: true";
     CU_ASSERT(rig_reload(&rig, 2));
     CU_ASSERT_PTR_NOT_NULL(strstr(get(2, "{\"seq\":1}"), STALE "\r\nmessage-1-"));
     rig_close(&rig);
@@ -176,7 +189,7 @@ static void infos_that_wait_end_with_their_stream(void)
 static void a_new_consumer_on_a_lagging_replica_delivers_nothing_old(void)
 {
     char body[256], subject[64];
-    open_stream("stale_reads: false", 1);
+    open_stream("", 1);
     if (strstr(rig_monitor(&rig, 1, "JSZ"), "\"meta_cluster\":{\"name\":\"c\",\"leader\":\"s2\"") == NULL)
         rig_request(&rig, 0, true, "$JS.API.META.LEADER.STEPDOWN", "{\"placement\":{\"preferred\":\"s2\"}}",
                     RIG_SECOND);
@@ -320,7 +333,7 @@ static void a_new_disk_confirms_no_replaced_leader(void)
 static void a_consumer_waits_for_a_leader_that_can_be_elected(void)
 {
     static const char next[] = "$JS.API.CONSUMER.MSG.NEXT.S.C", now[] = "{\"batch\":1,\"no_wait\":true}";
-    open_stream("", 1);
+    open_stream("stale_reads: true", 1);
     CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
                                "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"num_replicas\":1,"
                                "\"ack_policy\":\"explicit\",\"deliver_policy\":\"new\"}}",
@@ -346,7 +359,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_cut_off_leader_does_not_call_the_stream_full),
     UNIT_TEST(a_batch_comes_whole_from_a_quiet_stream),
     UNIT_TEST(a_cut_off_replica_marks_its_replies),
-    UNIT_TEST(a_cut_off_replica_can_refuse),
+    UNIT_TEST(a_cut_off_replica_refuses_gets),
+    UNIT_TEST(a_cut_off_meta_leader_lists_nothing),
     UNIT_TEST(a_cut_off_leader_gives_no_old_message),
     UNIT_TEST(a_cut_off_leader_refuses_no_correct_publish),
     UNIT_TEST(a_reload_lets_a_cut_off_replica_answer),

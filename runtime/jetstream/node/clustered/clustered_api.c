@@ -208,6 +208,21 @@ static bool cannot_describe(struct js_clustered *c, slice account, slice stream)
     return s != NULL && js_clustered_role(c, s, NULL) == API_LEADERLESS;
 }
 
+/* Returns whether the others may have elected a new meta leader, because a quorum is offline or has been
+ * silent for nearly an election timeout. */
+static bool may_be_deposed(const struct js_clustered *c)
+{
+    const struct raft_group *meta = js_cluster_meta(c->node->cluster);
+    const struct raft *raft = raft_node_raft(raft_group_node(meta));
+    const int64_t since = c->node->api_loop->now - (RAFT_ELECTION_MIN - RAFT_HEARTBEAT);
+    struct raft_peer_status p;
+    uint32_t heard = 1;
+    for (size_t i = 0; raft_peer_at(raft, i, &p); i++)
+        heard += p.member && p.last_heard >= since;
+    return (heard < js_group_state(meta).quorum && c->log->led_since < since) ||
+           !js_cluster_quorum_is_online(c->node->cluster, meta);
+}
+
 enum js_disposition js_clustered_responder(void *node, enum js_request_scope asked, slice account,
                                            slice stream, slice consumer, struct js_failure *why)
 {
@@ -240,6 +255,13 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         !has_asset(c->table, &name) && has_asset(scene.table, &name)) {
         js_fail(why, name.consumer.len > 0 ? JS_ERR_CONSUMER_NOT_FOUND : JS_ERR_STREAM_NOT_FOUND);
         return JS_REFUSE_LATER; /* The creation is not committed, so its servers may not know of it. */
+    }
+    /* A list, or the reply that a name is unknown, could miss what another leader has created. */
+    if (d == JS_HANDLE_HERE && scene.leader && c->api->is_read && asked != JS_SCOPE_SYSTEM &&
+        (asked == JS_SCOPE_META || !has_asset(scene.table, &name)) &&
+        atomic_load(&c->node->stale_reads) != JS_STALE_ALL && may_be_deposed(c)) {
+        js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
+        return JS_REFUSE_LATER;
     }
     if (d == JS_HANDLE_ELSEWHERE)
         note_what_request_awaits(c, scene, asked, &name);
@@ -326,7 +348,9 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
         return;
     bool asks = stage < REQUEST_HANDED_OVER &&
                 (handover_holds(&c->handover) || (c->lead != NULL && handover_is_active(&c->handover)));
+    slice changed;
     c->api->asks_handover = asks;
+    c->api->is_read = !js_api_is_change(l->subject, slice_eq(r.account, c->system->name), &changed);
     c->api->needs_lead = c->api->needs_commit = false;
     c->api->needs_stream = NULL;
     if (stage == REQUEST_OVERDUE ||

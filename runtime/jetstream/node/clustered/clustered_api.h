@@ -35,6 +35,7 @@ struct clustered_api {
     struct leader_wait for_commit; /* Info requests for unknown assets, which the next commit may create. */
 
     /* These describe the request that js_clustered_request is serving, and mean nothing outside that call. */
+    bool is_read;       /* The request changes nothing. */
     bool asks_handover; /* The request goes to the handover if it needs the meta leader. */
     /* The request waits until this server's role in the meta group is decided. */
     bool needs_lead;

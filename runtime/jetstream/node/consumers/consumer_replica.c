@@ -1,5 +1,6 @@
 #include "jetstream/node/consumers/consumer_replica.h"
 
+#include "jetstream/consumer/problems.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/group_log/consumer_group.h"
 #include "jetstream/node/hosted/hosted_log.h"
@@ -66,6 +67,7 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
         return false;
     }
     r->member.since = js_shard_wall(r->shard);
+    consumer_inherit_problems(c->engine, r->young_until, js_shard_now(r->shard));
     log_about(r->member.node->options.log, LOG_INF, hosted_names(r->member.stream, slice_str(r->name)),
               "JetStream cluster new consumer leader for '%.*s > %s > %s'",
               LOG_SLICE(r->member.stream->account->name), r->member.stream->name, r->name);

@@ -71,7 +71,7 @@ static bool is_info_request(const struct js_waiter *w)
  * fails a task whose result is not current, and returns false. */
 static bool accept_info(struct js_waiter *w, bool current)
 {
-    if (!current && atomic_load(&w->node->no_stale_reads)) {
+    if (!current && atomic_load(&w->node->stale_reads) == JS_STALE_NONE) {
         finish_as(w, js_fail(&w->failure, JS_ERR_CLUSTER_NOT_AVAIL));
         return false;
     }

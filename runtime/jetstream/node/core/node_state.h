@@ -96,7 +96,8 @@ struct js_node {
     _Atomic int64_t max_payload; /* bytes; 0 or less: no limit */
     _Atomic size_t batch_per_stream, batch_msgs;
     _Atomic int64_t batch_timeout_ns, max_ha_assets, meta_entries, meta_bytes;
-    atomic_bool no_stale_reads, acks_written;
+    _Atomic enum js_stale_reads stale_reads;
+    atomic_bool acks_written;
     _Atomic uint64_t max_queued_messages, max_queued_bytes;
     atomic_bool queues_give_way_to_all, pins_settings;
 

@@ -119,7 +119,7 @@ static void log_line(void *ctx, int level, const char *line)
 
 static enum get_freshness stale_get_policy(const struct hosted_stream *h)
 {
-    return atomic_load(&h->shard->node->no_stale_reads) ? GET_REFUSED : GET_STALE;
+    return atomic_load(&h->shard->node->stale_reads) == JS_STALE_NONE ? GET_REFUSED : GET_STALE;
 }
 
 /* The gets of a mirror that is cut off are stale but never refused, because a site reads its mirror in order

@@ -47,8 +47,9 @@ void term_probe_close(struct term_probe *);
  * subject>. The leader replies with its ID, term and log index: eight bytes each, the numbers little-endian.
  * A Go leader does not subscribe there, and is queried on $JSC.SI.<account>.<stream> instead.
  *
- * Without a leader, a direct get is answered after two seconds with the header Midge-Stale, or refused if
- * `stale_reads` is off. With that option off or a quorum online, requests to consumers wait for a leader. */
+ * Without a leader, a direct get is refused after two seconds, and requests to consumers wait. With
+ * JS_STALE_ALL the get is answered with the header Midge-Stale, and those requests wait only while a quorum
+ * is online. */
 
 #define READS_INBOX 64
 /* The first tags of the internal subscriptions for reads. */

@@ -215,7 +215,7 @@ static bool serve_without_leader(void *ctx, struct held_request *held)
     struct replica_reads *r = ctx;
     const struct held_get *g = (const struct held_get *)held;
     const struct stream_message m = message_of(g);
-    bool strict = atomic_load(&r->member->node->no_stale_reads);
+    bool strict = atomic_load(&r->member->node->stale_reads) != JS_STALE_ALL;
     if (r->served == GETS_PER_TURN)
         return false;
     if (g->confirmed != NULL)

@@ -387,6 +387,10 @@ static void test_refusals(void)
     check_reload("jetstream {}", "max_pending: 64MB, jetstream {request_queue_limit: 10000}", true, "");
     /* JetStream takes its settings when it first starts, and keeps them while it is turned off. */
     check_reload("", "jetstream {domain: a}", false, "");
+    check_reload("leafnodes {port: 7422}", "leafnodes {port: 7422}, jetstream {domain: a}", false,
+                 "config reload not supported for JetStreamDomain: old=, new=a");
+    check_reload("leafnodes {port: 7422}, jetstream {domain: a, enabled: false}",
+                 "leafnodes {port: 7422}, jetstream {domain: a}", false, "");
     check_reload("", "jetstream {domain: a}", true,
                  "config reload not supported for JetStreamDomain: old=, new=a");
 }
