@@ -12,6 +12,7 @@ struct hardening {
     bool require_callout_permissions;
     bool match_websocket_tls;
     bool guard_websocket;
+    bool discard_unchecked_wills;
     bool limit_consumers;
 };
 

@@ -58,7 +58,8 @@ static const struct opt_key keys[] = {
             "WebSocket port. `false` allows an anonymous dashboard beside devices with passwords."),
     OPT_RETIRED("map_wills"),
     OPT_RETIRED("charge_wills"),
-    OPT_RETIRED("discard_unchecked_wills"),
+    SWITCH(discard_unchecked_wills,
+           "Also discard the stored will of a leaf node's own user, whom this server cannot check."),
     SWITCH(limit_consumers,
            "Refuse `max_ack_pending: -1` under a limit, count the consumers of leaf nodes' mirrors and "
            "sources toward `max_consumers`, and delete counted `direct` consumers on a former leader."),

@@ -26,6 +26,7 @@ static const struct safe_key {
     SETS(RELEASE_0_6_0, hardening.require_callout_permissions),
     SETS(RELEASE_0_6_0, hardening.match_websocket_tls),
     SETS(RELEASE_0_6_0, hardening.guard_websocket),
+    SETS(RELEASE_0_6_0, hardening.discard_unchecked_wills),
     SETS(RELEASE_0_6_0, hardening.limit_consumers),
     SETS(RELEASE_0_6_0, jetstream.pin_settings),
     SETS(RELEASE_0_6_0, jetstream.expire_to_dead_letter),

@@ -144,6 +144,8 @@ static bool is_still_allowed(const struct mqtt_session *s, const struct mqtt_wil
                                        .configured = w->configured,
                                        .is_leaf = mqtt_settings_now(s->account->host).hubs > 0};
     const char *refusal = login_record_refusal(&check);
+    if (refusal == NULL && check.incomplete && client_settings(check.host)->hardening.discard_unchecked_wills)
+        refusal = "this server cannot check its user (hardening.discard_unchecked_wills)";
     if (refusal != NULL)
         log_limited(check.host->log, LOG_WRN, "MQTT account \"%.*s\": a will is discarded: %s",
                     LOG_SLICE(check.account->name), refusal);

@@ -468,11 +468,13 @@ static void test_a_will_ends_with_the_issuer_of_its_callout(void)
 /* The hub stores the sessions of its leaf node, but does not have that server's users. */
 static void test_a_hub_keeps_the_will_of_a_user_of_its_leaf_node(void)
 {
-    for (int i = 0; i < 4; i++) {
-        bool crashes = i & 1, has_nkey = i & 2;
-        start(LISTEN LEAFS
-              "jetstream { store_dir: \"/data\", domain: hub }\nmqtt { listen: \"10.0.0.1:1883\" }\n" USERS(
-                  "", ""));
+    for (int i = 0; i < 5; i++) {
+        bool is_strict = i == 4, crashes = (i & 1) || is_strict, has_nkey = i & 2;
+        start(token_format(
+            LISTEN LEAFS
+            "jetstream { store_dir: \"/data\", domain: hub }\nmqtt { listen: \"10.0.0.1:1883\" }\n%s" USERS(
+                "", ""),
+            is_strict ? "safe_defaults: 0.6.0\n" : ""));
         struct sim_server *hub = server;
         join(1, GUEST_MQTT, "admin", NULL);
         server =
@@ -489,8 +491,8 @@ static void test_a_hub_keeps_the_will_of_a_user_of_its_leaf_node(void)
             sim_client_close(c);
         server = hub;
         sim_server_run(server, 15 * SECOND);
-        expect_will(log_in("admin"), NULL);
-        CU_ASSERT(!crashes || in_log("cannot check whether its user was revoked") == 1);
+        expect_will(log_in("admin"), is_strict ? "cannot check its user" : NULL);
+        CU_ASSERT(!crashes || is_strict || in_log("cannot check whether its user was revoked") == 1);
         end();
     }
 }
