@@ -410,6 +410,14 @@ groups:
           summary: "Stream {{ or $labels.stream_name `(and more)` }} has messages for the JetStream API, which are withheld."
           description: "Change that subject, or delete the consumer. If nobody intended it, check who may configure the stream."
 
+      - alert: MidgeJobsOverdue
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="jobs_overdue"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: jobs_overdue}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} keeps jobs beyond its max_age."
+          description: "Check the dead-letter stream and the workers of its consumers. Redrive or release the messages that they hold."
+
       - alert: MidgeConsumerOffline
         expr: max by (job, cluster) (gnatsd_problems{problem="consumer_offline"}) > 0
         for: 2m

@@ -753,6 +753,21 @@ const struct problem_row problem_table[PROBLEMS] = {
             .label = "target",
             .alert = "MidgeTargetIsApi",
         },
+    [PROBLEM_JOBS_OVERDUE] =
+        {
+            .name = "jobs_overdue",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .one = "keeps jobs beyond its max_age",
+            .several = "keep jobs beyond their max_age",
+            .condition = "A work queue or interest stream has a job that reached `max_age` five seconds ago, "
+                         "and is neither finished nor a dead letter.",
+            .advice = "Check the dead-letter stream and the workers of its consumers. Redrive or release the "
+                      "messages that they hold.",
+            .page = "ordering.md#expiry",
+            .alert = "MidgeJobsOverdue",
+            .alert_minutes = 5,
+        },
     [PROBLEM_CONSUMER_OFFLINE] =
         {
             .name = "consumer_offline",

@@ -7,7 +7,7 @@
 #include "server/cli/declare/risks.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
-#include "server/cli/pin.h"
+#include "server/cli/metadata.h"
 #include "server/cli/question.h"
 #include "server/cli/settings.h"
 #include "server/cli/translate.h"
@@ -44,7 +44,7 @@ static const struct flag config_flags[] = {
     {"dead-letter", FLAG_TEXT, "SUBJECT", "metadata.midge.dead_letter", "where messages go that it gives up"},
     {"stop-key", FLAG_CHOICE, "true|false", "metadata.midge.stop_key", "stop a key at its dead letter"},
     {"expire-after", FLAG_TEXT, "DURATION", "metadata.midge.expire_after",
-     "make a message a dead letter if it is not delivered by this age (auto: before max_age)"},
+     "make a dead letter of a message that waits at this age (auto: by max_age; or never)"},
     PIN_FLAG,
     {"pull", FLAG_SWITCH, NULL, NULL, "let clients pull the messages (the default)"},
     {"target", FLAG_TEXT, "SUBJECT", "deliver_subject", "push the messages to this subject"},
@@ -255,19 +255,13 @@ static void print_info(slice info)
     api_print_cluster(info);
 }
 
-/* Creates or updates the consumer with `config`, to which it adds the expiry for a newly set dead-letter
- * subject (pin_expiry). Returns the reply, which may hold an error. */
-static slice put_consumer(slice before, slice config, const char *action)
+/* Creates or updates the consumer. Returns the reply, which may hold an error. */
+static slice put_consumer(slice config, const char *action)
 {
     if (api_needs_midge(config))
         cli_fail(CLI_FAILED, "%.*s: ordering by key and dead letters need a midge server",
                  CLI_S(consumer_label()));
-    slice expiring = pin_expiry(operand(0), before, config);
-    slice info = api_try_put_consumer(operand(0), operand(1), expiring, action);
-    /* Releases up to 0.4.0 refuse "auto". */
-    if (api_error(info) == JS_ERR_CONSUMER_INVALID_POLICY && !slice_eq(expiring, config))
-        info = api_try_put_consumer(operand(0), operand(1), config, action);
-    return info;
+    return api_try_put_consumer(operand(0), operand(1), config, action);
 }
 
 static void note_mistakes(slice info, slice after)
@@ -300,15 +294,7 @@ static void run_add(void)
     config =
         json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
     operand_name(0, "stream");
-    slice pinned = pin_new_settings(SLICE_EMPTY, config), info = put_consumer(SLICE_EMPTY, pinned, "create");
-    /* Repeating the command must succeed even if the existing consumer lacks the added expiry, or the added
-     * pin too. So the request is retried without them. */
-    if (api_error(info) == JS_ERR_CONSUMER_ALREADY_EXISTS &&
-        !slice_eq(pin_expiry(operand(0), SLICE_EMPTY, pinned), pinned))
-        info = put_consumer(pinned, pinned, "create");
-    if (api_error(info) == JS_ERR_CONSUMER_ALREADY_EXISTS && !flag_given("pin") && !slice_eq(pinned, config))
-        info = put_consumer(config, config, "create");
-    print_result(info, "created");
+    print_result(put_consumer(metadata_with_pin(config), "create"), "created");
     note_mistakes(SLICE_EMPTY, config);
 }
 
@@ -335,18 +321,14 @@ static void check_removals(slice given, slice after, slice stored)
 {
     const struct json_index sent = json_index_of(json_get(after, "metadata")),
                             kept = json_index_of(json_get(stored, "metadata"));
-    bool is_pinned = json_index_get(&sent, SLICE_LIT(JS_PIN_KEY)).len == 0 &&
-                     json_index_get(&kept, SLICE_LIT(JS_PIN_KEY)).len > 0;
     for (struct json_walk w = json_walk_of(json_get(given, "metadata")); json_next(&w);) {
         slice value = json_index_get(&kept, w.key);
         if (!slice_starts(w.key, SLICE_LIT("midge.")) || json_index_get(&sent, w.key).len > 0 ||
             value.len == 0)
             continue;
-        slice why =
-            cli_format("%.*s: %.*s cannot be unset, because %s", CLI_S(consumer_label()), CLI_S(w.key),
-                       is_pinned ? "the settings are pinned: use --no-pin"
-                                 : "the stream's metadata sets it: remove it there first, or leave this "
-                                   "consumer out of the stream's midge.consumers");
+        slice why = cli_format("%.*s: %.*s cannot be unset, because the stream's metadata sets it: remove it "
+                               "there first, or leave this consumer out of the stream's midge.consumers",
+                               CLI_S(consumer_label()), CLI_S(w.key));
         if (slice_eq(json_get_text(value, ""), json_get_text(w.value, "")))
             cli_fail(CLI_FAILED, "%.*s", CLI_S(why));
         cli_note("warning: %.*s", CLI_S(why));
@@ -356,14 +338,17 @@ static void check_removals(slice given, slice after, slice stored)
 static void run_edit(void)
 {
     slice info = call_consumer_api("INFO", SLICE_EMPTY), before = json_get(info, "config"),
-          given = config_from_file(before), after = pin_new_settings(before, with_flags(given));
+          given = metadata_keep_settings(before, config_from_file(before)),
+          after = metadata_with_pin(with_flags(given));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff",
                  CLI_S(consumer_label()));
-    slice expected = pin_expiry(operand(0), before, after), stream = SLICE_EMPTY;
-    if (pin_omits_setting(before, after) && !api_is_go_server()) {
+    slice expected = after, stream = SLICE_EMPTY;
+    bool removes = metadata_first_new_setting(after, before).len > 0;
+    if (removes && !api_is_go_server())
         stream = optional_stream_info();
-        expected = pin_kept_settings(json_get(stream, "config"), before, expected);
+    if (stream.len > 0) {
+        expected = config_inherit(json_get(stream, "config"), after);
         check_removals(given, after, expected);
     }
     struct config_changes changes =
@@ -385,8 +370,7 @@ static void run_edit(void)
         if (risks_confirm(&risks, "change", consumer_label(), RISKS_STOP))
             api_check_unchanged(operand(0), operand(1), before);
     }
-    slice updated = put_consumer(before, after, "update"), again = pin_repeat_removal(before, after, updated);
-    updated = again.len > 0 ? put_consumer(again, again, "update") : updated;
+    slice updated = put_consumer(metadata_name_removals(before, after), "update");
     print_result(updated, "updated");
     if (stream.len == 0) /* Without the stream's info, only the reply shows an inherited setting. */
         check_removals(given, after, json_get(updated, "config"));

@@ -5,7 +5,7 @@
 #include "server/cli/gets.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
-#include "server/cli/pin.h"
+#include "server/cli/metadata.h"
 #include "server/cli/question.h"
 #include "server/cli/stream_change.h"
 #include "server/cli/translate.h"
@@ -499,8 +499,9 @@ static void run_edit(void)
 {
     const char *name = operand_name(0, "stream");
     slice info = info_of(name),
-          updated = stream_update(stream_label(name), info,
-                                  with_name(with_flags(config_from_file(json_get(info, "config"))), name));
+          given =
+              metadata_keep_settings(json_get(info, "config"), config_from_file(json_get(info, "config"))),
+          updated = stream_update(stream_label(name), info, with_name(with_flags(given), name));
     print_result(updated.len == 0 && flag_on("json") && !flag_on("dry-run") ? info : updated, "updated");
 }
 

@@ -1,5 +1,5 @@
 /* stream_change.h: creates and updates a stream or a bucket's stream, after the checks that all commands
- * share (declare/risks.h, declare/mistakes.h and pin.h).
+ * share (declare/risks.h, declare/mistakes.h and metadata.h).
  *
  * `title` is a text such as "stream ORDERS". Results live in the current scope, and a failure ends the
  * process (cli.h). */
@@ -14,9 +14,6 @@ void stream_confirm_creation(const char *verb, slice title, slice config);
 /* Returns why the server would store and ignore a `midge.` setting that is new in `after`, or an empty slice.
  */
 slice stream_ignored_setting(slice before, slice after);
-/* Sends a request with `config`, and returns the reply, which may hold an error. `plain` is the same without
- * the expiry of pin_expiry, and is sent if the server refuses that, as releases up to 0.4.0 do. */
-slice stream_send(slice suffix, slice config, slice plain);
 /* Creates the stream, and returns its info. */
 slice stream_create(slice title, slice config);
 /* Shows the changes from the configuration in `info` to `after`, and makes them. Returns the new info, or an

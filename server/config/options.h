@@ -176,8 +176,7 @@ struct opt_jetstream {
     bool has_stale_reads, stale_reads;
     bool acks_written; /* `replica_ack: written` */
     bool balance_leaders;
-    bool pin_settings;
-    bool expire_to_dead_letter, start_seq_once, exclusive_copies;
+    bool start_seq_once, exclusive_copies;
 };
 
 /* ---- cluster ----------------------------------------------------------------------------------------------

@@ -782,9 +782,6 @@ static void compare_jetstream(struct compare *c)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream limits");
     if (!same_tier(&a->tier, &b->tier))
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream tier");
-    if (a->pin_settings != b->pin_settings)
-        changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream pin_settings = %s",
-                b->pin_settings ? "true" : "false");
     if (a->acks_written != b->acks_written)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream replica_ack = %s",
                 b->acks_written ? "written" : "synced");

@@ -388,16 +388,12 @@ static const struct opt_key keys[] = {
             OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "midge only. Let the leaders of streams and consumers even out among the servers that have this "
             "key."),
-    OPT_KEY(
-        "pin_settings", OPT_FIELD(OPT_BOOL, pin_settings), OPT_DEFAULT(false),
-        OPT_REACH(OPT_LIVE, OPT_UNRELATED),
-        "midge only. Keep the `midge.` settings that an update of a stream or consumer omits, unless it has "
-        "`midge.pin: false`."),
+    OPT_RETIRED("pin_settings"),
     OPT_RETIRED("require_mounts"),
     OPT_RETIRED("keep_last_copies"),
     OPT_RETIRED("keep_memory_streams"),
     OPT_RETIRED("duplicates_first"),
-    SWITCH(expire_to_dead_letter, "Outside buckets, make `auto` the default of `midge.expire_after`."),
+    OPT_RETIRED("expire_to_dead_letter"),
     SWITCH(start_seq_once, "Do not apply a source's `opt_start_seq` to an origin that was created again."),
     SWITCH(exclusive_copies,
            "Never let a mirror or source take over a consumer that another live site uses."),

@@ -6,6 +6,7 @@
 #include "simulations/frozen/frozen_sim.h"
 #include "simulations/group/group_sim.h"
 #include "simulations/guard/guard_sim.h"
+#include "simulations/jobs/jobs_sim.h"
 #include "simulations/keys/keys_sim.h"
 #include "simulations/liveness/liveness_sim.h"
 #include "simulations/mqtt/mqtt_fleet_sim.h"
@@ -55,6 +56,7 @@ static const struct {
     {"api-target", api_target_sim},
     {"failed-disk", failed_disk_sim},
     {"written", written_sim},
+    {"jobs", jobs_sim},
 };
 enum { SIMULATIONS = sizeof simulations / sizeof simulations[0] };
 

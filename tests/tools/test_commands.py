@@ -286,7 +286,7 @@ def test_dead_letters(p):
 def test_new_settings_are_pinned(p):
     p.program = MIDGE
     tier = f"tier {{ url: 'file://{p.dir}/tier' }}"
-    server, _ = p.serve(f"jetstream {{ store_dir: js, {tier} }}")
+    p.serve(f"jetstream {{ store_dir: js, {tier} }}")
 
     def settings(*words):
         metadata = p.json(*words)["config"]["metadata"]
@@ -298,23 +298,20 @@ def test_new_settings_are_pinned(p):
         return settings("consumer", "info", "S", name)
 
     assert settings("stream", "add", "S", "--subjects", "s") == {}
-    assert settings("stream", "add", "T", "--tier") == {"pin": "true", "tier.upload_interval": "5m"}
-    assert settings("stream", "edit", "T", "--no-tier", "-f") == {"pin": "true"}
-    whole = {"dead_letter": "dead", "expire_after": "auto", "pin": "true"}
+    assert settings("stream", "add", "T", "--tier") == {"tier.upload_interval": "5m"}
+    assert settings("stream", "edit", "T", "--no-tier", "-f") == {}
+    whole = {"dead_letter": "dead"}
     for _ in range(2):
         assert settings("consumer", "add", "S", "new", "--dead-letter", "dead") == whole
     assert update_as_a_worker("new", {}) == whole
     assert "dead_letter" not in settings("consumer", "edit", "S", "new", "--metadata", "midge.dead_letter=")
     assert settings("consumer", "add", "S", "loose", "--order-by", "subject", "--no-pin")["pin"] == "false"
     assert update_as_a_worker("loose", {}) == {}
-    # A script that has created its consumer with an earlier release can run again.
-    assert update_as_a_worker("old", {"midge.dead_letter": "dead"}) == {"dead_letter": "dead"}
-    assert settings("consumer", "add", "S", "old", "--dead-letter", "dead") == {"dead_letter": "dead"}
-    assert settings("consumer", "edit", "S", "old", "--description", "d") == {"dead_letter": "dead"}
-    server.terminate()
-    server.wait()
-    p.serve(f"jetstream {{ store_dir: js, pin_settings: true, {tier} }}")
-    assert settings("consumer", "edit", "S", "old", "--metadata", "midge.dead_letter=") == {"pin": "true"}
+    pinned = {"dead_letter": "dead", "expire_after": "auto", "pin": "true"}
+    assert update_as_a_worker("old", {"midge." + key: value for key, value in pinned.items()}) == pinned
+    assert settings("consumer", "add", "S", "old", "--dead-letter", "dead") == pinned
+    assert "pin" not in settings("consumer", "edit", "S", "old", "--metadata", "midge.pin=")
+    assert settings("consumer", "edit", "S", "old", "--metadata", "midge.dead_letter=") == {"expire_after": "auto"}
 
 
 def test_buckets(p):

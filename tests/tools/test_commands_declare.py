@@ -321,26 +321,30 @@ def test_consumers_follow_the_settings_of_their_stream(p):
         apply(p, text, "-f")
         assert "6 unchanged" in apply(p, text, "--check") and dry_run_notes(p) == ""
         apply(p, one_stream(f"FRESH{n}", metadata(**keys), **consumers))
+        assert "6 unchanged" in apply(p, one_stream(f"FRESH{n}", metadata(**keys), **consumers), "--check")
         for name in consumers:
-            assert settings(p, "consumer", "S", name) == settings(p, "consumer", f"FRESH{n}", name), (keys, name)
+            fresh = settings(p, "consumer", f"FRESH{n}", name)
+            if name == "own" and keys:  # The server pins a new value that differs from the stream's.
+                assert fresh.pop("pin") == "true"
+            assert settings(p, "consumer", "S", name) == fresh, (keys, name)
     apply(p, one_stream("S", metadata(dead_letter="last", consumers="pinned"), plain="", pinned=""))
     assert [settings(p, "consumer", "S", name)["dead_letter"] for name in ("plain", "pinned")] == ["failed", "last"]
     assert "S > plain keeps its midge.dead_letter, although" in dry_run_notes(p)
 
 
-def test_a_dead_letter_subject_on_a_stream_gets_the_expiry(p):
+def test_a_dead_letter_subject_on_a_stream_reaches_its_consumers(p):
     if p.program != MIDGE:
         return
     client, plain = Client(p.serve(JETSTREAM)[1]), {"metadata": {"midge.dead_letter": "dead"}}
     flag = ["--metadata", "midge.dead_letter=dead"]
-    assert "midge.expire_after" in apply(p, one_stream("FILE", metadata(dead_letter="dead")))
+    apply(p, one_stream("FILE", metadata(dead_letter="dead")))
     p.run("stream", "add", "FLAG", *flag)
     p.run("stream", "add", "JSON", "--config", "-", stdin=json.dumps(plain).encode())
     p.run("stream", "add", "EDIT")
     p.run("stream", "edit", "EDIT", *flag)
     for name in "FILE", "FLAG", "JSON", "EDIT":
         p.run("consumer", "add", name, "c")
-        assert settings(p, "consumer", name, "c") == {"dead_letter": "dead", "expire_after": "auto"}, name
+        assert settings(p, "consumer", name, "c") == {"dead_letter": "dead"}, name
     client.call("$JS.API.STREAM.CREATE.OLD", {"name": "OLD", **plain})
     p.run("stream", "add", "OLD", *flag)
     apply(p, one_stream("OLD", metadata(dead_letter="dead")))

@@ -234,7 +234,7 @@ def test_jobs_without_a_dead_letter_are_not_given_up_unasked(p):
     for value in '""', "null":  # A file cannot remove the key, so all five jobs reach DEAD below.
         attempt(p, "apply", "-", stdin='{"streams": {"Q": {"consumers": {"C": {"metadata": '
                 '{"midge.dead_letter": %s}}}}}}' % value)
-    # The pin keeps the subject if a whole configuration omits it.
+    # The consumer keeps the subject if a whole configuration omits it.
     run = attempt(p, "consumer", "edit", "Q", "C", "--config", "-",
                   stdin='{"durable_name": "C", "ack_policy": "explicit", "description": "d"}')
     assert run.returncode == 0 and "dead_letter" not in run.stderr, run
@@ -283,8 +283,6 @@ def test_a_setting_that_stays_is_not_reported_as_unset(p):
     p.serve(JETSTREAM)
     p.run("stream", "add", "S", "--metadata", "midge.order_by=subject")
     p.run("consumer", "add", "S", "C", "--order-by", "token:1")
-    run = attempt(p, "consumer", "edit", "S", "C", "--metadata", "midge.pin=")
-    assert run.returncode == 1 and "--no-pin" in run.stderr, run
     assert '"token:1" -> "subject"' in attempt(p, "consumer", "edit", "S", "C", "--order-by", "").stderr
     run = attempt(p, "consumer", "edit", "S", "C", "--order-by", "", "--description", "d")
     assert run.returncode == 1 and "stream's metadata" in run.stderr, run
@@ -319,7 +317,7 @@ def test_a_source_is_judged_by_the_consumers_in_the_file(p):
     assert (split.returncode, split.stderr) == (0, ""), split
 
 
-def test_each_way_adds_the_same_safeguards(p):
+def test_each_way_gives_the_same_settings(p):
     if p.program != MIDGE:
         return
     client = Client(p.serve(JETSTREAM)[1])
@@ -328,13 +326,13 @@ def test_each_way_adds_the_same_safeguards(p):
 
     def settings(name):
         return {k: v for k, v in p.json("consumer", "info", "S", name)["config"]["metadata"].items() if k[0] != "_"}
-    assert "midge.pin" in p.run("apply", "-", stdin=(file % "file").encode())
+    p.run("apply", "-", stdin=(file % "file").encode())
     p.run("consumer", "add", "S", "flag", "--dead-letter", "dead")
     p.run("consumer", "add", "S", "json", "--config", "-", stdin=json.dumps(plain).encode())
     p.run("consumer", "add", "S", "later")
     p.run("apply", "-", stdin=(file % "later").encode())
     for name in "file", "flag", "json", "later":
-        assert settings(name) == {"midge.dead_letter": "dead", "midge.pin": "true", "midge.expire_after": "auto"}
+        assert settings(name) == plain["metadata"]
         again = attempt(p, "apply", "-", "--check", stdin=file % name)
         assert (again.returncode, again.stderr) == (0, "")
     client.call("$JS.API.CONSUMER.CREATE.S.old", {"stream_name": "S", "config": {"durable_name": "old", **plain}})

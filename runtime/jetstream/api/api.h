@@ -218,8 +218,6 @@ struct js_api_sink {
     /* Writes the `alternates` field of a stream's info if the stream has mirrors, the nearest to the
      * client first. */
     void (*alternates)(void *ctx, slice account, slice stream, slice client, struct codec_json_writer *);
-    /* Returns whether the server has `pin_settings` now. May be NULL. */
-    bool (*pins_settings)(void *ctx);
     /* Stores at most `most` of the account's stored streams that could not be recovered, and
      * returns their number. May be NULL. */
     size_t (*failed_streams)(void *ctx, slice account, struct js_failed_stream *, size_t most);

@@ -111,11 +111,6 @@ struct meta_account *call_admit(struct js_call *);
 struct meta_account *call_account(const struct js_call *);
 /* Return the stream or consumer that the call names, or NULL. */
 struct meta_stream *call_stream(const struct js_call *);
-static inline bool call_pins_settings(const struct js_call *call)
-{
-    const struct js_api_sink *sink = &call->api->options.sink;
-    return sink->pins_settings != NULL && sink->pins_settings(sink->ctx);
-}
 struct meta_consumer *call_consumer(const struct js_call *);
 /* Return the stream or consumer. If it is missing or offline, they end the call and return NULL. */
 struct meta_stream *call_need_stream(struct js_call *);

@@ -187,6 +187,25 @@ static bool uses_streams_subject(const struct consumer_config *c, const struct s
     return to.len > 0 && slice_eq(to, consumer_settings_of(c).dead_letter);
 }
 
+/* Clones the request's configuration into *own, with the settings that it keeps from the `old` metadata or
+ * gets from its stream. Returns false on allocation failure. */
+static bool copy_with_settings(struct consumer_config *own, struct consumer_config config,
+                               const struct codec_json_map *old, const struct stream_config *stream)
+{
+    struct codec_json_pair room[CONSUMER_SETTINGS], *pinned = NULL, *inherited = NULL;
+    const struct codec_json_map offered = consumer_settings_offered(&config, stream, room);
+    bool pins = js_metadata_get(&config.metadata, JS_PIN_KEY).len == 0 &&
+                js_metadata_get(old, JS_PIN_KEY).len == 0 && consumer_settings_override(&config, old, stream);
+    struct codec_json_pair *kept = js_metadata_keep_settings(&config.metadata, old, &offered);
+    bool copied = kept != NULL && (!pins || (pinned = js_metadata_pin(&config.metadata)) != NULL) &&
+                  consumer_settings_inherit(&config, stream, &inherited) &&
+                  consumer_config_copy(own, &config);
+    free(inherited);
+    free(pinned);
+    free(kept);
+    return copied;
+}
+
 static enum meta_verdict put_consumer_in_catalog(struct js_call *call, struct meta_stream *s,
                                                  const struct create_body *b, struct meta_consumer **c)
 {
@@ -201,30 +220,18 @@ static enum meta_verdict put_consumer_in_catalog(struct js_call *call, struct me
     if (*c != NULL)
         keep_start(&config, &(*c)->config);
     struct consumer_config own;
-    struct codec_json_pair *pinned = NULL, *merged = NULL, *marked = NULL, *all = NULL;
-    /* Settings that come only from the stream are not pinned, so that they can follow it. */
-    bool is_author = consumer_settings_named(&config);
+    struct codec_json_pair *marked = NULL;
     bool counted = (config.direct || config.sourcing) &&
                    (*c != NULL ? meta_consumer_is_counted(*c)
                                : js_requester_is_client(call->r.client, meta_charges_leaf_nodes(s)));
     if (counted)
         marked = js_metadata_mark_counted(&config.metadata);
+    const struct codec_json_map old = *c != NULL ? (*c)->config.metadata : (struct codec_json_map){0};
     /* A repeated create must match, although the stream's settings may have changed since the first one. */
     const struct stream_config defaults = {
-        .metadata = *c != NULL && b->action == ACTION_CREATE ? (*c)->config.metadata : s->config.metadata};
-    bool copied =
-        (!counted || marked != NULL) &&
-        (*c == NULL || js_metadata_keep_pinned(&config.metadata, &(*c)->config.metadata, &pinned)) &&
-        consumer_settings_inherit(&config, &defaults, &merged) &&
-        (!call_pins_settings(call) ||
-         js_metadata_pin_all(&config.metadata,
-                             *c != NULL ? &(*c)->config.metadata : &(struct codec_json_map){0}, is_author,
-                             &all)) &&
-        consumer_config_copy(&own, &config);
-    free(all);
+        .metadata = *c != NULL && b->action == ACTION_CREATE ? old : s->config.metadata};
+    bool copied = (!counted || marked != NULL) && copy_with_settings(&own, config, &old, &defaults);
     free(marked);
-    free(pinned);
-    free(merged);
     if (!copied) {
         js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
         return META_REFUSED;

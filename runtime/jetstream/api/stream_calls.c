@@ -56,23 +56,23 @@ static bool check_consumer_settings(struct js_call *call, const struct stream_co
             js_screen_allows_create(call->r.client, call->r.account, &c, &call->failure));
 }
 
-/* Gives the request the pinned settings of the stream of its name, if there is one. */
-static bool keep_pinned(struct js_call *call, struct stream_config *next)
+/* Gives the request the settings that it omits, if a stream of its name exists. */
+static bool keep_settings(struct js_call *call, struct stream_config *next)
 {
     const struct meta_stream *s = call_stream(call);
     struct stream_config view = *next, copy;
-    struct codec_json_pair *merged = NULL;
     if (!js_metadata_pin_is_valid(&next->metadata))
         return js_fail_text(&call->failure, JS_ERR_STREAM_INVALID_CONFIG, "%s",
                             "stream metadata " JS_PIN_KEY " must be \"true\" or \"false\"");
     if (!js_metadata_silence_is_valid(&next->metadata))
         return js_fail_text(&call->failure, JS_ERR_STREAM_INVALID_CONFIG, "%s",
                             "stream metadata " PROBLEM_SILENCE_KEY " " JS_SILENCE_RULE);
-    bool ok = s == NULL || js_metadata_keep_pinned(&view.metadata, &s->config.metadata, &merged);
-    if (ok && merged == NULL && call_pins_settings(call))
-        ok = js_metadata_pin_all(
-            &view.metadata, s != NULL ? &s->config.metadata : &(struct codec_json_map){0}, true, &merged);
-    if (merged != NULL && (ok = stream_config_copy(&copy, &view))) {
+    const struct codec_json_map none = {0};
+    struct codec_json_pair *merged =
+        js_metadata_keep_settings(&view.metadata, s != NULL ? &s->config.metadata : &none, &none);
+    bool ok = merged != NULL;
+    if (ok && js_metadata_settings_digest(&view.metadata) != js_metadata_settings_digest(&next->metadata) &&
+        (ok = stream_config_copy(&copy, &view))) {
         stream_config_free(next);
         *next = copy;
     }
@@ -87,7 +87,7 @@ static enum meta_verdict create_in_catalog(struct js_call *call, struct meta_acc
         js_fail(&call->failure, JS_ERR_STREAM_MISMATCH);
     else if (js_name_has_separator(call->stream))
         js_fail(&call->failure, JS_ERR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
-    else if (keep_pinned(call, &d->config) && check_consumer_settings(call, &d->config))
+    else if (keep_settings(call, &d->config) && check_consumer_settings(call, &d->config))
         return meta_stream_create(a, &d->config, d->pedantic, call->now, s, &call->failure);
     return META_REFUSED;
 }
@@ -143,7 +143,7 @@ void start_stream_update(struct js_call *call)
         return;
     /* An invalid configuration is reported before a name mismatch or a missing stream. */
     const struct stream_rules rules = meta_stream_rules(a, &d->config, d->pedantic);
-    if (!keep_pinned(call, &d->config) || !stream_config_check(&d->config, &rules, &call->failure)) {
+    if (!keep_settings(call, &d->config) || !stream_config_check(&d->config, &rules, &call->failure)) {
         call_refuse(call);
         return;
     }

@@ -123,8 +123,10 @@ static const char *read_expire_after(slice value, struct consumer_settings *s)
     slice unit;
     if (slice_eq_str(value, "auto"))
         ns = CONSUMER_EXPIRE_AUTO;
+    else if (slice_eq_str(value, "never"))
+        ns = CONSUMER_EXPIRE_NEVER;
     else if (codec_duration_read(value, &ns, &unit) != 0 || ns <= 0 || ns > century)
-        return "must be a positive duration, as in \"90m\", or \"auto\"";
+        return "must be a positive duration, as in \"90m\", \"auto\" or \"never\"";
     s->expire_after = ns;
     return NULL;
 }
@@ -190,8 +192,9 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
             ok = refuse(f, p, why);
         if (s != NULL && s->needs_order)
             needs_order = p;
-        /* The command-line tools add the value "auto", so it requires no dead-letter subject. */
-        if (s != NULL && s->needs_dead_letter && !slice_eq_str(p->value, "auto"))
+        /* These two values may stay when an update removes the dead-letter subject. */
+        if (s != NULL && s->needs_dead_letter && !slice_eq_str(p->value, "auto") &&
+            !slice_eq_str(p->value, "never"))
             needs_dead_letter = p;
     }
     if (ok && needs_order != NULL && out->order_by == ORDER_BY_NOTHING)
@@ -233,6 +236,16 @@ void consumer_settings_put_pattern(const struct consumer_settings *s, struct cod
         codec_out_put(out, SLICE_LIT(".>"));
 }
 
+bool stream_is_bucket(const struct stream_config *s)
+{
+    return slice_starts(s->name, SLICE_LIT("KV_")) || slice_starts(s->name, SLICE_LIT("OBJ_"));
+}
+
+bool stream_spares_jobs(const struct stream_config *s)
+{
+    return s->retention != RETENTION_LIMITS && !stream_is_bucket(s);
+}
+
 /* ---- settings of a stream ---- */
 
 struct consumer_config consumer_settings_of_stream(const struct stream_config *s,
@@ -271,15 +284,40 @@ static bool has_key(const struct codec_json_map *map, slice key)
     return found;
 }
 
+static bool inherits(const struct consumer_config *c, const struct stream_config *s)
+{
+    slice only = js_metadata_get(&s->metadata, "midge.consumers");
+    return c->durable_name.len > 0 && c->ack_policy == CONSUMER_ACK_EXPLICIT &&
+           (only.len == 0 || is_listed(only, c->durable_name));
+}
+
+struct codec_json_map consumer_settings_offered(const struct consumer_config *c,
+                                                const struct stream_config *s,
+                                                struct codec_json_pair room[CONSUMER_SETTINGS])
+{
+    return inherits(c, s) ? consumer_settings_of_stream(s, room).metadata : (struct codec_json_map){0};
+}
+
+bool consumer_settings_override(const struct consumer_config *c, const struct codec_json_map *old,
+                                const struct stream_config *s)
+{
+    for (size_t i = 0; i < CONSUMER_SETTINGS && inherits(c, s); i++) {
+        slice own = js_metadata_get(&c->metadata, settings[i].key),
+              offered = js_metadata_get(&s->metadata, settings[i].key);
+        if (own.len > 0 && offered.len > 0 && !slice_eq(own, offered) && !slice_eq_str(own, "auto") &&
+            !slice_eq(own, js_metadata_get(old, settings[i].key)))
+            return true;
+    }
+    return false;
+}
+
 bool consumer_settings_inherit(struct consumer_config *c, const struct stream_config *s,
                                struct codec_json_pair **merged)
 {
     struct codec_json_pair room[CONSUMER_SETTINGS];
     size_t offered = consumer_settings_of_stream(s, room).metadata.count, count = c->metadata.count;
-    slice only = js_metadata_get(&s->metadata, "midge.consumers");
     *merged = NULL;
-    if (offered == 0 || c->durable_name.len == 0 || c->ack_policy != CONSUMER_ACK_EXPLICIT ||
-        (only.len > 0 && !is_listed(only, c->durable_name)))
+    if (offered == 0 || !inherits(c, s))
         return true;
     *merged = calloc(count + offered, sizeof **merged);
     if (*merged == NULL)

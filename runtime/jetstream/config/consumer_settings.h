@@ -18,17 +18,20 @@ enum consumer_order_by { ORDER_BY_NOTHING, ORDER_BY_SUBJECT, ORDER_BY_TOKENS, OR
 
 struct consumer_settings {
     enum consumer_order_by order_by;
-    uint32_t per_key;     /* The maximum number of unacknowledged messages of one key. */
-    uint32_t look_ahead;  /* messages that may wait for their keys */
-    uint64_t tokens;      /* ORDER_BY_TOKENS: bit 0 is the first token */
-    slice header;         /* The header name for ORDER_BY_HEADER. */
-    slice dead_letter;    /* empty: there is none */
-    bool keyed;           /* `dead_letter` ends in CONSUMER_KEY_PLACEHOLDER */
-    bool stop_key;        /* a dead letter holds its key until it is redriven or released */
-    int64_t expire_after; /* ns after which an undelivered message becomes a dead letter; 0: never */
+    uint32_t per_key;    /* The maximum number of unacknowledged messages of one key. */
+    uint32_t look_ahead; /* messages that may wait for their keys */
+    uint64_t tokens;     /* ORDER_BY_TOKENS: bit 0 is the first token */
+    slice header;        /* The header name for ORDER_BY_HEADER. */
+    slice dead_letter;   /* empty: there is none */
+    bool keyed;          /* `dead_letter` ends in CONSUMER_KEY_PLACEHOLDER */
+    bool stop_key;       /* a dead letter holds its key until it is redriven or released */
+    /* The ns after which an undelivered message becomes a dead letter, one of the two values below, or 0 for
+     * the default. */
+    int64_t expire_after;
 };
 
-#define CONSUMER_EXPIRE_AUTO (-1) /* an expire_after that follows the stream's max_age */
+#define CONSUMER_EXPIRE_AUTO  (-1) /* an expire_after that follows the stream's max_age */
+#define CONSUMER_EXPIRE_NEVER (-2)
 
 #define CONSUMER_KEY_PLACEHOLDER ".{{key}}"
 
@@ -53,6 +56,11 @@ bool consumer_settings_named(const struct consumer_config *);
 /* Returns whether the consumer would behave differently on a server that ignores the settings. */
 bool consumer_needs_midge(const struct consumer_config *);
 
+/* Returns whether the stream is a key-value or object bucket, whose messages expire by design. */
+bool stream_is_bucket(const struct stream_config *);
+/* Returns whether the stream's max_age waits for the dead letters of its consumers (stream/jobs.h). */
+bool stream_spares_jobs(const struct stream_config *);
+
 /* ---- settings that a stream's metadata holds for its consumers ---- */
 
 /* Returns a consumer configuration that has only the stream's settings, for the functions above. The caller
@@ -65,5 +73,12 @@ struct consumer_config consumer_settings_of_stream(const struct stream_config *,
  * then points to *merged, which the caller frees. Returns false on allocation failure. */
 bool consumer_settings_inherit(struct consumer_config *, const struct stream_config *,
                                struct codec_json_pair **merged);
+/* Returns the settings that the stream gives to this consumer. The caller provides their room. */
+struct codec_json_map consumer_settings_offered(const struct consumer_config *, const struct stream_config *,
+                                                struct codec_json_pair room[CONSUMER_SETTINGS]);
+/* Returns whether the request `c` gives a setting a value that neither the `old` metadata nor the stream has,
+ * although the stream would give it one. Only a pin keeps such a value through an update that omits it. */
+bool consumer_settings_override(const struct consumer_config *c, const struct codec_json_map *old,
+                                const struct stream_config *);
 
 #endif

@@ -51,7 +51,7 @@ static slice digit(int level)
 static struct codec_json_pair *merge(struct codec_json_map *map, const struct codec_json_pair *own,
                                      size_t count)
 {
-    struct codec_json_pair *merged = calloc(map->count + count, sizeof(*merged));
+    struct codec_json_pair *merged = calloc(map->count + count + 1, sizeof(*merged));
     size_t n = 0, next = 0;
     if (merged == NULL)
         return NULL;
@@ -109,7 +109,7 @@ slice js_metadata_get(const struct codec_json_map *map, const char *key)
     return SLICE_EMPTY;
 }
 
-/* ---- pinned settings ---- */
+/* ---- settings that outlast an update ---- */
 
 static int compare_key(const void *key, const void *pair)
 {
@@ -137,8 +137,7 @@ uint64_t js_metadata_settings_digest(const struct codec_json_map *map)
 bool js_metadata_pin_is_valid(const struct codec_json_map *map)
 {
     slice value = js_metadata_get(map, JS_PIN_KEY);
-    return !has_key(map, SLICE_LIT(JS_PIN_KEY)) || slice_eq_str(value, "true") ||
-           slice_eq_str(value, "false");
+    return value.len == 0 || slice_eq_str(value, "true") || slice_eq_str(value, "false");
 }
 
 const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_map *map,
@@ -152,33 +151,46 @@ const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_m
     return NULL;
 }
 
-/* Returns whether a pinned key that the request omits is kept. An application that pins its own settings
- * knows nothing of a recovery from a tier, so its update must not end that recovery. */
-static bool pinned_key_survives(const struct codec_json_map *request, slice key)
+/* Returns whether a key of `old` that the request omits is kept. An application knows nothing of a recovery
+ * from a tier, which is pinned while it runs, so its update must not end that recovery. */
+static bool is_kept(const struct codec_json_map *request, const struct codec_json_map *old, slice key)
 {
-    return !has_key(request, SLICE_LIT(JS_PIN_KEY)) ||
-           (slice_eq_str(js_metadata_get(request, JS_PIN_KEY), "true") &&
-            (slice_eq_str(key, TIER_RECOVER_KEY) || slice_eq_str(key, TIER_READ_ONLY_KEY)));
+    slice pin = js_metadata_get(request, JS_PIN_KEY), old_pin = js_metadata_get(old, JS_PIN_KEY);
+    if (slice_eq_str(key, TIER_RECOVER_KEY) || slice_eq_str(key, TIER_READ_ONLY_KEY))
+        return slice_eq_str(old_pin, "true") && !slice_eq_str(pin, "false");
+    return pin.len == 0 && !slice_eq_str(old_pin, "false") &&
+           (js_metadata_is_setting(key) || slice_eq_str(key, JS_PIN_KEY));
 }
 
-bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json_map *old,
-                             struct codec_json_pair **merged)
+struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
+                                                  const struct codec_json_map *old,
+                                                  const struct codec_json_map *offered)
 {
     size_t at = 0, count = 0;
-    *merged = NULL;
-    if (!slice_eq_str(js_metadata_get(old, JS_PIN_KEY), "true"))
-        return true;
+    bool is_pinned = slice_eq_str(js_metadata_get(old, JS_PIN_KEY), "true");
     struct codec_json_pair *kept = calloc(old->count + 1, sizeof *kept);
-    for (const struct codec_json_pair *p;
-         kept != NULL && (p = js_metadata_next_omitted(map, old, &at)) != NULL;) {
-        if (pinned_key_survives(map, p->key))
+    if (kept == NULL)
+        return NULL;
+    for (const struct codec_json_pair *p; (p = js_metadata_next_omitted(map, old, &at)) != NULL;) {
+        if (is_kept(map, old, p->key) && (is_pinned || !has_key(offered, p->key)))
             kept[count++] = *p;
     }
-    if (count > 0)
-        *merged = merge(map, kept, count);
-    bool ok = kept != NULL && (count == 0 || *merged != NULL);
+    struct codec_json_pair *merged = merge(map, kept, count);
     free(kept);
-    return ok;
+    if (merged == NULL)
+        return NULL;
+    count = 0;
+    for (size_t i = 0; i < map->count; i++) {
+        if (merged[i].value.len > 0 || !slice_starts(merged[i].key, SLICE_LIT("midge.")))
+            merged[count++] = merged[i];
+    }
+    map->count = count;
+    return merged;
+}
+
+struct codec_json_pair *js_metadata_pin(struct codec_json_map *map)
+{
+    return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_PIN_KEY), SLICE_LIT("true")}, 1);
 }
 
 bool js_metadata_silence_is_valid(const struct codec_json_map *map)
@@ -197,45 +209,4 @@ bool js_metadata_is_setting(slice key)
     for (size_t i = 0; is_setting && i < sizeof others / sizeof others[0]; i++)
         is_setting = !slice_eq_str(key, others[i]);
     return is_setting;
-}
-
-static bool changes_a_setting(const struct codec_json_map *map, const struct codec_json_map *old)
-{
-    for (size_t i = 0; i < map->count; i++) {
-        const struct codec_json_pair *p = &map->items[i];
-        const struct codec_json_pair *was =
-            old->count > 0 ? bsearch(&p->key, old->items, old->count, sizeof *was, compare_key) : NULL;
-        if (js_metadata_is_setting(p->key) && (was == NULL || !slice_eq(was->value, p->value)))
-            return true;
-    }
-    return false;
-}
-
-static int compare_pairs(const void *a, const void *b)
-{
-    return compare_key(&((const struct codec_json_pair *)a)->key, b);
-}
-
-bool js_metadata_pin_all(struct codec_json_map *map, const struct codec_json_map *old, bool is_author,
-                         struct codec_json_pair **merged)
-{
-    size_t at = 0, count = 0;
-    *merged = NULL;
-    if (has_key(map, SLICE_LIT(JS_PIN_KEY)) || has_key(old, SLICE_LIT(JS_PIN_KEY)))
-        return true;
-    struct codec_json_pair *added = calloc(old->count + 1, sizeof *added);
-    if (added == NULL)
-        return false;
-    for (const struct codec_json_pair *p; (p = js_metadata_next_omitted(map, old, &at)) != NULL;) {
-        if (js_metadata_is_setting(p->key))
-            added[count++] = *p;
-    }
-    bool pins = count > 0 || (is_author && changes_a_setting(map, old));
-    if (pins) {
-        added[count++] = (struct codec_json_pair){SLICE_LIT(JS_PIN_KEY), SLICE_LIT("true")};
-        qsort(added, count, sizeof *added, compare_pairs);
-        *merged = merge(map, added, count);
-    }
-    free(added);
-    return !pins || *merged != NULL;
 }

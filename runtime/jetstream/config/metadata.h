@@ -33,8 +33,8 @@ struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice 
 /* Adds JS_COUNTED_KEY to the map. The result is as for js_metadata_for_storage. */
 struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map);
 
-/* If this key has the value "true", the keys that begin with "midge." survive each update that does not name
- * this key. */
+/* A request that names this key removes the settings that it omits. If the stored value is "false", every
+ * update does. If it is "true", a consumer's settings do not follow those of its stream. */
 #define JS_PIN_KEY "midge.pin"
 /* Returns a hash of the midge.* keys and their values, which is the same in every release. */
 uint64_t js_metadata_settings_digest(const struct codec_json_map *);
@@ -44,16 +44,14 @@ bool js_metadata_pin_is_valid(const struct codec_json_map *);
  */
 bool js_metadata_silence_is_valid(const struct codec_json_map *);
 #define JS_SILENCE_RULE "must list problems that can be silenced, as in \"consumer_unread,stream_full\""
-/* Adds the pinned keys of `old` that the request's `map` omits. The map then points into `old` and *merged,
- * which the caller frees and which is NULL if nothing is pinned. Returns false on allocation failure. */
-bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json_map *old,
-                             struct codec_json_pair **merged);
-/* Implements the server's `pin_settings` for a request in which neither `map` nor `old` names JS_PIN_KEY. It
- * adds the settings of `old` that `map` omits. It also adds that key if there were any, or if the request
- * `is_author` of a new or changed setting. `old` is empty for a new stream or consumer. The result is as for
- * js_metadata_keep_pinned. */
-bool js_metadata_pin_all(struct codec_json_map *map, const struct codec_json_map *old, bool is_author,
-                         struct codec_json_pair **merged);
+/* Adds the settings of `old` that the request's `map` omits, and removes the midge.* keys with an empty
+ * value. A key that is `offered` by a consumer's stream is left to that stream, unless `old` is pinned. The
+ * result is as for js_metadata_for_storage, and also points into `old`. */
+struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
+                                                  const struct codec_json_map *old,
+                                                  const struct codec_json_map *offered);
+/* Sets JS_PIN_KEY to "true". The result is as for js_metadata_for_storage. */
+struct codec_json_pair *js_metadata_pin(struct codec_json_map *map);
 /* Returns whether the key is a lasting setting, and not the pin or a command such as midge.tier.recover. */
 bool js_metadata_is_setting(slice key);
 /* Returns the first key of `old` from index *at on that begins with "midge." and that `map` lacks, or NULL.

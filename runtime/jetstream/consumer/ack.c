@@ -138,6 +138,8 @@ static void handle_nak(struct consumer *c, const struct codec_ack_reply *to, sli
     if (to->consumer_seq > next_delivery(c) || awaits_ack(c, to->stream_seq) == NULL)
         return;
     advise_nak(c, to->consumer_seq, to->stream_seq, to->delivered, now);
+    if (forget_if_gone(c, to->stream_seq, now))
+        return;
     if (!codec_ack_delay(rest, &wait))
         consumer_log(c, 2, "bad NAK delay value: \"%.*s\"", (int)(rest.len < 128 ? rest.len : 128),
                      (const char *)slice_ptr(rest));
@@ -184,21 +186,36 @@ static void answer_ack(const struct consumer *c, slice reply)
         c->sink->answer(c->ctx, reply, SLICE_EMPTY, SLICE_EMPTY);
 }
 
+void confirm_ack(const struct consumer *c, slice reply, uint64_t seq)
+{
+    if (reply.len > 0 && keeps_interest(c) && c->sink->confirm != NULL)
+        c->sink->confirm(c->ctx, reply, seq);
+    else
+        answer_ack(c, reply);
+}
+
 static void handle_plain_ack(struct consumer *c, const struct codec_ack_reply *to, slice reply, int64_t now)
 {
     sample(c, to, now);
     bool is_late = c->settings.dead_letter.len > 0 && awaits_ack(c, to->stream_seq) == NULL;
+    uint64_t letter = remark_on(c, REMARK_KEPT, to->stream_seq).a;
     if (!take_ack(c, to, now))
         return;
     if (is_late)
         redriven_note_late_ack(c, to->stream_seq, to->timestamp, now);
-    answer_ack(c, reply);
+    if (letter == 0 || reply.len == 0 || !redriven_hold_confirmation(c, letter, to->stream_seq, reply, now))
+        confirm_ack(c, reply, to->stream_seq);
 }
 
 static bool handle_term(struct consumer *c, const struct codec_ack_reply *to, slice reason, int64_t now)
 {
     if (mark_of(c, to->stream_seq) == CONSUMER_EXHAUSTED)
         return true; /* The message's dead letter is already in flight. */
+    (void)forget_if_gone(c, to->stream_seq, now);
+    /* A redriven message that has left the stream fails again, so its kept dead letter stays. */
+    if (remarked(c, REMARK_KEPT)->count > 0 && seqmap_get(&state_of(c)->pending, to->stream_seq) == NULL &&
+        to->stream_seq < c->next)
+        redriven_removed(c, to->stream_seq, false, now);
     if (c->settings.dead_letter.len == 0 || awaits_ack(c, to->stream_seq) == NULL)
         return take_ack(c, to, now);
     dead_letter(c, to->stream_seq, CONSUMER_TERMINATED, reason, now);
@@ -226,7 +243,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
         return;
     case CODEC_ACK_TERM:
         if (handle_term(c, &to, ack.rest, now))
-            answer_ack(c, r->reply);
+            confirm_ack(c, r->reply, to.stream_seq);
         advise_terminated(c, to.consumer_seq, to.stream_seq, to.delivered, ack.rest, now);
         return;
     case CODEC_ACK_NAK:

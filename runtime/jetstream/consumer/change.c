@@ -10,6 +10,8 @@ bool consumer_paused(const struct consumer *c, int64_t now)
 
 static void start_pause(struct consumer *c, int64_t now)
 {
+    if (c->timers[TIMER_PAUSE] != CONSUMER_IDLE) /* The inactivity period begins again when a pause ends. */
+        c->last_use = now;
     set_timer(c, TIMER_PAUSE,
               consumer_paused(c, now) ? monotonic_of(c->stream, paused_until(c)) : CONSUMER_IDLE);
     advise_pause(c, now);
@@ -78,6 +80,7 @@ static void update_settings(struct consumer *c, const struct consumer_config *ol
                      was.stop_key == next.stop_key && consumer_config_same_filters(&c->config, old);
     if (same_keys) {
         c->settings = next;
+        c->called_through = 0;
         dead_letters_restart(c);
     } else {
         apply_settings(c);

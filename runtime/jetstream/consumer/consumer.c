@@ -163,7 +163,7 @@ uint64_t stored_cursor(const struct consumer *c)
 void apply_settings(struct consumer *c)
 {
     c->settings = consumer_settings_of(&c->config);
-    c->expired_through = 0;
+    c->expired_through = c->called_through = 0;
     order_free(c);
     dead_letters_restart(c);
 }
@@ -247,9 +247,9 @@ static void check_inactive(struct consumer *c, int64_t now)
         return;
     /* Deleting the consumer would lose the dead letters that are not stored yet. */
     int64_t from = dead_letters_count(c) > 0 ? now : c->last_use;
-    if (c->stream->config->retention == RETENTION_INTEREST && c->config.has_pause_until) {
+    if (c->config.has_pause_until) {
         int64_t end = consumer_paused(c, now) ? now : monotonic_of(c->stream, paused_until(c));
-        from = end > from ? end : from; /* Deleting a paused consumer would drop its backlog. */
+        from = end > from ? end : from; /* Its clients have no reason to stay during a pause. */
     }
     if (!is_push(c)) {
         (void)waiting_sweep(c, false, now);
@@ -374,6 +374,11 @@ static void resume_from_state(struct consumer *c, int64_t now)
     if (may_have_missed_expiry(c, now))
         warn_of_overtaking(c, now);
     requeue_early(c);
+    for (const struct seqmap_entry *e = seqmap_after(remarked(c, REMARK_UNSENT), 0); e != NULL;
+         e = seqmap_after(remarked(c, REMARK_UNSENT), e->key)) {
+        if (awaits_ack(c, e->key) != NULL)
+            consumer_delivery_not_sent(c, e->key, awaits_ack(c, e->key)->b);
+    }
     if (remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0) /* finish_reset has not run yet. */
         set_timer(c, TIMER_FLUSH, now);
     if (remarked(c, REMARK_SPENT)->count > 0)
@@ -466,6 +471,7 @@ void consumer_free(struct consumer *c)
     seq_queue_free(&c->again);
     seq_queue_free(&c->revived);
     seqmap_free(&c->unsent);
+    seqmap_free(&c->foreign);
     due_heap_free(&c->due);
     consumer_config_free(&c->config);
     free(c);

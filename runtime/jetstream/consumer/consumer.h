@@ -41,6 +41,9 @@ struct consumer_entry;
 
 /* ---- the stream ---- */
 
+/* Gets a redriven message that is stored for one consumer. Returns false to end the search. */
+typedef bool consumer_copy_fn(void *ctx, uint64_t seq, slice consumer, slice subject);
+
 /* What consumers see of their stream. All consumers of a stream borrow the same struct. The owner keeps it
  * current, and reports changes through the inputs below. */
 struct consumer_stream {
@@ -56,11 +59,13 @@ struct consumer_stream {
     slice domain;        /* empty: none */
     int64_t max_payload; /* bytes, of the account or server; 0 or less: no limit */
     const struct memory_budget *memory; /* or NULL */
-    bool ack_v2;                 /* write ack subjects with domain and account (feature flag js_ack_fc_v2) */
-    bool expires_to_dead_letter; /* `auto` is the default of midge.expire_after */
+    bool ack_v2; /* write ack subjects with domain and account (feature flag js_ack_fc_v2) */
     /* Reports to all consumers the removals that the owner has queued. A consumer calls it before it counts
      * or delivers. NULL: the owner reports each removal at once. */
     void (*report_removals)(void *owner, int64_t now);
+    /* Calls `fn` for the redriven messages in first..last, in any order, except in a work queue. Returns
+     * false if `fn` has. May be NULL. */
+    bool (*each_copy)(void *owner, uint64_t first, uint64_t last, consumer_copy_fn *fn, void *ctx);
     void *owner;
     slice removed_subject; /* during consumer_removed, the message's subject if the owner knows it */
     bool evicted;          /* during the report of a removal: a limit of the stream has caused it */
@@ -122,6 +127,9 @@ struct consumer_sink {
     enum consumer_verdict (*deliver)(void *ctx, const struct consumer_message *);
     /* Sends a message without a payload: a status in `hdr`, or the confirmation of an ack without headers. */
     void (*answer)(void *ctx, slice to, slice reply, slice hdr);
+    /* Confirms an ack of message `seq` in a work queue or interest stream, once the stream has removed the
+     * message or keeps it for a reason. If this is NULL, `answer` sends the confirmation. */
+    void (*confirm)(void *ctx, slice to, uint64_t seq);
     /* Returns true if the subject has a subscriber. The consumer checks this before it builds an advisory,
      * and for the reply subjects of waiting pull requests. */
     bool (*interest)(void *ctx, slice subject);

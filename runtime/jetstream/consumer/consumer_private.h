@@ -91,6 +91,7 @@ struct last_list {
     uint64_t left;   /* the number of its sequences */
     bool loading;    /* the store has not listed all of them yet; the consumer is `counting` meanwhile */
     bool stale;      /* the list must be read from the store again before it is used */
+    bool is_listed;  /* the store has listed them, and the redriven messages among them are being replaced */
     bool sets_start; /* a new consumer starts at the first entry, once the list is loaded */
 };
 
@@ -144,6 +145,7 @@ struct consumer {
     uint64_t next; /* stream sequence: everything below has been considered */
     struct last_list lasts;
     uint64_t ahead;             /* matches in next..counted that are not part of `lasts` */
+    struct seqmap foreign;      /* those of `ahead` that were redriven for another consumer */
     uint64_t counted;           /* The last stream sequence that `ahead` covers. */
     struct store_cursor cursor; /* The position of the running count in the store. */
     bool counting;
@@ -181,7 +183,9 @@ struct consumer {
     int64_t log_eviction_at[2];
     /* The members of an MQTT shared subscription, by reply subject (members.c). */
     struct names members;
-    uint64_t expired_through;  /* no pending message up to this sequence is left to expire */
+    uint64_t expired_through; /* no pending message up to this sequence is left to expire */
+    uint64_t
+        called_through; /* the pending messages up to this sequence have had their last call (expire.c) */
     struct codec_out original; /* the restored headers of the last redriven message */
     int64_t inherits_until;    /* Until then, dead letters that fail have failed under the previous leader. */
     bool unread;               /* no client has used the consumer since its backlog was reported */
@@ -266,10 +270,14 @@ static inline const struct seqmap *remarked(const struct consumer *c, enum remar
 {
     return remarks_of(&state_of(c)->remarks, kind);
 }
+/* Returns the number of messages that have expired without a delivery, and await their dead letters. */
+size_t dead_letters_undelivered(const struct consumer *);
+/* Such messages do not count, so that expiry takes no capacity from the workers. */
 static inline bool is_at_ack_limit(const struct consumer *c)
 {
     int64_t most = c->config.max_ack_pending;
-    return most > 0 && consumer_state_unacked(state_of(c)) >= (uint64_t)most;
+    return most > 0 && consumer_state_unacked(state_of(c)) >=
+                           (uint64_t)most + (c->dead != NULL ? dead_letters_undelivered(c) : 0);
 }
 /* Returns true if deliveries go through the key index. Messages may still be parked there after an update has
  * removed midge.order_by. */
@@ -375,6 +383,8 @@ bool has_filter(const struct consumer *);
 uint64_t num_pending(const struct consumer *);
 /* Returns num_pending, or an upper bound of it while the count is incomplete. */
 uint64_t num_pending_at_most(const struct consumer *);
+/* Takes a message that was delivered, skipped or removed out of `ahead`. */
+void count_one_less(struct consumer *, uint64_t seq);
 /* Restarts the count from scratch and takes its first step. */
 void count_restart(struct consumer *);
 /* Takes the next step of the count. Returns true if the count is complete. */
@@ -395,7 +405,7 @@ struct candidate {
     bool counted;   /* The message is part of num_pending. */
     /* The message was parked behind another message of its key, so the cursor has passed it already. */
     bool waited;
-    /* The ordering key. It is set only for an ordered consumer, and only if `waited` is false. */
+    /* The ordering key. It is set only for the first delivery of an ordered consumer. */
     uint64_t key;
 };
 enum found {
@@ -429,6 +439,9 @@ bool order_building(const struct consumer *);
 void order_delivered(struct consumer *, const struct candidate *);
 /* Removes a message that is no longer pending from the index. c->order must exist. */
 void order_forget(struct consumer *, uint64_t seq);
+/* Returns true if a message that has left the stream stays pending, because a worker has it and it holds a
+ * key. */
+bool order_outlasts_removal(struct consumer *, uint64_t seq, int64_t now);
 void order_free(struct consumer *);
 /* Returns whether waiting messages have used up the look-ahead. */
 bool order_is_full(const struct consumer *);
@@ -448,6 +461,8 @@ void order_expired(struct consumer *, const struct candidate *);
 /* ---- redrive.c ---- */
 /* Handles the reply and returns true if `token` belongs to a request that a redrive has sent. */
 bool redrive_reply(struct consumer *, uint64_t token, const struct consumer_request *, int64_t now);
+/* Returns true if a cleanup runs, or is about to. */
+bool redrive_cleans_up(const struct consumer *, int64_t now);
 /* Handles TIMER_REDRIVE. */
 void redrive_run(struct consumer *, int64_t now);
 void redrive_free(struct consumer *);
@@ -456,6 +471,9 @@ void redrive_free(struct consumer *);
 struct redriven {
     struct seqmap unseen; /* held messages whose dead letters the redrive has not met so far */
     uint64_t next_seq;    /* where the next request of that redrive starts */
+    /* The acks whose confirmations wait for the cleanup: the sequences of the dead letter and the message,
+     * and the reply subject after its length. */
+    struct byte_buf unconfirmed;
 };
 /* Creates c->redriven if it is missing. Returns false on allocation failure. */
 bool redriven_open(struct consumer *);
@@ -465,11 +483,17 @@ bool redriven_list_held(struct consumer *);
 /* Reports that a message was acknowledged or has a new dead letter, so that the dead letter which was kept
  * for it can be deleted. */
 void redriven_finished(struct consumer *, uint64_t seq, int64_t now);
-/* Reports that the stream has removed a message, so that a kept dead letter stays for good. */
-void redriven_removed(struct consumer *, uint64_t seq, int64_t now);
+/* Reports that the stream has removed a message. A kept dead letter then stays for good, unless a worker has
+ * the message and `may_finish` it with an ack. */
+void redriven_removed(struct consumer *, uint64_t seq, bool may_finish, int64_t now);
 /* Records an ack of a message that may already have a dead letter, so that a redrive skips that letter. `ts`
  * is the message's timestamp. */
 void redriven_note_late_ack(struct consumer *, uint64_t seq, int64_t ts, int64_t now);
+/* Holds the confirmation of an ack until the cleanup has deleted the dead letter `letter`, which the deletion
+ * of the consumer would leave behind. Returns false if no cleanup can do that now. */
+bool redriven_hold_confirmation(struct consumer *, uint64_t letter, uint64_t seq, slice reply, int64_t now);
+/* Sends the held confirmations whose dead letters are deleted, or `all` of them. */
+void redriven_confirm(struct consumer *, bool all);
 /* Reports that the consumer sequences begin again. */
 void redriven_reset(struct consumer *);
 
@@ -618,6 +642,8 @@ void exhaust(struct consumer *, uint64_t seq, uint64_t count, int64_t now);
 /* Settles one message like an explicit ack. With `tell`, it also calls sink->settled if retention needs
  * that. */
 void settle(struct consumer *, uint64_t dseq, uint64_t seq, bool tell, int64_t now);
+/* Confirms an ack, if it has a reply subject. */
+void confirm_ack(const struct consumer *, slice reply, uint64_t seq);
 /* Applies an ack according to the ack policy. */
 void acknowledge(struct consumer *, uint64_t dseq, uint64_t seq, int64_t now);
 
@@ -641,6 +667,9 @@ void reset_pace(struct consumer *, int64_t now);
 /* ---- removal.c ---- */
 /* Drops the pending messages that the stream no longer has. */
 void check_floor(struct consumer *, int64_t now);
+/* Drops a message that has stayed pending after it left the stream, and returns false for any other. Call it
+ * when no worker has the message any more. */
+bool forget_if_gone(struct consumer *, uint64_t seq, int64_t now);
 /* Drops the removed messages that were delivered under earlier filters. */
 void check_refiltered(struct consumer *, int64_t now);
 

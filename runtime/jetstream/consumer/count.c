@@ -33,7 +33,8 @@ static uint64_t count_from(const struct consumer *c)
 
 uint64_t num_pending(const struct consumer *c)
 {
-    return c->ahead + c->lasts.left + seq_queue_count(&c->revived) + state_of(c)->waiting;
+    return (c->ahead > c->foreign.count ? c->ahead - c->foreign.count : 0) + c->lasts.left +
+           seq_queue_count(&c->revived) + state_of(c)->waiting;
 }
 
 static uint64_t first_uncounted(const struct consumer *c)
@@ -56,6 +57,31 @@ uint64_t num_pending_at_most(const struct consumer *c)
     return known && matches < most ? matches : most;
 }
 
+void count_one_less(struct consumer *c, uint64_t seq)
+{
+    c->ahead -= c->ahead > 0;
+    if (c->foreign.count > 0)
+        seqmap_remove(&c->foreign, seq);
+}
+
+/* After an allocation failure the message counts until the consumer reaches it. */
+static bool note_foreign(void *ctx, uint64_t seq, slice consumer, slice subject)
+{
+    struct consumer *c = ctx;
+    bool is_own = !c->config.direct && !c->config.sourcing && slice_eq(consumer, name_of(c));
+    return is_own || !consumer_matches(c, subject) || seqmap_put(&c->foreign, seq) != NULL;
+}
+
+/* Adds the matches after `counted`, through the stream's last message. */
+static void add_to_count(struct consumer *c, uint64_t matches)
+{
+    uint64_t last = stream_last_seq(c);
+    if (matches > 0 && c->stream->each_copy != NULL)
+        (void)c->stream->each_copy(c->stream->owner, first_uncounted(c), last, note_foreign, c);
+    c->ahead += matches;
+    c->counted = last;
+}
+
 /* Takes one step through the messages after `counted`, and sets `counting` if more steps have to follow. */
 static enum store_rc count_some(struct consumer *c)
 {
@@ -65,10 +91,8 @@ static enum store_rc count_some(struct consumer *c)
     c->fetching |= rc == STORE_AGAIN;
     if (rc == STORE_MORE)
         make_ready(c);
-    if (rc == STORE_OK) {
-        c->ahead += c->cursor.count;
-        c->counted = stream_last_seq(c);
-    }
+    if (rc == STORE_OK)
+        add_to_count(c, c->cursor.count);
     return rc;
 }
 
@@ -78,6 +102,7 @@ void count_restart(struct consumer *c)
     c->cursor = (struct store_cursor){0};
     c->gap.before = 0;
     c->ahead = c->counted = 0;
+    seqmap_free(&c->foreign);
     c->counting = true;
     (void)count_step(c);
 }
@@ -138,8 +163,7 @@ bool count_new(struct consumer *c)
         return true;
     if (has_filter(c) && last - c->counted <= ONE_BY_ONE &&
         count_by_reading(c, c->counted + 1, last, &count)) {
-        c->ahead += count;
-        c->counted = last;
+        add_to_count(c, count);
         return true;
     }
     c->cursor = (struct store_cursor){0};

@@ -178,6 +178,13 @@ bool dead_copy_is_from(slice hdr, slice account, slice domain)
            (named.len == 0 || slice_eq(named, domain));
 }
 
+bool dead_copy_is_namesake(slice hdr, const struct dead_origin *o)
+{
+    return slice_eq(value_of(hdr, OURS "Consumer"), o->consumer) &&
+           slice_eq(value_of(hdr, OURS "Stream"), o->stream) &&
+           !dead_copy_is_from(hdr, o->account, o->domain);
+}
+
 bool dead_copy_read(slice hdr, const struct dead_origin *o, struct dead_letter_view *v)
 {
     struct js_time stored;
@@ -237,6 +244,19 @@ slice dead_copy_addressee(slice hdr)
     slice rest = slice_from(hdr, sizeof DEAD_REDRIVEN - 1);
     const uint8_t *end = rest.len == 0 ? NULL : memchr(rest.ptr, ' ', rest.len);
     return end == NULL ? SLICE_EMPTY : slice_first(rest, (size_t)(end - rest.ptr));
+}
+
+enum store_rc dead_copy_pass_back(struct store *s, struct store_filter filter, struct store_msg *m)
+{
+    enum store_rc rc = STORE_OK;
+    while (rc == STORE_OK && dead_copy_addressee(m->hdr).len > 0)
+        rc = m->seq > 1 ? store_prev(s, filter, m->seq - 1, m, NULL) : STORE_EOF;
+    return rc == STORE_EOF ? STORE_NOT_FOUND : rc;
+}
+
+bool dead_copy_needs_sync(slice hdr)
+{
+    return hdr.len > 0 && (dead_copy_addressee(hdr).len > 0 || dead_copy_hops(hdr) > 0);
 }
 
 int64_t dead_copy_original_time(slice hdr)

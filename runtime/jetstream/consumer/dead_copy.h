@@ -45,6 +45,9 @@ struct dead_letter_view {
 /* Returns true if the headers are those of a valid dead letter of the consumer that `origin` names. */
 bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_letter_view *);
 
+/* Returns true if the headers name the stream and consumer of `origin`, but another account or domain. */
+bool dead_copy_is_namesake(slice hdr, const struct dead_origin *origin);
+
 /* Returns true if the headers claim to be those of a dead letter. */
 bool dead_copy_is_claimed(slice hdr);
 /* Returns true if the headers claim to be those of a dead letter of some consumer in this account and domain.
@@ -58,6 +61,9 @@ bool dead_copy_is_from(slice hdr, slice account, slice domain);
 void dead_copy_redrive_headers(struct codec_out *, const struct dead_letter_view *, slice hdr);
 /* Returns the consumer that a redriven message is for, or an empty slice for any other message. */
 slice dead_copy_addressee(slice hdr);
+/* While *m is a redriven message, replaces it by the previous match. Returns STORE_NOT_FOUND if there is
+ * none, or the store's error. Unlike the other functions, it runs on the store's thread. */
+enum store_rc dead_copy_pass_back(struct store *, struct store_filter, struct store_msg *m);
 /* Returns the timestamp of a redriven message's original, or 0 if its ID does not show one. */
 int64_t dead_copy_original_time(slice hdr);
 /* Returns the subject that a redriven message is to be stored under, or an empty slice. */
@@ -65,6 +71,10 @@ slice dead_copy_redriven_subject(slice hdr);
 /* Writes the original's header block from that of a dead letter or a redriven message, or nothing if the
  * original had no headers. */
 void dead_copy_original_headers(struct codec_out *, slice hdr);
+
+/* Returns true for a dead letter or a redriven message. Its sender gives up a durable message for the PubAck,
+ * so the stream must sync it first, whatever its mode. */
+bool dead_copy_needs_sync(slice hdr);
 
 enum dead_reply {
     DEAD_STORED,

@@ -17,7 +17,7 @@
 
 #include <stdio.h>
 
-#define FLIGHTS       64        /* The most dead letters that may await their PubAcks. */
+#define FLIGHTS       4096      /* The most dead letters that may await their PubAcks. */
 #define FLIGHT_BYTES  (8 << 20) /* No further dead letter is sent while this many bytes await PubAcks. */
 #define REPLY_TIMEOUT (5 * NS_PER_SECOND)
 #define BACKOFF_MIN   (100 * MS)
@@ -30,16 +30,12 @@
 #define OMIT_AFTER  3
 #define DETAILS_MAX 16384 /* The most +TERM reasons that the state keeps at a time. */
 
-struct flight {
-    uint64_t seq;
-    int64_t deadline;
-    size_t bytes;
-};
-
 struct dead_letters {
     struct seq_queue fresh, failed;
-    struct flight flights[FLIGHTS]; /* by rising deadline */
-    size_t flight_count, flight_bytes;
+    struct seq_queue flights; /* by rising deadline */
+    struct seqmap sent; /* Maps each message of `flights` to its bytes in `a`, and its deadline in `b`. */
+    size_t flight_bytes;
+    struct seqmap undelivered; /* the marked messages that no worker has had */
     /* Maps a message's sequence to its failures for size, in `a`. From OMIT_AFTER on, its dead letter has no
      * body. */
     struct seqmap large;
@@ -68,24 +64,28 @@ static void run_at(struct consumer *c, int64_t at)
 
 /* ---- the queues ---- */
 
-static struct flight *find_flight(struct dead_letters *d, uint64_t seq)
+static bool begin_flight(struct dead_letters *d, uint64_t seq)
 {
-    for (size_t i = 0; i < d->flight_count; i++) {
-        if (d->flights[i].seq == seq)
-            return &d->flights[i];
-    }
-    return NULL;
+    if (seqmap_put(&d->sent, seq) != NULL && seq_queue_push(&d->flights, seq))
+        return true;
+    seqmap_remove(&d->sent, seq);
+    return false;
 }
 
 static bool end_flight(struct dead_letters *d, uint64_t seq)
 {
-    struct flight *f = find_flight(d, seq);
-    if (f == NULL)
+    const struct seqmap_entry *e = seqmap_get(&d->sent, seq);
+    if (e == NULL)
         return false;
-    d->flight_bytes -= f->bytes;
-    d->flight_count--;
-    memmove(f, f + 1, (size_t)(d->flights + d->flight_count - f) * sizeof *f);
+    d->flight_bytes -= e->a;
+    seqmap_remove(&d->sent, seq);
+    seq_queue_remove(&d->flights, seq);
     return true;
+}
+
+static int64_t first_deadline(struct dead_letters *d)
+{
+    return d->sent.count > 0 ? seqmap_get(&d->sent, seq_queue_peek(&d->flights))->b : CONSUMER_IDLE;
 }
 
 static void empty(struct dead_letters *d)
@@ -93,7 +93,10 @@ static void empty(struct dead_letters *d)
     seqmap_free(&d->large);
     seq_queue_free(&d->fresh);
     seq_queue_free(&d->failed);
-    d->flight_count = d->flight_bytes = 0;
+    seq_queue_free(&d->flights);
+    seqmap_free(&d->sent);
+    seqmap_free(&d->undelivered);
+    d->flight_bytes = 0;
     d->error[0] = '\0';
 }
 
@@ -119,14 +122,17 @@ static void queue_marked(struct consumer *c)
     d->incomplete = false;
     for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL;
          e = seqmap_after(pending, e->key)) {
-        if (awaits_dead_letter(e) && !seq_queue_has(&d->failed, e->key) && find_flight(d, e->key) == NULL)
+        if (awaits_dead_letter(e) && !seq_queue_has(&d->failed, e->key) &&
+            !seq_queue_has(&d->flights, e->key))
             d->incomplete |= !seq_queue_push(&d->fresh, e->key);
+        if (consumer_mark(e->b) == CONSUMER_EXPIRED)
+            d->incomplete |= seqmap_put(&d->undelivered, e->key) == NULL;
     }
 }
 
 static size_t count_marked(const struct dead_letters *d)
 {
-    return seq_queue_count(&d->fresh) + seq_queue_count(&d->failed) + d->flight_count;
+    return seq_queue_count(&d->fresh) + seq_queue_count(&d->failed) + d->sent.count;
 }
 
 size_t dead_letters_count(const struct consumer *c)
@@ -134,9 +140,15 @@ size_t dead_letters_count(const struct consumer *c)
     return c->dead != NULL ? count_marked(c->dead) : 0;
 }
 
+size_t dead_letters_undelivered(const struct consumer *c)
+{
+    return c->dead->undelivered.count;
+}
+
 void dead_letters_forget(struct consumer *c, uint64_t seq)
 {
     struct dead_letters *d = c->dead;
+    seqmap_remove(&d->undelivered, seq);
     if (count_marked(d) == 0)
         return;
     seq_queue_remove(&d->fresh, seq);
@@ -160,6 +172,7 @@ void dead_letters_restart(struct consumer *c)
     if (c->dead != NULL) {
         if (e == NULL)
             empty(c->dead);
+        seqmap_free(&c->dead->undelivered);
         c->dead->incomplete = true;
         c->dead->retry_at = 0;
     }
@@ -182,7 +195,9 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
     /* If the state already holds DETAILS_MAX reasons, the dead letter is sent without the client's reason. */
     detail = slice_first(detail, remarked(c, REMARK_REASON)->count < DETAILS_MAX ? DEAD_DETAIL_MAX : 0);
     (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq, .text = detail}, now);
-    if (open_queues(c) && !seq_queue_push(&c->dead->fresh, seq))
+    if (open_queues(c) &&
+        (!seq_queue_push(&c->dead->fresh, seq) ||
+         (consumer_mark(mark) == CONSUMER_EXPIRED && seqmap_put(&c->dead->undelivered, seq) == NULL)))
         c->dead->incomplete = true;
     return true;
 }
@@ -290,7 +305,9 @@ static void hold(struct consumer *c, uint64_t seq, int64_t now)
 {
     uint64_t dseq = seqmap_get(&state_of(c)->pending, seq)->a;
     (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_HELD}, now);
-    (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq}, now);
+    /* A held message keeps a reason only if its dead letter has no body, so that max_age spares it. */
+    slice reason = is_omitted(c->dead, seq) ? SLICE_LIT("omitted") : SLICE_EMPTY;
+    (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq, .text = reason}, now);
     redriven_finished(c, seq, now);
     dead_letters_forget(c, seq);
     if (c->order != NULL && !c->settings.stop_key)
@@ -322,7 +339,7 @@ void consumer_dead_letter_reply(struct consumer *c, uint64_t seq, const struct c
     enum dead_reply reply = dead_copy_read_reply(r->hdr, r->data, error);
     if (reply == DEAD_STORED) {
         on_dead_letter_stored(c, seq, now);
-    } else if (reply != DEAD_NOT_A_PUBACK && find_flight(c->dead, seq) != NULL) {
+    } else if (reply != DEAD_NOT_A_PUBACK && seq_queue_has(&c->dead->flights, seq)) {
         if (reply == DEAD_TOO_LARGE)
             note_too_large(c->dead, seq, true);
         c->dead->overdraw |= reply == DEAD_OVER_QUOTA && keeps_interest(c);
@@ -344,7 +361,7 @@ static const char *why_not_sent(struct consumer *c, uint64_t seq, enum consumer_
 void consumer_dead_letter_not_sent(struct consumer *c, uint64_t seq, enum consumer_verdict v, int64_t now)
 {
     if (redrive_reply(c, seq, NULL, now) || c->dead == NULL ||
-        !awaits_dead_letter(seqmap_get(&state_of(c)->pending, seq)) || find_flight(c->dead, seq) == NULL)
+        !awaits_dead_letter(seqmap_get(&state_of(c)->pending, seq)) || !seq_queue_has(&c->dead->flights, seq))
         return;
     fail(c, seq, why_not_sent(c, seq, v), now);
     run_at(c, CONSUMER_NOW);
@@ -417,16 +434,18 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
                                           .hdr = codec_out_slice(&hdr),
                                           .data = data,
                                           .seq = m->seq};
-    enum consumer_verdict v =
-        codec_out_ok(&hdr) ? c->sink->dead_letter(c->ctx, &copy) : CONSUMER_BACKPRESSURE;
+    enum consumer_verdict v = codec_out_ok(&hdr) && begin_flight(d, copy.seq)
+                                  ? c->sink->dead_letter(c->ctx, &copy)
+                                  : CONSUMER_BACKPRESSURE;
     free(hdr.ptr);
     if (v != CONSUMER_TAKEN)
         return why_not_sent(c, copy.seq, v);
     seq_queue_remove(&d->fresh, copy.seq);
     seq_queue_remove(&d->failed, copy.seq);
-    d->flights[d->flight_count++] =
-        (struct flight){copy.seq, now + REPLY_TIMEOUT, copy.hdr.len + copy.data.len};
-    d->flight_bytes += copy.hdr.len + copy.data.len;
+    struct seqmap_entry *flight = seqmap_get(&d->sent, copy.seq);
+    flight->a = copy.hdr.len + copy.data.len;
+    flight->b = now + REPLY_TIMEOUT;
+    d->flight_bytes += flight->a;
     return NULL;
 }
 
@@ -485,7 +504,7 @@ static bool send_dead_letter(struct consumer *c, uint64_t seq, int64_t now)
 
 static bool has_room(const struct dead_letters *d)
 {
-    return d->flight_count < FLIGHTS && d->flight_bytes < FLIGHT_BYTES;
+    return d->sent.count < FLIGHTS && d->flight_bytes < FLIGHT_BYTES;
 }
 
 static uint64_t next_to_send(struct dead_letters *d, int64_t now)
@@ -505,14 +524,13 @@ void dead_letters_run(struct consumer *c, int64_t now, unsigned budget)
     struct dead_letters *d = c->dead;
     if (d->incomplete)
         queue_marked(c);
-    while (d->flight_count > 0 && d->flights[0].deadline <= now)
-        fail(c, d->flights[0].seq, "no stream acknowledged the copy within 5s", now);
+    while (first_deadline(d) <= now)
+        fail(c, seq_queue_peek(&d->flights), "no stream acknowledged the copy within 5s", now);
     /* A consumer whose creation fails on the disk must leave no dead letter. */
     bool can_send = consumer_store_is_created(c->store);
     for (uint64_t seq; can_send && budget > 0 && (seq = next_to_send(d, now)) > 0; budget--)
         can_send = send_dead_letter(c, seq, now);
-    if (d->flight_count > 0)
-        run_at(c, d->flights[0].deadline);
+    run_at(c, first_deadline(d));
     /* This timer is a fallback. consumer_fetched resumes the work earlier, unless the stream's replica
      * lags. */
     if (!can_send || d->incomplete)

@@ -4,22 +4,41 @@
  * read yet. It needs no client, and goes on during a pause, because the stream's own max_age does too. */
 #include "jetstream/consumer/consumer_private.h"
 
-#define DYING_MAX 4096 /* Expiry waits while this many dead letters are not stored yet. */
+#define DYING_MAX 8192 /* Expiry waits while this many dead letters are not stored yet. */
 #define RETRY     (100 * MS)
+#define LETTER_NS (MS / 4) /* The time that the margin allows for each dead letter of a backlog. */
 
-/* The margin lets a message that has just been delivered use up its ack wait, and still become a dead letter
- * before max_age removes it. */
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Returns the last age at which a dead letter can be made before max_age removes the message, or 0. A work
+ * queue or an interest stream waits for the dead letter (stream/jobs.h). */
+static int64_t last_call(const struct consumer *c)
+{
+    int64_t age = span(c->stream->config->max_age);
+    return stream_spares_jobs(c->stream->config) ? age : age - least(age / 10 + NS_PER_SECOND, age / 4);
+}
+
+/* Where max_age does not wait, the margin also lets a worker finish a message that it has just got, and lets
+ * the consumer work off its backlog. */
 int64_t expire_after(const struct consumer *c)
 {
-    bool by_default =
-        c->settings.expire_after == 0 && c->settings.dead_letter.len > 0 && c->stream->expires_to_dead_letter;
-    if (c->settings.expire_after != CONSUMER_EXPIRE_AUTO && !by_default)
-        return c->settings.expire_after;
-    int64_t age = span(c->stream->config->max_age), wait = span(c->config.ack_wait);
-    for (size_t i = 0; i < c->config.backoff.count; i++)
-        wait = span(c->config.backoff.items[i]) > wait ? span(c->config.backoff.items[i]) : wait;
-    int64_t margin = age / 10 + wait;
-    return age <= 0 ? 0 : age - (margin < age / 2 ? margin : age / 2);
+    const struct stream_config *s = c->stream->config;
+    int64_t given = c->settings.expire_after, age = span(s->max_age);
+    if (c->settings.dead_letter.len == 0 || given == CONSUMER_EXPIRE_NEVER ||
+        (given == 0 && stream_is_bucket(s)))
+        return 0;
+    if (age <= 0)
+        return given > 0 ? given : 0;
+    if (stream_spares_jobs(s))
+        return given > 0 ? least(given, age) : age;
+    int64_t backlog =
+        num_pending(c) < (uint64_t)(age / LETTER_NS) ? (int64_t)num_pending(c) * LETTER_NS : age;
+    int64_t latest = last_call(c) - backlog - (given > 0 ? 0 : least(span(c->config.ack_wait), age / 10));
+    latest = latest > age - age / 2 ? latest : age - age / 2;
+    return given > 0 ? least(given, latest) : latest;
 }
 
 /* Finds the oldest message that is yet to be delivered. A redriven message does not expire before its
@@ -69,9 +88,35 @@ static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned bud
     return next;
 }
 
+/* Makes dead letters of the messages that are with a worker or delayed when max_age is about to remove them,
+ * and returns when to look again. A late ack still counts. A redriven message has its dead letter already. */
+static int64_t expire_delivered(struct consumer *c, int64_t now, unsigned budget)
+{
+    const struct seqmap_entry *e;
+    if (c->stream->config->max_age <= 0 || stream_spares_jobs(c->stream->config))
+        return CONSUMER_IDLE;
+    while ((e = seqmap_after(&state_of(c)->pending, c->called_through)) != NULL) {
+        uint64_t seq = e->key;
+        struct store_msg m;
+        if (budget-- == 0)
+            return CONSUMER_NOW;
+        enum store_rc rc = load_pending(c, seq, &m, now);
+        if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+            return now + RETRY;
+        int64_t due = rc == STORE_OK ? monotonic_of(c->stream, wrap_add(m.ts, last_call(c))) : 0;
+        if (due > now)
+            return due;
+        if (rc == STORE_OK && awaits_ack(c, seq) != NULL && remark_on(c, REMARK_KEPT, seq).a == 0)
+            dead_letter(c, seq, CONSUMER_EXHAUSTED, SLICE_EMPTY, now);
+        c->called_through = seq;
+    }
+    return CONSUMER_IDLE;
+}
+
 void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)
 {
     int64_t next = now + RETRY, again = expire_redeliveries(c, now, budget);
+    again = least(again, expire_delivered(c, now, budget));
     if (c->lasts.loading || order_building(c) || !count_new(c))
         budget = 0;
     for (; budget > 0 && dead_letters_count(c) < DYING_MAX; budget--) {
@@ -87,5 +132,5 @@ void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)
         }
         next = budget == 1 ? CONSUMER_NOW : now + RETRY;
     }
-    set_timer(c, TIMER_EXPIRY, again < next ? again : next);
+    set_timer(c, TIMER_EXPIRY, least(again, next));
 }

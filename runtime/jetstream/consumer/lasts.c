@@ -7,6 +7,7 @@
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/turn_work.h"
+#include "jetstream/consumer/dead_copy.h"
 #include "store/repair.h"
 
 #define STEP 32768 /* The work budget that one step asks for. Visiting a subject costs 1. */
@@ -17,11 +18,43 @@ void lasts_free(struct consumer *c)
     c->lasts = (struct last_list){0};
 }
 
+struct replacement {
+    struct consumer *c;
+    enum store_rc rc;
+};
+
+/* Lists the real last message of the subject in place of a redriven one. The consumer keeps its own, too. */
+static bool replace_copy(void *ctx, uint64_t seq, slice consumer, slice subject)
+{
+    struct replacement *r = ctx;
+    struct store_lasts *list = &r->c->lasts.list;
+    struct store *store = r->c->stream->store;
+    struct store_msg m;
+    if (!seqset_has(&list->seqs, seq))
+        return true;
+    enum store_rc rc = store_load(store, seq, &m);
+    if (rc == STORE_OK)
+        rc = dead_copy_pass_back(store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
+    if (rc == STORE_OK && m.seq >= list->from && !seqset_insert(&list->seqs, m.seq))
+        rc = STORE_NO_MEMORY;
+    r->rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
+    if (r->rc == STORE_OK && !slice_eq(consumer, name_of(r->c)))
+        (void)seqset_remove(&list->seqs, seq);
+    return r->rc == STORE_OK;
+}
+
 /* Returns STORE_OK also if more steps have to follow. */
 static enum store_rc load_step(struct consumer *c)
 {
     struct last_list *l = &c->lasts;
-    enum store_rc rc = store_list_lasts(c->stream->store, filter_of(c), &l->list, turn_budget(STEP));
+    enum store_rc rc = l->is_listed
+                           ? STORE_OK
+                           : store_list_lasts(c->stream->store, filter_of(c), &l->list, turn_budget(STEP));
+    struct replacement copies = {c, STORE_OK};
+    l->is_listed = rc == STORE_OK;
+    if (l->is_listed && c->stream->each_copy != NULL &&
+        !c->stream->each_copy(c->stream->owner, l->list.from, l->list.through, replace_copy, &copies))
+        rc = copies.rc;
     for (const struct seqmap_entry *e = seqmap_after(remarked(c, REMARK_NOT_LAST), 0);
          rc == STORE_OK && e != NULL; e = seqmap_after(remarked(c, REMARK_NOT_LAST), e->key))
         (void)seqset_remove(&l->list.seqs, e->key);

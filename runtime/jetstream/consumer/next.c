@@ -150,8 +150,10 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
     if (rc != STORE_OK && rc != STORE_EOF)
         return wait_after_failed_read(c, rc, now);
     c->next = visible + 1;
-    if (rc == STORE_EOF)
+    if (rc == STORE_EOF) {
         c->ahead = 0;
+        seqmap_free(&c->foreign);
+    }
     return found_nothing(c, now);
 }
 
@@ -210,7 +212,7 @@ void pass(struct consumer *c, uint64_t seq, int64_t now)
 {
     if (!in_lasts(c)) {
         c->next = seq + 1;
-        c->ahead -= c->ahead > 0;
+        count_one_less(c, seq);
         return;
     }
     lasts_remove(c, seq);

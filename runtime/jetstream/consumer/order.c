@@ -13,6 +13,11 @@
 
 #include <midge/headers.h>
 
+#define FREED_SLOTS 256
+#define SAVE_POLL   (MS / 2)
+/* Keys and seeds have 62 bits, so that a remark can hold them. */
+#define KEY_MASK STORE_SEQUENCE_MAX
+
 struct order {
     struct key_index index;
     uint64_t seed;
@@ -21,6 +26,9 @@ struct order {
     bool stalled; /* the store cannot give the next pending message for now */
     /* The next message would have to be parked, but midge.look_ahead messages are parked already. */
     bool full;
+    /* By key, modulo their number: the state's count of changes when a message last stopped holding the key.
+     */
+    uint64_t freed_at[FREED_SLOTS];
 };
 
 /* ---- keys ---- */
@@ -46,7 +54,7 @@ static uint64_t key_of(struct consumer *c, const struct store_msg *stored)
     slice value = SLICE_EMPTY;
     switch (c->settings.order_by) {
     case ORDER_BY_TOKENS:
-        return hash_tokens(m.subject, c->settings.tokens, c->order->seed);
+        return hash_tokens(m.subject, c->settings.tokens, c->order->seed) & KEY_MASK;
     case ORDER_BY_SUBJECT:
         value = m.subject;
         break;
@@ -58,7 +66,7 @@ static uint64_t key_of(struct consumer *c, const struct store_msg *stored)
     case ORDER_BY_NOTHING:
         break;
     }
-    return hash_bytes(value, c->order->seed);
+    return hash_bytes(value, c->order->seed) & KEY_MASK;
 }
 
 static size_t put_tokens(slice subject, uint64_t tokens, uint8_t *text, size_t cap)
@@ -109,6 +117,11 @@ static bool begin(struct consumer *c)
     if (c->order == NULL)
         return false;
     c->sink->random(c->ctx, &c->order->seed, sizeof c->order->seed);
+    /* The key of a message that has left the stream is known only by its hash. */
+    const struct seqmap_entry *gone = seqmap_after(remarked(c, REMARK_GONE), 0);
+    c->order->seed = gone != NULL ? (uint64_t)gone->b : c->order->seed & KEY_MASK;
+    for (size_t i = 0; i < FREED_SLOTS && state_of(c)->delivered.consumer > 0; i++)
+        c->order->freed_at[i] = consumer_store_progress(c->store).written;
     c->order->index.limit = c->settings.order_by == ORDER_BY_NOTHING ? UINT32_MAX : c->settings.per_key;
     return true;
 }
@@ -140,6 +153,11 @@ static enum found build(struct consumer *c, int64_t now)
         o->read_through = seq;
         return FOUND_GONE;
     }
+    const struct remark gone = remark_on(c, REMARK_GONE, seq);
+    if (gone.a != 0 && !consumer_is_mark(e->b)) {
+        o->read_through = seq;
+        return key_index_add(&o->index, gone.a - 1, seq, false) ? FOUND_GONE : out_of_memory(c, now);
+    }
     enum store_rc rc = load_pending(c, seq, &m, now);
     if (c->order == NULL) /* load_pending has forgotten a removed message, and that has freed the index. */
         return FOUND_GONE;
@@ -169,11 +187,28 @@ bool order_building(const struct consumer *c)
 
 void order_forget(struct consumer *c, uint64_t seq)
 {
+    const struct seqmap_entry *e = seqmap_get(&c->order->index.messages, seq);
+    if (e != NULL)
+        c->order->freed_at[e->a % FREED_SLOTS] = consumer_store_progress(c->store).written;
     if (!key_index_remove(&c->order->index, seq) || !is_ordered(c))
         order_free(c);
     else
         c->order->full = false;
     make_ready(c);
+}
+
+bool order_outlasts_removal(struct consumer *c, uint64_t seq, int64_t now)
+{
+    if (awaits_ack(c, seq) == NULL || seq_queue_has(&c->again, seq) ||
+        remark_on(c, REMARK_DELAYED, seq).a != 0)
+        return false;
+    if (remark_on(c, REMARK_GONE, seq).a != 0)
+        return true;
+    const struct seqmap_entry *e = c->order != NULL && c->settings.order_by != ORDER_BY_NOTHING
+                                       ? seqmap_get(&c->order->index.messages, seq)
+                                       : NULL;
+    return e != NULL &&
+           remark(c, (struct remark){REMARK_GONE, seq, .a = e->a + 1, .b = (int64_t)c->order->seed}, now);
 }
 
 void order_delivered(struct consumer *c, const struct candidate *m)
@@ -231,7 +266,7 @@ static enum found read_next_or_park(struct consumer *c, struct candidate *m, int
     return c->order->full ? FOUND_FULL : park(c, m, now);
 }
 
-enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
+static enum found find_free(struct consumer *c, struct candidate *m, int64_t now)
 {
     enum found found = build(c, now);
     if (found != FOUND)
@@ -241,9 +276,26 @@ enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
         return read_next_or_park(c, m, now);
     enum store_rc rc = load_pending(c, seq, &m->msg, now);
     m->waited = true;
+    if (rc == STORE_OK)
+        m->key = key_of(c, &m->msg);
     if (rc == STORE_OK || rc == STORE_NOT_FOUND)
         return rc == STORE_OK ? FOUND : FOUND_GONE;
     wait_for_pending(c, rc, now);
+    return FOUND_WAIT;
+}
+
+/* A message waits until the ack that has freed its key is saved. Otherwise a crash would repeat the earlier
+ * message while a worker has this one. A replicated consumer holds its deliveries for its log instead. */
+enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
+{
+    enum found found = find_free(c, m, now);
+    if (found != FOUND ||
+        c->order->freed_at[m->key % FREED_SLOTS] <= consumer_store_progress(c->store).durable)
+        return found;
+    bool has_failed = consumer_store_flush(c->store, wall_of(c, now), NULL) != STORE_OK;
+    if (c->order->freed_at[m->key % FREED_SLOTS] <= consumer_store_progress(c->store).durable)
+        return FOUND;
+    set_timer(c, TIMER_READY, now + (has_failed ? CONSUMER_FLUSH_NS : SAVE_POLL));
     return FOUND_WAIT;
 }
 

@@ -113,6 +113,8 @@ bool may_deliver_again(const struct consumer *c, uint64_t deliveries)
 void retry(struct consumer *c, uint64_t seq, int64_t now)
 {
     uint64_t deliveries = counted_deliveries(c, seq);
+    if (forget_if_gone(c, seq, now))
+        return;
     if (may_deliver_again(c, deliveries))
         queue_redelivery(c, seq);
     else

@@ -21,6 +21,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/consumer/dead_copy.h"
+#include "store/sync_mode.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -134,6 +135,11 @@ struct redrive {
 static bool is_cleanup(const struct redrive *r)
 {
     return r->reply.len == 0;
+}
+
+bool redrive_cleans_up(const struct consumer *c, int64_t now)
+{
+    return c->redrive != NULL ? is_cleanup(c->redrive) : c->timers[TIMER_REDRIVE] <= now;
 }
 
 /* Removes the dead letters first..last from the record of those to be deleted (REMARK_SPENT). Returns true if
@@ -250,6 +256,7 @@ static void finish(struct consumer *c, const struct js_failure *failure, bool mo
         consumer_log(c, 2, "keeps the dead letters of %llu finished messages: %s",
                      (unsigned long long)remarked(c, REMARK_SPENT)->count, failure->text);
     redrive_free(c);
+    redriven_confirm(c, failure != NULL);
     if (remarked(c, REMARK_SPENT)->count > 0)
         set_timer(c, TIMER_REDRIVE, failure != NULL ? now + CLEANUP_RETRY : CONSUMER_NOW);
 }
@@ -349,6 +356,7 @@ static void get_letter(struct consumer *c, int64_t now)
 {
     struct redrive *r = c->redrive;
     if (is_cleanup(r)) {
+        redriven_confirm(c, false);
         const struct seqmap_entry *e = seqmap_after(remarked(c, REMARK_SPENT), 0);
         r->at = e != NULL ? e->key : STORE_SEQUENCE_MAX + 1;
     }
@@ -445,6 +453,7 @@ static void store_again(struct consumer *c, const struct dead_letter_view *v, co
         pass_letter(c, why, now);
         return;
     }
+    redriven_removed(c, v->seq, false, now);
     struct codec_out hdr = js_out();
     dead_copy_redrive_headers(&hdr, v, l->hdrs);
     const struct consumer_message m = {
@@ -481,9 +490,11 @@ static void count_redriven(struct consumer *c, int64_t now)
         make_deliverable(c, r->marked, now);
 }
 
-static bool removes_by_limits(const struct stream_config *s)
+/* Returns true if a limit may remove a message, or a power cut one that was not synced yet. */
+static bool may_lose_messages(const struct consumer *c)
 {
-    return s->max_age > 0 || s->allow_msg_ttl ||
+    const struct stream_config *s = c->stream->config;
+    return !store_syncs_each_commit(c->stream->store) || s->max_age > 0 || s->allow_msg_ttl ||
            (s->max_msgs_per_subject > 0 && !s->discard_new_per_subject) ||
            (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0));
 }
@@ -493,13 +504,13 @@ static int64_t id_hash(const struct dead_letter_view *v)
     return (int64_t)(hash_bytes(v->id, 0) >> 1);
 }
 
-/* Deletes the dead letter of a message that is still in its stream, or keeps it if a limit could remove the
+/* Deletes the dead letter of a message that is still in its stream, or keeps it if the stream could lose the
  * message. At most one dead letter is kept for each message. */
 static void keep_or_delete(struct consumer *c, const struct dead_letter_view *v, int64_t now)
 {
     struct redrive *r = c->redrive;
     const struct seqmap_entry *e = seqmap_get(remarked(c, REMARK_KEPT), v->seq);
-    if (!removes_by_limits(c->stream->config) || (e != NULL && e->b != id_hash(v))) {
+    if (!may_lose_messages(c) || (e != NULL && e->b != id_hash(v))) {
         delete_letter(c, now);
         return;
     }
@@ -618,6 +629,8 @@ static void on_dead_letter_read(struct consumer *c, const struct letter *l, int6
         fail(c, SLICE_LIT("out of memory"), now);
     else if (wanted)
         redrive_letter(c, &v, l, now);
+    else if (!ours && dead_copy_is_namesake(l->hdrs, &self))
+        pass_letter(c, "the dead letter names another account or domain, as it does after a rename", now);
     else
         pass_letter(c, NULL, now);
 }
@@ -832,6 +845,7 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
                           .at = body.start_seq > 0 ? body.start_seq : 1,
                           .until = now + PAGE_TIME};
     redrive_free(c); /* This aborts a running cleanup, which starts again after the request. */
+    redriven_confirm(c, true);
     c->redrive = r;
     codec_out_put(&r->reply, m->reply);
     codec_out_put(&r->stream, body.stream);

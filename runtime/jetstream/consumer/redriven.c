@@ -13,6 +13,8 @@ bool redriven_open(struct consumer *c)
 void redriven_free(struct consumer *c)
 {
     redriven_reset(c);
+    if (c->redriven != NULL)
+        buf_free(&c->redriven->unconfirmed);
     free(c->redriven);
     c->redriven = NULL;
 }
@@ -36,12 +38,14 @@ void redriven_finished(struct consumer *c, uint64_t seq, int64_t now)
         remark(c, (struct remark){.kind = REMARK_SPENT, .key = kept.a, .a = 1, .b = kept.b}, now) &&
         c->timers[TIMER_REDRIVE] == CONSUMER_IDLE && c->redrive == NULL)
         set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
-    redriven_removed(c, seq, now);
+    redriven_removed(c, seq, false, now);
 }
 
-void redriven_removed(struct consumer *c, uint64_t seq, int64_t now)
+void redriven_removed(struct consumer *c, uint64_t seq, bool may_finish, int64_t now)
 {
-    (void)remark(c, (struct remark){.kind = REMARK_KEPT, .key = seq}, now);
+    /* A worker that never replies leaves the remark until the next redrive, so their number is bounded. */
+    if (!may_finish || remarked(c, REMARK_KEPT)->count > state_of(c)->pending.count + LATE_ACKS_MAX)
+        (void)remark(c, (struct remark){.kind = REMARK_KEPT, .key = seq}, now);
     if (c->redriven != NULL)
         seqmap_remove(&c->redriven->unseen, seq);
 }
@@ -55,6 +59,36 @@ void redriven_note_late_ack(struct consumer *c, uint64_t seq, int64_t ts, int64_
     const struct seqmap *all = remarked(c, REMARK_LATE_ACK);
     if (all->count > LATE_ACKS_MAX)
         (void)remark(c, (struct remark){.kind = REMARK_LATE_ACK, .key = seqmap_after(all, 0)->key}, now);
+}
+
+bool redriven_hold_confirmation(struct consumer *c, uint64_t letter, uint64_t seq, slice reply, int64_t now)
+{
+    if (remark_on(c, REMARK_SPENT, letter).a == 0 || !redrive_cleans_up(c, now) || !redriven_open(c))
+        return false;
+    struct byte_buf *list = &c->redriven->unconfirmed;
+    buf_u64(list, letter);
+    buf_u64(list, seq);
+    buf_uv(list, reply.len);
+    buf_slice(list, reply);
+    return true; /* After an allocation failure the client gets no reply, and repeats its ack. */
+}
+
+void redriven_confirm(struct consumer *c, bool all)
+{
+    if (c->redriven == NULL)
+        return;
+    struct byte_buf list = c->redriven->unconfirmed;
+    c->redriven->unconfirmed = (struct byte_buf){0};
+    for (struct byte_reader r = byte_reader_of(buf_view(&list)); !list.failed && reader_left(&r) > 0;) {
+        const uint8_t *begin = r.p;
+        uint64_t letter = take_u64(&r), seq = take_u64(&r);
+        slice reply = take_bytes(&r, take_uv(&r));
+        if (all || remark_on(c, REMARK_SPENT, letter).a == 0)
+            confirm_ack(c, reply, seq);
+        else
+            buf_bytes(&c->redriven->unconfirmed, begin, (size_t)(r.p - begin));
+    }
+    buf_free(&list);
 }
 
 void redriven_reset(struct consumer *c)

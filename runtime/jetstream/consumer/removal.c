@@ -40,7 +40,7 @@ uint64_t consumer_needs_none_through(const struct consumer *c)
  * Unless the policy is explicit, an ack would settle other messages too. With flow control the log gets no
  * entry, and followers keep the record until a later ack passes it, or until they lead and call check_floor.
  */
-static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
+static void forget_now(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     uint64_t dseq = e != NULL ? e->a : 0, again = redeliveries_of(c, seq);
@@ -49,7 +49,7 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
     if (!pending && again == 0)
         return;
     undo_note(c, seq);
-    redriven_removed(c, seq, now);
+    redriven_removed(c, seq, awaits_ack(c, seq) != NULL, now);
     if (pending && c->config.ack_policy == CONSUMER_ACK_ALL) {
         (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_DROPPED},
                      now);
@@ -66,6 +66,28 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
         advise_terminated(c, dseq, seq, again > 0 ? again : 1, reason, now);
     }
     make_ready(c);
+}
+
+static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
+{
+    if (!order_outlasts_removal(c, seq, now))
+        forget_now(c, seq, reason, now);
+}
+
+bool forget_if_gone(struct consumer *c, uint64_t seq, int64_t now)
+{
+    if (remark_on(c, REMARK_GONE, seq).a == 0)
+        return false;
+    /* A rollback may have brought the message back. */
+    struct store_state st;
+    slice subject;
+    store_state(c->stream->store, &st);
+    if (seq >= st.first && store_subject_at(c->stream->store, seq, &subject) != STORE_NOT_FOUND) {
+        (void)remark(c, (struct remark){.kind = REMARK_GONE, .key = seq}, now);
+        return false;
+    }
+    forget_now(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
+    return true;
 }
 
 /* A range of sequences with removed messages. If `all` is set, every message of this consumer in the range is
@@ -150,7 +172,7 @@ void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
     if (seq <= state_of(c)->lasts_through)
         lasts_note_removal(c, seq, now);
     else if (is_counted(c, seq))
-        c->ahead--;
+        count_one_less(c, seq);
     forget(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
     if (c->order != NULL) /* the look-ahead may have stopped at this message */
         make_ready(c);
@@ -213,7 +235,7 @@ static bool subtract_listed(struct consumer *c, const struct purge_list *list)
         uint64_t seq = take_u64(&r);
         slice subject = take_bytes(&r, take_u32(&r));
         if (is_counted(c, seq) && consumer_matches(c, subject))
-            c->ahead--;
+            count_one_less(c, seq);
     }
     return true;
 }

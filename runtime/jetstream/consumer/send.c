@@ -36,6 +36,8 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count,
                                      stamp_of(c, now)};
     bool kept = decide(c, &e, now);
+    if (c->sink->decided == NULL && remarked(c, REMARK_UNSENT)->count > 0) /* It had replicas before. */
+        (void)remark(c, (struct remark){.kind = REMARK_UNSENT, .key = m->msg.seq}, now);
     bool is_first = m->count == 1 && m->counted;
     if (is_first && !kept)
         return retry_later(c, now);

@@ -1,6 +1,7 @@
 /* Chooses the first sequence of a new consumer (semantics 13.4). */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "jetstream/consumer/dead_copy.h"
 #include "store/match_ends.h"
 #include "store/repair.h"
 #include "store/tail.h"
@@ -83,6 +84,40 @@ void raise_start(struct consumer *c, uint64_t start, int64_t now)
     c->begun = state_of(c)->delivered;
 }
 
+static bool ends_search(void *ctx, uint64_t seq, slice consumer, slice subject)
+{
+    (void)ctx;
+    (void)seq;
+    (void)consumer;
+    (void)subject;
+    return false;
+}
+
+/* Moves the start of deliver policy `last` from a redriven message to the last match before it. */
+static enum store_rc pass_back_copies(struct consumer *c, uint64_t *start)
+{
+    struct store_msg m;
+    if (c->stream->each_copy == NULL ||
+        c->stream->each_copy(c->stream->owner, *start, *start, ends_search, NULL))
+        return STORE_OK;
+    enum store_rc rc = store_load(c->stream->store, *start, &m);
+    if (rc == STORE_OK && (rc = dead_copy_pass_back(c->stream->store, filter_of(c), &m)) == STORE_OK)
+        *start = m.seq;
+    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+}
+
+static enum store_rc start_at_last(struct consumer *c, const struct store_state *st, uint64_t *start)
+{
+    *start = st->last;
+    enum store_rc rc = has_filter(c) ? adjust_start_to_filters(c, st, true, start) : STORE_OK;
+    if (rc == STORE_OK && !c->seeking && (rc = pass_back_copies(c, start)) == STORE_AGAIN) {
+        c->seeking = true; /* seek_start continues when the block has been read. */
+        *start = st->first;
+        return STORE_OK;
+    }
+    return rc;
+}
+
 /* Finds the last match from before the consumer's creation. */
 static enum store_rc seek_last(struct consumer *c, uint64_t *start)
 {
@@ -91,7 +126,7 @@ static enum store_rc seek_last(struct consumer *c, uint64_t *start)
     if (rc == STORE_OK && *start > 1 &&
         (rc = store_prev(c->stream->store, filter_of(c), *start - 1, &m, NULL)) == STORE_OK)
         *start = m.seq;
-    return rc == STORE_EOF ? STORE_OK : rc;
+    return rc == STORE_OK ? pass_back_copies(c, start) : rc == STORE_EOF ? STORE_OK : rc;
 }
 
 bool seek_start(struct consumer *c, int64_t now)
@@ -118,10 +153,7 @@ static enum store_rc start_of(struct consumer *c, const struct store_state *st, 
         *start = recovering ? 1 : st->first;
         return STORE_OK;
     case DELIVER_LAST:
-        *start = st->last;
-        return recovering      ? STORE_UNAVAILABLE
-               : has_filter(c) ? adjust_start_to_filters(c, st, true, start)
-                               : STORE_OK;
+        return recovering ? STORE_UNAVAILABLE : start_at_last(c, st, start);
     case DELIVER_LAST_PER_SUBJECT:
         return recovering ? STORE_UNAVAILABLE : last_of_each(c, st, start);
     case DELIVER_BY_START_TIME:

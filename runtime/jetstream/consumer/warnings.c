@@ -52,11 +52,6 @@ static bool has_placeholder(const struct consumer *c)
     return to.len > 0 && memmem(to.ptr, to.len, "{{", 2) != NULL;
 }
 
-static bool expires_too_late(const struct consumer *c)
-{
-    return c->stream->config->max_age > 0 && c->settings.expire_after >= c->stream->config->max_age;
-}
-
 static bool lacks_listener(const struct consumer *c)
 {
     return c->settings.dead_letter.len > 0 && !dead_letters_have_listener(c);
@@ -71,8 +66,6 @@ static const struct {
     {has_miscased_key, "a metadata key is ignored, because \"midge.\" must be in lower case", false},
     {has_placeholder,
      "midge.dead_letter is used as written: its only placeholder is {{key}}, as the last token", false},
-    {expires_too_late, "midge.expire_after is not below the stream's max_age, which removes messages first",
-     false},
     {lacks_listener, "no stream listens on the subject of midge.dead_letter", true},
 };
 enum { WARNINGS = sizeof warnings / sizeof warnings[0] };
@@ -84,10 +77,6 @@ void warn_of_settings(const struct consumer *c, bool starting)
     /* Another server has stored the settings without validating them. */
     if (!consumer_settings_read(&c->config, &settings, &why))
         consumer_log(c, 2, "ignores a setting: %s", why.text);
-    if (c->settings.dead_letter.len > 0 && expire_after(c) == 0 && c->stream->config->max_age > 0)
-        consumer_log(
-            c, 2,
-            "makes no dead letters of the messages that max_age removes; set midge.expire_after to \"auto\"");
     for (size_t i = 0; i < WARNINGS; i++) {
         if (!(starting && warnings[i].transient) && warnings[i].applies(c))
             consumer_log(c, 2, "has a setting that cannot work: %s", warnings[i].text);
@@ -98,17 +87,14 @@ void warn_of_update(const struct consumer *c, const struct consumer_config *old)
 {
     static const char *const effects[][2] = {{"midge.order_by", "no longer orders by key"},
                                              {"midge.dead_letter", "no longer makes dead letters"},
-                                             {"midge.stop_key", "no longer stops keys at dead letters"},
-                                             {"midge.expire_after", "no longer expires messages"}};
+                                             {"midge.stop_key", "no longer stops keys at dead letters"}};
     const struct codec_json_pair *p;
     for (size_t at = 0; (p = js_metadata_next_omitted(&c->config.metadata, &old->metadata, &at)) != NULL;) {
         const char *effect = "has lost a setting";
         for (size_t i = 0; i < sizeof effects / sizeof effects[0]; i++)
             effect = slice_eq_str(p->key, effects[i][0]) ? effects[i][1] : effect;
-        consumer_log(c, 2,
-                     "%s: an update has removed %.*s. The metadata " JS_PIN_KEY
-                     "=true keeps the settings that an update omits",
-                     effect, (int)slice_first(p->key, 64).len, (const char *)p->key.ptr);
+        consumer_log(c, 2, "%s: an update has removed %.*s", effect, (int)slice_first(p->key, 64).len,
+                     (const char *)p->key.ptr);
     }
     warn_of_settings(c, false);
 }

@@ -31,6 +31,18 @@ static void out_end(struct consumer_group *g, size_t at)
     g->sink.wake(g->sink.ctx);
 }
 
+static void on_remarked(void *ctx, const struct remark *);
+
+/* Records whether the last allowed delivery of a message has yet to be sent. If this leader fails meanwhile,
+ * the next one repeats that delivery. After an allocation failure the delivery counts. */
+static void record_unsent(struct consumer_group *g, uint64_t seq, bool is_unsent)
+{
+    const struct remark r = {REMARK_UNSENT, seq, .a = is_unsent};
+    if (remarks_get(&consumer_store_state(g->ahead)->remarks, r.kind, seq).a != r.a &&
+        consumer_store_remark(g->ahead, &r) == STORE_OK)
+        on_remarked(g, &r);
+}
+
 static void on_decided(void *ctx, const struct consumer_entry *e)
 {
     struct consumer_group *g = ctx;
@@ -38,10 +50,12 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
     if (!group_leads(g))
         return;
     size_t at = out_begin(g);
+    bool is_held = false;
     switch (e->kind) {
     case CONSUMER_ENTRY_DELIVERED:
         entry_put_delivered(&g->out, &d);
-        if (g->held != NULL && g->last_held->mark > g->decided && g->last_held->seq == e->stream)
+        is_held = g->held != NULL && g->last_held->mark > g->decided && g->last_held->seq == e->stream;
+        if (is_held)
             g->last_held->ts = e->ts;
         break;
     case CONSUMER_ENTRY_ACKED:
@@ -60,6 +74,9 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
         break;
     }
     out_end(g, at);
+    uint64_t most = g->options.policy.max_deliver;
+    if (e->kind == CONSUMER_ENTRY_DELIVERED && most > 0 && g->ahead != NULL)
+        record_unsent(g, e->stream, is_held && e->count >= most);
 }
 
 /* Queues a remark for the log. It is encoded after the two trailers of a skip entry that skips nothing. */
@@ -190,6 +207,12 @@ static struct consumer_message message_of(const struct held *h)
                                      .how = h->how};
 }
 
+static bool is_latest_delivery(const struct consumer_group *g, const struct held *h)
+{
+    const struct seqmap_entry *e = seqmap_get(&consumer_store_state(g->ahead)->pending, h->seq);
+    return e != NULL && e->b == h->ts;
+}
+
 /* Emits a held effect. Returns false if a delivery meets backpressure. A message whose subscriber has left,
  * or may not receive it, is dropped, and is redelivered after its ack wait. */
 static bool emit_held(struct consumer_group *g, const struct held *h, int64_t now)
@@ -200,10 +223,16 @@ static bool emit_held(struct consumer_group *g, const struct held *h, int64_t no
         enum consumer_verdict v = g->real->deliver(g->real_ctx, &m);
         if (v != CONSUMER_TAKEN && v != CONSUMER_BACKPRESSURE && g->engine != NULL)
             consumer_delivery_not_sent(g->engine, h->seq, h->ts);
+        if (v == CONSUMER_TAKEN && g->options.policy.max_deliver > 0 && g->ahead != NULL &&
+            is_latest_delivery(g, h))
+            record_unsent(g, h->seq, false);
         return v != CONSUMER_BACKPRESSURE;
     }
     case HELD_ANSWER:
-        g->real->answer(g->real_ctx, m.to, m.reply, m.hdr);
+        if (m.seq > 0 && g->real->confirm != NULL)
+            g->real->confirm(g->real_ctx, m.to, m.seq);
+        else
+            g->real->answer(g->real_ctx, m.to, m.reply, m.hdr);
         return true;
     case HELD_CALL:
         h->fn(h->ctx, false);
@@ -323,6 +352,17 @@ static void on_answer(void *ctx, slice to, slice reply, slice hdr)
         (void)hold(g, HELD_ANSWER, g->decided, &m);
 }
 
+static void on_confirm(void *ctx, slice to, uint64_t seq)
+{
+    struct consumer_group *g = ctx;
+    if (g->real->confirm == NULL)
+        on_answer(g, to, SLICE_EMPTY, SLICE_EMPTY);
+    else if (is_emitted_at_once(g, g->decided))
+        g->real->confirm(g->real_ctx, to, seq);
+    else /* If the allocation fails, the client gets no reply and repeats its ack. */
+        (void)hold(g, HELD_ANSWER, g->decided, &(struct consumer_message){.to = to, .seq = seq});
+}
+
 /* A dead letter is held until the entry that marks its message is committed. Otherwise the next leader could
  * redeliver a message that is a dead letter already. */
 static enum consumer_verdict on_dead_letter(void *ctx, const struct consumer_message *m)
@@ -393,6 +433,7 @@ static int64_t on_held_since(void *ctx)
 
 static const struct consumer_sink effects = {.deliver = on_deliver,
                                              .answer = on_answer,
+                                             .confirm = on_confirm,
                                              .interest = on_interest,
                                              .advise = on_advise,
                                              .settled = on_settled,

@@ -1,5 +1,6 @@
 /* The lifecycle, proposals, leadership and turns of a stream group. */
 #include "jetstream/group_log/stream_group_private.h"
+#include "jetstream/consumer/dead_copy.h"
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/sync.h"
 
@@ -218,7 +219,8 @@ static bool propose_one(struct stream_group *g, const struct stream_entry *e)
     size_t at;
     if (!out_begin(g, &at))
         return false;
-    g->out_must_sync |= e->kind == STREAM_PURGE || (e->kind == STREAM_REMOVE && e->erase);
+    g->out_must_sync |= e->kind == STREAM_PURGE || (e->kind == STREAM_REMOVE && e->erase) ||
+                        (e->kind == STREAM_STORE && dead_copy_needs_sync(e->message.hdr));
     put_entry(g, &g->out, e);
     if (out_end(g, at))
         return true;

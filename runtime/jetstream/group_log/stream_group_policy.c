@@ -3,6 +3,8 @@
  * snapshots, the time, and the sequence below which max_age applies. */
 #include "jetstream/group_log/stream_group_private.h"
 
+#include "jetstream/config/consumer_settings.h"
+
 #define VERSION  1
 #define TIME_MAX (INT64_MAX / 8 * 7) /* leaves room for the store to add its intervals */
 
@@ -123,12 +125,13 @@ void group_policy_restart(struct stream_group *g)
 }
 
 /* Returns true if this server knows of a configuration change that the log lacks. A change of consumers
- * counts only where several consumers share a message. */
+ * counts only where several consumers share a message, or max_age may have to wait for one. */
 static bool has_changes(const struct stream_group *g, const struct stream_policy *configured)
 {
+    bool spares_jobs = configured->limits.max_age_ns > 0 && stream_spares_jobs(stream_config(g->stream));
     return g->policy.updated_index > g->policy.proposed_index ||
            !stream_policy_equal(configured, &g->policy.proposed) ||
-           ((configured->interest || stream_is_copied_queue(g->stream)) && g->policy.changed);
+           ((configured->interest || spares_jobs || stream_is_copied_queue(g->stream)) && g->policy.changed);
 }
 
 static bool propose(struct stream_group *g, int64_t now)

@@ -86,12 +86,6 @@ static void api_alternates(void *ctx, slice account, slice stream, slice asker, 
                              n->options.domain, stream, asker, w);
 }
 
-static bool api_pins_settings(void *ctx)
-{
-    const struct js_node *n = ctx;
-    return atomic_load(&n->pins_settings);
-}
-
 static size_t api_failed_streams(void *ctx, slice account, struct js_failed_stream *to, size_t most)
 {
     const struct js_account *a = js_account_find(ctx, account);
@@ -164,7 +158,6 @@ static bool make_engines(struct js_node *n)
                                                .log = api_log,
                                                .disposition = js_clustered_responder,
                                                .alternates = api_alternates,
-                                               .pins_settings = api_pins_settings,
                                                .failed_streams = api_failed_streams,
                                                .has_failed = api_has_failed},
                                       .server = o->server,
@@ -227,7 +220,6 @@ static void publish_limits(struct js_node *n, const struct js_node_limits *l)
     atomic_store(&n->max_queued_messages, l->max_queued_messages);
     atomic_store(&n->max_queued_bytes, l->max_queued_bytes);
     atomic_store(&n->queues_give_way_to_all, l->queues_give_way_to_all);
-    atomic_store(&n->pins_settings, l->pins_settings);
     atomic_store(&n->max_ha_assets, l->max_ha_assets);
     atomic_store(&n->meta_entries, l->meta_entries);
     atomic_store(&n->meta_bytes, l->meta_bytes);
@@ -269,7 +261,6 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
                                                .max_queued_messages = o->max_queued_messages,
                                                .max_queued_bytes = o->max_queued_bytes,
                                                .queues_give_way_to_all = o->queues_give_way_to_all,
-                                               .pins_settings = o->pins_settings,
                                                .max_ha_assets = o->clustering.max_ha_assets,
                                                .meta_entries = o->clustering.meta_entries,
                                                .meta_bytes = o->clustering.meta_bytes,

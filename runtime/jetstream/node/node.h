@@ -76,8 +76,6 @@ struct js_node_options {
     struct js_server_limits limits;
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     bool queues_give_way_to_all;                    /* see struct queue_limits */
-    bool pins_settings;                             /* see js_metadata_pin_all */
-    bool expires_to_dead_letter;                    /* see struct stream_options */
     bool start_seq_once, exclusive_copies;          /* see struct sourcing_options */
     bool mqtt_edge;                                 /* delivery/mqtt_edge.h */
     struct js_batch_limits batches;
@@ -121,7 +119,7 @@ struct js_node_limits {
     int64_t max_memory, max_storage, max_payload;
     struct js_server_limits server;
     uint64_t max_queued_messages, max_queued_bytes;
-    bool queues_give_way_to_all, pins_settings;
+    bool queues_give_way_to_all;
     struct js_batch_limits batches;
     int64_t max_ha_assets, meta_entries, meta_bytes; /* as in struct js_node_clustering */
     enum js_stale_reads stale_reads;

@@ -7,6 +7,7 @@
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/hosted_problems.h"
+#include "jetstream/stream/jobs.h"
 #include "jetstream/stream/loss.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/service.h"
@@ -15,6 +16,7 @@
 /* The streams and consumers that one step checks. A stream's consumers are all checked in the same step. */
 #define ITEMS_PER_STEP     256
 #define WITHHELD_REPORT_NS (60 * NS_PER_SECOND)
+#define OVERDUE_REPORT_NS  (5 * NS_PER_SECOND)
 
 /* Returns the reason why the stream is damaged, or cannot write, release messages or fire a schedule, or
  * NULL. */
@@ -176,6 +178,14 @@ static void check_targets(const struct hosted_stream *h, struct finding about,
     }
 }
 
+static void check_jobs(const struct hosted_stream *h, struct finding about, const struct finding_sink *sink)
+{
+    const struct overdue_jobs jobs = stream_overdue_jobs(h->engine);
+    if (jobs.count > 0 && js_shard_wall(h->shard) - jobs.since >= OVERDUE_REPORT_NS)
+        problem_report(sink, PROBLEM_JOBS_OVERDUE, about, "%llu, of which the first is message %llu",
+                       (unsigned long long)jobs.count, (unsigned long long)jobs.first);
+}
+
 /* A sink that passes on the findings which the metadata does not silence. */
 struct silencer {
     struct finding_sink sink;
@@ -277,6 +287,7 @@ static size_t check_stream(struct hosted_stream *h, const struct finding_sink *s
     hosted_latency_begin(h);
     check_publishes(h, about, sink);
     check_targets(h, about, sink);
+    check_jobs(h, about, sink);
     hosted_source_find_problems(h, about, sink);
     hosted_queues_find_problems(h, sink);
     size_t consumers = check_consumers(h, about, fails, sink);

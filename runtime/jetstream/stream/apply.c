@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "tier/tier.h"
 #include "store/match_ends.h"
+#include "store/sync_mode.h"
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/stream/loops.h"
@@ -67,7 +68,12 @@ void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
     }
     codec_out_byte(out, '}');
     /* Without a PubAck, a consumer would send its dead letter for ever. */
-    if (codec_out_ok(out) && (!s->config.no_ack || dead_copy_hops(d->hdr) > 0))
+    if (!codec_out_ok(out) || (s->config.no_ack && dead_copy_hops(d->hdr) == 0))
+        return;
+    if (d->hdr.len > 0 && !is_replicated(s) && !store_syncs_each_commit(s->store) &&
+        dead_copy_needs_sync(d->hdr))
+        reply_when_synced(s, d->entry->message.reply, codec_out_slice(out));
+    else
         reply_despite_no_ack(s, d->entry->message.reply, codec_out_slice(out), reply_mark(s));
 }
 

@@ -117,8 +117,11 @@ static void count_consumer(struct consumer_registry *m, const struct consumer_co
 static void list_dead_letters(struct consumer_registry *m, struct stream_consumer *who, bool add)
 {
     struct stream_consumer **at = &m->with_dead_letters;
-    if (who->ops->state == NULL || consumer_settings_of(who->config).dead_letter.len == 0)
+    const struct consumer_settings settings = consumer_settings_of(who->config);
+    if (who->ops->state == NULL || settings.dead_letter.len == 0)
         return;
+    who->spares_jobs = add && settings.expire_after != CONSUMER_EXPIRE_NEVER;
+    who->stops_keys = settings.stop_key;
     if (add) {
         who->next_with_dead_letters = *at;
         *at = who;
@@ -195,7 +198,6 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
     absent_note_consumer(s, config, false);
     list_dead_letters(m, who, true);
     s->view.report_removals = report_removals;
-    s->view.owner = s;
     note_invisible_messages(s, who);
     /* cppcheck-suppress memleak; m holds the list */
     return who;
@@ -517,7 +519,7 @@ void registry_notify(struct stream *s, int64_t now)
 {
     stream_report_removals(s, now);
     /* Consumers deliver nothing during the recovery. stream_open has already enforced the limits. */
-    s->view.visible = s->ready ? stream_visible(s) : 0;
+    s->view.visible = s->ready && !jobs_hide_messages(s, now) ? stream_visible(s) : 0;
     if (s->tier != NULL && is_replicated(s))
         registry_assume_stored(&s->consumer_registry, s->view.visible);
     if (s->consumer_registry.with_matches != NULL)

@@ -26,6 +26,8 @@ struct stream_consumer {
     uint64_t quiet_from;
     struct stream_consumer *next_new; /* the next consumer that has new matches */
     struct stream_consumer *next_with_dead_letters;
+    bool spares_jobs; /* It has dead letters, and max_age waits for them (jobs.h). */
+    bool stops_keys;  /* With dead letters: midge.stop_key. */
 };
 
 static inline bool consumer_is_copier(const struct consumer_config *c)

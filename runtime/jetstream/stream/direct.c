@@ -4,6 +4,7 @@
  * continues as a task of the stream's long work. */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/stream/redriven_copies.h"
 #include "store/absence.h"
 #include "store/tail.h"
 
@@ -275,9 +276,9 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
     struct store_filter filter;
     enum store_rc rc = filters_of(s, g, budget, up_to, &filter);
     if (rc == STORE_OK) {
-        rc = store_last_msgs(s->store, filter, r->seq, up_to, MULTI_MAX, on_multi, &x, &total);
+        rc = copies_last_msgs(s, filter, r->seq, up_to, MULTI_MAX, on_multi, &x, &total);
         if (rc == STORE_OK && total == 0 && r->seq > 0) /* Matches below `seq` make an empty batch. */
-            rc = store_last_msgs(s->store, filter, 0, up_to, MULTI_MAX, only_count, NULL, &total);
+            rc = copies_last_msgs(s, filter, 0, up_to, MULTI_MAX, only_count, NULL, &total);
     } else if (rc == STORE_NOT_FOUND) {
         rc = STORE_OK; /* No subject matches, so the reply is "No Results". */
     }
@@ -308,7 +309,7 @@ static enum store_rc load_next(struct stream *s, struct direct_get *g, struct st
     const struct request *r = &g->request;
     enum store_rc rc;
     if (r->last_by_subj.len > 0)
-        return store_load_last(s->store, r->last_by_subj, m);
+        return copies_load_last(s, r->last_by_subj, m);
     if (r->next_by_subj.len > 0)
         rc = store_next(s->store, (struct store_filter){.subjects = &r->next_by_subj, .count = 1}, g->seq, m,
                         NULL);

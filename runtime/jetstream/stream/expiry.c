@@ -74,10 +74,18 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
     return !refused;
 }
 
-static bool is_newest(struct stream *s, slice subject, uint64_t seq)
+/* Which other messages the subject of a queued expired message may have. */
+enum survivors {
+    SURVIVORS_NONE,
+    SURVIVORS_NEWER, /* An update of the limits has queued the message in an earlier turn. */
+    SURVIVORS_ANY,   /* Older ones may be spared (jobs.h). */
+};
+
+static bool ends_subject(struct stream *s, slice subject, uint64_t seq, enum survivors survivors)
 {
     struct store_subject_state st;
-    return store_subject_state(s->store, subject, &st) == STORE_OK && st.last == seq;
+    return survivors == SURVIVORS_NONE || (store_subject_state(s->store, subject, &st) == STORE_OK &&
+                                           st.last == seq && (survivors == SURVIVORS_NEWER || st.msgs == 1));
 }
 
 static bool lacks_room_for_marker(const struct stream *s, slice subject)
@@ -91,9 +99,8 @@ static bool lacks_room_for_marker(const struct stream *s, slice subject)
            (l->max_bytes > 0 && bytes > (uint64_t)l->max_bytes);
 }
 
-/* Removes the queued expired messages and stores their markers. `late` means that an update of the limits has
- * queued them, so their subjects may have newer messages by now. */
-static void handle_expired(struct stream *s, bool late, int64_t now)
+/* Removes the queued expired messages and stores their markers. */
+static void handle_expired(struct stream *s, enum survivors survivors, int64_t now)
 {
     struct byte_buf expired = s->expired;
     struct byte_reader r = byte_reader_of(buf_view(&expired));
@@ -105,8 +112,8 @@ static void handle_expired(struct stream *s, bool late, int64_t now)
         struct stream_entry gone = {
             .kind = STREAM_REMOVE, .sourced = true, .seq = seq, .ts = stream_wall(s, now)};
         /* A marker would follow a write that is in flight, and its rollup would remove the new value. */
-        marker =
-            marker && inflight_find(&s->inflight, subject) == NULL && (!late || is_newest(s, subject, seq));
+        marker = marker && inflight_find(&s->inflight, subject) == NULL &&
+                 ends_subject(s, subject, seq, survivors);
         /* Limits precede a rollup, so in a full stream the marker would be refused or evict another message.
          */
         bool removed = marker && lacks_room_for_marker(s, subject) && stream_submit(s, &gone, now);
@@ -114,6 +121,11 @@ static void handle_expired(struct stream *s, bool late, int64_t now)
             stream_submit(s, &gone, now);
     }
     buf_free(&expired);
+}
+
+void expiry_remove_among_spared(struct stream *s, int64_t now)
+{
+    handle_expired(s, SURVIVORS_ANY, now);
 }
 
 bool stream_may_expire(const struct stream *s)
@@ -130,14 +142,15 @@ bool expire(struct stream *s, size_t budget, int64_t now)
         s->expire_at = wall + NS_PER_SECOND;
         return false;
     }
+    jobs_begin_pass(s, now);
     if (!policy_expires_by_clock(s))
         return false;
     if (s->expired.len > 0)
-        handle_expired(s, true, now);
+        handle_expired(s, SURVIVORS_NEWER, now);
     if (store_expire(s->store, wall, budget / EXPIRE_COST, &s->expire_at) != STORE_OK)
         s->expire_at = wall + NS_PER_SECOND;
     if (s->expired.len > 0)
-        handle_expired(s, false, now);
+        handle_expired(s, SURVIVORS_NONE, now);
     return s->expire_at != STORE_TIME_NONE && s->expire_at <= wall;
 }
 
@@ -186,16 +199,17 @@ int64_t expire_future_stamps(struct stream *s, int64_t now)
     s->future_at = now + NS_PER_SECOND;
     if (!stream_may_expire(s) || !find_witness(s, &st, future, &witness) || witness.ts > wall - l->max_age_ns)
         return s->future_at;
+    const uint64_t spared = jobs_spared_from(s);
     for (unsigned n = 0;
          n < FUTURE_STEP && store_next(s->store, STORE_ALL, m.seq + 1, &m, NULL) == STORE_OK &&
-         m.seq < witness.seq && m.ts > future;
+         m.seq < witness.seq && m.seq < spared && m.ts > future;
          n++) {
         if (!msg_outlives_max_age(m.hdr, l->allow_ttl, l->marker_ttl_ns > 0))
             on_expired(s, &m, STORE_EXPIRED_AGE, l->marker_ttl_ns > 0);
     }
     if (s->expired.len > 0)
         s->future_at = now + EXPIRE_MIN_DELAY;
-    handle_expired(s, true, now);
+    handle_expired(s, SURVIVORS_NEWER, now);
     s->expire_at = sooner(s->expire_at, wall + EXPIRE_MIN_DELAY);
     return s->future_at;
 }

@@ -83,6 +83,7 @@ bool facts_set(struct facts *t, const struct fact *f)
     *(t->newest != NULL ? &t->newest->newer : &t->oldest) = v;
     t->newest = v;
     t->had_attachment |= f->kind == FACT_ATTACHMENT;
+    t->had_redriven |= f->kind == FACT_REDRIVEN;
     return true;
 }
 

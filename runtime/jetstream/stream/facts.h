@@ -25,6 +25,8 @@ enum fact_kind {
     FACT_FORMER = 'F',
     FACT_AWAITED = 'C',  /* the digest of the consumers' filters at a backup, and its last sequence */
     FACT_SCHEDULE = 'S', /* Named by subject: when its schedule fires next, or that it was cancelled. */
+    /* Named by sequence: the consumer and the subject of a redriven message (redriven_copies.h). */
+    FACT_REDRIVEN = 'R',
     /* The digest of the filters of a work queue's consumers, except those of mirrors and sources. */
     FACT_WORKERS = 'W',
     /* Named by slot: a term of the stream's Raft group that began after `as_of` (epoch_facts.h). */
@@ -49,6 +51,7 @@ struct facts {
     struct fact_version *oldest, *newest; /* the changes that can be undone */
     uint64_t settled_through;             /* No settled fact has a higher `as_of`. */
     bool had_attachment;                  /* a FACT_ATTACHMENT was set, so the stream has or had a source */
+    bool had_redriven;                    /* a FACT_REDRIVEN was set */
 };
 
 static inline bool fact_is_shared(enum fact_kind kind)

@@ -2,6 +2,7 @@
 
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/stream_private.h"
+#include "jetstream/stream/redriven_copies.h"
 #include "tier/tier.h"
 
 #include <inttypes.h>
@@ -113,7 +114,7 @@ bool history_begin(struct incoming *d)
     if (!d->replayed)
         d->seq = stream_last(s) + 1;
     return (id.len == 0 || d->replayed || !keeps_id(s, d->hdr) || history_log_id(d, id)) &&
-           (is_replicated(s) || note_write(d)) && positions_note(d) && schedules_note(d);
+           (is_replicated(s) || note_write(d)) && positions_note(d) && schedules_note(d) && copies_note(d);
 }
 
 void history_abort(const struct incoming *d)
@@ -175,6 +176,11 @@ static void note_last_id(struct stream *s)
         (void)history_set(s, &f); /* The next turn tries again. */
 }
 
+static bool is_obsolete(void *stream, const struct fact *f)
+{
+    return schedule_fact_is_obsolete(stream, f) || copies_fact_is_obsolete(stream, f);
+}
+
 void history_turn(struct stream *s)
 {
     if (!s->ready || s->rewound)
@@ -183,7 +189,7 @@ void history_turn(struct stream *s)
     s->history.settled = stream_visible(s);
     facts_settle(&s->facts, s->history.settled);
     if (s->facts.index.count > 2 * s->history.pruned_to + PRUNE_MIN) {
-        facts_prune(&s->facts, schedule_fact_is_obsolete, s);
+        facts_prune(&s->facts, is_obsolete, s);
         s->history.pruned_to = s->facts.index.count;
     }
     history_log_turn(s);

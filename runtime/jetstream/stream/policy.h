@@ -72,6 +72,9 @@ void stream_set_migrating(struct stream *, bool migrating);
 /* Postpones the removals of interest retention. Calls nest: the removals resume when each call with `on` true
  * has been matched by one with `on` false. */
 void stream_hold_retention(struct stream *, bool on);
+/* Returns true while a replicated stream has, or has yet to get, an acknowledged message that its leader is
+ * going to remove because no consumer needs it. */
+bool stream_owes_removal(struct stream *, uint64_t seq);
 /* Returns true for a work queue with a mirror or source, where a job can wait for several consumers. */
 bool stream_is_copied_queue(const struct stream *);
 /* Returns true for an interest stream that may have consumers which are not registered on this server. */

@@ -1,6 +1,7 @@
 /* Sends replies in order, each after the changes that it reports are durable. */
 #include "jetstream/stream/stream_private.h"
 #include "jetstream/stream/service.h"
+#include "store/sync_mode.h"
 
 uint64_t reply_mark(const struct stream *s)
 {
@@ -11,13 +12,15 @@ uint64_t reply_mark(const struct stream *s)
     return p.written == p.durable ? 0 : p.written;
 }
 
-static bool is_due(const struct stream *s, uint64_t mark)
+static bool is_due(const struct stream *s, const struct reply_item *it)
 {
     struct store_progress p;
-    if (mark == 0 || s->removal != NULL)
+    if (it->mark == 0 || s->removal != NULL)
         return s->removal == NULL;
+    if (it->needs_sync)
+        return store_is_synced(s->store, it->mark);
     store_progress(s->store, &p);
-    return mark <= p.durable;
+    return it->mark <= p.durable;
 }
 
 static void emit(struct stream *s, const struct reply_item *it)
@@ -30,7 +33,7 @@ static void emit(struct stream *s, const struct reply_item *it)
 
 static void send_or_queue(struct stream *s, const struct reply_item *it)
 {
-    if (s->waiting.len == 0 && is_due(s, it->mark)) {
+    if (s->waiting.len == 0 && is_due(s, it)) {
         emit(s, it);
     } else if (!reply_queue_put(&s->waiting, it)) { /* The client retries after its timeout. */
         fast_batches_fail(s, 0, STORE_NO_MEMORY);   /* The reply may have reported a gap or a refusal. */
@@ -45,6 +48,16 @@ void reply_despite_no_ack(struct stream *s, slice reply, slice payload, uint64_t
         send_or_queue(s, &(struct reply_item){.kind = REPLY_PUBACK,
                                               .mark = mark,
                                               .message = {.subject = reply, .data = payload}});
+}
+
+void reply_when_synced(struct stream *s, slice reply, slice payload)
+{
+    struct store_progress p;
+    store_progress(s->store, &p);
+    send_or_queue(s, &(struct reply_item){.kind = REPLY_PUBACK,
+                                          .mark = p.written,
+                                          .needs_sync = true,
+                                          .message = {.subject = reply, .data = payload}});
 }
 
 void reply_to_publisher(struct stream *s, slice reply, slice payload, uint64_t mark)
@@ -151,7 +164,7 @@ void reply_send_due(struct stream *s)
 {
     struct reply_item it;
     owed_settle(s, false);
-    while (reply_queue_first(&s->waiting, &it) && (it.failed != STORE_OK || is_due(s, it.mark))) {
+    while (reply_queue_first(&s->waiting, &it) && (it.failed != STORE_OK || is_due(s, &it))) {
         if (it.kind == REPLY_CALLBACK) { /* The callback may call the stream, and so add to the queue. */
             reply_queue_drop_first(&s->waiting);
             if (it.failed == STORE_OK)
@@ -166,6 +179,10 @@ void reply_send_due(struct stream *s)
             emit_write_failure(s, &it);
         reply_queue_drop_first(&s->waiting);
     }
+    /* One fsync serves all the replies that wait by now. */
+    if (reply_queue_first(&s->waiting, &it) && it.needs_sync && s->removal == NULL &&
+        !s->sync.holds_writers && stream_begin_sync(s))
+        stream_wake(s, STREAM_NOW);
 }
 
 void stream_when_durable(struct stream *s, stream_done_fn done, void *ctx, uint64_t count)
@@ -173,7 +190,7 @@ void stream_when_durable(struct stream *s, stream_done_fn done, void *ctx, uint6
     struct reply_item it = {
         .kind = REPLY_CALLBACK, .mark = reply_mark(s), .done = done, .ctx = ctx, .count = count};
     struct reply_item first;
-    if (!reply_queue_first(&s->waiting, &first) && is_due(s, it.mark)) {
+    if (!reply_queue_first(&s->waiting, &first) && is_due(s, &it)) {
         done(ctx, NULL, count);
     } else if (!reply_queue_put(&s->waiting, &it)) {
         it.failed = STORE_NO_MEMORY;

@@ -99,7 +99,7 @@ void reply_queue_fail(struct reply_queue *w, uint64_t durable, enum store_rc rc)
 {
     for (size_t at = w->head; at < w->len;) {
         struct stored *s = (struct stored *)(void *)(w->ptr + at);
-        if (s->item.mark > durable && s->item.failed == STORE_OK)
+        if ((s->item.mark > durable || s->item.needs_sync) && s->item.failed == STORE_OK)
             s->item.failed = rc;
         at += s->size;
     }

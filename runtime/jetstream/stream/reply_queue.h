@@ -22,7 +22,8 @@ enum reply_kind {
 
 struct reply_item {
     enum reply_kind kind;
-    uint64_t mark;                 /* 0: the item depends on no write */
+    uint64_t mark;   /* 0: the item depends on no write */
+    bool needs_sync; /* The item waits for an fsync of its mark, also in a store with a sync interval. */
     struct stream_message message; /* for every kind except REPLY_CALLBACK */
     stream_done_fn done;
     void *ctx;
@@ -45,7 +46,7 @@ bool reply_queue_put(struct reply_queue *, const struct reply_item *);
 bool reply_queue_first(const struct reply_queue *, struct reply_item *);
 /* Removes the first item, which must exist. */
 void reply_queue_drop_first(struct reply_queue *);
-/* Records the error in every item whose mark is above `durable`. */
+/* Records the error in every item whose mark is above `durable`, or that waits for an fsync. */
 void reply_queue_fail(struct reply_queue *, uint64_t durable, enum store_rc);
 /* Returns the bytes that the items take. */
 static inline size_t reply_queue_size(const struct reply_queue *w)

@@ -1,6 +1,7 @@
 /* The API's requests to a stream: purge, delete, get and update. */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/stream/redriven_copies.h"
 #include "store/listing.h"
 #include "base/turn_work.h"
 #include "jetstream/stream/purge_report_private.h"
@@ -212,7 +213,7 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
     if (r->start_time != STORE_TIME_NONE)
         rc = store_seq_from_time(s->store, r->start_time, &from);
     if (rc == STORE_OK && r->last_by_subj.len > 0)
-        rc = store_load_last(s->store, r->last_by_subj, m);
+        rc = copies_load_last(s, r->last_by_subj, m);
     else if (rc == STORE_OK && r->next_by_subj.len > 0)
         rc = store_next(s->store, (struct store_filter){.subjects = &r->next_by_subj, .count = 1}, from, m,
                         NULL);
@@ -254,32 +255,18 @@ bool stream_try_update(struct stream *s, const struct stream_config *next, slice
     return rc != STORE_AGAIN;
 }
 
-/* Returns true if an update that omits this metadata key deserves a warning. `midge tier` passes its commands
- * as metadata, and removes them when they are done. The keys of a recovery are pinned, so only an update that
- * names the pin removes them on purpose. */
-static bool is_lost_setting(const struct codec_json_pair *p, const struct stream_config *next)
-{
-    if (slice_eq_str(p->key, TIER_RECOVER_KEY) || slice_eq_str(p->key, TIER_READ_ONLY_KEY))
-        return js_metadata_get(&next->metadata, JS_PIN_KEY).len == 0;
-    return !slice_eq_str(p->key, JS_PIN_KEY) && !slice_eq_str(p->key, TIER_TAKE_OVER_KEY) &&
-           !slice_eq_str(p->key, TIER_RECLAIM_KEY) && !slice_eq_str(p->key, TIER_SKIP_KEY);
-}
-
 static void warn_of_removed_settings(struct stream *s, const struct stream_config *next)
 {
     enum { LINES_MAX = 16 };
     const struct codec_json_pair *p;
     for (size_t at = 0, n = 0; n < LINES_MAX && (p = js_metadata_next_omitted(
                                                      &next->metadata, &s->config.metadata, &at)) != NULL;) {
-        if (!is_lost_setting(p, next))
+        if (!js_metadata_is_setting(p->key))
             continue;
         n++;
-        stream_log(s, 2,
-                   "JetStream stream '%.*s > %.*s': an update has removed %.*s. The metadata " JS_PIN_KEY
-                   "=true keeps the settings that an update omits",
-                   (int)s->account.len, (const char *)s->account.ptr, (int)s->config.name.len,
-                   (const char *)s->config.name.ptr, (int)slice_first(p->key, 64).len,
-                   (const char *)p->key.ptr);
+        stream_log(s, 2, "JetStream stream '%.*s > %.*s': an update has removed %.*s", (int)s->account.len,
+                   (const char *)s->account.ptr, (int)s->config.name.len, (const char *)s->config.name.ptr,
+                   (int)slice_first(p->key, 64).len, (const char *)p->key.ptr);
     }
 }
 

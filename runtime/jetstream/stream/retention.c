@@ -2,6 +2,7 @@
  * (docs/spec/jetstream-semantics.md 12). */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/stream/redriven_copies.h"
 #include "base/hash.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/probe.h"
@@ -18,7 +19,8 @@ struct need {
     const struct stream *stream;
     struct stream_holder *holder; /* NULL: none */
     uint64_t seq;
-    bool consumed; /* a consumer has settled the message; otherwise only its position is known */
+    slice addressee; /* the only consumer of a redriven message, or empty */
+    bool consumed;   /* a consumer has settled the message; otherwise only its position is known */
     bool matched, matched_worker;
     /* A matching worker (a consumer that is no mirror or source) cannot have skipped the message at its
      * start. */
@@ -73,6 +75,8 @@ static bool does_not_need(void *ctx, void *who)
     const struct stream_consumer *m = who;
     if (is_superseded(n->stream, m->config) || consumer_is_probe(m->config))
         return true;
+    if (n->addressee.len > 0 && registry_find(&n->stream->consumer_registry, n->addressee) != m)
+        return true;
     if (!n->consumed && began_after(m, n->seq))
         return true;
     n->matched = true;
@@ -104,7 +108,11 @@ static bool awaits_dead_letter(const struct consumer_registry *m, uint64_t seq)
 static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consumed)
 {
     struct stream_holder *holder = s->consumer_registry.holder;
-    struct need n = {.stream = s, .holder = holder, .seq = seq, .consumed = consumed};
+    struct need n = {.stream = s,
+                     .holder = holder,
+                     .seq = seq,
+                     .addressee = copies_addressee(s, seq),
+                     .consumed = consumed};
     bool failed = false;
     if (stream_may_lack_consumers(s) || (holder != NULL && holder->needs(holder, seq, subject)))
         return true;
@@ -231,6 +239,19 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
     if (may_return && s->config.retention == RETENTION_WORKQUEUE && !is_replicated(s))
         buf_u64(&s->consumer_registry.unproven, seq);
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
+}
+
+bool stream_owes_removal(struct stream *s, uint64_t seq)
+{
+    struct store_msg m = {0};
+    if (s->config.retention == RETENTION_LIMITS || !is_replicated(s) || s->consumer_registry.holder != NULL)
+        return false;
+    enum store_rc rc = store_subject_at(s->store, seq, &m.subject);
+    if (rc == STORE_OK && schedule_may_be_needed(s, m.subject, seq))
+        rc = store_load(s->store, seq, &m);
+    if (rc != STORE_OK)
+        return rc == STORE_AGAIN || seq > stream_last(s);
+    return !schedule_is_needed(s, m.hdr) && !is_needed(s, seq, m.subject, true);
 }
 
 static bool positions_show_ack(const struct stream *s, uint64_t seq)

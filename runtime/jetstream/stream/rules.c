@@ -3,6 +3,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "base/memory_budget.h"
+#include "jetstream/stream/redriven_copies.h"
 #include "base/duration.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "store/format/record.h"
@@ -119,6 +120,13 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
     subject = subject.len > 0 ? subject : d->subject;
     enum store_rc rc = d->s->tier != NULL ? tier_last_of(d->s->tier, subject, true, &last)
                                           : stream_last_of(d->s, subject, &last);
+    if (rc == STORE_OK && last != want &&
+        copies_addressee(d->s, last).len > 0) { /* A get omits that message. */
+        struct store_msg m;
+        rc = copies_load_last(d->s, subject, &m);
+        last = rc == STORE_OK ? m.seq : 0;
+        rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
+    }
     if (rc == STORE_AGAIN)
         return VERDICT_LATER;
     if (rc != STORE_OK)

@@ -1,8 +1,10 @@
 /* The lifecycle of a stream, its store hooks, its timers and its work in each turn. */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/stream/redriven_copies.h"
 #include "base/turn_work.h"
 #include "base/sync_exemption.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/stream/purge_report_private.h"
 #include "jetstream/stream/sync.h"
 #include "store/sync_mode.h"
@@ -109,7 +111,8 @@ struct store_hooks stream_own_hooks(struct stream *s)
                                 .progress = on_progress,
                                 .log = on_log,
                                 .ready = on_ready,
-                                .expired = on_expired};
+                                .expired = on_expired,
+                                .spared_from = jobs_spared_from};
 }
 
 static void on_local_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
@@ -140,7 +143,7 @@ struct store_hooks stream_store_hooks(struct stream *s)
 
 struct store_limits stream_store_limits(const struct stream_config *c)
 {
-    return (struct store_limits){.max_age_ns = stream_limits(c).max_age_ns,
+    return (struct store_limits){.max_age_ns = stream_spares_jobs(c) ? 0 : stream_limits(c).max_age_ns,
                                  .discard = c->discard,
                                  .allow_ttl = c->allow_msg_ttl,
                                  .marker_ttl_ns = c->subject_delete_marker_ttl};
@@ -167,7 +170,7 @@ static enum long_step chore_step(struct long_task *task, size_t budget, int64_t 
 static void make_chores(struct stream *s)
 {
     static bool (*const steps[CHORES])(struct stream *, size_t, int64_t) = {
-        bulk_removal_step, expire, schedules_fire, policy_change_step, purge_step};
+        bulk_removal_step, expire, jobs_pass_step, schedules_fire, policy_change_step, purge_step};
     for (size_t i = 0; i < CHORES; i++)
         s->chores[i] = (struct chore){.task.step = chore_step, .stream = s, .step = steps[i]};
 }
@@ -261,20 +264,17 @@ struct stream *stream_new(const struct stream_options *o)
     }
     policy_start(s);
     make_chores(s);
-    s->view =
-        (struct consumer_stream){.config = &s->config,
-                                 .created = o->created,
-                                 .wall_offset = o->wall_offset,
-                                 .account = codec_out_slice(&s->account),
-                                 .account_hash = codec_out_slice(&s->account_hash),
-                                 .domain = codec_out_slice(&s->domain),
-                                 .max_payload = o->max_payload,
-                                 .memory = o->memory,
-                                 .ack_v2 = o->ack_v2,
-                                 /* In a KV bucket, values expire by design, so they do not become dead
-                                  * letters. */
-                                 .expires_to_dead_letter = o->expires_to_dead_letter &&
-                                                           !slice_starts(s->config.name, SLICE_LIT("KV_"))};
+    s->view = (struct consumer_stream){.config = &s->config,
+                                       .created = o->created,
+                                       .wall_offset = o->wall_offset,
+                                       .account = codec_out_slice(&s->account),
+                                       .account_hash = codec_out_slice(&s->account_hash),
+                                       .domain = codec_out_slice(&s->domain),
+                                       .max_payload = o->max_payload,
+                                       .memory = o->memory,
+                                       .ack_v2 = o->ack_v2,
+                                       .each_copy = copies_each,
+                                       .owner = s};
     return s;
 }
 
@@ -408,7 +408,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
     if (!s->rewound)
         s->view.lost_from = 0;
     /* No message was visible while the store was not loaded, and the consumers run before the next turn. */
-    s->view.visible = s->ready ? stream_visible(s) : 0;
+    s->view.visible = s->ready && !jobs_hide_messages(s, now) ? stream_visible(s) : 0;
     store_finish_tail(store_local(s->store));
     return !s->rewound;
 }
@@ -471,17 +471,23 @@ static bool may_defer_commit(const struct stream *s)
     return is_replicated(s) && !s->log_may_end;
 }
 
+bool stream_begin_sync(struct stream *s)
+{
+    s->sync.last = stream_last(s);
+    s->sync.mark = store_sync_later(s->store);
+    bool has_ended = store_is_synced(s->store, s->sync.mark);
+    s->sync.holds_writers |= !has_ended;
+    return has_ended;
+}
+
 bool stream_sync(struct stream *s)
 {
     if (s->tier != NULL) {
         BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
         return store_sync_now(s->store) == STORE_OK;
     }
-    if (!s->sync.holds_writers || s->sync.last != stream_last(s) || is_replicated(s)) {
-        s->sync.last = stream_last(s);
-        s->sync.mark = store_sync_later(s->store);
-        s->sync.holds_writers |= !store_is_synced(s->store, s->sync.mark);
-    }
+    if (!s->sync.holds_writers || s->sync.last != stream_last(s) || is_replicated(s))
+        return stream_begin_sync(s);
     return store_is_synced(s->store, s->sync.mark);
 }
 
@@ -599,6 +605,7 @@ void stream_turn(struct stream *s, int64_t now)
     expire_msg_ids(s, stream_wall(s, now));
     atomic_batches_expire(s, now);
     fast_batches_expire(s, now);
+    jobs_turn(s, now);
     more |= run_long_work(s, now);
     more |= retention_step(s);
     int64_t future_at = expire_future_stamps(s, now);

@@ -89,6 +89,8 @@ struct stream_sink {
     void (*upkeep)(void *ctx);
     /* Returns false while the wall clock cannot be trusted to expire messages. May be NULL. */
     bool (*may_expire)(void *ctx);
+    /* Returns whether the consumers that the stream had when it was opened have joined. NULL means yes. */
+    bool (*knows_consumers)(void *ctx);
     /* Reports the outcome of a traced message. `trace` is the value of stream_publish.trace. */
     void (*trace)(void *ctx, void *trace, const struct stream_trace_event *);
 };
@@ -224,12 +226,11 @@ struct stream_log {
 struct stream_options {
     const struct stream_config *config; /* validated; copied */
     int64_t created;
-    int64_t wall_offset;         /* the wall clock minus the monotonic clock */
-    slice domain;                /* the JetStream domain; may be empty */
-    slice account;               /* the account's name */
-    slice account_hash;          /* for consumer_stream.account_hash */
-    bool ack_v2;                 /* for consumer_stream.ack_v2 */
-    bool expires_to_dead_letter; /* for consumer_stream.expires_to_dead_letter */
+    int64_t wall_offset; /* the wall clock minus the monotonic clock */
+    slice domain;        /* the JetStream domain; may be empty */
+    slice account;       /* the account's name */
+    slice account_hash;  /* for consumer_stream.account_hash */
+    bool ack_v2;         /* for consumer_stream.ack_v2 */
     /* The server's max_payload, which bounds a rewritten counter message. 0 or less means no limit. */
     int64_t max_payload;
     const struct memory_budget *memory; /* The server's memory budget, or NULL. */

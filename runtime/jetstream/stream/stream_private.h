@@ -13,6 +13,7 @@
 #include "jetstream/stream/headers.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/inflight.h"
+#include "jetstream/stream/jobs.h"
 #include "jetstream/stream/consumer_registry.h"
 #include "jetstream/stream/msg_ids.h"
 #include "jetstream/stream/policy.h"
@@ -68,7 +69,7 @@ struct chore {
     struct stream *stream;
     bool (*step)(struct stream *, size_t budget, int64_t now); /* returns true if more is to do at once */
 };
-enum { CHORES = 5 };
+enum { CHORES = 6 };
 
 struct stream_tiering {
     struct tier_service *service; /* NULL: the stream can have no tier */
@@ -105,6 +106,7 @@ struct stream {
     struct tier *tier; /* The stream's tier, which then provides `store`, or NULL. */
     struct stream_tiering tiering;
     struct policy_state policy;
+    struct stream_jobs jobs;
     bool leads;
     bool ended; /* stream_end was called: the store's hooks are ignored */
     bool ready;
@@ -219,6 +221,10 @@ void reply_republish(struct stream *, const struct stream_message *, uint64_t ma
 void reply_error(struct stream *, slice reply, const struct js_failure *, uint64_t mark);
 /* Works like reply_to_publisher even with no_ack, for a fast batch or a dead letter. */
 void reply_despite_no_ack(struct stream *, slice reply, slice payload, uint64_t mark);
+/* Sends a PubAck of an unreplicated stream after an fsync of all writes so far, despite a sync interval. */
+void reply_when_synced(struct stream *, slice reply, slice payload);
+/* Starts an fsync of all writes so far, and holds the writers until it ends. Returns true if it has ended. */
+bool stream_begin_sync(struct stream *);
 /* Sends the reply to a direct get once all changes so far are durable. */
 void reply_to_get(struct stream *, const struct stream_message *);
 /* Sends the queued replies whose mark is durable, and errors for those that were rolled back. */
@@ -450,6 +456,8 @@ void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool
 /* Expires the first messages if a clock that was ahead has stamped them, and max_age has passed all the same.
  * Returns when to call it again, or STORE_TIME_NONE. */
 int64_t expire_future_stamps(struct stream *, int64_t now);
+/* Removes the messages that on_expired has queued. Their subjects may have older messages that must stay. */
+void expiry_remove_among_spared(struct stream *, int64_t now);
 /* Takes one step of expiry. Returns true if more messages are due. */
 bool expire(struct stream *, size_t budget, int64_t now);
 /* Advances `expire_at` for a message that was just stored. */

@@ -761,6 +761,12 @@ bool consumer_store_is_saved(const struct consumer_store *c)
     return c->written == c->durable && c->out == NULL;
 }
 
+struct store_progress consumer_store_progress(const struct consumer_store *c)
+{
+    return (struct store_progress){.written = c->written,
+                                   .durable = c->dir != NULL ? c->durable : c->written};
+}
+
 void consumer_store_require_sync(struct consumer_store *c)
 {
     if (c->sync_interval > 0)

@@ -198,6 +198,7 @@ static enum store_rc expire_age(struct check *c, struct store_age_range *range)
     int64_t age = ms->limits.max_age_ns, cutoff = c->now < INT64_MIN + age ? INT64_MIN : c->now - age;
     enum store_rc rc = STORE_OK;
     bool markers = ms->limits.marker_ttl_ns > 0, passed = false;
+    uint64_t spared = ms->hooks.spared_from != NULL ? ms->hooks.spared_from(ms->hooks.ctx) : UINT64_MAX;
     size_t waiting = 0;
     uint64_t seq = ms->first > ms->age_from ? ms->first : ms->age_from;
     if (range != NULL && range->from > seq) {
@@ -208,7 +209,7 @@ static enum store_rc expire_age(struct check *c, struct store_age_range *range)
     for (; rc == STORE_OK && c->left > 0 && waiting < WAITING_MAX && pages_next(&ms->pages, seq, &seq);
          seq++) {
         const struct mem_msg *m = pages_get(&ms->pages, seq);
-        if (range == NULL ? m->ts > cutoff : seq >= range->below) {
+        if (range == NULL ? m->ts > cutoff || seq >= spared : seq >= range->below) {
             due_at(c, time_after(m->ts, age));
             return STORE_OK;
         }

@@ -5,6 +5,7 @@
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/metadata.h"
 #include "server/cli/question.h"
 #include "server/cli/stream_change.h"
 
@@ -60,15 +61,6 @@ static void print_settings(const struct item *item)
                     CLI_S(config_value_text(w.key, w.value)));
 }
 
-static void print_safeguards(const struct item *item)
-{
-    for (slice rest = SLICE_LIT("midge.pin midge.expire_after"); rest.len > 0;) {
-        slice key = cli_split(&rest, ' '), value = json_get_key(json_get(item->wanted, "metadata"), key);
-        if (value.len > 0 && json_get_key(json_get(item->declared, "metadata"), key).len == 0)
-            output_line("    metadata.%.*s: %.*s was added", CLI_S(key), CLI_S(value));
-    }
-}
-
 static void print_step(const struct item *item, bool done)
 {
     bool creates = item->info.len == 0, warns = item->risks.kinds != 0 && !done;
@@ -84,8 +76,8 @@ static void print_step(const struct item *item, bool done)
                 : creates ? "Would create"
                           : "Would update",
                 CLI_S(item_title(item)), warns ? ", which " : "", warns ? item->risks.headline : "");
-    if (creates && !item->partial)
-        (done ? print_safeguards : print_settings)(item);
+    if (creates && !item->partial && !done)
+        print_settings(item);
     for (struct json_walk w = json_walk_of(item->changes.list); json_next(&w);)
         output_line("    %.*s", CLI_S(config_change_text(w.value)));
     for (struct json_walk w = json_walk_of(json_list_end(&item->risks.effects)); warns && json_next(&w);)
@@ -93,25 +85,17 @@ static void print_step(const struct item *item, bool done)
     output_flush();
 }
 
-/* Returns the configuration without an expiry that the plan has added, which releases up to 0.4.0 refuse. */
-static slice without_added_expiry(const struct item *item, slice config)
+static slice request_for(const struct item *item, slice config)
 {
-    const slice key = SLICE_LIT("midge.expire_after");
-    bool added = json_get_key(json_get(config, "metadata"), key).len > 0 &&
-                 json_get_key(json_get(item->declared, "metadata"), key).len == 0 &&
-                 json_get_key(json_get(item->info, "config.metadata"), key).len == 0;
-    return added ? json_set(config, "metadata.midge.expire_after", SLICE_EMPTY) : config;
+    return metadata_name_removals(json_get(item->info, "config"), config);
 }
 
 /* Creates or updates the consumer, and retries while the server refuses its number of replicas. The plan has
  * checked that number, so the error means that the stream is still scaling up. */
 static slice put_consumer(const struct item *item, const char *action)
 {
-    slice plain = without_added_expiry(item, item->wanted);
     for (int64_t deadline = connection_deadline();; cli_sleep(NS_PER_SECOND / 4)) {
-        slice reply = api_try_put_consumer(item->stream, item->name, item->wanted, action);
-        if (api_error(reply) == JS_ERR_CONSUMER_INVALID_POLICY && !slice_eq(plain, item->wanted))
-            reply = api_try_put_consumer(item->stream, item->name, plain, action);
+        slice reply = api_try_put_consumer(item->stream, item->name, request_for(item, item->wanted), action);
         if (api_error(reply) != API_TOO_MANY_REPLICAS || cli_now() >= deadline)
             return reply;
     }
@@ -119,8 +103,7 @@ static slice put_consumer(const struct item *item, const char *action)
 
 static slice put_stream(const struct item *item, const char *verb, slice config)
 {
-    return stream_send(cli_format("STREAM.%s.%s", verb, item->stream), config,
-                       without_added_expiry(item, config));
+    return api_try(cli_format("STREAM.%s.%s", verb, item->stream), request_for(item, config));
 }
 
 /* Creates or updates the item on the server. A sealed stream is created unsealed and then updated, because it

@@ -2,7 +2,6 @@
 #include "server/cli/arguments.h"
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/json.h"
-#include "server/cli/pin.h"
 
 void item_refuse(const struct item *item, slice field, slice why)
 {
@@ -40,7 +39,7 @@ slice item_wanted(const struct item *item, slice declared)
     if (age > 0 && age < json_get_int(config, "duplicate_window") &&
         json_get(declared, "duplicate_window").len == 0)
         config = json_set(config, "duplicate_window", json_of_int(age));
-    return pin_expiry(item->stream, before, pin_new_settings(before, config));
+    return config;
 }
 
 static bool is_possible(const struct item *item, const struct config_kind *kind, slice wanted,

@@ -74,7 +74,7 @@ static void test_the_stream_outranks_the_server(void)
     expect_mode(false);
     update(UPDATE(WITH("written")));
     expect_mode(true);
-    update(UPDATE(R3));
+    update(UPDATE(WITH("")));
     expect_mode(false);
     reload_all(WRITTEN);
     expect_mode(true);
@@ -82,7 +82,7 @@ static void test_the_stream_outranks_the_server(void)
     expect_mode(false);
     update(UPDATE(WITH("writen")));
     expect_mode(false);
-    update(UPDATE(R3));
+    update(UPDATE(WITH("")));
     reload_all("replica_ack: synced");
     expect_mode(false);
     CU_ASSERT_FALSE(sim_config_is_good("jetstream { replica_ack: sometimes }"));
@@ -96,7 +96,7 @@ static void test_a_misspelt_key_cannot_weaken_a_stream(void)
     open_with_stream(WRITTEN, R3 ",\"metadata\":{\"state\":\"synced\"}");
     expect_mode(true);
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        update(text_of(UPDATE(R3 ",\"metadata\":{\"%s\":\"synced\"}"), keys[i]));
+        update(text_of(UPDATE(R3 ",\"metadata\":{\"midge.pin\":\"true\",\"%s\":\"synced\"}"), keys[i]));
         expect_mode(false);
     }
     rig_close(&rig);
@@ -172,7 +172,7 @@ static void test_consumers_follow_their_stream_unless_they_have_dead_letters(voi
     CU_ASSERT_FALSE(confirms_without_fsync("$JS.API.CONSUMER.MSG.NEXT.S.dead"));
     CU_ASSERT_FALSE(shows_written("$JS.API.CONSUMER.INFO.S.dead"));
     CU_ASSERT_FALSE(replies_without_fsync("$JS.API.CONSUMER.RESET.S.plain", "{\"seq\":1}"));
-    update(UPDATE(R3));
+    update(UPDATE(WITH("")));
     CU_ASSERT_FALSE(confirms_without_fsync("$JS.API.CONSUMER.MSG.NEXT.S.plain"));
     rig_close(&rig);
 }

@@ -157,6 +157,42 @@ static void a_report_does_not_take_back_the_delivery_of_another_leader(void)
     expect_one_delivery();
 }
 
+static void crash_the_leader(void)
+{
+    rig_kill(r, 0);
+    stall_replies(false);
+    worker = rig_client(r, 1, false);
+    sim_client_send(worker, "SUB own 2\r\n");
+}
+
+static void a_new_leader_repeats_a_last_delivery_that_may_not_have_been_sent(void)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        begin_cluster(seed, 2);
+        stall_replies(true);
+        sim_client_send(worker, PULL, "own");
+        rig_run(r, RIG_SECOND / 2);
+        CU_ASSERT_EQUAL(sim_client_count(worker, "$JS.ACK."), 0);
+        crash_the_leader();
+        expect_one_delivery();
+    }
+}
+
+static void a_new_leader_repeats_no_last_delivery_that_was_sent(void)
+{
+    begin_cluster(1, 2);
+    sim_client_send(worker, PULL, "own");
+    rig_run(r, RIG_SECOND / 20);
+    CU_ASSERT_EQUAL(sim_client_count(worker, "$JS.ACK."), 1);
+    crash_the_leader();
+    rig_run(r, 20 * RIG_SECOND);
+    sim_client_send(worker, PULL, "own");
+    rig_run(r, 10 * RIG_SECOND);
+    CU_ASSERT_EQUAL(sim_client_count(worker, "$JS.ACK."), 0);
+    CU_ASSERT(rig_expect(r, 1, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_ack_pending\":0"));
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_denied_message_does_not_block_the_others),
     UNIT_TEST(a_denied_message_keeps_its_deliveries_for_another_worker),
@@ -164,5 +200,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_former_leader_reports_what_it_has_not_sent),
     UNIT_TEST(a_leader_that_regains_its_quorum_delivers_what_it_has_not_sent),
     UNIT_TEST(a_report_does_not_take_back_the_delivery_of_another_leader),
+    UNIT_TEST(a_new_leader_repeats_a_last_delivery_that_may_not_have_been_sent),
+    UNIT_TEST(a_new_leader_repeats_no_last_delivery_that_was_sent),
 };
 UNIT_MAIN("deliveries that no client got", tests)

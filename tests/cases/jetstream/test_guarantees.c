@@ -391,16 +391,16 @@ static unsigned fsyncs_of_a_job(unsigned servers, const char *jetstream)
 static void job_fsyncs(void)
 {
     CU_ASSERT_EQUAL(fsyncs_of_a_job(1, ""), 2);
-    CU_ASSERT_EQUAL(fsyncs_of_a_job(3, ""), 2);
+    CU_ASSERT_EQUAL(fsyncs_of_a_job(3, ""), 3); /* The ack waits for the removal. */
     CU_ASSERT_EQUAL(fsyncs_of_a_job(1, "sync_interval: \"2m\""), 0);
 }
 
 /* ---- deliveries before the fsync ---- */
 
 /* Opens three servers with a work queue of three jobs, whose consumer the first server leads. */
-static void open_queue(struct run *r, const char *consumer)
+static void open_queue(struct run *r, uint64_t seed, const char *consumer)
 {
-    rig_open(&r->rig, 1, 3, "");
+    rig_open(&r->rig, seed, 3, "");
     CU_ASSERT_FATAL(rig_create(&r->rig, 0, "\"num_replicas\":3,\"retention\":\"workqueue\""));
     CU_ASSERT_FATAL(ask(r, CONSUMER("CREATE"), consumer, "num_pending") &&
                     rig_lead_consumer(&r->rig, 0, "C"));
@@ -425,25 +425,31 @@ static bool delivers_without_fsync(struct run *r)
     return delivered;
 }
 
+/* A power cut may keep what was not synced. The test therefore tries seeds until one loses the delivery. */
 static void a_crash_repeats_an_unsynced_delivery(void)
 {
     static struct run r;
-    open_queue(&r, DURABLE(""));
-    CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-1-") && ask(&r, NULL, "+ACK", "MSG _B."));
-    hold_storage(&r, true);
-    CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-2-"));
-    CU_ASSERT(!replies_soon(&r, r.ack, "+ACK"));
-    crash(&r, SIM_END_POWER);
-    CU_ASSERT(rig_await(&r.rig, 0, CONSUMER("INFO"), "", "\"num_pending\":2") &&
-              rig_lead_consumer(&r.rig, 0, "C"));
-    CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-2-"));
-    rig_close(&r.rig);
+    bool repeated = false;
+    for (uint64_t seed = 1; seed <= 10 && !repeated; seed++) {
+        open_queue(&r, seed, DURABLE(""));
+        CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-1-") && ask(&r, NULL, "+ACK", "MSG _B."));
+        hold_storage(&r, true);
+        CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-2-"));
+        CU_ASSERT(!replies_soon(&r, r.ack, "+ACK"));
+        crash(&r, SIM_END_POWER);
+        CU_ASSERT(rig_await(&r.rig, 0, CONSUMER("INFO"), "", "num_pending") &&
+                  rig_lead_consumer(&r.rig, 0, "C"));
+        repeated = ask(&r, CONSUMER("INFO"), "", "\"num_pending\":2");
+        CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", repeated ? "message-2-" : "message-3-"));
+        rig_close(&r.rig);
+    }
+    CU_ASSERT(repeated);
 }
 
 static void the_next_leader_knows_an_unsynced_delivery(void)
 {
     static struct run r;
-    open_queue(&r, DURABLE(""));
+    open_queue(&r, 1, DURABLE(""));
     hold_storage(&r, true);
     CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-1-"));
     rig_kill(&r.rig, 0);
@@ -456,7 +462,7 @@ static void the_next_leader_knows_an_unsynced_delivery(void)
 static void a_leader_without_a_quorum_delivers_nothing(void)
 {
     static struct run r;
-    open_queue(&r, DURABLE(""));
+    open_queue(&r, 1, DURABLE(""));
     rig_stall(&r.rig, 0, 1, true);
     CU_ASSERT(delivers_without_fsync(&r));
     rig_stall(&r.rig, 0, 2, true);
@@ -470,9 +476,11 @@ static void counted_and_ordered_deliveries_wait_for_the_fsync(void)
                                          DURABLE(",\"metadata\":{\"midge.order_by\":\"subject\"}")};
     static struct run r;
     for (size_t i = 0; i < sizeof strict / sizeof strict[0]; i++) {
-        open_queue(&r, strict[i]);
+        open_queue(&r, 1, strict[i]);
         CU_ASSERT(!delivers_without_fsync(&r));
-        CU_ASSERT(ask(&r, CONSUMER("CREATE"), DURABLE(""), "num_pending") && delivers_without_fsync(&r));
+        CU_ASSERT(
+            ask(&r, CONSUMER("CREATE"), DURABLE(",\"metadata\":{\"midge.order_by\":\"\"}"), "num_pending") &&
+            delivers_without_fsync(&r));
         CU_ASSERT(ask(&r, CONSUMER("CREATE"), strict[0], "num_pending") && !delivers_without_fsync(&r));
         rig_close(&r.rig);
     }

@@ -87,7 +87,8 @@ static void begin_jobs(unsigned servers, const char *limits, const char *filter)
     configure_origin("CREATE", limits);
     request(API "CONSUMER.CREATE.S.w",
             text_of("{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"w\",\"ack_policy\":\"explicit\","
-                    "\"filter_subject\":\"%s\",\"metadata\":{\"midge.dead_letter\":\"dead\"}}}",
+                    "\"filter_subject\":\"%s\",\"metadata\":{\"midge.dead_letter\":\"dead\",\"midge.expire_"
+                    "after\":\"never\"}}}",
                     filter),
             "num_pending");
 }

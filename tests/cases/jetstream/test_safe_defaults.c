@@ -99,30 +99,6 @@ static void the_retry_of_a_stored_publish_is_a_duplicate(void)
     play("", retry_a_conditional_publish);
 }
 
-static void let_jobs_expire(void)
-{
-    static const char *const names[] = {"S", "KV_B"};
-    stream("CREATE", "D", "");
-    for (unsigned i = 0; i < 2; i++) {
-        stream("CREATE", names[i], ",'max_age':40000000000");
-        NEED(says(text_of(API "CONSUMER.CREATE.%s.C", names[i]),
-                  text_of("{'stream_name':'%s','config':{'durable_name':'C','ack_policy':'explicit',"
-                          "'ack_wait':1000000000,'metadata':{'midge.dead_letter':'d.x'}}}",
-                          names[i]),
-                  "num_pending"));
-    }
-    publish("s.a", 2);
-    publish("b.a", 1);
-    crash();
-    CU_ASSERT(settles_at("S", 0));
-    CU_ASSERT(settles_at("D", is_safe ? 2 : 0));
-}
-
-static void a_job_becomes_a_dead_letter_before_max_age(void)
-{
-    play("expire_to_dead_letter: true", let_jobs_expire);
-}
-
 static void create_the_origin_again(void)
 {
     for (unsigned copied = 0; copied <= 2; copied += 2) {
@@ -305,7 +281,6 @@ static void a_removed_start_skips_nothing_more(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(the_retry_of_a_stored_publish_is_a_duplicate),
-    UNIT_TEST(a_job_becomes_a_dead_letter_before_max_age),
     UNIT_TEST(a_start_applies_only_to_the_first_origin),
     UNIT_TEST(a_removed_start_skips_nothing_more),
     UNIT_TEST(a_second_live_site_never_takes_the_consumer),

@@ -626,6 +626,18 @@ static void a_copy_stops_or_lags(void)
 
 /* ---- consumers ---- */
 
+static void a_job_outlasts_max_age(void)
+{
+    begin(1);
+    NEED(create("\"retention\":\"workqueue\",\"max_age\":5000000000"));
+    add_consumer(EXPLICIT ",\"metadata\":{\"midge.dead_letter\":\"DEAD\"}");
+    NEED(rig_publish(&rig, 0, 1, 2, 1, 20));
+    warns(0, PROBLEM_JOBS_OVERDUE, "keeps jobs beyond its max_age: 'A > S'");
+    api("STREAM.CREATE.DEAD", "{\"name\":\"DEAD\"}");
+    clears(0, PROBLEM_JOBS_OVERDUE);
+    end();
+}
+
 static void a_dead_letter_fails_and_stops_its_key(void)
 {
     begin(1);
@@ -905,6 +917,7 @@ static const struct {
     [PROBLEM_CONSUMER_OFFLINE] = {.run = servers_go_away},
     [PROBLEM_CONSUMER_NO_LEADER] = {.run = servers_go_away},
     [PROBLEM_CONSUMER_DEGRADED] = {.run = a_follower_cannot_write},
+    [PROBLEM_JOBS_OVERDUE] = {.run = a_job_outlasts_max_age},
     [PROBLEM_DEAD_LETTERS_FAILING] = {.run = a_dead_letter_fails_and_stops_its_key},
     [PROBLEM_KEY_STOPPED] = {.run = a_dead_letter_fails_and_stops_its_key},
     [PROBLEM_LOOK_AHEAD_FULL] = {.run = a_key_holds_up_the_others},

@@ -14,6 +14,7 @@
 #define READ_ONLY "\"read_only\":true"
 #define KEYS      "\"midge.tier.local_bytes\":\"0\",\"midge.tier.upload_interval\":\"200ms\""
 #define TIERED    "\"metadata\":{" KEYS "}"
+#define UNTIERED  "\"metadata\":{\"midge.tier.local_bytes\":\"\",\"midge.tier.upload_interval\":\"\"}"
 #define STREAM    "{\"name\":\"S\",\"subjects\":[\"s.>\"],"
 #define CREATE    "$JS.API.STREAM.CREATE.S"
 #define UPDATE    "$JS.API.STREAM.UPDATE.S"

@@ -25,7 +25,7 @@ static void a_deleted_manifest_is_replaced_or_named(void)
         struct disk *disk = sim_disk_base(sim_server_disk(r->servers[0]));
         evict(1, 20, 2);
         bucket->faults.down = recalls;
-        NEED(!recalls || rig_expect(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\""));
+        NEED(!recalls || rig_expect(r, 0, UPDATE, STREAM UNTIERED ",\"num_replicas\":1}", "\"config\""));
         rig_stop(r, 0);
         NEED(disk_unlink(disk, RIG_STREAM_DIR "/tier.db") == 0);
         rig_start(r, 0);
@@ -131,7 +131,8 @@ static void recall_without_saving(void)
     open_with(1, TIER, TIERED);
     evict(1, 5, 1);
     bucket->faults.down = true;
-    NEED(rig_expect(r, 0, UPDATE, STREAM "\"max_msgs\":6,\"allow_rollup_hdrs\":true}", "\"config\""));
+    NEED(rig_expect(r, 0, UPDATE, STREAM UNTIERED ",\"max_msgs\":6,\"allow_rollup_hdrs\":true}",
+                    "\"config\""));
     rig_run(r, 2 * RIG_SECOND);
     sim_disk_fail(sim_server_disk(r->servers[0]),
                   (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/tier.db*", .error = -EIO});
@@ -267,7 +268,7 @@ static void only_reads_of_an_incomplete_segment_wait_for_the_bucket(void)
             sim_bucket_lose(bucket, first);
         if (kind == RESTARTS)
             restart(0, SIM_END_POWER);
-        NEED(kind != TURNS_OFF || rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{}}", "\"config\""));
+        NEED(kind != TURNS_OFF || rig_expect(r, 0, UPDATE, STREAM UNTIERED "}", "\"config\""));
         rig_run(r, 5 * RIG_SECOND);
         bucket->faults.down = false;
         wait_minutes(1);

@@ -122,7 +122,7 @@ static void a_copy_spares_the_running_original(void)
 {
     static const char *const removals[][3] = {{DELETE, "", SUCCESS},
                                               {"$JS.API.STREAM.PURGE.S", "", SUCCESS},
-                                              {UPDATE, STREAM "\"num_replicas\":1}", "\"config\""},
+                                              {UPDATE, STREAM UNTIERED ",\"num_replicas\":1}", "\"config\""},
                                               {"$JS.API.ACCOUNT.PURGE.A", "", "true"}};
     for (size_t i = 0; i < 4; i++) {
         open_two();
@@ -197,7 +197,7 @@ static void a_clone_deletes_nothing_before_the_original_could_object(void)
         {TIER, {{PURGE, ""}}, false},
         {TIER, {{PURGE, "{\"seq\":5}"}}, false}, /* The segment is rewritten. */
         {TIER, {{UPDATE, STREAM TIERED ",\"max_age\":1000000000}"}}, false},
-        {TIER, {{UPDATE, STREAM "\"num_replicas\":1}"}}, false},
+        {TIER, {{UPDATE, STREAM UNTIERED ",\"num_replicas\":1}"}}, false},
         {TIER, {{DELETE, ""}}, false},
         {TIER, {{DELETE, ""}}, true},
     };
@@ -387,7 +387,8 @@ static void a_lost_segment_is_uploaded_again_from_the_disk(void)
         sim_bucket_lose(bucket, all ? "A/" : ".seg");
         NEED(!purges || rig_expect(r, 0, PURGE, "{\"filter\":\"s.0\",\"seq\":5}", SUCCESS));
         snprintf(config, sizeof config, STREAM "\"num_replicas\":%u,\"metadata\":{%s}}", servers,
-                 all ? "\"midge.tier.local_age\":\"1h\",\"midge.tier.take_over\":\"1\"" : KEYS);
+                 all ? "\"midge.pin\":\"true\",\"midge.tier.local_age\":\"1h\",\"midge.tier.take_over\":\"1\""
+                     : KEYS);
         NEED(rig_await(r, 0, UPDATE, config, "\"config\""));
         rig_run(r, 10 * RIG_SECOND);
         NEED(sim_bucket_contains(bucket, "message-20-") && (all || rig_await(r, 0, INFO, "", EVICTED)) &&

@@ -24,7 +24,7 @@ static void a_lost_server_spares_its_successor(void)
     rig_close(r);
 }
 
-#define RARELY "\"metadata\":{\"midge.tier.upload_interval\":\"1h\"}"
+#define RARELY "\"metadata\":{\"midge.tier.upload_interval\":\"1h\",\"midge.tier.local_bytes\":\"\"}"
 
 static uint64_t last_of_checkpoint(const struct sim_object *o)
 {
@@ -243,8 +243,10 @@ static void a_recovery_ends_at_a_commit(void)
         sim_client_send(c, "HPUB s.0 _A.1 %d %d\r\n%s%01000d\r\n", len, len + 1000, head, 0);
     }
     sim_client_expect(c, "\"seq\":6");
-    NEED(rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{\"midge.tier.local_bytes\":\"20000\"}}",
-                    "\"config\""));
+    NEED(rig_expect(
+        r, 0, UPDATE,
+        STREAM "\"metadata\":{\"midge.tier.upload_interval\":\"\",\"midge.tier.local_bytes\":\"20000\"}}",
+        "\"config\""));
     rig_run(r, 5 * RIG_SECOND);
     wipe();
     NEED(rig_expect(r, 0, CREATE, recovering_newest(5), "\"config\""));

@@ -35,7 +35,7 @@ static void a_stream_that_is_off_needs_no_tier(void)
 {
     open_with(1, GRACEFUL, TIERED);
     evict(1, 20, 2);
-    NEED(rig_expect(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\"") &&
+    NEED(rig_expect(r, 0, UPDATE, STREAM UNTIERED ",\"num_replicas\":1}", "\"config\"") &&
          rig_await(r, 0, INFO, "", "\"state\":\"off\""));
     r->jetstream = "";
     restart(0, SIM_END_STOP);
@@ -50,7 +50,7 @@ static void a_recall_downloads_whole_chunks(void)
     evict(1, 4000, 2);
     restart(0, SIM_END_STOP);
     uint64_t gets = bucket->segment_gets, segments = sim_bucket_count(bucket, ".seg");
-    NEED(rig_expect(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\"") &&
+    NEED(rig_expect(r, 0, UPDATE, STREAM UNTIERED ",\"num_replicas\":1}", "\"config\"") &&
          rig_await(r, 0, INFO, "", "\"local_bytes\":4"));
     CU_ASSERT_TRUE(bucket->segment_gets - gets <= 2 * segments + 4); /* An index, and a get for each MiB. */
     rig_close(r);
@@ -151,7 +151,7 @@ static void replicas_recall_large_records(void)
 {
     open_with(3, TIER, TIERED ",\"num_replicas\":3");
     evict(1, 2000, 2);
-    NEED(rig_await(r, 0, UPDATE, STREAM "\"num_replicas\":3}", "\"config\""));
+    NEED(rig_await(r, 0, UPDATE, STREAM UNTIERED ",\"num_replicas\":3}", "\"config\""));
     rig_run(r, 10 * RIG_SECOND);
     CU_ASSERT_EQUAL(objects(), 0);
     NEED(has_first(0) && rig_publish(r, 0, 2001, 2001, 2, 100));
@@ -165,7 +165,7 @@ static void a_recall_keeps_the_checkpoint_until_it_ends(void)
     open_with(1, TIER, TIERED);
     evict(1, 5, 1);
     object_with(".seg")->bytes.ptr[0] ^= 1;
-    NEED(rig_await(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\""));
+    NEED(rig_await(r, 0, UPDATE, STREAM UNTIERED ",\"num_replicas\":1}", "\"config\""));
     rig_run(r, 10 * RIG_SECOND);
     NEED(sim_bucket_count(bucket, ".ckpt") == 1);
     object_with(".seg")->bytes.ptr[0] ^= 1;
@@ -176,7 +176,7 @@ static void a_recall_keeps_the_checkpoint_until_it_ends(void)
 
 static void a_recall_keeps_messages_that_never_expire(void)
 {
-    char update[256];
+    char update[320];
     for (unsigned servers = 1; servers <= 3; servers += 2) {
         open_with(servers, TIER, servers == 1 ? TIERED : TIERED ",\"num_replicas\":3");
         /* Only a copy can bring a TTL into a stream that does not allow them. */
@@ -190,7 +190,8 @@ static void a_recall_keeps_messages_that_never_expire(void)
         NEED(rig_await(r, 0, INFO, "", "\"last_seq\":6,"));
         evict(7, 10, 1);
         snprintf(update, sizeof update,
-                 STREAM "\"num_replicas\":%u,\"allow_msg_ttl\":true,\"max_age\":1000000000}", servers);
+                 STREAM UNTIERED ",\"num_replicas\":%u,\"allow_msg_ttl\":true,\"max_age\":1000000000}",
+                 servers);
         NEED(rig_await(r, 0, UPDATE, update, "\"config\""));
         rig_run(r, 20 * RIG_SECOND);
         CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"seq\":6}", "\"subject\":\"o\""));

@@ -45,8 +45,10 @@ static bool uploads_overtake(void)
 {
     NEED(create("\"num_replicas\":1") && rig_publish(r, 0, 1, 400, 2, 1000));
     bucket->faults.delay = 5 * RIG_SECOND;
-    NEED(rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{\"midge.tier.local_bytes\":\"400000\"}}",
-                    "\"config\""));
+    NEED(rig_expect(
+        r, 0, UPDATE,
+        STREAM "\"metadata\":{\"midge.tier.upload_interval\":\"\",\"midge.tier.local_bytes\":\"400000\"}}",
+        "\"config\""));
     for (int i = 0; i < 6000 && sim_bucket_count(bucket, ".seg") < 2; i++)
         rig_run(r, 10 * RIG_MS);
     bucket->faults.delay = 0;
@@ -130,7 +132,9 @@ static void the_cache_yields_to_writes(void)
     open_with(1, "max_file: 400000, tier { url: \"file:///tier\", cache: 100000 }", TIERED);
     evict(1, 30, 1);
     NEED(has_first(0) &&
-         rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{\"midge.tier.upload_interval\":\"1h\"}}",
+         rig_expect(r, 0, UPDATE,
+                    STREAM
+                    "\"metadata\":{\"midge.tier.local_bytes\":\"\",\"midge.tier.upload_interval\":\"1h\"}}",
                     "\"config\""));
     CU_ASSERT_TRUE(rig_publish(r, 0, 31, 415, 1, 1000) && has_first(0));
     CU_ASSERT_TRUE(rig_await_monitor(r, 0, "JSZ", "\"storage\":397705,"));
@@ -224,7 +228,7 @@ static void a_recall_waits_for_room_and_says_so(void)
     open_with(1, "max_file: 100000, " TIER, TIERED);
     evict(1, 80, 1);
     evict(81, 160, 1);
-    NEED(rig_expect(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\""));
+    NEED(rig_expect(r, 0, UPDATE, STREAM UNTIERED ",\"num_replicas\":1}", "\"config\""));
     NEED(rig_await(r, 0, INFO, "", "would exceed max_file_store") && rig_publish(r, 0, 161, 161, 1, 1000));
     CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"state\":\"recalling\""));
     CU_ASSERT_PTR_NULL(strstr(r->reply, "\"pending_bytes\":0,"));

@@ -311,14 +311,15 @@ async function aHeldMessageHidesNoHungJob(user, { nc, run, take }) {
     await run('midge stream rm HELD --force && midge stream purge DEAD --force');
 }
 
-async function aStreamGetsTheSafeguards(user, { nc, run }) {
-    await run('midge stream add SAFE');
+async function aStreamKeepsOmittedSettings(user, { nc, run }) {
+    await run('midge stream add SAFE --metadata midge.order_by=subject --metadata midge.consumers=x');
     await user.go('stream', { stream: 'SAFE', tab: 'settings' });
     await user.click('Edit');
     const { config } = await api(nc, 'STREAM.INFO.SAFE');
-    await user.fill({ json: JSON.stringify({ ...config, metadata: { 'midge.dead_letter': 'dead.safe' } }) });
+    await user.fill({ json: JSON.stringify({ ...config, metadata: { 'midge.dead_letter': 'dead.safe', 'midge.consumers': '' } }) });
     await user.commit('Save', 'was updated');
-    assert.equal((await api(nc, 'STREAM.INFO.SAFE')).config.metadata['midge.expire_after'], 'auto');
+    const { metadata } = (await api(nc, 'STREAM.INFO.SAFE')).config;
+    assert.deepEqual(Object.keys(metadata).filter((key) => key.startsWith('midge.')), ['midge.dead_letter', 'midge.order_by']);
     await run('midge stream rm SAFE --force');
 }
 
@@ -408,7 +409,7 @@ await runAll({
         const site = { nc, run: (line) => shell(peer, line), take: async (stream, name) => (await js.consumers.get(stream, name)).next({ expires: 60000 }) };
         await site.run('midge health --wait 60s && midge stream add DEAD --subjects "dead.>"');
         await user.visit(peer.console);
-        for (const job of [theOverviewStaysTrue, aHangingWorkerIsSeen, aHeldMessageHidesNoHungJob, aStreamGetsTheSafeguards,
+        for (const job of [theOverviewStaysTrue, aHangingWorkerIsSeen, aHeldMessageHidesNoHungJob, aStreamKeepsOmittedSettings,
             lettersBelongToTheirConsumer, oddMessagesAreFound, alikeProblemsShareALine])
             await job(user, site);
         await nc.close();

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JetStream, mapSome } from '../../../server/console/page/nats/jetstream.js';
 import { ObjectStore } from '../../../server/console/page/nats/objects.js';
-import { consumerRisks, leavesJobsBehind, loadOrigins, releaseEffects, resetEffects, streamRisks, withKeptSettings, withSafeguards } from '../../../server/console/page/nats/risks.js';
+import { consumerRisks, leavesJobsBehind, loadOrigins, releaseEffects, resetEffects, streamRisks, withInheritedSettings, withKeptSettings } from '../../../server/console/page/nats/risks.js';
 import { Peer, runAll } from '../peer.mjs';
 import { expectWarnings } from '../warnings.mjs';
 
@@ -68,12 +68,13 @@ async function judgeConsumers(js, midge) {
         for (const [change, kinds] of [
             [{ 'midge.pin': 'true' }, [isQueue ? 'removes' : 'final', 'final']],
             [{}, []],
+            [{ 'midge.stop_key': '' }, ['final']],
             [{ ...metadata, 'midge.stop_key': 'false' }, ['final']],
             [{ ...metadata, 'midge.order_by': 'subject' }, ['final']],
             [{ ...metadata, 'midge.expire_after': '5s' }, ['final']],
             [{ ...metadata, 'midge.look_ahead': '1' }, []]]) {
             const after = { ...info.config, metadata: change };
-            const risks = consumerRisks(info, withKeptSettings(stream.config, info.config, after), retention);
+            const risks = consumerRisks(info, withInheritedSettings(stream.config, withKeptSettings(info.config, after)), retention);
             assert.deepEqual(risks.map(({ kind }) => kind), kinds);
             agree(risks.map(({ text }) => text), kinds.length, ['consumer', 'edit', S, 'C', '--config', '-', '--dry-run'], JSON.stringify(after));
         }
@@ -95,7 +96,7 @@ await runAll({
         const metadata = { 'midge.dead_letter': 'dead' };
         const { stdout } = midge(['consumer', 'add', 'S', 'C', '--config', '-', '--json'], JSON.stringify({ ack_policy: 'explicit', metadata }));
         assert.deepEqual(Object.fromEntries(Object.entries(JSON.parse(stdout).config.metadata).filter(([key]) => key.startsWith('midge.'))),
-            withSafeguards({}, { metadata }, true).metadata);
+            metadata);
         await js.call('STREAM.CREATE.I', { name: 'I', subjects: ['i.>'], retention: 'interest' });
         const info = await js.call('CONSUMER.CREATE.I.C', { stream_name: 'I', config: { durable_name: 'C', ack_policy: 'explicit', filter_subject: 'i.a.*' } });
         for (const [change, risks] of [[{ filter_subject: 'i.a.b' }, 1], [{ filter_subject: 'i.>' }, 0], [{ inactive_threshold: 1e12 }, 1], [{ max_deliver: 3 }, 0]]) {

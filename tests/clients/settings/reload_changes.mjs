@@ -111,7 +111,7 @@ export function changesOf(site) {
     add('proxies.trusted', LEAF, 'proxies.trusted.1', { key: site.proxies[0].getPublicKey() }, 'proxies');
 
     add('jetstream', LEAF, 'jetstream', {
-        max_memory_store: 1 << 27, max_file_store: 2 ** 31, stale_reads: false, balance_leaders: true, pin_settings: true,
+        max_memory_store: 1 << 27, max_file_store: 2 ** 31, stale_reads: false, balance_leaders: true,
         replica_ack: 'written', meta_compact: 10,
         meta_compact_size: 1000, meta_compact_sync: true,
     });

@@ -91,7 +91,9 @@ bool model_is_blocked(const struct model_stream *s, const struct model_consumer 
     if (c->config.order == MODEL_UNORDERED || !model_awaits(s, c, seq))
         return false;
     for (unsigned at = 1; at <= s->last; at++)
-        out += is_pending(&c->records[at]) && model_key(s, c, at) == model_key(s, c, seq);
+        out += is_pending(&c->records[at]) &&
+               (s->msgs[at].stored || c->records[at].order_at_removal == c->config.order) &&
+               model_key(s, c, at) == model_key(s, c, seq);
     return out >= c->config.per_key;
 }
 
@@ -160,7 +162,10 @@ bool model_delete(struct model_stream *s, unsigned seq)
         return false;
     s->msgs[seq].stored = false;
     for (struct model_consumer *c = s->consumers; c < s->consumers + MODEL_CONSUMERS; c++) {
-        if (model_needs(s, c, seq))
+        struct model_record *r = &c->records[seq];
+        r->order_at_removal = c->config.order;
+        bool holds_key = c->config.order != MODEL_UNORDERED && r->state == MODEL_PENDING && !r->is_delayed;
+        if (model_needs(s, c, seq) && !holds_key)
             c->records[seq].state = MODEL_SKIPPED;
     }
     return true;
@@ -280,8 +285,19 @@ void model_update(struct model_stream *s, struct model_stream_config config)
     enforce_interest(s);
 }
 
-static void retry(struct model_consumer *c, struct model_record *r)
+/* A message that has left the stream stays pending only while a worker has it. */
+static bool drop_if_gone(const struct model_stream *s, struct model_consumer *c, struct model_record *r)
 {
+    bool is_gone = !s->msgs[r - c->records].stored;
+    if (is_gone)
+        r->state = MODEL_SKIPPED;
+    return is_gone;
+}
+
+static void retry(const struct model_stream *s, struct model_consumer *c, struct model_record *r)
+{
+    if (drop_if_gone(s, c, r))
+        return;
     r->state = has_deliveries_left(c, r) ? MODEL_DUE : c->config.dead_letter ? MODEL_DYING : MODEL_EXHAUSTED;
     c->gave_up |= r->state == MODEL_EXHAUSTED;
 }
@@ -325,7 +341,7 @@ void model_tick(struct model_stream *s)
     for (struct model_consumer *c = s->consumers; c < s->consumers + MODEL_CONSUMERS; c++) {
         for (struct model_record *r = c->records; r < c->records + MODEL_SEQS; r++) {
             if (r->state == MODEL_PENDING && r->deadline == s->now)
-                retry(c, r);
+                retry(s, c, r);
         }
     }
     bury(s);
@@ -374,7 +390,7 @@ void model_change(struct model_stream *s, struct model_consumer *c, struct model
         if (r->state == MODEL_DYING && !config.dead_letter && r->terminated)
             settle(s, c, (unsigned)(r - c->records));
         else if (r->state == MODEL_DUE || (r->state == MODEL_DYING && !config.dead_letter))
-            retry(c, r);
+            retry(s, c, r);
     }
     bury(s);
     enforce_interest(s);
@@ -399,6 +415,7 @@ void model_progress(const struct model_stream *s, struct model_consumer *c, unsi
 {
     struct model_record *r = &c->records[seq];
     unsigned wait = c->config.ack_wait + (c->config.backoff && r->deliveries > 1);
+    r->is_delayed = false;
     r->deadline = c->config.ack_wait == 0 ? 0 : s->now + wait;
 }
 
@@ -430,7 +447,7 @@ void model_ack(struct model_stream *s, struct model_consumer *c, unsigned seq)
 void model_term(struct model_stream *s, struct model_consumer *c, unsigned seq)
 {
     struct model_record *r = &c->records[seq];
-    if (!c->config.dead_letter || !is_pending(r)) {
+    if (!c->config.dead_letter || !is_pending(r) || drop_if_gone(s, c, r)) {
         model_ack(s, c, seq);
     } else if (r->state != MODEL_DYING) {
         r->state = MODEL_DYING;
@@ -442,13 +459,14 @@ void model_term(struct model_stream *s, struct model_consumer *c, unsigned seq)
 void model_nak(struct model_stream *s, struct model_consumer *c, unsigned seq, unsigned delay)
 {
     struct model_record *r = &c->records[seq];
-    if (!is_pending(r) || r->state == MODEL_DYING)
+    if (!is_pending(r) || r->state == MODEL_DYING || drop_if_gone(s, c, r))
         return;
     if (delay == 0) {
-        retry(c, r);
+        retry(s, c, r);
         bury(s);
         return;
     }
     r->state = MODEL_PENDING;
+    r->is_delayed = true;
     r->deadline = s->now + delay;
 }

@@ -89,6 +89,9 @@ struct model_record {
     unsigned consumer_seq; /* of the latest delivery */
     unsigned deadline;     /* tick at which a pending message is due; 0: never */
     bool terminated;       /* why it is dying */
+    bool is_delayed;       /* a NAK has delayed it, so no worker has it */
+    /* A message that has left the stream holds only the key that it had then. */
+    enum model_order order_at_removal;
 };
 
 struct model_consumer {

@@ -229,7 +229,8 @@ static void configure(struct play *p, int i, const struct model_consumer_config 
         add(body, ",\"flow_control\":true,\"idle_heartbeat\":1000000000");
     else if (c->ack != MODEL_ACK_NONE)
         add(body, ",\"ack_wait\":%lld", c->ack_wait > 0 ? ticks(p, c->ack_wait) : (long long)NEVER);
-    add_settings(body, c);
+    if (p->settings)
+        add_settings(body, c);
     add(body, "}}");
     conn_must(p, "CONSUMER.CREATE", i, body);
     touch(p);

@@ -26,14 +26,15 @@ void draw_settings(struct play *p, struct reader *r, struct model_consumer_confi
 void add_settings(char body[TEXT_MAX], const struct model_consumer_config *c)
 {
     static const char *const keys[] = {"", "subject", "token:2", "token:1,3", "header:Key"};
-    if (c->order == MODEL_UNORDERED && !c->dead_letter)
-        return;
     add(body, ",\"metadata\":{\"owner\":\"history\"");
     if (c->order != MODEL_UNORDERED)
         add(body,
             ",\"midge.order_by\":\"%s\",\"midge.max_pending_per_key\":\"%u\",\"midge.look_ahead\":\"%u\"",
             keys[c->order], c->per_key, c->look_ahead);
-    add(body, c->dead_letter ? ",\"midge.dead_letter\":\"dead\"}" : "}");
+    else
+        add(body, ",\"midge.order_by\":\"\",\"midge.max_pending_per_key\":\"\",\"midge.look_ahead\":\"\"");
+    add(body, ",\"midge.dead_letter\":\"%s\",\"midge.expire_after\":\"%s\"}", c->dead_letter ? "dead" : "",
+        c->dead_letter ? "never" : "");
 }
 
 static unsigned number(const struct json *info, const char *object, const char *key)

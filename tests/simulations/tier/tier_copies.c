@@ -116,7 +116,7 @@ static void remove_anything(struct tier_run *r, struct sim_client *c)
         {API "STREAM.UPDATE.S", HEAD "\"max_msgs\":2,\"metadata\":{" TIERED "}}"},
         {API "STREAM.UPDATE.S", HEAD "\"max_age\":1000000000,\"metadata\":{" TIERED "}}"},
         {API "STREAM.UPDATE.S", HEAD "\"metadata\":{" TIERED ",\"midge.tier.reclaim\":\"999999999999\"}}"},
-        {API "STREAM.UPDATE.S", HEAD "\"metadata\":{}}"},
+        {API "STREAM.UPDATE.S", HEAD "\"metadata\":{\"midge.pin\":\"false\"}}"},
         {API "STREAM.DELETE.S", ""},
         {"s.a.0", "from the copy"},
     };

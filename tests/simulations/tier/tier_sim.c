@@ -15,7 +15,7 @@ void configure(struct tier_run *r, const char *verb, const char *more_metadata)
     const char *metadata =
         r->tier_on ? text("\"midge.tier.local_bytes\":\"%u\",\"midge.tier.upload_interval\":\"%s\"%s",
                           r->local_bytes, r->uploads_rarely ? "1h" : "300ms", more_metadata)
-                   : "";
+                   : "\"midge.tier.local_bytes\":\"\",\"midge.tier.upload_interval\":\"\"";
     (void)ask(r, text(API "STREAM.%s.S", verb), "",
               text("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u,\"max_msgs\":%u,\"max_bytes\":"
                    "%u,\"allow_direct\":true,"

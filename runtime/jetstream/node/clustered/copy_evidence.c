@@ -1,6 +1,7 @@
 #include "jetstream/node/clustered/copy_evidence.h"
 
 #include "jetstream/assignments/group_builder.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/node/clustered/clustered_adopt.h"
 #include "jetstream/node/clustered/clustered_deleted.h"
@@ -232,8 +233,8 @@ static bool retention_rules_differ(const struct stream_config *a, const struct s
 }
 
 /* Returns whether the stored consumers differ from those in the table. A consumer that the table lacks counts
- * only for an interest stream, which would drop that consumer's messages. A replicated consumer compares its
- * rules with those in its own log (config_watch.c). */
+ * only where the stream would drop that consumer's messages: by interest, or by a max_age that spares its
+ * jobs. A replicated consumer compares its rules with those in its own log (config_watch.c). */
 static enum copy_fact stored_consumers_differ(const struct js_clustered *c, const struct found_stream *s)
 {
     struct js_account *a = js_account_find(c->node, s->copy->name.account);
@@ -242,11 +243,13 @@ static enum copy_fact stored_consumers_differ(const struct js_clustered *c, cons
         return a == NULL ? COPY_NO : COPY_UNKNOWN;
     struct stored_account stored = js_stored(a);
     stored.unreadable = &unreadable;
+    bool keeps_for_consumers = s->config.retention == RETENTION_INTEREST ||
+                               (s->config.max_age > 0 && stream_spares_jobs(&s->config));
     struct found_consumer *all = stored_read_consumers(stored, s->copy->name.stream);
     for (const struct found_consumer *f = all; f != NULL && !found; f = f->next) {
         const struct consumer_assignment *k = meta_engine_consumer(s->known, f->name);
         if (k == NULL)
-            found = !f->config.direct && s->config.retention == RETENTION_INTEREST;
+            found = !f->config.direct && keeps_for_consumers;
         else if (!group_has_log(&k->group))
             found = consumer_config_rules_digest(&k->config) != consumer_config_rules_digest(&f->config);
     }

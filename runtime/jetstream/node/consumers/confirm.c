@@ -1,5 +1,9 @@
 #include "jetstream/node/consumers/consumer_replica.h"
 
+#include "jetstream/stream/policy.h"
+
+#define REMOVAL_TIMEOUT (30 * NS_PER_SECOND)
+
 /* A reply or callback that waits until a consumer's state is durable. It is in h->consumers.confirmations
  * until a turn starts its waits, then known only to the stores that it waits for, and then in
  * h->consumers.confirmed. Both lists have the newest first. */
@@ -13,6 +17,9 @@ struct confirmation {
     void (*fn)(void *ctx, enum store_rc);
     void *ctx;
     struct confirmation *next_removal, **at_removal; /* in h->consumers.awaiting_removal */
+    /* In h->consumers.awaiting_log: the acknowledged message, and the time at which the wait ends. */
+    uint64_t seq;
+    int64_t deadline;
     slice consumer, to, payload;
     uint8_t bytes[];
 };
@@ -47,6 +54,22 @@ void js_when_saved(struct hosted_stream *h, slice consumer, void (*fn)(void *, e
     }
     c->fn = fn;
     c->ctx = ctx;
+}
+
+void js_confirm_removal(struct hosted_stream *h, slice to, uint64_t seq)
+{
+    if (!stream_owes_removal(h->engine, seq)) {
+        js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = to});
+        return;
+    }
+    struct confirmation *c = add(h, SLICE_EMPTY, to, SLICE_EMPTY);
+    if (c == NULL)
+        return;
+    h->consumers.confirmations = c->next;
+    c->next = h->consumers.awaiting_log;
+    h->consumers.awaiting_log = c;
+    c->seq = seq;
+    c->deadline = js_shard_now(h->shard) + REMOVAL_TIMEOUT;
 }
 
 /* ---- waiting ---- */
@@ -131,12 +154,26 @@ static void complete_all(struct hosted_stream *h, struct confirmation **list)
     }
 }
 
+static void check_removals(struct hosted_stream *h)
+{
+    for (struct confirmation *c = take_all(&h->consumers.awaiting_log), *next; c != NULL; c = next) {
+        bool is_owed = stream_owes_removal(h->engine, c->seq);
+        bool waits = is_owed && js_shard_now(h->shard) < c->deadline;
+        struct confirmation **list = waits ? &h->consumers.awaiting_log : &h->consumers.confirmed;
+        next = c->next;
+        c->rc = is_owed ? STORE_AGAIN : STORE_OK;
+        c->next = *list;
+        *list = c;
+    }
+}
+
 void js_confirm_turn(struct hosted_stream *h)
 {
     for (struct confirmation *c = take_all(&h->consumers.confirmations), *next; c != NULL; c = next) {
         next = c->next;
         start_waits(c);
     }
+    check_removals(h);
     complete_all(h, &h->consumers.confirmed);
 }
 
@@ -146,5 +183,6 @@ void js_confirm_close(struct hosted_stream *h)
         end_wait(c, STORE_CLOSED);
     h->consumers.awaiting_removal = NULL;
     complete_all(h, &h->consumers.confirmed);
+    complete_all(h, &h->consumers.awaiting_log);
     complete_all(h, &h->consumers.confirmations);
 }

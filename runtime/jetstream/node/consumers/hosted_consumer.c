@@ -108,6 +108,15 @@ static void answer(void *ctx, slice to, slice reply, slice hdr)
         js_shard_send(c->stream->shard, c->stream->account, &out);
 }
 
+static void confirm(void *ctx, slice to, uint64_t seq)
+{
+    struct hosted_consumer *c = ctx;
+    if (c->replica == NULL)
+        js_confirm(c->stream, consumer_name(c->engine), to, SLICE_EMPTY);
+    else
+        js_confirm_removal(c->stream, to, seq);
+}
+
 static bool interest(void *ctx, slice subject)
 {
     return js_reply_has_interest(ctx, subject);
@@ -354,6 +363,7 @@ static void on_inactive(void *ctx)
 
 static const struct consumer_sink sink = {.deliver = deliver,
                                           .answer = answer,
+                                          .confirm = confirm,
                                           .interest = interest,
                                           .advise = advise,
                                           .settled = settled,

@@ -245,6 +245,9 @@ void hosted_states_free(struct names *kept_states);
 
 /* Queues a reply with that payload to the subject `to`, and wakes the stream. Copies its arguments. */
 void js_confirm(struct hosted_stream *, slice consumer, slice to, slice payload);
+/* Confirms the committed ack of a replicated consumer once this replica of the stream has applied the removal
+ * that the ack causes, if it causes one. The reply is dropped if that takes half a minute. */
+void js_confirm_removal(struct hosted_stream *, slice to, uint64_t seq);
 /* Calls `fn` once, in a turn of the stream, when the consumer's changes so far are durable or that has
  * failed. The result is STORE_CLOSED if the consumer or its stream closes first. On allocation failure the
  * call comes at once. */

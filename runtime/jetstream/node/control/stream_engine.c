@@ -101,6 +101,14 @@ static bool may_expire(void *ctx)
     return g != NULL && js_cluster_quorum_agrees_on_time(h->shard->node->cluster, g, hosted_wall_offset(h));
 }
 
+/* A single server opens the consumers together with their stream. In a cluster their goals follow. */
+static bool knows_consumers(void *ctx)
+{
+    const struct hosted_stream *h = ctx;
+    return hosted_stream_is_open(h) && h->consumers.prepared.count == 0 &&
+           (h->shard->node->clustered == NULL || js_marks_reached(h) != NULL);
+}
+
 static bool find_zone(void *shard, slice name, struct schedule_zone *out)
 {
     struct js_shard *s = shard;
@@ -123,7 +131,6 @@ struct stream *hosted_engine_new(struct hosted_stream *h, const struct stream_co
                                .account = h->account->name,
                                .account_hash = slice_make(hash, sizeof hash),
                                .ack_v2 = node->options.ack_v2,
-                               .expires_to_dead_letter = node->options.expires_to_dead_letter,
                                .max_payload = atomic_load(&node->max_payload),
                                .memory = node->options.env->memory,
                                .max_pending = node->options.max_pending,
@@ -139,6 +146,7 @@ struct stream *hosted_engine_new(struct hosted_stream *h, const struct stream_co
                                         .wake_at = wake_at,
                                         .upkeep = on_upkeep,
                                         .may_expire = may_expire,
+                                        .knows_consumers = knows_consumers,
                                         .trace = on_trace},
                                .quota = js_quota_of(h),
                                .overdraw = js_quota_overdraw,

@@ -99,7 +99,7 @@ struct js_node {
     _Atomic enum js_stale_reads stale_reads;
     atomic_bool acks_written;
     _Atomic uint64_t max_queued_messages, max_queued_bytes;
-    atomic_bool queues_give_way_to_all, pins_settings;
+    atomic_bool queues_give_way_to_all;
 
     /* The number of messages that the queues of MQTT sessions have dropped since the start. */
     _Atomic uint64_t mqtt_dropped;

@@ -132,7 +132,7 @@ struct hosted_consumers {
     struct consumer_replica *replicas;
     struct names members;     /* the struct group_member of each replica */
     struct names kept_states; /* kept_states.c */
-    struct confirmation *confirmations, *awaiting_removal, *confirmed; /* confirm.c */
+    struct confirmation *confirmations, *awaiting_removal, *awaiting_log, *confirmed; /* confirm.c */
 };
 
 /* What a replica has to know of the stream's tasks (control/task_queue.h). They also pause for the job of a

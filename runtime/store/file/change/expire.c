@@ -105,9 +105,10 @@ static uint64_t next_live(const struct file_store *fs, uint64_t seq)
     return 0;
 }
 
-static bool block_goes_whole(const struct expire_run *x, const struct block *b, int64_t cutoff)
+static bool block_goes_whole(const struct expire_run *x, const struct block *b, int64_t cutoff,
+                             uint64_t spared)
 {
-    return x->whole_blocks && !is_last(b) && b->last_ts <= cutoff &&
+    return x->whole_blocks && !is_last(b) && b->last < spared && b->last_ts <= cutoff &&
            (!x->fs->limits.allow_ttl || (b->ttls == 0 && x->fs->ttl_counts_known));
 }
 
@@ -118,6 +119,7 @@ static enum store_rc expire_age(struct expire_run *x)
     struct file_store *fs = x->fs;
     int64_t age = fs->limits.max_age_ns;
     int64_t cutoff = x->now < INT64_MIN + age ? INT64_MIN : x->now - age;
+    uint64_t spared = fs->hooks.spared_from != NULL ? fs->hooks.spared_from(fs->hooks.ctx) : UINT64_MAX;
     size_t waiting = 0;
     bool passed = false; /* a message that is not exempt stays for now, so age_from must not advance */
     uint64_t seq = fs->first > fs->age_from ? fs->first : fs->age_from;
@@ -132,12 +134,12 @@ static enum store_rc expire_age(struct expire_run *x)
         enum store_rc rc = STORE_OK;
         if (handed_lately(x, seq)) {
             waiting++;
-        } else if (block_goes_whole(x, b, cutoff)) {
+        } else if (block_goes_whole(x, b, cutoff, spared)) {
             seq = b->last;
             rc = fs_drop_block(fs, b);
         } else if ((rc = block_message(b, seq, &m)) != STORE_OK) {
             passed = true; /* it is damaged, and may be repaired */
-        } else if (x->range == NULL ? m.ts > cutoff : seq >= x->range->below) {
+        } else if (x->range == NULL ? m.ts > cutoff || seq >= spared : seq >= x->range->below) {
             due_at(x, time_after(m.ts, age));
             break;
         } else if (x->range != NULL && m.ts > cutoff) {
@@ -238,6 +240,8 @@ enum store_rc fs_expire(struct store *s, int64_t now, struct store_age_range *ra
                            .deadline = budget_deadline(max),
                            .due = STORE_TIME_NONE,
                            .resume = STORE_TIME_NONE,
+                           .whole_blocks =
+                               max == STORE_AT_ONCE && range == NULL && fs->limits.marker_ttl_ns <= 0,
                            .range = range};
     enum store_rc rc = fs->limits.max_age_ns > 0 ? expire_age(&x) : STORE_OK;
     if (rc == STORE_OK && fs->limits.allow_ttl)

@@ -106,6 +106,11 @@ export class JetStream {
         return this.#nc.may(this.subject(endpoint)) || (this.isLocal && this.#nc.may(`$JS.API.${endpoint}`));
     }
 
+    /** Whether the Go server replies, which stores midge's settings like any other metadata. */
+    get isGoServer() {
+        return this.isLocal && this.#nc.info.go !== 'midge';
+    }
+
     /** Whether this is the server's own JetStream. The ack subjects of another domain may mean other consumers here. */
     get isLocal() {
         return !this.#options.domain || this.#options.domain === this.#nc.info.domain;

@@ -1,11 +1,11 @@
-// Judges what the creation or change of a stream or consumer can destroy, and adds the safeguards that the commands add.
+// Judges what the creation or change of a stream or consumer can destroy, and which settings a change keeps.
 //
-// The commands have the same rules in server/cli/declare/risks.c and server/cli/pin.c. Both are tested against
+// The commands have the same rules in server/cli/declare/risks.c and server/cli/metadata.c. Both are tested against
 // tests/tools/risks.json, so change all three together.
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
 import { plural, readDuration, size, writeDuration } from '../text/units.js';
-import { ApiError, ERRORS, hasCode } from './jetstream.js';
+import { ERRORS, hasCode } from './jetstream.js';
 import { includes } from './rights.js';
 
 /** The kinds of risk, the gravest first. */
@@ -28,7 +28,7 @@ const PROBES_MAX = 16;
 const ORIGIN_MS = 2000;
 const FINAL_SWITCHES = ['deny_delete', 'deny_purge', 'allow_msg_ttl', 'allow_msg_schedules'];
 const INHERITED_KEYS = /^midge\.(order_by|max_pending_per_key|look_ahead|dead_letter|stop_key|expire_after)$/;
-const COMMAND_KEYS = /^midge\.(pin|accept_loss|mirror_resume|tier\.(recover|take_over|read_only|reclaim|skip))$/;
+const COMMAND_KEYS = /^midge\.(accept_loss|mirror_resume|tier\.(recover|take_over|read_only|reclaim|skip))$/;
 
 /** @type {(value: unknown) => number} JSON from the user can have any type. */
 const number = (value) => (typeof value === 'number' || typeof value === 'bigint' ? Math.max(0, Number(value)) : 0);
@@ -371,22 +371,44 @@ export function releaseEffects({ config, midge_dead_letter: letters }, retention
     ];
 }
 
+/** @type {(config: Config) => [string, string][]} */
+const settingsOf = ({ metadata }) =>
+    Object.entries(metadata ?? {}).filter(([key]) => key.startsWith('midge.') && !COMMAND_KEYS.test(key));
+
 /**
- * Returns the consumer configuration `after` with the settings of `before` that an update cannot remove by omitting them:
- * those that are pinned, and those that the metadata of `stream` gives to the consumer.
- * @type {(stream: Config | undefined, before: Config, after: Config) => Config}
+ * Returns what a server makes of `before` for an update to `given`: it keeps omitted settings, and removes empty ones.
+ * @type {(before: Config, given: Config) => Config}
  */
-export function withKeptSettings(stream, before, after) {
+export function withKeptSettings(before, given) {
+    const keeps = !given.metadata?.['midge.pin'] && before.metadata?.['midge.pin'] !== 'false';
+    const all = Object.entries({ ...Object.fromEntries(keeps ? settingsOf(before) : []), ...given.metadata });
+    const kept = all.filter(([key, value]) => value !== '' || !key.startsWith('midge.'));
+    return all.length === 0 ? given : { ...given, metadata: Object.fromEntries(kept) };
+}
+
+/**
+ * Returns the request that changes `before` to exactly `after`: each setting that it removes is empty.
+ * @type {(js: Context['js'], before: Config, after: Config) => Config}
+ */
+export function withNamedRemovals(js, before, after) {
+    const removed = settingsOf(before).filter(([key]) => after.metadata?.[key] === undefined);
+    return removed.length === 0 || js.isGoServer
+        ? after
+        : { ...after, metadata: { ...after.metadata, ...Object.fromEntries(removed.map(([key]) => [key, ''])) } };
+}
+
+/**
+ * Returns the consumer configuration `after` with the settings that the metadata of `stream` gives to the consumer.
+ * @type {(stream: Config | undefined, after: Config) => Config}
+ */
+export function withInheritedSettings(stream, after) {
     const only = stream?.metadata?.['midge.consumers'];
-    const isPinned = before.metadata?.['midge.pin'] === 'true' && after.metadata?.['midge.pin'] === undefined,
-        inherits =
-            before.durable_name &&
-            before.ack_policy === 'explicit' &&
-            (!only || only.split(',').includes(before.durable_name));
-    const kept = isPinned
-        ? Object.entries(before.metadata).filter(([key]) => key.startsWith('midge.'))
-        : Object.entries(stream?.metadata ?? {}).filter(([key]) => inherits && INHERITED_KEYS.test(key));
-    return { ...after, metadata: { ...Object.fromEntries(kept), ...after.metadata } };
+    const inherits =
+        after.durable_name &&
+        after.ack_policy === 'explicit' &&
+        (!only || only.split(',').includes(after.durable_name));
+    const offered = Object.entries(stream?.metadata ?? {}).filter(([key]) => inherits && INHERITED_KEYS.test(key));
+    return { ...after, metadata: { ...Object.fromEntries(offered), ...after.metadata } };
 }
 
 /**
@@ -406,31 +428,3 @@ export async function leavesJobsBehind(js, { stream_name: name, config: before, 
     );
     return firsts.some((seq) => seq <= delivered.stream_seq);
 }
-
-/**
- * Pins a new setting of midge's. With `expires`, a new dead-letter subject also gets the jobs that would expire.
- * @type {(before: Config, after: Config, expires?: boolean) => Config}
- */
-export function withSafeguards(before, after, expires = false) {
-    const metadata = { ...after.metadata };
-    if (
-        !Object.keys(metadata).some(
-            (key) => key.startsWith('midge.') && !COMMAND_KEYS.test(key) && metadata[key] !== before.metadata?.[key],
-        )
-    )
-        return after;
-    metadata['midge.pin'] ??= 'true';
-    if (expires && metadata['midge.dead_letter'] && !before.metadata?.['midge.dead_letter'])
-        metadata['midge.expire_after'] ??= 'auto';
-    return { ...after, metadata };
-}
-
-/**
- * Sends the configuration of the stream, or of one of its consumers, with its safeguards. A bucket gets no expiry.
- * @type {<T>(stream: string, before: Config, after: Config, send: (config: Config) => Promise<T>) => Promise<T>}
- */
-export const sendSafeguarded = (stream, before, after, send) =>
-    send(withSafeguards(before, after, !stream.startsWith('KV_'))).catch((error) => {
-        if (!(error instanceof ApiError && error.message.includes('expire_after'))) throw error;
-        return send(withSafeguards(before, after)); // A meta leader of release 0.4.0 refuses "auto".
-    });

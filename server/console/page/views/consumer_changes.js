@@ -5,9 +5,9 @@ import {
     HEADLINES,
     leavesJobsBehind,
     resetEffects,
-    sendSafeguarded,
+    withInheritedSettings,
     withKeptSettings,
-    withSafeguards,
+    withNamedRemovals,
 } from '../nats/risks.js';
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
@@ -101,9 +101,7 @@ const withFilters = ({ filter_subject: filter, ...rest }) =>
 function put(js, stream, before, config, action) {
     // Permissions can restrict a user to consumers with certain filters, which the subject therefore names.
     const endpoint = `CONSUMER.CREATE.${stream}.${config.name}${config.filter_subject ? `.${config.filter_subject}` : ''}`;
-    return sendSafeguarded(stream, before, config, (safe) =>
-        js.call(endpoint, { stream_name: stream, config: safe, action }),
-    );
+    return js.call(endpoint, { stream_name: stream, config: withNamedRemovals(js, before, config), action });
 }
 
 /** @type {(context: Context, stream: string) => void} */
@@ -145,7 +143,8 @@ export async function editConsumer({ js }, info) {
         verb: 'Save',
         body: editor.element,
         plan() {
-            const { config: edited, changes, options, input: json } = editor.read({ name });
+            const { config: given, changes, options, input: json } = editor.read({ name });
+            const edited = json === undefined ? given : withKeptSettings(before, given);
             if (changes.every(({ key }) => key === 'name')) throw new Error('Nothing has changed.');
             if (edited.backoff?.length > 0 && 'wait' in options)
                 throw new Error('Its backoff replaces the ack wait. Change that under "All settings as JSON".');
@@ -160,26 +159,24 @@ export async function editConsumer({ js }, info) {
                           filter_subjects: rest.filter_subjects ?? filters,
                       }
                     : withFilters(edited);
-            const expected = withKeptSettings(streamConfig, before, withSafeguards(before, config));
+            const expected = withInheritedSettings(streamConfig, config);
             const stays = Object.keys(before.metadata ?? {}).find(
                 (key) => config.metadata?.[key] === undefined && expected.metadata[key] === before.metadata[key],
             );
             if (stays !== undefined)
                 throw new Error(
-                    streamConfig?.metadata?.[stays] === undefined
-                        ? `${stays} cannot be unset, because it is pinned. Keep midge.pin in the metadata.`
-                        : `${stays} cannot be unset, because the stream's metadata sets it. Remove it there first.`,
+                    `${stays} cannot be unset, because the stream's metadata sets it. Remove it there first.`,
                 );
             const risks = consumerRisks(latest, expected, retention),
                 warning = `${HEADLINES[risks[0]?.kind]} ${risks.map(({ text }) => text).join(' ')}`;
             return {
-                preview: editor.preview(differences(shown, withSafeguards(shown, edited, !stream.startsWith('KV_')))),
+                preview: editor.preview(differences(shown, edited)),
                 destroys: risks.length > 0 ? { name, warning } : undefined,
                 command: js.command(
                     'consumer edit',
                     [stream, name],
                     { ...options, force: risks.length > 0 },
-                    json && encode(stringify(config)),
+                    json && encode(stringify(withNamedRemovals(js, before, config))),
                 ),
                 async run() {
                     latest = await js.consumerInfo(stream, name);

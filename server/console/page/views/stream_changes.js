@@ -1,7 +1,7 @@
 // The dialogs that create, edit, purge and delete a stream.
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
-import { HEADLINES, loadOrigins, sendSafeguarded, streamRisks, withSafeguards } from '../nats/risks.js';
+import { HEADLINES, loadOrigins, streamRisks, withKeptSettings, withNamedRemovals } from '../nats/risks.js';
 import { plural, readInteger } from '../text/units.js';
 import { address, go } from '../ui/address.js';
 import { ask, confirm, field, fields, input } from '../ui/dialog.js';
@@ -128,7 +128,7 @@ export function createStream({ js }) {
                 command: js.command('stream add', [stream], { ...options, force: destroys !== undefined }, json),
                 async run() {
                     await confirmed();
-                    await sendSafeguarded(stream, {}, config, (safe) => js.call(`STREAM.CREATE.${stream}`, safe));
+                    await js.call(`STREAM.CREATE.${stream}`, config);
                     go(address('stream', { stream }));
                     return `Stream ${stream} was created`;
                 },
@@ -147,7 +147,8 @@ export function editStream({ js }, info) {
         verb: 'Save',
         body: editor.element,
         plan() {
-            const { config, changes, options, input: json } = editor.read({ name: stream });
+            const { config: given, changes, options, input: json } = editor.read({ name: stream });
+            const config = json === undefined ? given : withKeptSettings(before, given);
             if (changes.length === 0) throw new Error('Nothing has changed.');
             // The server refuses a duplicate window above the maximum age. The command lowers it in the same way.
             if (
@@ -157,19 +158,16 @@ export function editStream({ js }, info) {
                 config.duplicate_window > config.max_age
             )
                 config.duplicate_window = config.max_age;
-            const { destroys, confirmed } = risksOf(config),
-                pinned = withSafeguards(before, config, !before.name.startsWith('KV_'));
+            const { destroys, confirmed } = risksOf(config);
             return {
-                preview: editor.preview(differences(before, pinned)),
+                preview: editor.preview(differences(before, config)),
                 destroys,
                 command: js.command('stream edit', [stream], { ...options, force: destroys !== undefined }, json),
                 async run() {
                     if (differences(before, (await js.streamInfo(stream)).config).length > 0)
                         throw new Error('Another client has changed this stream meanwhile. Cancel, and edit it again.');
                     await confirmed();
-                    await sendSafeguarded(before.name, before, config, (safe) =>
-                        js.call(`STREAM.UPDATE.${stream}`, safe),
-                    );
+                    await js.call(`STREAM.UPDATE.${stream}`, withNamedRemovals(js, before, config));
                     return `Stream ${stream} was updated`;
                 },
             };

@@ -1,0 +1,162 @@
+#include "jetstream/stream/stream_private.h"
+
+#include "base/turn_work.h"
+#include "store/msg_ttl.h"
+
+#define PASS_STEP 256 /* Messages that one step looks at. */
+/* Each pass reads all overdue jobs again, so the pause before the next one grows with their number. */
+#define REST_MIN     (200 * (NS_PER_SECOND / 1000))
+#define REST_PER_JOB (20 * (NS_PER_SECOND / 1000000))
+
+static bool may_lack_consumers(const struct stream *s)
+{
+    const struct consumer_registry *m = &s->consumer_registry;
+    return s->ended || !s->jobs.knows_consumers || s->policy.uninformed || m->migrating ||
+           m->unopened[0] != '\0' || absent_awaits_assignments(s);
+}
+
+/* Returns the first sequence that the consumer has yet to read. */
+static uint64_t first_unread(const struct stream *s, const struct stream_consumer *c)
+{
+    const struct consumer_state *state = c->ops->state(c->consumer);
+    uint64_t trusted = epochs_trusted_through(&s->view.epochs, c->config, state);
+    return (trusted < state->delivered.stream ? trusted : state->delivered.stream) + 1;
+}
+
+uint64_t jobs_spared_from(void *stream)
+{
+    const struct stream *s = stream;
+    uint64_t from = UINT64_MAX;
+    if (!s->jobs.are_spared)
+        return from;
+    if (may_lack_consumers(s))
+        return 1;
+    for (const struct stream_consumer *c = s->consumer_registry.with_dead_letters; c != NULL;
+         c = c->next_with_dead_letters) {
+        const struct seqmap_entry *pending = seqmap_after(&c->ops->state(c->consumer)->pending, 0);
+        uint64_t first = first_unread(s, c);
+        first = pending != NULL && pending->key < first ? pending->key : first;
+        from = c->spares_jobs && first < from ? first : from;
+    }
+    return from;
+}
+
+static bool has_overdue_message(const struct stream *s, int64_t now)
+{
+    struct store_state st;
+    int64_t age = s->policy.current.limits.max_age_ns;
+    if (!s->jobs.are_spared || age <= 0)
+        return false;
+    store_state(s->store, &st);
+    return st.msgs > 0 && time_after(st.first_ts, age) <= stream_wall(s, now);
+}
+
+/* ---- the start ---- */
+
+void jobs_turn(struct stream *s, int64_t now)
+{
+    const struct stream_sink *sink = &s->options.sink;
+    if (s->jobs.knows_consumers || (sink->knows_consumers != NULL && !sink->knows_consumers(sink->ctx)))
+        return;
+    s->jobs.knows_consumers = true;
+    if (is_replicated(s) || !has_overdue_message(s, now) || s->policy.current.limits.marker_ttl_ns > 0 ||
+        !stream_may_expire(s))
+        return;
+    TURN_EXEMPT(); /* No client may get a message that has expired while the stream was closed. */
+    if (store_expire(s->store, stream_wall(s, now), STORE_AT_ONCE, &s->expire_at) != STORE_OK)
+        s->expire_at = stream_wall(s, now);
+}
+
+bool jobs_hide_messages(const struct stream *s, int64_t now)
+{
+    return !s->jobs.knows_consumers && !is_replicated(s) && has_overdue_message(s, now);
+}
+
+/* ---- passes ---- */
+
+struct unread_search {
+    const struct stream *stream;
+    uint64_t seq;
+};
+
+static bool does_not_await(void *ctx, void *who)
+{
+    const struct unread_search *search = ctx;
+    const struct stream_consumer *c = who;
+    return !c->spares_jobs || search->seq < first_unread(search->stream, c);
+}
+
+/* A message that only stops its key has its whole dead letter, and is not spared. */
+static bool is_spared(const struct stream *s, const struct store_msg *m)
+{
+    bool failed = false;
+    for (const struct stream_consumer *c = s->consumer_registry.with_dead_letters; c != NULL;
+         c = c->next_with_dead_letters) {
+        const struct consumer_state *state = c->ops->state(c->consumer);
+        const struct seqmap_entry *e = c->spares_jobs ? seqmap_get(&state->pending, m->seq) : NULL;
+        if (e != NULL && (e->b != CONSUMER_HELD || !c->stops_keys ||
+                          remarks_get(&state->remarks, REMARK_REASON, m->seq).text.len > 0))
+            return true;
+    }
+    return !filter_index_each(s->consumer_registry.filters, m->subject, does_not_await,
+                              &(struct unread_search){s, m->seq}, &failed) ||
+           failed;
+}
+
+static bool may_pass(const struct stream *s)
+{
+    return s->leads && s->jobs.are_spared && s->policy.current.limits.max_age_ns > 0 &&
+           !s->policy.suspended && !s->rewound && !may_lack_consumers(s);
+}
+
+void jobs_begin_pass(struct stream *s, int64_t now)
+{
+    struct stream_jobs *j = &s->jobs;
+    if (j->pass_at != 0 || now < j->rest_until || !may_pass(s) || !has_overdue_message(s, now))
+        return;
+    uint64_t from = jobs_spared_from(s);
+    j->pass_at = from != UINT64_MAX ? from : 0;
+    j->counting = (struct overdue_jobs){0};
+    if (j->pass_at == 0)
+        j->overdue = j->counting;
+    else
+        stream_wake(s, STREAM_NOW);
+}
+
+bool jobs_pass_step(struct stream *s, size_t budget, int64_t now)
+{
+    struct stream_jobs *j = &s->jobs;
+    const struct store_limits *limits = &s->policy.current.limits;
+    struct store_msg m[PASS_STEP];
+    size_t count = 0, at = 0;
+    (void)budget;
+    if (j->pass_at == 0 || !may_pass(s) || !stream_may_expire(s)) {
+        j->pass_at = 0;
+        return false;
+    }
+    enum store_rc rc = store_batch(s->store, STORE_ALL, j->pass_at, m, PASS_STEP, &count, &j->pass_at);
+    for (; at < count && time_after(m[at].ts, limits->max_age_ns) <= stream_wall(s, now); at++) {
+        if (msg_outlives_max_age(m[at].hdr, limits->allow_ttl, limits->marker_ttl_ns > 0))
+            continue;
+        if (!is_spared(s, &m[at]))
+            on_expired(s, &m[at], STORE_EXPIRED_AGE, limits->marker_ttl_ns > 0);
+        else if (j->counting.count++ == 0)
+            j->counting = (struct overdue_jobs){1, m[at].seq, time_after(m[at].ts, limits->max_age_ns)};
+    }
+    expiry_remove_among_spared(s, now);
+    /* After STORE_AGAIN the pass continues when the block has been read. The next pass repeats a failed read.
+     */
+    if (at == count && (rc == STORE_OK || rc == STORE_AGAIN))
+        return rc == STORE_OK;
+    j->pass_at = 0;
+    j->overdue = j->counting;
+    j->rest_until = now + REST_MIN + (int64_t)j->overdue.count * REST_PER_JOB;
+    return false;
+}
+
+struct overdue_jobs stream_overdue_jobs(const struct stream *s)
+{
+    struct store_state st;
+    store_state(s->store, &st);
+    return may_pass(s) && st.first <= s->jobs.overdue.first ? s->jobs.overdue : (struct overdue_jobs){0};
+}

@@ -1,0 +1,158 @@
+#include "jetstream/stream/redriven_copies.h"
+
+#include "jetstream/consumer/dead_copy.h"
+#include "jetstream/stream/stream_private.h"
+#include "store/format/seqset.h"
+#include "store/tail.h"
+
+/* The value of a fact is the consumer's name after its length, and then the subject. */
+bool copies_note(struct incoming *d)
+{
+    slice consumer = dead_copy_addressee(d->hdr);
+    struct byte_buf value = {0};
+    uint8_t name[UV_MAX_BYTES];
+    if (consumer.len == 0 || d->s->config.retention == RETENTION_WORKQUEUE)
+        return true;
+    buf_uv(&value, consumer.len);
+    buf_slice(&value, consumer);
+    buf_slice(&value, d->subject);
+    bool ok = !value.failed &&
+              history_note(d, FACT_REDRIVEN, slice_make(name, put_uv(name, d->seq)), buf_view(&value));
+    buf_free(&value);
+    return ok;
+}
+
+static const struct fact *fact_of(const struct stream *s, uint64_t seq)
+{
+    uint8_t name[UV_MAX_BYTES];
+    return s->facts.had_redriven ? facts_get(&s->facts, FACT_REDRIVEN, slice_make(name, put_uv(name, seq)))
+                                 : NULL;
+}
+
+static uint64_t sequence_of(const struct fact *f)
+{
+    struct byte_reader r = byte_reader_of(f->name);
+    return take_uv(&r);
+}
+
+slice copies_addressee(const struct stream *s, uint64_t seq)
+{
+    const struct fact *f = fact_of(s, seq);
+    struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
+    return f != NULL ? take_bytes(&r, take_uv(&r)) : SLICE_EMPTY;
+}
+
+bool copies_fact_is_obsolete(struct stream *s, const struct fact *f)
+{
+    slice subject;
+    return f->kind == FACT_REDRIVEN && sequence_of(f) <= stream_last(s) &&
+           store_subject_at(s->store, sequence_of(f), &subject) == STORE_NOT_FOUND;
+}
+
+static bool report(struct stream *s, const struct fact *f, consumer_copy_fn *fn, void *ctx)
+{
+    if (f == NULL || copies_fact_is_obsolete(s, f))
+        return true;
+    struct byte_reader r = byte_reader_of(f->value);
+    slice consumer = take_bytes(&r, take_uv(&r)), subject = take_bytes(&r, reader_left(&r));
+    return r.bad || fn(ctx, sequence_of(f), consumer, subject);
+}
+
+bool copies_each(void *stream, uint64_t first, uint64_t last, consumer_copy_fn *fn, void *ctx)
+{
+    struct stream *s = stream;
+    bool goes_on = true;
+    if (!s->facts.had_redriven || first > last)
+        return true;
+    if (last - first < s->facts.index.count) {
+        for (uint64_t seq = first; goes_on && seq <= last; seq++)
+            goes_on = report(s, fact_of(s, seq), fn, ctx);
+        return goes_on;
+    }
+    for (const struct fact *f = NULL; goes_on && (f = facts_next(&s->facts, f)) != NULL;) {
+        if (f->kind == FACT_REDRIVEN && sequence_of(f) >= first && sequence_of(f) <= last)
+            goes_on = report(s, f, fn, ctx);
+    }
+    return goes_on;
+}
+
+enum store_rc copies_load_last(struct stream *s, slice filter, struct store_msg *m)
+{
+    enum store_rc rc = store_load_last(s->store, filter, m);
+    if (rc == STORE_OK && m->hdr.len > 0 && s->config.retention != RETENTION_WORKQUEUE)
+        rc = dead_copy_pass_back(s->store, (struct store_filter){.subjects = &filter, .count = 1}, m);
+    return rc;
+}
+
+struct last_search {
+    const struct stream *stream;
+    struct seqset seqs;
+    bool has_copy, failed;
+};
+
+static bool note_last(void *ctx, uint64_t first, uint64_t last)
+{
+    struct last_search *x = ctx;
+    x->has_copy |= fact_of(x->stream, first) != NULL;
+    x->failed = !seqset_insert_range(&x->seqs, first, last);
+    return !x->failed;
+}
+
+/* Replaces each copy in the set by the last other message of its subject. */
+static enum store_rc replace_copies(struct stream *s, struct seqset *seqs)
+{
+    for (uint64_t seq = 0, last; seqset_next_run(seqs, seq + 1, &seq, &last);) {
+        const struct fact *f = fact_of(s, seq);
+        struct store_msg m;
+        if (f == NULL)
+            continue;
+        struct byte_reader r = byte_reader_of(f->value);
+        (void)take_bytes(&r, take_uv(&r));
+        const slice subject = take_bytes(&r, reader_left(&r));
+        enum store_rc rc = store_load(s->store, seq, &m);
+        if (rc == STORE_OK)
+            rc = dead_copy_pass_back(s->store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
+        if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+            return rc;
+        if (rc == STORE_OK && !seqset_insert(seqs, m.seq))
+            return STORE_NO_MEMORY;
+        (void)seqset_remove(seqs, seq);
+    }
+    return STORE_OK;
+}
+
+/* A reply shows one moment of the stream, so it cannot wait for a read once it has begun. */
+static enum store_rc report_lasts(struct stream *s, const struct seqset *seqs, store_msg_fn fn, void *ctx)
+{
+    struct store_msg m;
+    enum store_rc rc = STORE_OK;
+    uint64_t left = seqs->count, last;
+    for (uint64_t seq = 0; s->tier != NULL && rc == STORE_OK && seqset_next_run(seqs, seq + 1, &seq, &last);)
+        rc = store_load(s->store, seq, &m);
+    for (uint64_t seq = 0; rc == STORE_OK && seqset_next_run(seqs, seq + 1, &seq, &last);) {
+        rc = s->tier != NULL ? store_load(s->store, seq, &m) : store_load_now(s->store, seq, &m);
+        rc = rc == STORE_AGAIN ? STORE_UNAVAILABLE : rc;
+        if (rc == STORE_OK && !fn(ctx, &m, --left))
+            break;
+    }
+    return rc;
+}
+
+enum store_rc copies_last_msgs(struct stream *s, struct store_filter filter, uint64_t min_seq,
+                               uint64_t max_seq, size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total)
+{
+    struct last_search x = {.stream = s};
+    enum store_rc rc =
+        s->facts.had_redriven ? store_last_seqs(s->store, filter, max_seq, allowed, note_last, &x) : STORE_OK;
+    if (x.failed) {
+        rc = STORE_NO_MEMORY;
+    } else if (!x.has_copy) {
+        rc = store_last_msgs(s->store, filter, min_seq, max_seq, allowed, fn, ctx, total);
+    } else if (rc == STORE_OK && (rc = replace_copies(s, &x.seqs)) == STORE_OK) {
+        seqset_remove_below(&x.seqs, min_seq);
+        *total = x.seqs.count;
+        rc = report_lasts(s, &x.seqs, fn, ctx);
+    }
+    seqset_free(&x.seqs);
+    return rc;
+}

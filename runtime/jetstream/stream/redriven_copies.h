@@ -1,0 +1,30 @@
+/* redriven_copies.h: the dead letters that a redrive has stored again, each for one consumer.
+ *
+ * Such a *copy* does not exist for the other consumers, nor for a client that asks for the last message of a
+ * subject. A FACT_REDRIVEN names its consumer and subject, so that counts and retention need not read it. A
+ * work queue has no such facts, because a copy is an ordinary job there.
+ *
+ * Owner thread: the stream's. The facts are part of the stream's history. Private to this directory. */
+#ifndef JETSTREAM_STREAM_REDRIVEN_COPIES_H
+#define JETSTREAM_STREAM_REDRIVEN_COPIES_H
+
+#include "jetstream/stream/facts.h"
+#include "jetstream/stream/stream.h"
+
+struct incoming;
+
+/* Records the message if it is a copy. Returns false on allocation failure. */
+bool copies_note(struct incoming *);
+/* Returns the consumer that a message is for, or an empty slice if it is no copy. */
+slice copies_addressee(const struct stream *, uint64_t seq);
+/* Implements consumer_stream.each_copy. */
+bool copies_each(void *stream, uint64_t first, uint64_t last, consumer_copy_fn *, void *ctx);
+/* Returns true for the fact of a copy that has left the stream. */
+bool copies_fact_is_obsolete(struct stream *, const struct fact *);
+/* Does what store_load_last does, as if the stream had no copies. */
+enum store_rc copies_load_last(struct stream *, slice filter, struct store_msg *);
+/* Does the same for store_last_msgs. */
+enum store_rc copies_last_msgs(struct stream *, struct store_filter, uint64_t min_seq, uint64_t max_seq,
+                               size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total);
+
+#endif

@@ -1,0 +1,24 @@
+/* metadata.h: the `midge.` settings in a command's update of a stream or consumer. A server keeps the
+ * settings that an update omits, and removes those with an empty value (docs/jetstream.md).
+ *
+ * Configurations are JSON texts. The functions run on the command's thread, and fail as api.h does. */
+#ifndef CLI_METADATA_H
+#define CLI_METADATA_H
+
+#include <midge/slice.h>
+
+#define PIN_FLAG                                                                                          \
+    {                                                                                                     \
+        "pin", FLAG_SWITCH, NULL, NULL, "set midge.pin (--no-pin: updates remove the settings they omit)" \
+    }
+
+/* Returns the key of a setting that `after` adds or changes, or an empty slice. */
+slice metadata_first_new_setting(slice before, slice after);
+/* Returns the configuration with --pin or --no-pin applied. */
+slice metadata_with_pin(slice config);
+/* Returns the configuration that a server makes of `before` for an update to `given`, such as a file's. */
+slice metadata_keep_settings(slice before, slice given);
+/* Returns the request that changes `before` to exactly `after`: each setting that it removes is empty. */
+slice metadata_name_removals(slice before, slice after);
+
+#endif

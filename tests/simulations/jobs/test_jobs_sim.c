@@ -1,0 +1,69 @@
+/* Runs jobs_sim.h, also with planted bugs. In the environment, SEEDS sets the number of seeds, and SEED
+ * selects one. */
+#include "jetstream/config/consumer_settings.h"
+#include "jetstream/consumer/dead_copy.h"
+#include "simulations/jobs/jobs_sim.h"
+#include "unit.h"
+
+enum { BUG_SEEDS = 200 };
+
+static enum {
+    NO_BUG,
+    LETTER_UNSYNCED,  /* a stream confirms a dead letter before its fsync */
+    REDRIVE_UNSYNCED, /* it does so with a redriven message */
+    JOBS_NOT_SPARED,  /* max_age does not wait for dead letters */
+} bug;
+
+__typeof__(dead_copy_needs_sync) __real_dead_copy_needs_sync, __wrap_dead_copy_needs_sync;
+bool __wrap_dead_copy_needs_sync(slice hdr)
+{
+    return bug != (dead_copy_addressee(hdr).len > 0 ? REDRIVE_UNSYNCED : LETTER_UNSYNCED) &&
+           __real_dead_copy_needs_sync(hdr);
+}
+
+__typeof__(stream_spares_jobs) __real_stream_spares_jobs, __wrap_stream_spares_jobs;
+bool __wrap_stream_spares_jobs(const struct stream_config *c)
+{
+    return bug != JOBS_NOT_SPARED && __real_stream_spares_jobs(c);
+}
+
+static const char *play_written(uint64_t n, FILE *log)
+{
+    return jobs_sim(n * JOBS_MODES + JOBS_WRITTEN, log);
+}
+
+static const char *play_interval(uint64_t n, FILE *log)
+{
+    return jobs_sim(n * JOBS_MODES + JOBS_INTERVAL, log);
+}
+
+static void test_seeds(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(12, jobs_sim), 0);
+    CU_ASSERT(jobs_totals.terminated > 0 && jobs_totals.redriven > 0);
+}
+
+static void test_an_unsynced_dead_letter_is_found(void)
+{
+    CU_ASSERT(sim_seeds_find_bug(&bug, LETTER_UNSYNCED, BUG_SEEDS, play_written));
+    CU_ASSERT(sim_seeds_find_bug(&bug, LETTER_UNSYNCED, BUG_SEEDS, play_interval));
+}
+
+static void test_an_unsynced_redrive_is_found(void)
+{
+    CU_ASSERT(sim_seeds_find_bug(&bug, REDRIVE_UNSYNCED, BUG_SEEDS, play_written));
+    CU_ASSERT(sim_seeds_find_bug(&bug, REDRIVE_UNSYNCED, BUG_SEEDS, play_interval));
+}
+
+static void test_a_job_that_max_age_removes_is_found(void)
+{
+    CU_ASSERT(sim_seeds_find_bug(&bug, JOBS_NOT_SPARED, BUG_SEEDS, jobs_sim));
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_seeds),
+    UNIT_TEST(test_an_unsynced_dead_letter_is_found),
+    UNIT_TEST(test_an_unsynced_redrive_is_found),
+    UNIT_TEST(test_a_job_that_max_age_removes_is_found),
+};
+UNIT_MAIN("dead letters and redrives under power cuts, simulated", tests)
