@@ -193,7 +193,9 @@ static void find_existing(struct account_streams all)
         if (s == NULL)
             continue;
         slice reply = api_try_through_outage(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY);
-        s->info = api_error(reply) == API_STREAM_NOT_FOUND ? SLICE_EMPTY : reply;
+        /* A restore sets the files of a stream aside that a single server could not recover. */
+        bool has_failed = api_error(reply) == API_STREAM_OFFLINE_REASON && failed_streams().len > 0;
+        s->info = api_error(reply) == API_STREAM_NOT_FOUND || has_failed ? SLICE_EMPTY : reply;
         s->backup.sought = (uint64_t)json_get_int(s->info, "state.first_seq");
     }
 }

@@ -170,6 +170,8 @@ static void put_streams(struct writer *w)
 #undef AT
     for (size_t m = 0; m < COUNT(all); m++) {
         for (size_t i = 0; i < w->count; i++) {
+            if (!w->rows[i].has_state) /* The stream cannot read its files. */
+                continue;
             begin_stream_sample(w, &all[m], &w->rows[i]);
             metrics_end_sample(w->m, number_at(&w->rows[i], &all[m]));
         }

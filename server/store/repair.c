@@ -591,8 +591,10 @@ static void copy_unchanged_parts(struct salvage_run *r)
         }
     }
     buf_free(&accounts);
-    if (rc == STORE_OK && root_path(&source, from, ROOT_STAGING) && root_path(&target, to, ROOT_STAGING))
-        rc = copy_file(r, from, to, VOLUME_NAME);
+    if (rc == STORE_OK && root_path(&source, from, ROOT_STAGING) && root_path(&target, to, ROOT_STAGING)) {
+        rc = copy_file(r, from, to, GENERATION_NAME);
+        rc = rc == STORE_OK ? copy_file(r, from, to, VOLUME_NAME) : rc;
+    }
     r->tool->damage |= !check(files_errno(rc), r->tool->tree.dir);
 }
 

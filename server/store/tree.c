@@ -1,4 +1,5 @@
 #include "server/store/tree.h"
+#include "jetstream/config/consumer_config.h"
 #include "net/entropy.h"
 #include "base/terminal_text.h"
 #include "base/timestamp.h"
@@ -102,6 +103,10 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
                             .is_dry = true};
     int opened = tree_open_storage(&run, &t->storage); /* The journal may create and remove streams. */
     enum store_rc rc = account_dirs_list(&store, &accounts);
+    for (const char *name = NULL; !accounts.failed && (name = account_dirs_next(&accounts, name)) != NULL;) {
+        char groups[DISK_PATH_MAX];
+        t->has_raft_logs |= root_path(&store, groups, "%s/_js_/_meta_", name) && root_has(&store, groups);
+    }
     if (rc != STORE_OK && (accounts.len == 0 || accounts.failed)) {
         buf_free(&accounts);
         snprintf(why, 256,
@@ -336,6 +341,22 @@ static void read_state(struct opened *o, const char *dir, const struct meta_file
                                          : store_rc_text(rc));
 }
 
+/* Without encryption no checksum guards a consumer's meta.inf, so only parsing it shows damage. */
+static void check_config(struct tree_consumer *c)
+{
+    struct consumer_config config;
+    struct js_failure why = {0};
+    int64_t created;
+    slice name;
+    if (c->config.len > 0 &&
+        consumer_meta_read(buf_view(&c->config), false, &created, &name, &config, &why)) {
+        consumer_config_free(&config);
+        return;
+    }
+    c->good = false;
+    snprintf(c->why, sizeof c->why, "meta.inf: %.1000s", c->config.len > 0 ? why.text : "it is empty");
+}
+
 static bool read_consumer(struct opened *o, const char *obs, const char *name, struct tree_consumer *c)
 {
     char dir[DISK_PATH_MAX], context[600];
@@ -354,6 +375,7 @@ static bool read_consumer(struct opened *o, const char *obs, const char *name, s
     } else {
         read_state(o, dir, &m, c);
         buf_slice(&c->config, buf_view(&m.json));
+        check_config(c);
     }
     meta_free(&m);
     return !c->config.failed;

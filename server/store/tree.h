@@ -42,6 +42,7 @@ struct tree {
     struct tree_stream *streams; /* by account, then name */
     size_t count;
     size_t cap;
+    bool has_raft_logs;
 };
 
 /* Prepares the run, and opens its storage without threads. Returns 0 or -errno. */

@@ -77,6 +77,17 @@ static void print_copy_finding(void *ctx, const struct copy_finding *f)
                     ROOT_TEXT(f->path.len > 0 ? f->path : SLICE_LIT("The store")), f->text);
 }
 
+static void print_unchecked_logs(struct tool *t)
+{
+    static const char text[] = "The Raft logs are not checked. The server checks them when it starts";
+    struct codec_member m[] = {tool_text("kind", SLICE_LIT("note")), tool_text("file", SLICE_LIT("_js_")),
+                               tool_text("text", slice_str(text))};
+    if (t->format == TOOL_TEXT)
+        fprintf(t->out, "%s.\n", text);
+    else
+        tool_emit(t, m, sizeof m / sizeof m[0]);
+}
+
 int tool_verify(struct tool *t)
 {
     struct tree tree;
@@ -106,6 +117,8 @@ int tool_verify(struct tool *t)
         check_free(&c);
     }
     progress_end(&progress, true);
+    if (tree.has_raft_logs)
+        print_unchecked_logs(t);
     t->damage = damages > 0 || signs.ahead > 0;
     if (t->format == TOOL_TEXT) {
         char a[32], b[32];

@@ -617,6 +617,11 @@ void sim_disk_on_call(struct sim_disk *d, void (*fn)(void *, enum sim_disk_op, c
     d->on_call_ctx = ctx;
 }
 
+void sim_disk_ignore_case(struct sim_disk *d)
+{
+    d->tree.ignores_case = true;
+}
+
 void sim_disk_crash(struct sim_disk *d)
 {
     if (d->off)

@@ -91,6 +91,8 @@ void sim_disk_limit(struct sim_disk *d, uint64_t capacity, unsigned max_open);
 void sim_disk_fail(struct sim_disk *d, struct sim_disk_rule rule);
 /* Forget all rules. */
 void sim_disk_heal(struct sim_disk *d);
+/* From now on, names that differ only in the case of ASCII letters lead to the same file. */
+void sim_disk_ignore_case(struct sim_disk *d);
 /* Changes the inode number that all directories share, as a copy does. Files have none. */
 void sim_disk_renumber(struct sim_disk *d);
 /* Called before each call is made. */

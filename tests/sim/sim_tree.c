@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <strings.h>
 
 /* A slot before and after an operation. All pointers hold references. */
 struct slot_change {
@@ -168,6 +169,11 @@ int sim_tree_find(struct sim_tree *t, const char *path, struct sim_place *out)
         if (!out->node->is_dir)
             return -ENOTDIR;
         *out = (struct sim_place){.parent = out->node, .name = name, .node = lookup(out->node, name)};
+        for (size_t i = 0; t->ignores_case && out->node == NULL && i < out->parent->count; i++) {
+            const struct sim_entry *e = &out->parent->entries[i];
+            if (strlen(e->name) == len && strncasecmp(e->name, (const char *)name.ptr, len) == 0)
+                *out = (struct sim_place){.parent = out->parent, .name = slice_str(e->name), .node = e->node};
+        }
     }
 }
 

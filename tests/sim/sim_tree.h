@@ -43,8 +43,9 @@ struct sim_entry {
 struct sim_tree {
     struct sim_node *root;
     struct sim_node *first, *last;
-    uint64_t used;    /* bytes */
-    uint64_t created; /* nodes */
+    bool ignores_case; /* Looking up a name also finds one that differs in the case of ASCII letters. */
+    uint64_t used;     /* bytes */
+    uint64_t created;  /* nodes */
     struct sim_name_op *pending;
     size_t pending_count, pending_cap;
 };

@@ -609,19 +609,31 @@ static void test_repair_consumers(void)
     snprintf(cmd, sizeof cmd,
              "cp -r " GOLDEN
              "deletes-ttl-consumers/store %s/ && cd '%s/store/jetstream/$G/streams/WORK/obs' && "
-             "printf '\\026\\002\\005\\005\\001\\001\\000\\000' > explicit/o.dat && rm ackall/o.dat",
+             "printf '\\026\\002\\005\\005\\001\\001\\000\\000' > explicit/o.dat && rm ackall/o.dat && "
+             "cp -r filtered torn && printf '{\"Created\":7' > torn/meta.inf",
              dir, dir);
     CU_ASSERT_EQUAL_FATAL(system(cmd), 0);
     struct ran r = run("repair %s/store %s/new", dir, dir);
     CU_ASSERT_EQUAL(r.code, 2);
     CU_ASSERT_PTR_NOT_NULL(strstr(r.err, "consumer explicit is not salvaged"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(r.err, "consumer torn is not salvaged: meta.inf"));
     snprintf(cmd, sizeof cmd,
              "cd '%s/new/jetstream/$G/streams/WORK/obs' && test ! -e explicit && test -e ackall/meta.inf && "
-             "test ! -e ackall/o.dat && test -e filtered/o.dat",
+             "test ! -e ackall/o.dat && test -e filtered/o.dat && test ! -e torn",
              dir);
     CU_ASSERT_EQUAL(system(cmd), 0);
     drop(&r);
     fixture_shell("rm -rf '%s'%s", dir, "");
+}
+
+static void test_verify_names_what_it_does_not_check(void)
+{
+    struct ran r = run("verify " GOLDEN "raft3/n1/store");
+    CU_ASSERT_PTR_NOT_NULL(strstr(r.out, "Raft logs are not checked"));
+    drop(&r);
+    r = run("verify " GOLDEN "plain/store");
+    CU_ASSERT(strstr(r.out, "no damage") != NULL && strstr(r.out, "Raft") == NULL);
+    drop(&r);
 }
 
 /* What a newer server has written must not cost a stream its limits, nor the tool its access. */
@@ -652,6 +664,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_damage),
     UNIT_TEST(test_repair_golden),
     UNIT_TEST(test_repair_consumers),
+    UNIT_TEST(test_verify_names_what_it_does_not_check),
     UNIT_TEST(test_newer_configuration),
     UNIT_TEST(test_unfinished_repair),
 };

@@ -296,10 +296,12 @@ struct meta_consumer *call_consumer(const struct js_call *call)
 struct meta_stream *call_need_stream(struct js_call *call)
 {
     struct meta_stream *s = call_stream(call);
-    if (s == NULL) {
-        call_fail(call, JS_ERR_STREAM_NOT_FOUND);
-    } else if (s->offline != NULL) {
+    if (s != NULL && s->offline != NULL) {
         js_fail_text(&call->failure, JS_ERR_STREAM_OFFLINE_REASON, "%s", s->offline);
+        call_refuse(call);
+        s = NULL;
+    } else if (s == NULL || call_stream_has_failed(call)) {
+        js_fail(&call->failure, JS_ERR_STREAM_NOT_FOUND);
         call_refuse(call);
         s = NULL;
     }
@@ -518,6 +520,10 @@ static const char *limit_description(enum js_error error)
 
 void call_refuse(struct js_call *call)
 {
+    /* A client would create a stream that it takes for missing. */
+    if (call->failure.error == JS_ERR_STREAM_NOT_FOUND && call_stream_has_failed(call))
+        js_fail_text(&call->failure, JS_ERR_STREAM_OFFLINE_REASON, "%s",
+                     "it could not be recovered, and the server's log says why");
     const char *limit = limit_description(call->failure.error);
     struct meta_account *account = limit != NULL ? call_account(call) : NULL;
     if (account != NULL) {

@@ -20,10 +20,14 @@ void announcements_note(struct announcements *all, slice body, int64_t now)
     struct announcement *place = NULL;
     if (body.len <= ID_LEN || body.len > 2 * ANNOUNCEMENT_MAX)
         return;
-    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX;
+         i++) { /* It replaces that server's, or the oldest expired one. */
         struct announcement *a = &all->latest[i];
-        slice known = body_of(now, a);
-        if (slice_starts(known, slice_first(body, ID_LEN)) || (place == NULL && known.len == 0))
+        if (slice_starts(buf_view(&a->body), slice_first(body, ID_LEN))) {
+            place = a;
+            break;
+        }
+        if (a->until <= now && (place == NULL || a->until < place->until))
             place = a;
     }
     if (place == NULL)
@@ -33,22 +37,31 @@ void announcements_note(struct announcements *all, slice body, int64_t now)
     place->until = now + ANNOUNCEMENT_TTL;
 }
 
-bool announcements_have_stream(const struct announcements *all, slice account, slice stream, int64_t now)
+static bool has_stream(slice body, slice account, slice stream)
 {
+    if (body.len <= ID_LEN + 1)
+        return false;
     /* The search pattern begins with the NUL byte that ends the preceding entry. */
     char entry[1 + ADOPT_ENTRY_MAX] = "";
-    size_t len = 0;
+    size_t len = adopt_entry_text(&(struct asset_name){.account = account, .stream = stream}, entry + 1).len;
+    return memmem(body.ptr, body.len, entry, 1 + len + 1) != NULL;
+}
+
+bool announcements_have_stream(const struct announcements *all, slice account, slice stream, int64_t now)
+{
     for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
-        slice body = body_of(now, &all->latest[i]);
-        if (body.len <= ID_LEN + 1)
-            continue;
-        if (len == 0) {
-            len =
-                1 +
-                adopt_entry_text(&(struct asset_name){.account = account, .stream = stream}, entry + 1).len +
-                1;
-        }
-        if (memmem(body.ptr, body.len, entry, len) != NULL)
+        if (has_stream(body_of(now, &all->latest[i]), account, stream))
+            return true;
+    }
+    return false;
+}
+
+bool announcements_were_cut_off(const struct announcements *all, slice account, slice stream,
+                                bool (*is_silent)(void *ctx, slice id), void *ctx)
+{
+    for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
+        slice body = buf_view(&all->latest[i].body);
+        if (has_stream(body, account, stream) && is_silent(ctx, slice_first(body, ID_LEN)))
             return true;
     }
     return false;

@@ -144,6 +144,10 @@ enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct co
                                     struct meta_consumer **consumer, struct js_failure *f)
 {
     *consumer = meta_consumer(s, name);
+    if (*consumer != NULL && (*consumer)->offline != NULL) {
+        js_fail_text(f, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", (*consumer)->offline);
+        return META_REFUSED;
+    }
     if (*consumer != NULL)
         consumer_config_keep_pause(config, &(*consumer)->config);
     if (!validate_config(s->account, &s->config, config, pedantic, f) ||

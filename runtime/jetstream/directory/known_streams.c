@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/name_escape.h"
 #include "base/sync_exemption.h"
+#include "jetstream/directory/known_consumers.h"
 #include "store/storage_edit.h"
 
 #include <errno.h>
@@ -88,6 +89,8 @@ void known_streams_clear(const struct store_root *r, struct log *log)
     char top[DISK_PATH_MAX];
     if (root_path(r, top, KNOWN_STREAMS_DIR))
         (void)remove_durably(r, top, true, log);
+    if (root_path(r, top, KNOWN_CONSUMERS_DIR))
+        (void)remove_durably(r, top, true, log);
 }
 
 /* ---- a start ---- */
@@ -170,7 +173,7 @@ static void report_missing_stream(const struct store_root *r, const struct asset
     } else if (root_has(r, entry)) {
         log_wrn(log,
                 "JetStream stream '%.*s > %.*s' is missing: \"%s\" is gone, and no delete is recorded. Bring "
-                "the directory back and restart, or restore the stream. To give it up, delete or create the "
+                "the directory back and restart, or restore the stream. To give it up, delete the "
                 "stream, or remove \"%s\" and restart",
                 ROOT_TEXT(a->account), ROOT_TEXT(a->stream), dir, entry);
     }

@@ -2,7 +2,7 @@
  *
  * A stream's *entry* is the empty file KNOWN_STREAMS_DIR/ACCOUNT/STREAM. The server creates it whenever it
  * has opened the stream, without an fsync, and removes it durably before the stream's directory. An entry
- * only causes reports. So these functions log a failure, and the server goes on.
+ * only keeps a missing stream offline. So these functions log a failure, and the server goes on.
  *
  * The directory's name lacks ROOT_OWN_PREFIX. So 0.3.0 deletes it as the Go server does, and their deletes of
  * streams cause no warning. root.h says who may call these functions. */
@@ -25,8 +25,8 @@ enum store_rc known_streams_remove(const struct store_root *, slice account, sli
  * that owns the port. */
 void known_streams_remove_later(const struct store_root *, struct storage_port *, slice account, slice stream,
                                 struct log *);
-/* Removes all entries, and fsyncs the removal. A cluster member needs no entries, because the meta group's
- * assignments list its streams. */
+/* Removes all entries, also those of consumers, and fsyncs the removal. A cluster member needs no entries,
+ * because the meta group's assignments list its streams. */
 void known_streams_clear(const struct store_root *, struct log *);
 
 typedef void (*known_streams_fn)(void *ctx, slice account, const char *stream);

@@ -283,7 +283,7 @@ bool owner_is_member(const struct store_root *r, slice system_account, slice ser
     return membership_of(r, system_account, server) == MEMBER;
 }
 
-/* ---- the key of a member ---- */
+/* ---- the encryption key ---- */
 
 /* Records whether the store has encrypted files, and whether the configured keys open one of them. */
 struct key_check {
@@ -359,6 +359,28 @@ static bool check_key(const struct store_root *r, const struct owner_survey *v, 
                  : "unable to recover keys: neither jetstream.key nor jetstream.prev_key is the "
                    "key with which the store is encrypted");
     return false;
+}
+
+/* The name has about 18 bits of the key's hash. That tells a mistyped key apart, and identifies no key. */
+static bool former_key_path(const struct store_root *r, slice key, char path[DISK_PATH_MAX])
+{
+    char hash[8];
+    hash_name8(key, hash);
+    return key.len > 0 && root_path(r, path, ROOT_STAGING "/" ROOT_OWN_PREFIX "former-key.%.3s", hash);
+}
+
+void owner_note_former_key(const struct store_root *r)
+{
+    char path[DISK_PATH_MAX];
+    if (former_key_path(r, r->keys.prev_key, path)) /* Without the file, the server only refuses more. */
+        (void)storage_write_at(r->disk, path, DISK_CREATE, 0, SLICE_EMPTY);
+}
+
+bool owner_key_is_unknown(const struct store_root *r)
+{
+    char err[OWNER_ERROR_MAX], path[DISK_PATH_MAX];
+    return former_key_path(r, r->keys.key, path) && !root_has(r, path) &&
+           !check_key(r, &(struct owner_survey){.recorded = false}, err);
 }
 
 /* ---- refusals ---- */

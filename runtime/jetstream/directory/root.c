@@ -5,6 +5,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/directory/account_dirs.h"
+#include "jetstream/directory/known_consumers.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/directory/run_marks.h"
 #include "raft/replay.h"
@@ -66,6 +67,31 @@ bool root_ignores_case(const struct store_root *r)
     return root_path(r, path, ".SNAP-STAGING") && root_has(r, path);
 }
 
+static bool is_ascii(slice name)
+{
+    for (size_t i = 0; i < name.len; i++) {
+        if (name.ptr[i] >= 0x80)
+            return false;
+    }
+    return true;
+}
+
+bool root_belongs_to_twin(const struct store_root *r, const struct asset_name *name)
+{
+    char path[DISK_PATH_MAX];
+    struct files_list list = {0};
+    slice own = name->consumer.len > 0 ? name->consumer : name->stream;
+    if (own.len == 0 || (is_ascii(own) && !root_ignores_case(r)) || !root_asset_path(r, name, path) ||
+        !root_has(r, path))
+        return false;
+    *strrchr(path, '/') = '\0';
+    bool is_twin = files_list_dir(r->disk, path, &list) == STORE_OK;
+    for (size_t i = 0; is_twin && i < list.count; i++)
+        is_twin = !slice_eq_str(own, list.names[i]);
+    files_free_list(&list);
+    return is_twin;
+}
+
 void root_clean_staging(const struct store_root *r)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
@@ -74,7 +100,8 @@ void root_clean_staging(const struct store_root *r)
     for (size_t i = 0; listed && i < list.count; i++) {
         if (slice_starts(slice_str(list.names[i]), SLICE_LIT(ROOT_OWN_PREFIX)) ||
             strcmp(list.names[i], ROOT_HELD_EDITS) == 0 || strcmp(list.names[i], KNOWN_STREAMS_NAME) == 0 ||
-            run_mark_is_named(list.names[i]) || !files_path(path, dir, list.names[i]))
+            strcmp(list.names[i], KNOWN_CONSUMERS_NAME) == 0 || run_mark_is_named(list.names[i]) ||
+            !files_path(path, dir, list.names[i]))
             continue;
         if (list.is_dir[i]) /* The next start tries again after a failure. */
             (void)files_remove_tree(r->disk, path);

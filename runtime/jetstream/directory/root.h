@@ -55,6 +55,11 @@ bool root_lacks(const struct store_root *, const char *path);
 
 /* Returns whether the file system takes names that differ in case for the same. ROOT_STAGING must exist. */
 bool root_ignores_case(const struct store_root *);
+#define ROOT_TWIN_TEXT "the file system takes its name for that of another, which has the directory"
+struct asset_name;
+/* Returns true if the path of a stream or consumer leads to a directory that is spelled otherwise, because
+ * the file system ignores case or Unicode forms. */
+bool root_belongs_to_twin(const struct store_root *, const struct asset_name *);
 /* Deletes everything in ROOT_STAGING except midge's records. */
 void root_clean_staging(const struct store_root *);
 

@@ -17,7 +17,7 @@ enum stream_mark {
     MARK_CONSUMERS, /* The backup's consumers are not all assigned yet. */
     MARK_RESTORED,  /* Both are done. */
     MARK_AWAY,      /* This server's replica of the stream was on another volume or snapshot. */
-    MARK_PARTIAL,   /* This disk dates from a time when the server was still fetching its replica. */
+    MARK_PARTIAL,   /* This disk is an earlier snapshot, which may lack messages of the only copy. */
     MARK_HELD,      /* This volume has held the stream's only replica. */
     STREAM_MARKS
 };

@@ -11,8 +11,9 @@
 
 #include "jetstream/directory/owner.h"
 
-#define VOLUME_NAME ROOT_OWN_PREFIX "volume"
-#define VOLUME_FILE ROOT_STAGING "/" VOLUME_NAME
+#define VOLUME_NAME     ROOT_OWN_PREFIX "volume"
+#define VOLUME_FILE     ROOT_STAGING "/" VOLUME_NAME
+#define GENERATION_NAME ROOT_OWN_PREFIX "generation" /* see raft_groups/generations.c */
 #define VOLUME_GONE_TEXT \
     "JetStream's store directory was deleted, unmounted or replaced; bring it back, or restart the server"
 

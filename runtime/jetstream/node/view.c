@@ -129,10 +129,16 @@ void js_view_end(struct js_node *n, struct net_loop *l, struct js_view_walk *w)
 
 /* ---- a stream ---- */
 
+/* After a failed write, the store can look empty or hold a part of a batch. */
+static bool has_counts(const struct hosted_stream *h)
+{
+    return stream_read_error(h->engine) == STORE_OK;
+}
+
 void js_view_stream(struct hosted_stream *h, struct js_stream_view *v)
 {
     JS_ASSERT_OWNER(h->shard);
-    const struct store_state st = hosted_store_state(h);
+    const struct store_state st = has_counts(h) ? hosted_store_state(h) : (struct store_state){0};
     *v = (struct js_stream_view){.account = h->account->name,
                                  .name = slice_str(h->name),
                                  .messages = st.msgs,
@@ -276,8 +282,12 @@ void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int par
         codec_json_key(w, SLICE_LIT("config"));
         stream_config_write(w, stream_config(h->engine));
     }
-    codec_json_key(w, SLICE_LIT("state"));
-    stream_state_write(h->engine, w, &(struct stream_info_options){.lists = NULL});
+    if (has_counts(h)) {
+        codec_json_key(w, SLICE_LIT("state"));
+        stream_state_write(h->engine, w, &(struct stream_info_options){.lists = NULL});
+    } else {
+        parts &= ~(JS_VIEW_CONSUMERS | JS_VIEW_DIRECT);
+    }
     if (parts & JS_VIEW_CONSUMERS)
         write_consumers(h, w, "consumer_detail", false, parts);
     if (parts & JS_VIEW_DIRECT)

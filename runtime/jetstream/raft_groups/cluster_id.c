@@ -63,7 +63,8 @@ enum {
     HELLO_SIZE = AT_CLUSTER + 8,  /* The minimum size of a hello. */
     AT_MEMBER_COUNT = HELLO_SIZE, /* 0 unless the sender is a member of a founded group */
     AT_MEMBERS = AT_MEMBER_COUNT + 8,
-    HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id) + JS_VOLUMES_SIZE(RAFT_PEERS_MAX)
+    HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id) + JS_VOLUMES_SIZE(RAFT_PEERS_MAX) +
+                JS_GENERATIONS_SIZE(RAFT_PEERS_MAX)
 };
 
 static struct js_wire *wire_of(const struct js_cluster *c)
@@ -121,8 +122,15 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
         memcpy(body + AT_MEMBERS + i * sizeof(raft_id), &s.peers.ids[i], sizeof(raft_id));
     size_t size = AT_MEMBERS + members * sizeof(raft_id);
     size += js_volumes_write(c, s.peers.ids, members, body + size);
+    size += js_generations_write(c, s.peers.ids, members, body + size);
     js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
                     slice_make(body, size));
+}
+
+void js_identity_send_hello(struct js_cluster *c)
+{
+    if (c->meta.group != NULL)
+        send_hello(c, false);
 }
 
 static uint64_t member_id_bounds(const struct js_cluster *c)
@@ -506,6 +514,9 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
              s.current)
         store_cluster_id(c, h.id);
     bool needed = !foreign && !is_rival(c, &h) && js_volumes_read(c, h.server, volumes, own_place);
+    if (!foreign && !is_rival(c, &h))
+        needed |= js_generations_read(c, h.server, members,
+                                      slice_from(volumes, JS_VOLUMES_SIZE(members.len / sizeof(raft_id))));
     if (needed || body[AT_WANTS_REPLY] != 0)
         send_hello(c, false);
     if (claims_us(c, &h))
@@ -629,6 +640,8 @@ int js_identity_open(struct js_cluster *c)
     char text[OWNER_CLUSTER_ID_MAX];
     enum store_rc rc = owner_read_cluster_id(&root, w->account->name, text);
     int error = files_trouble(rc) ? files_errno(rc) : js_volumes_open(c);
+    if (error == 0)
+        error = js_generations_open(c);
     if (error != 0)
         return error;
     js_member_names_open(c);

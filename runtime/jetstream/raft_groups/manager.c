@@ -318,6 +318,7 @@ void js_cluster_stop(struct js_cluster *c, unsigned loop)
         net_disarm(l, &c->look);
         js_meta_close(c);
         js_identity_close(c);
+        js_generations_close(c);
         js_peers_close(c->peers);
     }
     raft_shard_stop(c->shards[loop], note_stopped, &stopped);

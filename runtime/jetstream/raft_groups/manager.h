@@ -198,6 +198,8 @@ struct js_meta_upper {
     bool (*begin_again)(void *ctx);
     /* Returns whether the stored streams have been compared with the current assignments. May be NULL. */
     bool (*has_compared)(void *ctx);
+    /* Is called once a second while js_cluster_is_outdated is true. May be NULL, and needs `has_compared`. */
+    void (*review_outdated)(void *ctx);
 };
 
 /* [API loop] Returns the meta group, or NULL if it is not open. */
@@ -210,6 +212,16 @@ const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEAL
 bool js_cluster_is_kept_out(const struct js_cluster *);
 /* [API loop] Returns true if the cluster saw this server on another volume before this start. */
 bool js_cluster_had_other_volume(const struct js_cluster *);
+/* [API loop] Returns true if the cluster has seen a later state of this server's volume (generations.c). That
+ * ends with js_cluster_accept_generation, which must follow the durable marks of the streams. */
+bool js_cluster_is_outdated(const struct js_cluster *);
+void js_cluster_accept_generation(struct js_cluster *);
+/* [any] Reports that a stream without another copy has stored a message. Returns true if the caller should
+ * have js_cluster_raise_generation called, which otherwise happens within a second. */
+bool js_cluster_note_message(struct js_cluster *);
+/* [API loop] Lets the volume's generation grow after such a message, or with `is_lasting` after a stream has
+ * come to this volume. */
+void js_cluster_raise_generation(struct js_cluster *, bool is_lasting);
 /* [API loop] Returns the name of a server that this one has seen, also before this start, or an empty slice.
  * It is valid until the end of the turn. */
 slice js_cluster_former_name(const struct js_cluster *, raft_id);

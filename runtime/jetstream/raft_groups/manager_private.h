@@ -323,6 +323,8 @@ void js_identity_send_hello_before(struct js_cluster *, slice subject);
 bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
 /* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
 void js_identity_tick(struct js_cluster *, const struct raft_status *);
+/* Sends a hello, if the meta group is open. */
+void js_identity_send_hello(struct js_cluster *);
 
 /* ---- member_names.c: the names of the other servers; all on the API loop ---- */
 
@@ -362,6 +364,37 @@ bool js_volumes_read(struct js_cluster *, raft_id sender, slice part, size_t own
 bool js_volumes_sender_differs(const struct js_cluster *, raft_id sender, slice part);
 bool js_volumes_own_differs(const struct js_cluster *, slice part, size_t own_place);
 
+/* Returns this server's volume, or the recorded one of another member, or 0. */
+raft_id js_volumes_of(const struct js_cluster *, raft_id server);
+
+/* ---- generations.c: how far each member's volume has got; all on the API loop ---- */
+
+#define JS_GENERATIONS_SIZE(members) ((members) * (sizeof(raft_id) + sizeof(uint64_t)))
+
+struct js_generations {
+    struct js_generation_record {
+        raft_id server, volume;
+        uint64_t generation;
+    } records[RAFT_PEERS_MAX];
+    size_t count;
+    uint64_t own;            /* the durable generation of this volume */
+    uint64_t stated;         /* the highest one that a hello has stated, if that was above `own` */
+    uint64_t accepted;       /* the value of `stated` for which the streams are marked */
+    atomic_bool has_changed; /* [any] The generation has to grow. */
+    bool is_lasting;         /* Its upper half grows next. */
+    int64_t grows_at, reply_at;
+    struct js_generation_write *write; /* the job in flight, or NULL */
+};
+/* Reads the files. Returns 0 or -errno. */
+int js_generations_open(struct js_cluster *);
+void js_generations_close(struct js_cluster *);
+/* Writes the part of a hello that follows its volumes, and returns its size. */
+size_t js_generations_write(const struct js_cluster *, const raft_id *members, size_t count, uint8_t *out);
+/* Reads that part, which may be empty. Returns true if the sender needs a hello. */
+bool js_generations_read(struct js_cluster *, raft_id sender, slice members, slice part);
+/* Has an outdated volume reviewed, and lets the generation grow if that is due. Call it once a second. */
+void js_generations_tick(struct js_cluster *);
+
 /* ---- manager.c ---- */
 
 struct js_cluster {
@@ -377,6 +410,7 @@ struct js_cluster {
     struct js_hub hub;
     struct js_identity identity;
     struct js_volumes volumes;
+    struct js_generations generations;
     struct js_member_names names;
     struct js_clocks clocks;
     struct js_fitness fitness;

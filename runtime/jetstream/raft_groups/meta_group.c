@@ -247,6 +247,7 @@ static void run_periodic_checks(void *ctx)
     }
     m->unheard_checks = hears_no_connected_server(c) ? m->unheard_checks + 1 : 0;
     js_identity_tick(c, &s);
+    js_generations_tick(c);
     js_clocks_check(c);
     js_fitness_check(c);
     net_arm(c->api_loop, &m->watch, c->api_loop->now + NS_PER_SECOND, run_periodic_checks, c);

@@ -74,6 +74,12 @@ static bool has_compared(const struct js_cluster *c)
     return upper == NULL || upper->has_compared == NULL || upper->has_compared(c->options.meta_ctx);
 }
 
+raft_id js_volumes_of(const struct js_cluster *c, raft_id server)
+{
+    size_t at = find(&c->volumes, server);
+    return server == c->self ? c->options.volume : at < c->volumes.count ? c->volumes.records[at].volume : 0;
+}
+
 size_t js_volumes_write(const struct js_cluster *c, const raft_id *members, size_t count, uint8_t *out)
 {
     const struct js_volumes *v = &c->volumes;

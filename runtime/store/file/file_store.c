@@ -124,6 +124,7 @@ void fs_free_state(struct file_store *fs)
     free(fs->cuts);
     buf_free(&fs->removals);
     seqset_free(&fs->summary_files);
+    seqset_free(&fs->unrenewed);
     free(fs->lost.ranges);
     removed_list_free(&fs->inherited.list);
     removed_list_free(&fs->inherited.offered);

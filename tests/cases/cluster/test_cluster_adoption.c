@@ -89,6 +89,27 @@ static void await_adoption_of_s(void)
     rig_run(&rig, 3 * RIG_SECOND);
 }
 
+/* The server dies before it has taken the adopted consumers off its list. */
+static void a_delete_waits_for_a_joining_server(void)
+{
+    open_apart();
+    sim_disk_fail(sim_server_disk(rig.servers[LATE]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_UNLINK), .path = "*adopt", .error = -EIO});
+    rig_start(&rig, LATE);
+    await_adoption_of_s();
+    rig_kill(&rig, LATE);
+    sim_disk_heal(sim_server_disk(rig.servers[LATE]));
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT(rig_expect(&rig, FIRST, "$JS.API.CONSUMER.DELETE.S.c", "", "10008"));
+    demand(FIRST, "$JS.API.CONSUMER.NAMES.S", "", "[\"c\",\"d\"]");
+    return_after_snapshots();
+    demand(FIRST, "$JS.API.CONSUMER.DELETE.S.c", "", "\"success\":true");
+    rig_kill(&rig, LATE);
+    return_after_snapshots();
+    demand(FIRST, "$JS.API.CONSUMER.NAMES.S", "", "[\"d\"]");
+    rig_close(&rig);
+}
+
 /* The server dies at several points of its first seconds in the cluster. */
 static void an_empty_server_brings_back_nothing(void)
 {
@@ -302,6 +323,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_damaged_stream_never_becomes_the_clusters),
     UNIT_TEST(a_delete_of_the_empty_stream_spares_the_removed_servers_copy),
     UNIT_TEST(a_scale_up_without_the_volume_spares_its_copy),
+    UNIT_TEST(a_delete_waits_for_a_joining_server),
     UNIT_TEST(an_empty_server_brings_back_nothing),
     UNIT_TEST(a_server_that_lost_its_disk_brings_back_nothing),
     UNIT_TEST(a_refused_adoption_brings_back_nothing),

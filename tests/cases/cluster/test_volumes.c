@@ -697,7 +697,7 @@ static void a_mark_that_cannot_be_written_counts(void)
 static void an_unreadable_directory_is_not_taken_for_the_new_stream(void)
 {
     unsigned returns = 0, order[RIG_SERVERS_MAX] = {0};
-    for (unsigned seed = 1; seed <= 8; seed++) {
+    for (unsigned seed = 1; seed <= 8 || (returns == 0 && seed <= 40); seed++) {
         unsigned host = open_cluster(seed, 1), other = (host + 1) % 3;
         stop(host, host);
         CU_ASSERT_EQUAL(disk_rename(operator_disk(&op, host), RIG_STREAM_DIR, "/data/old"), 0);

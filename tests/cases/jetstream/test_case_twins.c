@@ -45,6 +45,31 @@ static void test_a_twin_is_refused(void)
     check_twins(3, true);
 }
 
+/* The meta leader's file system tells the names apart, and that of the other members does not. */
+static void test_a_member_refuses_a_twin_of_its_directory(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, 0));
+    for (unsigned i = 1; i < 3; i++)
+        sim_disk_ignore_case(sim_server_disk(rig.servers[i]));
+    rig.tag = "folds";
+    CU_ASSERT(rig_reload(&rig, 1));
+    rig_run(&rig, 2 * RIG_SECOND);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S",
+                        "{\"name\":\"S\",\"placement\":{\"tags\":[\"folds\"]}}", "\"created\""));
+    CU_ASSERT(rig_await(&rig, 0, "S", "", "\"seq\":1") && create_consumer("c", "\"created\""));
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT(create_consumer("C", "takes its name for that of another"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.s",
+                         "{\"name\":\"s\",\"placement\":{\"tags\":[\"folds\"]}}",
+                         "takes its name for that of another"));
+    rig_run(&rig, RIG_SECOND);
+    rig_stop(&rig, 1);
+    rig_start(&rig, 1);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.INFO.S.c", "", "\"num_pending\":1"));
+    rig_close(&rig);
+}
+
 static void test_other_file_systems_take_both_names(void)
 {
     check_twins(1, false);
@@ -70,6 +95,7 @@ static void test_the_account_that_has_the_directory_keeps_it(void)
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(test_a_twin_is_refused),
+                                         UNIT_TEST(test_a_member_refuses_a_twin_of_its_directory),
                                          UNIT_TEST(test_other_file_systems_take_both_names),
                                          UNIT_TEST(test_the_account_that_has_the_directory_keeps_it)};
 UNIT_MAIN("case_twins", tests)

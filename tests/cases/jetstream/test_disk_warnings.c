@@ -331,7 +331,7 @@ static void a_missing_stream_is_named_at_each_start(void)
     }
 }
 
-static void a_delete_or_a_create_gives_a_missing_stream_up(void)
+static void a_delete_gives_a_missing_stream_up(void)
 {
     for (unsigned n = 0; n < 3; n++) {
         open_rig(1, "");
@@ -340,8 +340,8 @@ static void a_delete_or_a_create_gives_a_missing_stream_up(void)
         CU_ASSERT_EQUAL(files_remove_tree(disk_of(0), RIG_STREAM_DIR), STORE_OK);
         rig_start(r, 0);
         CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.NAMES", "", "\"missing\":[\"S\"]"));
-        CU_ASSERT(n == 0 ? rig_expect(r, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\"")
-                         : create(n == 1 ? "" : ",\"storage\":\"memory\""));
+        CU_ASSERT(rig_expect(r, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\""));
+        CU_ASSERT(n == 0 || create(n == 1 ? "" : ",\"storage\":\"memory\""));
         for (unsigned starts = 0; starts < 2; starts++) {
             CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.NAMES", "", "\"total\"") &&
                       !strstr(r->reply, "missing"));
@@ -430,7 +430,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_incomplete_end_of_the_journal_is_reported),
     UNIT_TEST(an_incomplete_end_of_the_last_block_is_reported),
     UNIT_TEST(a_missing_stream_is_named_at_each_start),
-    UNIT_TEST(a_delete_or_a_create_gives_a_missing_stream_up),
+    UNIT_TEST(a_delete_gives_a_missing_stream_up),
     UNIT_TEST(a_deleted_stream_is_not_missing),
     UNIT_TEST(the_loss_of_both_files_of_a_tier_is_reported_once),
     UNIT_TEST(damage_to_the_last_group_of_the_journal_is_reported),

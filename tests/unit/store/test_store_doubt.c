@@ -1,5 +1,6 @@
 /* With a sync_interval, an fsync of any block fails and the process is killed before it can replace the
  * block. What the next start has synced must survive a power cut (store/file/load/doubt.h). */
+#include "store/room.h"
 #include "store_rig.h"
 
 #include <errno.h>
@@ -121,6 +122,28 @@ static void test_no_room_for_markers(void)
     stop(&r);
 }
 
+/* The disk has room for messages, but the start cannot copy the block in doubt. */
+static void test_no_room_for_a_copy(void)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct rig r;
+        start_unsynced(&r, seed);
+        fail_fsync_while_running(&r, "/js/S/msgs/4.blk");
+        sim_disk_fail(r.sim,
+                      (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*.blk.tmp", .error = -ENOSPC});
+        up(&r);
+        CU_ASSERT_FALSE(store_has_room(r.s, 1));
+        sim_disk_heal(r.sim);
+        CU_ASSERT_EQUAL(store_maintain(r.s, 0), STORE_OK);
+        CU_ASSERT(store_has_room(r.s, 1));
+        put(&r, "l");
+        CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+        die(&r, true);
+        CHECK(&r, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12);
+        stop(&r);
+    }
+}
+
 /* The search for markers shares its listing with the search for leftovers and for blocks. The other listings
  * are for the journal, an unfinished purge (two) and the Go server's batches. */
 static void test_start_lists_the_blocks_once(void)
@@ -136,7 +159,7 @@ static void test_start_lists_the_blocks_once(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_failure_while_running), UNIT_TEST(test_failure_at_start),
+    UNIT_TEST(test_failure_while_running),       UNIT_TEST(test_failure_at_start),
     UNIT_TEST(test_start_appends_to_last_block), UNIT_TEST(test_no_room_for_markers),
-    UNIT_TEST(test_start_lists_the_blocks_once)};
+    UNIT_TEST(test_no_room_for_a_copy),          UNIT_TEST(test_start_lists_the_blocks_once)};
 UNIT_MAIN("store blocks in doubt", tests)

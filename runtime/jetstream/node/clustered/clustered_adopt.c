@@ -350,7 +350,8 @@ bool js_adopt_step(struct js_clustered *c, bool current)
         log_limited_key(c->node->options.log, LOG_ERR, SLICE_LIT(ADOPT_LIST_FILE),
                         "JetStream could not record its adoption in \"%s\": %s", c->node->dir,
                         store_rc_text(rc));
-    if (!p.announced.failed)
+    /* The adoption has not ended while the old list is on the disk. */
+    if (!p.announced.failed && (rc == STORE_OK || p.announced.len > ID_LEN + 1))
         js_clustered_publish(c, SLICE_LIT(PREFIX ANNOUNCE), SLICE_EMPTY, buf_view(&p.announced));
     d->undecided = p.announced.len != ID_LEN + 1 || d->former[0] != '\0';
     atomic_store(&c->node->options.delivery->js_joining, d->undecided);
@@ -418,6 +419,21 @@ static struct meta_account *account_for_offer(void *ctx, slice name)
     return !account_dir_is_usable(name) || js_clustered_lacks_account(c, name)
                ? NULL
                : meta_account(c->node->meta, name);
+}
+
+static bool is_silent_member(void *clustered, slice id)
+{
+    struct js_clustered *c = clustered;
+    const struct raft_status meta = js_group_state(js_cluster_meta(c->node->cluster));
+    raft_id server = raft_id_of((const char *)id.ptr);
+    return js_group_has_member(&meta, server) && !js_clustered_is_running(c, server);
+}
+
+bool js_adopt_allows(struct js_clustered *c, const struct js_task *t, struct js_failure *why)
+{
+    return t->kind != JS_CONSUMER_DELETE ||
+           !announcements_were_cut_off(&c->announcements, t->account, t->stream, is_silent_member, c) ||
+           js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
 }
 
 bool js_adopt_receive(struct js_clustered *c, slice what, slice body)

@@ -11,6 +11,8 @@
  *      replies with error 10008 to requests that would create one, or be told that it does not exist.
  *   2. A request can overtake the first announcement. So the server marks its own clients' requests
  *      (delivery_host.js_joining), and a leader without an announcement refuses them in the same way.
+ *   3. A server that falls silent meanwhile may offer a consumer again, so none of that stream is deleted
+ * until the server has returned or is removed.
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_ADOPT_H
@@ -40,6 +42,8 @@ bool js_adopt_is_on_former_name(const struct js_clustered *, const struct asset_
 
 /* ---- the receiving servers ---- */
 
+/* [meta leader] Returns false with the failure if rule 3 refuses the task. */
+bool js_adopt_allows(struct js_clustered *, const struct js_task *, struct js_failure *);
 /* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
 bool js_adopt_receive(struct js_clustered *, slice what, slice body);
 

@@ -4,6 +4,7 @@
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/clustered/clustered_run.h"
 #include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/clustered/copy_evidence.h"
 #include "jetstream/node/control/control.h"
@@ -174,6 +175,15 @@ static bool has_skipped_its_fetch(const struct js_clustered *c, const struct met
            group_learner(&m->old_stream->group, slice_str(c->self), true);
 }
 
+/* Returns true if this server has just fetched a stream that it is about to hold alone. */
+static bool has_ended_its_fetch(const struct js_clustered *c, const struct meta_change *m)
+{
+    slice self = slice_str(c->self);
+    return js_stored_is_reviewed(c) && m->stream->config.storage == STORE_FILE &&
+           m->stream->config.num_replicas <= 1 && m->old_stream != NULL && m->old_stream->group.has_desired &&
+           group_learner(&m->old_stream->group, self, true) && !group_learner(&m->stream->group, self, true);
+}
+
 bool js_holder_has_left_group(const struct js_clustered *c, const struct stream_assignment *s)
 {
     char dir[DISK_PATH_MAX];
@@ -209,15 +219,42 @@ void js_holder_note(struct js_clustered *c, const struct meta_change *m)
         return;
     if (returns_after_rollback(c, m))
         set_mark_durably(c, m->stream, MARK_AWAY);
+    if (has_ended_its_fetch(c, m))
+        js_cluster_raise_generation(c->node->cluster, true);
     if (!has_only_copy(c, m->stream))
         return;
     if (js_holder_accepts_loss(c, m->stream))
         js_stored_set_mark(c, m->stream, MARK_PARTIAL, false);
-    else if (has_skipped_its_fetch(c, m))
+    else if (has_skipped_its_fetch(c, m) ||
+             (js_cluster_is_outdated(c->node->cluster) && !js_stored_is_reviewed(c)))
         set_mark_durably(c, m->stream, MARK_PARTIAL);
     if (js_stored_is_current(c) && c->holder->timer.slot == 0 &&
         (is_recorded_holder(c, m->stream) || may_be_away(c, m->stream)))
         js_node_arm(c->node, &c->holder->timer, SOON, js_holder_report, c);
+}
+
+static bool is_at_risk(const struct js_clustered *c, const struct asset_stream *s)
+{
+    return has_only_copy(c, s->now) && !js_holder_accepts_loss(c, s->now);
+}
+
+void js_holder_review_outdated(void *clustered)
+{
+    struct js_clustered *c = clustered;
+    if (c->ended || !js_cluster_is_outdated(c->node->cluster) || !js_stored_is_current(c) || c->staging ||
+        c->failed)
+        return;
+    for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
+        if (is_at_risk(c, w.stream))
+            js_stored_set_mark(c, w.stream->now, MARK_PARTIAL, true);
+    }
+    js_stored_sync_marks(c);
+    for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
+        if (is_at_risk(c, w.stream) && js_node_hosted(c->node, w.stream->account, w.stream->name) != NULL)
+            js_clustered_run_again(c, w.stream);
+    }
+    if (!stream_marks_at_risk(c->node->stream_marks))
+        js_cluster_accept_generation(c->node->cluster);
 }
 
 /* The storage writes meta.inf only after the creation is durable, so the mark needs no fsync. */

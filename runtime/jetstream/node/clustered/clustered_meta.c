@@ -3,6 +3,7 @@
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_deferred.h"
 #include "jetstream/node/clustered/clustered_deleted.h"
+#include "jetstream/node/clustered/clustered_holder.h"
 #include "jetstream/node/clustered/clustered_leaving.h"
 #include "jetstream/node/clustered/clustered_marks.h"
 #include "jetstream/node/clustered/clustered_run.h"
@@ -554,6 +555,7 @@ const struct js_meta_upper js_clustered_upper = {
     .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused},
     .peers_changed = js_clustered_wake_deferred,
     .has_compared = has_compared,
+    .review_outdated = js_holder_review_outdated,
     .begin_again = begin_table_rebuild,
     .oldest_stream = oldest_stream,
     .kept_out_changed = js_clustered_exclusion_changed};

@@ -97,14 +97,13 @@ static struct copy_verdict judge_stored(const struct copy_evidence *e)
 /* Decides whether the stream must stay offline, because its only or newest data is not on this volume. */
 static struct copy_verdict judge_volume(const struct copy_evidence *e)
 {
-    bool is_recorded =
-        e->holder != COPY_HOLDER_UNRECORDED || has_mark(e, MARK_AWAY) || has_mark(e, MARK_HELD);
+    bool is_recorded = e->holder != COPY_HOLDER_UNRECORDED || has_mark(e, MARK_AWAY) ||
+                       has_mark(e, MARK_HELD) || has_mark(e, MARK_PARTIAL);
     if (e->holder == COPY_SHARED || !is_recorded)
         return run;
     if (e->state != COPY_OPEN && e->has_directory != COPY_YES)
         return offline(e->has_directory == COPY_NO ? COPY_MISSING : COPY_UNSEEN);
-    bool is_partial = e->holder == COPY_HOLDER_THIS_VOLUME && has_mark(e, MARK_PARTIAL);
-    return is_partial || e->holder == COPY_HOLDER_OTHER_VOLUME ? offline(COPY_OUTDATED) : run;
+    return has_mark(e, MARK_PARTIAL) || e->holder == COPY_HOLDER_OTHER_VOLUME ? offline(COPY_OUTDATED) : run;
 }
 
 bool copy_lacks_backup(const struct copy_evidence *e)

@@ -12,6 +12,7 @@
  *   hosted_consumer.c    a consumer that delivers    consumer_replica.c    its replica (consumer_replica.h)
  *   consumer_instance.c  its store                   stored_consumers.c    those of a start or a backup
  *   early_pulls.c        pulls ahead of interest     kept_states.c         states of a reopened replica
+ *   inventory.c          the list of durable consumers (inventory.h)
  *   confirm.c            replies after an fsync      hosted_dead_letter.c  dead letters and redrives
  *   verdict.c            its problems, for its info
  *

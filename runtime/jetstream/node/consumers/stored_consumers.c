@@ -2,6 +2,7 @@
 #include "jetstream/directory/stored.h"
 #include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
+#include "jetstream/node/consumers/inventory.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/policy.h"
 
@@ -44,6 +45,8 @@ bool found_consumer_note_state(struct found_consumer *c, const struct consumer_s
 bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
+    if (h->restored != NULL)
+        hosted_inventory_clear(h, true);
     for (; c != NULL; c = c->next) {
         struct hosted_consumer *opened =
             hosted_consumer_start(h, c->name, &c->config, c->created, &(struct consumer_origin){0}, why);
@@ -57,6 +60,7 @@ bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, st
         }
         if (opened != NULL)
             hosted_states_forget(h, c->name);
+        hosted_inventory_add(h, c->name);
         if (opened != NULL && opened->engine != NULL)
             rewind_if_ahead_of_stream(h, opened->engine);
         if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL &&

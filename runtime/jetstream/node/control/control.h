@@ -7,6 +7,7 @@
  *   slow_open.c      stores that a job opens      removal.c           removal of files (removal.h)
  *   preload.c        groups that a job opens      set_aside_watch.c   what is set aside (removal.h)
  *   refill.c         a backup into memory         replica_handover.c  a planned change of leader
+ *   dormancy.c       streams of an account without JetStream (dormancy.h)
  *   review.c         yielding and balancing leadership
  *   stranded.c       consumers that leave a replica which gets no messages
  *
@@ -50,6 +51,7 @@ struct stream_control {
     bool keeps_store; /* Closing the stream passes its store to its dormant record. */
 
     /* These fields belong to the stream's turns. */
+    uint64_t noted_last;     /* The last sequence at the previous turn of a member's R1 file stream. */
     struct long_task upkeep; /* Is queued while the store has a maintenance backlog. */
     uint8_t prefetched;      /* The number of queued messages that the last prefetch covers. */
     bool receiver_full;      /* A direct get met backpressure, so the turn that repeats it is delayed. */

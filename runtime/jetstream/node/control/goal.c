@@ -2,6 +2,7 @@
 
 #include "base/log_fields.h"
 #include "jetstream/node/consumers/consumer_replica.h"
+#include "jetstream/node/consumers/inventory.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/control/removal.h"
@@ -228,6 +229,8 @@ static bool regroup_stream(const struct js_goal *g)
     bool leaves = h->replica != NULL;
     if (leaves && !replica_release(h))
         return false;
+    if (leaves) /* The group's messages are on other servers too. */
+        h->control->noted_last = hosted_store_state(h).last;
     for (size_t i = 0; leaves && i < h->consumers.hosted.count;
          i++) /* The consumers may have left their Raft groups before the stream did. */
         rewind_to_stream(h, h->consumers.hosted.items[i].value);
@@ -457,6 +460,7 @@ static void consumer_created_durably(struct net_task *task, struct net_loop *l)
         return;
     const struct hosted_consumer *c = hosted_consumer_find(g->stream, g->consumer);
     if (g->rc == STORE_OK || c == NULL || c->replica != NULL || consumer_created(c->engine) != g->created) {
+        hosted_inventory_add(g->stream, g->consumer);
         finish_goal(g, JS_GOAL_OPENED); /* A later goal may have dealt with the consumer. */
         return;
     }

@@ -6,6 +6,7 @@
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/directory/reseal.h"
 #include "jetstream/node/consumers/consumer_replica.h"
+#include "jetstream/node/consumers/inventory.h"
 #include "jetstream/node/control/control.h"
 #include "store/storage_hold.h"
 
@@ -65,7 +66,7 @@ static enum store_rc delete_account(struct js_node *n, slice account)
 static bool path_of(const struct js_node *n, const struct js_removal *r, char path[DISK_PATH_MAX])
 {
     if (r->group.len == 0)
-        return root_asset_path(&n->root, &r->name, path);
+        return root_asset_path(&n->root, &r->name, path) && !root_belongs_to_twin(&n->root, &r->name);
     return root_is_name(r->group) && !slice_eq_str(r->group, "_meta_") &&
            root_path(&n->root, path, "%.*s/_js_/%.*s", ROOT_TEXT(n->options.system_account),
                      ROOT_TEXT(r->group));
@@ -89,11 +90,16 @@ static enum store_rc delete_consumer(struct js_node *n, const struct js_removal 
     struct hosted_consumer *c = hosted_consumer_find(r->hosted, r->name.consumer);
     enum store_rc rc = STORE_OK;
     assert(js_removal_deletes(r->why));
+    struct storage_port *port = r->hosted->shard->host.port;
+    storage_plug(port); /* The entry and the directory then go in one group commit. */
+    if (c != NULL)
+        hosted_inventory_remove(r->hosted, r->name.consumer);
     if (replica != NULL)
         consumer_replica_close(replica, true);
     else if (c != NULL)
         rc = hosted_consumer_close(c, CONSUMER_DELETED);
-    else
+    storage_unplug(port);
+    if (replica == NULL && c == NULL)
         return rc;
     log_at(n->options.log, rc == STORE_OK ? LOG_DBG : LOG_ERR,
            "JetStream deletes consumer '%.*s > %.*s > %.*s', because %s%s%s", ROOT_TEXT(r->name.account),

@@ -44,6 +44,9 @@ static bool subscribe(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     assert(g->step == STREAM_GOAL_SUBSCRIBE && h->engine == NULL);
+    const struct asset_name name = {h->account->name, slice_str(h->name), SLICE_EMPTY};
+    if (g->config->storage == STORE_FILE && root_belongs_to_twin(&g->shard->node->root, &name))
+        return js_fail_text(&g->failure, JS_ERR_STREAM_STORE_FAILED, "%s", ROOT_TWIN_TEXT);
     js_dormancy_end(g);
     if (g->replica != NULL) {
         h->replica = replica_new(h, g->replica, &stream_handover_ops);

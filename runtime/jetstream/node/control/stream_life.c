@@ -3,6 +3,7 @@
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/consumers/consumer_replica.h"
+#include "jetstream/node/consumers/inventory.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -184,6 +185,7 @@ bool hosted_stream_open(struct hosted_stream *h, const struct stream_config *c, 
     stream_open(h->engine, store, js_shard_now(h->shard));
     hosted_stream_set_state(h, HOSTED_STREAM_OPEN);
     js_quota_count(h, true);
+    h->control->noted_last = hosted_store_state(h).last;
     hosted_stream_wake(h);
     return h->replica == NULL || hosted_stream_subscribe(h) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
@@ -256,6 +258,8 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     if (destroy && hosted_stream_is_open(h) && h->dir != NULL && h->shard->node->clustered == NULL)
         known_streams_remove_later(&h->shard->node->root, h->shard->host.port, h->account->name,
                                    slice_str(h->name), h->shard->node->options.log);
+    if (destroy && hosted_stream_is_open(h))
+        hosted_inventory_clear(h, false);
     while (h->consumers.replicas != NULL)
         consumer_replica_close(h->consumers.replicas, destroy);
     while (h->consumers.hosted.count > 0)

@@ -42,6 +42,26 @@ static void reply_for_consumers(const struct hosted_stream *h)
         consumer_replica_reply(r);
 }
 
+static void raise_generation(struct js_account *a, slice stream, const struct js_args *none)
+{
+    (void)stream;
+    (void)none;
+    js_cluster_raise_generation(a->node->cluster, false);
+}
+
+/* Lets the cluster know that earlier snapshots of this volume lack messages which no other server has. */
+static void note_only_messages(struct hosted_stream *h)
+{
+    struct js_cluster *cluster = h->shard->node->cluster;
+    if (cluster == NULL || h->replica != NULL || h->dir == NULL || !hosted_stream_is_open(h))
+        return;
+    uint64_t last = hosted_store_state(h).last;
+    if (last > h->control->noted_last && js_cluster_note_message(cluster))
+        (void)js_call_api(h->js_account, h->name, raise_generation,
+                          (struct js_args){0}); /* or the next tick */
+    h->control->noted_last = last;
+}
+
 void hosted_stream_run(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
@@ -65,6 +85,7 @@ void hosted_stream_run(struct hosted_stream *h)
         hosted_latency_check(h);
     hosted_queues_turn(h, now);
     hosted_checkpoint_turn(h, now);
+    note_only_messages(h);
     if (hosted_stream_leads(h))
         hosted_source_turn(h, now);
     js_goals_reply(h);

@@ -387,7 +387,9 @@ static bool check_store(struct js_waiter *w)
 {
     enum js_task_kind kind = w->task->kind;
     enum store_rc rc = stream_read_error(w->stream->engine);
-    return rc == STORE_OK || (kind != JS_STREAM_INFO && kind != JS_STREAM_SNAPSHOT && kind != JS_MSG_GET) ||
+    return rc == STORE_OK ||
+           (kind != JS_STREAM_INFO && kind != JS_CONSUMER_INFO && kind != JS_STREAM_SNAPSHOT &&
+            kind != JS_MSG_GET) ||
            js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
 }
 

@@ -4,7 +4,7 @@
  *   hosted_source.c      mirrors and sources              quota.c        limits on bytes
  *   hosted_checkpoint.c  ids.db, sched.db, sources.db     redrive.c      redriven messages
  *   hosted_mqtt.c        the queues of MQTT sessions      plain_data.c   warnings of readable data
- *   hosted_latency.c     the time until an ack
+ *   hosted_latency.c     the time until an ack            dormant.c      what waits for JetStream
  *
  * Owner thread: the stream's loop, unless a comment names another.
  *

@@ -2,6 +2,7 @@
 #include "base/log_fields.h"
 #include "jetstream/catalog/restored_consumer.h"
 #include "jetstream/directory/account_dirs.h"
+#include "jetstream/directory/known_consumers.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
@@ -28,6 +29,9 @@ struct js_loader {
     bool unreadable;
     /* An allocation for the stream or one of its consumers has failed, so the load is retried. */
     bool no_memory;
+    /* The name of the stream's missing consumer, "*" for several, or empty. */
+    char missing[JS_NAME_MAX + 1];
+    struct meta_stream *stream;        /* whose missing consumers are being added */
     char unsupported[JS_NAME_MAX + 1]; /* The name of a consumer that this release cannot run, or empty. */
 };
 
@@ -43,7 +47,8 @@ struct recovery {
     struct js_node *node;
     struct js_account *account;
     char name[JS_NAME_MAX + 1];
-    bool complete; /* all its consumers could be read */
+    char missing[JS_NAME_MAX + 1]; /* as in struct js_loader */
+    bool complete;                 /* all its consumers could be read */
     bool unreadable, failed;
     int64_t begun;
 };
@@ -197,6 +202,8 @@ static void stream_opened(struct js_goal *g, enum js_goal_result result)
         log_restored(t);
     if (result == JS_GOAL_OPENED && t->unreadable)
         stream_note_unopened(g->stream->engine, SLICE_LIT("*"));
+    if (result == JS_GOAL_OPENED && t->missing[0] != '\0')
+        stream_note_unopened(g->stream->engine, slice_str(t->missing));
     if (result == JS_GOAL_OPENED && t->complete) /* An unreadable consumer may need any message. */
         stream_check_interest(g->stream->engine);
     stream_config_free(&t->start.config);
@@ -401,7 +408,8 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
     t->start.goal =
         (struct js_goal){.stream = h, .created = m->created, .consumers = consumers, .opened = stream_opened};
     snprintf(t->name, sizeof t->name, "%s", h->name);
-    t->complete = !l->incomplete;
+    t->complete = !l->incomplete && l->missing[0] == '\0';
+    memcpy(t->missing, l->missing, sizeof t->missing);
     t->unreadable = l->unreadable;
     l->node->opening++;
     set_opening(l->account, m->name, true);
@@ -425,6 +433,28 @@ static void remove_if_empty(struct js_account *a, const char *name, const char *
         log_wrn(a->node->options.log, "  Removed the empty stream directory \"%s\"", dir);
     if (rc == 0 || (rc == -EBUSY && storage_is_emptied(disk, dir)))
         js_load_mark_recovered(a, slice_str(name));
+}
+
+/* Puts a consumer whose directory is gone into the catalog as offline, so that no client creates it again and
+ * starts over without notice. */
+static void add_missing_consumer(void *loader, slice name)
+{
+    struct js_loader *l = loader;
+    const struct consumer_config named = {.name = name, .durable_name = name};
+    struct consumer_config config;
+    if (meta_consumer(l->stream, name) != NULL)
+        return;
+    log_about(l->node->options.log, LOG_WRN, log_consumer(l->account->account->name, l->stream->name, name),
+              "JetStream consumer '%.*s > %.*s > %.*s' is missing: its directory is gone, and no delete is "
+              "recorded. "
+              "Bring the directory back and restart, or delete the consumer",
+              LOG_SLICE(l->account->account->name), LOG_SLICE(l->stream->name), LOG_SLICE(name));
+    snprintf(l->missing, sizeof l->missing, "%.*s", ROOT_TEXT(l->missing[0] == '\0' ? name : SLICE_LIT("*")));
+    if (consumer_config_copy(&config, &named) &&
+        meta_consumer_load(l->stream, name, &config, l->stream->created, JS_STREAM_MISSING_TEXT) != NULL)
+        return;
+    consumer_config_free(&config);
+    l->no_memory = true;
 }
 
 /* Moves the dormant consumers of the stream to the list and into the catalog, and returns the list. */
@@ -455,6 +485,7 @@ static void load_dormant_streams(struct js_loader *l)
                                     ? meta_stream_load(shown, &config, d->created, NULL)
                                     : NULL;
         l->no_memory = l->incomplete = l->unreadable = false;
+        l->missing[0] = '\0';
         if (m != NULL) {
             recovery(l, m, add_dormant_consumers(l, m, NULL));
         } else {
@@ -505,6 +536,11 @@ static void read_stream(struct js_loader *l, const char *name)
         js_load_mark_recovered(l->account, slice_str(name));
         return;
     }
+    l->stream = m;
+    l->missing[0] = '\0';
+    known_consumers_each_missing(&n->root,
+                                 &(struct asset_name){l->account->account->name, m->name, SLICE_EMPTY},
+                                 m->created, add_missing_consumer, l);
     recovery(l, m, add_dormant_consumers(l, m, consumers));
 }
 

@@ -1,5 +1,7 @@
 /* Sends the tasks of the API to their streams, and replies with their results (requests.h). */
 #include "jetstream/node/backup/backup.h"
+#include "jetstream/directory/known_consumers.h"
+#include "jetstream/directory/known_streams.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
@@ -26,8 +28,25 @@ size_t js_task_room(void)
     return sizeof(struct js_goal);
 }
 
+/* Completes the delete of a consumer that was not open, if that is because its directory is missing. */
+static void forget_missing_consumer(struct js_goal *g)
+{
+    const struct js_node *n = g->account->node;
+    const struct asset_name name = {g->account->account->name, g->name, g->consumer};
+    const struct meta_stream *s = js_node_listed(n, name.account, name.stream);
+    if (s == NULL || !known_consumers_is_missing(&n->root, &name, s->created))
+        return;
+    enum store_rc rc = known_consumers_remove(&n->root, &name, s->created, true);
+    if (rc == STORE_OK)
+        g->result = JS_GOAL_ENDED;
+    else
+        js_fail_text(&g->failure, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
+}
+
 static void on_delete_finished(struct js_goal *g)
 {
+    if (g->result == JS_GOAL_ABSENT && g->consumer.len > 0)
+        forget_missing_consumer(g);
     const struct js_task_result result = {.failure = g->result == JS_GOAL_ENDED ? NULL : &g->failure,
                                           .elsewhere = g->result == JS_GOAL_INTERRUPTED};
     js_api_done(g->ctx, &result, js_node_wall(g->account->node));
@@ -76,6 +95,38 @@ static void start_restore(struct js_account *a, struct js_task *t)
     free(subject.ptr);
 }
 
+/* Returns true if a new stream would be encrypted with a key that opens no stored stream. A member does not
+ * start with such a key. */
+static bool would_use_unknown_key(const struct js_node *n)
+{
+    const struct js_account *a = n->accounts;
+    while (a != NULL && a->unrecovered == NULL)
+        a = a->next;
+    return a != NULL && owner_key_is_unknown(&n->root);
+}
+
+/* Returns false with the failure if a new stream would hide one that the server could not recover. */
+static bool may_create_stream(const struct js_account *a, const struct js_task *t, struct js_failure *why)
+{
+    char dir[DISK_PATH_MAX];
+    const struct store_root *r = &a->node->root;
+    bool has_files = t->stream_config.storage == STORE_FILE;
+    if (js_load_has_failed(a, t->stream)) {
+        if (root_asset_path(r, &(struct asset_name){t->account, t->stream, SLICE_EMPTY}, dir) &&
+            root_lacks(r, dir))
+            return js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON, "%s",
+                                JS_STREAM_MISSING_TEXT
+                                ". Bring that back and restart, or restore or delete the stream");
+        if (!has_files)
+            return js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON, "%s",
+                                "a file stream of that name could not be recovered");
+    }
+    return !has_files || !would_use_unknown_key(a->node) ||
+           js_fail_text(
+               why, JS_ERR_STREAM_STORE_FAILED, "%s",
+               "jetstream.key opens none of the stored streams: correct the key, or delete those streams");
+}
+
 /* Posts the goal of a creation or an update, which takes the waiter. Returns false with the waiter's failure.
  */
 static bool post_goal(struct js_account *a, struct js_waiter *w)
@@ -85,6 +136,8 @@ static bool post_goal(struct js_account *a, struct js_waiter *w)
         return js_fail_text(&w->failure,
                             t->consumer.len > 0 ? JS_ERR_CONSUMER_STORE_FAILED : JS_ERR_STREAM_STORE_FAILED,
                             "%s", "the files of its deleted predecessor cannot be removed");
+    if (t->kind == JS_STREAM_CREATE && w->with.restore == NULL && !may_create_stream(a, t, &w->failure))
+        return false;
     bool lacks_consumers = false;
     if (t->kind == JS_STREAM_CREATE && w->with.restore == NULL &&
         !js_load_for_create(a, t->stream, &w->with.consumers, &lacks_consumers))

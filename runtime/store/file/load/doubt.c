@@ -33,7 +33,7 @@ void doubt_synced(struct file_store *fs, uint32_t block, int rc)
     if (rc < 0) /* A full disk may have prevented the marker before. The caller reports the fsync's error. */
         (void)doubt_mark(fs, block);
     /* After an earlier failed fsync, this success may prove nothing. */
-    else if (!storage_suspect(fs->host.port, fs->dir, &suspect))
+    else if (!storage_suspect(fs->host.port, fs->dir, &suspect) && !seqset_has(&fs->unrenewed, block))
         doubt_clear(fs, block);
 }
 

@@ -420,10 +420,11 @@ struct file_store {
     unsigned failures;          /* The number of failed writes that caused a rollback. */
     bool meta_in_doubt;         /* a write of meta.inf has failed, and the journal may still hold it */
     bool closed;
-    bool hidden;        /* The store's directory was renamed, and is being removed. */
-    bool index_stale;   /* something changed since index.db was written */
-    bool lacks_marker;  /* doubt_mark has warned */
-    bool index_on_disk; /* there may be an index.db */
+    bool hidden;             /* The store's directory was renamed, and is being removed. */
+    bool index_stale;        /* something changed since index.db was written */
+    struct seqset unrenewed; /* the blocks in doubt that a start could not copy on a full disk */
+    bool lacks_marker;       /* doubt_mark has warned */
+    bool index_on_disk;      /* there may be an index.db */
     /* The blocks' `ttls` tell which blocks have no message with a TTL (index.db version 2 and later). */
     bool ttl_counts_known;
     bool quiet;       /* A recovery is running, so no hooks are called. */

@@ -17,13 +17,16 @@ void fs_note_failure(struct file_store *fs, enum store_rc rc, size_t refused)
 
 bool store_has_headroom(struct store *s, uint64_t bytes)
 {
-    return s->kind != STORE_FILE || storage_has_headroom(storage_of(fs_of(store_local(s))->host.port), bytes);
+    const struct file_store *fs = fs_of(store_local(s));
+    return s->kind != STORE_FILE ||
+           (fs->unrenewed.count == 0 && storage_has_headroom(storage_of(fs->host.port), bytes));
 }
 
 bool store_has_room(struct store *s, uint64_t bytes)
 {
     struct file_store *fs = fs_of(store_local(s));
-    if (s->kind != STORE_FILE || storage_has_room(storage_of(fs->host.port), bytes))
+    if (s->kind != STORE_FILE ||
+        (fs->unrenewed.count == 0 && storage_has_room(storage_of(fs->host.port), bytes)))
         return true;
     if (fs->unadmitted == 0)
         fs_log(fs, 3, "New messages are refused: %s", store_rc_text(STORE_NO_SPACE));

@@ -5,17 +5,29 @@
 
 #include <errno.h>
 
-/* Replaces the block's file by a copy. A missing file is reported elsewhere. On a full disk the copy is
- * skipped, and a plain fsync must suffice. */
+/* Replaces the block's file by a copy. A missing file is reported elsewhere. On a full disk the store
+ * opens all the same, so that it can be emptied. With a sync interval no journal has the block's bytes, so
+ * the store then takes no messages until the copy is made. */
 static enum store_rc replace_block_by_copy(struct file_store *fs, uint32_t block)
 {
     enum store_rc rc = fs_renew_block(fs, block, UINT64_MAX);
-    if (files_full(rc) && fs->sync != STORE_SYNC_ALWAYS)
-        fs_log(fs, 2,
-               "Block %u cannot be copied on the full disk: if its last fsync failed, a power cut can lose "
-               "messages",
+    if (files_full(rc) && fs->sync != STORE_SYNC_ALWAYS) {
+        fs_log(fs, 2, "Block %u cannot be copied on the full disk, and its last fsync may have failed",
                block);
+        return seqset_insert(&fs->unrenewed, block) ? STORE_OK : STORE_NO_MEMORY;
+    }
     return rc == STORE_NOT_FOUND || files_full(rc) ? STORE_OK : rc;
+}
+
+void doubt_renew_rest(struct file_store *fs)
+{
+    while (fs->unrenewed.count > 0 && !fs_is_busy(fs) && storage_has_room(storage_of(fs->host.port), 1)) {
+        uint64_t block = seqset_min(&fs->unrenewed);
+        enum store_rc rc = fs_renew_block(fs, (uint32_t)block, UINT64_MAX);
+        if (rc != STORE_OK && rc != STORE_NOT_FOUND)
+            return;
+        (void)seqset_remove(&fs->unrenewed, block);
+    }
 }
 
 enum store_rc doubt_renew_marked(struct file_store *fs, const struct files_list *l)

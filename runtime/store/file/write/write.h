@@ -125,6 +125,8 @@ enum store_rc fs_renew_block(struct file_store *, uint32_t number, uint64_t size
 /* Calls fs_renew_block for all blocks whose background fsync has failed. It does nothing while a job is in
  * flight. */
 enum store_rc fs_renew_suspects(struct file_store *);
+/* Copies the blocks that the start could not copy, if the disk has room now. */
+void doubt_renew_rest(struct file_store *);
 /* Waits until the store has no job in flight. */
 enum store_rc fs_wait_idle(struct file_store *);
 /* Rolls back an operation that has failed halfway. As after a failed write, all changes that are not durable

@@ -1,0 +1,42 @@
+#include "jetstream/node/consumers/inventory.h"
+
+#include "jetstream/directory/known_consumers.h"
+#include "jetstream/node/consumers/hosted_consumer.h"
+#include "jetstream/stream/policy.h"
+
+static bool has_inventory(const struct hosted_stream *h)
+{
+    return h->shard->node->clustered == NULL && h->dir != NULL;
+}
+
+static struct asset_name name_of(const struct hosted_stream *h, slice consumer)
+{
+    return (struct asset_name){h->account->name, slice_str(h->name), consumer};
+}
+
+void hosted_inventory_add(const struct hosted_stream *h, slice consumer)
+{
+    const struct hosted_consumer *c = has_inventory(h) ? hosted_consumer_find(h, consumer) : NULL;
+    const struct consumer_config *config = c != NULL && c->engine != NULL ? consumer_config(c->engine) : NULL;
+    const struct asset_name name = name_of(h, consumer);
+    if (config != NULL && config->durable_name.len > 0 && !config->mem_storage && !config->direct &&
+        consumer_store_is_created(c->instance.state))
+        known_consumers_add(&h->shard->node->root, &name, stream_created(h->engine));
+}
+
+void hosted_inventory_remove(const struct hosted_stream *h, slice consumer)
+{
+    const struct asset_name name = name_of(h, consumer);
+    if (has_inventory(h))
+        known_consumers_remove_later(&h->shard->node->root, h->shard->host.port, &name,
+                                     stream_created(h->engine));
+}
+
+/* A restored stream may have the creation time of its predecessor, so only that removal has to be durable. An
+ * entry that stays is reported, and can be deleted then. */
+void hosted_inventory_clear(const struct hosted_stream *h, bool is_restored)
+{
+    const struct asset_name name = name_of(h, SLICE_EMPTY);
+    if (has_inventory(h))
+        (void)known_consumers_remove(&h->shard->node->root, &name, stream_created(h->engine), is_restored);
+}

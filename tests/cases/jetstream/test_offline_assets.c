@@ -1,0 +1,191 @@
+/* A stream or consumer whose files are damaged or gone is offline, and no client is told that it is missing.
+ */
+#include "sim/json_edit.h"
+#include "sim/rig_consumers.h"
+#include "sim/sim_disk.h"
+#include "sim/volume_snapshot.h"
+#include "store/files.h"
+#include "unit.h"
+
+#define API "$JS.API."
+
+static struct cluster_rig rig;
+
+static bool says(const char *subject, const char *body, const char *wanted)
+{
+    return rig_expect(&rig, 0, text_of(API "%s", subject), body, wanted);
+}
+
+static bool creates(const char *name, const char *more, const char *wanted)
+{
+    return says(text_of("STREAM.CREATE.%s", name), text_of("{\"name\":\"%s\",%s}", name, more), wanted);
+}
+
+static bool creates_consumer(const char *wanted)
+{
+    return says("CONSUMER.CREATE.S.C",
+                "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"}}",
+                wanted);
+}
+
+/* Leaves the server stopped, with three messages in S, and returns its disk. */
+static struct disk *fill(const char *jetstream, const char *retention)
+{
+    rig_open(&rig, 1, 1, jetstream);
+    CU_ASSERT_FATAL(rig_create(&rig, 0, text_of("\"retention\":\"%s\"", retention)) &&
+                    creates_consumer("num_pending"));
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(rig_await(&rig, 0, "s.0", "", "\"seq\""));
+    rig_stop(&rig, 0);
+    return volume_disk(rig.servers[0]);
+}
+
+static void expect_offline(void)
+{
+    static const char *const requests[][2] = {
+        {"STREAM.INFO.S", ""},     {"STREAM.UPDATE.S", "{\"name\":\"S\"}"},
+        {"STREAM.PURGE.S", ""},    {"STREAM.MSG.GET.S", "{\"seq\":1}"},
+        {"CONSUMER.INFO.S.C", ""}, {"STREAM.CREATE.S", "{\"name\":\"S\",\"storage\":\"memory\"}"}};
+    for (size_t i = 0; i + 1 < sizeof requests / sizeof requests[0]; i++)
+        CU_ASSERT(says(requests[i][0], requests[i][1], "10194"));
+    CU_ASSERT(says(requests[5][0], requests[5][1], "\"error\"") && creates_consumer("10194"));
+}
+
+static void a_damaged_stream_is_offline(void)
+{
+    CU_ASSERT_EQUAL(files_write_plain(fill("", "limits"), RIG_STREAM_DIR "/meta.inf", SLICE_LIT("?")),
+                    STORE_OK);
+    rig_start(&rig, 0);
+    expect_offline();
+    CU_ASSERT(says("STREAM.INFO.T", "", "10059") && creates("S", "\"subjects\":[\"s.>\"]", "\"messages\":3"));
+    rig_close(&rig);
+}
+
+static void an_unreadable_stream_is_offline(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        unsigned order[RIG_SERVERS_MAX] = {0};
+        rig_open(&rig, 1, servers, "");
+        CU_ASSERT(creates("S", "\"subjects\":[\"s.>\"]", "\"state\"") &&
+                  rig_await(&rig, 0, "s.0", "", "\"seq\":1"));
+        CU_ASSERT(creates_consumer("num_pending") && (servers == 1 || rig_replicas(&rig, 0, order) == 1));
+        rig_stop(&rig, order[0]);
+        sim_disk_fail(sim_server_disk(rig.servers[order[0]]),
+                      (struct sim_disk_rule){
+                          .ops = SIM_OP(SIM_LIST), .path = RIG_STREAM_DIR "/msgs", .error = -EACCES});
+        rig_start(&rig, order[0]);
+        rig_run(&rig, 15 * RIG_SECOND);
+        CU_ASSERT(says("STREAM.INFO.S", "", "stream is offline") &&
+                  says("STREAM.PURGE.S", "", "stream is offline"));
+        CU_ASSERT(says("CONSUMER.INFO.S.C", "", "is offline"));
+        rig_close(&rig);
+    }
+}
+
+static void a_missing_stream_is_offline_until_it_is_deleted(void)
+{
+    CU_ASSERT_EQUAL(files_remove_tree(fill("", "limits"), RIG_STREAM_DIR), STORE_OK);
+    rig_start(&rig, 0);
+    expect_offline();
+    CU_ASSERT(creates("S", "\"subjects\":[\"s.>\"]", "directory is missing") &&
+              says("STREAM.DELETE.S", "", "success"));
+    CU_ASSERT(creates("S", "\"subjects\":[\"s.>\"]", "did_create") && creates_consumer("num_pending"));
+    rig_close(&rig);
+}
+
+static void a_missing_consumer_is_offline(void)
+{
+    for (unsigned returns = 0; returns < 2; returns++) {
+        struct disk *disk = fill("", "interest");
+        CU_ASSERT_EQUAL(disk_rename(disk, RIG_STREAM_DIR "/obs/C", "/data/C"), 0);
+        rig_start(&rig, 0);
+        CU_ASSERT(says("CONSUMER.INFO.S.C", "", "directory is missing") &&
+                  creates_consumer("directory is missing"));
+        CU_ASSERT(says("CONSUMER.LIST.S", "", "\"missing\":[\"C\"]") &&
+                  rig_await(&rig, 0, "s.0", "", "\"seq\":4"));
+        CU_ASSERT(returns || says("CONSUMER.DELETE.S.C", "", "\"success\":true"));
+        rig_stop(&rig, 0);
+        CU_ASSERT(!returns ||
+                  disk_rename(volume_disk(rig.servers[0]), "/data/C", RIG_STREAM_DIR "/obs/C") == 0);
+        rig_start(&rig, 0);
+        CU_ASSERT(says("CONSUMER.INFO.S.C", "", returns ? "\"num_pending\":4" : "10014"));
+        rig_close(&rig);
+    }
+}
+
+static void a_deleted_consumer_is_not_missing_after_a_power_cut(void)
+{
+    (void)fill("", "limits");
+    for (unsigned round = 0; round < 12; round++) {
+        rig_start(&rig, 0);
+        CU_ASSERT(round == 0 || says("CONSUMER.INFO.S.C", "", "10014"));
+        CU_ASSERT(creates_consumer("num_pending") &&
+                  says(round % 3 == 2 ? "STREAM.DELETE.S" : "CONSUMER.DELETE.S.C", "", "success"));
+        CU_ASSERT(creates("S", "\"subjects\":[\"s.>\"]", "\"state\""));
+        sim_server_end(rig.servers[0], SIM_END_POWER);
+    }
+    rig_close(&rig);
+}
+
+static const char *monitored_streams(void)
+{
+    return rig_request(&rig, 0, true, "$SYS.REQ.SERVER.PING.JSZ",
+                       "{\"accounts\":true,\"streams\":true,\"consumer\":true}", RIG_SECOND);
+}
+
+static void a_stream_that_cannot_be_loaded_again_reports_no_counts(void)
+{
+    (void)fill("", "limits");
+    rig_start(&rig, 0);
+    struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+    CU_ASSERT(says("CONSUMER.INFO.S.C", "", "\"num_pending\":3"));
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_LIST), .path = "*/S/msgs", .error = -EIO});
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .error = -EIO});
+    CU_ASSERT(rig_expect(&rig, 0, "s.0", "", "10077") && says("CONSUMER.INFO.S.C", "", "\"error\""));
+    CU_ASSERT(strstr(monitored_streams(), "\"name\":\"S\"") != NULL &&
+              strstr(rig.reply, "\"state\"") == NULL && strstr(rig.reply, "num_pending") == NULL);
+    sim_disk_heal(disk);
+    CU_ASSERT(rig_await(&rig, 0, API "CONSUMER.INFO.S.C", "", "\"num_pending\":3"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(monitored_streams(), "\"state\":{\"messages\":3,"));
+    rig_close(&rig);
+}
+
+static void a_mistyped_key_encrypts_no_new_stream(void)
+{
+    (void)fill("key: first", "limits");
+    rig.jetstream = "key: frist";
+    rig_start(&rig, 0);
+    CU_ASSERT(creates("T", "\"storage\":\"file\"", "jetstream.key") &&
+              creates("M", "\"storage\":\"memory\"", "did_create"));
+    CU_ASSERT(says("STREAM.DELETE.S", "", "success") && creates("T", "\"storage\":\"file\"", "did_create"));
+    rig_close(&rig);
+}
+
+/* An operator knows such a key, so `prev_key` can bring the new stream back. */
+static void a_former_key_encrypts_new_streams(void)
+{
+    static const char *const keys[] = {"key: second, prev_key: first", "key: first",
+                                       "key: second, prev_key: first"};
+    (void)fill("key: first", "limits");
+    for (unsigned i = 0; i < 3; i++) {
+        rig.jetstream = keys[i];
+        rig_start(&rig, 0);
+        CU_ASSERT(says("STREAM.INFO.S", "", i == 1 ? "10194" : "\"messages\":3"));
+        CU_ASSERT(i == 0 || (i == 1 ? creates("T", "\"storage\":\"file\"", "did_create")
+                                    : says("STREAM.INFO.T", "", "\"state\"")));
+        rig_stop(&rig, 0);
+    }
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_damaged_stream_is_offline),
+    UNIT_TEST(an_unreadable_stream_is_offline),
+    UNIT_TEST(a_missing_stream_is_offline_until_it_is_deleted),
+    UNIT_TEST(a_missing_consumer_is_offline),
+    UNIT_TEST(a_deleted_consumer_is_not_missing_after_a_power_cut),
+    UNIT_TEST(a_stream_that_cannot_be_loaded_again_reports_no_counts),
+    UNIT_TEST(a_mistyped_key_encrypts_no_new_stream),
+    UNIT_TEST(a_former_key_encrypts_new_streams),
+};
+UNIT_MAIN("offline streams and consumers", tests)
