@@ -147,7 +147,9 @@ bool targets_allow_request(struct targets_check *c, const struct message *m)
     return allowed;
 }
 
-bool targets_may_call(const struct targets_check *c, const struct targets_call *request, slice call)
+/* Returns whether `holds` is true of PREFIX + `call`, for one of the request's prefixes. */
+static bool under_a_prefix(const struct targets_check *c, const struct targets_call *request, slice call,
+                           bool (*holds)(const struct permissions *, slice pattern))
 {
     bool allowed = false;
     for (size_t i = 0; !allowed && i < sizeof request->prefixes / sizeof request->prefixes[0]; i++) {
@@ -155,17 +157,29 @@ bool targets_may_call(const struct targets_check *c, const struct targets_call *
         codec_out_put(&pattern, request->prefixes[i]);
         codec_out_put(&pattern, call);
         allowed = codec_out_ok(&pattern) && codec_subject_is_valid(codec_out_slice(&pattern)) &&
-                  permissions_publish_all(c->permissions, codec_out_slice(&pattern));
+                  holds(c->permissions, codec_out_slice(&pattern));
         free(pattern.ptr);
     }
     return allowed;
 }
 
+bool targets_may_call(const struct targets_check *c, const struct targets_call *request, slice call)
+{
+    return under_a_prefix(c, request, call, permissions_publish_all);
+}
+
+/* A deny entry that protects some streams leaves the user an administrator of the others. */
+static bool is_allowed_for_any_name(const struct permissions *p, slice pattern)
+{
+    return permissions_publish_allow_covers(p, pattern) && permissions_publish_some(p, pattern);
+}
+
 bool targets_administers(const struct targets_check *c, const struct targets_call *call)
 {
-    return (targets_may_call(c, call, SLICE_LIT(".STREAM.CREATE.*")) &&
-            targets_may_call(c, call, SLICE_LIT(".STREAM.UPDATE.*"))) ||
-           (call->kind == TARGETS_CALL_RESTORE && targets_may_call(c, call, SLICE_LIT(".STREAM.RESTORE.*")));
+    return (under_a_prefix(c, call, SLICE_LIT(".STREAM.CREATE.*"), is_allowed_for_any_name) &&
+            under_a_prefix(c, call, SLICE_LIT(".STREAM.UPDATE.*"), is_allowed_for_any_name)) ||
+           (call->kind == TARGETS_CALL_RESTORE &&
+            under_a_prefix(c, call, SLICE_LIT(".STREAM.RESTORE.*"), is_allowed_for_any_name));
 }
 
 static bool is_no_pull(void *ctx, slice subject)

@@ -24,6 +24,9 @@ struct judge {
     slice account;
     slice stream;     /* the name in the configuration */
     bool administers; /* The user may create and update streams of every name. */
+    /* The user has no way to the stream's messages, so it declares the stream for others. A republish would
+     * be such a way. */
+    bool is_blind, republishes, adds_republish;
     struct stream_config present;
     bool has_asked_catalog;
     size_t comparisons;
@@ -221,7 +224,8 @@ static bool may_capture(const struct judge *j, const struct effect *e)
 {
     if (e->origin == NULL && is_own_subject(j->stream, e->subject))
         return !e->renames || targets_may_see(j->check, e->setting, e->subject, true);
-    return targets_may_read(j->check, e->setting, e->subject, e->renames, j->administers);
+    return targets_may_read(j->check, e->setting, e->subject, e->renames,
+                            j->administers || (j->is_blind && !j->republishes && e->origin == NULL));
 }
 
 static bool may_deliver(const struct judge *j, const struct effect *e, bool is_exempt)
@@ -304,7 +308,37 @@ static bool allows(void *judge, const struct effect *e)
 {
     struct judge *j = judge;
     const enum targets_level level = level_for(j->check, e->kind);
-    return level == TARGETS_UNCHECKED || may_cause(j, e) || (level == TARGETS_DEFAULT && is_present(j, e));
+    const bool opens = e->kind == EFFECT_CAPTURE && j->is_blind && j->adds_republish;
+    return level == TARGETS_UNCHECKED || may_cause(j, e) ||
+           (level == TARGETS_DEFAULT && !opens && is_present(j, e));
+}
+
+/* Returns whether no request that the user may send, under any domain, yields a message of the stream. */
+static bool cannot_read_stream(const struct judge *j)
+{
+    static const char *const calls[] = {"STREAM.MSG.GET",  "STREAM.SNAPSHOT",         "DIRECT.GET",
+                                        "CONSUMER.CREATE", "CONSUMER.DURABLE.CREATE", "CONSUMER.MSG.NEXT"};
+    const slice prefixes[] = {SLICE_LIT("$JS.API"), SLICE_LIT("$JS.*.API"), j->call->prefixes[0],
+                              j->call->prefixes[1]};
+    bool can = false;
+    for (size_t p = 0; !can && p < sizeof prefixes / sizeof prefixes[0]; p++) {
+        for (size_t i = 0; !can && prefixes[p].len > 0 && i < 2 * (sizeof calls / sizeof calls[0]); i++) {
+            struct codec_out way = js_format("%.*s.%s.%.*s%s", LOG_SLICE(prefixes[p]), calls[i / 2],
+                                             LOG_SLICE(j->call->stream), i % 2 == 0 ? "" : ".>");
+            can =
+                !codec_out_ok(&way) || permissions_publish_some(j->check->permissions, codec_out_slice(&way));
+            free(way.ptr);
+        }
+    }
+    return !can;
+}
+
+static bool note_republish(void *judge, const struct effect *e)
+{
+    struct judge *j = judge;
+    j->republishes |= e->kind == EFFECT_PUBLISH;
+    j->adds_republish |= e->kind == EFFECT_PUBLISH && !is_present(j, e);
+    return true;
 }
 
 /* ---- requests ---- */
@@ -384,6 +418,11 @@ static bool allows_body(struct judge *j, union request_body *b, slice subject)
     if (b->stream.name.len == 0)
         b->stream.name = j->call->stream;
     j->stream = b->stream.name; /* The API refuses any other name than that of the subject. */
+    /* A backup can bring consumers that deliver to the user. */
+    j->is_blind = j->call->kind == TARGETS_CALL_STREAM && j->check->reads == TARGETS_DEFAULT &&
+                  !j->administers && cannot_read_stream(j);
+    if (j->is_blind)
+        (void)stream_effects(&b->stream, note_republish, j); /* It never ends the list. */
     return (j->call->kind != TARGETS_CALL_RESTORE || may_restore(j, subject)) &&
            stream_effects(&b->stream, allows, j);
 }

@@ -162,9 +162,39 @@ static void test_only_deny_entries_hold_an_administrator(void)
     };
     play("publish {allow: '$JS.API.>', deny: [door, '$SYS.>', '$JS.API.CONSUMER.*.JOBS', "
          "'$JS.API.CONSUMER.*.JOBS.>',"
-         "  '$JS.API.CONSUMER.DURABLE.CREATE.JOBS.*']}\n"
+         "  '$JS.API.CONSUMER.DURABLE.CREATE.JOBS.*', '$JS.API.STREAM.UPDATE.JOBS']}\n"
          "subscribe {allow: '_INBOX.>', deny: ['$SYS.>', 'hr.stock.*']}",
          rows, COUNT(rows));
+}
+
+static void test_a_user_who_cannot_read_a_stream_declares_it_for_others(void)
+{
+#define TO_TEAM ",'republish':{'src':'>','dest':'team.>'}"
+#define DECLARES(more)                                                                    \
+    "publish: ['team.>', '$JS.API.STREAM.CREATE.S', '$JS.API.STREAM.UPDATE.S'" more "]\n" \
+    "subscribe {allow: ['team.>', '_INBOX.>'], deny: news.secret}"
+    static const struct row rows[] = {
+        {STREAM("'subjects':['pay.>']"), USUAL, NULL},
+        {STREAM("'subjects':['pay.>']" TO_TEAM), OFF, "(stream subject 'pay.>')"},
+        {STREAM("'subjects':['news.*']"), OFF, "deny entry 'news.secret'"},
+        {STREAM("'subjects':['_INBOX_other.>']"), OFF, "it includes inboxes"},
+        {STREAM("'sources':[{'name':'HR'}]"), OFF, "(origin 'HR')"}};
+    static const struct row refused = {STREAM("'subjects':['pay.>']"), OFF, "(stream subject 'pay.>')"};
+    static const char *const readers[] = {DECLARES(", '$JS.API.STREAM.MSG.GET.S'"),
+                                          DECLARES(", '$JS.API.DIRECT.GET.S.pay.a'"),
+                                          DECLARES(", '$JS.API.CONSUMER.CREATE.*.c'"),
+                                          DECLARES(", '$JS.hub.API.STREAM.SNAPSHOT.S'"),
+                                          DECLARES(", '$JS.API.CONSUMER.MSG.NEXT.S.work'"),
+                                          DECLARES(", '$JS.API.CONSUMER.DURABLE.CREATE.S.c'")};
+    play(DECLARES(""), rows, COUNT(rows));
+    for (size_t i = 0; i < COUNT(readers); i++)
+        play(readers[i], &refused, 1);
+
+    start(config_with(DEFAULT, DECLARES("")));
+    struct sim_client *c = log_in("u");
+    add_stream(c, "S", ",'subjects':['pay.>']");
+    CU_ASSERT(has(api(c, "STREAM.UPDATE.S", "{'name':'S','subjects':['pay.>']" TO_TEAM "}"), REFUSED));
+    end();
 }
 
 static void test_a_backup_user_restores_any_stream(void)
@@ -449,6 +479,7 @@ static void test_a_leaf_user_administers_under_the_domain(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_team_configures_only_what_it_may_do),
     UNIT_TEST(test_only_deny_entries_hold_an_administrator),
+    UNIT_TEST(test_a_user_who_cannot_read_a_stream_declares_it_for_others),
     UNIT_TEST(test_a_backup_user_restores_any_stream),
     UNIT_TEST(test_grants_stay_strict),
     UNIT_TEST(test_an_update_is_judged_by_what_it_adds),
