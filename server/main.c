@@ -410,7 +410,8 @@ static void print_safe_defaults(const struct options *o, bool advises)
                 on ? "sets" : "would set", key, on ? "" : ", but the file turns it off");
     if (advises && newer != NULL)
         fprintf(stderr,
-                "nats-server: advice: some safer behaviours are off for compatibility: set safe_defaults: "
+                "nats-server: advice: the stricter policies are off: if your setup allows them, set "
+                "safe_defaults: "
                 "\"%s\"\n",
                 newer);
 }

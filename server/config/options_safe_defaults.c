@@ -1,4 +1,4 @@
-/* `safe_defaults`: one key that turns on the safer behaviours that are off only for compatibility. */
+/* `safe_defaults`: one key that turns on the stricter policies of a release. */
 #include "server/config/options_read_private.h"
 
 enum release { RELEASE_0_6_0 };
