@@ -282,6 +282,17 @@ static __attribute__((noinline)) bool check_targets(struct client *c, const stru
                                                        .data = slice_from(payload, pub->hdr_size)});
 }
 
+/* Returns whether the reply subject is the inbox of a user who may receive nothing. Its library names one all
+ * the same, so the message passes without it. */
+static __attribute__((noinline)) bool has_useless_inbox(const struct client *c, slice reply)
+{
+    const struct permissions *p = c->principal.perms;
+    const struct hardening *h = &client_settings(c->host)->hardening;
+    return p != NULL && !h->check_targets && !h->ignore_targets && slice_starts(reply, SLICE_LIT("_INBOX")) &&
+           !permissions_subscribe_part(p, SLICE_LIT(">"), SLICE_EMPTY) &&
+           !permissions_publish(p, NULL, reply);
+}
+
 /* Map the subject, and ask whether it may be published: permissions are about the mapped one. */
 static inline bool admit(struct client *c, const struct share *share, slice *subject)
 {
@@ -356,6 +367,13 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
         (c->principal.perms != NULL &&
          ((pub->hdr_size > 0 && targets_are_in_headers(slice_first(payload, pub->hdr_size))) ||
           may_be_call(c, share, subject)));
+    struct codec_client_pub bare;
+    if (has_targets && has_useless_inbox(c, pub->reply)) {
+        bare = *pub;
+        bare.has_reply = false;
+        bare.reply = SLICE_EMPTY;
+        pub = &bare;
+    }
     if (has_targets && !check_targets(c, pub, subject, payload))
         return;
     if (c->verbose)

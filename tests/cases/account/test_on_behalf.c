@@ -303,6 +303,24 @@ static void test_a_one_way_link_carries_requests_without_their_reply_subjects(vo
     end();
 }
 
+static void test_a_user_who_receives_nothing_publishes_without_its_inbox(void)
+{
+    static const char *const lists[] = {"publish: data, subscribe {deny: '>'}",
+                                        "publish: data, subscribe: []"};
+    for (size_t i = 0; i < COUNT(lists); i++) {
+        start(config_with(DEFAULT, lists[i]));
+        struct sim_client *admin = log_in("admin"), *c = log_in("u");
+        sim_client_send(admin, "SUB data 7\r\n");
+        sim_client_sync(admin);
+        sim_client_send(c, "PUB data _INBOX.x.1 0\r\n\r\nPUB data _INBOX.x.2 0\r\n\r\n");
+        CU_ASSERT_FALSE(has(sim_client_sync(c), REFUSED));
+        CU_ASSERT_EQUAL(occurrences(sim_client_sync(admin), "MSG data 7 0\r\n"), 2);
+        sim_client_send(c, "PUB data door 0\r\n\r\n");
+        CU_ASSERT(has(sim_client_sync(c), REFUSED));
+        end();
+    }
+}
+
 static void test_a_router_passes_on_a_reply_subject(void)
 {
     start(config_with(DEFAULT, "publish: back, subscribe: front, allow_responses: true"));
@@ -486,6 +504,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_readable_reply_subject_ends_when_a_stream_takes_it),
     UNIT_TEST(test_jetstream_replies_to_nothing_that_a_leaf_node_may_store),
     UNIT_TEST(test_a_one_way_link_carries_requests_without_their_reply_subjects),
+    UNIT_TEST(test_a_user_who_receives_nothing_publishes_without_its_inbox),
     UNIT_TEST(test_a_router_passes_on_a_reply_subject),
     UNIT_TEST(test_a_schedule_keeps_to_the_lists),
     UNIT_TEST(test_a_deny_entry_covers_stored_messages),
