@@ -61,8 +61,8 @@ static const struct opt_key keys[] = {
     SWITCH(discard_unchecked_wills,
            "Also discard the stored will of a leaf node's own user, whom this server cannot check."),
     SWITCH(limit_consumers,
-           "Refuse `max_ack_pending: -1` under a limit, count the consumers of leaf nodes' mirrors and "
-           "sources toward `max_consumers`, and delete counted `direct` consumers on a former leader."),
+           "Refuse `max_ack_pending: -1` under a limit, and count the consumers of leaf nodes' mirrors and "
+           "sources toward `max_consumers`."),
 };
 #undef OPT_OWNER
 const struct opt_block opt_hardening_block = {OPT_KEYS("hardening", keys), OPT_IN_OPTIONS(hardening),
@@ -279,13 +279,10 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
     const struct hardening *h = &o->hardening;
     bool jwts = opt_operator_mode(&o->operator); /* The users of JWTs are not known yet. */
     bool streams = o->jetstream.enabled;
-    bool quotas = false;
-    bool has_peers = o->leafnodes.port != 0 || o->cluster.port != 0;
-    bool consumer_limits = jwts || o->jetstream.limits.max_ack_pending > 0;
+    bool consumer_limits = jwts;
     for (size_t k = 0; k < o->account_count; k++) {
         const struct account_jetstream *js = &o->accounts[k].jetstream;
-        quotas |= js->enabled && (js->max_storage > 0 || js->max_memory > 0) && !js->max_bytes_required;
-        consumer_limits |= js->enabled && (js->max_ack_pending > 0 || (js->max_consumers > 0 && has_peers));
+        consumer_limits |= js->enabled && js->max_consumers > 0;
     }
     bool restricted = any_user(o, can_bypass_publish_list);
     /* Only configured users matter here, because the targets of an OIDC token's user are always checked. */
@@ -308,14 +305,12 @@ const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgen
         {o->dead_letter_subjects.count == 0 && streams && (jwts || restricted), false,
          "a consumer keeps its dead-letter subject after its creator has lost that permission: set "
          "dead_letter_subjects"},
-        {!h->limit_consumers && streams && consumer_limits, false,
-         "`max_ack_pending: -1` and some direct consumers pass the limits on consumers: set "
+        {!h->limit_consumers && streams && consumer_limits && o->leafnodes.port != 0, false,
+         "the mirrors and sources of leaf nodes do not count toward max_consumers: set "
          "hardening.limit_consumers"},
         {o->proxy_protocol && o->proxy_senders.count == 0, false,
          "any client in a private network can choose its address with a PROXY header: set "
          "proxy_protocol_from"},
-        {quotas && streams && o->cluster.port != 0, false,
-         "an account can exceed its quota by raising num_replicas: set its max_bytes_required"},
         {o->prof_port != 0 && !(o->prof_tls && o->http_password.len > 0) &&
              !opt_is_loopback(options_prof_host(o)),
          true,

@@ -33,13 +33,15 @@ static int64_t limit_of(const struct meta_limits *limits, unsigned tier, enum st
 
 void account_usage_set_limits(struct account_usage *u, const struct meta_limits *limits)
 {
-    bool limited = false;
+    int64_t least = 0;
+    for (unsigned tier = 1; tier < USAGE_TIERS; tier++)
+        atomic_store(&u->max_ack_pending[tier], limits->tier[limits->tiered ? tier : 0].max_ack_pending);
     for (unsigned kind = 0; kind < USAGE_KINDS; kind++) {
         int64_t all = 0;
         for (unsigned tier = 1; tier < USAGE_TIERS; tier++) {
             int64_t limit = limit_of(limits, tier, kind);
             atomic_store(&u->limit[tier][kind], limit);
-            limited = limited || limit > 0;
+            least = limit > 0 && (least == 0 || limit < least) ? limit : least;
             if (!limits->tiered || limit == UNLIMITED)
                 all = limit;
             else if (limit != NO_SUCH_TIER && all != UNLIMITED)
@@ -48,7 +50,8 @@ void account_usage_set_limits(struct account_usage *u, const struct meta_limits 
         atomic_store(&u->limit[USAGE_ALL][kind], all);
     }
     atomic_store(&u->tiered, limits->tiered);
-    atomic_store(&u->limited, limited);
+    atomic_store(&u->least_limit, least);
+    atomic_store(&u->limited, least > 0);
 }
 
 void account_usage_add(struct account_usage *u, unsigned tier, enum store_kind kind, int64_t bytes)
@@ -147,6 +150,60 @@ uint64_t account_usage_room(const struct account_usage *u, unsigned tier, enum s
     *limit = bytes_of(&u->limit[tier][kind]) / (tiered ? 1 : tier);
     uint64_t used = *limit == 0 ? 0 : account_usage_toward_limit(u, tier, kind);
     return used < *limit ? *limit - used : 0;
+}
+
+bool account_usage_fits_replicas(const struct account_usage *u, unsigned from, unsigned to,
+                                 enum store_kind kind, uint64_t bytes, uint64_t assigned)
+{
+    assert(to > USAGE_ALL && to < USAGE_TIERS);
+    const bool tiered = atomic_load(&u->tiered);
+    const int64_t limit = get(&u->limit[to][kind]);
+    if (limit < 0 || bytes == 0 || (tiered ? to == from : to <= from))
+        return true;
+    const uint64_t used = cluster_wide_usage(u, tiered ? to : USAGE_ALL, kind);
+    return usage_sum(used > assigned ? used : assigned, times(bytes, tiered ? to : to - from)) <=
+           times((uint64_t)limit, tiered ? to : 1);
+}
+
+/* ---- shares ---- */
+
+/* Returns the bytes of this server's streams in a tier, or in USAGE_ALL, on all their replicas. */
+static uint64_t with_replicas(const struct account_usage *u, unsigned tier, enum store_kind kind)
+{
+    uint64_t all = 0;
+    for (unsigned r = 1; r < USAGE_TIERS; r++)
+        all = usage_sum(all, tier == USAGE_ALL || tier == r ? times(local_tier_bytes(u, r, kind), r) : 0);
+    return all;
+}
+
+void account_usage_begin_round(struct account_usage *u, unsigned writers)
+{
+    for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
+        for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
+            atomic_store(&u->round_began_with[tier][kind], (int64_t)with_replicas(u, tier, kind));
+    }
+    atomic_store(&u->writers, writers);
+}
+
+bool account_usage_must_pause(const struct account_usage *u, unsigned tier, enum store_kind kind,
+                              bool is_alone)
+{
+    assert(tier > USAGE_ALL && tier < USAGE_TIERS);
+    const unsigned writers = atomic_load_explicit(&u->writers, memory_order_relaxed);
+    if (writers == 0 || get(&u->limit[tier][kind]) <= 0)
+        return false;
+    const bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
+    const unsigned counted = tiered ? tier : USAGE_ALL;
+    const uint64_t limit = times(bytes_of(&u->limit[tier][kind]), tiered ? tier : 1),
+                   began = bytes_of(&u->round_began_with[counted][kind]),
+                   in_flight = bytes_of(&u->in_flight[kind]),
+                   now = usage_sum(with_replicas(u, counted, kind), in_flight);
+    if (now <= began || now - began < limit / USAGE_PARTS)
+        return false;
+    const uint64_t used = cluster_wide_usage(u, counted, kind), grown = now - began;
+    /* The share is a part of what would be left without this server's growth. */
+    return used < limit &&
+           usage_sum(times(grown, is_alone ? 1 : writers), in_flight) >= usage_sum(limit - used, grown);
 }
 
 /* ---- growth ---- */

@@ -32,6 +32,17 @@ struct account_usage {
     uint64_t elsewhere[USAGE_TIERS][USAGE_KINDS];
     /* The limit that applies to a stream with that many replicas. USAGE_ALL has the sum, for monitoring. */
     _Atomic int64_t limit[USAGE_TIERS][USAGE_KINDS];
+    _Atomic int64_t least_limit;                  /* the smallest positive one of those, or 0 */
+    _Atomic int64_t max_ack_pending[USAGE_TIERS]; /* of a consumer with that many replicas; 0 or less: none */
+    /* For account_usage_must_pause: the bytes of this server's streams on all replicas when the round began,
+     * and the number of servers that share what is left. */
+    _Atomic int64_t round_began_with[USAGE_TIERS][USAGE_KINDS];
+    atomic_uint writers;
+    /* The bytes that this server's leaders have proposed and not yet stored, on all replicas. */
+    _Atomic int64_t in_flight[USAGE_KINDS];
+    /* delivery_host.catalog_changes + 1 when this server was last seen to lead all streams, or 0. */
+    _Atomic uint64_t alone_at;
+    atomic_bool has_paused; /* A stream waits for the next round. */
     atomic_bool tiered;
     atomic_bool limited; /* at least one limit is finite */
 };
@@ -69,6 +80,26 @@ uint64_t account_usage_room(const struct account_usage *, unsigned tier, enum st
 
 /* Returns the bytes that count toward the limit of account_usage_room. They may exceed it. */
 uint64_t account_usage_toward_limit(const struct account_usage *, unsigned tier, enum store_kind);
+
+/* Returns whether a stream of `bytes` fits the limits after it has gone from one number of replicas to
+ * another. `assigned` is what the tier of the new limits, or USAGE_ALL, will hold when all replicas have
+ * caught up. */
+bool account_usage_fits_replicas(const struct account_usage *, unsigned from, unsigned to, enum store_kind,
+                                 uint64_t bytes, uint64_t assigned);
+
+/* ---- shares ----
+ *
+ * A publish does not wait for the other servers' usage. So that they cannot each fill what is left of a
+ * limit, a server adds only its share of that in one round of reports. */
+
+/* A stream reports its size after it has changed by this part of the limit. That is also the least share. */
+enum { USAGE_PARTS = 64 };
+
+/* [API loop] Begins a round in which `writers` servers may add to the usage. */
+void account_usage_begin_round(struct account_usage *, unsigned writers);
+/* Returns whether this server has used its share of the limit for that tier. If it `is_alone`, its share is
+ * all that is left. It returns false at the limit itself, where account_usage_check refuses. */
+bool account_usage_must_pause(const struct account_usage *, unsigned tier, enum store_kind, bool is_alone);
 
 /* ---- growth ----
  *

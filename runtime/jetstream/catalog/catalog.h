@@ -23,6 +23,7 @@
 #include "jetstream/catalog/subject_owners.h"
 
 struct meta;
+struct meta_stream;
 
 struct meta_options {
     struct js_server_limits limits;
@@ -36,6 +37,9 @@ struct meta_options {
      * all calls have returned true (account_mappings_all). May be NULL if there are no mappings. */
     bool (*all_mapped)(void *ctx, slice account, slice subject, bool (*fn)(void *fn_ctx, slice subject),
                        void *fn_ctx);
+    /* Returns whether the account has room for the stream's present bytes with the replicas of `next`. May be
+     * NULL. */
+    bool (*fits_replicas)(void *ctx, const struct meta_stream *, const struct stream_config *next);
     void *ctx;
     _Atomic uint64_t *changes; /* incremented after a stream has got subjects; may be NULL */
 };
@@ -198,8 +202,7 @@ bool meta_consumer_is_counted(const struct meta_consumer *);
  * Otherwise returns NULL. */
 struct meta_consumer *meta_surplus_consumer(const struct meta_stream *);
 /* Returns whether a former leader of the stream must delete the consumer, because the next leader cannot
- * count it. That holds if it is direct, it counts against max_consumers, and hardening.limit_consumers is
- * set. */
+ * count it. That holds if it is direct, and counts against max_consumers. */
 bool meta_consumer_ends_with_lead(const struct meta_consumer *);
 /* Returns whether the `direct` and `sourcing` consumers that are created through a leaf node count against
  * max_consumers, as those of clients do (hardening.limit_consumers, JS_COUNTED_KEY). */

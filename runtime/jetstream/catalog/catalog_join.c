@@ -100,8 +100,7 @@ struct meta_consumer *meta_surplus_consumer(const struct meta_stream *s)
 
 bool meta_consumer_ends_with_lead(const struct meta_consumer *c)
 {
-    return c->stream->account->meta->options.limits.limit_consumers && c->config.direct &&
-           has_counted_key(&c->config);
+    return c->config.direct && has_counted_key(&c->config);
 }
 
 bool meta_charges_leaf_nodes(const struct meta_stream *s)
@@ -124,9 +123,8 @@ static bool check_count_and_policies(const struct meta_stream *s, const struct c
 bool meta_check_rejoin(const struct meta_stream *s, const struct consumer_config *c, struct js_failure *f)
 {
     int64_t of_stream = s->config.max_consumers > 0 ? INT64_MAX : 0;
-    /* A client can edit a backup, so a hardened server counts all its consumers. */
-    if (s->account->meta->options.limits.limit_consumers &&
-        !check_max_consumers(s, of_stream, s->consumers.count, f))
+    /* A client can edit a backup, so all its consumers count. */
+    if (!check_max_consumers(s, of_stream, s->consumers.count, f))
         return false;
     return c->direct || c->sourcing || check_count_and_policies(s, c, of_stream, f);
 }

@@ -187,6 +187,11 @@ bool meta_check_growth(const struct meta_account *a, const struct stream_config 
     /* An update that takes nothing more passes, so that an account can shrink toward a lowered limit. */
     bool grows = more > 0 || on_disk > 0 || (now == 0 && before > 0) || new_tier ||
                  c->num_replicas > old->num_replicas;
+    const struct meta_options *o = &a->meta->options;
+    const struct meta_stream *s = meta_stream(a, c->name);
+    if (s != NULL && o->fits_replicas != NULL && !o->fits_replicas(o->ctx, s, c))
+        return js_fail(f, c->storage == STORE_MEMORY ? JS_ERR_MEMORY_RESOURCES_EXCEEDED
+                                                     : JS_ERR_STORAGE_RESOURCES_EXCEEDED);
     return check_consumers(limits, c, f) &&
            (!grows || check_bytes(a, limits, c, more, on_disk > 0 ? on_disk : 0, taken, f));
 }

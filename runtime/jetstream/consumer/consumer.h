@@ -167,6 +167,8 @@ struct consumer_sink {
     /* Returns the recorded time of the oldest delivery that was taken but is not sent yet, or INT64_MAX. NULL
      * if the consumer is not replicated. */
     int64_t (*held_since)(void *ctx);
+    /* Returns the limit that holds for a consumer whose max_ack_pending is -1, or 0 for none. May be NULL. */
+    int64_t (*ack_limit)(void *ctx, const struct consumer_config *);
 };
 
 /* ---- lifecycle ---- */

@@ -276,6 +276,8 @@ size_t dead_letters_undelivered(const struct consumer *);
 static inline bool is_at_ack_limit(const struct consumer *c)
 {
     int64_t most = c->config.max_ack_pending;
+    if (most < 0 && c->sink->ack_limit != NULL)
+        most = c->sink->ack_limit(c->ctx, &c->config);
     return most > 0 && consumer_state_unacked(state_of(c)) >=
                            (uint64_t)most + (c->dead != NULL ? dead_letters_undelivered(c) : 0);
 }

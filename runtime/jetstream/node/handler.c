@@ -10,6 +10,7 @@
 #include "jetstream/node/clustered/clustered_reply.h"
 #include "jetstream/node/clustered/clustered_restored.h"
 #include "jetstream/node/clustered/clustered_run.h"
+#include "jetstream/node/clustered/clustered_usage.h"
 
 static void delete_direct_consumers(struct js_account *a, slice stream)
 {
@@ -23,8 +24,7 @@ static void delete_direct_consumers(struct js_account *a, slice stream)
             continue;
         bool deleted = js_delete_local_consumer(a, c, JS_REMOVAL_REQUESTED);
         log_limited_key(a->node->options.log, LOG_WRN, a->account->name,
-                        "JetStream %s a direct consumer of '%.*s > %.*s', which this server no longer leads "
-                        "(hardening.limit_consumers)",
+                        "JetStream %s a direct consumer of '%.*s > %.*s', which this server no longer leads",
                         deleted ? "deletes" : "has no memory to delete", LOG_SLICE(a->account->name),
                         LOG_SLICE(stream));
     }
@@ -86,6 +86,9 @@ void js_node_on_event(struct js_event *e)
         return;
     case JS_EVENT_MEMBERS_DIFFER:
         js_converge_request(r->account, r->stream, r->consumer);
+        return;
+    case JS_EVENT_SIZE_CHANGED:
+        js_clustered_usage_report(c, r->account, r->stream);
         return;
     case JS_EVENT_NEEDS_BARRIER:
         js_marks_propose_barrier(c);

@@ -10,6 +10,7 @@
 #include "jetstream/node/clustered/clustered_decide.h"
 #include "jetstream/node/clustered/clustered_leaving.h"
 #include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/clustered/clustered_sizes.h"
 #include "jetstream/node/clustered/clustered_usage.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
@@ -63,6 +64,12 @@ static bool api_all_mapped(void *ctx, slice account, slice subject, bool (*fn)(v
     struct account *a = find_account(ctx, account);
     const struct share *share = a == NULL ? NULL : account_share(a);
     return account_mappings_all(share == NULL ? NULL : share->mappings, subject, fn, fn_ctx);
+}
+
+static bool api_fits_replicas(void *ctx, const struct meta_stream *s, const struct stream_config *next)
+{
+    const struct js_node *n = ctx;
+    return n->clustered == NULL || js_sizes_fit_replicas(n->clustered, s, next);
 }
 
 static struct js_usage api_usage(void *ctx, slice account, int64_t replicas)
@@ -137,6 +144,7 @@ static bool make_engines(struct js_node *n)
                                     .ignores_case = root_ignores_case(&n->root),
                                     .has_interest = api_interest,
                                     .all_mapped = api_all_mapped,
+                                    .fits_replicas = api_fits_replicas,
                                     .ctx = n,
                                     .changes = &o->delivery->catalog_changes};
     if (mo.ignores_case)
@@ -145,6 +153,7 @@ static bool make_engines(struct js_node *n)
                 "whose name "
                 "differs from another only in case",
                 n->dir);
+    atomic_store(&n->max_ack_pending, o->limits.max_ack_pending);
     n->meta = js_meta_new(&mo);
     if (n->meta == NULL)
         return false;
@@ -419,6 +428,7 @@ static void run_limit(struct net_task *task, struct net_loop *l)
     n->off = !t->limits.on;
     atomic_store(&n->max_memory, t->limits.max_memory);
     atomic_store(&n->max_storage, t->limits.max_storage);
+    atomic_store(&n->max_ack_pending, t->limits.server.max_ack_pending);
     js_meta_limit(n->meta, &t->limits.server, t->limits.max_memory, t->limits.max_storage);
     js_accounts_apply_config(n);
     free(task);

@@ -80,15 +80,14 @@ static void test_the_example_sets_every_switch_and_gets_no_warning(void)
 static void test_each_open_guard_gets_advice(void)
 {
     static const char *const keys[] = {"check_targets", "proxy_protocol_from", "dead_letter_subjects",
-                                       "limit_consumers", "check_reads"};
+                                       "check_reads"};
     for (size_t i = 0; i < COUNT(keys); i++)
         CU_ASSERT_EQUAL(occurrences(all_advice_of(example(false)), keys[i]), 1);
     const char *all = all_advice_of(
-        LISTEN JETSTREAM
+        LISTEN JETSTREAM LEAFS
         "prof_port: 6060, prof_host: 10.0.0.1, http: 8222\ncluster { name: c, port: 6222, routes: "
         "[\"nats://h:1\"] }\n" ACCOUNT("jetstream {max_file: 1M, max_consumers: 5}", ""));
-    CU_ASSERT(strstr(all, "limit_consumers") && strstr(all, "prof_host") && strstr(all, "http_local_only") &&
-              strstr(all, "max_bytes_required"));
+    CU_ASSERT(strstr(all, "limit_consumers") && strstr(all, "prof_host") && strstr(all, "http_local_only"));
 }
 
 static void test_only_what_the_configuration_shows_to_be_open_is_a_warning(void)
@@ -422,6 +421,33 @@ static void test_the_limits_on_consumers_can_be_made_to_hold(void)
     }
 }
 
+static void test_an_unlimited_consumer_keeps_to_the_limits(void)
+{
+    static const struct {
+        const char *server, *account, *stream;
+        unsigned held;
+    } rows[] = {{"", "on", "", 20},
+                {"limits {max_ack_pending: 7}", "on", "", 7},
+                {"limits {max_ack_pending: 7}", "{max_ack_pending: 5}", "", 5},
+                {"", "{max_ack_pending: 5}", ",\"consumer_limits\":{\"max_ack_pending\":3}", 3}};
+#define LIMITED LISTEN "jetstream { store_dir: \"/data\", %s }\n" ACCOUNT("jetstream: %s", "")
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start(token_format(LIMITED, "", "on"));
+        struct sim_client *c = log_in("admin");
+        request(c, "$JS.API.STREAM.CREATE.S", "_INBOX.r", "",
+                token_format("{\"name\":\"S\"%s}", rows[i].stream));
+        request(c, "$JS.API.CONSUMER.CREATE.S.a", "_INBOX.r", "",
+                CONSUMER("\"durable_name\":\"a\",\"ack_policy\":\"explicit\",\"max_ack_pending\":-1"));
+        CU_ASSERT(sim_server_reload(server, token_format(LIMITED, rows[i].server, rows[i].account)));
+        for (int n = 0; n < 20; n++)
+            sim_client_send(c, "PUB S 3\r\njob\r\n");
+        sim_server_run(server, SECOND);
+        CU_ASSERT_EQUAL(occurrences(request(c, "$JS.API.CONSUMER.MSG.NEXT.S.a", "_INBOX.r", "", "20"), "job"),
+                        rows[i].held);
+        end();
+    }
+}
+
 /* Returns whether a push consumer of S with more configuration was created. */
 static bool adds_reader(struct cluster_rig *rig, const char *more)
 {
@@ -455,8 +481,6 @@ static void test_direct_consumers_give_way_in_a_full_clustered_stream(void)
             CU_ASSERT(adds_reader(&rig, ",\"direct\":true"));
         for (unsigned round = 1; round <= LIMIT + 2; round++) {
             CU_ASSERT_FALSE(adds_reader(&rig, ",\"direct\":true"));
-            if (round == LIMIT && replicas > 1) /* A former leader's consumers give way, too. */
-                CU_ASSERT_FATAL(rig_lead(&rig, order[2]));
             CU_ASSERT_EQUAL(adds_reader(&rig, ""), round <= LIMIT);
             rig_run(&rig, RIG_SECOND);
             CU_ASSERT(rig_publish(&rig, 0, round, round, 1, 16));
@@ -486,16 +510,11 @@ static void change_lead(struct cluster_rig *rig, enum lead_change how)
 }
 
 /* Fills max_consumers with direct consumers under two leaders, and returns how many of them deliver. */
-static size_t readers_after(enum lead_change how, bool hardened)
+static size_t readers_after(enum lead_change how)
 {
     static const char direct[] = ",\"direct\":true,\"inactive_threshold\":600000000000";
     struct cluster_rig rig;
     rig_open(&rig, 1, 3, "");
-    rig.more = hardened ? "hardening { limit_consumers: true }" : NULL;
-    for (unsigned i = 0; i < rig.count; i++) {
-        rig_stop(&rig, i);
-        rig_start(&rig, i);
-    }
     CU_ASSERT_FATAL(rig_await(
         &rig, 0, "$JS.API.STREAM.CREATE.S",
         "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"max_consumers\":30}", "created"));
@@ -520,11 +539,10 @@ static size_t readers_after(enum lead_change how, bool hardened)
     return readers;
 }
 
-static void test_a_hardened_former_leader_deletes_direct_consumers(void)
+static void test_a_former_leader_deletes_direct_consumers(void)
 {
-    CU_ASSERT_EQUAL(readers_after(BY_STEP_DOWN, false), 59);
     for (enum lead_change how = 0; how < LEAD_CHANGES; how++)
-        CU_ASSERT_EQUAL(readers_after(how, true), 30);
+        CU_ASSERT_EQUAL(readers_after(how), 30);
 }
 
 static void test_a_reload_withdraws_a_dead_letter_subject(void)
@@ -1112,9 +1130,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_an_importer_cannot_forge_a_dead_letter),
     UNIT_TEST(test_imported_dead_letters_get_a_warning),
     UNIT_TEST(test_dead_letters_of_another_domain_get_a_warning),
+    UNIT_TEST(test_an_unlimited_consumer_keeps_to_the_limits),
     UNIT_TEST(test_the_limits_on_consumers_can_be_made_to_hold),
     UNIT_TEST(test_direct_consumers_give_way_in_a_full_clustered_stream),
-    UNIT_TEST(test_a_hardened_former_leader_deletes_direct_consumers),
+    UNIT_TEST(test_a_former_leader_deletes_direct_consumers),
     UNIT_TEST(test_a_reload_withdraws_a_dead_letter_subject),
     UNIT_TEST(test_withheld_messages_are_counted_and_logged_once),
     UNIT_TEST(test_a_flood_is_summarized),

@@ -169,21 +169,16 @@ static void usage_above_the_limit_is_logged_once(void)
 {
     static char log[1 << 16];
     const char *warning = "bytes above its file limit";
-    char other[8] = "B", body[BODY + 1] = "";
     FILE *f = fmemopen(log, sizeof log, "w");
     open_limited();
     sim_server_log(rig.servers[0], f);
-    for (unsigned first = create("A", 1, "file"); create(other, 1, "file") == first && other[0] < 'Z';)
-        other[0]++;
+    create("A", 1, "file");
     fill_up("A");
     rig_run(&rig, 10 * RIG_SECOND);
     CU_ASSERT(fflush(f) == 0 && strstr(log, warning) == NULL);
-    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.PURGE.A", "", "\"success\":true"));
-    rig_run(&rig, RIG_SECOND);
-    memset(body, 'x', BODY);
-    struct sim_client *c = rig_client(&rig, 0, false);
-    for (unsigned n = 0; n < 2 * LIMIT / BODY; n++)
-        sim_client_send(c, "PUB %s %d\r\n%s\r\n", n % 2 == 0 ? "A" : other, BODY, body);
+    rig.limits = "{max_store: 20000, max_mem: 40000}";
+    for (unsigned i = 0; i < SERVERS; i++)
+        CU_ASSERT_FATAL(rig_reload(&rig, i));
     rig_run(&rig, 60 * RIG_SECOND);
     unsigned lines = 0;
     fflush(f);
@@ -192,6 +187,63 @@ static void usage_above_the_limit_is_logged_once(void)
     CU_ASSERT_EQUAL(lines, SERVERS);
     rig_close(&rig);
     fclose(f);
+}
+
+/* Six streams with different leaders get a burst of three times the quota, in one moment or in several. */
+static void play_burst(uint64_t seed)
+{
+    struct rng rng = rng_make(seed, 0);
+    char name[2] = "A", body[BODY / 10 + 1] = "";
+    const unsigned replicas = seed % 3 == 2 ? 3 : 1;
+    memset(body, 'x', sizeof body - 1);
+    open_limited();
+    for (; name[0] <= 'F'; name[0]++)
+        create(name, replicas, seed % 2 == 0 ? "file" : "memory");
+    rig_run(&rig, rng_between(&rng, 0, RIG_SECOND));
+    struct sim_client *c = rig_client(&rig, 0, false);
+    for (unsigned n = 0; n < 30 * LIMIT / BODY; n++) {
+        sim_client_send(c, "PUB %c %zu\r\n%s\r\n", 'A' + n % 6, strlen(body), body);
+        if (seed > 2 && rng_chance(&rng, 0.01))
+            rig_run(&rig, rng_between(&rng, 0, 200 * RIG_MS));
+    }
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.INFO", "", "\"storage\":"));
+    const uint64_t used = number(rig.reply, "{", "\"storage\":") + number(rig.reply, "{", "\"memory\":");
+    CU_ASSERT(used > LIMIT - LIMIT / 50 && used < LIMIT + LIMIT / 50);
+    rig_close(&rig);
+}
+
+static void streams_with_different_leaders_share_what_is_left(void)
+{
+    for (uint64_t seed = 0; seed < 9; seed++)
+        play_burst(seed);
+}
+
+static bool scales(const char *name, unsigned replicas)
+{
+    char subject[64], config[128];
+    snprintf(subject, sizeof subject, "$JS.API.STREAM.UPDATE.%s", name);
+    snprintf(config, sizeof config, "{\"name\":\"%s\",\"num_replicas\":%u}", name, replicas);
+    const char *reply = rig_request(&rig, 0, false, subject, config, 5 * RIG_SECOND);
+    CU_ASSERT(strstr(reply, "\"created\"") != NULL || strstr(reply, "\"err_code\":10047") != NULL);
+    return strstr(reply, "\"created\"") != NULL;
+}
+
+static void more_replicas_need_room_for_the_present_bytes(void)
+{
+    char body[9 * BODY + 1] = "";
+    memset(body, 'x', sizeof body - 1);
+    open_limited();
+    const unsigned leader = create("A", 1, "file");
+    create("B", 1, "file");
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, (leader + 1) % SERVERS));
+    CU_ASSERT(rig_expect(&rig, 0, "A", body, "\"seq\":1") && rig_expect(&rig, 0, "B", body, "\"seq\":1"));
+    CU_ASSERT(scales("B", 3) && !scales("A", 2) && !scales("A", 3));
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT(scales("B", 1));
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT(scales("A", 3));
+    rig_close(&rig);
 }
 
 static void a_flat_limit_counts_every_replica_at_once(void)
@@ -391,6 +443,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(api_errors_are_summed_over_the_servers),
     UNIT_TEST(a_limit_holds_for_streams_on_different_servers),
     UNIT_TEST(usage_above_the_limit_is_logged_once),
+    UNIT_TEST(streams_with_different_leaders_share_what_is_left),
+    UNIT_TEST(more_replicas_need_room_for_the_present_bytes),
     UNIT_TEST(a_flat_limit_counts_every_replica_at_once),
     UNIT_TEST(a_single_replica_expires_messages_as_it_opens),
     UNIT_TEST(one_replica_of_three_was_down),

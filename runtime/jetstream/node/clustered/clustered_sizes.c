@@ -66,6 +66,8 @@ static void add_if_due(struct js_clustered *c, struct hosted_stream *h, int64_t 
                        struct byte_buf *report)
 {
     int64_t held = atomic_load(&h->quota.bytes);
+    const int64_t quota = atomic_load(&h->js_account->usage.least_limit);
+    large = quota > 0 && quota / 100 < large ? quota / 100 : large;
     uint64_t bytes = held < large ? 0 : (uint64_t)held;
     if (!hosted_stream_leads(h) || (bytes == 0 && c->sizes.count == 0))
         return;
@@ -78,6 +80,53 @@ static void add_if_due(struct js_clustered *c, struct hosted_stream *h, int64_t 
     js_sizes_note(c, stream, bytes);
     buf_u64(report, stream);
     buf_u64(report, bytes);
+}
+
+static void publish(struct js_clustered *c, struct byte_buf *report)
+{
+    if (report->len > 0 && !report->failed)
+        js_clustered_publish(c, SLICE_LIT("$SYS.JSC." WHAT), SLICE_EMPTY, buf_view(report));
+    buf_free(report);
+}
+
+void js_sizes_report(struct js_clustered *c, struct hosted_stream *h)
+{
+    struct byte_buf report = {0};
+    add_if_due(c, h, smallest_limit(js_cluster_peers(c->node->cluster)) / 100, &report);
+    publish(c, &report);
+}
+
+/* A replica here is more recent than a report, unless it lags. */
+static uint64_t bytes_of(struct js_clustered *c, const struct js_account *a, slice stream)
+{
+    struct hosted_stream *h = names_get(&a->streams, stream);
+    const uint64_t reported = js_sizes_get(c, js_stream_key(a->account->name, stream)),
+                   here = h == NULL ? 0 : (uint64_t)atomic_load(&h->quota.bytes);
+    return h != NULL && (hosted_stream_leads(h) || here > reported) ? here : reported;
+}
+
+bool js_sizes_fit_replicas(struct js_clustered *c, const struct meta_stream *s,
+                           const struct stream_config *next)
+{
+    const struct js_account *a = js_account_find(c->node, s->account->name);
+    const unsigned from = usage_tier(s->config.num_replicas), to = usage_tier(next->num_replicas);
+    if (a == NULL || from == to)
+        return true;
+    /* The new replicas of other streams may not have reported their bytes yet. */
+    uint64_t assigned = 0, bytes = bytes_of(c, a, s->name);
+    for (size_t i = 0; i < s->account->streams.count; i++) {
+        const struct meta_stream *other = s->account->streams.items[i].value;
+        const unsigned replicas = usage_tier(other->config.num_replicas);
+        const uint64_t size =
+            other->config.storage == next->storage && (!s->account->limits.tiered || replicas == to)
+                ? bytes_of(c, a, other->name)
+                : 0;
+        for (unsigned r = 0; r < replicas; r++)
+            assigned = usage_sum(assigned, size);
+    }
+    if (next->max_bytes > 0 && (uint64_t)next->max_bytes < bytes)
+        bytes = (uint64_t)next->max_bytes;
+    return account_usage_fits_replicas(&a->usage, from, to, next->storage, bytes, assigned);
 }
 
 void js_sizes_round(struct js_clustered *c)
@@ -94,9 +143,7 @@ void js_sizes_round(struct js_clustered *c)
              i++) /* The next round has the rest. */
             add_if_due(c, a->streams.items[i].value, large, &report);
     }
-    if (report.len > 0 && !report.failed)
-        js_clustered_publish(c, SLICE_LIT("$SYS.JSC." WHAT), SLICE_EMPTY, buf_view(&report));
-    buf_free(&report);
+    publish(c, &report);
 }
 
 void js_sizes_free(struct js_clustered *c)

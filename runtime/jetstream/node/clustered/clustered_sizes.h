@@ -1,10 +1,10 @@
 /* clustered_sizes.h: tells every member how many bytes the large streams hold, so that the meta leader places
- * them where they fit.
+ * them where they fit, and gives none more replicas than its account has room for.
  *
- * A stream is *large* from a hundredth of the smallest storage limit in the cluster. Its leader reports it on
- * $SYS.JSC.STREAM.SIZES when it has changed by 3%, and otherwise every 30 seconds. A report has the
- * js_stream_key and the bytes of each stream, as two u64. A size that is not repeated is forgotten after a
- * minute. The Go server and midge 0.5.0 neither send nor read these reports.
+ * A stream is *large* from a hundredth of the smallest storage limit in the cluster, or of its account. Its
+ * leader reports it on $SYS.JSC.STREAM.SIZES when it has changed by 3%, and otherwise every 30 seconds. A
+ * report has the js_stream_key and the bytes of each stream, as two u64. A size that is not repeated is
+ * forgotten after a minute. The Go server and midge 0.5.0 neither send nor read these reports.
  *
  * No function fails. After an allocation failure a size is unknown until the next report.
  *
@@ -18,6 +18,11 @@
 
 /* Reports the sizes that are due, and forgets old ones. Call it every 1.5 seconds. */
 void js_sizes_round(struct js_clustered *);
+/* Reports the size of one stream, if that is due. */
+void js_sizes_report(struct js_clustered *, struct hosted_stream *);
+/* Returns whether the account has room for the stream's present bytes under its next configuration. */
+bool js_sizes_fit_replicas(struct js_clustered *, const struct meta_stream *,
+                           const struct stream_config *next);
 /* Takes a message on $SYS.JSC.<what>. Returns false if it is not a report of sizes. */
 bool js_sizes_receive(struct js_clustered *, slice what, slice body);
 /* Records the size of the stream with this js_stream_key. With 0 it forgets the size. */

@@ -3,6 +3,7 @@
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_sizes.h"
+#include "jetstream/node/control/task_queue.h"
 #include "jetstream/node/core/account_subject.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
@@ -171,6 +172,16 @@ static void publish_report(struct js_clustered *c, struct js_account *a, bool ne
     free(subject.ptr);
 }
 
+void js_clustered_usage_report(struct js_clustered *c, struct js_account *a, slice stream)
+{
+    struct hosted_stream *h = names_get(&a->streams, stream);
+    if (a->state != JS_ACCOUNT_ON)
+        return;
+    publish_report(c, a, false);
+    if (h != NULL)
+        js_sizes_report(c, h);
+}
+
 /* Returns whether the account's bytes on this server have changed since the previous call. */
 static bool has_new_bytes(struct js_account *a)
 {
@@ -178,6 +189,35 @@ static bool has_new_bytes(struct js_account *a)
     a->usage_seen = account_usage_local(&a->usage, USAGE_ALL, STORE_FILE) +
                     account_usage_local(&a->usage, USAGE_ALL, STORE_MEMORY);
     return a->usage_seen != before;
+}
+
+/* ---- shares ---- */
+
+static void resume(struct hosted_stream *h, const struct js_args *args)
+{
+    (void)args;
+    hosted_stream_wake(h);
+}
+
+/* Any member may come to lead a stream of the account before the next round. */
+static void begin_round(struct js_clustered *c, struct js_account *a, bool limited)
+{
+    const uint64_t changes = atomic_load(&c->node->options.delivery->catalog_changes);
+    const struct meta_account *m = limited ? meta_account(c->node->meta, a->account->name) : NULL;
+    if (m == NULL && atomic_load(&a->usage.writers) == 0 && !atomic_load(&a->usage.has_paused))
+        return;
+    size_t led = 0;
+    for (size_t i = 0; i < a->streams.count; i++)
+        led += hosted_stream_leads(a->streams.items[i].value);
+    account_usage_begin_round(&a->usage, m == NULL ? 0 : members_of(c).peers.count);
+    atomic_store(&a->usage.alone_at, m != NULL && led >= m->streams.count ? changes + 1 : 0);
+    if (!atomic_exchange(&a->usage.has_paused, false))
+        return;
+    for (size_t i = 0; i < a->streams.count; i++) {
+        struct hosted_stream *h = a->streams.items[i].value;
+        if (hosted_stream_leads(h) && !js_call_stream(h->shard, h, resume, (struct js_args){.number = 0}))
+            atomic_store(&a->usage.has_paused, true);
+    }
 }
 
 /* ---- usage above a limit ---- */
@@ -221,6 +261,7 @@ void js_clustered_usage_tick(void *ctx)
             warn_of_excess(c, a);
         if ((limited && has_new_bytes(a)) || new_round)
             publish_report(c, a, new_round);
+        begin_round(c, a, limited);
     }
     if (new_round) {
         js_sizes_round(c);

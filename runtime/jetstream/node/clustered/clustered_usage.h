@@ -8,6 +8,9 @@
  *     with a limit on bytes      250 ms                         1.5 s (30 s while it stores nothing here)
  *     without                    1.5 s                          30 s
  *
+ * A stream that has changed by 1/64 of its account's limit is reported at once. Each step of 250 ms also
+ * begins a new round of shares (account_usage.h).
+ *
  * After a start, the first report waits up to 30 seconds for the account's streams to open.
  *
  * Owner thread: the API loop, unless a comment names another. */
@@ -26,6 +29,8 @@ struct clustered_usage {
 /* Publishes the reports that are due, calls js_sizes_round and js_clustered_use_new_servers every 1.5
  * seconds, and arms its own timer again. The argument is a struct js_clustered. */
 void js_clustered_usage_tick(void *clustered);
+/* Publishes the account's usage and the stream's size now. The stream may be gone. */
+void js_clustered_usage_report(struct js_clustered *, struct js_account *, slice stream);
 /* Stores another server's report. Ignores an invalid one. */
 void js_clustered_usage_receive(struct js_clustered *, slice subject, slice body);
 /* Adds the usage of the account's tier, or of USAGE_ALL, on the other servers to the totals. */

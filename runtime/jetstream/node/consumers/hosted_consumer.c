@@ -361,6 +361,21 @@ static void on_inactive(void *ctx)
                          consumer_created(c->engine));
 }
 
+/* The configuration keeps its -1, so that a program finds what it has declared. */
+static int64_t ack_limit(void *ctx, const struct consumer_config *config)
+{
+    const struct hosted_stream *h = ((const struct hosted_consumer *)ctx)->stream;
+    const struct stream_config *stream = stream_config(h->engine);
+    const unsigned tier = usage_tier(consumer_config_replicas(config, stream));
+    const int64_t limits[] = {atomic_load(&h->shard->node->max_ack_pending),
+                              atomic_load(&h->js_account->usage.max_ack_pending[tier]),
+                              stream->consumer_limits.max_ack_pending};
+    int64_t least = 0;
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++)
+        least = limits[i] > 0 && (least == 0 || limits[i] < least) ? limits[i] : least;
+    return least;
+}
+
 static const struct consumer_sink sink = {.deliver = deliver,
                                           .answer = answer,
                                           .confirm = confirm,
@@ -372,6 +387,7 @@ static const struct consumer_sink sink = {.deliver = deliver,
                                           .random = random_bytes,
                                           .postpone = postpone,
                                           .log = log_line,
+                                          .ack_limit = ack_limit,
                                           .dead_letter = dead_letter};
 
 /* ---- incoming messages ---- */

@@ -91,6 +91,7 @@ void hosted_stream_run(struct hosted_stream *h)
     js_goals_reply(h);
     if (!was_ready && stream_ready(h->engine))
         wake_consumers(h);
+    js_quota_turn(h);
     resume_waiting(h);
     if (h->shard->checked)
         replica_check_role(h);
@@ -169,7 +170,7 @@ bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
     } else if (l->tag == HOSTED_TAG_REDRIVE) {
         if (!hosted_redrive_take(h, &m, now))
             return false;
-    } else if (js_ingest_awaits_commits(h)) {
+    } else if (js_ingest_awaits_commits(h) || js_quota_pauses(h)) {
         return false;
     } else {
         struct stream_publish p = {.message = m};

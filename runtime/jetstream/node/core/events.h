@@ -22,6 +22,7 @@ enum js_event_kind {
     JS_EVENT_RECOVERED, /* The consumers that the stream has offered to other servers may run here again. */
     JS_EVENT_MEMBERS_DIFFER, /* A Raft group has other members than its assignment. */
     JS_EVENT_NEEDS_BARRIER,
+    JS_EVENT_SIZE_CHANGED, /* The stream has changed by a notable part of its account's quota. */
     JS_EVENT_UNRESTORED, /* No replica has a message of the backup. `number` is the stream's creation time. */
 
     JS_EVENT_REQUEST_RELEASED, /* The event is a struct js_released_request. */

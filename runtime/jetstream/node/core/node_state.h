@@ -93,7 +93,8 @@ struct js_node {
     struct ledger atomic_batches, fast_batches;
 
     /* The current values of the options that a reload may change. */
-    _Atomic int64_t max_payload; /* bytes; 0 or less: no limit */
+    _Atomic int64_t max_ack_pending; /* 0 or less: no limit */
+    _Atomic int64_t max_payload;     /* bytes; 0 or less: no limit */
     _Atomic size_t batch_per_stream, batch_msgs;
     _Atomic int64_t batch_timeout_ns, max_ha_assets, meta_entries, meta_bytes;
     _Atomic enum js_stale_reads stale_reads;

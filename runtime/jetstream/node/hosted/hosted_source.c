@@ -161,7 +161,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     struct hosted_source *s = (struct hosted_source *)box;
     if (s->engine == NULL)
         return true;
-    if (hosted_stream_holds_messages(s->stream))
+    if (hosted_stream_holds_messages(s->stream) || (l->tag != TAG_DIRECT && js_quota_pauses(s->stream)))
         return false;
     int64_t now = js_shard_now(s->stream->shard);
     const struct sourcing_msg in = {.tag = l->tag,

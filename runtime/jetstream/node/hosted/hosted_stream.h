@@ -117,8 +117,10 @@ struct hosted_quota {
     /* The bytes that the stream has added to the usage; 0 unless it is open or has a staged batch. Any loop
      * may read it. */
     _Atomic int64_t bytes;
-    unsigned tier; /* The account's usage tier in which `bytes` is counted. */
-    bool is_extra; /* see js_quota_set_extra */
+    int64_t in_flight; /* its part of account_usage.in_flight */
+    int64_t reported;  /* `bytes` at the last JS_EVENT_SIZE_CHANGED */
+    unsigned tier;     /* The account's usage tier in which `bytes` is counted. */
+    bool is_extra;     /* see js_quota_set_extra */
     /* The stream's replica sets this while no quorum of replicas has room; see replica_rest.c. */
     bool replicas_at_limit;
 };

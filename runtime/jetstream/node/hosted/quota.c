@@ -1,5 +1,6 @@
 #include "base/memory_budget.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/stream/backpressure.h"
 
 /* How far MQTT's streams may exceed the server's storage limit. It is generous, because the last message and
  * the writes of replicas can have taken a server well above its limit. */
@@ -118,6 +119,17 @@ static inline void count_on_server(struct hosted_stream *h, int64_t bytes)
         memory_budget_follow(n->options.env->memory, MEMORY_STREAMS, before, before + bytes);
 }
 
+/* A large change does not wait for the next round of reports. */
+static void report_size(struct hosted_stream *h)
+{
+    const int64_t limit = atomic_load_explicit(&h->js_account->usage.least_limit, memory_order_relaxed);
+    if (limit == 0 || !h->shard->node->options.clustering.on ||
+        llabs(h->quota.bytes - h->quota.reported) <= limit / USAGE_PARTS)
+        return;
+    h->quota.reported = h->quota.bytes;
+    hosted_stream_report(h, JS_EVENT_SIZE_CHANGED, SLICE_EMPTY, 0);
+}
+
 /* Adds a change of the stream's size to the usage of its account and server. Changes while the stream opens
  * are ignored, because js_quota_count adds the size that remains afterwards. */
 static void changed(void *ctx, int64_t bytes)
@@ -128,6 +140,49 @@ static void changed(void *ctx, int64_t bytes)
     if (!h->quota.is_extra)
         account_usage_add(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage, bytes);
     count_on_server(h, bytes);
+    report_size(h);
+}
+
+/* Returns the most by which the stream can grow. */
+static int64_t room_in(const struct hosted_stream *h)
+{
+    const struct stream_config *c = stream_config(h->engine);
+    return c->max_bytes <= 0 ? INT64_MAX : c->max_bytes > h->quota.bytes ? c->max_bytes - h->quota.bytes : 0;
+}
+
+static void set_in_flight(struct hosted_stream *h, int64_t bytes)
+{
+    if (bytes != h->quota.in_flight)
+        atomic_fetch_add(&h->js_account->usage.in_flight[stream_config(h->engine)->storage],
+                         bytes - h->quota.in_flight);
+    h->quota.in_flight = bytes;
+}
+
+void js_quota_turn(struct hosted_stream *h)
+{
+    if (h->quota.in_flight == 0 &&
+        atomic_load_explicit(&h->js_account->usage.writers, memory_order_relaxed) == 0)
+        return;
+    const int64_t bytes =
+        hosted_stream_is_open(h) && hosted_stream_leads(h) ? (int64_t)stream_bytes_in_flight(h->engine) : 0;
+    set_in_flight(h, (bytes < room_in(h) ? bytes : room_in(h)) *
+                         usage_tier(stream_config(h->engine)->num_replicas));
+}
+
+/* MQTT's streams have their own shares and overdrafts, which let devices log in and drain a full store. */
+bool js_quota_pauses(struct hosted_stream *h)
+{
+    struct account_usage *u = &h->js_account->usage;
+    if (atomic_load_explicit(&u->writers, memory_order_relaxed) == 0 ||
+        slice_starts(slice_str(h->name), SLICE_LIT("$MQTT_")) || !hosted_stream_leads(h) || room_in(h) == 0)
+        return false;
+    js_quota_turn(h);
+    const bool is_alone =
+        atomic_load(&u->alone_at) == atomic_load(&h->shard->delivery->host->catalog_changes) + 1;
+    if (!account_usage_must_pause(u, follow_tier(h), stream_config(h->engine)->storage, is_alone))
+        return false;
+    atomic_store(&u->has_paused, true);
+    return true;
 }
 
 static enum js_error check_overdraft(struct hosted_stream *h, int64_t bytes)
@@ -219,6 +274,7 @@ void js_quota_count(struct hosted_stream *h, bool on)
 {
     JS_ASSERT_OWNER(h->shard);
     if (!on) {
+        set_in_flight(h, 0);
         changed(h, -h->quota.bytes);
         return;
     }

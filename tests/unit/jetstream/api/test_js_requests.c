@@ -186,7 +186,7 @@ static void test_a_sourcing_consumer_counts_after_an_update(void)
     world_close(&w);
 }
 
-static void test_a_hardened_restore_counts_sourcing_consumers(void)
+static void test_a_restore_counts_sourcing_consumers(void)
 {
     for (int hardened = 0; hardened < 2; hardened++) {
         struct js_world w;
@@ -205,7 +205,7 @@ static void test_a_hardened_restore_counts_sourcing_consumers(void)
             restored += meta_consumer_restore(s, slice_str(name), &config, w.now, &f) != NULL;
             consumer_config_free(&config);
         }
-        CU_ASSERT_EQUAL(restored, hardened ? 2 : 3);
+        CU_ASSERT_EQUAL(restored, 2);
         world_close(&w);
     }
 }
@@ -217,6 +217,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_advisories_have_no_jwt),
     UNIT_TEST(test_direct_consumers_of_clients_count),
     UNIT_TEST(test_a_sourcing_consumer_counts_after_an_update),
-    UNIT_TEST(test_a_hardened_restore_counts_sourcing_consumers),
+    UNIT_TEST(test_a_restore_counts_sourcing_consumers),
 };
 UNIT_MAIN("js_requests", tests)
