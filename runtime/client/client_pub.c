@@ -330,7 +330,8 @@ static bool allows(void *c, slice subject)
 
 static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct message *m)
 {
-    const struct delivery_publisher p = {c->principal.perms, allows, c};
+    const struct delivery_publisher p = {c->principal.perms, allows, c,
+                                         client_settings(c->host)->hardening.ignore_targets};
     struct delivery *d = client_delivery(c);
     uint32_t takers;
     return d->host->screen(d, &c->origin, c->principal.account, m, &p, &takers)

@@ -231,6 +231,7 @@ struct delivery_publisher {
     const struct permissions *permissions; /* NULL: it has no restrictions of its own */
     bool (*allows)(void *ctx, slice subject);
     void *ctx;
+    bool ignores_targets; /* hardening.check_targets is false */
 };
 
 /* DELIVERY_CAPTURE_UNKNOWN: this server does not know all streams of its cluster. */

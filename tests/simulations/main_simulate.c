@@ -54,6 +54,7 @@ static const struct {
     {"outage", outage_sim},
     {"frozen", frozen_sim},
     {"api-target", api_target_sim},
+    {"behalf", behalf_sim},
     {"failed-disk", failed_disk_sim},
     {"written", written_sim},
     {"jobs", jobs_sim},

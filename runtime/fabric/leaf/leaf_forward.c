@@ -324,7 +324,8 @@ static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, stru
 static void publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
 {
     struct requester requester = {f, sent, m->subject};
-    const struct delivery_publisher p = {f->principal.perms, requester_may_publish, &requester};
+    const struct delivery_publisher p = {f->principal.perms, requester_may_publish, &requester,
+                                         leaf_hardening(f)->ignore_targets};
     uint32_t takers;
     slice reply = m->reply;
     char *relayed = mqtt_relay_offer(d, from, f->principal.account, sent, m);

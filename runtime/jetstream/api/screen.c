@@ -3,6 +3,7 @@
 #include "account/mapping.h"
 #include "account/permissions.h"
 #include "account/share.h"
+#include "base/log.h"
 #include "delivery/client_info.h"
 #include "delivery/delivery.h"
 #include "jetstream/api/api.h"
@@ -18,6 +19,9 @@
 #include <stdlib.h>
 
 #define REFUSED SLICE_LIT("-")
+/* Like REFUSED, but for a restore it also refuses deliver subjects. */
+#define NOTHING_ALLOWED \
+    SLICE_LIT("[{\"delivers\":2,\"publish\":{\"deny\":[\">\"]},\"subscribe\":{\"deny\":[\">\"]}}]")
 /* The bytes of permissions that a restore carries as JSON. The requester's description must fit
  * CLIENT_INFO_ROOM. */
 #define CHECKED_PLAIN_MAX 3000
@@ -35,9 +39,13 @@ static bool all_mapped(struct account *a, slice subject, bool (*fn)(void *ctx, s
 struct publish_rules {
     struct codec_json_strings allow, deny;
 };
+/* How a publisher's permissions judge the deliver subjects of the consumers in its backup. A record without
+ * the member, as from an earlier release, leaves them unchecked. */
+enum { DELIVERS_ANYWHERE, DELIVERS_UNLESS_DENIED, DELIVERS_BY_LISTS };
 struct publisher {
     void *memory;
-    struct publish_rules publish;
+    struct publish_rules publish, subscribe;
+    int64_t delivers;
 };
 static const struct codec_json_field rules_rows[] = {
     FIELD(struct publish_rules, allow, CODEC_JSON_T_STRINGS, KEEP),
@@ -45,7 +53,9 @@ static const struct codec_json_field rules_rows[] = {
 static const struct codec_json_table rules_table =
     CODEC_JSON_TABLE("server.SubjectPermission", struct publish_rules, rules_rows);
 static const struct codec_json_field publisher_rows[] = {
-    FIELD_FIXED(struct publisher, publish, &rules_table)};
+    FIELD_FIXED(struct publisher, publish, &rules_table),
+    FIELD_FIXED(struct publisher, subscribe, &rules_table),
+    FIELD(struct publisher, delivers, CODEC_JSON_T_INT, OMIT)};
 static const struct codec_json_table publisher_table =
     CODEC_JSON_TABLE("server.Permissions", struct publisher, publisher_rows);
 
@@ -300,7 +310,7 @@ static bool forbids_mqtt(const struct permissions *p, slice subject)
 
 /* Appends only the rules that can concern a dead letter. Most long lists name JetStream's own subjects.
  * Leaving those out allows less and never more, provided that the list does not become empty. */
-static bool put_publish_rules(struct codec_out *out, slice permissions)
+static bool put_publish_rules(struct codec_out *out, slice permissions, int delivers)
 {
     struct publisher p = {.memory = NULL};
     struct js_failure ignored;
@@ -314,7 +324,10 @@ static bool put_publish_rules(struct codec_out *out, slice permissions)
     }
     ok = kept != NULL && (count > 0 || allow->count == 0);
     if (ok) {
-        const struct publisher shown = {.publish = {{.items = kept, .count = count}, p.publish.deny}};
+        slice all = SLICE_LIT(">");
+        const struct publisher shown = {.publish = {{.items = kept, .count = count}, p.publish.deny},
+                                        .subscribe.deny = {&all, 1},
+                                        .delivers = delivers};
         struct codec_json_writer w = codec_json_writer_on(out);
         codec_json_write(&w, &publisher_table, &shown);
     }
@@ -336,6 +349,29 @@ static slice read_permissions(slice checked, uint8_t *room)
                : SLICE_EMPTY;
 }
 
+static bool may_call_all(const struct message *m, slice call, const char *name,
+                         const struct delivery_publisher *p)
+{
+    char text[4 * JS_NAME_MAX];
+    struct codec_out all = codec_out_on(text, sizeof text);
+    codec_out_put(&all, slice_first(m->subject, m->subject.len - call.len));
+    codec_out_put(&all, slice_str(name));
+    return codec_out_ok(&all) && p->allows(p->ctx, codec_out_slice(&all));
+}
+
+static int rule_for_deliveries(const struct message *m, const struct delivery_publisher *p)
+{
+    const slice call = api_call(m->subject);
+    if (p->ignores_targets || permissions_publish_all(p->permissions, SLICE_LIT(">")))
+        return DELIVERS_ANYWHERE;
+    const bool administers =
+        may_call_all(m, call, "STREAM.RESTORE.*", p) ||
+        (may_call_all(m, call, "STREAM.CREATE.*", p) && may_call_all(m, call, "STREAM.UPDATE.*", p));
+    return !administers                               ? DELIVERS_BY_LISTS
+           : permissions_forbids_some(p->permissions) ? DELIVERS_UNLESS_DENIED
+                                                      : DELIVERS_ANYWHERE;
+}
+
 static uint32_t screen_restore(struct delivery *d, struct origin *from, struct account *a,
                                const struct message *m, const struct delivery_publisher *p)
 {
@@ -345,15 +381,22 @@ static uint32_t screen_restore(struct delivery *d, struct origin *from, struct a
     codec_out_byte(&list, '[');
     slice permissions = p->permissions == NULL ? SLICE_LIT("{}") : permissions_json(p->permissions);
     bool written = true;
-    if (permissions.len + before.len + 2 <= CHECKED_PLAIN_MAX)
-        codec_out_put(&list, permissions);
-    else
-        written = put_publish_rules(&list, permissions);
+    const int delivers = rule_for_deliveries(m, p);
+    if (permissions.len + before.len + 2 > CHECKED_PLAIN_MAX) {
+        written = put_publish_rules(&list, permissions, delivers);
+    } else {
+        if (delivers != DELIVERS_ANYWHERE)
+            codec_out_put(&list,
+                          slice_str(delivers == DELIVERS_BY_LISTS ? "{\"delivers\":2," : "{\"delivers\":1,"));
+        codec_out_put(&list, slice_from(permissions, delivers != DELIVERS_ANYWHERE));
+    }
     codec_out_put(&list, before.len > 0 ? SLICE_LIT(",") : SLICE_LIT("]"));
     codec_out_put(&list, slice_from(before, 1));
     bool known =
         written && codec_out_ok(&list) && (recorded.len == 0 || slice_starts(before, SLICE_LIT("[")));
-    slice checked = known ? codec_out_slice(&list) : REFUSED;
+    slice checked = known                           ? codec_out_slice(&list)
+                    : delivers == DELIVERS_BY_LISTS ? NOTHING_ALLOWED
+                                                    : REFUSED;
     if (checked.len > CHECKED_PLAIN_MAX) {
         codec_base64_encode(checked, CODEC_BASE64_STD, other);
         checked = slice_make(other, codec_base64_size(checked.len, CODEC_BASE64_STD));
@@ -426,7 +469,37 @@ bool js_screen_allows_create(slice requester, slice account, const struct consum
     return allowed;
 }
 
-static bool all_allow(slice list, struct account *a, const struct consumer_settings *s)
+/* A consumer of a backup. */
+struct restored {
+    struct delivery_host *host;
+    struct account *account;
+    const struct consumer_config *config;
+};
+
+static bool allows_dead_letters(slice permissions, const struct restored *r)
+{
+    const struct consumer_settings settings = consumer_settings_of(r->config);
+    return json_allows_all(permissions, r->account, &settings);
+}
+
+static bool allows_deliveries(slice permissions, const struct restored *r)
+{
+    const slice to = r->config->deliver_subject;
+    struct publisher p = {.memory = NULL};
+    struct js_failure ignored;
+    bool allowed = js_document_read(&publisher_table, &p, permissions, false, &ignored);
+    if (allowed && p.delivers != DELIVERS_ANYWHERE)
+        allowed = (p.delivers == DELIVERS_UNLESS_DENIED ? !any_matches(&p.publish.deny, to)
+                                                        : rules_allow(&p.publish, to)) ||
+                  (rules_allow(&p.subscribe, to) &&
+                   (slice_starts(to, SLICE_LIT("_INBOX")) ||
+                    r->host->captures(r->host, r->account->name, to) != DELIVERY_CAPTURED));
+    js_document_free(&publisher_table, &p);
+    return allowed;
+}
+
+static bool all_allow(slice list, bool (*allows)(slice permissions, const struct restored *),
+                      const struct restored *r)
 {
     struct codec_json json;
     struct codec_json_token token;
@@ -435,23 +508,31 @@ static bool all_allow(slice list, struct account *a, const struct consumer_setti
     bool allowed = codec_json_next(&json, &token) == CODEC_JSON_ARRAY;
     while (allowed && (e = codec_json_next(&json, &token)) == CODEC_JSON_OBJECT) {
         slice text;
-        allowed = codec_json_skip(&json, e, &token, &text) && json_allows_all(text, a, s);
+        allowed = codec_json_skip(&json, e, &token, &text) && allows(text, r);
     }
     return allowed && e == CODEC_JSON_ARRAY_END;
 }
 
-bool js_screen_allows_restore(slice requester, struct account *a, const struct consumer_config *c,
-                              struct js_failure *f)
+bool js_screen_allows_restore(slice requester, struct delivery_host *h, struct account *a,
+                              const struct consumer_config *c, struct js_failure *f)
 {
-    slice to = consumer_settings_of(c).dead_letter;
-    if (to.len == 0)
+    const slice to = consumer_settings_of(c).dead_letter;
+    if (to.len == 0 && c->deliver_subject.len == 0)
         return true;
     struct codec_out checked = js_out();
     js_requester_checked(requester, a->name, &checked);
     slice value = codec_out_ok(&checked) ? codec_out_slice(&checked) : SLICE_EMPTY;
-    const struct consumer_settings settings = consumer_settings_of(c);
+    const struct restored r = {h, a, c};
     uint8_t *room = malloc(CHECKED_MAX);
-    bool allowed = all_allow(read_permissions(value, room), a, &settings) || refuse(f, to, value);
+    const slice list = read_permissions(value, room);
+    bool allowed = to.len == 0 || all_allow(list, allows_dead_letters, &r) || refuse(f, to, value);
+    if (allowed && (room == NULL || !codec_out_ok(&checked)))
+        allowed = js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    if (allowed && c->deliver_subject.len > 0 && list.len > 0 && !all_allow(list, allows_deliveries, &r))
+        allowed = js_fail_text(f, JS_ERR_CONSUMER_INVALID_POLICY,
+                               "hardening.check_targets: a consumer of the backup delivers to \"%.*s\", "
+                               "which needs an entry in publish",
+                               LOG_SLICE(slice_first(c->deliver_subject, 256)));
     free(room);
     free(checked.ptr);
     return allowed;

@@ -30,6 +30,7 @@
 
 struct account;
 struct delivery;
+struct delivery_host;
 struct delivery_publisher;
 struct message;
 struct origin;
@@ -43,10 +44,11 @@ bool js_screen(struct delivery *, struct origin *, struct account *, const struc
 bool js_needs_screen(slice subject);
 
 /* Both return whether the requester, given by its description, may have the consumer's dead letters published
- * in the account. They are true for a consumer without midge.dead_letter. */
+ * in the account. They are true for a consumer without midge.dead_letter. A restore also needs the
+ * permission for the deliver subject, if the request has a record of the permissions. */
 bool js_screen_allows_create(slice requester, slice account, const struct consumer_config *,
                              struct js_failure *);
-bool js_screen_allows_restore(slice requester, struct account *, const struct consumer_config *,
-                              struct js_failure *);
+bool js_screen_allows_restore(slice requester, struct delivery_host *, struct account *,
+                              const struct consumer_config *, struct js_failure *);
 
 #endif

@@ -1,6 +1,6 @@
 /* effects.h: lists what a stream or consumer will do with subjects, from its configuration alone.
  *
- * The guard of API requests (api/request_guard.h) authorizes this list, and checked servers assert that a
+ * The guard of API requests (api/request_guard.h) authorizes this list, and simulated servers assert that a
  * running stream or consumer keeps to it. So a setting that names a subject or another stream needs an effect
  * here. The list leaves out the subjects that the server derives from the asset's own name or from a random
  * number: its gets, acks, advisories and inboxes.

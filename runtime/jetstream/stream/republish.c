@@ -4,6 +4,7 @@
 
 #include "base/time_text.h"
 #include "codec/sink.h"
+#include "jetstream/config/effects.h"
 
 #include <assert.h>
 #include <midge/headers.h>
@@ -61,6 +62,8 @@ static slice map(struct stream *s, const struct transform *t, slice subject, str
 slice map_input(struct stream *s, slice subject)
 {
     slice mapped = map(s, s->mappings.input, subject, &s->subject);
+    assert(!s->options.asserts_effects || slice_eq(mapped, subject) ||
+           !codec_subject_is_destination(mapped) || stream_has_effect(&s->config, EFFECT_RENAME, mapped));
     return mapped.len == 0 && codec_out_ok(&s->subject) ? subject : mapped;
 }
 
@@ -69,8 +72,10 @@ bool republish_to(struct stream *s, slice subject, int64_t now, slice *to)
     if (s->mappings.republish == NULL || !s->leads || !transform_matches(s->mappings.republish, subject))
         return false;
     *to = map(s, s->mappings.republish, subject, &s->copy_subject);
-    if (codec_subject_is_destination(*to))
+    if (codec_subject_is_destination(*to)) {
+        assert(!s->options.asserts_effects || stream_has_effect(&s->config, EFFECT_PUBLISH, *to));
         return true;
+    }
     if (now >= s->warn_again)
         stream_log(s, 2, "Stream '%.*s' suppressing republish with invalid subject '%.*s'",
                    (int)s->config.name.len, (const char *)s->config.name.ptr, (int)to->len,

@@ -226,11 +226,12 @@ struct stream_log {
 struct stream_options {
     const struct stream_config *config; /* validated; copied */
     int64_t created;
-    int64_t wall_offset; /* the wall clock minus the monotonic clock */
-    slice domain;        /* the JetStream domain; may be empty */
-    slice account;       /* the account's name */
-    slice account_hash;  /* for consumer_stream.account_hash */
-    bool ack_v2;         /* for consumer_stream.ack_v2 */
+    int64_t wall_offset;  /* the wall clock minus the monotonic clock */
+    slice domain;         /* the JetStream domain; may be empty */
+    slice account;        /* the account's name */
+    slice account_hash;   /* for consumer_stream.account_hash */
+    bool ack_v2;          /* for consumer_stream.ack_v2 */
+    bool asserts_effects; /* It asserts that it keeps to config/effects.h, as in simulations. */
     /* The server's max_payload, which bounds a rewritten counter message. 0 or less means no limit. */
     int64_t max_payload;
     const struct memory_budget *memory; /* The server's memory budget, or NULL. */

@@ -23,4 +23,14 @@ sim_run_fn guarded_work_sim;
  * publish there. Only a request may arrive. The same way must still reach an ordinary subject. */
 sim_run_fn api_target_sim;
 
+/* Draws a user's plain lists or grants under the default settings, and lets it configure a stream with
+ * subjects, external mirrors, sources, transforms, republishing, schedules and restores. It may read, write
+ * and answer nothing beyond its rights, and its ordinary configurations must be accepted. */
+sim_run_fn behalf_sim;
+
+/* What all runs of behalf_sim have seen: configurations, and allowed reads and writes of foreign subjects. */
+extern struct behalf_totals {
+    unsigned accepted, refused, read, written;
+} behalf_totals;
+
 #endif

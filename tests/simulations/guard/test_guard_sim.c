@@ -1,8 +1,11 @@
 /* The simulations of permissions and rate limits (guard_sim.h), and faults of earlier releases that
  * they must find. The linker puts the wrappers below in the place of the fixed functions. */
 #include "delivery/api_guard.h"
+#include "delivery/get_reply.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
+#include "jetstream/api/screen.h"
+#include "jetstream/config/effects.h"
 #include "jetstream/config/metadata.h"
 #include "simulations/guard/guard_sim.h"
 #include "unit.h"
@@ -22,6 +25,13 @@ static enum {
     SERVER_CALLS_ITS_API,
     ANY_REPLY_SUBJECT_PASSES,
     LINKS_CARRY_NO_MARK,
+    MIRROR_ANSWERS_FOR_ANYONE,
+    STREAM_CAPTURES_ANYTHING,
+    STREAM_READS_ANY_ORIGIN,
+    STREAM_RENAMES_TO_ANYTHING,
+    STREAM_REPUBLISHES_ANYWHERE,
+    GETS_IGNORE_DENY_ENTRIES,
+    RESTORED_CONSUMERS_DELIVER_ANYWHERE,
 } bug;
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
@@ -101,6 +111,54 @@ bool __wrap_api_guard_needs_mark(const struct origin *from, const struct message
     return bug != LINKS_CARRY_NO_MARK && __real_api_guard_needs_mark(from, m);
 }
 
+struct listener {
+    effect_fn fn;
+    void *ctx;
+};
+
+static bool pass_on_unless_forgotten(void *listener, const struct effect *e)
+{
+    const struct listener *l = listener;
+    const bool is_forgotten = (bug == MIRROR_ANSWERS_FOR_ANYONE && e->kind == EFFECT_ANSWER) ||
+                              (bug == STREAM_CAPTURES_ANYTHING && e->kind == EFFECT_CAPTURE) ||
+                              (bug == STREAM_READS_ANY_ORIGIN && e->kind == EFFECT_READ) ||
+                              (bug == STREAM_RENAMES_TO_ANYTHING && e->kind == EFFECT_RENAME) ||
+                              (bug == STREAM_REPUBLISHES_ANYWHERE && e->kind == EFFECT_PUBLISH);
+    return is_forgotten || l->fn(l->ctx, e);
+}
+
+WRAP(stream_effects);
+bool __wrap_stream_effects(const struct stream_config *c, effect_fn fn, void *ctx)
+{
+    return __real_stream_effects(c, pass_on_unless_forgotten, &(struct listener){fn, ctx});
+}
+
+WRAP(get_reply_judge);
+enum get_reply __wrap_get_reply_judge(const struct permissions *p, const struct message *m, slice queue,
+                                      struct codec_out *subject)
+{
+    return bug == GETS_IGNORE_DENY_ENTRIES ? GET_REPLY_ALLOWED : __real_get_reply_judge(p, m, queue, subject);
+}
+
+WRAP(js_screen_allows_restore);
+bool __wrap_js_screen_allows_restore(slice requester, struct delivery_host *h, struct account *a,
+                                     const struct consumer_config *c, struct js_failure *f)
+{
+    return bug == RESTORED_CONSUMERS_DELIVER_ANYWHERE ||
+           __real_js_screen_allows_restore(requester, h, a, c, f);
+}
+
+static void test_the_server_does_for_a_user_only_what_it_may(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, behalf_sim), 0);
+    printf("%u accepted, %u refused, %u read, %u written\n", behalf_totals.accepted, behalf_totals.refused,
+           behalf_totals.read, behalf_totals.written);
+    CU_ASSERT(behalf_totals.accepted > 0 && behalf_totals.refused > 0 && behalf_totals.read > 0 &&
+              behalf_totals.written > 0);
+    for (unsigned which = MIRROR_ANSWERS_FOR_ANYONE; which <= RESTORED_CONSUMERS_DELIVER_ANYWHERE; which++)
+        CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED, behalf_sim));
+}
+
 static void test_only_requests_reach_the_api(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, api_target_sim), 0);
@@ -135,6 +193,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_the_servers_agree_with_the_oracle),
     UNIT_TEST(test_allowed_work_completes),
     UNIT_TEST(test_only_requests_reach_the_api),
+    UNIT_TEST(test_the_server_does_for_a_user_only_what_it_may),
     UNIT_TEST(test_planted_faults_are_found),
 };
 UNIT_MAIN("guards, simulated", tests)

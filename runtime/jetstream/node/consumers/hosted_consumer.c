@@ -2,6 +2,7 @@
 
 #include "base/turn_work.h"
 #include "codec/ack_text.h"
+#include "jetstream/config/effects.h"
 #include "jetstream/api/reset.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/consumer/yield_pulls.h"
@@ -85,6 +86,8 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
                                     .hdr = m->hdr,
                                     .data = m->data,
                                     .may_retry = true};
+    assert(!s->loop->env->one_thread || consumer_config(c->engine)->deliver_subject.len == 0 ||
+           consumer_has_effect(consumer_config(c->engine), EFFECT_DELIVER, m->to));
     s->delivery->denied_shown = false;
     switch (js_shard_send(s, c->stream->account, &out)) {
     case DELIVERY_YES:

@@ -1,3 +1,5 @@
+#include "delivery/targets.h"
+#include "jetstream/config/effects.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/source/source.h"
@@ -36,9 +38,25 @@ struct hosted_source {
 
 /* ---- effects ---- */
 
+/* In simulations, returns whether the stream's configuration lists the effect. After an allocation failure
+ * the sources may still run by an earlier one. */
+static inline bool is_listed(const struct hosted_stream *h, enum effect_kind kind, slice subject)
+{
+    return !h->shard->loop->env->one_thread || h->lacks_memory ||
+           stream_has_effect(stream_config(h->engine), kind, subject);
+}
+
+/* A source that an update has removed still deletes its consumer. */
+static inline bool is_listed_call(const struct hosted_stream *h, slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.")) || is_listed(h, EFFECT_CALL, subject) ||
+           memmem(subject.ptr, subject.len, ".CONSUMER.DELETE.", sizeof ".CONSUMER.DELETE." - 1) != NULL;
+}
+
 static bool send_message(void *ctx, const struct stream_message *m)
 {
     struct hosted_source *s = ctx;
+    assert(m->reply.len == 0 || is_listed_call(s->stream, m->subject));
     /* The messages without a reply subject are replies to flow control, whose subjects the origin chooses. */
     const struct js_outgoing out = {.to = m->subject,
                                     .reply = m->reply,
@@ -58,6 +76,8 @@ static void *subscribe(void *ctx, slice subject, uint32_t tag)
 {
     struct hosted_source *s = ctx;
     struct account *a = s->stream->account;
+    assert(targets_is_servers_inbox(subject) || is_listed(s->stream, EFFECT_DELIVER, subject) ||
+           is_listed(s->stream, EFFECT_CAPTURE, subject));
     if (!reserve_subscription_slot(s))
         return NULL;
     struct sub *sub = internal_sub_subscribe(&s->box, a, subject, SLICE_EMPTY, tag);
@@ -270,6 +290,7 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
         js_unsubscribe(&s->box, h->account, s->direct, 2);
     else if (s->direct[0] == NULL) /* The next turn repeats a failed call. */
         (void)hosted_direct_subscribe(h, &s->box, s->direct, c->mirror.name, TAG_DIRECT);
+    assert(s->direct[1] == NULL || is_listed(h, EFFECT_ANSWER, sub_subject(s->direct[1])));
 }
 
 bool hosted_source_update(struct hosted_stream *h, int64_t now)

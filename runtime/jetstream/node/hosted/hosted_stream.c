@@ -1,6 +1,7 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 
 #include "delivery/peers.h"
+#include "jetstream/config/effects.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/node/hosted/hosted.h"
 
@@ -150,6 +151,8 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
         return false;
     }
     bool ok = true;
+    assert(!h->shard->loop->env->one_thread || count == 0 ||
+           stream_has_effect(c, EFFECT_CAPTURE, c->subjects.items[0]));
     for (size_t i = 0; i < count; i++) {
         slice subject = c->subjects.items[i];
         subs[i] = take_known(known, known_count, subject);
