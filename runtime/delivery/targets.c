@@ -149,3 +149,31 @@ bool targets_allow_dead_letter(struct targets_check *c, slice hdr)
     return targets_may_publish(c, "dead letter of", subject, false) &&
            targets_may_publish(c, "dead letter for", slice_str(redrive), false);
 }
+
+bool targets_allow_site(struct targets_check *c, slice hdr)
+{
+    char text[SUBJECT_MAX];
+    const struct permissions *p = c->principal->perms;
+    const slice domain = header_of(hdr, DEAD_LETTER "Domain"), stream = header_of(hdr, DEAD_LETTER "Stream"),
+                consumer = header_of(hdr, DEAD_LETTER "Consumer");
+    const slice parts[] = {SLICE_LIT("$JS."), domain,  SLICE_LIT(".API.CONSUMER.REDRIVE."), stream,
+                           SLICE_LIT("."),    consumer};
+    struct codec_out out = codec_out_on(text, sizeof text);
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+        codec_out_put(&out, parts[i]);
+    if (!codec_out_ok(&out))
+        return targets_refuse(c, "dead letter of domain", domain, "its names are too long");
+    const slice redrive = codec_out_slice(&out), api = slice_first(redrive, sizeof "$JS." + domain.len);
+    if (domain.len == 0 || permissions_receive(p, redrive, SLICE_EMPTY) ||
+        permissions_publish(p, NULL, redrive))
+        return true;
+    const struct sublist_result *r = delivery_match(c->delivery, c->principal->account, redrive);
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        if (delivery_kind(r->plain[i]) >= DELIVERY_ROUTE && slice_starts(sub_subject(r->plain[i]), api))
+            return targets_refuse(
+                c, "dead letter of domain", domain,
+                "another connection serves that domain, so it needs \"%.*sAPI.>\" in subscribe", (int)api.len,
+                text);
+    }
+    return true;
+}

@@ -165,6 +165,10 @@ bool targets_may_see(struct targets_check *, const char *what, slice pattern, bo
 /* Returns false if the headers claim to be a dead letter's, unless the publisher may both publish to the
  * original subject and request the redrive. A redrive would put the message into that stream. */
 bool targets_allow_dead_letter(struct targets_check *c, slice hdr);
+/* Returns false if a leaf node's dead letter names a domain that lies elsewhere, unless its user may receive
+ * or send the redrives of that domain. A site advertises the API of its domain, as far as its user may
+ * subscribe to it. */
+bool targets_allow_site(struct targets_check *c, slice hdr);
 /* Returns whether the message could be stored, and then be redriven in this account and JetStream domain. A
  * delivery to an inbox cannot, and neither can the dead letter of a consumer elsewhere. */
 bool targets_is_local_dead_letter(const struct message *m, slice account, slice domain);

@@ -311,6 +311,8 @@ static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, stru
                                   .leaf_subject = sent};
     if (replies_to_api ? targets_refuse(&check, "reply", m->reply, "it leads to the JetStream API")
                        : (!checks_dead_letter(f, m) || targets_allow_dead_letter(&check, m->hdr)) &&
+                             (m->hdr.len == 0 || !targets_is_published_dead_letter(m) ||
+                              targets_allow_site(&check, m->hdr)) &&
                              targets_allowed(&check, m)) {
         if (check.drops_reply)
             drop_reply(f, m, check.refusal);
