@@ -25,6 +25,9 @@ from service_world import HOST, Client, Message, Server, World
 SMALL, KIB = b"x" * 128, bytes(range(256)) * 4
 LARGE = 128 * 1024
 PATIENCE, TOLERANCE, STORED = 120, 1.03, 10_000
+# The user of the loads whose names end in "-lists".
+LISTS = """no_auth_user: u, authorization { users: [{ user: u, permissions {
+    publish: ["s.>", ask, replies, "_INBOX.>", "$JS.API.>"], subscribe: ["s.>", ask, replies, "_INBOX.>"] } }] }"""
 CALLGRIND = ["valgrind", "--quiet", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=counts"]
 
 Round = Callable[[], Awaitable[int]]  # Plays one window, and returns the number of its messages.
@@ -174,11 +177,27 @@ async def mqtt(w: World) -> Round:
     return play
 
 
+async def inbox_request(w: World) -> Round:
+    """Names a new reply subject for each request, as client libraries do."""
+    service, client = await w.connect(w.near), await w.connect(w.near)
+    service.subscribe(b"ask", lambda m: service.publish(m.reply, m.data))
+    await service.insist("INFO")
+
+    async def play() -> int:
+        await asyncio.gather(*(client.request(b"ask", SMALL) for _ in range(8)))
+        return 8
+    return play
+
+
 # name: (set-up, servers, messages that count)
 LOADS: dict[str, tuple[Callable[[World], Awaitable[Round]], int, int]] = {
     "core": (core, 1, 20_000),
     "core-headers": (with_headers(False), 1, 20_000),
     "request": (request, 1, 1000),
+    "core-lists": (core, 1, 20_000),
+    "request-lists": (request, 1, 1000),
+    "inbox-request-lists": (inbox_request, 1, 2000),
+    "publish-64-lists": (publish(64), 1, 6400),
     "publish-1": (publish(1), 1, 1000),
     "publish-64": (publish(64), 1, 6400),
     "publish-headers": (with_headers(True), 1, 6500),
@@ -208,7 +227,7 @@ async def count(program: str, load: str, profiles: Path | None) -> float:
             if servers == 3:
                 w.open_cluster()
             else:
-                w.near = Server(w, "s0", "jetstream { store_dir: js }")
+                w.near = Server(w, "s0", "jetstream { store_dir: js }\n" + LISTS * load.endswith("-lists"))
                 w.servers.append(w.near)
             play, messages = await set_up(w), 0
             await control(w, ["instrumentation", "on"])
