@@ -140,6 +140,7 @@ static void note_mqtt(struct opt_reader *r)
 void opt_add_notices(struct opt_reader *r)
 {
     note_logins(r);
+    opt_add_user_notices(r);
     note_listeners(r);
     note_websocket(r);
     note_monitoring(r);

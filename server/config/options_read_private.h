@@ -40,6 +40,8 @@ __attribute__((format(printf, 3, 4))) void opt_notice(struct opt_reader *r, cons
                                                       const char *fmt, ...);
 /* Adds the notices that depend on several keys, after the defaults are set (options_notices.c). */
 void opt_add_notices(struct opt_reader *r);
+/* Adds those about permissions and quotas (options_user_notices.c). */
+void opt_add_user_notices(struct opt_reader *r);
 /* "FILE:LINE:COL: ", for an error inside another one. */
 const char *opt_place(struct opt_reader *r, const struct cfg_value *at);
 /* `invalid use of field "FIELD": TEXT` */

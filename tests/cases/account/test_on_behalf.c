@@ -1,5 +1,6 @@
 /* What the server does on a user's behalf: the default rules for reply subjects, streams and consumers,
  * beside the strict ones and none. The simulation `behalf` has the random cases. */
+#include "server/config/options.h"
 #include "sim/json_edit.h"
 #include "simulations/guard/guard_rig.h"
 
@@ -494,6 +495,54 @@ static void test_a_leaf_user_administers_under_the_domain(void)
     end();
 }
 
+static void test_a_site_sends_no_dead_letters_of_another(void)
+{
+    start(config_with(DEFAULT, "publish: dead, subscribe: '$JS.own.API.>'"));
+    struct guest *admin = join(0, GUEST_NATS, "admin", "dead"), *site = join(1, GUEST_LEAF, "u", NULL),
+                 *others = join(2, GUEST_LEAF, "admin", "$JS.other.API.CONSUMER.>");
+    guest_subscribe(others, "$JS.own.API.CONSUMER.>", "", 2, 0);
+    sim_server_run(server, SECOND);
+    static const char *const domains[] = {"own", "beyond", "other"};
+    for (size_t i = 0; i < COUNT(domains); i++) {
+        const char *hdr =
+            text_of("NATS/1.0\r\nMidge-Dead-Letter-Subject: a\r\nMidge-Dead-Letter-Stream: S\r\n"
+                    "Midge-Dead-Letter-Consumer: c\r\nMidge-Dead-Letter-Domain: %s\r\n\r\n",
+                    domains[i]);
+        sim_client_send(site->client, "HMSG dead %zu %zu\r\n%s\r\n", strlen(hdr), strlen(hdr), hdr);
+        CU_ASSERT_EQUAL(messages_of(admin), i < 2);
+    }
+    CU_ASSERT_EQUAL(in_log("needs \"$JS.other.API.>\" in subscribe"), 1);
+    end();
+}
+
+/* ---- notices ---- */
+
+static void test_each_user_that_is_held_more_strictly_gets_a_notice(void)
+{
+    static const struct {
+        const char *permissions, *notice;
+    } rows[] = {
+        {"publish: a, subscribe: '_INBOX_u.>'", NULL},
+        {"publish: '$JS.API.>', subscribe: '_INBOX.>'", NULL},
+        {"publish: a, subscribe: b", "user \"u\" may name only reply subjects"},
+        {"publish: '$JS.API.STREAM.CREATE.S'", "may give a stream only"},
+        {"publish: '$JS.hub.API.CONSUMER.CREATE.S.>'", "may give a consumer only"},
+        {"publish {deny: door}", "deny entries of user \"u\" also apply"},
+        {"publish: '$JS.API.DIRECT.GET.S', subscribe {deny: a}", "also withhold the stored messages"}};
+    for (size_t i = 0; i < 2 * COUNT(rows); i++) {
+        const char *wanted = i % 2 == 0 ? rows[i / 2].notice : NULL;
+        struct options *o = sim_options_of(config_with(i % 2 == 0 ? DEFAULT : OFF, rows[i / 2].permissions));
+        unsigned count = 0;
+        for (const struct opt_notice *n = o->notices; n != NULL; n = n->next) {
+            const char *text = text_of("%.*s", (int)n->text.len, (const char *)n->text.ptr);
+            count += has(text, "user \"u\"");
+            CU_ASSERT(!has(text, "user \"u\"") || (wanted != NULL && has(text, wanted)));
+        }
+        CU_ASSERT_EQUAL(count, wanted != NULL);
+        options_free(o);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_team_configures_only_what_it_may_do),
     UNIT_TEST(test_only_deny_entries_hold_an_administrator),
@@ -513,5 +562,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_user_with_grants_reads_only_inboxes_that_it_names),
     UNIT_TEST(test_calls_are_found_by_where_they_lead),
     UNIT_TEST(test_a_leaf_user_administers_under_the_domain),
+    UNIT_TEST(test_a_site_sends_no_dead_letters_of_another),
+    UNIT_TEST(test_each_user_that_is_held_more_strictly_gets_a_notice),
 };
 UNIT_MAIN("on a user's behalf", tests)
