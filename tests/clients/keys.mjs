@@ -129,11 +129,11 @@ async function badSettingsAreRefused(a) {
     await a.stream({ name: 'SIDE', subjects: ['side.*'] });
     await a.jsm.streams.update('IN', { sources: [{ name: 'SIDE', subject_transforms: [{ src: 'side.*', dest: 'in.$1' }] }] });
     const add = (metadata, more) => a.jsm.consumers.add('IN', { durable_name: 'c', ack_policy: 'explicit', metadata, ...more });
-    for (const value of ['', 'Subject', 'token:', 'token:0', 'token:1,', 'token:2,2', 'token:65', 'token:-1', 'header:', 'header:a b'])
+    for (const value of ['Subject', 'token:', 'token:0', 'token:1,', 'token:2,2', 'token:65', 'token:-1', 'header:', 'header:a b'])
         await rejects(add({ 'midge.order_by': value }), /"midge.order_by": ".*" must/);
-    for (const value of ['0', '1.5', '', '1000001', '99999999999'])
+    for (const value of ['0', '1.5', '1000001', '99999999999'])
         await rejects(add({ 'midge.order_by': 'subject', 'midge.max_pending_per_key': value }), /must be a number/);
-    for (const value of ['', 'a.*', 'a.>', 'a..b', 'a b', 'a\r\nb', '$JS.API.STREAM.PURGE.IN', '$SYS.x', 'x'.repeat(1025)])
+    for (const value of ['a.*', 'a.>', 'a..b', 'a b', 'a\r\nb', '$JS.API.STREAM.PURGE.IN', '$SYS.x', 'x'.repeat(1025)])
         await rejects(add(dead(value)), /"midge.dead_letter": ".*" must/);
     await rejects(add({ 'midge.orderby': 'subject' }), /"midge.orderby".* is unknown/);
     await rejects(add({ 'midge.max_pending_per_key': '2' }), /requires midge.order_by/);

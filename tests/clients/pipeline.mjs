@@ -398,7 +398,8 @@ await runAll({
             await until('the client has reconnected', async () => Boolean(await a.api('INFO', {}, { timeout: 200 })));
             await a.info(stream, name, () => true);
         });
-        await a.api('CONSUMER.CREATE.TWO.good', { stream_name: 'TWO', config: { durable_name: 'good', ack_policy: 'explicit' } });
+        await a.api('CONSUMER.CREATE.TWO.good', { stream_name: 'TWO',
+            config: { durable_name: 'good', ack_policy: 'explicit', metadata: { 'midge.order_by': '' } } });
         await peer.logs(/TWO > good' no longer orders by key/);
         await a.nc.close();
         return peer;
