@@ -350,11 +350,19 @@ void start_stream_purge(struct js_call *call)
 void finish_stream_purge(struct js_call *call, const struct js_task_result *answer)
 {
     call->uncounted = true;
-    if (call_failed(call, answer))
+    /* A purge that the store has failed may have removed some messages, so its reply states no number. */
+    bool is_unknown = answer->failure != NULL &&
+                      (answer->count > 0 || answer->failure->error == JS_ERR_STREAM_STORE_FAILED);
+    if (!is_unknown && call_failed(call, answer))
         return;
     struct codec_out out;
     struct codec_json_writer w = reply_begin(call, &out);
-    codec_json_put_bool(&w, "success", true);
-    codec_json_put_uint(&w, "purged", answer->count);
+    if (is_unknown) {
+        codec_json_key(&w, SLICE_LIT("error"));
+        js_failure_write(&w, answer->failure);
+    } else {
+        codec_json_put_bool(&w, "success", true);
+        codec_json_put_uint(&w, "purged", answer->count);
+    }
     reply_end(call, &w);
 }

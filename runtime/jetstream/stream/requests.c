@@ -88,7 +88,7 @@ static void end_purge(struct stream *s, struct purge *p, enum store_rc rc, int64
         stream_when_durable(s, p->done, p->ctx, p->cursor.count);
     } else {
         js_fail_text(&why, JS_ERR_STREAM_PURGE_FAILED, "%s", store_rc_text(rc));
-        p->done(p->ctx, &why, 0);
+        p->done(p->ctx, &why, UINT64_MAX); /* The purge may have removed any number of messages. */
     }
     purge_free(p);
 }

@@ -150,6 +150,19 @@ static void a_stream_that_cannot_be_loaded_again_reports_no_counts(void)
     rig_close(&rig);
 }
 
+static void a_failed_purge_states_no_number(void)
+{
+    for (unsigned encrypts = 0; encrypts < 2; encrypts++) {
+        (void)fill(encrypts ? "key: first" : "", "limits");
+        rig_start(&rig, 0);
+        sim_disk_fail(sim_server_disk(rig.servers[0]),
+                      (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .error = -ENOSPC});
+        CU_ASSERT(says("STREAM.PURGE.S", "{\"keep\":1}", "\"error\"") &&
+                  strstr(rig.reply, "\"purged\"") == NULL);
+        rig_close(&rig);
+    }
+}
+
 static void a_mistyped_key_encrypts_no_new_stream(void)
 {
     (void)fill("key: first", "limits");
@@ -185,6 +198,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_consumer_is_offline),
     UNIT_TEST(a_deleted_consumer_is_not_missing_after_a_power_cut),
     UNIT_TEST(a_stream_that_cannot_be_loaded_again_reports_no_counts),
+    UNIT_TEST(a_failed_purge_states_no_number),
     UNIT_TEST(a_mistyped_key_encrypts_no_new_stream),
     UNIT_TEST(a_former_key_encrypts_new_streams),
 };
