@@ -390,7 +390,8 @@ async function alikeProblemsShareALine(user, { run }) {
 
 expectWarnings({
     '*': [PLAINTEXT, PLAIN_ERASE, /^Problem (consumer_stalled|stream_slow):/],
-    details: [/^Problem (key_stopped|consumer_unread|dead_letters_failing):/, /no stream listens/],
+    details: [/^Problem (key_stopped|consumer_unread|dead_letters_failing):/, /no stream listens/,
+        /SAFE': an update has removed midge\.consumers/],
 });
 
 await runAll({

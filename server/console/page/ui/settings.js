@@ -98,9 +98,10 @@ export const describe = (settings, config) =>
 /**
  * @param {Setting[]} settings
  * @param {Config} base what the command starts from
- * @param {{ existing?: boolean, json?: boolean, first?: Child }} options `first` precedes the fields of the settings
+ * @param {{ existing?: boolean, json?: boolean, first?: Child, complete?: (base: Config, typed: Config) => Config }} options
+ *     `first` precedes the fields of the settings, and `complete` adds what the JSON that the user types may omit
  */
-export function settingsEditor(settings, base, { existing = false, json = true, first }) {
+export function settingsEditor(settings, base, { existing = false, json = true, first, complete }) {
     let config = base;
     /** @type {Map<unknown, string>} what is wrong, by setting */
     const problems = new Map();
@@ -137,7 +138,7 @@ export function settingsEditor(settings, base, { existing = false, json = true, 
             problems.set(source, 'The settings are not a JSON object.');
             return;
         }
-        config = parsed;
+        config = complete?.(base, parsed) ?? parsed;
         settings.forEach((setting, i) =>
             Object.assign(controls[i], { value: textOf(setting, valueOf(config, setting.key)), ariaInvalid: null }),
         );

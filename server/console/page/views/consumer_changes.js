@@ -138,13 +138,12 @@ export async function editConsumer({ js }, info) {
         retention = streamConfig?.retention ?? 'interest';
     let latest = info;
     const shown = withOneFilter(before),
-        editor = settingsEditor(CONSUMER_SETTINGS, shown, { existing: true });
+        editor = settingsEditor(CONSUMER_SETTINGS, shown, { existing: true, complete: withKeptSettings });
     ask(`Edit ${name}`, {
         verb: 'Save',
         body: editor.element,
         plan() {
-            const { config: given, changes, options, input: json } = editor.read({ name });
-            const edited = json === undefined ? given : withKeptSettings(before, given);
+            const { config: edited, changes, options, input: json } = editor.read({ name });
             if (changes.every(({ key }) => key === 'name')) throw new Error('Nothing has changed.');
             if (edited.backoff?.length > 0 && 'wait' in options)
                 throw new Error('Its backoff replaces the ack wait. Change that under "All settings as JSON".');

@@ -2,6 +2,8 @@
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
 import { HEADLINES, loadOrigins, streamRisks, withKeptSettings, withNamedRemovals } from '../nats/risks.js';
+import { encode } from '../text/bytes.js';
+import { stringify } from '../text/json.js';
 import { plural, readInteger } from '../text/units.js';
 import { address, go } from '../ui/address.js';
 import { ask, confirm, field, fields, input } from '../ui/dialog.js';
@@ -141,14 +143,13 @@ export function createStream({ js }) {
 export function editStream({ js }, info) {
     const before = info.config,
         stream = before.name,
-        editor = settingsEditor(STREAM_SETTINGS, before, { existing: true });
+        editor = settingsEditor(STREAM_SETTINGS, before, { existing: true, complete: withKeptSettings });
     const risksOf = judge(js, info);
     ask(`Edit ${stream}`, {
         verb: 'Save',
         body: editor.element,
         plan() {
-            const { config: given, changes, options, input: json } = editor.read({ name: stream });
-            const config = json === undefined ? given : withKeptSettings(before, given);
+            const { config, changes, options, input: json } = editor.read({ name: stream });
             if (changes.length === 0) throw new Error('Nothing has changed.');
             // The server refuses a duplicate window above the maximum age. The command lowers it in the same way.
             if (
@@ -162,7 +163,12 @@ export function editStream({ js }, info) {
             return {
                 preview: editor.preview(differences(before, config)),
                 destroys,
-                command: js.command('stream edit', [stream], { ...options, force: destroys !== undefined }, json),
+                command: js.command(
+                    'stream edit',
+                    [stream],
+                    { ...options, force: destroys !== undefined },
+                    json && encode(stringify(withNamedRemovals(js, before, config))),
+                ),
                 async run() {
                     if (differences(before, (await js.streamInfo(stream)).config).length > 0)
                         throw new Error('Another client has changed this stream meanwhile. Cancel, and edit it again.');
