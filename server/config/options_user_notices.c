@@ -9,6 +9,11 @@ static bool may_call_some(const struct permissions *p, const char *local, const 
 }
 #define MAY_CALL_SOME(p, call) may_call_some(p, "$JS.API." call, "$JS.*.API." call)
 
+static bool is_allowed_for_any_name(const struct permissions *p, slice pattern)
+{
+    return permissions_publish_allow_covers(p, pattern) && permissions_publish_some(p, pattern);
+}
+
 static void note_replies(struct opt_reader *r, const char *name, const struct permissions *p)
 {
     const slice inbox = SLICE_LIT("_INBOX.*.*");
@@ -26,8 +31,8 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
     const bool checks_targets =
                    !h->check_targets && !h->ignore_targets && !permissions_publish_all(p, SLICE_LIT(">")),
                checks_reads = !h->check_reads && !h->ignore_reads;
-    const bool administers = permissions_publish_all(p, SLICE_LIT("$JS.API.STREAM.CREATE.*")) &&
-                             permissions_publish_all(p, SLICE_LIT("$JS.API.STREAM.UPDATE.*"));
+    const bool administers = is_allowed_for_any_name(p, SLICE_LIT("$JS.API.STREAM.CREATE.*")) &&
+                             is_allowed_for_any_name(p, SLICE_LIT("$JS.API.STREAM.UPDATE.*"));
     const bool configures = MAY_CALL_SOME(p, "STREAM.CREATE.*") || MAY_CALL_SOME(p, "STREAM.UPDATE.*") ||
                             MAY_CALL_SOME(p, "STREAM.RESTORE.*");
     if (administers &&
@@ -110,10 +115,11 @@ void opt_add_user_notices(struct opt_reader *r)
         if (u->permissions != NULL)
             note_user(r, u, reaches_streams);
     }
-    if (opt_operator_mode(&o->operator) && !(h->ignore_targets && h->ignore_reads))
+    if ((opt_operator_mode(&o->operator) || o->callout != NULL) && !(h->ignore_targets && h->ignore_reads))
         opt_notice(r, NULL,
-                   "operator: the permissions in JWTs also judge reply subjects, streams and consumers" SEE
-                   ": set hardening.check_targets and check_reads to false until they are issued again");
+                   "%s: the permissions in JWTs also judge reply subjects, streams and consumers" SEE
+                   ": set hardening.check_targets and check_reads to false until they are issued again",
+                   o->callout != NULL ? "auth_callout" : "operator");
     if (o->oidc != NULL && reaches_streams && !h->check_reads)
         opt_notice(r, NULL,
                    "oidc: the permissions of a rule also judge the subjects and origins of streams" SEE);
