@@ -64,6 +64,13 @@ static struct consumer_position passed_position(const struct consumer_state *s)
                                       : s->delivered;
 }
 
+/* A message that has left the stream stays pending only to hold its key, and does not count. */
+static uint64_t shown_ack_pending(const struct consumer_state *s)
+{
+    const uint64_t unacked = consumer_state_unacked(s), gone = remarks_of(&s->remarks, REMARK_GONE)->count;
+    return unacked > gone ? unacked - gone : 0;
+}
+
 /* Writes the consumer's positions and its counts of outstanding messages and pull requests. */
 static void put_progress(struct codec_json_writer *w, const struct consumer *c, bool monitors)
 {
@@ -71,7 +78,7 @@ static void put_progress(struct codec_json_writer *w, const struct consumer *c, 
     put_position(w, "delivered", monitors && c->sink->decided != NULL ? passed_position(s) : s->delivered,
                  c->last_delivery);
     put_position(w, "ack_floor", shown_floor(s, c->settings.order_by), c->last_ack);
-    codec_json_put_uint(w, "num_ack_pending", consumer_state_unacked(s));
+    codec_json_put_uint(w, "num_ack_pending", shown_ack_pending(s));
     codec_json_put_uint(w, "num_redelivered", c->config.max_deliver == 1 ? 0 : s->redelivered.count);
     codec_json_put_int(w, "num_waiting", c->waiting.count);
     codec_json_put_uint(w, "num_pending", num_pending_at_most(c));
@@ -152,7 +159,7 @@ void consumer_follower_info_write(struct codec_json_writer *w, slice stream, sli
     }
     put_position(w, "delivered", passed_position(s), STORE_TIME_NONE);
     put_position(w, "ack_floor", shown_floor(s, consumer_settings_of(c).order_by), STORE_TIME_NONE);
-    codec_json_put_uint(w, "num_ack_pending", consumer_state_unacked(s));
+    codec_json_put_uint(w, "num_ack_pending", shown_ack_pending(s));
     codec_json_put_uint(w, "num_redelivered", s->redelivered.count);
     codec_json_put_int(w, "num_waiting", 0);
     codec_json_put_uint(w, "num_pending", s->waiting);

@@ -616,6 +616,7 @@ ON_BOTH(a_removed_message_holds_its_key_while_a_worker_has_it)
     const struct job replaced = take();
     publish("s.a", 1);
     CU_ASSERT(has_nothing_to_deliver());
+    CU_ASSERT(says(API "CONSUMER.INFO.S.C", "", "'num_ack_pending'") && reply_has("'num_ack_pending':0,"));
     rig_run(&rig, RIG_SECOND);
     crash();
     CU_ASSERT(has_nothing_to_deliver());
