@@ -506,7 +506,7 @@ const char *permissions_rule(const struct permissions *p, bool publish, slice su
     static const struct compiled_rules none;
     const struct compiled_rules *r = p == NULL ? &none : publish ? &p->publish : &p->subscribe;
     const slice forms[] = {subject, reply_prefix_strip(subject)};
-    if (r->allows_nothing && !(publish && p->responses))
+    if (p != NULL && r->allows_nothing && !(publish && p->responses))
         return "the allow list is empty";
     for (size_t i = 0; r->deny != NULL && i < 2; i++) {
         slice entry = subject_set_find(r->deny, forms[i], queue);

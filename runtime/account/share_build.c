@@ -66,7 +66,7 @@ static bool add_approved_accounts(struct builder *b, struct share_export *e, con
     slice *names = arena_array(b->arena, e->approved_count + c->account_count, sizeof *names);
     size_t n = e->approved_count;
     e->has_empty_list |= c->accounts != NULL && c->account_count == 0;
-    if (c->account_count == 0 || names == NULL)
+    if (c->accounts == NULL || c->account_count == 0 || names == NULL)
         return names != NULL;
     if (n > 0)
         memcpy(names, e->approved, n * sizeof *names);

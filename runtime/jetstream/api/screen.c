@@ -354,7 +354,7 @@ static bool may_call_all(const struct message *m, slice call, const char *name,
 {
     char text[4 * JS_NAME_MAX];
     struct codec_out all = codec_out_on(text, sizeof text);
-    codec_out_put(&all, slice_first(m->subject, m->subject.len - call.len));
+    codec_out_put(&all, slice_make(slice_ptr(m->subject), m->subject.len - call.len));
     codec_out_put(&all, slice_str(name));
     return codec_out_ok(&all) && p->allows(p->ctx, codec_out_slice(&all));
 }
