@@ -3,7 +3,6 @@
 #include <midge/nkeys.h>
 #include <limits.h>
 #include <midge/base64.h>
-#include <midge/nkeys.h>
 #include <stdlib.h>
 #include <unistd.h>
 

@@ -121,7 +121,8 @@ static void the_last_message_of_a_schedule_takes_its_place(void)
                                           "\"max_bytes\":400"};
     for (unsigned n = 0; n < 2 * sizeof configs / sizeof configs[0]; n++) {
         begin(1 + n % 2 * 2, 0, text_of("\"allow_msg_schedules\":true,%s", configs[n / 2]));
-        CU_ASSERT(publish("s.a", "", 67) == 1 && publish("s.a", "", 67) == 2);
+        for (unsigned seq = 1; seq <= 2; seq++)
+            CU_ASSERT(publish("s.a", "", 67) == seq);
         struct json *info = sim_conn_api(site_conn(&site, false), "STREAM.INFO.S", "");
         const char *headers = text_of("Nats-Schedule: @at %.11s23:59:59Z\r\nNats-Schedule-Target: s.due\r\n",
                                       json_text_at(info, "ts"));
