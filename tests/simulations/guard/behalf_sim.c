@@ -51,7 +51,7 @@ struct world {
 static void fail(struct world *w, const char *finding, const char *what, const char *subject)
 {
     if (w->violation[0] == '\0')
-        snprintf(w->violation, sizeof w->violation, "%s: %s %s", finding, what, subject);
+        snprintf(w->violation, sizeof w->violation, "%.80s: %.160s %.256s", finding, what, subject);
 }
 
 /* Replaces each ' by a double quote. */
