@@ -1,5 +1,7 @@
 /* Sends the tasks of the API to their streams, and replies with their results (requests.h). */
 #include "jetstream/node/backup/backup.h"
+#include "jetstream/config/metadata.h"
+#include "jetstream/config/tier_settings.h"
 #include "jetstream/directory/known_consumers.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/node/control/control.h"
@@ -112,7 +114,9 @@ static bool may_create_stream(const struct js_account *a, const struct js_task *
     const struct store_root *r = &a->node->root;
     bool has_files = t->stream_config.storage == STORE_FILE;
     if (js_load_has_failed(a, t->stream)) {
-        if (root_asset_path(r, &(struct asset_name){t->account, t->stream, SLICE_EMPTY}, dir) &&
+        /* A recovery from the tier brings the missing stream back, like a restore. */
+        if (js_metadata_get(&t->stream_config.metadata, TIER_RECOVER_KEY).len == 0 &&
+            root_asset_path(r, &(struct asset_name){t->account, t->stream, SLICE_EMPTY}, dir) &&
             root_lacks(r, dir))
             return js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON, "%s",
                                 JS_STREAM_MISSING_TEXT
