@@ -193,7 +193,8 @@ static struct sim_client *called_in(const char *members)
 
 static void test_a_callout_user_gets_the_default_permissions(void)
 {
-    const char *narrow = callout_with("default_permissions {publish: a}");
+    char narrow[512]; /* token_format reuses its texts. */
+    snprintf(narrow, sizeof narrow, "%s", callout_with("default_permissions {publish: a}"));
     CU_ASSERT_EQUAL(occurrences(notices_of(callout_with("")), "default permissions"), 0);
     CU_ASSERT_EQUAL(occurrences(notices_of(callout_with("")), "auth_callout: the permissions in JWTs"), 1);
     CU_ASSERT_EQUAL(occurrences(notices_of(narrow), "account \"A\" also apply"), 1);

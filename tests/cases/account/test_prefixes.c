@@ -217,13 +217,14 @@ static void test_a_trace_destination_is_checked_like_a_subject(void)
     sim_server_free(hub);
 }
 
-static void test_an_extension_of_jetstream_shares_mqtt_sessions(void)
+/* test_side_doors has the peer that itself has such a link. */
+static void test_the_system_link_of_another_peer_opens_no_mqtt_session(void)
 {
     struct sim_server *hub = sim_server_new(1, 2, hub_config);
     struct sim_client *peer = join(hub, "allow"), *own = join(hub, "open");
     CU_ASSERT_FALSE(crosses(peer, own, "", SESSION, "", "x"));
     join(hub, "sys");
-    CU_ASSERT_TRUE(crosses(peer, own, "", SESSION, "", "x"));
+    CU_ASSERT_FALSE(crosses(peer, own, "", SESSION, "", "x"));
     CU_ASSERT_FALSE(crosses(join_from(hub, "allow", "other"), own, "", SESSION, "", "x"));
     sim_server_free(hub);
 }
@@ -400,7 +401,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_responder_cannot_claim_the_reply_subject),
     UNIT_TEST(test_a_refused_reply_keeps_the_connection_and_opens_nothing),
     UNIT_TEST(test_a_trace_destination_is_checked_like_a_subject),
-    UNIT_TEST(test_an_extension_of_jetstream_shares_mqtt_sessions),
+    UNIT_TEST(test_the_system_link_of_another_peer_opens_no_mqtt_session),
     UNIT_TEST(test_no_api_request_passes_behind_a_prefix),
     UNIT_TEST(test_a_client_gets_no_denied_subject_behind_a_prefix),
     UNIT_TEST(test_a_route_exports_no_denied_subject_behind_a_prefix),
