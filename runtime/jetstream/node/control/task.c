@@ -387,9 +387,10 @@ static bool check_store(struct js_waiter *w)
 {
     enum js_task_kind kind = w->task->kind;
     enum store_rc rc = stream_read_error(w->stream->engine);
+    /* The consumers of a replicated stream go on delivering on such a server, and their counts hold. */
+    const bool counts = kind == JS_CONSUMER_INFO && stream_config(w->stream->engine)->num_replicas <= 1;
     return rc == STORE_OK ||
-           (kind != JS_STREAM_INFO && kind != JS_CONSUMER_INFO && kind != JS_STREAM_SNAPSHOT &&
-            kind != JS_MSG_GET) ||
+           (kind != JS_STREAM_INFO && !counts && kind != JS_STREAM_SNAPSHOT && kind != JS_MSG_GET) ||
            js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
 }
 
