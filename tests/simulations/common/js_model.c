@@ -222,8 +222,8 @@ static bool has_interest(const struct model_stream *s, unsigned subject)
     return interest;
 }
 
-/* With discard new a message needs room, unless it replaces the oldest one of a full subject. The
- * leader of a replicated stream decides before it knows what the message replaces. */
+/* With discard new a message needs room, unless it replaces the oldest one of a full subject. The Go
+ * server's leader of a replicated stream decides before it knows what the message replaces. */
 static bool is_refused(const struct model_stream *s, const struct model_msg *m)
 {
     const struct model_stream_config *c = &s->config;

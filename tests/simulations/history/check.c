@@ -133,6 +133,15 @@ static bool positions_agree(const struct play *p, unsigned i, const struct json 
                   c->deliveries, why);
 }
 
+/* A message that has left the stream and only holds its key does not count. */
+static unsigned shown_ack_pending(const struct model_stream *s, const struct model_consumer *c)
+{
+    unsigned count = model_num_ack_pending(c);
+    for (unsigned seq = 1; seq <= s->last; seq++)
+        count -= c->records[seq].state == MODEL_PENDING && !s->msgs[seq].stored;
+    return count;
+}
+
 static bool consumer_agrees(struct play *p, unsigned i, char why[TEXT_MAX])
 {
     static const char form[] =
@@ -148,7 +157,7 @@ static bool consumer_agrees(struct play *p, unsigned i, char why[TEXT_MAX])
         number(json_get(info, "delivered"), "consumer_seq"), number(info, "num_pending"),
         number(info, "num_ack_pending"), number(info, "num_redelivered"),
         json_get(info, "push_bound") != NULL || number(info, "num_waiting") > 0);
-    add(want, form, c->deliveries, model_num_pending(&p->stream, c), model_num_ack_pending(c),
+    add(want, form, c->deliveries, model_num_pending(&p->stream, c), shown_ack_pending(&p->stream, c),
         model_num_redelivered(c), p->readers[i].listening);
     bool agrees = same(strrchr(subject, '.') + 1, got, want, why) && positions_agree(p, i, info, why) &&
                   settings_agree(p, i, info, why);

@@ -66,7 +66,7 @@ void create_stream(struct play *p)
     p->uses_ids = one_in(p, 3);
     c->retention = one_in(p, 2) ? MODEL_LIMITS : one_in(p, 2) ? MODEL_INTEREST : MODEL_WORKQUEUE;
     c->discard_new = one_in(p, 4);
-    c->replicated = p->target->replicas > 1;
+    c->replicated = p->target->replicas > 1 && p->target->reference; /* Only there does it matter. */
     c->duplicate_window = p->target->tick > 0;
     for (unsigned which = 0; which < 4; which++) {
         if (one_in(p, 2))
