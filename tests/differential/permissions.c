@@ -15,6 +15,7 @@
 #include <midge/subject.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum {
     USERS = 15,
@@ -81,6 +82,9 @@ static void draw_list(struct list *l, const char *name, bool queues, struct byte
 {
     static const char *const queue_names[] = {"q1", "q2", "q.*", "q.>", "*", "q.a"};
     size_t count = link_below(5) < 3 ? link_below(LIST + 1) : 0;
+    l->list = (struct permission_list){l->item, count};
+    if (count == 0) /* An empty allow list allows everything on the Go server, and nothing on midge. */
+        return;
     put(conf, "%s: [", name);
     for (size_t i = 0; i < count; i++) {
         const char *queue = queues && link_below(10) < 3 ? draw(queue_names, 6) : "";
@@ -88,8 +92,7 @@ static void draw_list(struct list *l, const char *name, bool queues, struct byte
         put(conf, "%s\"%s%s%s\"", i == 0 ? "" : ", ", l->subject[i], *queue == 0 ? "" : " ", queue);
         l->item[i] = (struct permission_entry){slice_str(l->subject[i]), slice_str(queue)};
     }
-    put(conf, "]");
-    l->list = (struct permission_list){l->item, count};
+    put(conf, "]\n");
 }
 
 static bool draw_user(struct user *u, unsigned n, struct bytes *conf)
@@ -97,11 +100,9 @@ static bool draw_user(struct user *u, unsigned n, struct bytes *conf)
     memset(u, 0, sizeof *u);
     put(conf, "{user: u%u, password: p, permissions: {publish: {", n);
     draw_list(&u->lists[0], "allow", false, conf);
-    put(conf, ", ");
     draw_list(&u->lists[1], "deny", false, conf);
     put(conf, "}, subscribe: {");
     draw_list(&u->lists[2], "allow", true, conf);
-    put(conf, ", ");
     draw_list(&u->lists[3], "deny", true, conf);
     struct permissions_config cfg = {.publish = {u->lists[0].list, u->lists[1].list, false},
                                      .subscribe = {u->lists[2].list, u->lists[3].list, false},
@@ -322,6 +323,10 @@ static bool run_round(uint32_t round)
     struct bytes conf = {0};
     struct peer peer;
     bool ok = true;
+    /* The model has the lists alone. test_on_behalf covers midge's check of reply subjects. */
+    const char *server = getenv("SERVER_UNDER_TEST");
+    if (server != NULL && strstr(server, "midge") != NULL)
+        put(&conf, "hardening { check_targets: false }\n");
     put(&conf, "authorization { users: [\n{user: free, password: p}\n");
     for (unsigned i = 0; i < USERS; i++)
         ok = draw_user(&users[i], i, &conf) && ok;
