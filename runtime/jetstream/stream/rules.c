@@ -143,14 +143,16 @@ enum verdict rule_no_source(struct incoming *d)
 
 int64_t id_window(const struct stream *s)
 {
-    const int64_t for_redrives = 120 * NS_PER_SECOND;
-    return s->config.duplicate_window == 0 && s->config.sources.count > 0 ? for_redrives
+    const int64_t for_publishers = 120 * NS_PER_SECOND;
+    return s->config.duplicate_window == 0 && s->config.sources.count > 0 ? for_publishers
                                                                           : s->config.duplicate_window;
 }
 
 bool keeps_id(const struct stream *s, slice hdr)
 {
-    return s->config.duplicate_window > 0 || dead_copy_addressee(hdr).len > 0;
+    slice origin;
+    return s->config.duplicate_window > 0 || dead_copy_addressee(hdr).len > 0 ||
+           (s->config.sources.count > 0 && !codec_headers_get(hdr, SLICE_LIT("Nats-Stream-Source"), &origin));
 }
 
 size_t lasting_ids(const struct stream *s)
@@ -191,6 +193,10 @@ enum verdict rule_duplicate(struct incoming *d)
     const struct stream *s = d->s;
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     if (id.len == 0 || s->config.has_mirror || !keeps_id(s, d->hdr))
+        return VERDICT_PASS;
+    /* Without a configured window only the leader decides, because one of the Go server stores the retry. */
+    if (s->config.duplicate_window == 0 && d->admitted && is_replicated(s) &&
+        dead_copy_addressee(d->hdr).len == 0)
         return VERDICT_PASS;
     if (s->rewound) /* The table may have the IDs of lost messages. */
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_WRITE_FAILED));

@@ -156,11 +156,34 @@ static void a_restore_keeps_the_ids_of_removed_messages(void)
     }
 }
 
+static void a_stream_with_sources_knows_the_retries_of_its_publishers(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        begin(servers, 0, "\"sources\":[{\"name\":\"O\"}]");
+        NEED(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.O", "{\"name\":\"O\",\"subjects\":[\"o\"]}",
+                       "\"state\""));
+        CU_ASSERT_EQUAL(publish("s.a", "Nats-Msg-Id: a\r\n", 1), 1);
+        CU_ASSERT_EQUAL(publish("s.a", "Nats-Msg-Id: a\r\n", 1), 1);
+        /* The IDs of copied messages belong to their origin. */
+        CU_ASSERT_EQUAL(publish("o", "Nats-Msg-Id: a\r\n", 1), 1);
+        CU_ASSERT_EQUAL(publish("o", "Nats-Msg-Id: b\r\n", 1), 2);
+        CU_ASSERT(has_state("\"messages\":3,"));
+        CU_ASSERT_EQUAL(publish("s.a", "Nats-Msg-Id: b\r\n", 1), 4);
+        CU_ASSERT_EQUAL(event_apply_any(&site, EVENT_BIT(EVENT_KILL), 0, "S"), EVENT_APPLIED);
+        events_end(&site);
+        rig_run(&rig, 15 * RIG_SECOND);
+        CU_ASSERT(has_state("\"messages\":4,"));
+        CU_ASSERT_EQUAL(publish("s.a", "Nats-Msg-Id: a\r\n", 1), 1);
+        end();
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_full_bucket_replaces_values),
     UNIT_TEST(a_log_that_takes_the_whole_quota_takes_batches),
     UNIT_TEST(a_marker_may_be_larger_than_its_message),
     UNIT_TEST(the_last_message_of_a_schedule_takes_its_place),
     UNIT_TEST(a_restore_keeps_the_ids_of_removed_messages),
+    UNIT_TEST(a_stream_with_sources_knows_the_retries_of_its_publishers),
 };
 UNIT_MAIN("full streams", tests)
