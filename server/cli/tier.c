@@ -771,6 +771,14 @@ static void require_same_user(const struct tier_listing *l, struct choice c)
                  (unsigned)st.st_uid);
 }
 
+/* Returns whether the error says that no stream of that name runs or waits for its servers. */
+static bool is_missing_or_damaged(slice info)
+{
+    return api_error(info) == API_STREAM_NOT_FOUND ||
+           slice_starts(json_get_text(info, "error.description"),
+                        SLICE_LIT("stream is offline: it could not be recovered"));
+}
+
 /* Returns the info of the stream to be replaced, which holds an error if the stream is missing or damaged. An
  * offline stream can be neither compared nor saved. */
 static slice info_of_replaced(const char *name)
@@ -780,7 +788,7 @@ static slice info_of_replaced(const char *name)
     int64_t error = api_error(info);
     if (error != OFFLINE && error != OFFLINE_WITH_REASON && error != API_STREAM_NOT_FOUND)
         api_check(info, cli_format("stream %s", name));
-    if (error != 0 && error != API_STREAM_NOT_FOUND && replaced_are_kept())
+    if (error != 0 && !is_missing_or_damaged(info) && replaced_are_kept())
         cli_fail(CLI_FAILED,
                  "the existing stream %s is offline, and may not be the one of this checkpoint: start its "
                  "servers, or give it up with --no-keep --force",
@@ -846,7 +854,7 @@ static void remove_existing(struct choice c, const char *name, slice *consumers)
         cli_fail(CLI_FAILED, "%s", e.text);
     /* Check again, because the checkpoint may have been deleted before the marker was written. */
     (void)choose_checkpoint(name);
-    if (api_error(info) == API_STREAM_NOT_FOUND && replaced_are_kept() && is_damaged(name)) {
+    if (is_missing_or_damaged(info) && replaced_are_kept() && is_damaged(name)) {
         replaced_set_aside(name);
         output_line("The server has set the files of the damaged stream %s aside", name);
         return;
