@@ -118,6 +118,21 @@ static enum store_rc check_message_exists(struct store *store, uint64_t seq, str
     return seq < deleted->first ? STORE_OK : store_subject_at(store, seq, &subject);
 }
 
+/* Ends the remarks of the removed messages that a rollback or a crash has brought back. */
+static void note_returned(struct consumer *c, int64_t now)
+{
+    const struct seqmap_entry *e;
+    struct store_range deleted = {0};
+    struct store_state st;
+    store_state(c->stream->store, &st);
+    for (uint64_t seq = 0; (e = seqmap_after(remarked(c, REMARK_GONE), seq)) != NULL;) {
+        seq = e->key;
+        if (seq >= st.first && seq <= st.last &&
+            check_message_exists(c->stream->store, seq, &deleted) == STORE_OK)
+            (void)remark(c, (struct remark){.kind = REMARK_GONE, .key = seq}, now); /* It logs a failure. */
+    }
+}
+
 /* Drops the messages of `map` that lie in the gap and are gone. If the store cannot answer yet, as when a
  * tier has to load an index, check_floor continues from that message later. */
 static void forget_in(struct consumer *c, const struct seqmap *map, struct gap gap, slice reason, int64_t now)
@@ -184,6 +199,8 @@ void check_floor(struct consumer *c, int64_t now)
 {
     uint64_t first = c->unchecked_from;
     c->unchecked_from = UINT64_MAX;
+    if (first != UINT64_MAX)
+        note_returned(c, now);
     forget_missing(c, first, UINT64_MAX, SLICE_LIT("Message deleted by stream limits"), now);
 }
 
@@ -292,6 +309,7 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
 {
     uint64_t delivered = consumer_store_state(c->store)->delivered.stream;
     undo_removals(c, now);
+    note_returned(c, now);
     if (c->config.opt_start_seq > last) /* the consumer was meant to start past the stream's end */
         last = c->config.opt_start_seq - 1;
     if (remark_on(c, REMARK_RESET, REMARK_ONLY).a > last)
