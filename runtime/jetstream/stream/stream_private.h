@@ -279,7 +279,7 @@ bool incoming_remove_header(struct incoming *, enum header);
 /* ---- rules.c ---- */
 
 /* Returns how long the stream keeps message ids, and whether it keeps that of a message with these headers.
- * A stream with sources may have no duplicate window, and then keeps only the ids of redriven messages. */
+ * A stream with sources may have no duplicate window, and then keeps no ids of copied messages. */
 int64_t id_window(const struct stream *);
 bool keeps_id(const struct stream *, slice hdr);
 /* Returns how many of its newest ids the stream keeps beyond the duplicate window. MQTT's stream needs them
