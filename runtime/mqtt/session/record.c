@@ -5,7 +5,7 @@
  *
  * | member | content |
  * | expiry, created, connected, left, silence | struct mqtt_lifecycle |
- * | user, reader | likewise: who has the client ID (mqtt_record_refusal) |
+ * | user, reader | likewise: the owner of the client ID (mqtt_record_refusal) |
  * | options | MQTT_OPTIONS_ALL of the filters that have any |
  * | delivery.last_id, delivery.id_offset | as in struct mqtt_queue |
  * | delivery.cursors | that of the PUBREL feed, then two for each filter in the order of "subs" |
