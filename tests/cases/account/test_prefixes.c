@@ -217,7 +217,7 @@ static void test_a_trace_destination_is_checked_like_a_subject(void)
     sim_server_free(hub);
 }
 
-/* test_side_doors has the peer that itself has such a link. */
+/* test_indirect_access has the peer that itself has such a link. */
 static void test_the_system_link_of_another_peer_opens_no_mqtt_session(void)
 {
     struct sim_server *hub = sim_server_new(1, 2, hub_config);

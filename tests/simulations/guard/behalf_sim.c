@@ -24,7 +24,7 @@ enum { SERVERS_MAX = 3, ATTEMPTS = 10 };
 /* The administrator's subjects, and the stream that stores each, or NULL. */
 static const struct foreign {
     const char *subject, *stream;
-} foreigns[] = {{"hr.pay", "HR"}, {"hr.news", "HR"}, {KEY, "KV_hr"}, {"door", NULL}, {"free.a", NULL}};
+} foreigns[] = {{"hr.pay", "HR"}, {"hr.news", "HR"}, {KEY, "KV_hr"}, {"alarm", NULL}, {"free.a", NULL}};
 enum { FOREIGNS = COUNT(foreigns) };
 
 struct rights {

@@ -154,4 +154,4 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_user_takes_only_a_session_that_it_may_read),
     UNIT_TEST(test_an_open_port_names_no_stream_of_a_protected_server),
 };
-UNIT_MAIN("side_doors", tests)
+UNIT_MAIN("indirect access", tests)

@@ -301,4 +301,4 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_profiles_stay_on_loopback),
     UNIT_TEST(test_each_stricter_listener_gets_a_notice),
 };
-UNIT_MAIN("closed_doors", tests)
+UNIT_MAIN("closed defaults", tests)
