@@ -3,7 +3,8 @@
  * A *volume ID* is eight random characters in VOLUME_FILE. It stays through restarts, `midge store rename`
  * and `midge store repair`. A snapshot or clone has the same ID. The Go server deletes the file, so another
  * ID shows that the data may be other data, and never that it is. The members of a cluster record each
- * other's IDs (raft_groups/volumes.c).
+ * other's IDs (raft_groups/volumes.c). The ID keys the digests of passwords (client/login_record.h), so only
+ * the log may show it, and no reply does.
  *
  * root.h says who may call these functions. */
 #ifndef JETSTREAM_DIRECTORY_VOLUME_H
@@ -16,6 +17,8 @@
 #define GENERATION_NAME ROOT_OWN_PREFIX "generation" /* see raft_groups/generations.c */
 #define VOLUME_GONE_TEXT \
     "JetStream's store directory was deleted, unmounted or replaced; bring it back, or restart the server"
+#define VOLUME_LOSS_ADVICE \
+    "jetstream { confirm_change: \"empty-volume=ID\" }, where ID is the first word of its file " VOLUME_FILE
 
 /* Zeroed memory is a closed volume. */
 struct volume {

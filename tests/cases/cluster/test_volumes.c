@@ -33,6 +33,19 @@ static void swap(unsigned first, unsigned last)
         operator_swap_volume(&op, i);
 }
 
+/* Confirms the loss as the last reply advises. The ID keys digests of passwords, so no reply may show it. */
+static void follow_advice(unsigned server)
+{
+    struct byte_buf file = {0};
+    CU_ASSERT_FATAL(files_read(operator_disk(&op, server), OPERATOR_DIR "/" VOLUME_FILE, 64, &file) ==
+                    STORE_OK);
+    const char *id = text_of("%.8s", (const char *)file.ptr);
+    CU_ASSERT(strstr(rig->reply, VOLUME_FILE) != NULL && strstr(rig->reply, id) == NULL);
+    snprintf(op.configs[server].confirm_change, sizeof op.configs[server].confirm_change, "empty-volume=%s",
+             id);
+    buf_free(&file);
+}
+
 /* Returns the leader of S, which has one message. */
 static unsigned open_cluster(uint64_t seed, unsigned replicas)
 {
@@ -111,8 +124,7 @@ static void an_empty_volume_acknowledges_nothing_for_an_only_copy(void)
             continue;
         }
         if (seed % 3 == 1)
-            snprintf(op.configs[host].confirm_change, sizeof op.configs[host].confirm_change, "%.21s",
-                     strstr(rig->reply, "empty-volume="));
+            follow_advice(host);
         stop(host, host);
         if (seed % 3 == 2)
             swap(host, host);
@@ -157,8 +169,7 @@ static void replicas_on_empty_volumes_do_not_begin_again(void)
         if (seed % 3 == 0) {
             CU_ASSERT(rig_expect(rig, other, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
         } else if (seed % 3 == 1) {
-            snprintf(op.configs[first].confirm_change, sizeof op.configs[first].confirm_change, "%.21s",
-                     strstr(rig->reply, "empty-volume="));
+            follow_advice(first);
             stop(first, first);
             start(first, first);
         } else {
@@ -320,8 +331,7 @@ static void a_stream_whose_directory_was_deleted_does_not_begin_again(void)
         CU_ASSERT_FATAL(!acknowledges(other) &&
                         rig_await(rig, other, "$JS.API.STREAM.INFO.S", "", "was deleted"));
         if (seed % 2) {
-            snprintf(op.configs[host].confirm_change, sizeof op.configs[host].confirm_change, "%.21s",
-                     strstr(rig->reply, "empty-volume="));
+            follow_advice(host);
             stop(host, host);
             start(host, host);
         } else {

@@ -348,7 +348,7 @@ struct copy_verdict js_copy_status(const struct js_clustered *c, slice account,
 
 const char *js_copy_explain(const struct js_clustered *c, struct copy_verdict v, char text[COPY_TEXT_MAX])
 {
-    return copy_explain(v, c->node->options.server, c->node->volume.id, text);
+    return copy_explain(v, c->node->options.server, text);
 }
 
 void js_copy_fail(const struct js_clustered *c, struct copy_verdict v, struct js_failure *why)

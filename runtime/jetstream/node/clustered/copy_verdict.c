@@ -1,4 +1,5 @@
 #include "jetstream/node/clustered/copy_verdict.h"
+#include "jetstream/directory/volume.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -204,7 +205,7 @@ struct copy_verdict copy_judge(const struct copy_evidence *e)
 
 /* ---- texts ---- */
 
-const char *copy_explain(struct copy_verdict v, slice server, const char *volume, char text[COPY_TEXT_MAX])
+const char *copy_explain(struct copy_verdict v, slice server, char text[COPY_TEXT_MAX])
 {
     static const char *const texts[] = {
         [COPY_AS_ASSIGNED] = "it is as the cluster has assigned it",
@@ -224,11 +225,11 @@ const char *copy_explain(struct copy_verdict v, slice server, const char *volume
     if (is_missing || v.reason == COPY_OUTDATED)
         snprintf(text, COPY_TEXT_MAX,
                  "its %s copy is on another volume or snapshot of server %.*s%s. Mount that, delete the "
-                 "stream, or let it %s with `midge cluster begin-again`, or at the next start with "
-                 "jetstream { confirm_change: \"empty-volume=%s\" }",
+                 "stream, or let it %s with `midge cluster begin-again`, or at the next start "
+                 "with " VOLUME_LOSS_ADVICE,
                  is_missing ? "only" : "newest", ROOT_TEXT(slice_first(server, 256)),
                  is_missing ? ", or was deleted" : "",
-                 is_missing ? "begin again, empty," : "go on from this older one", volume);
+                 is_missing ? "begin again, empty," : "go on from this older one");
     else
         snprintf(text, COPY_TEXT_MAX, "%s",
                  v.reason == COPY_OBSOLETE ? js_removal_text(v.removal) : texts[v.reason]);

@@ -201,8 +201,8 @@ struct copy_verdict copy_judge(const struct copy_evidence *);
 bool copy_lacks_backup(const struct copy_evidence *);
 
 enum { COPY_TEXT_MAX = 640 };
-/* Writes the reason as the log, the health check and the API show it, and returns `text`. The names of this
- * server and its volume are part of the advice for a stream that is offline. */
-const char *copy_explain(struct copy_verdict, slice server, const char *volume, char text[COPY_TEXT_MAX]);
+/* Writes the reason as the log, the health check and the API show it, and returns `text`. The name of this
+ * server is part of the advice for a stream that is offline. */
+const char *copy_explain(struct copy_verdict, slice server, char text[COPY_TEXT_MAX]);
 
 #endif

@@ -204,9 +204,7 @@ const char *group_member_health_error(const struct group_member *m, char text[JS
             text, JS_HEALTH_TEXT,
             "group waits for a replica with its data, because this volume has none. If no volume has any, "
             "delete the stream, or let it begin again with `midge cluster begin-again`, or at the next start "
-            "with "
-            "jetstream { confirm_change: \"empty-volume=%s\" }",
-            m->node->volume.id);
+            "with " VOLUME_LOSS_ADVICE);
         /* If a member has not replied yet, this replaces the text with an error that names it, which is
          * better advice. */
         (void)js_group_health_error(m->node->cluster, m->group, text);

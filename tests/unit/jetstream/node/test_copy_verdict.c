@@ -270,13 +270,13 @@ static void test_each_reason_has_a_text_of_its_own(void)
 {
     static char texts[COPY_UNSEEN + 1][COPY_TEXT_MAX];
     for (enum copy_reason reason = 0; reason <= COPY_UNSEEN; reason++) {
-        copy_explain((struct copy_verdict){.reason = reason}, SLICE_LIT("east"), "V1", texts[reason]);
+        copy_explain((struct copy_verdict){.reason = reason}, SLICE_LIT("east"), texts[reason]);
         CU_ASSERT(texts[reason][0] != '\0' && strstr(texts[reason], "(null)") == NULL);
         for (enum copy_reason other = 0; other < reason; other++)
             CU_ASSERT(strcmp(texts[reason], texts[other]) != 0);
     }
     CU_ASSERT(strstr(texts[COPY_MISSING], "server east") != NULL);
-    CU_ASSERT(strstr(texts[COPY_OUTDATED], "empty-volume=V1") != NULL);
+    CU_ASSERT(strstr(texts[COPY_OUTDATED], "empty-volume=ID") != NULL);
 }
 
 static const struct unit_test tests[] = {
