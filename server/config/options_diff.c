@@ -356,8 +356,19 @@ static void compare_list(struct compare *c, const char *key, const struct opt_li
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: %s", key);
 }
 
+static slice check_level(bool is_strict, bool is_off)
+{
+    return slice_str(is_strict ? "true" : is_off ? "false" : "unset");
+}
+
 static void compare_guards(struct compare *c)
 {
+    /* The rows of these two keys hold only whether they are true. */
+    const struct hardening *a = &c->a->hardening, *b = &c->b->hardening;
+    fixed_text(c, "hardening.check_targets", check_level(a->check_targets, a->ignore_targets),
+               check_level(b->check_targets, b->ignore_targets));
+    fixed_text(c, "hardening.check_reads", check_level(a->check_reads, a->ignore_reads),
+               check_level(b->check_reads, b->ignore_reads));
     compare_list(c, "proxy_protocol_from", &c->a->proxy_senders, &c->b->proxy_senders);
     compare_list(c, "dead_letter_subjects", &c->a->dead_letter_subjects, &c->b->dead_letter_subjects);
 }
