@@ -235,7 +235,7 @@ static __attribute__((noinline)) bool may_publish(struct client *c, slice subjec
     return false;
 }
 
-__attribute__((noinline)) bool client_may_use_targets(struct client *c, const struct message *m)
+static bool may_use_targets(struct client *c, const struct message *m, struct targets_referral *referral)
 {
     char q[CLIENT_QUOTE_MAX];
     if (c->principal.perms == NULL || m->subject.len == 0)
@@ -243,7 +243,8 @@ __attribute__((noinline)) bool client_may_use_targets(struct client *c, const st
     struct targets_check check = {.delivery = client_delivery(c),
                                   .principal = &c->principal,
                                   .conn = &c->conn,
-                                  .hardening = &client_settings(c->host)->hardening};
+                                  .hardening = &client_settings(c->host)->hardening,
+                                  .referral = referral};
     if (targets_allow_dead_letter(&check, m->hdr) && targets_allowed(&check, m))
         return true;
     /* Clients find the request by the subject, so the target and the rule follow it. */
@@ -253,6 +254,11 @@ __attribute__((noinline)) bool client_may_use_targets(struct client *c, const st
     refuse(c, "Publish to", all);
     client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q, check.refusal);
     return false;
+}
+
+bool client_may_use_targets(struct client *c, const struct message *m)
+{
+    return may_use_targets(c, m, NULL);
 }
 
 /* Returns whether the reply subject needs no check beyond this one. */
@@ -269,22 +275,9 @@ static inline bool may_be_call(const struct client *c, const struct share *share
     return subject.len > 0 && targets_may_be_call(client_delivery(c), &c->principal, share, subject);
 }
 
-static __attribute__((noinline)) bool check_targets(struct client *c, const struct codec_client_pub *pub,
-                                                    slice subject, slice payload)
-{
-    if (pub->has_reply && is_forbidden_reply(c, pub->reply)) {
-        refuse_reply(c, pub->reply);
-        return false;
-    }
-    return client_may_use_targets(c, &(struct message){.subject = subject,
-                                                       .reply = pub->reply,
-                                                       .hdr = slice_first(payload, pub->hdr_size),
-                                                       .data = slice_from(payload, pub->hdr_size)});
-}
-
 /* Returns whether the reply subject is the inbox of a user who may receive nothing. Its library names one all
  * the same, so the message passes without it. */
-static __attribute__((noinline)) bool has_useless_inbox(const struct client *c, slice reply)
+static bool has_useless_inbox(const struct client *c, slice reply)
 {
     const struct permissions *p = c->principal.perms;
     const struct hardening *h = &client_settings(c->host)->hardening;
@@ -355,6 +348,46 @@ static __attribute__((noinline)) uint32_t give(struct client *c, const struct co
     return delivery_publish_matched(client_delivery(c), &c->origin, c->principal.account, &m);
 }
 
+static inline __attribute__((always_inline)) void
+publish_admitted(struct client *c, const struct share *share, const struct codec_client_pub *pub,
+                 slice subject, slice payload, struct body *body)
+{
+    if (c->verbose)
+        client_ok(c);
+    uint32_t copies =
+        delivery_has_interest(client_delivery(c), &c->origin, c->principal.account, share, subject)
+            ? give(c, pub, subject, payload, body)
+            : 0;
+    if (copies == 0 && pub->has_reply && c->no_responders)
+        send_no_responders(c, subject, pub->reply);
+}
+
+static __attribute__((noinline)) void publish_with_targets(struct client *c, const struct share *share,
+                                                           struct codec_client_pub pub, slice subject,
+                                                           slice payload, struct body *body)
+{
+    struct delivery *d = client_delivery(c);
+    struct targets_referral referral;
+    referral.count = referral.len = 0;
+    if (has_useless_inbox(c, pub.reply)) {
+        pub.has_reply = false;
+        pub.reply = SLICE_EMPTY;
+    }
+    if (pub.has_reply && is_forbidden_reply(c, pub.reply)) {
+        refuse_reply(c, pub.reply);
+        return;
+    }
+    const struct message m = {.subject = subject,
+                              .reply = pub.reply,
+                              .hdr = slice_first(payload, pub.hdr_size),
+                              .data = slice_from(payload, pub.hdr_size)};
+    if (!may_use_targets(c, &m, &referral))
+        return;
+    d->referral = referral.count > 0 ? &referral : NULL; /* cppcheck-suppress autoVariables; reset below */
+    publish_admitted(c, share, &pub, subject, payload, body);
+    d->referral = NULL;
+}
+
 void client_publish_now(struct client *c, const struct codec_client_pub *pub, slice payload,
                         struct body *body)
 {
@@ -368,23 +401,10 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
         (c->principal.perms != NULL &&
          ((pub->hdr_size > 0 && targets_are_in_headers(slice_first(payload, pub->hdr_size))) ||
           may_be_call(c, share, subject)));
-    struct codec_client_pub bare;
-    if (has_targets && has_useless_inbox(c, pub->reply)) {
-        bare = *pub;
-        bare.has_reply = false;
-        bare.reply = SLICE_EMPTY;
-        pub = &bare;
-    }
-    if (has_targets && !check_targets(c, pub, subject, payload))
-        return;
-    if (c->verbose)
-        client_ok(c);
-    uint32_t copies =
-        delivery_has_interest(client_delivery(c), &c->origin, c->principal.account, share, subject)
-            ? give(c, pub, subject, payload, body)
-            : 0;
-    if (copies == 0 && pub->has_reply && c->no_responders)
-        send_no_responders(c, subject, pub->reply);
+    if (has_targets)
+        publish_with_targets(c, share, *pub, subject, payload, body);
+    else
+        publish_admitted(c, share, pub, subject, payload, body);
 }
 
 /* ---- runs ---- */

@@ -155,6 +155,7 @@ struct delivery_peer {
     const char *id;       /* the server id, for routes and gateways, which may have no name */
     atomic_bool requeues; /* a route whose server understands requeued messages (peers.h) */
     bool spoke;           /* a leaf connection on which we are the spoke */
+    bool checks_referred; /* a leaf connection whose server checks referred targets (targets.h) */
     slice cluster;        /* of the leaf node; may be empty */
     /* If not NULL, this struct is a proxy for that leaf connection in the account of a stream's exporter
      * (import_stream.h). */
@@ -187,6 +188,7 @@ struct permissions;
 struct service_import;
 struct targets_call;
 struct targets_check;
+struct targets_referral;
 
 /* The operations of one kind. */
 struct delivery_ops {
@@ -323,6 +325,8 @@ struct delivery {
     uint64_t kept_from_api;   /* messages that this loop has withheld (api_guard.h) */
     bool denied_shown; /* Set when a client's deny list matches a consumer's message. The sender clears it. */
     struct pacing pacing; /* The pacing state of the connection that is being read. */
+    /* The targets of the current request that a leaf connection's server must check (targets.h), or NULL. */
+    const struct targets_referral *referral;
 };
 
 /* Initializes a zeroed host for `loops` loops. Returns false on allocation failure. The caller must call

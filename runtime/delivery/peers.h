@@ -42,6 +42,8 @@ uint64_t peers_take_number(struct origin *from);
 
 /* A frame whose list of groups has this name carries no request (api_guard.h). */
 #define PEERS_UNREQUESTED PEERS_ONCE "unrequested"
+/* This prefix and a subject name a referred target (targets.h) among the groups of a frame. */
+#define PEERS_REFERRED PEERS_ONCE "?"
 
 static inline bool peers_is_tried_mark(slice group)
 {

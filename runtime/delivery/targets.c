@@ -101,6 +101,7 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
 {
     c->permissions = c->principal->perms;
     c->share = account_share(c->principal->account);
+    c->subject = m->subject;
     set_levels(c);
     if ((targets_are_in_headers(m->hdr) && !allows_headers(c, m->hdr)) || !passes_rules_of_grants(c, m) ||
         ((c->targets != TARGETS_UNCHECKED || c->reads != TARGETS_UNCHECKED) && !targets_allow_request(c, m)))

@@ -27,6 +27,16 @@ enum { TARGETS_REFUSAL_MAX = 3 * PERMISSIONS_RULE_TEXT };
 /* What `hardening.check_targets` or `check_reads` means for one user. */
 enum targets_level { TARGETS_UNCHECKED, TARGETS_DEFAULT, TARGETS_STRICT };
 
+/* A user may name a target that it may only subscribe to, unless a stream captures it. A server cannot tell
+ * the streams beyond a leaf connection from other subscribers. If the request itself goes only there, the
+ * server *refers* the target to that peer, which drops the request if it would refuse its own client. */
+enum { TARGETS_REFERRAL_MAX = 768 };
+struct targets_referral {
+    const struct delivery_peer *to;
+    size_t count, len;                /* of the names in `names`, and of that text */
+    char names[TARGETS_REFERRAL_MAX]; /* for each target PEERS_REFERRED and the subject, between spaces */
+};
+
 /* The check of one message of a user with permissions. */
 struct targets_check {
     struct delivery *delivery;
@@ -36,10 +46,15 @@ struct targets_check {
     /* For a leaf node, the subject before the account's mappings, to which its lists apply. It is empty for a
      * client. A leaf node may also use the servers' own reply subjects. */
     slice leaf_subject;
+    /* Receives the referred targets, and starts empty. The caller sets delivery.referral to it while it
+     * publishes the message. With NULL, such targets are refused. */
+    struct targets_referral *referral;
 
     /* targets_allowed sets the other fields. */
+    slice subject; /* of the message */
     const struct permissions *permissions;
-    const struct share *share; /* may be NULL */
+    const struct share *share;          /* may be NULL */
+    const struct delivery_peer *sender; /* the peer that has referred the targets, or NULL */
     enum targets_level targets, reads;
     /* A leaf node's message passes, but without its reply subject. A one-way link carries requests that the
      * leaf node answers itself, and the hub's subscribers must still get them. */
@@ -50,6 +65,10 @@ struct targets_check {
 
 /* Returns whether the publisher may use every target of the message. If not, c->refusal says why. */
 bool targets_allowed(struct targets_check *c, const struct message *m);
+
+/* Returns whether a leaf node's message passes with the targets that its frame refers to this server. If not,
+ * c->refusal says why. The leaf node's user need not have permissions. */
+bool targets_allow_referred(struct targets_check *c, const struct origin *, const struct message *);
 
 /* Returns whether the user's reads are checked at any level. */
 static inline bool targets_check_reads(const struct hardening *h, const struct principal *p)

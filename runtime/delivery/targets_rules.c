@@ -2,6 +2,7 @@
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "base/log.h"
+#include "delivery/peers.h"
 #include "delivery/targets_private.h"
 
 #include <midge/subject.h>
@@ -124,37 +125,108 @@ static bool is_own_inbox(const struct targets_check *c, slice pattern)
            (c->leaf_subject.len > 0 && targets_is_servers_inbox(pattern));
 }
 
-/* Returns whether the subject has a subscriber that may be a stream which the catalog does not show. Like
- * delivery_host.captures, it ignores those that would take any inbox. */
-static bool may_reach_unknown_stream(const struct targets_check *c, slice subject, bool knows_cluster)
+/* Returns whether the subscriber lies in the cluster that has referred the target, and so has checked it. */
+static bool is_of_sender(const struct targets_check *c, const struct sub *s)
+{
+    if (c->sender == NULL || !delivery_is_beyond_leaf(s))
+        return false;
+    const struct delivery_peer *peer = (const struct delivery_peer *)s->target;
+    slice sid = sub_sid(s);
+    const uint8_t *space = sid.len > 0 ? memchr(sid.ptr, ' ', sid.len) : NULL;
+    const slice cluster = delivery_kind(s) == DELIVERY_LEAF ? peer->cluster
+                          : space != NULL                   ? slice_first(sid, (size_t)(space - sid.ptr))
+                                                            : sid;
+    return peer == c->sender || (cluster.len > 0 && slice_eq(cluster, c->sender->cluster));
+}
+
+/* Returns whether the subject has a subscriber that may be a stream which the catalog does not show. If all
+ * of those lie beyond one leaf connection of this server, it sets *only to that. Like delivery_host.captures,
+ * it ignores those that would take any inbox. */
+static bool may_reach_unknown_stream(const struct targets_check *c, slice subject, bool knows_cluster,
+                                     const struct delivery_peer **only)
 {
     struct delivery *d = c->delivery;
     bool found = false;
     d->depth++; /* The match of the current message must stay valid. */
     const struct sublist_result *r = delivery_match(d, c->principal->account, subject);
-    for (uint32_t i = 0; !found && i < r->plain_count; i++) {
-        const enum delivery_kind kind = delivery_kind(r->plain[i]);
-        const slice pattern = sub_subject(r->plain[i]);
-        found = !slice_eq_str(pattern, ">") && !(subject.ptr[0] == '_' && begins_with_wildcard(pattern)) &&
-                (delivery_is_beyond_leaf(r->plain[i]) || kind == DELIVERY_SERVICE ||
-                 (kind == DELIVERY_ROUTE && !knows_cluster));
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        const struct sub *s = r->plain[i];
+        const enum delivery_kind kind = delivery_kind(s);
+        const slice pattern = sub_subject(s);
+        if (slice_eq_str(pattern, ">") || (subject.ptr[0] == '_' && begins_with_wildcard(pattern)) ||
+            is_of_sender(c, s) ||
+            !(delivery_is_beyond_leaf(s) || kind == DELIVERY_SERVICE ||
+              (kind == DELIVERY_ROUTE && !knows_cluster)))
+            continue;
+        const struct delivery_peer *peer = kind == DELIVERY_LEAF ? (const void *)s->target : NULL;
+        *only = !found || *only == peer ? peer : NULL;
+        found = true;
     }
     d->depth--;
     return found;
 }
 
+static bool are_clients_or_beyond(const struct targets_check *c, struct sub *const *subs, uint32_t count,
+                                  const struct delivery_peer *peer)
+{
+    bool are = true;
+    for (uint32_t i = 0; are && i < count; i++)
+        are = delivery_kind(subs[i]) <= DELIVERY_MQTT || (const void *)subs[i]->target == peer ||
+              is_of_sender(c, subs[i]);
+    return are;
+}
+
+/* Returns whether the request can reach no JetStream except through the peer. */
+static bool goes_only_to(const struct targets_check *c, const struct delivery_peer *peer)
+{
+    struct delivery *d = c->delivery;
+    d->depth++;
+    const struct sublist_result *r = delivery_match(d, c->principal->account, c->subject);
+    bool does = r->plain_count + r->group_count > 0 && /* An allocation failure also gives no subscriber. */
+                are_clients_or_beyond(c, r->plain, r->plain_count, peer);
+    for (uint32_t i = 0; does && i < r->group_count; i++)
+        does = are_clients_or_beyond(c, r->groups[i].members, r->groups[i].count, peer);
+    d->depth--;
+    return does && !atomic_load_explicit(&d->host->gateways_optimistic, memory_order_relaxed);
+}
+
+/* Adds the target to the referral, and returns whether the peer will check it. */
+static bool refer(const struct targets_check *c, slice pattern, const struct delivery_peer *peer)
+{
+    struct targets_referral *r = c->referral;
+    if (r == NULL || peer == NULL || !peer->checks_referred || !goes_only_to(c, peer))
+        return false;
+    for (size_t i = 0; i < pattern.len; i++) { /* A subject from a JSON body may have any byte. */
+        if (pattern.ptr[i] <= ' ')
+            return false;
+    }
+    struct codec_out out = codec_out_on(r->names + r->len, sizeof r->names - r->len);
+    if (r->count > 0)
+        codec_out_byte(&out, ' ');
+    codec_out_put(&out, SLICE_LIT(PEERS_REFERRED));
+    codec_out_put(&out, pattern);
+    if (!codec_out_ok(&out))
+        return false;
+    r->to = peer;
+    r->count++;
+    r->len += out.len;
+    return true;
+}
+
 /* Returns what would take a message on the subject for more than a reply, or NULL. A leaf node's own
- * subscribers cannot be told from streams, so only the catalog counts for it. */
+ * subscribers cannot be distinguished from streams, so only the catalog counts for its user. */
 static const char *taker_of(const struct targets_check *c, slice pattern, bool by_jetstream)
 {
     struct delivery_host *h = c->delivery->host;
+    const struct delivery_peer *only = NULL;
     if (is_imported(c->share, pattern, false))
         return "a service import takes it";
     const enum delivery_capture capture = h->captures(h, c->principal->account->name, pattern);
     if (capture == DELIVERY_CAPTURED)
         return "a stream captures it";
-    return by_jetstream && c->leaf_subject.len == 0 &&
-                   may_reach_unknown_stream(c, pattern, capture == DELIVERY_NOT_CAPTURED)
+    return by_jetstream && (c->leaf_subject.len == 0 || c->sender != NULL) &&
+                   may_reach_unknown_stream(c, pattern, capture == DELIVERY_NOT_CAPTURED, &only) &&
+                   !refer(c, pattern, only)
                ? "a stream on another server may capture it"
                : NULL;
 }
@@ -212,6 +284,27 @@ static bool is_mapped(const struct share *share, slice pattern)
             return true;
     }
     return false;
+}
+
+bool targets_allow_referred(struct targets_check *c, const struct origin *from, const struct message *m)
+{
+    const char *taker = NULL;
+    slice target = SLICE_EMPTY;
+    c->share = account_share(c->principal->account);
+    c->subject = m->subject;
+    c->sender = from->self;
+    for (size_t i = 0; taker == NULL && i < from->group_count; i++) {
+        if (!slice_starts(from->groups[i], SLICE_LIT(PEERS_REFERRED)))
+            continue;
+        target = slice_from(from->groups[i], sizeof PEERS_REFERRED - 1);
+        taker = !codec_subject_is_valid(target)                   ? "it is no subject"
+                : c->share != NULL && is_mapped(c->share, target) ? "a mapping takes it"
+                                                                  : taker_of(c, target, true);
+    }
+    c->sender = NULL;
+    return taker == NULL ||
+           targets_refuse(c, "reply or deliver subject", target,
+                          TARGETS "%s, so the requester needs an entry in publish or reply_subjects", taker);
 }
 
 /* Stores `text` + `wildcard` in the memo if all its subjects pass as replies, and returns whether they do. */

@@ -105,7 +105,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     if (to->peer->answers)
         return send_mapped_reply(d->host->gateways_ctx, d, a, to, m);
     return send_to(gateway_of(link_of_peer(to->peer)), d, a, to,
-                   (struct frame_marks){via, api_guard_needs_mark(from, m), 0}, m);
+                   (struct frame_marks){via, api_guard_needs_mark(from, m), 0, NULL}, m);
 }
 
 /* A request is left to send_to, because its reply may need a prefix. */

@@ -100,7 +100,8 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     const struct frame_marks marks = {
         f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY,
         f->link.header_allowance > 0 && api_guard_needs_mark(from, m),
-        f->link.header_allowance > 0 && !f->link.peer.spoke && to->plain ? m->number : 0};
+        f->link.header_allowance > 0 && !f->link.peer.spoke && to->plain ? m->number : 0,
+        d->referral != NULL && d->referral->to == to->peer ? d->referral : NULL};
     struct delivery_frame marked = *to;
     struct leaf_import_marks imports;
     known = leaf_mark_imports(d, f, m->subject, &marked, &imports) && known;
@@ -339,6 +340,29 @@ static void publish(struct leaf *f, struct delivery *d, struct origin *from, sli
     free(relayed);
 }
 
+static bool refers_targets(const struct origin *from)
+{
+    const size_t at = frame_via(from).len > 0;
+    return at < from->group_count && slice_starts(from->groups[at], SLICE_LIT(PEERS_REFERRED));
+}
+
+/* Publishes the request, unless a stream would store a target that the peer has referred to this server. */
+static void publish_referred(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
+                             struct message *m)
+{
+    struct targets_referral referral = {.count = 0};
+    struct targets_check check = {
+        .delivery = d, .principal = &f->principal, .leaf_subject = sent, .referral = &referral};
+    if (!targets_allow_referred(&check, from, m)) {
+        link_log(&f->link, LOG_ERR, "Publish Violation: a request was dropped - User \"%s\" (%s)", f->user,
+                 check.refusal);
+        return;
+    }
+    d->referral = referral.count > 0 ? &referral : NULL; /* cppcheck-suppress autoVariables; reset below */
+    publish(f, d, from, sent, m);
+    d->referral = NULL;
+}
+
 /* Returns whether the peer's message passes. It may have become a placeholder in `room`. */
 static bool admit(struct leaf *f, struct message *m, struct placeholder *room)
 {
@@ -415,7 +439,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
         if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message))
-            publish(f, d, &from, before, &m.message);
+            (refers_targets(&from) ? publish_referred : publish)(f, d, &from, before, &m.message);
     }
     traced_end(&t, d);
     frame_read_free(&m, &from);

@@ -10,6 +10,8 @@
 
 #define LIMIT_KEY  "midge_max_payload"
 #define LIMIT_NOTE "MAX_PAYLOAD"
+/* Follows the limit in the handshake of a server that checks referred targets (delivery/targets.h). */
+#define CHECKS_REFERRED ",\"midge_referrals\":true"
 
 /* Servers add headers to stored messages, such as Nats-Stream-Source. Between midge servers, this many bytes
  * of headers may exceed the server's limit. */
@@ -84,13 +86,14 @@ void leaf_follow_max_payload(struct leaf *f)
 
 void leaf_put_max_payload(struct leaf *f, struct codec_out *out)
 {
-    char text[64];
+    char text[64 + sizeof CHECKS_REFERRED];
     if (!codec_out_ok(out))
         return;
     while (out->len > 0 && out->ptr[--out->len] != '}') {
     }
     f->told_max_payload = grant_limit(f);
-    int n = snprintf(text, sizeof text, ",\"" LIMIT_KEY "\":%d}\r\n", (int)f->told_max_payload);
+    int n = snprintf(text, sizeof text, ",\"" LIMIT_KEY "\":%d" CHECKS_REFERRED "}\r\n",
+                     (int)f->told_max_payload);
     codec_out_put(out, slice_make(text, (size_t)n));
 }
 
@@ -102,6 +105,8 @@ void leaf_take_max_payload(struct leaf *f, slice json)
         return;
     f->peer_max_payload = read_limit(slice_from(json, (size_t)(at - json.ptr) + sizeof key - 1));
     f->link.header_allowance = HEADER_ALLOWANCE;
+    f->link.peer.checks_referred =
+        memmem(json.ptr, json.len, CHECKS_REFERRED, sizeof CHECKS_REFERRED - 1) != NULL;
     grant_limit(f);
 }
 

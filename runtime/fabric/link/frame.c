@@ -2,6 +2,7 @@
 
 #include "delivery/mapped_reply.h"
 #include "delivery/peers.h"
+#include "delivery/targets.h"
 
 #include <stdlib.h>
 
@@ -11,7 +12,8 @@
  * frees the text. */
 static char *join(struct frame_marks marks, const slice *names, size_t count, size_t *len)
 {
-    size_t need = marks.first.len + 1 + sizeof PEERS_UNREQUESTED + PEERS_NUMBER_TEXT;
+    const size_t referred = marks.referral != NULL ? marks.referral->len : 0;
+    size_t need = marks.first.len + 1 + referred + 1 + sizeof PEERS_UNREQUESTED + PEERS_NUMBER_TEXT;
     char number[PEERS_NUMBER_TEXT];
     for (size_t i = 0; i < count; i++)
         need += names[i].len + 1;
@@ -20,6 +22,12 @@ static char *join(struct frame_marks marks, const slice *names, size_t count, si
         return NULL;
     memcpy(text, slice_ptr(marks.first), marks.first.len);
     *len = marks.first.len;
+    if (referred > 0) {
+        if (*len > 0)
+            text[(*len)++] = ' ';
+        memcpy(text + *len, marks.referral->names, referred);
+        *len += referred;
+    }
     for (size_t i = !marks.unrequested; i <= count + (marks.number != 0); i++) {
         const slice name = i == 0       ? SLICE_LIT(PEERS_UNREQUESTED)
                            : i <= count ? names[i - 1]
@@ -64,7 +72,8 @@ static slice reply_for(const struct message *m, char **made)
 bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
                 struct frame_marks marks, const struct message *m)
 {
-    size_t len = 0, count = to->group_count + (marks.first.len > 0) + marks.unrequested + (marks.number != 0);
+    size_t len = 0, count = to->group_count + (marks.first.len > 0) + marks.unrequested +
+                            (marks.number != 0) + (marks.referral != NULL ? marks.referral->count : 0);
     slice reply = reply_for(m, &texts->reply);
     texts->queues = count == 0 ? NULL : join(marks, to->groups, to->group_count, &len);
     e->kind = CODEC_FABRIC_MSG;

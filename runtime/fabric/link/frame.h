@@ -29,9 +29,10 @@ static inline slice frame_via(const struct origin *from)
 
 /* The names that precede a frame's queue groups. */
 struct frame_marks {
-    slice first;      /* such as the result of frame_via; may be empty */
-    bool unrequested; /* adds PEERS_UNREQUESTED */
-    uint64_t number;  /* Unless it is 0, it follows the groups (PEERS_NUMBER). */
+    slice first;                             /* such as the result of frame_via; may be empty */
+    bool unrequested;                        /* adds PEERS_UNREQUESTED */
+    uint64_t number;                         /* Unless it is 0, it follows the groups (PEERS_NUMBER). */
+    const struct targets_referral *referral; /* Its names follow `first`; may be NULL. */
 };
 
 /* Fills `e` with the subject, reply, marks, queue groups and sizes. The caller adds

@@ -96,7 +96,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct frame_texts texts;
     const bool is_midge = atomic_load_explicit(&to->peer->requeues, memory_order_relaxed);
     const struct frame_marks marks = {mark, api_guard_needs_mark(from, m) && is_midge,
-                                      is_midge && to->plain ? m->number : 0};
+                                      is_midge && to->plain ? m->number : 0, NULL};
     size_t waits = frame_fill(&e, &texts, to, marks, m) ? link_send(&r->link, d, &e, m) : 0;
     frame_texts_free(&texts);
     pace(from, waits, message_size(m));

@@ -105,10 +105,10 @@ static void test_a_team_configures_only_what_it_may_do(void)
         {STREAM("'subjects':['team.a'],'republish':{'src':'team.a','dest':'news.a'}"), OFF,
          "an entry in publish"},
         {STREAM("'subjects':['team.a'],'subject_transform':{'src':'team.a','dest':'out.a'}"), ALWAYS, NULL},
-        {STREAM("'subjects':['team.a'],'subject_transform':{'src':'team.a','dest':'door'}"), OFF,
+        {STREAM("'subjects':['team.a'],'subject_transform':{'src':'team.a','dest':'alarm'}"), OFF,
          "transform to"},
-        {STREAM("'sources':[{'name':'OPEN','subject_transforms':[{'src':'open.a','dest':'door'}]}]"), OFF,
-         "'door'"},
+        {STREAM("'sources':[{'name':'OPEN','subject_transforms':[{'src':'open.a','dest':'alarm'}]}]"), OFF,
+         "'alarm'"},
         {STREAM("'mirror':{'name':'OPEN'}"), ALWAYS, NULL},
         {STREAM("'mirror':{'name':'HR'}"), OFF, "'$JS.API.CONSUMER.CREATE.HR.>' in publish"},
         {STREAM("'sources':[{'name':'JOBS'}]"), OFF, "(origin 'JOBS')"},
@@ -127,7 +127,7 @@ static void test_a_team_configures_only_what_it_may_do(void)
         {PUSH("OPEN", "'work'"), OFF, "an entry in subscribe or publish"},
         {PUSH("OPEN", "'jobs.a'"), OFF,
          "a stream captures it, so it needs an entry in publish or reply_subjects"},
-        {"STREAM.SNAPSHOT.OPEN", "{'deliver_subject':'door'}", OFF, "deliver_subject"},
+        {"STREAM.SNAPSHOT.OPEN", "{'deliver_subject':'alarm'}", OFF, "deliver_subject"},
         {RESTORE("'subjects':['team.r']"), USUAL, NULL},
         {RESTORE("'subjects':['pay.>']"), OFF, "'pay.>'"},
     };
@@ -146,8 +146,8 @@ static void test_only_deny_entries_hold_an_administrator(void)
         {STREAM("'subjects':['*.inventory.*'],'no_ack':true"), USUAL, NULL},
         {STREAM("'subjects':['$SYS.ACCOUNT.>']"), OFF, "deny entry '$SYS.>'"},
         {STREAM("'subjects':['_INBOX_other.>']"), OFF, "it includes inboxes"},
-        {STREAM("'subjects':['a'],'republish':{'src':'a','dest':'door'}"), OFF,
-         "publish has the deny entry 'door'"},
+        {STREAM("'subjects':['a'],'republish':{'src':'a','dest':'alarm'}"), OFF,
+         "publish has the deny entry 'alarm'"},
         {STREAM("'sources':[{'name':'HR'}]"), ALWAYS, NULL},
         {STREAM("'sources':[{'name':'HR','subject_transforms':[{'src':'>','dest':'x.>'}]}]"), OFF,
          "'hr.stock.*'"},
@@ -158,10 +158,10 @@ static void test_only_deny_entries_hold_an_administrator(void)
              "'mirror':{'name':'FAR','external':{'api':'$JS.far.API','deliver':'far'}},'mirror_direct':true"),
          USUAL, NULL},
         {PUSH("OPEN", "'deliver.billing'"), USUAL, NULL},
-        {PUSH("OPEN", "'door'"), OFF, "deny entry 'door'"},
+        {PUSH("OPEN", "'alarm'"), OFF, "deny entry 'alarm'"},
         {RESTORE("'subjects':['pay.>']"), USUAL, NULL},
     };
-    play("publish {allow: '$JS.API.>', deny: [door, '$SYS.>', '$JS.API.CONSUMER.*.JOBS', "
+    play("publish {allow: '$JS.API.>', deny: [alarm, '$SYS.>', '$JS.API.CONSUMER.*.JOBS', "
          "'$JS.API.CONSUMER.*.JOBS.>',"
          "  '$JS.API.CONSUMER.DURABLE.CREATE.JOBS.*', '$JS.API.STREAM.UPDATE.JOBS']}\n"
          "subscribe {allow: '_INBOX.>', deny: ['$SYS.>', 'hr.stock.*']}",
@@ -220,7 +220,7 @@ static void test_grants_stay_strict(void)
 
 static void test_an_update_is_judged_by_what_it_adds(void)
 {
-#define PRESENT "'sources':[{'name':'HR'}],'republish':{'src':'pay.a','dest':'door'}"
+#define PRESENT "'sources':[{'name':'HR'}],'republish':{'src':'pay.a','dest':'alarm'}"
     static const struct {
         const char *members;
         bool allowed;
@@ -229,7 +229,7 @@ static void test_an_update_is_judged_by_what_it_adds(void)
         {"'subjects':['pay.>','team.a']," PRESENT, true},
         {"'subjects':['pay.>','tax.>']," PRESENT, false},
         {"'subjects':['pay.>'],'sources':[{'name':'HR'},{'name':'X'}]", false},
-        {"'subjects':['pay.>','team.a'],'republish':{'src':'team.a','dest':'door'}", false},
+        {"'subjects':['pay.>','team.a'],'republish':{'src':'team.a','dest':'alarm'}", false},
         {"'subjects':['pay.>'],'republish':{'src':'pay.b','dest':'team.b'}", false},
         {"'subjects':['pay.a']", true},
     };
@@ -243,7 +243,7 @@ static void test_an_update_is_judged_by_what_it_adds(void)
                       rows[i].allowed ? "\"state\"" : REFUSED));
 #define DURABLE(name, more)    \
     "CONSUMER.CREATE.S." name, \
-        "{'stream_name':'S','config':{'durable_name':'" name "','deliver_subject':'door'" more "}}"
+        "{'stream_name':'S','config':{'durable_name':'" name "','deliver_subject':'alarm'" more "}}"
     CU_ASSERT(has(api(admin, DURABLE("c", "")), "\"created\""));
     CU_ASSERT(has(api(c, DURABLE("c", ",'max_deliver':3")), "\"max_deliver\":3"));
     CU_ASSERT(has(api(c, DURABLE("d", "")), REFUSED));
@@ -290,17 +290,77 @@ static void test_jetstream_replies_to_nothing_that_a_leaf_node_may_store(void)
     end();
 }
 
+/* Starts a leaf node without JetStream, whose user "u" has a prefix of its own for its inbox. */
+static struct sim_server *start_site(unsigned n, unsigned hub)
+{
+    return sim_server_beside(
+        server, 1,
+        token_format("server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nleafnodes { listen: \"10.0.0.%u:7422\"\n"
+                     "remotes: [{url: \"nats://admin:p@10.0.0.%u:7422\", account: A}] }\n" ACCOUNT(
+                         "", "permissions {publish: \"$JS.hub.API.*.*.P.>\", subscribe: \"app.u.>\"}"),
+                     n, n, n, hub));
+}
+
+static const char *push_to(const char *last)
+{
+    return text_of("{'stream_name':'P','config':{'name':'c','deliver_subject':'app.u.%s'}}", last);
+}
+
+/* The user's server is one or two leaf connections away from the hub. */
+static void test_a_hub_distinguishes_its_streams_from_its_subscribers(void)
+{
+    for (unsigned hops = 1; hops <= 2; hops++) {
+        start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT("jetstream: on", ""));
+        struct sim_server *site = start_site(2, 1);
+        site = hops == 2 ? start_site(3, 2) : site;
+        struct sim_client *admin = log_in("admin");
+        add_stream(admin, "P", ",'subjects':['p'],'allow_direct':true");
+        add_stream(admin, "KEPT", ",'subjects':['app.u.kept']");
+        CU_ASSERT(has(request(admin, "p", "_INBOX.r", "", "value"), "\"seq\":1"));
+        join(0, GUEST_NATS, "admin", "app.>");
+        sim_server_run(server, 3 * SECOND);
+        struct sim_client *c = connect_to(site, "\"user\":\"u\",\"pass\":\"p\"");
+        sim_client_send(c, "SUB app.u.> 7\r\n");
+        const char *const get = "$JS.hub.API.DIRECT.GET.P.p", *const push = "$JS.hub.API.CONSUMER.CREATE.P.c";
+        CU_ASSERT(has(request(c, get, "app.u.r", "", ""), "value"));
+        CU_ASSERT(has(request(c, push, "app.u.r", "", quoted(push_to("to"))), "\"created\""));
+        CU_ASSERT(has(api(admin, "CONSUMER.DELETE.P.c", ""), "\"success\":true"));
+        CU_ASSERT_FALSE(has(request(c, get, "app.u.kept", "", ""), "value"));
+        CU_ASSERT_FALSE(has(request(c, push, "app.u.r", "", quoted(push_to("kept"))), "\"created\""));
+        CU_ASSERT(has(request(c, push, "app.u.r", "", quoted(push_to("a b"))), REFUSED));
+        CU_ASSERT(has(api(admin, "STREAM.INFO.KEPT", ""), "\"messages\":0"));
+        CU_ASSERT_EQUAL(in_log("\"app.u.kept\": hardening.check_targets: a stream captures it"), 2);
+        /* The hub cannot tell what the subscriber of another leaf node is. */
+        join(1, GUEST_LEAF, "admin", "app.u.far");
+        CU_ASSERT_FALSE(has(request(c, get, "app.u.far", "", ""), "value"));
+        CU_ASSERT(has(request(c, get, "app.u.r", "", ""), "value"));
+        end();
+    }
+}
+
+static void test_a_reload_changes_no_level(void)
+{
+    static const char *const keys[] = {"check_targets", "check_reads"};
+    for (size_t i = 0; i < 2 * COUNT(keys); i++) {
+        const char *const configs[] = {LISTEN, token_format(LISTEN "hardening { %s: false }", keys[i / 2])};
+        start(configs[i % 2]);
+        CU_ASSERT_FALSE(sim_server_reload(server, configs[1 - i % 2]));
+        CU_ASSERT(sim_server_reload(server, configs[i % 2]));
+        end();
+    }
+}
+
 static void test_a_one_way_link_carries_requests_without_their_reply_subjects(void)
 {
     struct guest_message m;
     start(config_with(DEFAULT, "publish: 'site.>', subscribe: 'to.site'"));
     struct guest *admin = join(0, GUEST_NATS, "admin", "site.a"), *leaf = join(1, GUEST_LEAF, "u", NULL);
-    guest_publish(leaf, "site.a", "door", "", 0);
+    guest_publish(leaf, "site.a", "alarm", "", 0);
     guest_publish(leaf, "site.a", "to.site", "", 0);
     sim_server_run(server, SECOND);
     CU_ASSERT(guest_next(admin, &m) && m.reply[0] == '\0');
     CU_ASSERT(guest_next(admin, &m) && strcmp(m.reply, "to.site") == 0);
-    CU_ASSERT_EQUAL(in_log("passed without its reply subject - User \"u\" (reply \"door\""), 1);
+    CU_ASSERT_EQUAL(in_log("passed without its reply subject - User \"u\" (reply \"alarm\""), 1);
     end();
 }
 
@@ -316,7 +376,7 @@ static void test_a_user_who_receives_nothing_publishes_without_its_inbox(void)
         sim_client_send(c, "PUB data _INBOX.x.1 0\r\n\r\nPUB data _INBOX.x.2 0\r\n\r\n");
         CU_ASSERT_FALSE(has(sim_client_sync(c), REFUSED));
         CU_ASSERT_EQUAL(occurrences(sim_client_sync(admin), "MSG data 7 0\r\n"), 2);
-        sim_client_send(c, "PUB data door 0\r\n\r\n");
+        sim_client_send(c, "PUB data alarm 0\r\n\r\n");
         CU_ASSERT(has(sim_client_sync(c), REFUSED));
         end();
     }
@@ -352,7 +412,7 @@ static void test_a_schedule_keeps_to_the_lists(void)
 static void fill_hr(struct sim_client *admin)
 {
     add_stream(admin, "HR",
-               ",'subjects':['hr.>'],'allow_direct':true,'republish':{'src':'hr.pay.1','dest':'told'}");
+               ",'subjects':['hr.>'],'allow_direct':true,'republish':{'src':'hr.pay.1','dest':'copy'}");
     request(admin, "hr.pay.1", "_INBOX.r", "Nats-Subject: hr.news\r\nNats-Last-Sequence: 1\r\n", "secret");
     request(admin, "hr.news", "_INBOX.r", "Nats-Subject: hr.pay.1\r\n", "party");
     request(admin, "hr.a<b", "_INBOX.r", "", "secret");
@@ -388,7 +448,7 @@ static void test_a_deny_entry_covers_stored_messages(void)
 {
     for (unsigned level = OFF; level <= DEFAULT; level *= 2) {
         start(config_with(level, CLERK));
-        struct guest *audience = join(0, GUEST_NATS, "u", "told");
+        struct guest *audience = join(0, GUEST_NATS, "u", "copy");
         fill_hr(log_in("admin"));
         CU_ASSERT_EQUAL(messages_of(audience), 1);
         check_clerk(log_in("u"), level == OFF);
@@ -485,10 +545,10 @@ static void test_a_leaf_user_administers_under_the_domain(void)
 {
     start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT(
         "jetstream: on",
-        "permissions {publish {allow: \"$JS.hub.API.>\", deny: door}, subscribe: \"_INBOX.>\"}"));
+        "permissions {publish {allow: \"$JS.hub.API.>\", deny: alarm}, subscribe: \"_INBOX.>\"}"));
     struct guest *leaf = join(0, GUEST_LEAF, "u", NULL);
-    guest_publish(leaf, "$JS.hub.API.STREAM.CREATE.S", "", quoted("{'name':'S','republish':{'dest':'door'}}"),
-                  0);
+    guest_publish(leaf, "$JS.hub.API.STREAM.CREATE.S", "",
+                  quoted("{'name':'S','republish':{'dest':'alarm'}}"), 0);
     guest_publish(leaf, "$JS.hub.API.STREAM.CREATE.T", "", quoted("{'name':'T','subjects':['any']}"), 0);
     sim_server_run(server, SECOND);
     CU_ASSERT(has(api(log_in("admin"), "STREAM.NAMES", ""), "[\"T\"]"));
@@ -527,7 +587,7 @@ static void test_each_user_that_is_held_more_strictly_gets_a_notice(void)
         {"publish: a, subscribe: b", "user \"u\" may name only reply subjects"},
         {"publish: '$JS.API.STREAM.CREATE.S'", "may give a stream only"},
         {"publish: '$JS.hub.API.CONSUMER.CREATE.S.>'", "may give a consumer only"},
-        {"publish {deny: door}", "deny entries of user \"u\" also apply"},
+        {"publish {deny: alarm}", "deny entries of user \"u\" also apply"},
         {"publish: '$JS.API.DIRECT.GET.S', subscribe {deny: a}", "also withhold the stored messages"}};
     for (size_t i = 0; i < 2 * COUNT(rows); i++) {
         const char *wanted = i % 2 == 0 ? rows[i / 2].notice : NULL;
@@ -552,6 +612,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_an_update_is_judged_by_what_it_adds),
     UNIT_TEST(test_a_readable_reply_subject_ends_when_a_stream_takes_it),
     UNIT_TEST(test_jetstream_replies_to_nothing_that_a_leaf_node_may_store),
+    UNIT_TEST(test_a_hub_distinguishes_its_streams_from_its_subscribers),
+    UNIT_TEST(test_a_reload_changes_no_level),
     UNIT_TEST(test_a_one_way_link_carries_requests_without_their_reply_subjects),
     UNIT_TEST(test_a_user_who_receives_nothing_publishes_without_its_inbox),
     UNIT_TEST(test_a_router_passes_on_a_reply_subject),
