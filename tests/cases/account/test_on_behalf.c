@@ -291,14 +291,14 @@ static void test_jetstream_replies_to_nothing_that_a_leaf_node_may_store(void)
 }
 
 /* Starts a leaf node without JetStream, whose user "u" has a prefix of its own for its inbox. */
-static struct sim_server *start_site(unsigned n, unsigned hub)
+static struct sim_server *start_site(unsigned n, unsigned hub, const char *more)
 {
     return sim_server_beside(
         server, 1,
         token_format("server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nleafnodes { listen: \"10.0.0.%u:7422\"\n"
-                     "remotes: [{url: \"nats://admin:p@10.0.0.%u:7422\", account: A}] }\n" ACCOUNT(
+                     "remotes: [{url: \"nats://admin:p@10.0.0.%u:7422\", account: A}] }\n%s\n" ACCOUNT(
                          "", "permissions {publish: \"$JS.hub.API.*.*.P.>\", subscribe: \"app.u.>\"}"),
-                     n, n, n, hub));
+                     n, n, n, hub, more));
 }
 
 static const char *push_to(const char *last)
@@ -306,13 +306,18 @@ static const char *push_to(const char *last)
     return text_of("{'stream_name':'P','config':{'name':'c','deliver_subject':'app.u.%s'}}", last);
 }
 
-/* The user's server is one or two leaf connections away from the hub. */
+#define SITE_CLUSTER(own, other) \
+    "cluster { name: site, listen: \"10.0.0." #own ":6222\", routes: [\"nats://10.0.0." #other ":6222\"] }"
+
+/* The user's server is a leaf node of the hub, of another leaf node, or a member of a leaf cluster. */
 static void test_a_hub_distinguishes_its_streams_from_its_subscribers(void)
 {
-    for (unsigned hops = 1; hops <= 2; hops++) {
+    enum { ALONE, CHAINED, CLUSTERED };
+    for (int shape = ALONE; shape <= CLUSTERED; shape++) {
         start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT("jetstream: on", ""));
-        struct sim_server *site = start_site(2, 1);
-        site = hops == 2 ? start_site(3, 2) : site;
+        struct sim_server *site = start_site(2, 1, shape == CLUSTERED ? SITE_CLUSTER(2, 3) : "");
+        if (shape != ALONE)
+            site = shape == CHAINED ? start_site(3, 2, "") : start_site(3, 1, SITE_CLUSTER(3, 2));
         struct sim_client *admin = log_in("admin");
         add_stream(admin, "P", ",'subjects':['p'],'allow_direct':true");
         add_stream(admin, "KEPT", ",'subjects':['app.u.kept']");
@@ -330,7 +335,7 @@ static void test_a_hub_distinguishes_its_streams_from_its_subscribers(void)
         CU_ASSERT(has(request(c, push, "app.u.r", "", quoted(push_to("a b"))), REFUSED));
         CU_ASSERT(has(api(admin, "STREAM.INFO.KEPT", ""), "\"messages\":0"));
         CU_ASSERT_EQUAL(in_log("\"app.u.kept\": hardening.check_targets: a stream captures it"), 2);
-        /* The hub cannot tell what the subscriber of another leaf node is. */
+        /* The subscriber of another leaf node may be a stream. */
         join(1, GUEST_LEAF, "admin", "app.u.far");
         CU_ASSERT_FALSE(has(request(c, get, "app.u.far", "", ""), "value"));
         CU_ASSERT(has(request(c, get, "app.u.r", "", ""), "value"));
