@@ -121,6 +121,30 @@ static slice prefix_of(slice subject, slice call)
     return slice_first(subject, slice_eq(slice_from(subject, len), call) ? len : 0);
 }
 
+static bool goes_to_other_account(const struct share *share, slice subject)
+{
+    for (size_t i = 0; share != NULL && i < share->service_count; i++) {
+        const struct service_import *import = &share->services[i];
+        if (!import->exporter->account->system && codec_subject_matches(import->local, subject))
+            return true;
+    }
+    return false;
+}
+
+/* The server that restores a backup checks its consumers against a record of the user's lists, and no import
+ * carries that record. */
+static bool may_restore_there(struct targets_check *c, const struct targets_call *call,
+                              const struct message *m)
+{
+    const bool is_unrecorded = call->is_uncertain
+                                   ? memchr(slice_ptr(m->data), '{', m->data.len) != NULL
+                                   : goes_to_other_account(c->share, reply_prefix_strip(m->subject));
+    return c->targets != TARGETS_DEFAULT || !is_unrecorded || targets_administers(c, call) ||
+           targets_refuse(c, "request", m->subject,
+                          "hardening.check_targets: the consumers of a backup cannot be checked through an "
+                          "import, so it needs \"STREAM.RESTORE.*\" under the import's prefix in publish");
+}
+
 static bool judge(struct targets_check *c, const struct message *m, const struct found *f)
 {
     const struct call_row *row = row_of(f->call, f->with_gets);
@@ -135,7 +159,8 @@ static bool judge(struct targets_check *c, const struct message *m, const struct
                                 .is_uncertain = f->is_uncertain};
     call.rest = slice_from(f->call, strlen(row->name));
     codec_subject_token(&call.rest, &call.stream);
-    return c->delivery->host->judge_request(c, &call, m);
+    return c->delivery->host->judge_request(c, &call, m) &&
+           (call.kind != TARGETS_CALL_RESTORE || may_restore_there(c, &call, m));
 }
 
 bool targets_allow_request(struct targets_check *c, const struct message *m)

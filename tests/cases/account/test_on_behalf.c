@@ -546,6 +546,24 @@ static void test_calls_are_found_by_where_they_lead(void)
     end();
 }
 
+static void test_only_an_administrator_restores_through_an_import(void)
+{
+    static const char *const prefixes[] = {"b", "$JS.b.API"}, *const names[] = {"S", "*"};
+    for (size_t i = 0; i < COUNT(prefixes) * COUNT(names); i++) {
+        const char *prefix = prefixes[i / 2];
+        start(token_format(
+            LISTEN JETSTREAM
+            "accounts { B { jetstream: on, exports: [{service: \"$JS.API.>\"}] }\n"
+            "A { imports: [{service: {account: B, subject: \"$JS.API.>\"}, to: \"%s.>\"}]\n"
+            "users: [{user: u, password: p, permissions {publish: [a, \"%s.STREAM.RESTORE.%s\"]}}] } }\n",
+            prefix, prefix, names[i % 2]));
+        const char *got = request(log_in("u"), token_format("%s.STREAM.RESTORE.S", prefix), "_INBOX.r", "",
+                                  quoted("{'config':{'name':'S','subjects':['a']}}"));
+        CU_ASSERT(has(got, i % 2 == 0 ? "cannot be checked through an import" : "\"deliver_subject\""));
+        end();
+    }
+}
+
 static void test_a_leaf_user_administers_under_the_domain(void)
 {
     start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT(
@@ -628,6 +646,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_denied_message_leaves_under_no_other_subject),
     UNIT_TEST(test_a_user_with_grants_reads_only_inboxes_that_it_names),
     UNIT_TEST(test_calls_are_found_by_where_they_lead),
+    UNIT_TEST(test_only_an_administrator_restores_through_an_import),
     UNIT_TEST(test_a_leaf_user_administers_under_the_domain),
     UNIT_TEST(test_a_site_sends_no_dead_letters_of_another),
     UNIT_TEST(test_each_user_that_is_held_more_strictly_gets_a_notice),
