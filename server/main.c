@@ -318,7 +318,7 @@ static int64_t measure_memory(void *env, bool reclaim)
     if (reclaim)
         allocator_reclaim();
     env_usage(env, &usage);
-    return (int64_t)usage.resident;
+    return usage.resident > 0 ? (int64_t)usage.resident + memory_of_sockets("") : 0;
 }
 
 static void limit_memory(struct program *p)

@@ -154,20 +154,45 @@ static double cgroup_v2_memory_limit(const char *folder)
     return high < max ? high : max;
 }
 
-/* Only memory.stat shows the limit of a parent that is not mounted, such as that of an ECS task. */
-static double cgroup_v1_memory_limit(const char *folder)
+/* Returns the number of bytes that follows `key` in memory.stat, or NO_LIMIT. */
+static double memory_statistic(const char *folder, const char *key)
 {
-    static const char key[] = "hierarchical_memory_limit ";
     char path[PATH_SIZE], line[128];
-    double least = limit_in(folder, "memory.limit_in_bytes");
+    double bytes = NO_LIMIT;
     FILE *f = snprintf(path, sizeof path, "%s/memory.stat", folder) < PATH_SIZE ? fopen(path, "re") : NULL;
     while (f != NULL && fgets(line, sizeof line, f) != NULL) {
-        double bytes = strncmp(line, key, sizeof key - 1) == 0 ? strtod(line + sizeof key - 1, NULL) : 0;
-        least = bytes > 0 && bytes < least ? bytes : least;
+        if (strncmp(line, key, strlen(key)) == 0)
+            bytes = strtod(line + strlen(key), NULL);
     }
     if (f != NULL)
         fclose(f);
-    return least;
+    return bytes;
+}
+
+/* Only memory.stat shows the limit of a parent that is not mounted, such as that of an ECS task. */
+static double cgroup_v1_memory_limit(const char *folder)
+{
+    double own = limit_in(folder, "memory.limit_in_bytes"),
+           inherited = memory_statistic(folder, "hierarchical_memory_limit ");
+    return inherited > 0 && inherited < own ? inherited : own;
+}
+
+static double cgroup_v2_socket_memory(const char *folder)
+{
+    return cgroup_v2_memory_limit(folder) < NO_LIMIT ? memory_statistic(folder, "sock ") : NO_LIMIT;
+}
+
+/* Version 1 does not count socket buffers toward the limit. */
+static double cgroup_v1_socket_memory(const char *folder)
+{
+    (void)folder;
+    return NO_LIMIT;
+}
+
+int64_t memory_of_sockets(const char *root)
+{
+    double bytes = cgroup_limit(root, "memory", cgroup_v1_socket_memory, cgroup_v2_socket_memory);
+    return bytes < NO_LIMIT ? (int64_t)bytes : 0;
 }
 
 int64_t memory_limit_of_environment(void)
