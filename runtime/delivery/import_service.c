@@ -31,7 +31,6 @@ static bool is_applied(struct delivery *d, const struct origin *from, const stru
     if (from->from == FROM_ROUTE || from->from == FROM_GATEWAY)
         return true;
     return (from->from == FROM_LEAF || from->from == FROM_SPOKE) && from->group_count > 0 &&
-           !from->imported &&
            d->host->ops[DELIVERY_LEAF]->has_imported(
                from, im->exporter->account,
                import_exporter_subject(im, subject, &d->levels[d->depth + 1].subject));
@@ -139,7 +138,8 @@ static enum delivery_verdict forward_request(struct delivery *d, struct origin *
     struct message there = {.subject = import_exporter_subject(im, m->subject, &level->subject),
                             .reply = reply,
                             .hdr = hdr,
-                            .data = m->data};
+                            .data = m->data,
+                            .number = m->number};
     struct import_step step = {im, im->export, d->steps};
     d->steps = &step; /* cppcheck-suppress autoVariables; until the end of this call */
     const struct crossing way = {im->exporter->account, im->exporter, im, m->subject};

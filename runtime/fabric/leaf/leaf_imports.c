@@ -23,6 +23,8 @@
 
 #define MARK_PREFIX PEERS_ONCE "i"
 
+enum { CHAIN_MAX = 4 }; /* The most service imports in a row that are marked. */
+
 static slice write_mark(slice hub_account, slice subject, char text[LEAF_IMPORT_MARK])
 {
     snprintf(text, LEAF_IMPORT_MARK, MARK_PREFIX "%016" PRIx64,
@@ -66,26 +68,43 @@ static slice mark_of(const struct leaf *f, const struct account *exporter, slice
 
 /* ---- to the peer ---- */
 
+struct marking {
+    const struct leaf *leaf;
+    struct leaf_import_marks *room;
+    size_t count;
+};
+
+/* Marks a service import, and those that the exporter applies to the request in turn. */
+static void mark_service(struct marking *m, const struct service_import *im, slice subject, unsigned depth)
+{
+    struct codec_out text = {.grow = delivery_text_grow};
+    slice there = import_exporter_subject(im, subject, &text);
+    if (m->count < PASSED_IMPORTS_MAX)
+        m->count += mark_of(m->leaf, im->exporter->account, there, true, m->room->texts[m->count]).len > 0;
+    for (size_t i = 0; there.len > 0 && depth < CHAIN_MAX && i < im->exporter->service_count; i++) {
+        if (codec_subject_matches(im->exporter->services[i].local, there))
+            mark_service(m, &im->exporter->services[i], there, depth + 1);
+    }
+    free(text.ptr);
+}
+
 bool leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
                        struct leaf_import_marks *room)
 {
     const struct passed_imports *passed = d->passed;
-    struct codec_out text = {.grow = delivery_text_grow};
-    size_t count = 0;
+    struct marking m = {f, room, 0};
     room->groups = NULL;
     if (passed == NULL || f->link.header_allowance == 0)
         return true;
     if (passed->exporter != NULL)
-        count += mark_of(f, passed->exporter, passed->subject, true, room->texts[count]).len > 0;
+        m.count += mark_of(f, passed->exporter, passed->subject, true, room->texts[0]).len > 0;
     for (size_t i = 0; i < passed->service_count; i++) {
         const struct service_import *im = passed->services[i];
         /* The list also has the imports of messages that this one has caused. */
         if (im->importer->account == f->principal.account && codec_subject_matches(im->local, subject))
-            count += mark_of(f, im->exporter->account, import_exporter_subject(im, subject, &text), true,
-                             room->texts[count])
-                         .len > 0;
+            mark_service(&m, im, subject, 1);
     }
-    free(text.ptr);
+    const size_t count = m.count;
     if (count == 0)
         return true;
     room->groups = malloc((to->group_count + count) * sizeof *room->groups);

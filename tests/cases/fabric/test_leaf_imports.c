@@ -11,27 +11,31 @@ struct setup {
     bool links_exporter;
     bool splits; /* The exporter's connection goes to the other server of the hub. */
     bool denies; /* That connection lets nothing pass. */
+    bool chains; /* The service import leads through a third account, which no connection links. */
 };
 
 static struct sim_server *servers[SERVERS];
 
 /* The site has other names for the accounts. Each import changes the subject. */
-static const char *accounts(const char *prefix, bool imports, bool denies)
+static const char *accounts(const char *prefix, bool imports, bool denies, bool chains)
 {
     static char text[1024];
     snprintf(text, sizeof text,
              "accounts {\n%sE { users: [{user: e, password: p}, {user: le, password: p%s}]\n"
              "exports: [{service: \"ask.*\"}, {stream: \"news.*\"}] }\n"
-             "%sI { users: [{user: i, password: p}], imports: [%s] } }\n",
+             "%sI { users: [{user: i, password: p}], imports: [%s] }\n"
+             "%sM { exports: [{service: \"ask.*\"}], imports: [{service: {account: %sE, subject: "
+             "\"ask.*\"}}] } }\n",
              prefix,
              denies ? ", permissions: {publish: {deny: [\"ask.*\", \"news.*\"]}, subscribe: {deny: "
                       "[\"ask.*\", \"news.*\"]}}"
                     : "",
              prefix,
              !imports ? ""
-                      : text_of("{service: {account: %sE, subject: \"ask.*\"}, to: \"call.*\"}, "
+                      : text_of("{service: {account: %s%c, subject: \"ask.*\"}, to: \"call.*\"}, "
                                 "{stream: {account: %sE, subject: \"news.*\"}, prefix: e}",
-                                prefix, prefix));
+                                prefix, chains ? 'M' : 'E', prefix),
+             prefix, prefix);
     return text;
 }
 
@@ -43,13 +47,13 @@ static void start(struct setup s)
                  "host: \"10.0.0.%u\"\nserver_name: h%u\n%s"
                  "leafnodes { listen: \"10.0.0.%u:7422\", no_advertise: true }\n"
                  "cluster { name: hub, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.1:6222\"] }\n",
-                 i + 1, i, accounts("", s.hub_imports, s.denies), i + 1, i + 1);
+                 i + 1, i, accounts("", s.hub_imports, s.denies, s.chains), i + 1, i + 1);
         servers[i] = i == HUB ? sim_server_new(1, 2, text) : sim_server_beside(servers[HUB], 2, text);
     }
     snprintf(text, sizeof text,
              "host: \"10.0.0.3\"\nserver_name: site\n%s"
              "leafnodes { remotes: [{url: \"nats://i:p@10.0.0.1:7422\", account: siteI}%s] }\n",
-             accounts("site", s.site_imports, false),
+             accounts("site", s.site_imports, false, s.chains),
              s.links_exporter
                  ? text_of(", {url: \"nats://le:p@10.0.0.%d:7422\", account: siteE}", 1 + s.splits)
                  : "");
@@ -104,6 +108,8 @@ static void both_ends_import(void)
     check_everywhere((struct setup){.hub_imports = true, .site_imports = true, .links_exporter = true});
     check_everywhere(
         (struct setup){.hub_imports = true, .site_imports = true, .links_exporter = true, .splits = true});
+    check_everywhere(
+        (struct setup){.hub_imports = true, .site_imports = true, .links_exporter = true, .chains = true});
 }
 
 static void only_the_hub_imports(void)
