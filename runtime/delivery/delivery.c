@@ -388,13 +388,15 @@ static inline bool asks_for_numbers(const struct sublist_group *g)
     return slice_eq(g->queue, SLICE_LIT(PEERS_NUMBERED));
 }
 
-/* Numbers a message that enters the cluster here, if a handover needs that (peers.h). */
+/* Numbers a message that enters the cluster here, if a handover needs that (peers.h). A leaf cluster
+ * may need it at any time for what it maps or imports, because each of its servers gets such a message at
+ * once. Its servers join a reserved group for those subjects (leaf_choice.c). */
 static __attribute__((noinline)) void number_if_asked(struct delivery *d, const struct origin *from,
                                                       struct message *m)
 {
     const struct sublist_result *r = &d->levels[d->depth].result;
     for (uint32_t i = 0; from->from != FROM_ROUTE && from->from != FROM_SPOKE && i < r->group_count; i++) {
-        if (asks_for_numbers(&r->groups[i]))
+        if (slice_starts(r->groups[i].queue, SLICE_LIT(PEERS_ONCE)))
             m->number = ++d->last_number;
     }
 }

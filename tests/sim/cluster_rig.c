@@ -19,9 +19,10 @@ static const char *config_of(const struct cluster_rig *r, unsigned server, char 
     int at = snprintf(text, CONFIG_MAX,
                       "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nno_auth_user: a\nsystem_account: SYS\n"
                       "accounts { SYS { users: [{user: s, password: s}] },"
-                      " A { jetstream: %s, users: [{user: a, password: a}] } }\n"
+                      " A { jetstream: %s, users: [{user: a, password: a}] }\n%s }\n"
                       "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, %s }\n",
-                      n, n, r->limits != NULL ? r->limits : "enabled", r->jetstream);
+                      n, n, r->limits != NULL ? r->limits : "enabled", r->accounts != NULL ? r->accounts : "",
+                      r->jetstream);
     if (r->tag != NULL)
         at += snprintf(text + at, CONFIG_MAX - (size_t)at, "server_tags: \"%s\"\n", r->tag);
     if (r->more != NULL)

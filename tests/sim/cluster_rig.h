@@ -23,6 +23,7 @@ struct cluster_rig {
     const char *jetstream; /* more keys for the jetstream block */
     const char *cluster;   /* more keys for the cluster block */
     const char *limits;    /* the jetstream block of account A, from the next reload or start on; or NULL */
+    const char *accounts;  /* more accounts, likewise */
     const char *tag;       /* the server tag, likewise */
     const char *more;      /* more top-level keys, likewise */
     bool noise;            /* rig_publish makes bodies that do not compress */

@@ -434,13 +434,19 @@ static void a_list_that_meets_a_creation_is_complete(void)
     rig_close(&rig);
 }
 
-static void publish_from_a_distant_hub(bool are_equal)
+static void publish_from_a_distant_hub(const char *subject, bool are_equal)
 {
     enum { PUBLISHES = 800 };
     start();
     struct sim_server *hub = sim_server_beside(
         rig.servers[0], 1, "listen: \"10.0.0.4:4222\"\nleafnodes { listen: \"10.0.0.4:7422\" }");
     rig.more = "leafnodes { remotes: [{url: \"nats://10.0.0.4:7422\", account: A}] }";
+    rig.limits = "enabled, mappings: {mapped: s.1}";
+    if (strcmp(subject, "imported") == 0) {
+        rig.more = "leafnodes { remotes: [{url: \"nats://10.0.0.4:7422\", account: B}] }";
+        rig.limits = "enabled, exports: [{service: s.1}]";
+        rig.accounts = "B { imports: [{service: {account: A, subject: s.1}, to: imported}] }";
+    }
     for (unsigned i = 0; i < rig.count; i++) {
         sim_delay(sim_server_host(hub), sim_server_host(rig.servers[i]), 150 * RIG_MS);
         sim_delay(sim_server_host(rig.servers[i]), sim_server_host(hub), 150 * RIG_MS);
@@ -453,18 +459,23 @@ static void publish_from_a_distant_hub(bool are_equal)
     for (unsigned i = 0; i < PUBLISHES; i++) {
         if (i % 200 == 20)
             ask(rig_client(&rig, 1, false), "$JS.API.STREAM.LEADER.STEPDOWN.S", "");
-        sim_client_send(c, "PUB s.1 _A.p%u 0\r\n\r\n", are_equal ? 0 : i);
+        sim_client_send(c, "PUB %s _A.p%u 0\r\n\r\n", subject, are_equal ? 0 : i);
         rig_run(&rig, 10 * RIG_MS);
     }
     rig_run(&rig, RIG_SECOND);
-    CU_ASSERT_EQUAL(sim_client_count(c, "\"seq\""), PUBLISHES);
+    unsigned acks = sim_client_count(c, "\"seq\"");
+    if (acks != PUBLISHES)
+        printf("%u acks for %s\n", acks, subject);
+    CU_ASSERT_EQUAL(acks, PUBLISHES);
     rig_close(&rig);
 }
 
 static void publishes_from_a_distant_hub_outlast_step_downs(void)
 {
-    publish_from_a_distant_hub(false);
-    publish_from_a_distant_hub(true);
+    publish_from_a_distant_hub("s.1", false);
+    publish_from_a_distant_hub("s.1", true);
+    publish_from_a_distant_hub("mapped", true);
+    publish_from_a_distant_hub("imported", true);
 }
 
 /* Creates six streams with one replica, and returns how many of them s3 got. */

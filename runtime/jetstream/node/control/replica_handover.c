@@ -107,7 +107,8 @@ static void stream_changed(void *ctx)
     if (atomic_exchange(&m->stream->role.hands_over, handover_holds(&m->handover)) &&
         !handover_holds(&m->handover))
         hosted_stream_resubscribe(m->stream);
-    stream_number_publishes(m->stream, handover_holds(&m->handover));
+    const struct codec_json_strings *subjects = &stream_config(m->stream->engine)->subjects;
+    handover_number(&m->handover, &m->stream->box, m->stream->account, subjects->items, subjects->count);
     hosted_stream_wake(m->stream);
 }
 
@@ -148,8 +149,13 @@ static void refuse_for_consumer(void *ctx, const struct internal_msg *l)
 static void consumer_changed(void *ctx)
 {
     struct consumer_replica *r = ctx;
+    struct hosted_stream *h = r->member.stream;
+    char pulls[2 * JS_NAME_MAX + 32];
+    snprintf(pulls, sizeof pulls, "$JS.API.CONSUMER.MSG.NEXT.%s.%s", h->name, r->name);
+    const slice subject = slice_str(pulls);
     if (!handover_holds(&r->member.handover))
         consumer_replica_stop_listening(r);
+    handover_number(&r->member.handover, &h->box, h->account, &subject, r->config.deliver_subject.len == 0);
     struct hosted_consumer *c = r->retired != NULL ? r->retired : hosted_of(r);
     if (c != NULL && r->member.handover.out.state == HANDOVER_DRAINING)
         hosted_consumer_yield_pulls(c);
@@ -158,7 +164,7 @@ static void consumer_changed(void *ctx)
         hosted_consumer_wake(c);
     }
     consumer_replica_wake(r);
-    hosted_stream_wake(r->member.stream); /* Its replica receives the relayed requests. */
+    hosted_stream_wake(h); /* Its replica receives the relayed requests. */
 }
 
 const struct handover_ops consumer_handover_ops = {group_of,       consumer_serves,     consumer_is_drained,

@@ -119,5 +119,6 @@ void handover_close(struct handover *h)
         return;
     outgoing_close(h);
     incoming_close(h);
+    numbering_end(h);
     net_disarm(h->shard->loop, &h->timer);
 }

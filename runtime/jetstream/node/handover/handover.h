@@ -105,6 +105,12 @@ struct handover {
         struct held_budget relayed_budget, own_budget;
         struct table twins;
     } in;
+    struct handover_numbering { /* The subscriptions that ask for numbers; `subs` is NULL without any. */
+        struct internal_sub *box;
+        struct account *account;
+        struct sub **subs;
+        size_t count;
+    } numbered;
 };
 
 /* ---- messages between the members ---- */
@@ -162,5 +168,11 @@ static inline bool handover_delays_lead(const struct handover *h)
 {
     return h->in.state == HANDOVER_OFFERED || h->in.state == HANDOVER_ACCEPTED;
 }
+
+/* Asks all servers to number the requests to these subjects while the handover needs that, and otherwise ends
+ * it. Call it from `changed`. The box keeps the subscriptions' stream imports, and must outlive the handover.
+ */
+void handover_number(struct handover *, struct internal_sub *box, struct account *, const slice *subjects,
+                     size_t count);
 
 #endif

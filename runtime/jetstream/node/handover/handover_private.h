@@ -1,6 +1,7 @@
 /* handover_private.h: what the files of a handover share. handover.h describes the protocol.
  *
- *   handover.c  messages and the timer    outgoing.c  the old leader    incoming.c  the successor */
+ *   handover.c  messages and the timer    outgoing.c  the old leader    incoming.c  the successor
+ *   numbering.c the numbers by which the successor recognizes twins */
 #ifndef JETSTREAM_NODE_HANDOVER_PRIVATE_H
 #define JETSTREAM_NODE_HANDOVER_PRIVATE_H
 
@@ -48,5 +49,8 @@ void incoming_turn(struct handover *, const struct raft_status *);
 void incoming_close(struct handover *);
 /* Queues a request to be served before the host's own ones. Returns false if there is no room. */
 bool incoming_add(struct handover *, const struct internal_msg *);
+
+/* Ends what handover_number has begun. */
+void numbering_end(struct handover *);
 
 #endif

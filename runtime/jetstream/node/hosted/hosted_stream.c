@@ -1,6 +1,5 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 
-#include "delivery/peers.h"
 #include "jetstream/config/effects.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -196,33 +195,6 @@ void hosted_stream_withdraw_gets(struct hosted_stream *h, bool on)
         return;
     js_unsubscribe(&h->box, h->account, h->subs.direct, 2);
     hosted_stream_resubscribe(h);
-}
-
-/* A service that never receives messages, because delivery skips the group PEERS_NUMBERED. Its subscriptions
- * only keep the messages from being batched into runs. */
-static const struct delivery_service numbering;
-
-/* After an allocation failure the publishes are not numbered, and the successor recognizes twins only by
- * their contents. */
-void stream_number_publishes(struct hosted_stream *h, bool on)
-{
-    if (!on && h->subs.numbered != NULL) {
-        js_unsubscribe(&h->box, h->account, h->subs.numbered, h->subs.numbered_count);
-        free(h->subs.numbered);
-        h->subs.numbered = NULL;
-    }
-    if (!on || h->subs.numbered != NULL ||
-        (h->subs.numbered = calloc(h->subs.count + 1, sizeof(struct sub *))) == NULL)
-        return;
-    h->subs.numbered_count = h->subs.count;
-    for (size_t i = 0; i < h->subs.count; i++) {
-        if (h->subs.subjects[i] != NULL)
-            h->subs.numbered[i] =
-                js_subscribe_service_in(h->shard, h->account, &numbering, sub_subject(h->subs.subjects[i]),
-                                        SLICE_LIT(PEERS_NUMBERED));
-        if (h->subs.numbered[i] != NULL)
-            (void)internal_sub_follow(&h->box, h->account, h->subs.numbered[i]);
-    }
 }
 
 /* ---- changes around the stream ---- */

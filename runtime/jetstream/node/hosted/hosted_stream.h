@@ -105,8 +105,6 @@ struct hosted_role {
 struct hosted_subs {
     struct sub **subjects; /* one for each subject, or NULL after an allocation failure */
     size_t count;
-    struct sub **numbered; /* the same subjects in the group PEERS_NUMBERED, during a handover; or NULL */
-    size_t numbered_count;
     struct sub *direct[2];
     struct sub *redrives; /* in the account `redrives_in`, or NULL */
     struct account *redrives_in;
@@ -250,8 +248,6 @@ void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *,
 
 /* Returns the subject that follows "$JS.API.DIRECT.GET.<stream>.", or an empty slice. */
 slice hosted_direct_subject(const struct hosted_stream *, slice subject);
-/* Asks all servers to number the stream's publishes (delivery/peers.h), or ends that. */
-void stream_number_publishes(struct hosted_stream *, bool on);
 
 /* Subscribes a queue to the direct gets of the stream `name`, unless it is subscribed already. Returns false
  * on allocation failure. */

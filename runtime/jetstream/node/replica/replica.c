@@ -565,7 +565,6 @@ void replica_close(struct hosted_stream *h, bool destroy)
     js_marks_watch(&r->watch.watcher, NULL);
     leader_check_close(&r->member);
     handover_close(&r->member.handover);
-    stream_number_publishes(h, false);
     leader_wait_drop(&r->member.unled);
     atomic_store(&h->role.hands_over, false);
     atomic_store(&h->role.awaits_copy, false);

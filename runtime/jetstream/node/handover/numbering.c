@@ -1,0 +1,38 @@
+/* Asks all servers to number the requests of a handover (delivery/peers.h).
+ *
+ * The old leader and the successor both ask, each before the successor subscribes. A server that knows both
+ * subscriptions therefore numbers its requests, however slow one of its routes is. After an allocation
+ * failure the successor recognizes twins only by their contents. */
+#include "jetstream/node/handover/handover_private.h"
+
+#include "delivery/peers.h"
+#include "jetstream/node/core/shard.h"
+
+/* A service that never receives messages, because delivery skips the group PEERS_NUMBERED. Its subscriptions
+ * only keep the messages from being batched into runs. */
+static const struct delivery_service numbering;
+
+void numbering_end(struct handover *h)
+{
+    js_unsubscribe(h->numbered.box, h->numbered.account, h->numbered.subs, h->numbered.count);
+    free(h->numbered.subs);
+    h->numbered = (struct handover_numbering){0};
+}
+
+void handover_number(struct handover *h, struct internal_sub *box, struct account *a, const slice *subjects,
+                     size_t count)
+{
+    bool is_needed = handover_holds(h) || h->in.state >= HANDOVER_ACCEPTED;
+    if (!is_needed)
+        numbering_end(h);
+    struct sub **subs =
+        is_needed && count > 0 && h->numbered.subs == NULL ? calloc(count, sizeof(struct sub *)) : NULL;
+    if (subs == NULL)
+        return;
+    h->numbered = (struct handover_numbering){box, a, subs, count};
+    for (size_t i = 0; i < count; i++) {
+        subs[i] = js_subscribe_service_in(h->shard, a, &numbering, subjects[i], SLICE_LIT(PEERS_NUMBERED));
+        if (subs[i] != NULL)
+            (void)internal_sub_follow(box, a, subs[i]);
+    }
+}
