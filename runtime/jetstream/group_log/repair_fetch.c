@@ -5,6 +5,7 @@
 #include "jetstream/stream/bulk_removal.h"
 
 #include "base/memory_budget.h"
+#include "jetstream/stream/jobs.h"
 #include "store/msg_ttl.h"
 
 #include <inttypes.h>
@@ -85,7 +86,8 @@ static bool has_expired(const struct repair *r, const struct entry_message *m, i
     if (ttl == STORE_TTL_NEVER)
         return false;
     return (ttl > 0 && msg_expires(m->ts, ttl) <= wall) ||
-           (stream_limits(c).max_age_ns > 0 && time_after(m->ts, c->max_age) <= wall);
+           (stream_limits(c).max_age_ns > 0 && time_after(m->ts, c->max_age) <= wall &&
+            !stream_spares_job(r->stream, &(struct store_msg){.seq = m->lseq, .subject = m->subject}));
 }
 
 /* Handles one entry of a reply. Returns false if the pass has ended, because the entry is malformed or cannot

@@ -103,6 +103,11 @@ static bool is_spared(const struct stream *s, const struct store_msg *m)
            failed;
 }
 
+bool stream_spares_job(const struct stream *s, const struct store_msg *m)
+{
+    return s->jobs.are_spared && is_spared(s, m);
+}
+
 static bool may_pass(const struct stream *s)
 {
     return s->leads && s->jobs.are_spared && s->policy.current.limits.max_age_ns > 0 &&

@@ -38,6 +38,8 @@ bool jobs_hide_messages(const struct stream *, int64_t now);
 void jobs_begin_pass(struct stream *, int64_t now);
 /* Takes one step of a pass. Returns true if more can be done at once. */
 bool jobs_pass_step(struct stream *, size_t budget, int64_t now);
+/* Returns true if max_age leaves this message in the stream until it has its dead letter. */
+bool stream_spares_job(const struct stream *, const struct store_msg *);
 /* Returns the result of the leader's last pass. The count is 0 if the oldest of those jobs has gone since. */
 struct overdue_jobs stream_overdue_jobs(const struct stream *);
 

@@ -11,6 +11,7 @@ static struct world {
     raft_id members[3]; /* this replica, the leader and the follower */
     bool leader_has_it, follower_has_it, follower_is_go;
     unsigned slots;
+    int64_t age;                                                   /* of the missing message */
     char subject[CATCHUP_SUBJECT_MAX], reply[CATCHUP_SUBJECT_MAX]; /* of the open request */
     uint8_t flags;
     uint64_t served_through; /* by its last reply */
@@ -54,7 +55,8 @@ static bool hold_slot(void *ctx, bool hold)
 static void answer(const struct repair_view *v)
 {
     struct byte_buf entry = {0}, body = {0};
-    entry_put_message(&entry, &(struct entry_message){.lseq = 2, .ts = v->wall, .subject = SLICE_LIT("s.a")},
+    entry_put_message(&entry,
+                      &(struct entry_message){.lseq = 2, .ts = v->wall - w.age, .subject = SLICE_LIT("s.a")},
                       NULL, false);
     if (strcmp(w.subject, SYNC) != 0) {
         uint8_t *state = NULL;
@@ -101,14 +103,14 @@ static bool heals(void)
 
 /* Nothing in the store shows that the hole at its front is damage. A new store has no list of its blocks,
  * like one that another server has left. */
-static void start(void)
+static void start_with(const char *config)
 {
     const struct repair_sink sink = {&w.rig,   on_subscribe, on_send,  rig_log,
                                      on_event, on_event,     on_event, hold_slot};
     uint64_t purged;
     w = (struct world){.members = {raft_id_of("yourself"), raft_id_of("goleader"), raft_id_of("follower")},
                        .slots = 1};
-    rig_start(&w.rig, "\"subjects\":[\"s.*\"]", "file");
+    rig_start(&w.rig, config, "file");
     struct store *store = stream_store(w.rig.stream);
     CU_ASSERT_EQUAL(store_compact(store, 3, &purged), STORE_OK);
     (void)rig_publish(&w.rig, "s.a", NULL, "3");
@@ -116,6 +118,11 @@ static void start(void)
     store_repair_guard(store, STORE_GUARD_WATCH);
     w.engine = repair_new(&sink, w.rig.stream, w.members[0], SLICE_LIT(SYNC), 1);
     CU_ASSERT_FALSE(repair_is_blocked(w.engine));
+}
+
+static void start(void)
+{
+    start_with("\"subjects\":[\"s.*\"]");
 }
 
 static void stop(void)
@@ -172,10 +179,49 @@ static void an_unconfirmed_replica_serves_only_a_damaged_one(void)
     stop();
 }
 
+static const struct consumer_state *unread_state(void *consumer)
+{
+    static const struct consumer_state none;
+    (void)consumer;
+    return &none;
+}
+
+static bool needs_all(void *consumer, uint64_t seq)
+{
+    (void)consumer;
+    return seq > 0;
+}
+
+static uint64_t lowest_floor(void *consumer)
+{
+    (void)consumer;
+    return 0;
+}
+
+static void an_overdue_job_is_missed_only_if_it_awaits_a_dead_letter(void)
+{
+    static const struct stream_consumer_ops ops = {
+        .wake = on_event, .needs = needs_all, .state = unread_state, .floor = lowest_floor};
+    struct codec_json_pair setting = {SLICE_LIT("midge.dead_letter"), SLICE_LIT("d")};
+    for (size_t awaits = 0; awaits < 2; awaits++) {
+        const struct consumer_config config = {.name = SLICE_LIT("C"),
+                                               .ack_policy = CONSUMER_ACK_EXPLICIT,
+                                               .metadata = {.items = &setting, .count = awaits}};
+        start_with("\"subjects\":[\"s.*\"],\"retention\":\"workqueue\",\"max_age\":60000000000");
+        struct stream_consumer *c = stream_consumer_join(w.rig.stream, &config, &ops, &w);
+        w.follower_has_it = true;
+        w.age = 61000 * RAFT_MS;
+        CU_ASSERT_EQUAL(heals(), awaits);
+        stream_consumer_leave(w.rig.stream, c, false);
+        stop();
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_inherited_store_is_compared_with_a_go_leader),
     UNIT_TEST(a_go_leader_with_the_same_hole_does_not_end_the_repair),
     UNIT_TEST(a_round_waits_for_a_slot),
+    UNIT_TEST(an_overdue_job_is_missed_only_if_it_awaits_a_dead_letter),
     UNIT_TEST(an_unconfirmed_replica_serves_only_a_damaged_one),
 };
 UNIT_MAIN("repair rounds", tests)
