@@ -541,3 +541,13 @@ bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *to, stru
     free(json);
     return ok;
 }
+
+/* A mirror or source finds its own position, and a memory consumer is meant to forget its state. */
+slice consumer_assignment_lost_state(const struct consumer_assignment *a, const struct stream_config *stream)
+{
+    const struct consumer_config *c = &a->config;
+    bool waits = c->durable_name.len > 0 && !c->mem_storage && !c->sourcing && !c->direct &&
+                 stream->retention == RETENTION_LIMITS && c->num_replicas > 0 &&
+                 c->num_replicas < stream->num_replicas;
+    return waits ? SLICE_LIT("{\"midge_lost\":true}") : SLICE_EMPTY;
+}

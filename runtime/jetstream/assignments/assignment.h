@@ -181,4 +181,8 @@ struct meta_snapshot_reader {
  * callbacks keep what they have received. */
 bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *, struct js_failure *why);
 
+/* Returns the initial state for a consumer that has lost all its replicas, with which it waits for a reset.
+ * It is empty if the consumer may just start again, as it may if its messages are lost too. */
+slice consumer_assignment_lost_state(const struct consumer_assignment *, const struct stream_config *);
+
 #endif

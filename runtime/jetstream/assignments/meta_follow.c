@@ -114,6 +114,15 @@ static struct peer_set not_in(const struct peer_set *ids, const struct asset_gro
     return out;
 }
 
+/* Gives a consumer whose group has no replica left the initial state that makes it wait for a reset. Returns
+ * the kind of entry that the assignment needs. */
+static enum meta_op note_loss(struct consumer_assignment *a, const struct stream_assignment *stream,
+                              const struct group_builder *d)
+{
+    a->state = d->peers.count == 0 ? consumer_assignment_lost_state(a, &stream->config) : SLICE_EMPTY;
+    return a->state.len > 0 ? META_ASSIGN_CONSUMER_COMPRESSED : META_ASSIGN_CONSUMER;
+}
+
 static bool move_consumer(const struct follow *w, const struct stand *s, struct js_failure *f)
 {
     struct consumer_assignment a = *s->consumer;
@@ -141,6 +150,7 @@ static bool move_consumer(const struct follow *w, const struct stand *s, struct 
         peer_set_add(&d.removed, gone.ids[i]);
     if (d.peers.count == 0 && a.config.durable_name.len == 0)
         return lead_propose_consumer(w->lead, META_REMOVE_CONSUMER, &a, f);
+    const enum meta_op op = note_loss(&a, w->stream, &d);
     regroup_tidy(&d);
     for (size_t i = 0; i < d.peers.count; i++) /* the targets are the peers if none was left */
         peer_set_remove(&d.removed, d.peers.ids[i]);
@@ -149,7 +159,7 @@ static bool move_consumer(const struct follow *w, const struct stand *s, struct 
         a.consumer = SLICE_EMPTY; /* An empty text makes the writer generate the JSON from `config`. */
     }
     a.group = *regroup_done(&d);
-    return lead_propose_consumer(w->lead, META_ASSIGN_CONSUMER, &a, f);
+    return lead_propose_consumer(w->lead, op, &a, f);
 }
 
 bool lead_move_consumers(struct meta_lead *l, const struct stream_assignment *stream, bool carry_out,
@@ -218,9 +228,10 @@ bool lead_replace_in_consumer(struct meta_lead *l, const struct stream_assignmen
     d.group.desired.scale_down = g->has_desired && g->desired.scale_down;
     if (!wait)
         regroup_drop(&d, &gone);
+    const enum meta_op op = note_loss(&a, stream, &d);
     regroup_tidy(&d);
     a.group = *regroup_done(&d);
-    return lead_propose_consumer(l, META_ASSIGN_CONSUMER, &a, f);
+    return lead_propose_consumer(l, op, &a, f);
 }
 
 /* ---- the ephemeral consumers of a server that leaves ---- */

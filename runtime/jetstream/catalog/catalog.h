@@ -189,6 +189,8 @@ void meta_consumer_revert(struct meta_consumer *, uint64_t revision, struct cons
 bool meta_consumer_pause(struct meta_consumer *, int64_t until, struct consumer_config *old);
 /* These three work like meta_stream_drop, meta_stream_follow and meta_stream_load, for a consumer. */
 void meta_consumer_drop(struct meta_consumer *);
+/* The `offline` text of a consumer that a new creation tries to open again, with its state. */
+#define CONSUMER_UNREADABLE_TEXT "its files could not be read; the server's log says why"
 void meta_consumer_follow(struct meta_consumer *, struct consumer_config *);
 struct meta_consumer *meta_consumer_load(struct meta_stream *, slice name, struct consumer_config *,
                                          int64_t created, const char *offline);

@@ -143,10 +143,15 @@ enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct co
                                     enum consumer_action action, bool pedantic, int64_t now,
                                     struct meta_consumer **consumer, struct js_failure *f)
 {
+    struct meta_consumer *unreadable = NULL;
     *consumer = meta_consumer(s, name);
     if (*consumer != NULL && (*consumer)->offline != NULL) {
-        js_fail_text(f, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", (*consumer)->offline);
-        return META_REFUSED;
+        if (action == ACTION_UPDATE || !meta_consumer_is_unreadable(*consumer)) {
+            js_fail_text(f, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", (*consumer)->offline);
+            return META_REFUSED;
+        }
+        unreadable = *consumer;
+        *consumer = NULL;
     }
     if (*consumer != NULL)
         consumer_config_keep_pause(config, &(*consumer)->config);
@@ -160,8 +165,11 @@ enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct co
         js_fail(f, JS_ERR_CONSUMER_DOES_NOT_EXIST);
         return META_REFUSED;
     }
-    if (meta_check_join(s, name, config, f))
-        *consumer = create(s, name, config, now, f);
+    if (!meta_check_join(s, name, config, f))
+        return META_REFUSED;
+    if (unreadable != NULL)
+        meta_consumer_drop(unreadable);
+    *consumer = create(s, name, config, now, f);
     return *consumer != NULL ? META_CREATED : META_REFUSED;
 }
 

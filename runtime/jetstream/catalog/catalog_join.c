@@ -22,7 +22,8 @@ static uint64_t count_public(const struct meta_stream *s, bool claimed)
     uint64_t count = 0;
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct meta_consumer *c = s->consumers.items[i].value;
-        count += claimed ? meta_consumer_is_counted(c) : meta_consumer_is_public(c);
+        count += !meta_consumer_is_unreadable(c) &&
+                 (claimed ? meta_consumer_is_counted(c) : meta_consumer_is_public(c));
     }
     return count;
 }

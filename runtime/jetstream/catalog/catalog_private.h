@@ -59,4 +59,10 @@ bool meta_check_filters(const struct meta_stream *, slice name, const struct con
 /* Checks that the consumer's dead letters cannot come back to it. */
 bool meta_check_dead_letter(const struct meta_stream *, const struct consumer_config *, struct js_failure *);
 
+/* Such a consumer counts toward no limit, so that it can be created again. */
+static inline bool meta_consumer_is_unreadable(const struct meta_consumer *c)
+{
+    return c->offline != NULL && strcmp(c->offline, CONSUMER_UNREADABLE_TEXT) == 0;
+}
+
 #endif

@@ -52,8 +52,12 @@ void settle(struct consumer *c, uint64_t dseq, uint64_t seq, bool tell, int64_t 
 
 void acknowledge(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t now)
 {
-    bool was_full = is_at_ack_limit(c);
-    if (c->config.ack_policy == CONSUMER_ACK_EXPLICIT)
+    bool was_full = is_at_ack_limit(c), is_explicit = c->config.ack_policy == CONSUMER_ACK_EXPLICIT;
+    if (c->undo.len > 0 && (!is_explicit || seqmap_get(&state_of(c)->pending, seq) == NULL)) {
+        undo_trim(c);
+        undo_acknowledged(c, is_explicit ? seq : 0, seq);
+    }
+    if (is_explicit)
         settle(c, dseq, seq, true, now);
     else
         acknowledge_all(c, dseq, seq, now);
@@ -198,12 +202,12 @@ static void handle_plain_ack(struct consumer *c, const struct codec_ack_reply *t
 {
     sample(c, to, now);
     bool is_late = c->settings.dead_letter.len > 0 && awaits_ack(c, to->stream_seq) == NULL;
-    uint64_t letter = remark_on(c, REMARK_KEPT, to->stream_seq).a;
+    uint64_t letter = redriven_letter_of(c, to->stream_seq);
     if (!take_ack(c, to, now))
         return;
     if (is_late)
         redriven_note_late_ack(c, to->stream_seq, to->timestamp, now);
-    if (letter == 0 || reply.len == 0 || !redriven_hold_confirmation(c, letter, to->stream_seq, reply, now))
+    if (letter == 0 || reply.len == 0 || !redriven_hold_confirmation(c, letter, to->stream_seq, reply))
         confirm_ack(c, reply, to->stream_seq);
 }
 

@@ -243,7 +243,8 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     bool skips = *at > unneeded + 1 || remark_on(c, REMARK_REFILTERED, REMARK_ONLY).a > unneeded ||
                  remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
     undo_note_start(c, *at, seq == 0);
-    bool written = start_again(c, *at, now);
+    bool written = remark(c, (struct remark){.kind = REMARK_LOST, .key = REMARK_ONLY}, now);
+    written &= start_again(c, *at, now);
     if (seq > c->stream->visible + 1)
         written &= remark(c, (struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY, .a = seq}, now);
     /* A mirror or source that attaches resets its consumer, which may supersede a direct one. */

@@ -373,6 +373,8 @@ static void resume_from_state(struct consumer *c, int64_t now)
     c->next = stored_cursor(c);
     if (may_have_missed_expiry(c, now))
         warn_of_overtaking(c, now);
+    if (awaits_reset(c))
+        consumer_log(c, 2, "delivers nothing: %s", LOST_STATE_TEXT);
     requeue_early(c);
     for (const struct seqmap_entry *e = seqmap_after(remarked(c, REMARK_UNSENT), 0); e != NULL;
          e = seqmap_after(remarked(c, REMARK_UNSENT), e->key)) {

@@ -150,6 +150,9 @@ struct consumer_sink {
      * Returns true if the owner will pass the request to consumer_pull again, with `late` set. Returns
      * false, or is NULL, if the replica is current. */
     bool (*postpone)(void *ctx, const struct consumer_request *);
+    /* Returns true if the owner will call consumer_replica_checked with the ticket, once this replica of the
+     * stream has every confirmed change. Returns false, or is NULL, if the replica is current. */
+    bool (*check_replica)(void *ctx, int64_t ticket);
     /* Writes a line to the server's log. May be NULL. */
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
     /* Publishes a dead letter or a step of a redrive, as `how` says, after the state so far is committed. The
@@ -226,6 +229,8 @@ void consumer_removed_unknown(struct consumer *, int64_t now);
 /* Reports that the stream's replica now has all that was acknowledged before the consumer was created. The
  * consumer chooses its start again, unless a client has seen its info or a delivery. */
 void consumer_stream_caught_up(struct consumer *, int64_t now);
+/* Completes sink->check_replica. */
+void consumer_replica_checked(struct consumer *, int64_t ticket);
 /* Reports that the stream lost its last messages, and now ends at sequence `last`. */
 void consumer_rewound(struct consumer *, uint64_t last, int64_t now);
 /* Returns true if the consumer still needs a message that matches its filters (semantics 12.2). */
@@ -314,6 +319,8 @@ void consumer_unpin(struct consumer *, int64_t now);
 /* Returns true while num_pending or the key index is being computed, which takes several turns on a large
  * stream. */
 bool consumer_counting(const struct consumer *);
+/* Returns true if the last count from scratch could not read the stream, so that num_pending is unknown. */
+bool consumer_count_has_failed(const struct consumer *);
 /* Counts the newest messages. Returns true if an info would now be exact; otherwise call it again after the
  * next consumer_run. */
 bool consumer_update_count(struct consumer *, int64_t now);

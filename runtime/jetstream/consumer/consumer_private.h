@@ -58,6 +58,7 @@ struct request {
     /* For a no_wait request, the time at which it stops waiting for acks at max_ack_pending; otherwise 0. */
     int64_t acks_until;
     int64_t absent_since; /* when its reply subject lost its subscriber, while it is set aside */
+    int64_t ticket;       /* It gets no message until consumer.checked_ticket has reached this. */
     int64_t min_pending;
     int64_t min_ack_pending;
     uint8_t priority; /* PRIORITY_LAST if the request is not JSON */
@@ -149,6 +150,7 @@ struct consumer {
     uint64_t counted;           /* The last stream sequence that `ahead` covers. */
     struct store_cursor cursor; /* The position of the running count in the store. */
     bool counting;
+    bool count_has_failed;
     bool seeking;  /* seek_start has yet to succeed; the consumer is `counting` meanwhile */
     bool fetching; /* the store has returned STORE_AGAIN */
 
@@ -191,6 +193,7 @@ struct consumer {
     bool unread;               /* no client has used the consumer since its backlog was reported */
 
     struct waiting waiting;
+    int64_t last_ticket, checked_ticket; /* see sink.check_replica */
     uint8_t pin[PIN_ID];
     int64_t pinned_at; /* STORE_TIME_NONE: no client is pinned */
 
@@ -269,6 +272,10 @@ static inline struct remark remark_on(const struct consumer *c, enum remark_kind
 static inline const struct seqmap *remarked(const struct consumer *c, enum remark_kind kind)
 {
     return remarks_of(&state_of(c)->remarks, kind);
+}
+static inline bool awaits_reset(const struct consumer *c)
+{
+    return remarked(c, REMARK_LOST)->count > 0;
 }
 /* Returns the number of messages that have expired without a delivery, and await their dead letters. */
 size_t dead_letters_undelivered(const struct consumer *);
@@ -438,7 +445,7 @@ enum found order_find(struct consumer *, struct candidate *, int64_t now);
 void order_look_ahead(struct consumer *, int64_t now, unsigned budget);
 bool order_building(const struct consumer *);
 /* Records the first delivery of a message in the index. c->order must exist. */
-void order_delivered(struct consumer *, const struct candidate *);
+void order_delivered(struct consumer *, const struct candidate *, int64_t now);
 /* Removes a message that is no longer pending from the index. c->order must exist. */
 void order_forget(struct consumer *, uint64_t seq);
 /* Returns true if a message that has left the stream stays pending, because a worker has it and it holds a
@@ -463,8 +470,6 @@ void order_expired(struct consumer *, const struct candidate *);
 /* ---- redrive.c ---- */
 /* Handles the reply and returns true if `token` belongs to a request that a redrive has sent. */
 bool redrive_reply(struct consumer *, uint64_t token, const struct consumer_request *, int64_t now);
-/* Returns true if a cleanup runs, or is about to. */
-bool redrive_cleans_up(const struct consumer *, int64_t now);
 /* Handles TIMER_REDRIVE. */
 void redrive_run(struct consumer *, int64_t now);
 void redrive_free(struct consumer *);
@@ -492,8 +497,10 @@ void redriven_removed(struct consumer *, uint64_t seq, bool may_finish, int64_t 
  * is the message's timestamp. */
 void redriven_note_late_ack(struct consumer *, uint64_t seq, int64_t ts, int64_t now);
 /* Holds the confirmation of an ack until the cleanup has deleted the dead letter `letter`, which the deletion
- * of the consumer would leave behind. Returns false if no cleanup can do that now. */
-bool redriven_hold_confirmation(struct consumer *, uint64_t letter, uint64_t seq, slice reply, int64_t now);
+ * of the consumer would leave behind. Returns false if that letter is not to be deleted. */
+bool redriven_hold_confirmation(struct consumer *, uint64_t letter, uint64_t seq, slice reply);
+/* Returns the sequence of the dead letter that is still kept for a redriven message, or 0. */
+uint64_t redriven_letter_of(const struct consumer *, uint64_t seq);
 /* Sends the held confirmations whose dead letters are deleted, or `all` of them. */
 void redriven_confirm(struct consumer *, bool all);
 /* Reports that the consumer sequences begin again. */
@@ -527,6 +534,8 @@ void warn_of_overtaking(struct consumer *, int64_t now);
 void warnings_write(struct codec_json_writer *, const struct consumer *, int64_t now);
 
 /* ---- problems.c ---- */
+#define LOST_STATE_TEXT \
+    "its state was lost with its server. Reset it to where it should go on, or create it again"
 /* Starts TIMER_UNREAD if messages may wait for a client; check_readers handles that timer. */
 void watch_readers(struct consumer *, int64_t now);
 void check_readers(struct consumer *, int64_t now);
@@ -718,6 +727,8 @@ void undo_note_position(struct consumer *);
  * deliver policy. `resumes` marks a reset to the ack floor, which also goes back to messages whose removals
  * fail. */
 void undo_note_start(struct consumer *, uint64_t at, bool resumes);
+/* Frees the records of the messages first..last, which a client has acknowledged. */
+void undo_acknowledged(struct consumer *, uint64_t first, uint64_t last);
 /* Frees the records of removals that are durable. */
 void undo_trim(struct consumer *);
 /* After a rollback, tracks the messages again that are back in the stream. */

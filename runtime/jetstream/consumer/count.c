@@ -116,6 +116,7 @@ bool count_step(struct consumer *c)
     enum store_rc rc = count_some(c);
     if (c->counting)
         return false;
+    c->count_has_failed = rc != STORE_OK;
     if (rc != STORE_OK)
         consumer_log(c, 3, "could not count what is pending: %s", store_rc_text(rc));
     /* After an allocation failure, count_new tries again. After any other error the count is given up,
@@ -129,6 +130,11 @@ bool count_step(struct consumer *c)
 bool more_to_come(const struct consumer *c)
 {
     return c->lasts.stale || (c->ahead + c->lasts.left > 0 && c->stream->visible < stream_last_seq(c));
+}
+
+bool consumer_count_has_failed(const struct consumer *c)
+{
+    return c->count_has_failed;
 }
 
 bool consumer_counting(const struct consumer *c)

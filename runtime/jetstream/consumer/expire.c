@@ -27,7 +27,7 @@ int64_t expire_after(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
     int64_t given = c->settings.expire_after, age = span(s->max_age);
-    if (c->settings.dead_letter.len == 0 || given == CONSUMER_EXPIRE_NEVER ||
+    if (c->settings.dead_letter.len == 0 || given == CONSUMER_EXPIRE_NEVER || awaits_reset(c) ||
         (given == 0 && stream_is_bucket(s)))
         return 0;
     if (age <= 0)

@@ -4,8 +4,9 @@
  * with the mark CONSUMER_WAITING in place of a delivery time, and the consumer reads on. So the floor,
  * retention, backups and replicas treat it like any pending message, and that mark is all that is stored.
  *
- * Keys are not stored. The leader builds a key_index by reading every pending message, in steps, whenever
- * c->order is NULL. It delivers nothing new until that is done, and a lack of memory only drops the index. */
+ * The state has only the keys of delivered messages (REMARK_KEY), which may leave the stream while a worker
+ * has them. The leader builds a key_index by reading every pending message, in steps, whenever c->order is
+ * NULL. It delivers nothing new until that is done, and a lack of memory only drops the index. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/hash.h"
@@ -15,8 +16,9 @@
 
 #define FREED_SLOTS 256
 #define SAVE_POLL   (MS / 2)
-/* Keys and seeds have 62 bits, so that a remark can hold them. */
-#define KEY_MASK STORE_SEQUENCE_MAX
+/* A remark holds a key and its seed. The seed is short, because each delivery logs it. */
+#define KEY_MASK  STORE_SEQUENCE_MAX
+#define SEED_MASK INT32_MAX
 
 struct order {
     struct key_index index;
@@ -118,8 +120,8 @@ static bool begin(struct consumer *c)
         return false;
     c->sink->random(c->ctx, &c->order->seed, sizeof c->order->seed);
     /* The key of a message that has left the stream is known only by its hash. */
-    const struct seqmap_entry *gone = seqmap_after(remarked(c, REMARK_GONE), 0);
-    c->order->seed = gone != NULL ? (uint64_t)gone->b : c->order->seed & KEY_MASK;
+    const struct seqmap_entry *known = seqmap_after(remarked(c, REMARK_KEY), 0);
+    c->order->seed = known != NULL ? (uint64_t)known->b : c->order->seed & SEED_MASK;
     for (size_t i = 0; i < FREED_SLOTS && state_of(c)->delivered.consumer > 0; i++)
         c->order->freed_at[i] = consumer_store_progress(c->store).written;
     c->order->index.limit = c->settings.order_by == ORDER_BY_NOTHING ? UINT32_MAX : c->settings.per_key;
@@ -133,6 +135,12 @@ static void drop(struct consumer *c, uint64_t seq, int64_t now)
     (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, 0, seq, 1, CONSUMER_DROPPED}, now);
     if (keeps_interest(c))
         c->sink->settled(c->ctx, 0);
+}
+
+static void record_key(struct consumer *c, uint64_t seq, uint64_t key, int64_t now)
+{
+    if (c->settings.order_by != ORDER_BY_NOTHING) /* `remark` logs a failure. */
+        (void)remark(c, (struct remark){REMARK_KEY, seq, .a = key + 1, .b = (int64_t)c->order->seed}, now);
 }
 
 /* Adds one pending message to the index. Returns FOUND when the index is complete. */
@@ -153,10 +161,11 @@ static enum found build(struct consumer *c, int64_t now)
         o->read_through = seq;
         return FOUND_GONE;
     }
-    const struct remark gone = remark_on(c, REMARK_GONE, seq);
-    if (gone.a != 0 && !consumer_is_mark(e->b)) {
+    const bool is_delivered = !consumer_is_mark(e->b);
+    if (is_delivered && remark_on(c, REMARK_GONE, seq).a != 0) {
         o->read_through = seq;
-        return key_index_add(&o->index, gone.a - 1, seq, false) ? FOUND_GONE : out_of_memory(c, now);
+        uint64_t key = (remark_on(c, REMARK_KEY, seq).a - 1) & KEY_MASK;
+        return key_index_add(&o->index, key, seq, false) ? FOUND_GONE : out_of_memory(c, now);
     }
     enum store_rc rc = load_pending(c, seq, &m, now);
     if (c->order == NULL) /* load_pending has forgotten a removed message, and that has freed the index. */
@@ -166,12 +175,17 @@ static enum found build(struct consumer *c, int64_t now)
         wait_for_pending(c, rc, now);
         return FOUND_WAIT;
     }
+    if (rc == STORE_NOT_FOUND && is_delivered && remark_on(c, REMARK_GONE, seq).a != 0)
+        return FOUND_GONE; /* The next step adds its recorded key. */
     o->read_through = seq;
     if (rc == STORE_NOT_FOUND)
         return FOUND_GONE;
+    const uint64_t key = key_of(c, &m);
+    if (is_delivered)
+        record_key(c, seq, key, now);
     if (waits && !consumer_matches(c, m.subject))
         drop(c, seq, now);
-    else if (!key_index_add(&o->index, key_of(c, &m), seq, waits))
+    else if (!key_index_add(&o->index, key, seq, waits))
         return out_of_memory(c, now);
     if (given_up)
         order_given_up(c, seq);
@@ -204,15 +218,13 @@ bool order_outlasts_removal(struct consumer *c, uint64_t seq, int64_t now)
         return false;
     if (remark_on(c, REMARK_GONE, seq).a != 0)
         return true;
-    const struct seqmap_entry *e = c->order != NULL && c->settings.order_by != ORDER_BY_NOTHING
-                                       ? seqmap_get(&c->order->index.messages, seq)
-                                       : NULL;
-    return e != NULL &&
-           remark(c, (struct remark){REMARK_GONE, seq, .a = e->a + 1, .b = (int64_t)c->order->seed}, now);
+    return c->settings.order_by != ORDER_BY_NOTHING && remark_on(c, REMARK_KEY, seq).a != 0 &&
+           remark(c, (struct remark){REMARK_GONE, seq, .a = 1}, now);
 }
 
-void order_delivered(struct consumer *c, const struct candidate *m)
+void order_delivered(struct consumer *c, const struct candidate *m, int64_t now)
 {
+    record_key(c, m->msg.seq, m->key, now);
     struct key_index *index = &c->order->index;
     bool kept =
         m->waited ? key_index_deliver(index, m->msg.seq) : key_index_add(index, m->key, m->msg.seq, false);

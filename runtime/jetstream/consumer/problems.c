@@ -155,6 +155,10 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
     const char *error = dead_letters_error(c);
     struct finding failing = about;
     failing.is_inherited = now < c->inherits_until;
+    if (awaits_reset(c)) {
+        problem_report(sink, PROBLEM_CONSUMER_OFFLINE, about, "%s", LOST_STATE_TEXT);
+        return;
+    }
     if (error != NULL)
         problem_report(sink, PROBLEM_DEAD_LETTERS_FAILING, failing, "%s", error);
     if (state_of(c)->held > 0 && is_ordered(c))

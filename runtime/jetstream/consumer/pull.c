@@ -160,6 +160,22 @@ static struct request *make_request(const struct codec_pull *p, slice reply, int
     return r;
 }
 
+/* A replica that has yet to apply a confirmed purge, delete or rollup would deliver what that has removed. So
+ * the request gets no message until the replica is known to be current. It expires and gets its heartbeats
+ * meanwhile. Tickets follow the clock, so that none of an earlier engine counts for a later request. */
+static void await_replica(struct consumer *c, struct request *r, int64_t now)
+{
+    c->last_ticket = c->last_ticket < now ? now : c->last_ticket + 1;
+    if (c->sink->check_replica != NULL && c->sink->check_replica(c->ctx, c->last_ticket))
+        r->ticket = c->last_ticket;
+}
+
+void consumer_replica_checked(struct consumer *c, int64_t ticket)
+{
+    c->checked_ticket = ticket > c->checked_ticket ? ticket : c->checked_ticket;
+    make_ready(c);
+}
+
 static void queue_request(struct consumer *c, const struct consumer_request *asked,
                           const struct codec_pull *p, int64_t now)
 {
@@ -168,14 +184,12 @@ static void queue_request(struct consumer *c, const struct consumer_request *ask
         c->waiting.swept = now;
         (void)waiting_sweep(c, false, now);
     }
-    /* A replica that has not applied a rollup yet would deliver what it has replaced. */
-    if (!p->no_wait && c->stream->config->allow_rollup_hdrs && !asked->late && c->sink->postpone != NULL &&
-        c->sink->postpone(c->ctx, asked))
-        return;
     if (!admit_no_wait(c, asked, p, now))
         return;
     struct request *r = make_request(p, asked->reply, now);
     if (r != NULL && waiting_add(c, r)) {
+        if (!asked->late || !p->no_wait)
+            await_replica(c, r, now);
         used(c, now);
         make_ready(c);
         return;

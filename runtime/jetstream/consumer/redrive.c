@@ -14,7 +14,8 @@
  *
  * A marked message keeps its age and its place, so a limit of its stream may remove it at any moment. In such
  * a stream the letter is *kept*: step 2 waits until the message is finished. A *cleanup*, which is a redrive
- * without a client, then deletes the letter. */
+ * without a client, then deletes the letter. The confirmation of the message's ack waits for that, so a
+ * cleanup also runs between two letters of a redrive. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/hash.h"
@@ -106,7 +107,7 @@ enum step {
     STEP_FIND,    /* awaits the name of the dead-letter stream */
     STEP_END,     /* awaits that stream's last sequence */
     STEP_GET,     /* awaits the next letter */
-    STEP_REREAD,  /* waits for this stream's store, and then gets the same letter again */
+    STEP_REREAD,  /* waits for this stream's store or for a cleanup, and then gets the letter `at` */
     STEP_STORE,   /* awaits the PubAck of this stream */
     STEP_DELETE,  /* awaits the letter's deletion */
     STEP_UNSEEN,  /* Iterates over the held messages that have no dead letter. */
@@ -130,16 +131,13 @@ struct redrive {
     uint64_t done, left, skipped;
     /* The reason why the last dead letter that counts in `left` could not be redriven. */
     const char *why_left;
+    struct redrive *interrupted; /* the redrive that goes on after this cleanup, or NULL */
+    bool is_refused;             /* the dead-letter stream has refused a request, and would do so again */
 };
 
 static bool is_cleanup(const struct redrive *r)
 {
     return r->reply.len == 0;
-}
-
-bool redrive_cleans_up(const struct consumer *c, int64_t now)
-{
-    return c->redrive != NULL ? is_cleanup(c->redrive) : c->timers[TIMER_REDRIVE] <= now;
 }
 
 /* Removes the dead letters first..last from the record of those to be deleted (REMARK_SPENT). Returns true if
@@ -153,19 +151,24 @@ static bool forget_spent(struct consumer *c, uint64_t first, uint64_t last, int6
     return any;
 }
 
-void redrive_free(struct consumer *c)
+/* Frees the running request or cleanup. The redrive that it has interrupted takes its place. */
+static void free_running(struct consumer *c)
 {
     struct redrive *r = c->redrive;
-    if (r == NULL)
-        return;
+    c->redrive = r->interrupted;
     js_document_free(&body_table, &r->body);
     free(r->reply.ptr);
     free(r->stream.ptr);
     free(r->filter.ptr);
     seq_queue_free(&r->ready);
     free(r);
-    c->redrive = NULL;
     c->timers[TIMER_REDRIVE] = CONSUMER_IDLE;
+}
+
+void redrive_free(struct consumer *c)
+{
+    while (c->redrive != NULL)
+        free_running(c);
 }
 
 /* ---- the end of a request ---- */
@@ -255,10 +258,13 @@ static void finish(struct consumer *c, const struct js_failure *failure, bool mo
     else if (failure != NULL)
         consumer_log(c, 2, "keeps the dead letters of %llu finished messages: %s",
                      (unsigned long long)remarked(c, REMARK_SPENT)->count, failure->text);
-    redrive_free(c);
-    redriven_confirm(c, failure != NULL);
-    if (remarked(c, REMARK_SPENT)->count > 0)
-        set_timer(c, TIMER_REDRIVE, failure != NULL ? now + CLEANUP_RETRY : CONSUMER_NOW);
+    const bool has_failed = failure != NULL && is_cleanup(c->redrive);
+    redriven_confirm(c, has_failed && c->redrive->is_refused);
+    if (has_failed && c->redriven != NULL) /* The other clients get no reply, and repeat their acks. */
+        buf_free(&c->redriven->unconfirmed);
+    free_running(c);
+    if (c->redrive != NULL || remarked(c, REMARK_SPENT)->count > 0)
+        set_timer(c, TIMER_REDRIVE, has_failed && c->redrive == NULL ? now + CLEANUP_RETRY : CONSUMER_NOW);
 }
 
 /* Ends a request that has used up its time or its count, and returns whether it has. */
@@ -313,6 +319,7 @@ static void call_api(struct consumer *c, enum step step, const char *endpoint, s
         is_cleanup(r) ? remark_on(c, REMARK_LETTERS, LETTERS_STREAM).text : codec_out_slice(&r->stream);
     if (is_cleanup(r) && (!is_name(stream) || (domain.len > 0 && !is_name(domain)))) {
         free(w->out->ptr);
+        r->is_refused = true;
         fail(c, SLICE_LIT("its stream is unknown"), now);
         return;
     }
@@ -401,6 +408,23 @@ static void delete_letter(struct consumer *c, int64_t now)
     call_api(c, STEP_DELETE, "MSG.DELETE.", &w, now);
 }
 
+/* Begins a cleanup, which interrupts the running redrive. Returns false on allocation failure. */
+static bool begin_cleanup(struct consumer *c, int64_t now)
+{
+    struct redrive *r = malloc(sizeof *r);
+    if (r == NULL)
+        return false;
+    *r = (struct redrive){
+        .body.end_seq = STORE_SEQUENCE_MAX, .until = CONSUMER_IDLE, .interrupted = c->redrive};
+    if (r->interrupted != NULL) {
+        r->interrupted->step = STEP_REREAD;
+        r->until = r->interrupted->until;
+    }
+    c->redrive = r;
+    get_letter(c, now);
+    return true;
+}
+
 /* Moves on to the next dead letter. A `reason` other than NULL says why the current one could not be
  * redriven. */
 static void pass_letter(struct consumer *c, const char *reason, int64_t now)
@@ -409,7 +433,8 @@ static void pass_letter(struct consumer *c, const char *reason, int64_t now)
     r->left += reason != NULL;
     r->why_left = reason != NULL ? reason : r->why_left;
     r->at++;
-    get_letter(c, now);
+    if (is_cleanup(r) || c->redriven->unconfirmed.len == 0 || !begin_cleanup(c, now))
+        get_letter(c, now);
 }
 
 /* ---- one letter ---- */
@@ -669,9 +694,18 @@ static bool is_full(const struct refusal *r)
            slice_eq_str(r->description, store_rc_text(STORE_MAX_BYTES));
 }
 
+/* Returns true if the dead-letter stream is gone, or lets nobody delete its messages. */
+static bool is_lasting(const struct refusal *r)
+{
+    return r->err_code == JS_ERR_STREAM_NOT_FOUND || r->err_code == JS_ERR_STREAM_SEALED ||
+           (r->err_code == JS_ERR_STREAM_MSG_DELETE_FAILED &&
+            slice_eq_str(r->description, "message delete not permitted"));
+}
+
 static void take_reply(struct consumer *c, const struct api_reply *a, int64_t now)
 {
-    const struct redrive *r = c->redrive;
+    struct redrive *r = c->redrive;
+    r->is_refused = a->has_error && is_lasting(&a->error);
     if (r->step == STEP_GET &&
         (a->error.err_code == JS_ERR_NO_MESSAGE_FOUND || a->message.seq > r->body.end_seq))
         end_letters(c, now);
@@ -781,22 +815,14 @@ static void release_some(struct consumer *c, int64_t now)
 
 /* ---- turns ---- */
 
-static void begin_cleanup(struct consumer *c, int64_t now)
-{
-    struct redrive *r = c->redrive = malloc(sizeof *r);
-    if (r == NULL) {
-        set_timer(c, TIMER_REDRIVE, now + CLEANUP_RETRY);
-        return;
-    }
-    *r = (struct redrive){.body.end_seq = STORE_SEQUENCE_MAX, .until = CONSUMER_IDLE};
-    get_letter(c, now);
-}
-
 void redrive_run(struct consumer *c, int64_t now)
 {
-    if (c->redrive == NULL)
-        begin_cleanup(c, now);
-    else if (c->redrive->step == STEP_UNSEEN)
+    if (c->redrive == NULL) {
+        if (!begin_cleanup(c, now))
+            set_timer(c, TIMER_REDRIVE, now + CLEANUP_RETRY);
+        return;
+    }
+    if (c->redrive->step == STEP_UNSEEN)
         redrive_unseen(c, now);
     else if (c->redrive->step == STEP_RELEASE)
         release_some(c, now);
@@ -810,7 +836,7 @@ void redrive_run(struct consumer *c, int64_t now)
 
 static bool read_body(const struct consumer *c, slice json, struct body *b, struct js_failure *why)
 {
-    if (c->redrive != NULL && !is_cleanup(c->redrive))
+    if (c->redrive != NULL && (!is_cleanup(c->redrive) || c->redrive->interrupted != NULL))
         return js_fail_text(why, JS_ERR_STREAM_GENERAL, "%s", "another redrive or release is running");
     if (json.len > BODY_MAX)
         return js_fail(why, JS_ERR_BAD_REQUEST);
@@ -845,7 +871,6 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
                           .at = body.start_seq > 0 ? body.start_seq : 1,
                           .until = now + PAGE_TIME};
     redrive_free(c); /* This aborts a running cleanup, which starts again after the request. */
-    redriven_confirm(c, true);
     c->redrive = r;
     codec_out_put(&r->reply, m->reply);
     codec_out_put(&r->stream, body.stream);

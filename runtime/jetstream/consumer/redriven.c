@@ -35,7 +35,7 @@ void redriven_finished(struct consumer *c, uint64_t seq, int64_t now)
         return;
     const struct remark kept = remark_on(c, REMARK_KEPT, seq);
     if (kept.a != 0 &&
-        remark(c, (struct remark){.kind = REMARK_SPENT, .key = kept.a, .a = 1, .b = kept.b}, now) &&
+        remark(c, (struct remark){.kind = REMARK_SPENT, .key = kept.a, .a = seq, .b = kept.b}, now) &&
         c->timers[TIMER_REDRIVE] == CONSUMER_IDLE && c->redrive == NULL)
         set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
     redriven_removed(c, seq, false, now);
@@ -61,10 +61,26 @@ void redriven_note_late_ack(struct consumer *c, uint64_t seq, int64_t ts, int64_
         (void)remark(c, (struct remark){.kind = REMARK_LATE_ACK, .key = seqmap_after(all, 0)->key}, now);
 }
 
-bool redriven_hold_confirmation(struct consumer *c, uint64_t letter, uint64_t seq, slice reply, int64_t now)
+uint64_t redriven_letter_of(const struct consumer *c, uint64_t seq)
 {
-    if (remark_on(c, REMARK_SPENT, letter).a == 0 || !redrive_cleans_up(c, now) || !redriven_open(c))
+    const struct seqmap *spent = remarked(c, REMARK_SPENT);
+    uint64_t kept = remark_on(c, REMARK_KEPT, seq).a;
+    if (kept != 0 || spent->count == 0 || awaits_ack(c, seq) != NULL)
+        return kept;
+    const struct seqmap_entry *e = seqmap_after(spent, 0); /* The client repeats its ack. */
+    while (e != NULL && e->a != seq)
+        e = seqmap_after(spent, e->key);
+    return e != NULL ? e->key : 0;
+}
+
+bool redriven_hold_confirmation(struct consumer *c, uint64_t letter, uint64_t seq, slice reply)
+{
+    if (remark_on(c, REMARK_SPENT, letter).a == 0)
         return false;
+    if (c->redrive == NULL) /* The client should not wait for the pause after a failure. */
+        set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
+    if (!redriven_open(c))
+        return true;
     struct byte_buf *list = &c->redriven->unconfirmed;
     buf_u64(list, letter);
     buf_u64(list, seq);

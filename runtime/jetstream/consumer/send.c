@@ -9,7 +9,7 @@
 
 static bool may_deliver(const struct consumer *c, int64_t now)
 {
-    if (consumer_paused(c, now))
+    if (consumer_paused(c, now) || awaits_reset(c))
         return false;
     return is_push(c) ? c->bound && !c->blocked && !window_is_full(c) : c->waiting.count > 0;
 }
@@ -42,7 +42,7 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     if (is_first && !kept)
         return retry_later(c, now);
     if (is_first && c->order != NULL)
-        order_delivered(c, m);
+        order_delivered(c, m, now);
     if (!is_first)
         dequeue(c, m->msg.seq);
     else if (!m->waited)
@@ -129,6 +129,8 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
     struct request *r = choose_request(c, size, m->counted, now);
     if (r == NULL)
         return c->blocked ? SENT_WAIT : SENT_NONE;
+    if (r->ticket > c->checked_ticket)
+        return SENT_WAIT;
     if (c->config.priority_policy == PRIORITY_PINNED_CLIENT &&
         !add_header(room, &msg->hdr, SLICE_LIT("Nats-Pin-Id"), slice_make(c->pin, is_pinned(c) ? PIN_ID : 0)))
         return retry_later(c, now);
@@ -137,6 +139,8 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
         waiting_requeue(c, r);
         if ((r = choose_request(c, size, m->counted, now)) == NULL)
             break;
+        if (r->ticket > c->checked_ticket)
+            return SENT_WAIT;
         v = deliver_to_sink(c, r->reply, reply, msg);
     }
     if (v == CONSUMER_FORBIDDEN)

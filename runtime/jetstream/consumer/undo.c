@@ -158,9 +158,23 @@ void undo_trim(struct consumer *c)
         memmove(c->undo.ptr, c->undo.ptr + at, c->undo.len);
 }
 
+void undo_acknowledged(struct consumer *c, uint64_t first, uint64_t last)
+{
+    size_t kept = 0;
+    for (size_t at = 0; at < c->undo.len;) {
+        const struct undo_record r = record_at(c, at);
+        if (r.message.sseq < first || r.message.sseq > last) {
+            memmove(c->undo.ptr + kept, c->undo.ptr + at, r.size);
+            kept += r.size;
+        }
+        at += r.size;
+    }
+    c->undo.len = kept;
+}
+
 /* The remarks that end with the removal of their message. */
-static const enum remark_kind ending[] = {REMARK_QUEUED,   REMARK_DELAYED, REMARK_REASON,
-                                          REMARK_REDRIVEN, REMARK_WAITED,  REMARK_KEPT};
+static const enum remark_kind ending[] = {REMARK_QUEUED, REMARK_DELAYED, REMARK_REASON, REMARK_REDRIVEN,
+                                          REMARK_WAITED, REMARK_KEPT,    REMARK_KEY};
 
 void undo_note(struct consumer *c, uint64_t seq)
 {

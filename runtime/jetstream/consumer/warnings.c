@@ -178,7 +178,9 @@ void warn_of_overtaking(struct consumer *c, int64_t now)
 void warnings_write(struct codec_json_writer *w, const struct consumer *c, int64_t now)
 {
     bool any = false;
-    if (is_unread(c, now))
+    if (awaits_reset(c))
+        codec_json_put_string(w, "midge_problem", SLICE_LIT(LOST_STATE_TEXT));
+    else if (is_unread(c, now))
         codec_json_put_string(w, "midge_problem", SLICE_LIT(UNREAD_TEXT));
     for (size_t i = 0; i < WARNINGS; i++) {
         if (!warnings[i].applies(c))

@@ -416,6 +416,12 @@ static bool on_postpone(void *ctx, const struct consumer_request *r)
     return g->real->postpone != NULL && g->real->postpone(g->real_ctx, r);
 }
 
+static bool on_check_replica(void *ctx, int64_t ticket)
+{
+    struct consumer_group *g = ctx;
+    return g->real->check_replica != NULL && g->real->check_replica(g->real_ctx, ticket);
+}
+
 static void on_log(void *ctx, int level, const char *line)
 {
     struct consumer_group *g = ctx;
@@ -441,6 +447,7 @@ static const struct consumer_sink effects = {.deliver = on_deliver,
                                              .inactive = on_inactive,
                                              .random = on_random,
                                              .postpone = on_postpone,
+                                             .check_replica = on_check_replica,
                                              .log = on_log,
                                              .dead_letter = on_dead_letter,
                                              .decided = on_decided,

@@ -17,6 +17,7 @@ struct document {
     uint64_t midge_lasts_through, midge_skipped_through, midge_filters;
     slice midge_remarks;
     int64_t midge_until;
+    bool midge_lost;
 };
 
 static const struct codec_json_field position_rows[] = {
@@ -43,6 +44,7 @@ static const struct codec_json_field document_rows[] = {
     FIELD(struct document, midge_remarks, CODEC_JSON_T_RAW, OMIT),
     FIELD(struct document, midge_filters, CODEC_JSON_T_UINT, OMIT),
     FIELD(struct document, midge_until, CODEC_JSON_T_INT, OMIT),
+    FIELD(struct document, midge_lost, CODEC_JSON_T_BOOL, OMIT),
 };
 static const struct codec_json_table document_table =
     CODEC_JSON_TABLE("server.ConsumerState", struct document, document_rows);
@@ -185,7 +187,9 @@ bool consumer_state_read_json(struct consumer_state *s, slice json)
     s->skipped_through = d.midge_skipped_through;
     s->filters = d.midge_filters;
     if (read_map(&s->pending, d.pending, true) && read_map(&s->redelivered, d.redelivered, false) &&
-        backup_get_remarks(d.midge_remarks, &s->remarks) == STORE_OK)
+        backup_get_remarks(d.midge_remarks, &s->remarks) == STORE_OK &&
+        (!d.midge_lost ||
+         remarks_set(&s->remarks, &(struct remark){REMARK_LOST, REMARK_ONLY, .a = 1}) == STORE_OK))
         return true;
     consumer_state_free(s);
     return false;

@@ -70,6 +70,13 @@ void purge_note_change(struct stream *s, int64_t msgs, uint64_t seq, slice subje
     p->unlisted = p->unlisted || msgs != -1 || seq == 0 || !purge_list_add(&p->list, seq, subject);
 }
 
+static void note_removal(struct stream *s)
+{
+    struct store_progress p;
+    store_progress(s->store, &p);
+    s->removal_mark = p.written;
+}
+
 static void purge_free(struct purge *p)
 {
     buf_free(&p->list.entries);
@@ -108,6 +115,7 @@ bool purge_step(struct stream *s, size_t budget, int64_t now)
     enum store_rc rc = store_purge_piece(s->store, slice_make(p->filter, p->filter_len), p->below, p->keep,
                                          budget, &p->cursor);
     s->purging = false;
+    note_removal(s);
     if (rc == STORE_MORE || rc == STORE_AGAIN) {
         /* The list is only valid for a single step, because consumers count and deliver between steps. */
         p->unlisted |= p->list.count > 0;
@@ -189,6 +197,7 @@ void stream_remove(struct stream *s, uint64_t seq, bool erase, stream_done_fn do
                            "message delete not permitted", &why))
         (void)remove_one(s, seq, erase, &why, &removed);
     s->on_request--;
+    note_removal(s);
     if (removed)
         stream_when_durable(s, done, ctx, 1);
     else

@@ -491,6 +491,20 @@ bool stream_sync(struct stream *s)
     return store_is_synced(s->store, s->sync.mark);
 }
 
+bool stream_settle_removals(struct stream *s, int64_t now)
+{
+    if (is_replicated(s) || s->removal_mark == 0)
+        return true;
+    if (!s->rewound && !stream_is_durable(s, s->removal_mark)) {
+        BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+        (void)store_sync_now(s->store); /* on_progress reports a failure. */
+    }
+    if (!stream_roll_back(s, now))
+        return false;
+    s->removal_mark = 0;
+    return true;
+}
+
 bool stream_awaits_sync(const struct stream *s)
 {
     return s->sync.holds_writers && !store_is_synced(s->store, s->sync.mark) && !s->rewound &&

@@ -124,6 +124,7 @@ struct stream {
     struct codec_out proposed_id;          /* The Nats-Msg-Id of the last message in `inflight`. */
     uint64_t mqtt_refusals, size_refusals; /* see service.h */
     uint64_t losses;                       /* see stream_losses */
+    uint64_t removal_mark;                 /* the store's write position after the last purge or delete */
     bool rewound;                          /* a write has failed, and stream_roll_back has yet to succeed */
     struct schedule_table *schedules;      /* NULL: the stream has none */
     bool schedules_stale;                  /* a bulk removal may have removed schedules */

@@ -67,7 +67,7 @@ void remarks_end(struct remarks *t, uint64_t first, uint64_t last, const struct 
 {
     const struct seqmap_entry *e;
     static const enum remark_kind kinds[] = {REMARK_QUEUED, REMARK_DELAYED, REMARK_REASON, REMARK_REDRIVEN,
-                                             REMARK_WAITED, REMARK_UNSENT,  REMARK_GONE};
+                                             REMARK_WAITED, REMARK_UNSENT,  REMARK_GONE,   REMARK_KEY};
     for (size_t i = 0; t->by_kind != NULL && i < sizeof kinds / sizeof kinds[0]; i++) {
         enum remark_kind kind = kinds[i];
         for (uint64_t seq = first - 1;

@@ -28,7 +28,7 @@ enum remark_kind {
     /* key: a redriven message. a: the sequence of its dead letter, which is kept for now. b: the hash of the
      * dead letter's ID. */
     REMARK_KEPT,
-    REMARK_SPENT, /* key: a dead letter that is to be deleted. b: the hash of its ID. */
+    REMARK_SPENT, /* key: a dead letter that is to be deleted. a: its message. b: the hash of its ID. */
     /* text: the stream (key 1) and the domain (key 2) that hold the dead letters of REMARK_KEPT and
      * REMARK_SPENT. */
     REMARK_LETTERS,
@@ -49,9 +49,12 @@ enum remark_kind {
     /* key: a pending message, with which the remark ends. Its last allowed delivery is recorded, but is not
      * known to have been sent. */
     REMARK_UNSENT,
-    /* key: a pending message, with which the remark ends. It has left the stream while a worker has it. a:
-     * its ordering key plus 1. b: the seed of that key's hash. */
+    /* key: a pending message, with which the remark ends. It has left the stream while a worker has it. */
     REMARK_GONE,
+    /* key: a delivered message, with which the remark ends. a: its ordering key plus 1. b: the seed of that
+     * key's hash. */
+    REMARK_KEY,
+    REMARK_LOST, /* The earlier state is lost, so the consumer delivers nothing until it is reset. */
     REMARK_KINDS
 };
 

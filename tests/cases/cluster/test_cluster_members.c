@@ -169,7 +169,7 @@ static void the_removal_of_its_server_ends_that_wait(void)
     rig_close(&rig);
 }
 
-/* A consumer with one replica keeps its position while its server is up. It starts again if that is dead. */
+/* A consumer with one replica keeps its position while its server is up. It needs a reset if that is dead. */
 static void a_single_consumer_leaves_a_removed_peer(void)
 {
     for (int dead = 0; dead < 2; dead++) {
@@ -189,6 +189,7 @@ static void a_single_consumer_leaves_a_removed_peer(void)
         rig_run(&rig, 30 * RIG_SECOND);
         CU_ASSERT_EQUAL(rig_replicas(&rig, client, order), 3);
         CU_ASSERT(order[3] == host && strstr(rig.reply, "\"desired\"") == NULL);
+        CU_ASSERT(!dead || rig_expect(&rig, client, "$JS.API.CONSUMER.RESET.S.C", "", "reset_seq"));
         CU_ASSERT_PTR_NOT_NULL(
             strstr(rig_request(&rig, client, false, "$JS.API.CONSUMER.MSG.NEXT.S.C", "1", RIG_SECOND),
                    dead ? "message-1-" : "message-2-"));

@@ -19,16 +19,21 @@ static const char *consumer_config(const char *name, unsigned replicas)
 }
 
 /* The first server leads the meta group and the stream, and the third leads the consumer C. */
-static void begin(uint64_t seed)
+static void begin_with(uint64_t seed, const char *config)
 {
     rig_open(&rig, seed, 3, "");
     rig_site(&rig, &site, NULL);
-    NEED(rig_create(&rig, 0, "\"num_replicas\":3,\"allow_rollup_hdrs\":true"));
+    NEED(rig_create(&rig, 0, config));
     NEED(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C", consumer_config("C", 3), "num_pending"));
     NEED(rig_lead_meta(&rig, 0) && rig_lead(&rig, 0) && rig_lead_consumer(&rig, 2, "C"));
     NEED(rig_publish(&rig, 0, 1, 1, 1, 20));
     sim_conn_open(&conn, rig.servers[1], false);
     rig_run(&rig, RIG_SECOND);
+}
+
+static void begin(uint64_t seed)
+{
+    begin_with(seed, "\"num_replicas\":3,\"allow_rollup_hdrs\":true");
 }
 
 static void end(void)
@@ -117,10 +122,27 @@ static void a_restored_consumer_reports_its_backlog(void)
     }
 }
 
+static void a_pull_gets_nothing_that_was_purged_or_deleted(void)
+{
+    for (unsigned deletes = 0; deletes < 2; deletes++) {
+        begin_with(1, "\"num_replicas\":3");
+        rig_stall(&rig, 0, 2, true);
+        CU_ASSERT(is_answered(sim_conn_send_api(&conn, deletes ? "STREAM.MSG.DELETE.S" : "STREAM.PURGE.S",
+                                                deletes ? "{\"seq\":1}" : ""),
+                              RIG_SECOND));
+        unsigned pull = pull_from("C");
+        rig_run(&rig, 300 * RIG_MS);
+        rig_stall(&rig, 0, 2, false);
+        CU_ASSERT_FALSE(is_answered(pull, 4 * RIG_SECOND));
+        end();
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_pause_is_confirmed_when_it_holds),
     UNIT_TEST(a_pull_gets_nothing_that_a_rollup_has_replaced),
     UNIT_TEST(the_first_pull_finds_its_consumer),
     UNIT_TEST(a_restored_consumer_reports_its_backlog),
+    UNIT_TEST(a_pull_gets_nothing_that_was_purged_or_deleted),
 };
 UNIT_MAIN("confirmed changes", tests)

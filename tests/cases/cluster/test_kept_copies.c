@@ -2,6 +2,7 @@
 #include "sim/json_edit.h"
 #include "sim/rig_consumers.h"
 #include "sim/sim_disk.h"
+#include "sim/volume_snapshot.h"
 #include "store/files.h"
 #include "unit.h"
 
@@ -164,6 +165,58 @@ static void a_replicated_stream_waits_when_its_last_server_is_removed(void)
     rig_close(&rig);
 }
 
+enum loss { SERVER_REMOVED, PEER_REMOVED, VOLUME_REPLACED, LOSSES };
+
+static unsigned leader_in_reply(void)
+{
+    static const char key[] = "\"leader\":\"s";
+    return (unsigned)(strstr(rig.reply, key)[sizeof key - 1] - '1');
+}
+
+/* Takes the only replica of consumer C, which has acknowledged two of three messages. */
+static void lose_consumer(enum loss how)
+{
+    unsigned order[RIG_SERVERS_MAX] = {0}, host = 0;
+    for (uint64_t seed = 1; host == 0; seed++) { /* The clients use the first server. */
+        if (seed > 1)
+            rig_close(&rig);
+        rig_open(&rig, seed, 4, "");
+        CU_ASSERT_FATAL(create(0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, 3, 1, 20) &&
+                        rig_add_durable(&rig, "C", 1) && rig_consume(&rig, "C", 2) &&
+                        rig_has_acked(&rig, "C", 2));
+        host = leader_in_reply();
+    }
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, 0) && rig_replicas(&rig, 0, order) == 3);
+    rig_kill(&rig, host);
+    rig_run(&rig, 15 * RIG_SECOND);
+    const char *peer = text_of("{\"peer\":\"s%u\"}", host + 1);
+    if (how == VOLUME_REPLACED) {
+        CU_ASSERT_EQUAL(files_remove_tree(volume_disk(rig.servers[host]), "/data/jetstream"), STORE_OK);
+        rig_start(&rig, host);
+    }
+    CU_ASSERT(how != SERVER_REMOVED ||
+              rig_await_system(&rig, 0, API "SERVER.REMOVE", peer, "\"success\":true"));
+    CU_ASSERT(how != PEER_REMOVED ||
+              rig_await(&rig, 0, API "STREAM.PEER.REMOVE.S", peer, "\"success\":true"));
+    rig_run(&rig, 30 * RIG_SECOND);
+}
+
+static void a_consumer_that_has_lost_its_state_waits_for_a_reset(void)
+{
+    for (enum loss how = 0; how < LOSSES; how++) {
+        lose_consumer(how);
+        CU_ASSERT(rig_await(&rig, 0, API "CONSUMER.INFO.S.C", "", "its state was lost"));
+        CU_ASSERT_FALSE(rig_expect(&rig, 0, API "CONSUMER.MSG.NEXT.S.C", "{\"no_wait\":true}", "$JS.ACK"));
+        CU_ASSERT(rig_expect(&rig, 0, API "CONSUMER.RESET.S.C", "{\"seq\":3}", "reset_seq"));
+        CU_ASSERT(rig_consume(&rig, "C", 1) && rig_has_acked(&rig, "C", 3));
+        const unsigned host = leader_in_reply();
+        rig_stop(&rig, host);
+        rig_start(&rig, host);
+        CU_ASSERT(rig_has_acked(&rig, "C", 3) && strstr(rig.reply, "midge_problem") == NULL);
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_stream_waits_for_the_assignment_of_its_group),
     UNIT_TEST(a_stream_without_a_change_needs_no_meta_leader),
@@ -171,5 +224,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_stream_waits_for_its_removed_server),
     UNIT_TEST(a_client_gives_up_the_stream_of_a_removed_server),
     UNIT_TEST(a_replicated_stream_waits_when_its_last_server_is_removed),
+    UNIT_TEST(a_consumer_that_has_lost_its_state_waits_for_a_reset),
 };
 UNIT_MAIN("only copies that are kept", tests)

@@ -1,6 +1,7 @@
 /* Settings and jobs that must not disappear unnoticed: omitted settings, max_age, power cuts, late acks,
  * and the counts of what is still lost. Each case runs on one server and with three replicas. */
 #include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
 #include "unit.h"
 
 #include <stdarg.h>
@@ -733,6 +734,80 @@ ON_BOTH(quick_changes_of_a_filter_copy_no_job_twice)
     }
 }
 
+/* ---- removals and outages that a consumer does not see ---- */
+
+ON_BOTH(a_message_that_expires_while_its_consumer_is_down_holds_its_key)
+{
+    stream("CREATE", "S", AGE(5));
+    consumer(",'ack_wait':600" SECONDS ",'metadata':{'midge.order_by':'subject'}");
+    publish("s.a", 1);
+    const struct job expired = take();
+    rig_run(&rig, RIG_SECOND);
+    for (unsigned i = 0; i < rig.count; i++)
+        rig_kill(&rig, i);
+    rig_run(&rig, 10 * RIG_SECOND);
+    for (unsigned i = 0; i < rig.count; i++)
+        rig_start(&rig, i);
+    NEED(has_messages("S", 0));
+    stream("UPDATE", "S", "");
+    publish("s.a", 1);
+    publish("s.b", 1);
+    CU_ASSERT_PTR_NOT_NULL(strstr(take().ack, "$JS.ACK.S.C.1.3."));
+    CU_ASSERT(has_nothing_to_deliver());
+    answer(expired, "+ACK");
+    CU_ASSERT_PTR_NOT_NULL(strstr(take().ack, "$JS.ACK.S.C.1.2."));
+}
+
+static struct job take_redriven(unsigned letters)
+{
+    stream("CREATE", "S", AGE(3600));
+    consumer(",'ack_wait':600" SECONDS DEAD(""));
+    publish("s.a", letters);
+    for (unsigned i = 0; i < letters; i++)
+        answer(take(), "+TERM");
+    NEED(has_messages("D", letters) && says(REDRIVE, "{\"max\":1}", "'redriven':1"));
+    return take();
+}
+
+ON_BOTH(an_ack_is_confirmed_during_a_redrive_once_its_dead_letter_is_gone)
+{
+    const struct job done = take_redriven(20);
+    struct sim_client *worker = rig_client(&rig, 0, false);
+    sim_client_send(worker, "PUB " REDRIVE " _A.1 15\r\n{\"start_seq\":2}\r\nPUB %s _A.2 0\r\n\r\n",
+                    done.ack);
+    sim_client_expect(worker, "MSG _A.2");
+    CU_ASSERT(rig_expect(&rig, 0, API "STREAM.MSG.GET.D", "{\"seq\":1}", "no message found"));
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT(says(C_INFO, "", "'num_pending':19,") && count_of("D") == 19);
+}
+
+static void an_ack_is_not_confirmed_while_its_dead_letter_cannot_be_deleted(void)
+{
+    rig_open(&rig, 1, 1, "");
+    stream("CREATE", "D", "");
+    const struct job done = take_redriven(1);
+    rig_stop(&rig, 0);
+    struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+    sim_disk_fail(disk,
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_LIST), .path = "*/D/msgs", .error = -EACCES});
+    rig_start(&rig, 0);
+    for (unsigned i = 0; i < 2; i++)
+        CU_ASSERT_FALSE(rig_expect(&rig, 0, done.ack, "", "MSG"));
+    rig_stop(&rig, 0);
+    sim_disk_heal(disk);
+    rig_start(&rig, 0);
+    answer(done, "+ACK");
+    CU_ASSERT_EQUAL(count_of("D"), 0);
+    rig_close(&rig);
+}
+
+ON_BOTH(an_ack_is_confirmed_if_nobody_may_delete_its_dead_letter)
+{
+    stream("UPDATE", "D", ",'deny_delete':true");
+    answer(take_redriven(1), "+ACK");
+    CU_ASSERT_EQUAL(count_of("D"), 1);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_update_keeps_the_settings_that_it_omits),
     UNIT_TEST(an_empty_value_or_the_pin_removes_a_setting),
@@ -767,5 +842,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(refused_copies_are_counted),
     UNIT_TEST(a_start_that_applies_to_a_new_origin_is_counted),
     UNIT_TEST(quick_changes_of_a_filter_copy_no_job_twice),
+    UNIT_TEST(a_message_that_expires_while_its_consumer_is_down_holds_its_key),
+    UNIT_TEST(an_ack_is_confirmed_during_a_redrive_once_its_dead_letter_is_gone),
+    UNIT_TEST(an_ack_is_not_confirmed_while_its_dead_letter_cannot_be_deleted),
+    UNIT_TEST(an_ack_is_confirmed_if_nobody_may_delete_its_dead_letter),
 };
 UNIT_MAIN("Kept jobs", tests)

@@ -191,6 +191,61 @@ static void a_former_key_encrypts_new_streams(void)
     rig_close(&rig);
 }
 
+static void an_unreadable_consumer_is_offline_until_it_is_deleted(void)
+{
+    static const char *const files[] = {"*/obs/C/meta.inf", "*/obs/C/o.dat"};
+    for (size_t i = 0; i < 2; i++) {
+        (void)fill("", "interest");
+        struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+        sim_disk_fail(disk,
+                      (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = files[i], .error = -EACCES});
+        rig_start(&rig, 0);
+        CU_ASSERT(says("CONSUMER.INFO.S.C", "", "consumer is offline") &&
+                  says("STREAM.INFO.S", "", "\"messages\":3"));
+        CU_ASSERT(says("CONSUMER.DELETE.S.C", "", "\"success\":true") &&
+                  says("CONSUMER.INFO.S.C", "", "10014"));
+        rig_stop(&rig, 0);
+        sim_disk_heal(disk);
+        rig_start(&rig, 0);
+        CU_ASSERT(says("CONSUMER.INFO.S.C", "", "10014"));
+        rig_close(&rig);
+    }
+}
+
+static void an_unreadable_consumer_opens_when_it_is_created_again(void)
+{
+    (void)fill("", "workqueue");
+    struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+    sim_disk_fail(disk,
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*/C/meta.inf", .error = -EIO});
+    rig_start(&rig, 0);
+    sim_disk_heal(disk);
+    CU_ASSERT(says("CONSUMER.INFO.S.C", "", "consumer is offline") && creates_consumer("\"num_pending\":3"));
+    rig_close(&rig);
+}
+
+static void a_consumer_that_cannot_count_again_reports_no_counts(void)
+{
+    static const char config[] =
+        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"num_replicas\":1,"
+        "\"mem_storage\":true,\"ack_policy\":\"explicit\"}}";
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, 3, 1, 20) &&
+                    says("CONSUMER.CREATE.S.C", config, "\"num_pending\":3"));
+    unsigned host = (unsigned)(strstr(rig.reply, "\"leader\":\"s")[sizeof "\"leader\":\"s" - 1] - '1');
+    struct sim_disk *disk = sim_server_disk(rig.servers[host]);
+    CU_ASSERT_FATAL(rig_lead(&rig, (host + 1) % 3));
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_LIST), .path = "*/S/msgs", .error = -EIO});
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_CHANGING_OPS, .path = "*/S/msgs/*", .error = -EIO});
+    CU_ASSERT(rig_publish(&rig, (host + 1) % 3, 4, 4, 1, 20));
+    rig_run(&rig, 70 * RIG_SECOND);
+    (void)says("CONSUMER.RESET.S.C", "{\"seq\":1}", "reset_seq");
+    CU_ASSERT(says("CONSUMER.INFO.S.C", "", "input/output error"));
+    sim_disk_heal(disk);
+    CU_ASSERT(rig_await(&rig, 0, API "CONSUMER.INFO.S.C", "", "\"num_pending\":4"));
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_damaged_stream_is_offline),
     UNIT_TEST(an_unreadable_stream_is_offline),
@@ -201,5 +256,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_failed_purge_states_no_number),
     UNIT_TEST(a_mistyped_key_encrypts_no_new_stream),
     UNIT_TEST(a_former_key_encrypts_new_streams),
+    UNIT_TEST(an_unreadable_consumer_is_offline_until_it_is_deleted),
+    UNIT_TEST(an_unreadable_consumer_opens_when_it_is_created_again),
+    UNIT_TEST(a_consumer_that_cannot_count_again_reports_no_counts),
 };
 UNIT_MAIN("offline streams and consumers", tests)

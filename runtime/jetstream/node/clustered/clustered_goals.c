@@ -224,6 +224,11 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
     bool may_be_outdated = !moves_now && (k->recovered || k->predates_start || may_have_led(c, m));
     if ((m->stream->config.storage == STORE_FILE && !k->config.mem_storage) || !may_be_outdated)
         g->state = arena_copy(g->own.arena, k->state);
+    /* This state applies only if the volume has none for the consumer. */
+    slice lost = consumer_assignment_lost_state(k, &m->stream->config);
+    if (lost.len > 0 && !group_has_log(&k->group) && m->stream->config.storage == STORE_FILE &&
+        (k->recovered || k->predates_start) && js_cluster_had_other_volume(c->node->cluster))
+        g->state = lost;
     if (group_has_log(&k->group)) {
         struct replica_config *r = describe_replica(c, g, m, fresh, k->predates_start, false);
         if (r == NULL)

@@ -14,6 +14,7 @@
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/policy.h"
+#include "jetstream/stream/sync.h"
 #include "store/format/bytes.h"
 #include "tier/tier.h"
 
@@ -351,6 +352,23 @@ static bool postpone(void *ctx, const struct consumer_request *r)
     return replica_defer_read(c->stream, &m, serve_deferred_pull);
 }
 
+static void on_replica_checked(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+{
+    const struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
+    (void)now;
+    if (c != NULL)
+        consumer_replica_checked(c->engine, (int64_t)get_u64(m->data.ptr));
+}
+
+static bool check_replica(void *ctx, int64_t ticket)
+{
+    struct hosted_consumer *c = ctx;
+    uint8_t bytes[8];
+    put_u64(bytes, (uint64_t)ticket);
+    const struct stream_message m = {.subject = consumer_name(c->engine), .data = slice_make(bytes, 8)};
+    return replica_defer_read(c->stream, &m, on_replica_checked);
+}
+
 static void log_line(void *ctx, int level, const char *line)
 {
     const struct hosted_consumer *c = ctx;
@@ -389,6 +407,7 @@ static const struct consumer_sink sink = {.deliver = deliver,
                                           .inactive = on_inactive,
                                           .random = random_bytes,
                                           .postpone = postpone,
+                                          .check_replica = check_replica,
                                           .log = log_line,
                                           .ack_limit = ack_limit,
                                           .dead_letter = dead_letter};
@@ -492,8 +511,10 @@ static bool reset(struct hosted_consumer *c, const struct consumer_request *r, i
     uint64_t seq = 0, at = 0;
     if (r->reply.len == 0)
         return true;
+    bool valid = js_reset_read(r->data, &seq, &why) &&
+                 (stream_settle_removals(c->stream->engine, now) ||
+                  js_fail_text(&why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(STORE_WRITE_FAILED)));
     stream_report_removals(c->stream->engine, now);
-    bool valid = js_reset_read(r->data, &seq, &why);
     const struct tier *tier = stream_tier(c->stream->engine);
     if (valid && tier != NULL && consumer_reset_waits(c->engine, seq) && !tier_is_stalled(tier))
         return false;

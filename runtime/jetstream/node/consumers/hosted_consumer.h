@@ -202,6 +202,8 @@ bool hosted_consumers_open(struct hosted_stream *, struct found_consumer *, stru
 /* Calls `fn` for each consumer that an open stream of a single server has on the disk and could not open. The
  * name "*" means that they cannot be listed. It waits for the disk only after such a failure. */
 void hosted_consumers_find_failed(const struct hosted_stream *, void (*fn)(void *ctx, slice name), void *ctx);
+/* Returns whether the consumer is such a one. */
+bool hosted_consumer_has_failed(const struct hosted_stream *, slice name);
 /* [any] Sets the `state` from which the consumer's other replicas start. Returns false on allocation failure.
  */
 bool found_consumer_note_state(struct found_consumer *, const struct consumer_store *);

@@ -70,6 +70,16 @@ bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, st
     return true;
 }
 
+bool hosted_consumer_has_failed(const struct hosted_stream *h, slice name)
+{
+    const struct js_node *n = h->shard->node;
+    if (n->clustered != NULL || h->dir == NULL || !stream_has_unopened(h->engine) ||
+        names_get(&h->consumers.hosted, name) != NULL)
+        return false;
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    return stored_has_consumer(&n->root, h->dir, name);
+}
+
 void hosted_consumers_find_failed(const struct hosted_stream *h, void (*fn)(void *ctx, slice name), void *ctx)
 {
     JS_ASSERT_OWNER(h->shard);

@@ -9,6 +9,7 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/save_config.h"
+#include "jetstream/stream/sync.h"
 #include "store/storage_edit.h"
 
 static bool opens_consumer(const struct js_goal *g)
@@ -543,7 +544,7 @@ static void reconcile_consumer(struct js_goal *g)
     } else if (offered && g->want == JS_WANT_RUNNING && g->replica == NULL && g->client == NULL) {
         finish_goal(g, JS_GOAL_UPDATED); /* This server's table may be outdated. */
     } else if (c == NULL && r == NULL && g->want != JS_WANT_RUNNING &&
-               !(offered && g->want == JS_WANT_REMOVED)) {
+               !(g->want == JS_WANT_REMOVED && (offered || hosted_consumer_has_failed(h, g->consumer)))) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
     } else if (g->want == JS_WANT_REMOVED) {
         g->led = c != NULL || r == NULL || !js_group_has_live_leader(r->member.group);
@@ -553,6 +554,9 @@ static void reconcile_consumer(struct js_goal *g)
         }
         g->rc = remove_asset(g, g->why);
         confirm_removal(g);
+    } else if (h->replica == NULL && !stream_settle_removals(h->engine, js_shard_now(h->shard))) {
+        g->rc = STORE_WRITE_FAILED; /* Its position would depend on a removal that may not hold. */
+        fail_to_save(g, c != NULL ? JS_GOAL_FAILED : JS_GOAL_NOT_OPENED);
     } else {
         js_preload_offer(g->preload);
         regroup_consumer(g);

@@ -92,14 +92,18 @@ static enum store_rc delete_consumer(struct js_node *n, const struct js_removal 
     assert(js_removal_deletes(r->why));
     struct storage_port *port = r->hosted->shard->host.port;
     storage_plug(port); /* The entry and the directory then go in one group commit. */
-    if (c != NULL)
+    char path[DISK_PATH_MAX];
+    const bool has_failed = hosted_consumer_has_failed(r->hosted, r->name.consumer);
+    if (c != NULL || has_failed)
         hosted_inventory_remove(r->hosted, r->name.consumer);
     if (replica != NULL)
         consumer_replica_close(replica, true);
     else if (c != NULL)
         rc = hosted_consumer_close(c, CONSUMER_DELETED);
+    else if (has_failed)
+        rc = root_asset_path(&n->root, &r->name, path) ? root_delete(&n->root, path) : STORE_INVALID;
     storage_unplug(port);
-    if (replica == NULL && c == NULL)
+    if (replica == NULL && c == NULL && !has_failed)
         return rc;
     log_at(n->options.log, rc == STORE_OK ? LOG_DBG : LOG_ERR,
            "JetStream deletes consumer '%.*s > %.*s > %.*s', because %s%s%s", ROOT_TEXT(r->name.account),

@@ -299,6 +299,9 @@ static void run_consumer_task(struct js_waiter *w)
     if (r != NULL && r->suspended != NULL) {
         DLIST_UNLINK(w, next, link);
         js_task_await_consumer(w, r);
+    } else if (c == NULL && hosted_consumer_has_failed(w->stream, w->task->consumer)) {
+        finish_as(w,
+                  js_fail_text(&w->failure, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", CONSUMER_UNREADABLE_TEXT));
     } else if (c == NULL) {
         if (r != NULL && w->copied)
             (void)group_member_passes_client(&r->member, w);
@@ -387,8 +390,12 @@ static bool check_store(struct js_waiter *w)
 {
     enum js_task_kind kind = w->task->kind;
     enum store_rc rc = stream_read_error(w->stream->engine);
-    /* The consumers of a replicated stream go on delivering on such a server, and their counts hold. */
-    const bool counts = kind == JS_CONSUMER_INFO && stream_config(w->stream->engine)->num_replicas <= 1;
+    const struct hosted_consumer *c = kind == JS_CONSUMER_INFO && rc != STORE_OK
+                                          ? hosted_consumer_find(w->stream, w->task->consumer)
+                                          : NULL;
+    /* The counts of a replicated stream's consumer hold until it has to count again. */
+    const bool counts = kind == JS_CONSUMER_INFO && (stream_config(w->stream->engine)->num_replicas <= 1 ||
+                                                     (c != NULL && consumer_count_has_failed(c->engine)));
     return rc == STORE_OK ||
            (kind != JS_STREAM_INFO && !counts && kind != JS_STREAM_SNAPSHOT && kind != JS_MSG_GET) ||
            js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));

@@ -290,6 +290,18 @@ static bool catalog_restored_consumer(struct meta_stream *m, struct found_consum
     return true;
 }
 
+/* Lists a consumer whose configuration is unknown as offline, so that no client takes it for deleted. */
+static void catalog_offline_consumer(struct js_loader *l, struct meta_stream *m, slice name, const char *why)
+{
+    const struct consumer_config named = {.name = name, .durable_name = name};
+    struct consumer_config config;
+    if (consumer_config_copy(&config, &named) &&
+        meta_consumer_load(m, name, &config, m->created, why) != NULL)
+        return;
+    consumer_config_free(&config);
+    l->no_memory = true;
+}
+
 /* Returns the readable consumers in `dir`, and adds them to the catalog. `why` is NULL unless they come from
  * a backup. */
 static struct found_consumer *read_consumers(struct js_loader *l, struct meta_stream *m, const char *dir,
@@ -308,8 +320,11 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
         struct found_consumer *c =
             list.is_dir[i] ? stored_read_consumer(account, obs, name, list.names[i]) : NULL;
         l->incomplete |= c == NULL && list.is_dir[i];
-        l->unreadable |=
-            c == NULL && list.is_dir[i] && stored_has_consumer(&l->node->root, dir, slice_str(list.names[i]));
+        const slice entry = slice_str(list.names[i]);
+        bool is_unreadable = c == NULL && list.is_dir[i] && stored_has_consumer(&l->node->root, dir, entry);
+        l->unreadable |= is_unreadable;
+        if (is_unreadable && why == NULL && !l->no_memory && meta_consumer(m, entry) == NULL)
+            catalog_offline_consumer(l, m, entry, CONSUMER_UNREADABLE_TEXT);
         if (c == NULL)
             continue;
         if (why == NULL && meta_consumer(m, c->name) != NULL) {
@@ -440,8 +455,6 @@ static void remove_if_empty(struct js_account *a, const char *name, const char *
 static void add_missing_consumer(void *loader, slice name)
 {
     struct js_loader *l = loader;
-    const struct consumer_config named = {.name = name, .durable_name = name};
-    struct consumer_config config;
     if (meta_consumer(l->stream, name) != NULL)
         return;
     log_about(l->node->options.log, LOG_WRN, log_consumer(l->account->account->name, l->stream->name, name),
@@ -450,11 +463,7 @@ static void add_missing_consumer(void *loader, slice name)
               "Bring the directory back and restart, or delete the consumer",
               LOG_SLICE(l->account->account->name), LOG_SLICE(l->stream->name), LOG_SLICE(name));
     snprintf(l->missing, sizeof l->missing, "%.*s", ROOT_TEXT(l->missing[0] == '\0' ? name : SLICE_LIT("*")));
-    if (consumer_config_copy(&config, &named) &&
-        meta_consumer_load(l->stream, name, &config, l->stream->created, JS_STREAM_MISSING_TEXT) != NULL)
-        return;
-    consumer_config_free(&config);
-    l->no_memory = true;
+    catalog_offline_consumer(l, l->stream, name, JS_STREAM_MISSING_TEXT);
 }
 
 /* Moves the dormant consumers of the stream to the list and into the catalog, and returns the list. */

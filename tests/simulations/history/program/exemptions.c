@@ -66,6 +66,11 @@ static const struct exemption exemptions[] = {
     {"late-progress-report", ALLOWED, "^..C. reply: ", "^fetch.*\\[reference redelivers]",
      {"^tick", "^ack <C> \\+WPI|^edit <C> .*'ack_wait'", EVENT}},
 
+    /* A consumer that lists the last messages again can find one that has become the last of its subject through a
+     * removal. A get or a new consumer would return the same. */
+    {"predecessor-becomes-last", ALLOWED, "^..C. state: /num_pending", "^event ",
+     {"^consumer <C> .*last_per_subject(.|\n)*\ntick", "TTL"}},
+
     /* ---- troubles ---- */
 
     /* Several requests, or a purge, may be partly done when trouble cuts them short. */
@@ -159,11 +164,6 @@ static const struct exemption exemptions[] = {
 
     /* ---- defects, with their IDs in the manual ---- */
 
-    /* CONSUMER-12: A consumer acts on a removal that then fails, and does not take all of that back. */
-    {"floor-after-a-failed-removal", DEFECT, "^(S.C. state: /(ack_floor|num_|config)|S state: /message is null|D state: /message)",
-     "^(ack|fetch|consumer|edit|drop|api|publish) .*overlaps a (purge|delete)",
-     {"^(consumer|edit) S.*('ack_policy':'all'|max_deliver|expire_after|filter_subject)"}},
-    {"floor-after-a-failed-removal", DEFECT, "^S" HIDDEN, "overlaps a (purge|delete)", {"S.*look_ahead|REDRIVE(.|\n)*RESET"}},
     /* DISK-10: A hole in the unacknowledged last write of an origin looks like damage. */
     {"hole-counts-as-damage", DEFECT, "^[ST] (event|backup): .*is damaged", "",
      {"^publish <S> (pipelined|fast).*during power_cut_in_write.*inconclusive.*<S> removed a new message"}},
@@ -176,9 +176,6 @@ static const struct exemption exemptions[] = {
     /* DISK-11: The removal of what a failed creation has left cannot be made durable either. */
     {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH "|^event . (stop|lame_duck)",
      {"^stream <S> .*during (failing|full)_disk.*inconclusive"}},
-    /* CONSUMER-11: The consumer records the predecessor of a removed last message only if it can read that at once. */
-    {"predecessor-becomes-last", DEFECT, "^..C. state: /num_pending", "^event ",
-     {"^consumer <C> .*last_per_subject(.|\n)*\ntick", "TTL"}},
     /* MIRROR-10: The finished jobs that a deleted copier has kept stay until the next sweep. */
     {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT "|^delete [MG].*\\[subject has more]",
      {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>|^delete [MGH]|^update G .*'sources':\\[]"}},
