@@ -478,6 +478,29 @@ static void publishes_from_a_distant_hub_outlast_step_downs(void)
     publish_from_a_distant_hub("imported", true);
 }
 
+/* The third server learns late what the old leader does, and at once what its successor does. */
+static void equal_requests_are_served_once_beside_a_slow_route(void)
+{
+    enum { REQUESTS = 400 };
+    for (unsigned pulls = 0; pulls < 2; pulls++) {
+        start();
+        CU_ASSERT_FATAL(!pulls || rig_publish(&rig, 0, 1, 2 * REQUESTS, 1, 20));
+        struct sim_client *c = rig_client(&rig, 2, false);
+        sim_delay(sim_server_host(rig.servers[0]), sim_server_host(rig.servers[2]), 400 * RIG_MS);
+        for (unsigned i = 0; i < REQUESTS; i++) {
+            if (i == 20)
+                ask(rig_client(&rig, 1, false),
+                    pulls ? "$JS.API.CONSUMER.LEADER.STEPDOWN.S.C" : "$JS.API.STREAM.LEADER.STEPDOWN.S",
+                    "{\"placement\":{\"preferred\":\"s2\"}}");
+            sim_client_send(c, "PUB %s _A.p 0\r\n\r\n", pulls ? "$JS.API.CONSUMER.MSG.NEXT.S.C" : "s.1");
+            rig_run(&rig, 2 * RIG_MS);
+        }
+        rig_run(&rig, 3 * RIG_SECOND);
+        CU_ASSERT_EQUAL(sim_client_count(c, pulls ? "$JS.ACK." : "\"seq\""), REQUESTS);
+        rig_close(&rig);
+    }
+}
+
 /* Creates six streams with one replica, and returns how many of them s3 got. */
 static unsigned count_placed_on_s3(char prefix)
 {
@@ -594,6 +617,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_purge_waits_for_the_first_leader_of_a_scale_up),
     UNIT_TEST(a_step_down_during_a_scale_up_leaves_a_leader),
     UNIT_TEST(publishes_from_a_distant_hub_outlast_step_downs),
+    UNIT_TEST(equal_requests_are_served_once_beside_a_slow_route),
     UNIT_TEST(an_evacuated_server_gets_nothing_until_it_restarts),
     UNIT_TEST(a_delete_covers_a_replica_that_has_missed_its_scale_down),
     UNIT_TEST(a_durable_with_one_replica_stays_and_is_listed),
