@@ -727,7 +727,7 @@ void undo_note_position(struct consumer *);
  * deliver policy. `resumes` marks a reset to the ack floor, which also goes back to messages whose removals
  * fail. */
 void undo_note_start(struct consumer *, uint64_t at, bool resumes);
-/* Frees the records of the messages first..last, which a client has acknowledged. */
+/* Notes in the records of the messages first..last that a client has acknowledged them. */
 void undo_acknowledged(struct consumer *, uint64_t first, uint64_t last);
 /* Frees the records of removals that are durable. */
 void undo_trim(struct consumer *);

@@ -13,6 +13,7 @@ struct undo_record {
     uint64_t mark; /* the store's `written` after the removal */
     struct consumer_tracked message;
     size_t size; /* with the message's remarks, which follow */
+    bool is_acknowledged;
 };
 
 static struct undo_record record_at(const struct consumer *c, size_t offset)
@@ -102,7 +103,7 @@ void undo_note_start(struct consumer *c, uint64_t at, bool resumes)
         at = earlier(at, trim_positions(c, 0));
         for (size_t i = 0; i < c->undo.len; i += record_at(c, i).size)
             /* The key is 0 for an exhausted message, and `earlier` ignores a 0. */
-            at = earlier(at, record_at(c, i).message.pending.key);
+            at = earlier(at, record_at(c, i).is_acknowledged ? 0 : record_at(c, i).message.pending.key);
         if (c->undo_start.mark > p.durable && c->undo_start.next < at)
             at = c->undo_start.next;
     }
@@ -160,16 +161,11 @@ void undo_trim(struct consumer *c)
 
 void undo_acknowledged(struct consumer *c, uint64_t first, uint64_t last)
 {
-    size_t kept = 0;
-    for (size_t at = 0; at < c->undo.len;) {
-        const struct undo_record r = record_at(c, at);
-        if (r.message.sseq < first || r.message.sseq > last) {
-            memmove(c->undo.ptr + kept, c->undo.ptr + at, r.size);
-            kept += r.size;
-        }
-        at += r.size;
+    for (size_t at = 0; at < c->undo.len; at += record_at(c, at).size) {
+        struct undo_record r = record_at(c, at);
+        r.is_acknowledged |= r.message.sseq >= first && r.message.sseq <= last;
+        memcpy(c->undo.ptr + at, &r, sizeof r);
     }
-    c->undo.len = kept;
 }
 
 /* The remarks that end with the removal of their message. */
@@ -188,8 +184,8 @@ void undo_note(struct consumer *c, uint64_t seq)
         if (one.a != 0 || one.text.len > 0)
             remark_write(&remarks, &one);
     }
-    const struct undo_record r = {p.written, consumer_state_tracked(state_of(c), seq),
-                                  sizeof r + remarks.len};
+    const struct undo_record r = {p.written, consumer_state_tracked(state_of(c), seq), sizeof r + remarks.len,
+                                  false};
     if (buf_room(&c->undo, r.size) != NULL) {
         buf_bytes(&c->undo, &r, sizeof r);
         buf_slice(&c->undo, buf_view(&remarks));
@@ -216,6 +212,11 @@ void undo_removals(struct consumer *c, int64_t now)
         const struct consumer_tracked m = record_at(c, at).message;
         if (is_gone(c, m.sseq))
             continue;
+        if (record_at(c, at).is_acknowledged) {
+            if (keeps_interest(c))
+                c->sink->settled(c->ctx, m.sseq);
+            continue;
+        }
         complete &= consumer_store_track_again(c->store, &m);
         restore_remarks(c, at, now);
         any = true;

@@ -1,3 +1,4 @@
+#include "jetstream/directory/known_consumers.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
@@ -39,7 +40,10 @@ static bool remove_again(const struct js_retry *r, bool unopened)
         return true;
     if (unopened || (of_consumer ? meta_consumer(s, r->name.consumer) == NULL : s == NULL)) {
         enum js_removal_reason why = of_consumer ? JS_REMOVAL_REQUESTED : JS_REMOVAL_DELETED;
-        enum store_rc rc = js_remove(n, &(struct js_removal){.why = why, .name = r->name});
+        enum store_rc rc =
+            of_consumer ? known_consumers_remove(&n->root, &r->name, s->created, true) : STORE_OK;
+        if (rc == STORE_OK)
+            rc = js_remove(n, &(struct js_removal){.why = why, .name = r->name});
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return false;
         if (!of_consumer)
