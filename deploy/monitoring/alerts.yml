@@ -255,6 +255,14 @@ groups:
           summary: "Account {{ or $labels.account_name `(and more)` }} is at or near its limit."
           description: "Raise the account's limit, or purge or limit its streams."
 
+      - alert: MidgeMqttFilling
+        expr: max by (job, cluster, account_name) (gnatsd_problem_item{problem="mqtt_filling"}) > 0
+        for: 1m
+        labels: {severity: warning, problem: mqtt_filling}
+        annotations:
+          summary: "Account {{ or $labels.account_name `(and more)` }} has MQTT queues that fill the store."
+          description: "Reconnect the sessions or end them with `midge mqtt rm`, or set `max_queued_bytes` or `session_expiry`."
+
       - alert: MidgeMqttDropping
         expr: max by (job, cluster, account_name) (gnatsd_problem_item{problem="mqtt_dropping"}) > 0
         labels: {severity: warning, problem: mqtt_dropping}

@@ -446,6 +446,21 @@ const struct problem_row problem_table[PROBLEMS] = {
             .alert = "MidgeAccountStorageNearLimit",
             .alert_minutes = 5,
         },
+    [PROBLEM_MQTT_FILLING] =
+        {
+            .name = "mqtt_filling",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_ACCOUNT,
+            .one = "has MQTT queues that fill the store",
+            .several = "have MQTT queues that fill the store",
+            .condition = "The messages that wait for MQTT sessions take more room than is left. A full store "
+                         "refuses publishers.",
+            .advice = "Reconnect the sessions or end them with `midge mqtt rm`, or set `max_queued_bytes` or "
+                      "`session_expiry`.",
+            .page = "mqtt-websocket.md#limits-of-queues",
+            .alert = "MidgeMqttFilling",
+            .alert_minutes = 1,
+        },
     [PROBLEM_MQTT_DROPPING] =
         {
             .name = "mqtt_dropping",

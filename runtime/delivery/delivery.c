@@ -383,6 +383,21 @@ static uint32_t deliver_plain(struct delivery *d, struct origin *from, const str
     return n;
 }
 
+/* Offers the repeat of a captured MQTT message to the streams, which are the services that trace, and to the
+ * servers that may have one. */
+static __attribute__((noinline)) uint32_t deliver_repeat(struct delivery *d, struct origin *from,
+                                                         const struct sublist_result *r, struct message *m)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        const struct sublist_result one = {.plain = &r->plain[i], .plain_count = 1};
+        if (is_remote(r->plain[i]) || (delivery_kind(r->plain[i]) == DELIVERY_SERVICE &&
+                                       ((const struct delivery_service *)r->plain[i]->target)->traces))
+            n += deliver_plain(d, from, &one, m);
+    }
+    return n;
+}
+
 static inline bool asks_for_numbers(const struct sublist_group *g)
 {
     return slice_eq(g->queue, SLICE_LIT(PEERS_NUMBERED));
@@ -481,8 +496,11 @@ static __attribute__((noinline)) uint32_t deliver_all(struct delivery *d, struct
     d->offers += delivery_cost(&l->result);
     if (l->result.group_count > 0)
         number_if_asked(d, from, m);
-    uint32_t n = from->requeued ? 0 : deliver_plain(d, from, &l->result, m);
-    if (l->result.group_count > 0)
+    const bool is_repeat = from->capture != NULL && from->capture->is_repeat;
+    uint32_t n = from->requeued ? 0
+                 : is_repeat    ? deliver_repeat(d, from, &l->result, m)
+                                : deliver_plain(d, from, &l->result, m);
+    if (l->result.group_count > 0 && !is_repeat)
         n += deliver_groups(d, from, m);
     if (is_for_gateways(d->host, from))
         d->host->gateways(d->host->gateways_ctx, d, a, m->subject);
@@ -499,7 +517,7 @@ static inline uint32_t deliver(struct delivery *d, struct origin *from, struct a
 {
     const struct sublist_result *r = &d->levels[d->depth].result;
     if (r->plain_count != 1 || r->group_count > 0 || is_remote(r->plain[0]) || from->requeued ||
-        is_for_gateways(d->host, from))
+        from->capture != NULL || is_for_gateways(d->host, from))
         return deliver_all(d, from, a, m);
     d->offers++;
     return deliver_local(d, from, r->plain[0], m) == DELIVERY_YES;

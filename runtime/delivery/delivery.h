@@ -122,7 +122,7 @@ struct origin {
     bool mapped; /* the frame's subject was mapped, so no server has served the new subject's groups */
     enum hub_choice choice;
     enum mqtt_copy mqtt_copy;
-    struct mqtt_capture *capture; /* mqtt_copy.h; NULL: the publisher waits for no stream */
+    struct mqtt_capture *capture; /* mqtt_capture.h; NULL: the publisher waits for no stream */
     /* Another cluster's response to a request of this one; it may go wherever there is interest. */
     bool answer;
     /* Another server had no queue member for the message, so only its queue groups remain to be served
@@ -211,6 +211,8 @@ struct delivery_ops {
     /* [the peer's loop] Leaf connections: returns whether the peer that has sent the current message also
      * carries it in the exporter's account, under this subject. */
     bool (*has_imported)(const struct origin *from, const struct account *exporter, slice subject);
+    /* [any loop] Leaf connections: returns whether one JetStream extends across the connection. */
+    bool (*shares_jetstream)(struct delivery *d, const struct delivery_peer *to);
 };
 
 /* A server function that handles a request at once, on the publisher's loop. */

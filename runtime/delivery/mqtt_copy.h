@@ -13,16 +13,9 @@
 #define DELIVERY_MQTT_COPY_H
 
 #include "account/reply_prefix.h"
-#include "delivery/delivery.h"
+#include "delivery/mqtt_capture.h"
 
 #define MQTT_COPY_HEAD SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:")
-
-/* Lets an MQTT publisher wait for a stream of this server that captures its live message. No other subscriber
- * sees the reply subject. */
-struct mqtt_capture {
-    /* Returns the subject for the stream's PubAck, which is valid until the next call; or an empty one. */
-    slice (*expect_ack)(struct mqtt_capture *);
-};
 
 /* Returns whether another server would conclude from these headers that there is a stored copy. */
 static inline bool mqtt_copy_is_announced(slice hdr)
@@ -64,6 +57,8 @@ static inline bool mqtt_copy_send(struct delivery *d, struct origin *from, struc
 {
     if (mqtt_copy_is_announced(m->hdr) && !mqtt_copy_exists(from, m))
         return mqtt_copy_send_unannounced(d, from, a, to, m);
+    if (from->capture != NULL)
+        return mqtt_capture_send(d, from, a, to, m);
     return d->ops[to->peer->kind]->send(d, from, a, to, m);
 }
 

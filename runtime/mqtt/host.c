@@ -34,6 +34,7 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     h->start = env_wall_ns(clients->env);
     h->alone = settings->alone;
     h->uses_consumers = settings->uses_consumers;
+    h->converts_consumers = settings->converts_consumers;
     atomic_init(&h->session_expiry, settings->session_expiry);
     env_random(clients->env, &h->seed, sizeof h->seed);
     /* Request IDs begin at the start time, so that a late reply to the previous process matches no

@@ -20,13 +20,21 @@ struct websocket_request;
 
 enum { MQTT_DOMAIN_MAX = 1023 }; /* bytes of a JetStream domain */
 
+/* The stream that captures a subject. */
+struct mqtt_captor {
+    uint32_t stream;   /* the hash of its name; 0: there is none */
+    bool is_certain;   /* This server knows all streams of the account. */
+    bool is_clustered; /* A message for it, or the reply, can be lost. */
+};
+
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
     bool no_v5; /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
-    /* A publisher is not disconnected when a stream that captures its message is full. */
+    /* A publisher is not disconnected when a stream that captures its message is full or away. */
     bool ack_when_stream_full;
-    const slice *confirmed; /* the subjects whose acknowledgements wait for a stream on any server */
+    const slice
+        *confirmed; /* the subjects whose acknowledgements wait for a stream of any domain or account */
     size_t confirmed_count;
     int64_t ack_wait, api_timeout; /* ns */
     uint32_t max_ack_pending;
@@ -47,17 +55,17 @@ struct mqtt_settings {
     /* [any loop] Returns whether the cluster's servers agree on the time, and sets how far this server's wall
      * clock is ahead of that time. Without clustered JetStream, that clock counts as right. */
     bool (*cluster_time)(const void *cluster_ctx, int64_t *ahead);
-    /* [any loop] Returns whether a stream of the cluster acknowledges messages on this subject. It is NULL
-     * without `confirm_captured`. */
-    bool (*cluster_captures)(const void *cluster_ctx, slice account, slice subject);
+    /* [any loop] Looks for the stream that acknowledges messages on this subject. */
+    struct mqtt_captor (*find_captor)(const void *cluster_ctx, slice account, slice subject);
     const void *cluster_ctx;
     bool limits_queues; /* max_queued_messages or max_queued_bytes is set */
     bool consumers_in_memory;
     int64_t consumer_inactive; /* inactive threshold of consumers in ns; 0: none */
     /* Sessions use consumers, as in the Go server, even where queues are possible. */
     bool uses_consumers;
-    int64_t session_expiry; /* the longest that a session lasts without a connection, in ns; 0: any time */
-    slice domain;           /* the JetStream domain to use; empty: this server's */
+    bool converts_consumers; /* The sessions that have consumers get queues too. */
+    int64_t session_expiry;  /* the longest that a session lasts without a connection, in ns; 0: any time */
+    slice domain;            /* the JetStream domain to use; empty: this server's */
     /* Returns true and sets *domain, which may be empty, if the account has a default domain of its own. It
      * is called with `ctx`, and may be NULL. */
     bool (*default_domain)(const void *ctx, slice account, slice *domain);
@@ -71,7 +79,7 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
 /* Frees the host after the loops have ended. `r` is the calling thread's epoch reader. `h` may be NULL. */
 void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r);
 /* [any] Replaces the settings after a reload. Existing consumers keep their configuration, and `alone`,
- * `uses_consumers`, `domain` and `server_reference` keep their initial values. */
+ * the form of sessions, `domain` and `server_reference` keep their initial values. */
 void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *settings);
 
 /* [each loop] Call this after a reload has replaced the users. The first loop then removes the retained

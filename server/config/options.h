@@ -258,7 +258,6 @@ struct opt_mqtt {
     bool queues_give_way_to_all;
     bool ack_when_stream_full;
     struct opt_list confirmed_subjects;
-    bool confirm_captured;
     slice session_form; /* "queues", "consumers" or empty */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     int64_t version;        /* 5: clients of both versions; 3: only 3.1.1 */

@@ -685,8 +685,6 @@ static void compare_mqtt(struct compare *c)
                 b->max_queued_messages);
     if (a->max_queued_bytes != b->max_queued_bytes)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: MQTT max_queued_bytes = %" PRId64, b->max_queued_bytes);
-    if (a->confirm_captured != b->confirm_captured)
-        changed(c, 0, "Reloaded: MQTT confirm_captured = %s", b->confirm_captured ? "true" : "false");
     compare_list(c, "MQTT confirmed_subjects", &a->confirmed_subjects, &b->confirmed_subjects);
     if (a->ack_when_stream_full != b->ack_when_stream_full)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: MQTT ack_when_stream_full = %s",

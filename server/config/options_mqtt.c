@@ -142,26 +142,26 @@ static const struct opt_key keys[] = {
             OPT_LIVE, "midge only. Messages that may wait for one session. Beyond that it drops its oldest."),
     OPT_KEY("max_queued_bytes", OPT_FIELD(OPT_SIZE, max_queued_bytes), OPT_UNSET("no limit"), OPT_LIVE,
             "midge only. The same limit in stored bytes."),
-    OPT_KEY(
-        "queues_give_way_to_all", OPT_FIELD(OPT_BOOL, queues_give_way_to_all), OPT_NONE, OPT_LIVE,
-        "midge only. In a store that is nearly full, offline queues also drop messages for other accounts, "
-        "other programs and a lowered limit."),
+    OPT_KEY("queues_give_way_to_all", OPT_FIELD(OPT_BOOL, queues_give_way_to_all), OPT_NONE, OPT_LIVE,
+            "midge only. In a store that is nearly full, the largest offline or slow queues drop their "
+            "oldest messages. "
+            "Otherwise a full store refuses publishers."),
     OPT_KEY("ack_when_stream_full", OPT_FIELD(OPT_BOOL, ack_when_stream_full), OPT_NONE, OPT_LIVE,
-            "midge only. Acknowledge a message that a full stream has not captured, as the Go server does. "
+            "midge only. Acknowledge a message that a full or absent stream has not captured, as the Go "
+            "server does. "
             "Otherwise a client that cannot get a reason code is disconnected."),
     OPT_KEY("confirmed_subjects", OPT_SET("list", set_confirmed_subjects), OPT_NONE, OPT_LIVE,
             "midge only. Messages of QoS 1 and 2 on these subjects are acknowledged only after a stream has "
-            "stored them, also in a cluster."),
-    OPT_KEY("confirm_captured", OPT_FIELD(OPT_BOOL, confirm_captured), OPT_NONE, OPT_LIVE,
-            "midge only. In a cluster, treat the subjects of every stream without `no_ack` as "
-            "`confirmed_subjects`."),
+            "stored them, also one of another domain or account."),
+    OPT_RETIRED("confirm_captured"),
     OPT_KEY("session_expiry", OPT_FIELD_SET(OPT_DURATION, session_expiry_ns, set_session_expiry),
             OPT_UNSET("never"), OPT_LIVE,
             "midge only. Time without a connection after which any session ends."),
-    OPT_KEY("session_form", OPT_FIELD_SET(OPT_STRING, session_form, set_session_form), OPT_UNSET("`queues`"),
-            OPT_RESTART("MQTT"),
-            "midge only. `consumers` stores sessions as the Go server does, and converts the existing ones. "
-            "That is the default if `consumer_inactive_threshold` is set."),
+    OPT_KEY("session_form", OPT_FIELD_SET(OPT_STRING, session_form, set_session_form),
+            OPT_UNSET("`queues` for new sessions"), OPT_RESTART("MQTT"),
+            "midge only. `queues` or `consumers`, which stores sessions as the Go server does. Either "
+            "converts the existing sessions. "
+            "`consumers` is the default if `consumer_inactive_threshold` is set."),
     OPT_KEY("js_domain", OPT_FIELD(OPT_STRING, js_domain), OPT_UNSET("the server's"), OPT_RESTART("MQTT"),
             "JetStream domain that stores sessions and messages."),
     OPT_KEY("js_api_timeout api_timeout", OPT_FIELD_SET(OPT_DURATION, api_timeout_ns, set_api_timeout),

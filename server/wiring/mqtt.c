@@ -55,10 +55,14 @@ static bool cluster_time(const void *ctx, int64_t *ahead)
     return cluster == NULL || js_cluster_majority_time(cluster, ahead);
 }
 
-static bool cluster_captures(const void *ctx, slice account, slice subject)
+static struct mqtt_captor find_captor(const void *ctx, slice account, slice subject)
 {
     const struct js_node *node = *((const struct mqtt_server *)ctx)->jetstream;
-    return node != NULL && js_view_cluster_captures(node, account, subject);
+    struct mqtt_captor c = {.stream = 0};
+    if (node != NULL)
+        c.stream = js_view_find_captor(node, account, subject, &c.is_certain);
+    c.is_clustered = c.stream != 0 && js_view_options(node)->clustering.on;
+    return c;
 }
 
 static bool default_domain(const void *ctx, slice account, slice *domain)
@@ -108,7 +112,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .least_replicas = least_replicas(o),
         .cluster_size = cluster_size,
         .cluster_time = cluster_time,
-        .cluster_captures = m->confirm_captured ? cluster_captures : NULL,
+        .find_captor = find_captor,
         .cluster_ctx = s,
         .replicas_are_given = m->stream_replicas > 0,
         .domain = m->js_domain,
@@ -118,6 +122,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .consumer_inactive = m->consumer_inactive_ns,
         .uses_consumers = m->session_form.len > 0 ? slice_eq_str(m->session_form, "consumers")
                                                   : m->consumer_inactive_ns > 0,
+        .converts_consumers = slice_eq_str(m->session_form, "queues"),
         .limits_queues = m->max_queued_messages > 0 || m->max_queued_bytes > 0,
         .session_expiry = m->session_expiry_ns,
         .server_reference = m->server_reference,

@@ -209,8 +209,11 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
                : link_send_run(&f->link, d, a, SLICE_EMPTY, (struct message_run){run.items, count}, &pending);
 }
 
-const struct delivery_ops leaf_delivery_ops = {
-    .send = send_message, .send_run = send_run, .accepts = accepts, .has_imported = leaf_has_imported};
+const struct delivery_ops leaf_delivery_ops = {.send = send_message,
+                                               .send_run = send_run,
+                                               .accepts = accepts,
+                                               .has_imported = leaf_has_imported,
+                                               .shares_jetstream = leaf_shares_jetstream};
 
 /* ---- from the peer ---- */
 
@@ -402,6 +405,19 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
                                account_mappings_kind(share->mappings, m->subject) == MAPPING_KEEPS)));
 }
 
+/* An MQTT publisher waits for the stream of the subject that it knows, which a mapped message never reaches.
+ */
+static void end_capture(struct delivery *d, const struct leaf *f, struct origin *from, struct message *m)
+{
+    struct message done = {.subject = from->capture->reply};
+    struct message_sizes sizes;
+    message_sizes(&done, &sizes);
+    delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, f->principal.account, &done);
+    if (from->capture->is_repeat)
+        m->subject = SLICE_EMPTY;
+    from->capture = NULL;
+}
+
 /* A message that leaf_admits_to_run accepts may skip this function, so a new check belongs in both. */
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
@@ -433,6 +449,8 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
             if (m.message.subject.len > 0)
                 mqtt_warn(d->host, f->principal.account, MQTT_WARN_MAPPING, m.message.subject);
         }
+        if (from.capture != NULL && !slice_eq(before, m.message.subject))
+            end_capture(d, f, &from, &m.message);
         from.choice = leaf_choice_of(f, &from, before);
         from.mapped = !(l->peer.spoke && leaf_names_real_group(&from)) && !from.requeued &&
                       !slice_eq(before, m.message.subject);

@@ -95,6 +95,11 @@ static bool extends_jetstream(const struct leaf *f, struct delivery *d)
     return leaf_rules_same_domain(leaf_rules_of(f)) && has_system_link(f, d);
 }
 
+bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to)
+{
+    return extends_jetstream(leaf_of(link_of_peer(to)), d);
+}
+
 static bool hides_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic,
                              bool from_peer)
 {

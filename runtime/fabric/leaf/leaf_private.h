@@ -349,6 +349,8 @@ void leaf_withhold(struct leaf *f, const struct delivery *d, struct account *a, 
                    slice topic);
 /* Returns whether the subject is blocked to separate two JetStream domains, rather than by permissions. */
 bool leaf_is_domain_subject(const struct leaf *f, slice subject);
+/* [any, online] Implements delivery_ops.shares_jetstream. */
+bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
 bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic);
 /* leaf_mqtt.c: [any, online] Returns whether an edge server keeps this interest from its hub. */

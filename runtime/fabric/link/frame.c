@@ -1,6 +1,7 @@
 #include "fabric/link/frame.h"
 
 #include "delivery/mapped_reply.h"
+#include "delivery/mqtt_copy.h"
 #include "delivery/peers.h"
 #include "delivery/targets.h"
 
@@ -141,6 +142,8 @@ bool frame_read(struct frame_message *f, struct origin *from, const struct codec
     split_reply(&f->message);
     if (far)
         f->message.mapped_reply = slice_first(in->reply, MAPPED_REPLY_LEN + f->message.reply.len);
+    if (mqtt_copy_is_announced(f->message.hdr))
+        mqtt_capture_receive(from, &f->message, &f->capture);
     return true;
 }
 

@@ -3,6 +3,7 @@
 #ifndef FABRIC_FRAME_H
 #define FABRIC_FRAME_H
 
+#include "delivery/mqtt_capture.h"
 #include "fabric/link/link.h"
 
 /* Strings that frame_fill allocates for one frame. */
@@ -65,12 +66,13 @@ static inline void frame_count_in(const struct delivery *d, struct account *a, e
 struct frame_message {
     struct message message;
     struct message_sizes sizes;
+    struct mqtt_capture capture;
     slice here[16]; /* holds a few queue group names without an allocation */
 };
 
-/* Builds `f` from a parsed frame and sets `groups`, `group_count` and `unrequested` of `from`. Splits a
- * gateway reply prefix and the "@subject" suffix of a JetStream ack subject off the reply. `body` is the
- * buffer that holds the payload, or NULL; it is borrowed. Returns false on allocation failure. */
+/* Builds `f` from a parsed frame and sets `groups`, `group_count`, `unrequested` and `capture` of `from`.
+ * Splits a gateway reply prefix and the "@subject" suffix of a JetStream ack subject off the reply. `body` is
+ * the buffer that holds the payload, or NULL; it is borrowed. Returns false on allocation failure. */
 bool frame_read(struct frame_message *f, struct origin *from, const struct codec_fabric_msg *in,
                 slice payload, struct body *body);
 /* Frees the queue group list that frame_read may have allocated. */

@@ -57,19 +57,12 @@ void account_usage_set_limits(struct account_usage *u, const struct meta_limits 
 void account_usage_add(struct account_usage *u, unsigned tier, enum store_kind kind, int64_t bytes)
 {
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
-    atomic_fetch_add_explicit(&u->changed[tier][kind], bytes, memory_order_relaxed);
-}
-
-void account_usage_add_opened(struct account_usage *u, unsigned tier, enum store_kind kind, int64_t bytes)
-{
-    assert(tier > USAGE_ALL && tier < USAGE_TIERS);
-    atomic_fetch_add_explicit(&u->opened[tier][kind], bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&u->local[tier][kind], bytes, memory_order_relaxed);
 }
 
 static uint64_t local_tier_bytes(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
-    int64_t n = get(&u->opened[tier][kind]) + get(&u->changed[tier][kind]);
-    return n > 0 ? (uint64_t)n : 0;
+    return bytes_of(&u->local[tier][kind]);
 }
 
 uint64_t account_usage_local(const struct account_usage *u, unsigned tier, enum store_kind kind)
@@ -134,7 +127,7 @@ int64_t account_usage_limit(const struct account_usage *u, enum store_kind kind)
     return get(&u->limit[USAGE_ALL][kind]);
 }
 
-uint64_t account_usage_toward_limit(const struct account_usage *u, unsigned tier, enum store_kind kind)
+static uint64_t toward_limit(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
     return cluster_wide_usage(u, atomic_load_explicit(&u->tiered, memory_order_relaxed) ? tier : USAGE_ALL,
@@ -148,7 +141,7 @@ uint64_t account_usage_room(const struct account_usage *u, unsigned tier, enum s
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
     bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
     *limit = bytes_of(&u->limit[tier][kind]) / (tiered ? 1 : tier);
-    uint64_t used = *limit == 0 ? 0 : account_usage_toward_limit(u, tier, kind);
+    uint64_t used = *limit == 0 ? 0 : toward_limit(u, tier, kind);
     return used < *limit ? *limit - used : 0;
 }
 
@@ -204,80 +197,4 @@ bool account_usage_must_pause(const struct account_usage *u, unsigned tier, enum
     /* The share is a part of what would be left without this server's growth. */
     return used < limit &&
            usage_sum(times(grown, is_alone ? 1 : writers), in_flight) >= usage_sum(limit - used, grown);
-}
-
-/* ---- growth ---- */
-
-/* Bounds `grown_elsewhere`, so that no report can make a sum or a difference overflow. */
-#define GROWTH_MAX (INT64_C(1) << 60)
-
-static uint64_t saturating_sub(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-struct usage_growth account_usage_growth(const struct account_usage *u, unsigned tier, enum store_kind kind,
-                                         int64_t bytes)
-{
-    assert(tier > USAGE_ALL && tier < USAGE_TIERS);
-    bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
-    struct usage_growth g = {.on_peers = get(&u->grown_elsewhere[USAGE_ALL][kind]),
-                             .in_quota = get(&u->grown_elsewhere[tiered ? tier : USAGE_ALL][kind]),
-                             .quota = tiered ? USAGE_TIERS + tier : tier};
-    for (unsigned r = 1; r < USAGE_TIERS; r++) {
-        int64_t grown = get(&u->changed[r][kind]) - (r == tier ? bytes : 0);
-        g.here += grown;
-        g.on_peers += r > 1 ? grown : 0;
-        g.in_quota += !tiered || r == tier ? grown * r : 0;
-    }
-    g.in_quota /= tier;
-    return g;
-}
-
-/* Returns the bytes that the replicated streams of a tier, or of USAGE_ALL, have here. Sets *copies to what
- * their other replicas have together. */
-static uint64_t replicated_here(const struct account_usage *u, unsigned tier, enum store_kind kind,
-                                uint64_t *copies)
-{
-    uint64_t all = *copies = 0;
-    for (unsigned r = 2; r < USAGE_TIERS; r++) {
-        uint64_t here = tier == USAGE_ALL || tier == r ? local_tier_bytes(u, r, kind) : 0;
-        all = usage_sum(all, here);
-        *copies = usage_sum(*copies, times(here, r - 1));
-    }
-    return all;
-}
-
-/* Estimates the size of the streams that have no replica here, as the members' reports minus their replicas
- * of this server's streams. A report may predate a removal, so the bytes removed here since then are
- * subtracted from it. The estimate is then sometimes too low, as while a member lags, so it decreases only
- * when a member's own bytes do. */
-void account_usage_follow(struct account_usage *u, unsigned tier, enum store_kind kind,
-                          struct usage_history *sender, uint64_t now, struct usage_history *const *members,
-                          size_t count)
-{
-    assert(tier < USAGE_TIERS);
-    struct usage_seen *seen = &sender->of[tier][kind];
-    uint64_t copies, replicated = replicated_here(u, tier, kind, &copies), all = 0;
-    uint64_t removed_here = saturating_sub(seen->replicated, replicated),
-             peak = seen->has_reported ? saturating_sub(seen->peak, removed_here) : now,
-             fall = saturating_sub(saturating_sub(seen->bytes, removed_here), now);
-    *seen = (struct usage_seen){true, now, peak > now ? peak : now, replicated};
-    for (size_t i = 0; i < count; i++) {
-        const struct usage_seen *m = &members[i]->of[tier][kind];
-        all = usage_sum(all, saturating_sub(m->bytes, saturating_sub(m->replicated, replicated)));
-    }
-    uint64_t excess = saturating_sub(all, copies), *known = &u->elsewhere[tier][kind];
-    uint64_t added = least(saturating_sub(excess, *known), saturating_sub(now, peak)),
-             removed = least(saturating_sub(*known, excess), fall);
-    *known = excess > *known ? excess : *known - removed;
-    int64_t grown = get(&u->grown_elsewhere[tier][kind]);
-    grown += (int64_t)least(added, (uint64_t)(GROWTH_MAX - grown));
-    grown -= (int64_t)least(removed, (uint64_t)(GROWTH_MAX + grown));
-    atomic_store_explicit(&u->grown_elsewhere[tier][kind], grown, memory_order_relaxed);
 }

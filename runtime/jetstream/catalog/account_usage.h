@@ -19,17 +19,10 @@
 enum { USAGE_ALL = 0, USAGE_TIERS = JS_REPLICAS_MAX + 1, USAGE_KINDS = 2 /* enum store_kind */ };
 
 struct account_usage {
-    /* The bytes that this server's streams had when they were opened, and the net change since then. Their
-     * sum is this server's share of the usage. */
-    _Atomic int64_t opened[USAGE_TIERS][USAGE_KINDS], changed[USAGE_TIERS][USAGE_KINDS];
+    _Atomic int64_t local[USAGE_TIERS][USAGE_KINDS]; /* this server's share of the usage */
     /* The bytes that the other servers have reported. The entry USAGE_ALL includes bytes that they report
      * without a tier. */
     _Atomic int64_t remote[USAGE_TIERS][USAGE_KINDS];
-    /* The growth of the streams that have no replica here, from account_usage_follow. */
-    _Atomic int64_t grown_elsewhere[USAGE_TIERS][USAGE_KINDS];
-    /* [API loop] The size of the streams that have no replica on this server, as last estimated by
-     * account_usage_follow. */
-    uint64_t elsewhere[USAGE_TIERS][USAGE_KINDS];
     /* The limit that applies to a stream with that many replicas. USAGE_ALL has the sum, for monitoring. */
     _Atomic int64_t limit[USAGE_TIERS][USAGE_KINDS];
     _Atomic int64_t least_limit;                  /* the smallest positive one of those, or 0 */
@@ -57,9 +50,6 @@ static inline unsigned usage_tier(int64_t replicas)
 void account_usage_set_limits(struct account_usage *, const struct meta_limits *);
 /* Adds `bytes`, which may be negative, to this server's share of a tier. */
 void account_usage_add(struct account_usage *, unsigned tier, enum store_kind, int64_t bytes);
-/* Works like account_usage_add for the bytes that a stream has when it is opened. They do not count as
- * growth. */
-void account_usage_add_opened(struct account_usage *, unsigned tier, enum store_kind, int64_t bytes);
 /* Checks whether every replica of a stream in that tier may store `bytes` more. Returns JS_OK,
  * JS_ERR_ACCOUNT_RESOURCES_EXCEEDED, or JS_ERR_NO_LIMITS if the account has no such tier. */
 enum js_error account_usage_check(const struct account_usage *, unsigned tier, enum store_kind,
@@ -77,9 +67,6 @@ int64_t account_usage_limit(const struct account_usage *, enum store_kind);
 /* Returns the bytes that each replica of a stream in this tier may still add, and sets *limit to the most
  * that one may have. *limit is 0 if there is no such limit. */
 uint64_t account_usage_room(const struct account_usage *, unsigned tier, enum store_kind, uint64_t *limit);
-
-/* Returns the bytes that count toward the limit of account_usage_room. They may exceed it. */
-uint64_t account_usage_toward_limit(const struct account_usage *, unsigned tier, enum store_kind);
 
 /* Returns whether a stream of `bytes` fits the limits after it has gone from one number of replicas to
  * another. `assigned` is what the tier of the new limits, or USAGE_ALL, will hold when all replicas have
@@ -100,44 +87,6 @@ void account_usage_begin_round(struct account_usage *, unsigned writers);
 /* Returns whether this server has used its share of the limit for that tier. If it `is_alone`, its share is
  * all that is left. It returns false at the limit itself, where account_usage_check refuses. */
 bool account_usage_must_pause(const struct account_usage *, unsigned tier, enum store_kind, bool is_alone);
-
-/* ---- growth ----
- *
- * The usage also rises when nothing has grown: a stream opens, a report arrives late, or a member fetches its
- * replicas again. These counters leave that out, and in doubt count too little. Only the difference between
- * two readings has a meaning. */
-
-struct usage_growth {
-    int64_t here; /* The growth on this server. */
-    /* The growth of this server's replicated streams, and of all streams that have no replica here. */
-    int64_t on_peers;
-    int64_t in_quota; /* The growth of account_usage_toward_limit. */
-    /* A nonzero ID of the quota. Readings of `in_quota` can be compared only if it is equal. */
-    unsigned quota;
-};
-/* Returns the growth counters. They exclude the caller's own stream, which is in `tier` and has `bytes` on
- * this server. */
-struct usage_growth account_usage_growth(const struct account_usage *, unsigned tier, enum store_kind,
-                                         int64_t bytes);
-
-/* What is remembered of one member's reports. It begins zeroed. */
-struct usage_history {
-    struct usage_seen {
-        bool has_reported;
-        uint64_t bytes; /* The bytes in the member's last report. */
-        /* The highest usage that the member has reported, minus the bytes that this server's replicated
-         * streams have removed since. */
-        uint64_t peak;
-        /* The bytes of this server's replicated streams at the time of the member's last report. */
-        uint64_t replicated;
-    } of[USAGE_TIERS][USAGE_KINDS];
-};
-/* [API loop] Updates the growth estimate when the cluster member `sender`, which is one of `members`, reports
- * a usage of `now` bytes. Only bytes above the member's earlier peak count as growth, and its first report
- * counts as none. */
-void account_usage_follow(struct account_usage *, unsigned tier, enum store_kind,
-                          struct usage_history *sender, uint64_t now, struct usage_history *const *members,
-                          size_t count);
 
 /* Returns a + b, capped at INT64_MAX. */
 static inline uint64_t usage_sum(uint64_t a, uint64_t b)

@@ -7,8 +7,12 @@
 struct meta;
 struct stream_config;
 
-/* Returns whether a stream of the account captures the subject and sends publish acks. */
-bool meta_captures(struct meta *, slice account, slice subject);
+/* Returns a hash, other than 0, of the name of the account's stream that captures the subject and sends
+ * publish acks; or 0 if there is none. Sets whether the account has JetStream. */
+uint32_t meta_find_captor(struct meta *, slice account, slice subject, bool *has_account);
+
+/* Returns whether such a stream has a subject that does not begin with "$". */
+bool meta_has_captors(struct meta *, slice account);
 
 /* Returns whether a stream of the account stores a subject of the pattern. A stream that records every inbox
  * does not count: one on ">", or one with a leading wildcard if the pattern begins with an underscore. */

@@ -1,5 +1,6 @@
 /* The catalog's lifecycle and its accounts. */
 #include "jetstream/catalog/catalog_private.h"
+#include "base/hash.h"
 #include "base/letter_case.h"
 #include "jetstream/catalog/captures.h"
 #include <assert.h>
@@ -79,16 +80,30 @@ void meta_account_drop(struct meta *m, slice name)
         account_free(a);
 }
 
-bool meta_captures(struct meta *m, slice account, slice subject)
+uint32_t meta_find_captor(struct meta *m, slice account, slice subject, bool *has_account)
 {
-    const struct codec_json_strings one = {&subject, 1};
     pthread_mutex_lock(&m->lock);
     const struct meta_account *a = meta_account(m, account);
+    const bool may_be_owned = a != NULL && subject_owners_may_match(&a->subject_owners, subject);
     const struct meta_stream *s =
-        a == NULL ? NULL : subject_owners_find_overlap(&a->subject_owners, &one, NULL);
-    bool captures = s != NULL && !s->config.no_ack;
+        may_be_owned ? subject_owners_find(&a->subject_owners, subject, false) : NULL;
+    const uint32_t captor = s == NULL || s->config.no_ack ? 0 : (uint32_t)hash_bytes(s->name, 0) | 1;
     pthread_mutex_unlock(&m->lock);
-    return captures;
+    *has_account = a != NULL;
+    return captor;
+}
+
+bool meta_has_captors(struct meta *m, slice account)
+{
+    bool found = false;
+    pthread_mutex_lock(&m->lock);
+    const struct meta_account *a = meta_account(m, account);
+    for (size_t i = 0; a != NULL && !found && i < a->subject_owners.count; i++) {
+        const struct owned_subject *s = &a->subject_owners.items[i];
+        found = s->subject.ptr[0] != '$' && !((const struct meta_stream *)s->owner)->config.no_ack;
+    }
+    pthread_mutex_unlock(&m->lock);
+    return found;
 }
 
 bool meta_stores_replies(struct meta *m, slice account, slice pattern)

@@ -117,6 +117,14 @@ static const void *find_overlap_of_subject(const struct subject_owners *c, slice
     return find_overlap_by_prefix(c, slice_first(subject, fixed), fixed == subject.len, subject, owner);
 }
 
+/* The subjects that begin with a wildcard come first, and the others are sorted by their first byte. */
+bool subject_owners_may_match(const struct subject_owners *c, slice literal)
+{
+    return c->count > 0 &&
+           (c->items[0].fixed == 0 || (literal.ptr[0] >= c->items[0].subject.ptr[0] &&
+                                       literal.ptr[0] <= c->items[c->count - 1].subject.ptr[0]));
+}
+
 const void *subject_owners_find(const struct subject_owners *c, slice pattern, bool skips_leading_wildcards)
 {
     return find_overlap_of_subject(c, pattern, NULL, skips_leading_wildcards);

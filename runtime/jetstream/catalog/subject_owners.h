@@ -36,5 +36,7 @@ const void *subject_owners_find_overlap(const struct subject_owners *,
 /* Returns an owner of a subject that overlaps the pattern, or NULL. For a pattern with a literal first token,
  * it can skip the subjects that begin with a wildcard. */
 const void *subject_owners_find(const struct subject_owners *, slice pattern, bool skips_leading_wildcards);
+/* A quick test before subject_owners_find. It returns false only if no subject matches this literal one. */
+bool subject_owners_may_match(const struct subject_owners *, slice literal);
 
 #endif

@@ -1,5 +1,5 @@
-/* Bounds the queues by their limits, the expiry of messages, and the room in the store. A queue always drops
- * its oldest messages, because that only moves its position. */
+/* Bounds the queues by their limits, the expiry of messages and, with queues_give_way_to_all, the room in the
+ * store. A queue always drops its oldest messages, because that only moves its position. */
 #include "jetstream/mqtt_queues/queues_private.h"
 
 #include "jetstream/stream/backpressure.h"
@@ -14,10 +14,6 @@
 #define DISK_DELAY            (2 * QUEUES_TICK) /* The wait until the store has deleted its empty files. */
 #define ROUND_PAUSE           (2 * QUEUES_MS)
 #define NOTHING_TO_DROP_PAUSE (100 * QUEUES_MS)
-
-/* The most sent messages that a queue keeps listed while the client has not acknowledged the oldest of
- * them. */
-enum { SENT_MAX = 1 << 22 };
 
 /* A new message is written this many times: to the Raft log, the journal and the store. */
 enum { DISK_COPIES = 3 };
@@ -42,6 +38,14 @@ void queue_note_drop(struct queues *t, struct queue *q)
     queue_watch(t, q);
 }
 
+/* Returns the words that precede the queue's label in a message. */
+static const char *holder_of(const struct queue *q)
+{
+    return q->group == NULL               ? "session"
+           : q->group->consumer[0] == '$' ? "a shared subscription to"
+                                          : "a session's consumer of";
+}
+
 bool queue_log_drops(struct queues *t, struct queue *q)
 {
     char id[6 * QUEUE_LABEL_MAX], line[sizeof id + 200];
@@ -49,10 +53,7 @@ bool queue_log_drops(struct queues *t, struct queue *q)
     if (q->dropped == q->logged || t->now < q->log_at)
         return false;
     codec_quote(&quoted, q->label);
-    snprintf(line, sizeof line, "%s %.*s has dropped %llu queued messages, %llu in all: %s",
-             q->group == NULL               ? "session"
-             : q->group->consumer[0] == '$' ? "a shared subscription to"
-                                            : "a session's consumer of",
+    snprintf(line, sizeof line, "%s %.*s has dropped %llu queued messages, %llu in all: %s", holder_of(q),
              (int)quoted.len, id, (unsigned long long)(q->dropped - q->logged),
              (unsigned long long)q->dropped, q->drop_reason);
     t->sink.warn(t->sink.ctx, line);
@@ -105,8 +106,6 @@ static const char *exceeded(const struct queues *t, const struct queue *q, uint6
         return "max_queued_messages is reached";
     if (l->bytes > 0 && bytes > l->bytes)
         return "max_queued_bytes is reached";
-    if (q->reader.sent > SENT_MAX)
-        return "the client has skipped an acknowledgement";
     return q->excess > 0 ? "the store is nearly full" : NULL;
 }
 
@@ -167,7 +166,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         q->group != NULL ? skip_delivered_messages(t, q) : queue_drop_withheld(t, q, withholds_too_much);
     if (rc != STORE_OK)
         return rc;
-    if (!is_offline_or_slow(t, q))
+    if (!t->term.limits.give_way || !is_offline_or_slow(t, q))
         q->excess = 0;
     if (q->group != NULL && t->now - q->behind_at < GROUP_GRACE)
         return STORE_OK;
@@ -321,113 +320,27 @@ static uint64_t allowance_of(struct queues_share s)
     return s.limit == 0 ? UINT64_MAX : s.usable > 2 * spare ? s.usable - spare : s.usable / 2;
 }
 
-static uint64_t increase(uint64_t before, uint64_t now)
-{
-    return now > before ? now - before : 0;
-}
-
-static uint64_t rise(int64_t before, int64_t now)
-{
-    return now > before ? (uint64_t)(now - before) : 0;
-}
-
-/* Returns the bytes that the stream may keep when the shortage of room is not its own account's doing. That
- * is its claim, which is its size when it last fitted its allowance (queues_relief.claim), less what the
- * account's other streams have added since. So other accounts, other programs and a lowered limit cost it
- * nothing, and it may grow as far as it could without the growth of other accounts.
- *
- * New messages still displace old ones, so that an absent device does not fill the store. The result is
- * UINT64_MAX, which ends all drops, when other accounts hold more than they leave to this one: they have
- * filled the store then, and publishers are refused. The same holds in a full store whose limit the claim
- * already exceeded. */
-static uint64_t bytes_protected_from_others(const struct queues *t, struct queues_room room, bool is_remote)
-{
-    const struct queues_relief *r = &t->term.relief;
-    if (room.foreign > room.own + stream_bytes(t) + room.free)
-        return UINT64_MAX;
-    /* The growth of the account's other streams is the smaller of two measures, because each can overstate
-     * it. `own` also rises when the server learns of existing bytes, and `growth` also counts bytes that move
-     * to tiered storage. */
-    bool is_comparable = room.quota == r->claimed_in.quota;
-    uint64_t added = increase(r->claimed_in.own, room.own), grown = rise(r->claimed_in.growth, room.growth);
-    uint64_t here = grown < added ? grown : added,
-             own_before = r->claimed_in.own + (is_comparable ? added - here : 0);
-    if (!room.is_disk && room.free == 0 && r->claim + own_before + r->claimed_in.foreign >= room.limit)
-        return UINT64_MAX;
-    if (!is_comparable)
-        return r->claim;
-    uint64_t there = is_remote ? rise(r->claimed_in.growth_on_peers, room.growth_on_peers) : 0;
-    return increase(here > there ? here : there, r->claim + increase(r->claimed_in.foreign, room.foreign));
-}
-
 /* Returns the bytes that the stream may keep although the store is nearly full. Whichever streams grow, it
  * keeps its claim (its size when it last fitted its allowance), up to half of the limit. That guarantee does
  * not apply to a disk, because a full disk stops every stream and the Raft logs. `nearer` is the storage
  * share of another replica's server if that allows less than `room`, and otherwise NULL. */
 static uint64_t kept_bytes(const struct queues *t, struct queues_room room, const struct queues_share *nearer)
 {
-    uint64_t claim = t->term.relief.claim, half = nearer != NULL ? nearer->limit / 2
-                                                  : room.is_disk ? 0
-                                                                 : room.limit / 2;
-    uint64_t kept = t->term.limits.give_way_to_all ? 0 : bytes_protected_from_others(t, room, nearer != NULL);
-    half = claim < half ? claim : half;
-    return kept > half ? kept : half;
+    uint64_t half = nearer != NULL ? nearer->limit / 2 : room.is_disk ? 0 : room.limit / 2;
+    return t->term.relief.claim < half ? t->term.relief.claim : half;
 }
 
-/* Returns whether the stream's size exceeds the result of bytes_protected_from_others by at most half of
- * `little`. Logins and subscriptions add a few bytes to session records and queue entries, which must not
- * cause a message to be dropped. The margin is less than a round of drops frees, so that the size which each
- * new leader protects does not creep up. */
-static bool is_in_margin(const struct queues *t, struct queues_room room, bool is_remote, uint64_t little)
-{
-    return !t->term.limits.give_way_to_all &&
-           increase(bytes_protected_from_others(t, room, is_remote), stream_bytes(t)) <= little / 2;
-}
-
-/* Records the stream's current size as its claim: the size that is protected from drops caused by other
- * accounts. This happens at once, because what publishers add until the first measurement is the account's
- * own growth. The free storage is recorded only at that measurement, because the other streams may still be
- * opening. */
 void queues_begin_claim(struct queues *t)
 {
     t->term.relief.claim = stream_bytes(t);
-}
-
-/* While the stream is within its allowance, records its size as the claim (the size that is protected from
- * other accounts' growth), together with the storage usage at that time. Usage under two kinds of limit
- * cannot be compared, so a change of the kind renews only the recorded usage. What other accounts add in the
- * last fifth of the store always counts as their growth, because otherwise chance would decide whose message
- * has filled it. */
-static void update_protected_size(struct queues_relief *r, struct queues_room room, uint64_t bytes)
-{
-    bool is_renewed = bytes <= r->allowance || !r->has_claim,
-         is_comparable = r->has_claim && room.quota == r->claimed_in.quota;
-    if (is_comparable && is_tight(room) && r->claimed_in.foreign < room.foreign)
-        room.foreign = r->claimed_in.foreign;
-    if (bytes <= r->allowance || (!r->has_claim && bytes < r->claim))
-        r->claim = bytes;
-    if (is_renewed || !is_comparable)
-        r->claimed_in = room;
-    r->has_claim = true;
-}
-
-/* Returns the smallest storage share among the replicas' servers that the stream can be made to fit by
- * dropping messages. A server with a still smaller share, as after its limit was lowered, would be full even
- * without the account's growth. Its replica stops following instead. */
-static struct queues_share smallest_attainable_share(const struct queues *t, struct queues_room room,
-                                                     uint64_t bytes)
-{
-    const struct queues_relief *r = &t->term.relief;
-    uint64_t kept = t->term.limits.give_way_to_all ? 0
-                    : r->has_claim                 ? bytes_protected_from_others(t, room, true)
-                                                   : r->claim;
-    return t->sink.smallest_share(t->sink.ctx, kept < bytes ? kept : bytes);
 }
 
 void queues_relieve(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
     const struct stream_config *config = stream_config(t->stream);
+    if (!t->term.limits.give_way && !r->dropping)
+        return;
     if (t->now < r->next_at || stream_visible(t->stream) < r->awaited ||
         config->retention != RETENTION_INTEREST)
         return;
@@ -440,16 +353,16 @@ void queues_relieve(struct queues *t)
     uint64_t bytes = stream_bytes(t),
              usable = room.is_disk || bytes + room.free < room.limit ? bytes + room.free : room.limit;
     uint64_t here = allowance_of((struct queues_share){room.limit, usable});
-    const struct queues_share smallest = smallest_attainable_share(t, room, bytes);
+    const struct queues_share smallest = t->sink.smallest_share(t->sink.ctx);
     uint64_t allowance = here < allowance_of(smallest) ? here : allowance_of(smallest);
     if (t->now >= r->measure_at || allowance > r->allowance)
         r->allowance = allowance;
-    update_protected_size(r, room, bytes);
+    if (bytes <= r->allowance)
+        r->claim = bytes;
     uint64_t kept = kept_bytes(t, room, allowance == here ? NULL : &smallest);
     uint64_t target = r->allowance > kept ? r->allowance : kept;
     uint64_t little = allowance == here ? negligible(room) : smallest.limit / NEGLIGIBLE;
-    if (bytes <= target || t->term.count + t->term.groups == 0 ||
-        (kept > r->allowance && is_in_margin(t, room, allowance != here, little)))
+    if (bytes <= target || t->term.count + t->term.groups == 0)
         return;
     uint64_t held = droppable_bytes(t);
     if (held <= little) {
@@ -464,6 +377,8 @@ void queues_relieve(struct queues *t)
 
 bool queues_make_room(struct queues *t, uint64_t bytes)
 {
+    if (!t->term.limits.give_way)
+        return false;
     const struct queues_room room = t->sink.room(t->sink.ctx);
     if (room.limit == 0)
         return false;
@@ -472,10 +387,54 @@ bool queues_make_room(struct queues *t, uint64_t bytes)
         stream_config(t->stream)->retention != RETENTION_INTEREST)
         return false;
     /* With more room than this, queues_relieve does nothing. */
-    bool keeps_all = t->term.relief.has_claim && (stream_bytes(t) <= kept_bytes(t, room, NULL) ||
-                                                  is_in_margin(t, room, false, negligible(room)));
+    bool keeps_all = stream_bytes(t) <= kept_bytes(t, room, NULL);
     bool relieves = room.free < room.limit / NEARLY_FULL && room.free < stream_bytes(t) && !keeps_all;
     bool is_counted = t->term.indexed >= stream_last_proposed(t->stream);
     return !is_counted || t->term.relief.dropping || t->now < t->term.relief.measure_at ||
            (relieves && droppable_bytes(t) > negligible(room));
+}
+
+/* ---- the warning before that ---- */
+
+/* Returns the bytes that the stream may still add on its fullest server, or UINT64_MAX. */
+static uint64_t room_left(const struct queues *t, struct queues_room room, uint64_t bytes)
+{
+    const struct queues_share share = t->sink.smallest_share(t->sink.ctx);
+    const uint64_t there = share.limit == 0 ? UINT64_MAX : share.usable > bytes ? share.usable - bytes : 0;
+    return room.limit > 0 && room.free < there ? room.free : there;
+}
+
+static uint64_t bytes_held(const struct queue *q)
+{
+    return queue_bytes(q) + q->withheld.bytes;
+}
+
+bool queues_name_hoarders(const struct queues *t, struct codec_out *out)
+{
+    enum { NAMED = 3, LABEL_SHOWN = 40 };
+    const struct queue *largest[NAMED + 1] = {NULL};
+    if (t->state != QUEUES_SERVING || t->term.limits.give_way)
+        return false;
+    const struct queues_room room = t->sink.room(t->sink.ctx);
+    const uint64_t bytes = stream_bytes(t);
+    if (bytes <= negligible(room) || bytes < room_left(t, room, bytes))
+        return false;
+    EACH_QUEUE(t, q)
+    {
+        size_t at = NAMED;
+        for (; at > 0 && bytes_held(q) > (largest[at - 1] != NULL ? bytes_held(largest[at - 1]) : 0); at--)
+            largest[at] = largest[at - 1];
+        largest[at] = q;
+    }
+    for (size_t i = 0; i < NAMED && largest[i] != NULL; i++) {
+        const struct queue *q = largest[i];
+        char size[48];
+        codec_out_put(out, slice_str(i > 0 ? ", " : ""));
+        codec_out_put(out, slice_str(holder_of(q)));
+        codec_out_byte(out, ' ');
+        codec_quote(out, slice_first(q->label, LABEL_SHOWN));
+        snprintf(size, sizeof size, " holds %llu KiB", (unsigned long long)(bytes_held(q) >> 10));
+        codec_out_put(out, slice_str(size));
+    }
+    return largest[0] != NULL;
 }

@@ -62,6 +62,33 @@ bool queue_withholds(struct queues *t, const struct queue *q, uint64_t seq, slic
     return q->has_paused && holds(t, q, seq, subject, true);
 }
 
+/* Returns the sequence of a pin, and 0 for any other filter. */
+static uint64_t pinned_by(const struct queue_filter *f)
+{
+    const slice prefix = SLICE_LIT(QUEUES_TOPICS QUEUES_PIN);
+    uint64_t seq = 0;
+    for (size_t i = prefix.len; slice_starts(f->subject, prefix) && i < f->subject.len; i++) {
+        if (f->subject.ptr[i] < '0' || f->subject.ptr[i] > '9' || seq > STORE_SEQUENCE_MAX / 10)
+            return 0;
+        seq = seq * 10 + (uint64_t)(f->subject.ptr[i] - '0');
+    }
+    return seq;
+}
+
+static bool is_no_pin(void *unused, void *filter)
+{
+    (void)unused;
+    return pinned_by(filter) == 0;
+}
+
+bool queues_have_pinned(struct queues *t, uint64_t seq)
+{
+    char subject[sizeof QUEUES_TOPICS QUEUES_PIN + 20];
+    bool failed = false;
+    snprintf(subject, sizeof subject, QUEUES_TOPICS QUEUES_PIN "%llu", (unsigned long long)seq);
+    return !filter_index_each(t->term.filters, slice_str(subject), is_no_pin, NULL, &failed) || failed;
+}
+
 static int compare_spec(const void *spec, const void *filter)
 {
     const struct queue_filter_spec *a = spec;
@@ -104,8 +131,14 @@ void queue_settle_positions(const struct queues *t, struct queue *q)
 
 void queue_remove_filters(struct queues *t, struct queue *q)
 {
-    for (size_t i = 0; i < q->filter_count; i++)
-        filter_index_remove(t->term.filters, q->filters[i].subject, &q->filters[i]);
+    for (size_t i = 0; i < q->filter_count; i++) {
+        struct queue_filter *f = &q->filters[i];
+        filter_index_remove(t->term.filters, f->subject, f);
+        if (pinned_by(f) != 0) {
+            t->term.pins--;
+            buf_u64(&t->term.released, pinned_by(f));
+        }
+    }
     free(q->filters);
     q->filters = NULL;
     q->filter_count = 0;
@@ -152,7 +185,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
                                              f.parent, f.paused, f.restricted};
         if (f.inherits && removes)
             all[count - 1].position = inherited_position(q, &all[count - 1]);
-        if (old == NULL)
+        if (old == NULL && pinned_by(&all[count - 1]) == 0)
             t->sink.wants(t->sink.ctx, subject);
     }
     qsort(all, count, sizeof *all, compare_filters);
@@ -164,6 +197,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
         q->has_paused |= all[q->filter_count].paused;
         if (!filter_index_add(t->term.filters, all[q->filter_count].subject, &all[q->filter_count]))
             return false;
+        t->term.pins += pinned_by(&all[q->filter_count]) != 0;
     }
     return true;
 }
@@ -224,8 +258,10 @@ bool queues_report_filters(const struct queues *t)
 {
     EACH_QUEUE(t, q)
     {
-        for (size_t i = 0; i < q->filter_count; i++)
-            t->sink.wants(t->sink.ctx, q->filters[i].subject);
+        for (size_t i = 0; i < q->filter_count; i++) {
+            if (pinned_by(&q->filters[i]) == 0)
+                t->sink.wants(t->sink.ctx, q->filters[i].subject);
+        }
     }
     return t->state == QUEUES_SERVING;
 }

@@ -5,6 +5,7 @@
 
 /* The longest time for which other queues' work may delay the reply to a flush. */
 #define FLUSH_TIMEOUT (200 * QUEUES_MS)
+#define REMOVAL_POLL  (20 * QUEUES_MS)
 #define REOPEN_DELAY  (3 * QUEUES_TICK) /* The time that connected sessions get to find a new leader. */
 /* The time that sessions get to restore the queues whose entries were lost to damage. */
 #define RESTORE_WAIT  (30 * QUEUES_TICK)
@@ -131,7 +132,8 @@ static bool is_message_needed(struct stream_holder *h, uint64_t seq, slice subje
         t->kept_blindly |= t->has_entries;
         return t->has_entries;
     }
-    return !filter_index_each(t->term.filters, subject, filter_releases_message, &m, &failed) || failed;
+    return !filter_index_each(t->term.filters, subject, filter_releases_message, &m, &failed) || failed ||
+           (t->term.pins > 0 && queues_have_pinned(t, seq));
 }
 
 /* Returns true if retention need not keep the message for this consumer, because the consumer's queue has
@@ -384,8 +386,11 @@ static int64_t leader_turn(struct queues *t, struct queue_limits limits)
             queue_wake(t, q);
         }
     }
-    term->limits.give_way_to_all = limits.give_way_to_all;
+    term->limits.give_way = limits.give_way;
     queues_send_replies(t, &term->replies, visible, t->now);
+    /* The queues would pass over the removed messages, and not return to them after a failure. */
+    if (stream_removal_may_fail(t->stream))
+        return t->now + REMOVAL_POLL;
     enum store_rc evicting = queues_evict(t);
     t->budget = TURN_BUDGET;
     queues_audit(t);

@@ -20,22 +20,14 @@ struct queues;
 /* The limits on a queue's unsent messages. 0 means no limit. */
 struct queue_limits {
     uint64_t messages, bytes;
-    /* In a store that is nearly full, the queues also drop messages to make room for data that their own
-     * account has not stored. */
-    bool give_way_to_all;
+    bool give_way; /* In a store that is nearly full, offline and slow queues drop messages. */
 };
 
 /* The storage limit that is closest to being reached, and the bytes that one replica may still add. A `limit`
  * of 0 means that there is none. */
 struct queues_room {
     uint64_t limit, free;
-    bool is_disk;   /* the disk is the limit, and gets the space of removed messages back only later */
-    unsigned quota; /* which of the account's quotas is the limit; 0: none */
-    /* The bytes that count toward the limit, of the account's other streams and of other accounts. */
-    uint64_t own, foreign;
-    /* Counters that follow the growth of the account's other streams: toward the limit, and on the other
-     * replicas' servers. The second is no newer than those servers' shares. */
-    int64_t growth, growth_on_peers;
+    bool is_disk; /* the disk is the limit, and gets the space of removed messages back only later */
 };
 
 /* A server's storage limit, and what its other streams leave of that. Limit 0: nothing is known. */
@@ -50,9 +42,8 @@ struct queues_sink {
     /* Sends a delivery. Returns false, and sends nothing, if the connection to the inbox is congested. */
     bool (*deliver)(void *ctx, slice inbox, const struct stream_message *);
     struct queues_room (*room)(void *ctx);
-    /* Among the servers of the stream's replicas, returns the smallest share that has at least `at_least`
-     * usable bytes. */
-    struct queues_share (*smallest_share)(void *ctx, uint64_t at_least);
+    /* Returns the smallest share among the servers of the stream's replicas. */
+    struct queues_share (*smallest_share)(void *ctx);
     /* Returns whether all servers of the JetStream domain know queues. */
     bool (*is_supported)(void *ctx);
     /* Returns the name of a running server that has announced no support, valid in this turn; or an empty
@@ -63,6 +54,8 @@ struct queues_sink {
     /* Counts one message that a queue has dropped. */
     void (*dropped)(void *ctx);
     void (*warn)(void *ctx, const char *line);
+    /* Returns whether a stream of the account captures the subject, or any topic if that is empty. */
+    bool (*captures)(void *ctx, slice subject);
 };
 
 /* Creates the engine and registers it as the retention hook (struct stream_holder) of a stream that is not
@@ -88,5 +81,8 @@ bool queues_report_filters(const struct queues *);
 int64_t queues_turn(struct queues *, bool leads, struct queue_limits, int64_t now);
 /* Returns false if the stream must refuse messages, to leave the rest of the store to session records. */
 bool queues_admit(const struct queues *);
+/* Returns true if the stream holds more than is left of the store, and will make it refuse publishers. It
+ * then appends the names and sizes of the largest queues. */
+bool queues_name_hoarders(const struct queues *, struct codec_out *);
 
 #endif

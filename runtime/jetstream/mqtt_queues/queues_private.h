@@ -182,6 +182,7 @@ struct queues_term {
     struct filter_index *filters;
     /* The numbers of session queues and of group queues, without deleted ones. */
     size_t count, groups;
+    size_t pins;      /* the filters that are pins (wire.h) */
     uint64_t dropped; /* The messages that the existing queues have dropped. */
     uint64_t loaded;  /* the entries up to this sequence have been read */
     uint64_t indexed; /* the messages up to this sequence have been given to their queues */
@@ -221,9 +222,6 @@ struct queues_term {
         uint64_t allowance; /* the bytes that the stream may have */
         /* The stream's size when it was last within the allowance, or when the term began. */
         uint64_t claim;
-        /* The storage limit and usage at the time when `claim` was recorded. */
-        struct queues_room claimed_in;
-        bool has_claim;
         /* The time before which the allowance is not lowered, because freed space is reported late; and the
          * time of the next check for a full store. */
         int64_t measure_at, next_at;
@@ -314,6 +312,8 @@ bool queue_filter_holds(const struct queue_filter *, uint64_t seq, slice subject
 bool queue_delivers(struct queues *, const struct queue *, uint64_t seq, slice subject);
 /* Returns whether a paused filter of the queue holds the message. */
 bool queue_withholds(struct queues *, const struct queue *, uint64_t seq, slice subject);
+/* Returns whether a queue has pinned the message. */
+bool queues_have_pinned(struct queues *, uint64_t seq);
 /* Returns the queue's filter for this spec, or NULL. */
 struct queue_filter *queue_filter_find(const struct queue *, const struct queue_filter_spec *);
 /* Raises the positions of the filters that are not paused to just before the queue's oldest message, and

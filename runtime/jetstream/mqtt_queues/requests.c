@@ -4,10 +4,11 @@
 #include "base/hash.h"
 #include "codec/bytes.h"
 #include "codec/sink.h"
+#include <midge/subject.h>
 
 #define LINK_TIMEOUT (20 * QUEUES_TICK)
 
-enum { LINKS_MAX = 65536, REPLIES_MAX = 65536, BAD_REQUEST = 10003 };
+enum { LINKS_MAX = 65536, REPLIES_MAX = 65536 };
 
 /* ---- replies ---- */
 
@@ -277,7 +278,7 @@ static void on_open(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
     if (m->data.len == 0 || !queue_spec_read(m->data, &spec)) {
-        refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+        refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
         return;
     }
     const struct queue *q = queue_find(t, spec.name);
@@ -322,7 +323,7 @@ static void on_delete(struct queues *t, const struct stream_message *m)
     uint64_t fence = reader_left(&r) > 0 ? take_uv(&r) : UINT64_MAX;
     struct queue *q = queue_name_is_valid(name) && !r.bad ? queue_slot(t, name) : NULL;
     if (q == NULL) {
-        refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+        refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
     } else if (!q->deleted && fence < q->fence) {
         refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
     } else {
@@ -364,11 +365,13 @@ static void on_ping(struct queues *t, const struct stream_message *m)
     const struct queue_link *l = queue_inbox_is_valid(m->data) ? touch_link(t, m->data) : NULL;
     struct byte_buf b = {0};
     if (l == NULL) {
-        refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+        refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
         return;
     }
     put_number(&b, "{\"link\":", l->id);
     put_number(&b, ",\"store\":", t->store);
+    if (t->sink.captures(t->sink.ctx, SLICE_EMPTY))
+        buf_slice(&b, SLICE_LIT(",\"captors\":true"));
     if (t->term.incomplete)
         put_number(&b, ",\"incomplete\":true,\"seq\":", stream_last_proposed(t->stream));
     reply_now(t, m->reply, &b);
@@ -382,7 +385,7 @@ static void on_restore_complete(struct queues *t, const struct stream_message *m
     uint64_t id = take_uv(&r);
     const struct queue_link *l = r.bad ? NULL : table_get(&t->term.links, slice_make(r.p, reader_left(&r)));
     if (l == NULL || l->id != id) {
-        refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+        refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
         return;
     }
     t->term.incomplete = false;
@@ -395,13 +398,26 @@ static void on_flush(struct queues *t, const struct stream_message *m)
                 &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
+static void on_uncaptured(struct queues *t, const struct stream_message *m)
+{
+    if (!codec_subject_is_literal(m->data) || !t->sink.captures(t->sink.ctx, m->data))
+        send_reply(t, &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
+}
+
 bool queues_request(struct queues *t, const struct stream_message *m, int64_t now)
 {
     static const struct {
         const char *name;
         void (*serve)(struct queues *, const struct stream_message *);
-    } verbs[] = {{"ack", on_ack},   {"open", on_open}, {"delete", on_delete},          {"flush", on_flush},
-                 {"ping", on_ping}, {"info", on_info}, {"whole", on_restore_complete}, {"sweep", on_sweep}};
+    } verbs[] = {{"ack", on_ack},
+                 {"open", on_open},
+                 {"delete", on_delete},
+                 {"flush", on_flush},
+                 {"ping", on_ping},
+                 {"info", on_info},
+                 {"whole", on_restore_complete},
+                 {"sweep", on_sweep},
+                 {"uncaptured", on_uncaptured}};
     if (t->state != QUEUES_SERVING)
         return false;
     t->now = now;
@@ -411,6 +427,6 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
             return true;
         }
     }
-    refuse(t, m->reply, BAD_REQUEST, "bad request", 0);
+    refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
     return true;
 }

@@ -11,9 +11,11 @@
  *   delete  name [uv fence]    success
  *   sweep   name, uv fence     as delete, but a queue with a connected session stays
  *   info    name               num_pending, bytes, dropped
- *   ping    inbox              link, store; incomplete and seq, the stream's end, if queues may be missing
+ *   ping    inbox              link, store; incomplete and seq, the stream's end, if queues may be missing;
+ *                              captors, if the account has streams that may capture topics
  *   whole   uv link, inbox     success; reports that every record has its queue again (mqtt/restore.c)
  *   flush   nothing            success, after the messages that were published before it have been sent
+ *   uncaptured  subject        success, but no reply at all if a stream captures the subject and replies
  *
  * Errors have the form of the JetStream API. A delivery goes to the inbox like that of a push consumer, with
  * the reply subject $JS.ACK.<stream>.<name>.<ticket>.<sequence>.<number>.0.<the queue's newest sequence>.
@@ -31,7 +33,11 @@
 #define QUEUES_INBOX   "$MQTT.sub."    /* A token follows this prefix. */
 #define QUEUES_TOPICS  "$MQTT.msgs."   /* The subject of a topic follows this prefix. */
 #define QUEUES_ENTRIES "$MQTT.queue."  /* A queue's name follows this prefix. */
-#define QUEUES_GROUPS  "$MQTT_share_"  /* The prefix of the name of a shared subscription's consumer. */
+/* A *pin* is a filter whose subject is this prefix and a sequence, which no topic has. It keeps that message
+ * in the stream, but the queue neither counts nor sends it. Release 0.6.0 stores a pin, and keeps nothing for
+ * it. */
+#define QUEUES_PIN    "$MQTT."
+#define QUEUES_GROUPS "$MQTT_share_" /* The prefix of the name of a shared subscription's consumer. */
 
 enum {
     QUEUE_RULES_MAX = 65536, /* bytes */
@@ -40,6 +46,7 @@ enum {
     QUEUE_LABEL_MAX = 200, /* bytes of the client id that the log shows */
     QUEUE_INBOX_MAX = 64,
     QUEUE_ORDER_TEXT = 33,
+    QUEUE_BAD_REQUEST = 10003,
     QUEUE_UNAVAILABLE = 10008, /* error: the request may succeed later */
     QUEUE_MISSING = 10014,     /* error: there is no such queue */
     QUEUE_FENCED = 10071,      /* error: the queue has seen a higher fence, which is `seq` of the reply */

@@ -58,9 +58,11 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
     }
 }
 
-bool js_view_cluster_captures(const struct js_node *n, slice account, slice subject)
+uint32_t js_view_find_captor(const struct js_node *n, slice account, slice subject, bool *is_certain)
 {
-    return n->options.clustering.on && meta_captures(n->meta, account, subject);
+    const uint32_t captor = meta_find_captor(n->meta, account, subject, is_certain);
+    *is_certain &= !n->options.clustering.on || atomic_load(&n->member.is_led);
+    return captor;
 }
 
 size_t js_view_queued_requests(struct js_node *n)

@@ -463,8 +463,10 @@ static void report_removed(struct stream *s, int64_t now)
 void registry_report_purge(struct stream *s, struct purge_report report, int64_t now)
 {
     const struct consumer_registry *m = &s->consumer_registry;
-    if (m->holder != NULL)
+    if (m->holder != NULL) {
         m->holder->removed(m->holder, 0, SLICE_EMPTY);
+        m->holder->removal_mark = UINT64_MAX; /* A purge that has succeeded so far sets its own. */
+    }
     if (m->gone.len > 0 || m->many_gone)
         report.list = NULL;
     stream_report_removals(s, now);

@@ -24,6 +24,21 @@ bool stream_is_releasing(const struct stream *s)
            s->policy.uninformed;
 }
 
+bool stream_removal_may_fail(const struct stream *s)
+{
+    struct store_progress p;
+    if (is_replicated(s)) /* The log repeats a removal that has been applied. */
+        return false;
+    if (s->purges != NULL || s->removal != NULL)
+        return true;
+    if (s->consumer_registry.holder->removal_mark == 0)
+        return false;
+    store_progress(s->store, &p);
+    if (p.durable >= s->consumer_registry.holder->removal_mark || (s->waiting.len == 0 && !s->rewound))
+        s->consumer_registry.holder->removal_mark = 0;
+    return s->consumer_registry.holder->removal_mark != 0;
+}
+
 bool stream_store_own(struct stream *s, slice subject, slice data, int64_t now)
 {
     const struct stream_entry e = {.kind = STREAM_STORE,

@@ -20,6 +20,8 @@ struct stream_holder {
     void (*interrupted)(struct stream_holder *);
     /* Adds members to the `state` of the stream's info. */
     void (*write_state)(struct stream_holder *, struct codec_json_writer *);
+    uint64_t
+        removal_mark; /* The stream keeps here the store's count of changes after the last purge or delete. */
 };
 
 /* Sets the holder, which the stream borrows, before stream_open. NULL removes it. */
@@ -41,6 +43,8 @@ bool stream_leads(const struct stream *);
 void stream_check_interest_from(struct stream *, uint64_t seq);
 /* Returns whether retention still has removals to carry out or to propose. */
 bool stream_is_releasing(const struct stream *);
+/* Returns whether a purge or delete is not durable yet, so that a failure of the disk would undo it. */
+bool stream_removal_may_fail(const struct stream *);
 /* Stores or proposes a message of the holder, whatever the quotas say. Returns false if that failed. */
 bool stream_store_own(struct stream *, slice subject, slice data, int64_t now);
 /* Removes a message, or proposes that. Returns false if that failed. */

@@ -1,4 +1,5 @@
 /* Sends replies in order, each after the changes that it reports are durable. */
+#include "jetstream/stream/holder.h"
 #include "jetstream/stream/stream_private.h"
 #include "jetstream/stream/service.h"
 #include "store/sync_mode.h"
@@ -116,7 +117,8 @@ void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint
 {
     uint8_t text[STREAM_FAILURE_MAX];
     struct codec_out out = codec_out_on(text, sizeof(text));
-    if (slice_starts(reply, SLICE_LIT("$MQTT.JSA.")) && !slice_starts(s->config.name, SLICE_LIT("$MQTT_")))
+    if (slice_starts(reply, SLICE_LIT("$MQTT.JSA.")) && !slice_starts(s->config.name, SLICE_LIT("$MQTT_")) &&
+        f->error != JS_ERR_STREAM_DUPLICATE_MESSAGE_CONFLICT)
         s->mqtt_refusals++;
     if (f->error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED ||
         (f->error == JS_ERR_STREAM_STORE_FAILED && strcmp(f->text, store_rc_text(STORE_MAX_BYTES)) == 0))
@@ -190,6 +192,8 @@ void stream_when_durable(struct stream *s, stream_done_fn done, void *ctx, uint6
     struct reply_item it = {
         .kind = REPLY_CALLBACK, .mark = reply_mark(s), .done = done, .ctx = ctx, .count = count};
     struct reply_item first;
+    if (s->consumer_registry.holder != NULL)
+        s->consumer_registry.holder->removal_mark = it.mark;
     if (!reply_queue_first(&s->waiting, &first) && is_due(s, &it)) {
         done(ctx, NULL, count);
     } else if (!reply_queue_put(&s->waiting, &it)) {

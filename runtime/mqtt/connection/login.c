@@ -195,6 +195,25 @@ static void retry_login(struct mqtt_session *s, mqtt_step *from)
     mqtt_session_after(s, NS_PER_SECOND / 100 * (LOGIN_TRIES - s->tries), from);
 }
 
+/* A former record that stays would bring the session back after it has ended. */
+static void on_former_record_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    char why[MQTT_ERROR_MAX];
+    (void)ctx;
+    if (answer->has_error && answer->outcome != MQTT_ABSENT)
+        client_log(s->client, LOG_WRN, "Unable to delete the session's record of an earlier domain: %s",
+                   mqtt_error_text(&answer->error, why));
+}
+
+static void delete_former_record(struct mqtt_session *s)
+{
+    char body[MQTT_NAME];
+    const struct mqtt_request q = {.kind = "MD",
+                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_sess"),
+                                   .body = mqtt_delete_body(s->former_seq, body)};
+    mqtt_session_request(s, &q, on_former_record_deleted, NULL);
+}
+
 static void convert(struct mqtt_session *s)
 {
     if (!s->bound) { /* Another server has saved the record first. */
@@ -203,6 +222,8 @@ static void convert(struct mqtt_session *s)
         retry_login(s, load_record);
         return;
     }
+    if (s->former_seq != 0)
+        delete_former_record(s);
     mqtt_reaper_note_record(s->account->reaper, slice_str(s->hash), false);
     mqtt_will_settle(s);
     mqtt_session_convert(s, check_consumers);
@@ -306,9 +327,39 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     }
 }
 
+static void on_former_record(struct mqtt_session *s, void *is_last, struct mqtt_js_response *answer);
+
+/* Requests the session's record under no domain, or with `is_last` under any. */
+static void load_former_record(struct mqtt_session *s, bool is_last)
+{
+    char room[MQTT_RECORD_GET];
+    const struct mqtt_request q = mqtt_former_record_get(s->hash, is_last, room);
+    mqtt_session_request(s, &q, on_former_record, is_last ? s : NULL);
+}
+
+static void on_former_record(struct mqtt_session *s, void *is_last, struct mqtt_js_response *answer)
+{
+    if (answer->outcome == MQTT_ABSENT && is_last == NULL && !s->closed) {
+        load_former_record(s, true);
+        return;
+    }
+    on_record(s, NULL, answer);
+    s->former_seq = s->seq;
+    s->seq = 0;
+}
+
+static void on_own_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    if (answer->outcome == MQTT_ABSENT && s->account->may_have_other_names && !s->closed)
+        load_former_record(s, s->account->token[0] == '\0');
+    else
+        on_record(s, ctx, answer);
+}
+
 static void load_record(struct mqtt_session *s)
 {
-    mqtt_session_load(s, on_record, NULL);
+    s->former_seq = 0;
+    mqtt_session_load(s, on_own_record, NULL);
     mqtt_session_then(s, resume_or_discard_session);
 }
 

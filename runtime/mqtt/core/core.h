@@ -34,6 +34,7 @@ enum {
     /* Bytes of a buffer for the subject of a session's record, and for a request that has it in JSON. */
     MQTT_RECORD_SUBJECT = MQTT_DOMAIN_MAX + 3 * MQTT_NAME,
     MQTT_RECORD_GET = 6 * MQTT_RECORD_SUBJECT,
+    MQTT_REPLY_MAX = 3 * MQTT_NAME + MQTT_TOKEN, /* bytes of a request's reply subject */
     MQTT_ACK_WINDOW = 1024,    /* pending acknowledgements beyond which the server stops reading */
     MQTT_REFERENCE_MAX = 1024, /* bytes of a server reference */
 };
@@ -136,11 +137,11 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
  * calling back, on allocation failure or after the loop has stopped. */
 bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
                        mqtt_reply_fn *answer, void *ctx);
-/* [loop] Like mqtt_send_request, for a message that the caller itself sends, without retries. Returns the
- * reply subject to use, which is valid until the callback, or an empty slice on failure. With `is_public`,
- * only a PubAck counts as a reply. */
-slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, bool is_public, mqtt_reply_fn *fn,
-                        void *ctx);
+/* [loop] Like mqtt_send_request, for a message that the caller itself sends, without admission or retries.
+ * `q` has no message. Returns the reply subject to use, which lies in `room`, or an empty slice on failure.
+ */
+slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
+                        mqtt_reply_fn *fn, void *ctx, char room[MQTT_REPLY_MAX]);
 /* [its loop] Ends a request without its callback. Does nothing if *handle is NULL. */
 void mqtt_cancel(struct mqtt_pending_request **handle);
 /* Returns when the request's lane last made progress, if it still waits for admission; otherwise 0. */
@@ -212,7 +213,8 @@ struct mqtt_js_response {
     uint64_t ticket, link, store, newest; /* of a queue: jetstream/mqtt_queues/wire.h */
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
-    bool did_create, success;
+    bool did_create, success, duplicate;
+    bool captors;    /* In the reply to a ping: streams may capture topics. */
     bool incomplete; /* In the reply to a ping: some queues may be missing. */
     slice domain;
     struct mqtt_js_config {
@@ -283,6 +285,7 @@ struct mqtt_link {
     _Atomic uint32_t store;
     _Atomic uint64_t restored; /* The value of `id` for which all lost queues have been restored, or 0. */
     atomic_bool restoring;
+    atomic_bool has_captors; /* The leader has reported streams that may capture topics. */
     char inbox[MQTT_NAME];
 };
 
@@ -342,6 +345,8 @@ struct mqtt_account {
     atomic_uint reaping; /* sessions that the reaper has open */
     atomic_bool had_records,
         had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
+    /* $MQTT_sess was created without a domain, and may have records from before a change of the domain. */
+    atomic_bool may_have_other_names;
     char domain[MQTT_DOMAIN_MAX + 1]; /* the JetStream domain of requests; "": the local one */
     bool has_domain;                  /* a domain is configured, perhaps as "" */
     /* The domain's part of the subjects of session records: "" or "<domain>." */
@@ -394,7 +399,7 @@ struct mqtt_host {
     struct mqtt_settings settings; /* under the lock */
     atomic_uint max_ack_pending;   /* copies of the settings that are read without the lock */
     _Atomic int64_t api_timeout, session_expiry, ack_wait;
-    bool uses_consumers;
+    bool uses_consumers, converts_consumers;
     struct mqtt_account *accounts;
     struct mqtt_request_table calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */
     int64_t start;                                  /* the server's start time, in ns of Unix time */
@@ -524,6 +529,12 @@ struct mqtt {
     struct {
         struct mqtt_ack *first, *last;
     } releases;
+    /* The messages that wait for a capturing stream (publish/capture.c). */
+    struct mqtt_captures {
+        struct mqtt_capture_lane *lanes;
+        uint64_t publisher, count; /* a random ID, or 0 before the first message; the messages so far */
+        size_t bytes;
+    } captures;
     uint32_t ack_count;
     bool greeted; /* CONNACK has been sent */
     bool clean;   /* Clean Start: an existing session is discarded */

@@ -391,13 +391,16 @@ static bool add_part(struct mqtt_pending_request *call, const struct came *k)
     return call->parts.len == k->total;
 }
 
-/* Returns true for a reply that is no PubAck. Any subscriber of a message on a public subject may reply to
- * it. */
+/* Returns true for a reply that is no PubAck. Any subscriber of a message on one of the confirmed_subjects
+ * may reply to it. So may a subscriber of a captured message on a Go server or an earlier release. */
 static bool is_from_other_subscriber(const struct mqtt_pending_request *call, const struct came *k)
 {
     slice data = slice_make(k->data, k->len);
-    return is_kind(call, "CP") && !slice_starts(data, SLICE_LIT("{\"stream\":")) &&
-           !slice_starts(data, SLICE_LIT("{\"error\":{\"code\":"));
+    if (call->kind[0] != 'C' || slice_starts(data, SLICE_LIT("{\"stream\":")) ||
+        slice_starts(data, SLICE_LIT("{\"error\":{\"code\":")))
+        return false;
+    return is_kind(call, "CP") ||
+           (call->kind[1] <= '9' && data.len > 0 && !slice_eq_str(data, "{\"success\":true}"));
 }
 
 static void handle_reply(struct mqtt_pending_request *call, const struct came *k)
@@ -687,7 +690,7 @@ bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct 
 {
     struct mqtt_request_table *list = &a->host->calls[l->index];
     struct mqtt_pending_request *again = q->handle != NULL ? *q->handle : NULL;
-    char room[3 * MQTT_NAME + MQTT_TOKEN];
+    char room[MQTT_REPLY_MAX];
     struct codec_out on_stack = codec_out_on(room, sizeof room), hdr = {.grow = delivery_text_grow};
     if (list->stopped)
         return false;
@@ -726,29 +729,23 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
     return !list->stopped && new_pending_request(&wanted, &(struct message){.subject = SLICE_EMPTY}) != NULL;
 }
 
-/* The server does not repeat a message that a stream without a leader has missed. This short timeout lets the
- * client repeat it soon. */
-#define PUBLIC_TIMEOUT (5 * NS_PER_SECOND)
-
-slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, bool is_public, mqtt_reply_fn *fn,
-                        void *ctx)
+slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
+                        mqtt_reply_fn *fn, void *ctx, char room[MQTT_REPLY_MAX])
 {
-    int64_t timeout = a->host->api_timeout;
-    if (is_public && timeout > PUBLIC_TIMEOUT)
-        timeout = PUBLIC_TIMEOUT;
     struct mqtt_request_table *list = &a->host->calls[l->index];
-    const struct mqtt_pending_request wanted = {.id = ++list->last_id,
+    const struct mqtt_pending_request *again = q->handle != NULL ? *q->handle : NULL;
+    const struct mqtt_pending_request wanted = {.id = again != NULL ? again->id : ++list->last_id,
                                                 .loop = l,
                                                 .account = a,
                                                 .answer = fn,
                                                 .ctx = ctx,
-                                                .kind = {'C', is_public ? 'P' : 'A'},
-                                                .retry_timeout = timeout,
+                                                .handle = q->handle,
+                                                .kind = {q->kind[0], q->kind[1]},
+                                                .retry_timeout = q->timeout,
                                                 .traits = PIPELINED};
-    char room[MQTT_NAME];
-    struct codec_out out = codec_out_on(room, sizeof room);
-    const struct message m = {.reply = reply_subject(a->host, &(struct mqtt_request){.kind = wanted.kind},
-                                                     l->index, wanted.id, &out)};
-    const struct mqtt_pending_request *call = list->stopped ? NULL : new_pending_request(&wanted, &m);
-    return call != NULL ? call->reply : SLICE_EMPTY;
+    struct codec_out out = codec_out_on(room, MQTT_REPLY_MAX);
+    if (list->stopped ||
+        (again == NULL && new_pending_request(&wanted, &(struct message){.subject = SLICE_EMPTY}) == NULL))
+        return SLICE_EMPTY;
+    return reply_subject(a->host, q, l->index, wanted.id, &out);
 }

@@ -70,6 +70,8 @@ static const struct codec_json_field answer_fields[] = {
     ROW(struct mqtt_js_response, seq, "seq", CODEC_JSON_T_UINT),
     ROW(struct mqtt_js_response, num_pending, "num_pending", CODEC_JSON_T_UINT),
     ROW(struct mqtt_js_response, did_create, "did_create", CODEC_JSON_T_BOOL),
+    ROW(struct mqtt_js_response, duplicate, "duplicate", CODEC_JSON_T_BOOL),
+    ROW(struct mqtt_js_response, captors, "captors", CODEC_JSON_T_BOOL),
     ROW(struct mqtt_js_response, incomplete, "incomplete", CODEC_JSON_T_BOOL),
     ROW(struct mqtt_js_response, success, "success", CODEC_JSON_T_BOOL),
     ROW(struct mqtt_js_response, domain, "domain", CODEC_JSON_T_STRING),

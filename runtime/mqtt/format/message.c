@@ -45,6 +45,11 @@ uint8_t mqtt_published_qos(slice hdr)
     return value.ptr[0] > '2' ? 2 : (uint8_t)(value.ptr[0] - '0');
 }
 
+uint8_t mqtt_stored_qos(slice hdr)
+{
+    return mqtt_published_qos(hdr) == 2 ? 2 : 1;
+}
+
 struct mqtt_stamp mqtt_stamp_of(slice hdr)
 {
     enum { DOMAIN_HASH = 8 };

@@ -34,6 +34,8 @@ static inline size_t mqtt_message_size(const struct mqtt_message *m)
 
 /* Returns the QoS with which MQTT published a message with these headers; 0 for other publishers. */
 uint8_t mqtt_published_qos(slice hdr);
+/* Returns the QoS of a message in $MQTT_msgs. A NATS client need not give its message the header. */
+uint8_t mqtt_stored_qos(slice hdr);
 
 /* With leaf connections, a retained message has this header: the hash of its publisher's domain, and its
  * time. */

@@ -1,14 +1,11 @@
 /* Distributes an MQTT message: delivers it to live subscribers, stores it for sessions, and updates the
  * retained message. */
 #include "delivery/api_guard.h"
-#include "base/container_of.h"
-#include "delivery/mqtt_copy.h"
 #include "mqtt/retained/retained.h"
 #include "mqtt/format/sparkplug.h"
 #include "mqtt/retained/sync.h"
 #include "mqtt/publish/publish.h"
 
-#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -204,13 +201,12 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
 
 /* ---- live subscribers ---- */
 
-static void deliver_to_subscribers(const struct mqtt_publisher *s, struct message *m)
+void mqtt_deliver_live(struct mqtt_account *a, struct net_loop *l, struct origin *from, struct message *m)
 {
     struct message_sizes sizes;
     message_sizes(m, &sizes);
-    s->from->mqtt_copy = MQTT_COPY_STORED; /* This applies only if the header has a QoS above 0. */
-    delivery_publish(delivery_on(s->account->host->clients->delivery, s->loop), s->from, s->account->account,
-                     m);
+    from->mqtt_copy = MQTT_COPY_STORED; /* This applies only if the header has a QoS above 0. */
+    delivery_publish(delivery_on(a->host->clients->delivery, l), from, a->account, m);
 }
 
 /* Returns whether a response topic may also be the reply subject for NATS subscribers. */
@@ -221,78 +217,30 @@ static bool may_be_reply(const struct mqtt_publisher *s, slice topic)
            !api_guard_reaches_api(d, s->account->account, topic);
 }
 
-/* Returns true if the client stays connected when a capturing stream is full. Only the PUBACK of MQTT 5 can
- * report that. Any other client learns of it by a disconnect, unless ack_when_stream_full is set. */
-static bool stays_connected_when_full(const struct mqtt_ack *a)
-{
-    return (a->type == CODEC_MQTT_PUBACK && mqtt_is_v5(a->client)) ||
-           mqtt_settings_now(mqtt_of(a->client)->account->host).ack_when_stream_full;
-}
-
-/* Handles the reply of a stream that captures the topic. A message that the stream can never accept is
- * acknowledged, because its client would otherwise repeat it for ever. A message within an atomic batch gets
- * an empty reply. */
-static void on_captured(void *ctx, const struct mqtt_reply *reply)
-{
-    struct mqtt_ack *a = ctx;
-    struct mqtt_js_response answer;
-    char why[MQTT_ERROR_MAX];
-    if (!mqtt_parse_response(reply, &answer) && (reply->failed != NULL || reply->data.len > 0)) {
-        log_limited_key(
-            a->client->host->log, LOG_WRN, SLICE_LIT("mqtt capture"),
-            "%s - The stream that captures an MQTT topic has not stored a message: %s (stream '%.*s')",
-            a->client->label, mqtt_error_text(&answer.error, why), LOG_SLICE(answer.stream));
-        bool is_full = answer.outcome == MQTT_FULL;
-        if (answer.outcome == MQTT_TRANSIENT || (is_full && !stays_connected_when_full(a)))
-            mqtt_ack_fail(a, &answer);
-        else if (a->type == CODEC_MQTT_PUBACK)
-            a->reason = is_full ? MQTT_QUOTA : MQTT_UNSPECIFIED;
-    }
-    free(answer.memory);
-    mqtt_ack_settle(a);
-}
-
-struct capture {
-    struct mqtt_capture hook;
-    const struct mqtt_publisher *publisher;
+/* The live copy of a released QoS 2 message. It follows the stored copy, whose ID shows whether an earlier
+ * PUBREL has published it. */
+struct release {
     struct mqtt_ack *ack;
-    bool is_public, failed;
+    struct mqtt_message *live; /* It has the reply subject in place of the payload. */
+    uint64_t id;
 };
 
-static slice expect_ack(struct mqtt_capture *hook)
+static void on_released(void *ctx, const struct mqtt_message *stored, const struct mqtt_js_response *answer)
 {
-    struct capture *c = CONTAINER_OF(hook, struct capture, hook);
-    slice reply =
-        mqtt_expect_reply(c->publisher->account, c->publisher->loop, c->is_public, on_captured, c->ack);
-    if (reply.len > 0)
-        mqtt_ack_wait(c->ack);
-    c->failed |= reply.len == 0;
-    return reply;
-}
-
-static bool is_confirmed(const struct mqtt_account *a, slice subject)
-{
-    const struct mqtt_settings settings = mqtt_settings_now(a->host);
-    bool found = false;
-    for (size_t i = 0; !found && i < settings.confirmed_count; i++)
-        found = codec_subject_matches(settings.confirmed[i], subject);
-    return found || (settings.cluster_captures != NULL &&
-                     settings.cluster_captures(settings.cluster_ctx, a->account->name, subject));
-}
-
-/* Publishes the live copy. `a`, unless it is NULL, waits for the stream that captures it. Only a reply
- * subject in the message itself reaches a stream on another server. */
-static void publish_live(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a)
-{
-    struct capture capture = {
-        {expect_ack}, s, a, .is_public = a != NULL && is_confirmed(s->account, m->subject)};
-    if (capture.is_public)
-        m->reply = expect_ack(&capture.hook);
-    s->from->capture = a != NULL && !capture.is_public ? &capture.hook : NULL;
-    deliver_to_subscribers(s, m);
-    s->from->capture = NULL;
-    if (capture.failed)
-        fail_for_memory(s, a);
+    struct release *r = ctx;
+    struct mqtt_ack *a = r->ack;
+    struct origin closed = {.from = FROM_CLIENT};
+    const struct mqtt_publisher s = {.account = a->session->account,
+                                     .loop = a->session->loop,
+                                     .from = a->dropped ? &closed : &a->client->origin};
+    struct message m = {
+        .subject = r->live->subject, .reply = r->live->payload, .hdr = r->live->hdr, .data = stored->payload};
+    const struct mqtt_live_copy how = {r->id, .is_repeat = answer->duplicate && !a->staged_here};
+    if (answer->outcome == MQTT_DONE && !mqtt_publish_awaited(&s, &m, a, how))
+        mqtt_ack_fail(a, &MQTT_NO_MEMORY);
+    mqtt_message_drop(r->live);
+    free(r);
+    on_stored(a, stored, answer);
 }
 
 /* Retains and publishes a Sparkplug birth message under its certificate subject. */
@@ -308,24 +256,50 @@ static void publish_birth_certificate(const struct mqtt_publisher *s, const stru
     struct message m = {.subject = slice_make(to, len), .data = p->payload};
     retain(s, p, m.subject, a);
     if (p->payload.len > 0)
-        deliver_to_subscribers(s, &m);
+        mqtt_deliver_live(s->account, s->loop, s->from, &m);
     free(to);
 }
 
-static void store(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
-                  struct mqtt_ack *a)
+/* Stores the copy for sessions, and calls `fn` with the outcome. Returns false on allocation failure. */
+static bool store(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
+                  struct mqtt_ack *a, mqtt_written_fn *fn, void *ctx)
 {
     struct codec_out hdr;
     slice block = pub_header(s, p, true, &hdr);
-    if (a == NULL) {
-        start_write(s, to, block, p, NULL);
-    } else if (block.len > 0 && mqtt_write(s->session, mqtt_message_new(to, block, p->payload, 0),
-                                           MQTT_WRITE_ORDERED | MQTT_WRITE_ACKED, on_stored, a)) {
+    bool stores = block.len > 0 && mqtt_write(s->session, mqtt_message_new(to, block, p->payload, 0),
+                                              MQTT_WRITE_ORDERED | MQTT_WRITE_ACKED, fn, ctx);
+    if (stores) {
         mqtt_of(a->client)->stored_at = s->loop->now;
         mqtt_ack_wait(a);
-    } else {
-        fail_for_memory(s, a);
     }
+    free(hdr.ptr);
+    return stores;
+}
+
+static bool release(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
+                    const struct message *live, struct mqtt_ack *a)
+{
+    struct release *r = malloc(sizeof *r);
+    if (r == NULL)
+        return false;
+    *r = (struct release){a, mqtt_message_new(live->subject, live->hdr, live->reply, 0),
+                          hash_bytes(slice_str(p->msg_id), 0) | 1};
+    if (r->live != NULL && store(s, p, to, a, on_released, r))
+        return true;
+    mqtt_message_drop(r->live);
+    free(r);
+    return false;
+}
+
+/* Publishes a will or a message of QoS 0. */
+static void publish_unacknowledged(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
+                                   struct message *live)
+{
+    struct codec_out hdr;
+    mqtt_deliver_live(s->account, s->loop, s->from, live);
+    if (p->qos == 0)
+        return;
+    start_write(s, to, pub_header(s, p, true, &hdr), p, NULL);
     free(hdr.ptr);
 }
 
@@ -355,12 +329,16 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
                         .reply = may_be_reply(s, p.reply) ? p.reply : SLICE_EMPTY,
                         .hdr = pub_header(s, &p, false, &hdr),
                         .data = p.payload};
-    if (m.hdr.len == 0)
+    bool ok = m.hdr.len > 0;
+    if (ok && a == NULL)
+        publish_unacknowledged(s, &p, slice_make(to, len), &m);
+    else if (ok && a->type == CODEC_MQTT_PUBCOMP)
+        ok = release(s, &p, slice_make(to, len), &m, a);
+    else if (ok)
+        ok = mqtt_publish_awaited(s, &m, a, (struct mqtt_live_copy){.id = 0}) &&
+             store(s, &p, slice_make(to, len), a, on_stored, a);
+    if (!ok)
         fail_for_memory(s, a);
-    else
-        publish_live(s, &m, a);
-    if (m.hdr.len > 0 && p.qos > 0)
-        store(s, &p, slice_make(to, len), a);
     free(to);
     free(hdr.ptr);
     if (a != NULL)

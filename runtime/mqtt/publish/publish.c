@@ -10,7 +10,7 @@
 
 #define HDR_SIZE 25 /* Bytes of the header block with "NATS/1.0", Nmqtt-Pub and the empty line. */
 
-enum { CONFLICTS_MAX = 8 };
+enum { CONFLICTS_MAX = 8, CAPTURED_MAX = 4 << 20 /* bytes that may wait for capturing streams */ };
 /* Bytes of the header block that a stream stores, and of midge's own lines in it without their names. */
 enum { STORED_HDR_MAX = 65535, OWN_LINES_MAX = 256 };
 
@@ -21,7 +21,8 @@ enum { STORED_HDR_MAX = 65535, OWN_LINES_MAX = 256 };
 static bool is_ahead_of_store(const struct client *c)
 {
     const struct mqtt *m = mqtt_of(c);
-    return m->ack_count > MQTT_ACK_WINDOW || (m->ack_count > 0 && mqtt_writes_are_many(m->session));
+    return m->ack_count > MQTT_ACK_WINDOW ||
+           (m->ack_count > 0 && (m->captures.bytes > CAPTURED_MAX || mqtt_writes_are_many(m->session)));
 }
 
 static struct mqtt_ack *add_ack(struct client *c, enum codec_mqtt_type type, uint16_t id)

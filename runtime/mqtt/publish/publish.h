@@ -40,6 +40,19 @@ struct mqtt_publisher {
  * writes. */
 void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publication *p, struct mqtt_ack *a);
 
+/* [loop] Passes a live copy to the account's subscribers. */
+void mqtt_deliver_live(struct mqtt_account *a, struct net_loop *l, struct origin *from, struct message *m);
+
+/* capture.c: the live copy of a message that is acknowledged. */
+struct mqtt_live_copy {
+    uint64_t id;    /* The ID by which a stream recognizes the repeats of a client, or 0. */
+    bool is_repeat; /* The subscribers have had the message, so only a stream gets it. */
+};
+/* Publishes the live copy, and lets `a` wait for the stream that captures it. Returns false on allocation
+ * failure, and the caller then fails `a`. */
+bool mqtt_publish_awaited(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
+                          struct mqtt_live_copy how);
+
 /* publish.c: handles a complete PUBLISH packet. */
 void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p);
 /* Counts a message and returns whether the client may publish it. Logs a refusal. */

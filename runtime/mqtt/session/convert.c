@@ -31,7 +31,8 @@ enum mqtt_form mqtt_session_form(const struct mqtt_session *s)
 
 bool mqtt_form_is_wanted(const struct mqtt_account *a, enum mqtt_form form)
 {
-    return form == MQTT_FORM_NONE || form == (mqtt_uses_queues(a) ? MQTT_FORM_QUEUE : MQTT_FORM_CONSUMERS);
+    return form == MQTT_FORM_NONE || (form == MQTT_FORM_CONSUMERS && !a->host->converts_consumers) ||
+           form == (mqtt_uses_queues(a) ? MQTT_FORM_QUEUE : MQTT_FORM_CONSUMERS);
 }
 
 /* Returns whether the session is to stay in this form (a queue, or consumers), so that no conversion is

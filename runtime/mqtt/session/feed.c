@@ -384,7 +384,7 @@ static struct mqtt_entry *new_entry(struct mqtt_feed *f, const struct message *m
         atomic_load_explicit(&q->bytes, memory_order_relaxed) > QUEUE_BYTES_MAX)
         return e;
     subject = slice_starts(subject, prefix) ? slice_from(subject, prefix.len) : SLICE_EMPTY;
-    mqtt_entry_set_message(q, e, mqtt_message_new(subject, m->hdr, m->data, mqtt_published_qos(m->hdr)));
+    mqtt_entry_set_message(q, e, mqtt_message_new(subject, m->hdr, m->data, mqtt_stored_qos(m->hdr)));
     return e;
 }
 

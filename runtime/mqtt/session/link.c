@@ -189,7 +189,7 @@ static enum delivery_verdict on_queue_delivery(struct delivery_service *service,
     memcpy(a->name, ack.consumer.ptr, QUEUE_NAME);
     if (slice_starts(subject, SLICE_LIT(QUEUES_TOPICS))) {
         a->delivery.message = mqtt_message_new(slice_from(subject, sizeof QUEUES_TOPICS - 1), m->hdr, m->data,
-                                               mqtt_published_qos(m->hdr));
+                                               mqtt_stored_qos(m->hdr));
         if (a->delivery.message == NULL) {
             free(a);
             return DELIVERY_NO;

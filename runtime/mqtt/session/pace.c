@@ -98,7 +98,8 @@ static struct mqtt_entry *first_overdue(const struct mqtt_session *s)
 {
     const struct mqtt_entries *list = &s->queue.publishes;
     for (struct mqtt_entry *e = list->first; s->reader != NULL && e != list->unsent; e = e->next) {
-        if (e->source.feed == s->reader && !e->is_gone && mqtt_entry_is_overdue(s, e, queue_ack_wait(s)))
+        if ((e->source.feed == s->reader || mqtt_entry_is_pinned(e)) && !e->is_gone &&
+            mqtt_entry_is_overdue(s, e, queue_ack_wait(s)))
             return e;
     }
     return NULL;

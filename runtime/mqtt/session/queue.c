@@ -639,9 +639,16 @@ void mqtt_queue_pause(struct mqtt_session *s, struct mqtt_filter *f)
     mqtt_session_wake(s);
 }
 
+void mqtt_entry_pin(struct mqtt_session *s, struct mqtt_entry *e)
+{
+    mqtt_reader_stop(s);
+    clear_source(&s->queue, e);
+    s->reading.pinned_at = ++s->changes;
+}
+
 /* Detaches an entry from its feed and filter. An exchange that has begun is still completed after an
- * UNSUBSCRIBE. Only a QoS 1 message of MQTT 3.1.1 can be dropped, because such a client neither keeps state
- * for it nor counts it. */
+ * UNSUBSCRIBE. A consumer cannot keep its message, so the session drops one of QoS 1 for MQTT 3.1.1: such a
+ * client neither keeps state for it nor counts it. */
 static void detach_entry(struct mqtt_session *s, struct mqtt_entry *e)
 {
     bool shared = mqtt_entry_is_shared(e);
@@ -686,9 +693,14 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
         for (struct mqtt_entry *e = parked ? s->queue.parked.first : s->queue.publishes.first, *next;
              e != NULL; e = next) {
             next = e->next;
-            if (e->filter != f || (e->source.feed != NULL && e->source.feed != s->reader))
+            const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* It has overlapped. */
+            if ((e->filter != f && !is_adrift) || (e->source.feed != NULL && e->source.feed != s->reader))
                 continue;
-            if (e->overlaps && !parked) /* The entry also serves other matching filters, so it stays. */
+            const bool is_begun =
+                !parked && s->reader != NULL && !e->retained && (e->sent_at != 0 || e->restored);
+            if (is_begun && e->source.feed != NULL)
+                mqtt_entry_pin(s, e);
+            if (is_begun || (e->overlaps && !parked)) /* Other matching filters still need the entry. */
                 e->filter = NULL;
             else
                 detach_entry(s, e);
@@ -698,7 +710,11 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
 
 void mqtt_queue_lose_stream(struct mqtt_session *s)
 {
-    each_entry_of_feed(&s->queue.publishes, s->reader, mqtt_entry_give_up);
+    for (struct mqtt_entry *e = s->queue.publishes.first, *next; e != NULL; e = next) {
+        next = e->next;
+        if (e->source.feed == s->reader || mqtt_entry_is_pinned(e))
+            mqtt_entry_give_up(s, e);
+    }
 }
 
 void mqtt_queue_close(struct mqtt_session *s)

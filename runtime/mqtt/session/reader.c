@@ -19,6 +19,8 @@
 #define GAP_DELAY      (NS_PER_SECOND / 10)
 
 enum { READ_AHEAD = 64 }; /* Messages that are fetched beyond the client's window. */
+/* The deliveries that an unacknowledged message may keep in the stream before it is pinned. */
+enum { PASSED_MAX = 1024, PASSED_BYTES_MAX = 1 << 20 };
 
 static void send_queue_request(struct mqtt_feed *f, const char *verb, const struct byte_buf *body,
                                mqtt_session_reply_fn *fn)
@@ -57,6 +59,8 @@ static struct queue_credit credit_of(const struct mqtt_session *s)
 /* Returns the sequence up to which all deliveries since the queue was last opened are complete. */
 static uint64_t floor_of(const struct mqtt_session *s)
 {
+    if (s->reading.pinned_at > s->saved && !s->lifecycle.clean)
+        return s->reading.floor;
     uint64_t floor = s->reader->waiting > 0 ? s->reader->cursor : s->reading.last;
     for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
         if (e->source.feed != s->reader)
@@ -92,6 +96,8 @@ static uint64_t first_unsent(const struct mqtt_session *s)
 static void send_ack(struct mqtt_session *s, uint64_t floor, bool leaves)
 {
     struct mqtt_reading *r = &s->reading;
+    if (floor > r->floor)
+        r->received_at_floor = r->received;
     r->floor = floor;
     r->granted = leaves ? r->received : credit_of(s);
     mqtt_link_ack(s->account, s->loop,
@@ -124,6 +130,48 @@ void mqtt_reader_leave(struct mqtt_session *s)
     send_ack(s, is_reading(s) ? floor_of(s) : 0, true);
     s->reading.ticket = 0;
     atomic_fetch_sub(&s->account->link.readers, 1);
+}
+
+/* ---- pins ---- */
+
+static uint32_t count_pins(const struct mqtt_session *s)
+{
+    uint32_t count = 0;
+    for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next)
+        count += mqtt_entry_is_pinned(e);
+    return count;
+}
+
+static void write_pins(struct mqtt_session *s, struct byte_buf *body)
+{
+    char subject[sizeof QUEUES_PIN + 20];
+    s->reading.pins = 0;
+    for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
+        if (!mqtt_entry_is_pinned(e))
+            continue;
+        snprintf(subject, sizeof subject, QUEUES_PIN "%llu", (unsigned long long)e->source.seq);
+        queue_filter_write(body, &(struct queue_filter_spec){.subject = slice_str(subject)});
+        s->reading.pins++;
+    }
+}
+
+void mqtt_reader_review_pins(struct mqtt_session *s)
+{
+    const struct mqtt_reading *r = &s->reading;
+    const uint64_t before = r->pinned_at;
+    const bool is_held_up = r->received.messages - r->received_at_floor.messages > PASSED_MAX ||
+                            r->received.bytes - r->received_at_floor.bytes > PASSED_BYTES_MAX;
+    if ((!is_held_up && r->pins == 0) || !is_reading(s) || s->batch != NULL)
+        return;
+    for (struct mqtt_entry *e = s->queue.publishes.first; is_held_up && e != NULL && e->skipped;
+         e = e->next) {
+        if (e->source.feed == s->reader)
+            mqtt_entry_pin(s, e);
+    }
+    if (r->pinned_at != before && !s->lifecycle.clean)
+        mqtt_session_save(s, true);
+    if (r->pinned_at != before || (r->pins > 0 && count_pins(s) <= r->pins / 2))
+        mqtt_reader_reopen(s);
 }
 
 /* ---- permissions. The queue uses them to count and keep only what the user may read. The session still
@@ -234,7 +282,7 @@ void mqtt_reader_stop(struct mqtt_session *s)
     reader->state = MQTT_FEED_CHECK;
     reader->cursor = 0;
     mqtt_queue_drop_waiting(reader);
-    s->reading.received = (struct queue_credit){.messages = 0};
+    s->reading.received = s->reading.received_at_floor = (struct queue_credit){.messages = 0};
     s->reading.last = s->reading.floor = 0;
 }
 
@@ -373,6 +421,7 @@ void mqtt_reader_write_spec(struct mqtt_session *s, struct queue_spec spec, stru
             queue_filter_write(body, &filter);
         }
     }
+    write_pins(s, body);
 }
 
 static void open_queue(struct mqtt_session *s)

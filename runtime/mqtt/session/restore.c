@@ -281,6 +281,7 @@ bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struc
                          void (*done)(struct mqtt_account *))
 {
     const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")};
+    a->link.has_captors = pong->captors;
     if (a->link.restored == pong->link || atomic_exchange(&a->link.restoring, true))
         return false;
     /* A single server pings as soon as it has opened the account. */

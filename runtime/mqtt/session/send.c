@@ -117,7 +117,7 @@ struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struc
     if (e->retained)
         return mqtt_message_of_retained(e->message->subject, m->hdrs, m->data);
     return mqtt_message_new(slice_from(m->subject, sizeof "$MQTT.msgs." - 1), m->hdrs, m->data,
-                            mqtt_published_qos(m->hdrs));
+                            mqtt_stored_qos(m->hdrs));
 }
 
 void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn)
@@ -316,11 +316,11 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e)
     if (e->retained)
         return !m->replaced;
     if (e->source.feed == s->reader)
-        return m->qos > 0 && choose_filter(s, e);
+        return choose_filter(s, e);
     if ((e->filter->options & MQTT_NO_LOCAL) &&
         codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) && slice_eq_str(publisher, s->hash))
         return false;
-    return m->qos > 0 && !(mqtt_starts_with_wildcard(e->filter->subject) && m->subject.ptr[0] == '$');
+    return !(mqtt_starts_with_wildcard(e->filter->subject) && m->subject.ptr[0] == '$');
 }
 
 /* Returns true if stored messages must be sent before the retained ones. The backlog of a filter that is
@@ -404,6 +404,7 @@ void mqtt_queue_pump(struct mqtt_session *s)
         wake_at(s, live_due);
     mqtt_order_update(s);
     mqtt_reader_acknowledge(s);
+    mqtt_reader_review_pins(s);
     mqtt_plan_resend(s);
     if (!s->lifecycle.clean && q->must_save > (s->saving ? s->saving_changes : s->saved))
         mqtt_session_save(s, true);

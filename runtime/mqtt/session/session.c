@@ -251,6 +251,13 @@ struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *ha
                                  .body = mqtt_last_msg_body(mqtt_record_subject(a, hash, subject), &body)};
 }
 
+struct mqtt_request mqtt_former_record_get(const char *hash, bool has_domain, char room[MQTT_RECORD_GET])
+{
+    snprintf(room, MQTT_RECORD_GET, "{\"last_by_subj\":\"$MQTT.sess.%s%s\"}", has_domain ? "*." : "", hash);
+    return (struct mqtt_request){
+        .kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"), .body = slice_str(room)};
+}
+
 void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn, void *ctx)
 {
     char room[MQTT_RECORD_GET];

@@ -273,8 +273,12 @@ struct mqtt_reading {
      * session may use `fence` in place of its record's sequence. */
     uint64_t refused_at, fence;
     uint64_t passed; /* the highest position of a filter when the reader last stopped */
-    uint64_t rules;  /* the hash of the user's read rules at the last `open` */
-    bool outdated;   /* the filters have changed since the request was sent */
+    /* What had been received when the floor last rose. */
+    struct queue_credit received_at_floor;
+    uint64_t pinned_at; /* The floor does not rise until this change, the last new pin, is saved. */
+    uint32_t pins;      /* in the last `open` */
+    uint64_t rules;     /* the hash of the user's read rules at the last `open` */
+    bool outdated;      /* the filters have changed since the request was sent */
 };
 
 /* A message that the session's queue has delivered, or a probe (`seq` is 0) that requests an ack.
@@ -307,6 +311,9 @@ void mqtt_reader_write_spec(struct mqtt_session *s, struct queue_spec spec, stru
 void mqtt_reader_on_delivery(struct mqtt_session *s, const struct mqtt_delivery *d);
 /* Reports progress and new credit to the queue, if either has changed enough. */
 void mqtt_reader_acknowledge(struct mqtt_session *s);
+/* Pins the messages that the client has skipped for long, so that the queue can release the later ones. Frees
+ * the pins that are no longer needed. */
+void mqtt_reader_review_pins(struct mqtt_session *s);
 /* Reports that the session is offline. */
 void mqtt_reader_leave(struct mqtt_session *s);
 /* Removes the filters that a SUBSCRIBE has lowered to QoS 0 from the queue of a session whose connection is
@@ -507,7 +514,7 @@ enum mqtt_write_flags {
     MQTT_WRITE_ACKED = 8,
 };
 
-/* `m` is the message that was written. Of a successful response only `seq` is set. */
+/* `m` is the message that was written. Of a successful response only `seq` and `duplicate` are set. */
 typedef void mqtt_written_fn(void *ctx, const struct mqtt_message *m, const struct mqtt_js_response *answer);
 /* Stores a message whose subject has the stream's prefix, and takes the reference. The callbacks of a session
  * run once each, in the order of the writes, and never before this returns. Returns false, without a
@@ -595,6 +602,7 @@ struct mqtt_session {
     bool saving, save_again, save_required;
     struct mqtt_lifecycle lifecycle;
     uint64_t seq;        /* The record's sequence in $MQTT_sess, or 0 if there is no record. */
+    uint64_t former_seq; /* that of a record under an earlier domain, which the login replaces; or 0 */
     int64_t owned_at;    /* a time at which no other server had taken the session; monotonic */
     int64_t saved_at;    /* when the record was last saved; monotonic */
     uint64_t remote_seq; /* The sequence of the newest record that another server is known to have written. */
@@ -652,6 +660,8 @@ bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64
 /* Returns the request for the record with this hash. Its body is in `room`. */
 struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
                                     char room[MQTT_RECORD_GET]);
+/* Likewise, for a record from before a change of the domain: under any domain, or under none. */
+struct mqtt_request mqtt_former_record_get(const char *hash, bool has_domain, char room[MQTT_RECORD_GET]);
 /* Checks the response to mqtt_record_get for a bound session. Returns MQTT_DONE if no other server has
  * written or deleted the record, MQTT_CONFLICT if one has, and MQTT_TRANSIENT if the response does not show
  * either. */
@@ -701,7 +711,8 @@ void mqtt_session_convert(struct mqtt_session *s, mqtt_step *next);
 /* Returns whether the session's stored messages are kept by a queue, by consumers, by both, or by neither. */
 enum mqtt_form mqtt_session_form(const struct mqtt_session *s);
 /* Returns whether a session in this form needs no conversion, given whether the account uses queues or
- * consumers. */
+ * consumers. Consumers stay unless the configuration asks for queues, so that a Go server can take them back.
+ */
 bool mqtt_form_is_wanted(const struct mqtt_account *a, enum mqtt_form form);
 
 /* Returns how long the session lasts without a connection, in ns; 0: for ever, unless it is clean. */

@@ -41,7 +41,7 @@ struct write {
      * repeats. */
     uint32_t number;
     unsigned flags;
-    bool was_sent, has_ended, was_refused;
+    bool was_sent, has_ended, was_refused, is_duplicate;
 };
 
 struct mqtt_writer {
@@ -179,7 +179,8 @@ static void advance(struct mqtt_writer *w)
     for (const struct write *x; (x = w->first) != NULL;) {
         if (x->has_ended)
             end_first_write(w, &(struct mqtt_js_response){.outcome = x->seq > 0 ? MQTT_DONE : MQTT_CONFLICT,
-                                                          .seq = x->seq});
+                                                          .seq = x->seq,
+                                                          .duplicate = x->is_duplicate});
         else if (x->call != NULL || resume(w))
             return;
         else
@@ -276,6 +277,7 @@ static void on_reply(void *ctx, const struct mqtt_reply *r)
     bool ok = mqtt_parse_response(r, &answer) && mqtt_response_has(&answer, answer.seq > 0);
     bool was_early = !ok && slice_eq_str(answer.error.description, QUEUE_OUT_OF_ORDER);
     x->seq = ok ? answer.seq : 0;
+    x->is_duplicate = answer.duplicate;
     x->has_ended = ok || answer.outcome == MQTT_CONFLICT;
     x->was_refused |= !ok && !was_early && r->failed == NULL;
     w->stalled |= !x->has_ended;

@@ -165,6 +165,7 @@ static void adopt_token(struct mqtt_account *a, slice json)
         return;
     slice subject = info.config.subjects.items[0], rest = slice_from(subject, strlen(specs[0].subjects)),
           domain;
+    a->may_have_other_names = slice_eq_str(subject, "$MQTT.sess.>");
     if (!slice_starts(subject, slice_str(specs[0].subjects)) || !codec_subject_token(&rest, &domain) ||
         !slice_eq_str(rest, ">") || codec_subject_has_wildcard(domain))
         return;
@@ -246,14 +247,37 @@ static void on_pong(void *ctx, const struct mqtt_reply *r)
 }
 
 /* Restores lost queues before the account is ready, so that they miss no message of the waiting logins.
- * mqtt_link_tick retries after a failure. */
+ * mqtt_link_tick retries after a failure. The ping also shows whether streams capture topics. */
 static void restore_queues(struct mqtt_account *a)
 {
     char subject[MQTT_NAME];
     const struct mqtt_request ping = mqtt_link_ping(a, subject);
-    if (!a->had_records || !mqtt_link_is_known(a) ||
+    if ((!a->had_records && a->host->alone) || !mqtt_link_is_known(a) ||
         !mqtt_send_request(a, a->building.loop, &ping, on_pong, a))
         load_retained(a);
+}
+
+static void on_record_of_domain(void *ctx, const struct mqtt_reply *r)
+{
+    struct mqtt_account *a = ctx;
+    struct mqtt_js_response answer;
+    mqtt_parse_response(r, &answer);
+    a->may_have_other_names = answer.outcome != MQTT_ABSENT;
+    free(answer.memory);
+    restore_queues(a);
+}
+
+/* Most servers have never had a domain, and their logins are spared the search for a record under one. */
+static void look_for_other_names(struct mqtt_account *a)
+{
+    const struct mqtt_request q = {.kind = "ML",
+                                   .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT,
+                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
+                                   .body = SLICE_LIT("{\"last_by_subj\":\"$MQTT.sess.*.*\"}")};
+    a->may_have_other_names = a->may_have_other_names && a->had_records;
+    if (!a->may_have_other_names || a->token[0] != '\0' ||
+        !mqtt_send_request(a, a->building.loop, &q, on_record_of_domain, a))
+        restore_queues(a);
 }
 
 static void request_next_stream(struct mqtt_account *a)
@@ -261,7 +285,7 @@ static void request_next_stream(struct mqtt_account *a)
     const struct mqtt_building *b = &a->building;
     char subject[2 * MQTT_NAME], body[MQTT_RECORD_GET + 512];
     if (b->at == SPECS) {
-        restore_queues(a);
+        look_for_other_names(a);
         return;
     }
     const struct stream_spec *s = &specs[b->at];

@@ -17,6 +17,7 @@ struct sweep {
     uint64_t seq;        /* The sequence of the current queue entry. */
     uint64_t reads_left; /* Bounds the sweep, because entries may be rewritten faster than they are read. */
     char hash[MQTT_HASH + 1];
+    unsigned former_lookups; /* for the record of that hash under earlier domains */
 };
 
 static void on_reply(void *ctx, const struct mqtt_reply *reply)
@@ -52,10 +53,13 @@ static bool next_entry(struct sweep *s, const struct mqtt_js_response *answer)
 
 static bool on_record(struct sweep *s, const struct mqtt_js_response *answer)
 {
-    char subject[MQTT_NAME];
+    char subject[MQTT_NAME], room[MQTT_RECORD_GET];
     uint8_t body[MQTT_NAME];
     if (answer->outcome != MQTT_ABSENT)
         return next_entry(s, answer);
+    if (s->account->may_have_other_names && s->former_lookups < 2)
+        return send_sweep_request(s, mqtt_former_record_get(s->hash, s->former_lookups++ > 0, room),
+                                  on_record);
     memcpy(body, s->hash, MQTT_HASH);
     const struct mqtt_request q = {.kind = "QR",
                                    .subject = mqtt_link_subject(s->account, "sweep", subject),
@@ -73,6 +77,7 @@ static bool on_entry(struct sweep *s, const struct mqtt_js_response *answer)
     if (!queue_name_is_valid(name) || answer->message.data.len == 0)
         return next_entry(s, answer);
     memcpy(s->hash, slice_ptr(name), MQTT_HASH);
+    s->former_lookups = 0;
     return send_sweep_request(s, mqtt_record_get(s->account, s->hash, room), on_record);
 }
 

@@ -16,6 +16,7 @@
 
 #define SECOND    INT64_C(1000000000)
 #define NEED      CU_ASSERT_TRUE_FATAL
+#define GIVE_WAY  "queues_give_way_to_all: true"
 #define JETSTREAM "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: hub }\n"
 
 enum { SERVERS_MAX = 4, MQTT_PORT = 1883 };

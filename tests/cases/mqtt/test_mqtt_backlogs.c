@@ -155,7 +155,7 @@ static void an_expired_message_displaces_no_other(void)
 
 static void an_offline_queue_gives_way_when_the_disk_is_smaller_than_the_limit(void)
 {
-    add_server("", JETSTREAM);
+    add_server(GIVE_WAY, JETSTREAM);
     sim_disk_limit(sim_server_disk(servers[0]), 40 << 20, 0);
     crash();
     subscribe_and_leave(0, 's', SUBSCRIBE_T);
@@ -171,7 +171,7 @@ static void a_burst_waits_until_offline_queues_have_made_room(void)
 {
     enum { BURST = 300 };
     static const uint8_t packet[10003] = {0x32, 0x90, 0x4e, 0, 1, 't', 0, 1};
-    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1M }");
+    add_server(GIVE_WAY, "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1M }");
     subscribe_and_leave(0, 's', SUBSCRIBE_T);
     struct sim_client *c = log_in(0, 'p', false);
     sim_server_stall(servers[0], SIM_STALL_JOBS);
@@ -272,7 +272,7 @@ static void a_burst_of_qos2_waits_until_offline_queues_have_made_room(void)
 {
     enum { BURST = 30 };
     uint8_t packet[10003] = {0x34, 0x90, 0x4e, 0, 1, 't'};
-    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1M }");
+    add_server(GIVE_WAY, "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1M }");
     subscribe_and_leave(0, 's', SUBSCRIBE_T);
     struct sim_client *c = log_in(0, 'p', false);
     for (int i = 0; i < 85; i++)
@@ -689,7 +689,7 @@ static struct sim_client *start_holder(unsigned kind, const char *keys, const ch
 static void a_slow_reader_gives_way_in_a_store_that_is_nearly_full(void)
 {
     for (unsigned kind = 0; kind < 3; kind++) {
-        struct sim_client *c = start_holder(kind, "", "1M"), *publisher = log_in(0, 'p', false);
+        struct sim_client *c = start_holder(kind, GIVE_WAY, "1M"), *publisher = log_in(0, 'p', false);
         trickle(publisher, 10, c, 1, 90);
         CU_ASSERT_FALSE(sim_client_is_closed(publisher) || sim_client_is_closed(c));
         CU_ASSERT_TRUE(has_logged(kind == 0 ? "session \"s\" has dropped" : "\"t\" has dropped"));
@@ -700,7 +700,7 @@ static void a_slow_reader_gives_way_in_a_store_that_is_nearly_full(void)
 static void a_reader_that_is_only_briefly_behind_loses_nothing_in_a_full_store(void)
 {
     for (unsigned kind = 0; kind < 3; kind++) {
-        struct sim_client *c = start_holder(kind, "", "1M"), *publisher = log_in(0, 'p', false);
+        struct sim_client *c = start_holder(kind, GIVE_WAY, "1M"), *publisher = log_in(0, 'p', false);
         unsigned got = trickle(publisher, 1, c, 1, 40);
         got += trickle(publisher, 45, c, 1, 10);
         CU_ASSERT_EQUAL(got + trickle(publisher, 0, c, 100, 15), 80 + 900);
@@ -712,7 +712,7 @@ static void a_reader_that_is_only_briefly_behind_loses_nothing_in_a_full_store(v
 static void an_absent_session_drops_nothing_in_vain(void)
 {
     for (unsigned kind = 0; kind < 4; kind++) {
-        struct sim_client *c = start_holder(kind % 2, "", "1M"), *publisher = log_in(0, 'p', false);
+        struct sim_client *c = start_holder(kind % 2, GIVE_WAY, "1M"), *publisher = log_in(0, 'p', false);
         unsigned read = kind / 2;
         trickle(publisher, 80, c, read, 5);
         subscribe_and_leave(0, 'o', SUBSCRIBE_T);

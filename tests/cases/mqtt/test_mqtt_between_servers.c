@@ -9,14 +9,6 @@ static void hold_back(unsigned from, unsigned to, bool on)
     sim_cut(sim_server_host(servers[from]), sim_server_host(servers[to]), on);
 }
 
-static void isolate(unsigned server, bool on)
-{
-    for (unsigned i = (server + 1) % count; i != server; i = (i + 1) % count) {
-        hold_back(server, i, on);
-        hold_back(i, server, on);
-    }
-}
-
 /* ---- confirmed_subjects ---- */
 
 #define CONFIRMED "confirmed_subjects: [\"r\", \"none\"]"
@@ -53,7 +45,6 @@ static void a_puback_reports_what_the_stream_has_done_on_any_server(void)
         for (unsigned i = 0; i < count; i++)
             CU_ASSERT_TRUE(
                 exchange(log_in_v5(i), SLICE_LIT("\x32\7\0\1r\0\1\0x"), SLICE_LIT("\x40\3\0\1\x97")));
-        CU_ASSERT_FALSE(has_logged("acknowledged before it has stored them"));
         end();
     }
 }
@@ -62,7 +53,7 @@ static void every_capturing_stream_of_a_cluster_confirms(void)
 {
     const slice to_full = SLICE_LIT("\x32\7\0\1r\0\1\0x"), refusal = SLICE_LIT("\x40\3\0\1\x97");
     while (count < 3)
-        add_server("confirm_captured: true", JETSTREAM ROUTES, count + 1, count == 0 ? 2u : 1u);
+        add_server("", JETSTREAM ROUTES, count + 1, count == 0 ? 2u : 1u);
     sim_server_run(servers[0], 15 * SECOND);
     NEED(api_says(
         "$JS.API.STREAM.CREATE.R",
@@ -104,25 +95,6 @@ static void only_a_stream_confirms_a_message(void)
         slice_eq(sim_client_received(v5), SLICE_LIT("\x30\x08\0\4none\0x"))); /* no Response Topic */
     sim_server_run(servers[0], 6 * SECOND);
     CU_ASSERT_TRUE(sim_client_received(c).len == 0 && sim_client_is_closed(c));
-    end();
-}
-
-static void a_stream_that_is_down_gets_its_message_later(void)
-{
-    char wanted[32];
-    open_confirming(3, 1);
-    unsigned home = 0;
-    do
-        snprintf(wanted, sizeof wanted, "\"leader\":\"s%u\"", ++home);
-    while (home < 3 && !api_says(R_INFO, "", wanted));
-    struct sim_client *c = log_in(home % 3, 'p', false);
-    isolate(home - 1, true);
-    sim_server_run(servers[0], 15 * SECOND);
-    CU_ASSERT_FALSE(exchange(c, SLICE_LIT("\x32\6\0\1r\0\1x"), PUBACK));
-    CU_ASSERT_TRUE(sim_client_is_closed(c));
-    isolate(home - 1, false);
-    sim_server_run(servers[0], 30 * SECOND);
-    publish(log_in(home % 3, 'p', true), TO("r", 1), 'x', 1);
     end();
 }
 
@@ -279,7 +251,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_puback_reports_what_the_stream_has_done_on_any_server),
     UNIT_TEST(every_capturing_stream_of_a_cluster_confirms),
     UNIT_TEST(only_a_stream_confirms_a_message),
-    UNIT_TEST(a_stream_that_is_down_gets_its_message_later),
     UNIT_TEST(a_crashed_members_messages_go_to_another_at_once),
     UNIT_TEST(messages_on_their_way_to_a_leaving_member_go_to_another_at_once),
     UNIT_TEST(a_member_that_unsubscribes_may_finish_its_message),

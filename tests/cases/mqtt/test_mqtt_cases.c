@@ -427,7 +427,7 @@ static void logins_and_removals_go_on_when_another_stream_has_filled_the_store(v
 static struct sim_client *queue_and_fill(const char *limits, int messages)
 {
     static const uint8_t reading[8 + 20000] = {0x30, 0xa4, 0x9c, 1, 0, 1, 'r'};
-    add_server("", "%s", limits);
+    add_server(GIVE_WAY, "%s", limits);
     subscribe_and_leave(0, 's', SUBSCRIBE_T);
     NEED(READINGS(""));
     struct sim_client *c = log_in(0, 'p', false);
@@ -473,7 +473,7 @@ static void add_member(const char *mqtt, const char *max_file)
 static void an_offline_queue_gives_way_for_the_fullest_replica(void)
 {
     while (count < 3)
-        add_member("", "2M");
+        add_member(GIVE_WAY, "2M");
     grow_to(3);
     subscribe_and_leave(0, 's', SUBSCRIBE_T);
     NEED(READINGS(",\"placement\":{\"tags\":[\"t3\"]}"));
@@ -684,9 +684,7 @@ static void a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowled
     CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP) && api_says("$JS.API.STREAM.INFO.R", "", "\"last_seq\":2,"));
     NEED(api_says("$JS.API.STREAM.UPDATE.R", "{\"name\":\"R\",\"subjects\":[\"r\"],\"no_ack\":true}",
                   "no_ack"));
-    CU_ASSERT_FALSE(has_logged("acknowledged before it has stored them"));
     publish(c, TO("r", 1), '3', 1);
-    CU_ASSERT_TRUE(has_logged("acknowledged before it has stored them"));
     end();
 }
 
@@ -810,20 +808,6 @@ static void only_the_newest_ids_of_releases_outlast_the_duplicate_window(void)
     sim_server_run(servers[0], 300 * SECOND);
     CU_ASSERT_TRUE(is_duplicate("q2-00000-a") && !is_duplicate("q2-1-a"));
     end();
-}
-
-static void a_cluster_warns_of_a_stream_that_captures_a_topic(void)
-{
-    for (unsigned server = 0; server < 3; server++) {
-        grow_to(3);
-        NEED(READINGS(""));
-        struct sim_client *c = log_in(server, 'p', false);
-        publish(c, TO("t", 1), 'x', 1);
-        CU_ASSERT_FALSE(has_logged("captures MQTT messages"));
-        publish(c, TO("r", 1), 'x', 1);
-        CU_ASSERT_TRUE(has_logged("'R' captures MQTT messages"));
-        end();
-    }
 }
 
 static void a_source_gets_the_acknowledged_messages_of_a_cluster_after_an_outage(void)
@@ -1006,7 +990,7 @@ static void a_key_lets_queues_give_way_to_another_account(void)
 
 static void an_absent_device_does_not_stop_a_server_with_other_accounts(void)
 {
-    add_server("", STORE_OF("2M") TWO_ACCOUNTS);
+    add_server(GIVE_WAY, STORE_OF("2M") TWO_ACCOUNTS);
     struct sim_client *c = open_queue(), *other = log_in_other("");
     store_readings(other, 12);
     CU_ASSERT_EQUAL(queue_messages(c, 100), 100);
@@ -1107,7 +1091,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_response_topic_does_not_hide_a_full_capturing_stream),
     UNIT_TEST(a_release_is_stored_once_however_late_it_is_repeated),
     UNIT_TEST(only_the_newest_ids_of_releases_outlast_the_duplicate_window),
-    UNIT_TEST(a_cluster_warns_of_a_stream_that_captures_a_topic),
     UNIT_TEST(a_source_gets_the_acknowledged_messages_of_a_cluster_after_an_outage),
     UNIT_TEST(another_account_costs_a_queue_nothing),
     UNIT_TEST(a_key_lets_queues_give_way_to_another_account),

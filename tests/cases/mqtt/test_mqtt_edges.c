@@ -590,18 +590,6 @@ static void a_will_that_cannot_be_stored_is_logged(void)
     }
 }
 
-static void a_first_domain_that_ends_the_sessions_is_logged(void)
-{
-    add_server("", "jetstream { store_dir: \"/data\" }");
-    subscribe_and_leave(0, 's', SUBSCRIBE_T);
-    char *block = strstr(config, "jetstream");
-    snprintf(block, sizeof config - (size_t)(block - config), JETSTREAM);
-    crash();
-    log_in(0, 's', false);
-    CU_ASSERT_TRUE(has_logged("MQTT clients start new sessions"));
-    end();
-}
-
 static void a_forward_step_of_the_clock_is_logged(void)
 {
     add_server("session_expiry: \"1h\"", JETSTREAM);
@@ -654,7 +642,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(messages_that_a_relay_gives_up_are_logged),
     UNIT_TEST(a_purged_qos2_message_is_logged),
     UNIT_TEST(a_will_that_cannot_be_stored_is_logged),
-    UNIT_TEST(a_first_domain_that_ends_the_sessions_is_logged),
     UNIT_TEST(a_forward_step_of_the_clock_is_logged),
     UNIT_TEST(a_stop_waits_until_its_wills_are_stored),
     UNIT_TEST(a_frozen_server_stores_nothing_for_a_client_that_has_moved_on),

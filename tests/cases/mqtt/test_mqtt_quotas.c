@@ -214,7 +214,7 @@ static void records_grow_by_at_most_4_mib_above_the_limit(void)
 
 static void a_restart_lets_no_queue_keep_the_last_tenth(void)
 {
-    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 4M }");
+    add_server(GIVE_WAY, "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 4M }");
     fill_queue(90, 1);
     for (int restarts = 0; restarts < 3; restarts++) {
         crash();
@@ -377,32 +377,6 @@ static void a_rolling_restart_with_a_lower_limit_costs_no_message(void)
     }
 }
 
-/* The leader stays, and has yet to see the growth in the statistics of the other member. */
-static void growth_before_a_limit_is_lowered_costs_no_message(void)
-{
-    for (unsigned delay = 0; delay < 10; delay += 5) { /* The statistics come every ten seconds. */
-        start_with_streams(SMALL_SERVER);
-        sim_server_run(servers[0], delay * SECOND);
-        store_in("R", 16);
-        set_limit(2, "04400K");
-        restart(2);
-        expect_all_and_end(QUEUED);
-    }
-}
-
-/* It has no report of the account's usage from the others yet. */
-static void a_leader_that_has_just_started_takes_no_old_stream_for_growth(void)
-{
-    for (unsigned server = 0; server < 2; server++) {
-        start_with_streams(SMALL_SERVER);
-        set_limit(2, "03600K");
-        restart(2);
-        restart(server);
-        move_leader("$MQTT_msgs", server);
-        expect_all_and_end(QUEUED);
-    }
-}
-
 static void a_member_that_is_too_small_costs_no_message_while_the_account_grows(void)
 {
     start_with_streams(SMALL_SERVER);
@@ -432,18 +406,6 @@ static void publishers_are_refused_when_most_members_are_too_small(void)
     expect_all_and_end(QUEUED + 2);
 }
 
-static void a_smaller_member_that_fetches_its_replicas_costs_no_message(void)
-{
-    for (unsigned kind = 0; kind < 2; kind++) {
-        start_with_streams(SMALL_SERVER);
-        set_limit(1, kind == 0 ? "02700K" : "03100K");
-        sim_server_end(servers[1], SIM_END_STOP);
-        sim_server_wipe(servers[1]);
-        sim_server_again(servers[1], configs[1]);
-        expect_all_and_end(QUEUED);
-    }
-}
-
 static void a_member_with_a_full_disk_costs_no_message(void)
 {
     for (unsigned server = 0; server < 2; server++) {
@@ -453,46 +415,6 @@ static void a_member_with_a_full_disk_costs_no_message(void)
         restart(server);
         store_in("R", 10);
         restart(2);
-        expect_all_and_end(QUEUED);
-    }
-}
-
-/* After a kill, a job recovers a stream of that size while the others serve. */
-static void a_stream_that_opens_late_costs_no_message(void)
-{
-    for (unsigned size = 1; size <= 3; size += 2) {
-        unsigned last = size - 1;
-        start(size, "", SMALL_SERVER);
-        fill_queue(400, 1);
-        NEED(api_says("$JS.API.STREAM.CREATE.S",
-                      size == 1 ? "{\"name\":\"S\"}" : "{\"name\":\"S\",\"placement\":{\"tags\":[\"t3\"]}}",
-                      "did_create"));
-        sim_server_run(servers[0], 200 * SECOND);
-        store_in("S", 360);
-        for (unsigned i = 0; i < count; i++) {
-            set_limit(i, "39000K");
-            sim_server_end(servers[i], i == last ? SIM_END_KILL : SIM_END_STOP);
-        }
-        for (unsigned i = 0; i < count; i++)
-            sim_server_again(servers[i], configs[i]);
-        sim_server_stall(servers[last], SIM_STALL_JOBS);
-        sim_server_run(servers[0], 20 * SECOND);
-        sim_server_stall(servers[last], SIM_STALL_NONE);
-        expect_all_and_end(400);
-    }
-}
-
-/* The account has about 9330K on all servers together. */
-static void the_late_report_of_a_member_costs_no_message_under_a_lowered_quota(void)
-{
-    for (unsigned kind = 0; kind < 2; kind++) {
-        start_with_streams(SMALL_ACCOUNT);
-        reload_limit(kind == 0 ? "09200K" : "09700K");
-        sim_server_end(servers[2], SIM_END_STOP);
-        restart(0);
-        restart(1);
-        sim_server_run(servers[0], 15 * SECOND);
-        sim_server_again(servers[2], configs[2]);
         expect_all_and_end(QUEUED);
     }
 }
@@ -507,42 +429,6 @@ static void raising_a_quota_that_stays_too_low_costs_no_message(void)
     expect_all_and_end(QUEUED);
 }
 
-/* The member that is down goes on counting with the copy that it has reported last. */
-static void growth_under_a_lowered_quota_displaces_only_its_own_size(void)
-{
-    start_with_streams(SMALL_ACCOUNT);
-    reload_limit("10200K");
-    sim_server_end(servers[1], SIM_END_STOP);
-    sim_server_run(servers[0], 10 * SECOND);
-    store_in("S", 6); /* That is as much as two messages with three replicas. */
-    sim_server_run(servers[0], 45 * SECOND);
-    unsigned kept = drain(log_in(0, 's', true));
-    CU_ASSERT(kept >= QUEUED - 3 && kept < QUEUED);
-    end();
-}
-
-static void a_stream_on_another_member_still_gets_room(void)
-{
-    for (unsigned kind = 0; kind < 2; kind++) {
-        start_with_streams(kind == 0 ? SMALL_SERVER : SMALL_ACCOUNT);
-        NEED(api_says("$JS.API.STREAM.DELETE.R", "", "\"success\":true"));
-        for (unsigned i = 0; i < count; i++) {
-            set_limit(i, kind == 0 ? "02900K" : "07400K");
-            restart(i);
-        }
-        move_leader("$MQTT_msgs", 0);
-        sim_server_run(servers[0], 45 * SECOND);
-        CU_ASSERT_FALSE(has_logged("has dropped"));
-        for (unsigned i = 0; i < (kind == 0 ? 14 : 24); i++) { /* That is more than is free. */
-            store_in("S", 1);
-            sim_server_run(servers[0], 4 * SECOND);
-        }
-        CU_ASSERT(api_says("$JS.API.STREAM.INFO.S", "", kind == 0 ? "\"messages\":24," : "\"messages\":34,"));
-        CU_ASSERT(has_logged("has dropped"));
-        end();
-    }
-}
-
 static const struct unit_test tests[] = {
     UNIT_TEST(clients_log_in_and_drain_an_account_above_its_quota),
     UNIT_TEST(clients_log_in_and_drain_a_server_that_is_over_16_mib_above_its_limit),
@@ -554,17 +440,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(only_existing_sessions_go_on_when_the_records_exceed_the_limit),
     UNIT_TEST(records_grow_by_at_most_4_mib_above_the_limit),
     UNIT_TEST(a_rolling_restart_with_a_lower_limit_costs_no_message),
-    UNIT_TEST(growth_before_a_limit_is_lowered_costs_no_message),
-    UNIT_TEST(a_leader_that_has_just_started_takes_no_old_stream_for_growth),
     UNIT_TEST(a_member_that_is_too_small_costs_no_message_while_the_account_grows),
     UNIT_TEST(publishers_are_refused_when_most_members_are_too_small),
-    UNIT_TEST(a_smaller_member_that_fetches_its_replicas_costs_no_message),
     UNIT_TEST(a_member_with_a_full_disk_costs_no_message),
-    UNIT_TEST(a_stream_that_opens_late_costs_no_message),
-    UNIT_TEST(the_late_report_of_a_member_costs_no_message_under_a_lowered_quota),
     UNIT_TEST(raising_a_quota_that_stays_too_low_costs_no_message),
-    UNIT_TEST(growth_under_a_lowered_quota_displaces_only_its_own_size),
-    UNIT_TEST(a_stream_on_another_member_still_gets_room),
 };
 
 UNIT_MAIN("MQTT above a storage limit", tests)

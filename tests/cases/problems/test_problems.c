@@ -484,6 +484,24 @@ static void mqtt_messages_are_dropped_or_refused(void)
     end();
 }
 
+static void an_absent_session_fills_the_store(void)
+{
+    static const uint8_t packet[10003] = {0x32, 0x90, 0x4e, 0, 1, 't', 0, 1};
+    begin(1);
+    start_alone("jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1M }\n"
+                "mqtt { listen: \"10.0.0.1:1883\" }");
+    struct sim_client *away = mqtt_client('a'), *device = mqtt_client('d');
+    sim_client_put(away, SLICE_LIT("\x82\6\0\1\0\1t\1"));
+    wait_seconds(1);
+    sim_client_close(away);
+    for (int i = 0; i < 60; i++)
+        sim_client_put(device, slice_make(packet, sizeof packet));
+    warns(0, PROBLEM_MQTT_FILLING, "session \"a\" holds 589 KiB");
+    api("STREAM.PURGE.$MQTT_msgs", "");
+    clears(0, PROBLEM_MQTT_FILLING);
+    end();
+}
+
 /* ---- streams ---- */
 
 static void writes_fail(void)
@@ -898,6 +916,7 @@ static const struct {
     [PROBLEM_ACCOUNT_MISSING] = {.run = an_account_is_full_or_missing},
     [PROBLEM_ACCOUNT_WITHDRAWN] = {.file = "tests/clients/monitoring.mjs"},
     [PROBLEM_ACCOUNT_NEAR_LIMIT] = {.run = an_account_is_full_or_missing},
+    [PROBLEM_MQTT_FILLING] = {.run = an_absent_session_fills_the_store},
     [PROBLEM_MQTT_DROPPING] = {.run = mqtt_messages_are_dropped_or_refused},
     [PROBLEM_STREAM_OFFLINE] = {.run = servers_go_away},
     [PROBLEM_STREAM_AWAITS_VOLUME] = {.run = a_volume_is_lost},

@@ -142,7 +142,7 @@ export function changesOf(site) {
     }, 'remote');
     add('mqtt', LEAF, 'mqtt', {
         ack_wait: '1m', max_ack_pending: 9, max_filters: 1, max_queued_messages: 9, max_queued_bytes: 1 << 20, queues_give_way_to_all: true,
-        ack_when_stream_full: true, confirm_captured: true,
+        ack_when_stream_full: true,
         confirmed_subjects: ['confirmed'], session_expiry: '1h', stream_replicas: 1, consumer_memory_storage: true,
         consumer_inactive_threshold: '1h',
     });

@@ -58,6 +58,10 @@ struct simulation {
     unsigned places[TOPICS][MESSAGES_MAX], last_place;
     struct peer peers[PEERS]; /* the last one publishes */
     unsigned published[TOPICS];
+    /* How often each message was sent, and whether a reason code has reported that it was not captured. */
+    uint8_t attempts[TOPICS][MESSAGES_MAX];
+    bool is_uncaptured[TOPICS][MESSAGES_MAX];
+    bool is_captured, is_small; /* A stream captures the readers' topics; the store is small. */
     struct {
         uint16_t id; /* 0: nothing is open */
         unsigned topic;
@@ -156,6 +160,8 @@ static void send_open_publish(struct simulation *g, bool dup)
     struct peer *p = &g->peers[PEERS - 1];
     char payload[16];
     uint32_t size = (uint32_t)snprintf(payload, sizeof payload, "%u", g->published[g->out.topic]);
+    uint8_t *attempts = &g->attempts[g->out.topic][g->published[g->out.topic]];
+    *attempts = (uint8_t)(*attempts + (*attempts < UINT8_MAX));
     if (g->out.released)
         send_ack(p, CODEC_MQTT_PUBREL, g->out.id);
     else
@@ -320,6 +326,8 @@ static void on_packet(struct simulation *g, struct peer *p, const struct codec_m
     case CODEC_MQTT_PUBACK:
     case CODEC_MQTT_PUBCOMP:
         note(g, p, topics[g->out.topic].name, g->published[g->out.topic], g->out.id);
+        g->is_uncaptured[g->out.topic][g->published[g->out.topic]] =
+            e->type == CODEC_MQTT_PUBACK && e->ack.reason != 0;
         g->out.id = 0;
         break;
     default:
@@ -382,8 +390,8 @@ static void configure(struct simulation *g, unsigned i, bool consumers)
         consumers ? "consumers" : "queues", is_leaf ? ", js_domain: hub " : "");
     if (!is_leaf) /* The default of max_mem would come from the real machine. */
         n += snprintf(out + n, room - (size_t)n,
-                      "jetstream { store_dir: \"/js\", max_mem: 64M, max_file: 1G %s}\n",
-                      g->leaves ? ", domain: hub " : "");
+                      "jetstream { store_dir: \"/js\", max_mem: 64M, max_file: %s %s}\n",
+                      g->is_small ? "2M" : "1G", g->leaves ? ", domain: hub " : "");
     if (g->leaves && !is_leaf && g->seed % 4 == 1)
         n += snprintf(out + n, room - (size_t)n, LEAF_USERS);
     if (g->leaves)
@@ -486,6 +494,81 @@ static void fill_disks(struct simulation *g)
     endure(g);
 }
 
+/* Runs the world until the client has so many bytes. Returns false if it is closed first, or after a minute.
+ */
+static bool await_bytes(struct simulation *g, const struct sim_client *c, size_t count)
+{
+    for (unsigned n = 0; n < 3000 && sim_client_received(c).len < count && !sim_client_is_closed(c); n++)
+        run(g, 20 * MS);
+    return sim_client_received(c).len >= count;
+}
+
+/* Opens a lasting session with a one-letter id. Returns NULL if that fails. */
+static struct sim_client *log_in_extra(struct simulation *g, uint8_t id)
+{
+    const uint8_t connect[] = {0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 4, 0, 0, 0, 0, 1, id};
+    for (unsigned n = 0; n < 10; n++) {
+        struct sim_client *c = sim_peer_new(g->servers[0], MQTT_PORT);
+        sim_client_put(c, slice_make(connect, sizeof connect));
+        if (await_bytes(g, c, 4) && sim_client_received(c).ptr[3] == 0) {
+            sim_client_consume(c, 4);
+            return c;
+        }
+        sim_client_close(c);
+    }
+    violate(NULL, "the session %c cannot log in", id);
+    return NULL;
+}
+
+static void end_extra(struct simulation *g, uint8_t id)
+{
+    const uint8_t connect[] = {0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 4, 2, 0, 0, 0, 1, id, 0xe0, 0};
+    struct sim_client *c = sim_peer_new(g->servers[0], MQTT_PORT);
+    sim_client_put(c, slice_make(connect, sizeof connect));
+    if (!await_bytes(g, c, 4))
+        violate(NULL, "the session %c cannot be ended", id);
+    sim_client_close(c);
+}
+
+/* An absent session's messages fill the store, and a server ends meanwhile. The session then gets them all.
+ */
+static void fill_store(struct simulation *g, unsigned server)
+{
+    enum { HEAD = 3 + 3 + 2, PACKET = 16000 };
+    static uint8_t packet[PACKET] = {0x32, (PACKET - 3) % 128 | 128, (PACKET - 3) / 128, 0, 1, 'z', 0, 1};
+    unsigned acked = 0, next = 0;
+    struct sim_client *c = log_in_extra(g, 'z');
+    if (c == NULL)
+        return;
+    sim_client_put(c, SLICE_LIT("\x82\6\0\1\0\1z\1"));
+    const bool is_subscribed = await_bytes(g, c, 5);
+    sim_client_close(c);
+    c = is_subscribed ? log_in_extra(g, 'y') : NULL;
+    for (; c != NULL && acked < UINT8_MAX; acked++) {
+        packet[HEAD] = (uint8_t)acked;
+        sim_client_put(c, slice_make(packet, sizeof packet));
+        if (!await_bytes(g, c, (size_t)4 * (acked + 1)))
+            break;
+    }
+    sum.full_stores += acked > 0 && acked < UINT8_MAX;
+    note(g, NULL, "has filled the store", acked, 0);
+    endure(g);
+    restart(g, server, EVENT_ENDS);
+    recover(g);
+    for (unsigned n = 0; next < acked && n < 3 && (c = log_in_extra(g, 'z')) != NULL; n++) {
+        while (next < acked && await_bytes(g, c, PACKET)) {
+            const uint8_t *in = sim_client_received(c).ptr;
+            next += in[HEAD] == next;
+            sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, in[HEAD - 2], in[HEAD - 1]}, 4));
+            sim_client_consume(c, PACKET);
+        }
+    }
+    if (next < acked)
+        violate(NULL, "the absent session has missed message %u of %u", next, acked);
+    end_extra(g, 'z');
+    end_extra(g, 'y');
+}
+
 static void refuse_requests(struct simulation *g, unsigned server)
 {
     g->refuser = (struct mqtt_refuser){
@@ -501,7 +584,9 @@ static void inject_fault(struct simulation *g)
     unsigned server = (unsigned)rng_below(faults, g->server_count);
     if (g->seed % 13 < 4 && !g->converts)
         purge_entries(g);
-    if (rng_chance(faults, 0.2))
+    if (g->is_small && rng_chance(faults, 0.25))
+        fill_store(g, server);
+    else if (rng_chance(faults, 0.2))
         fill_disks(g);
     else if (rng_chance(faults, 0.3))
         refuse_requests(g, server);
@@ -669,6 +754,53 @@ static void check_each_shared_filter_gets_a_copy(struct simulation *g)
                 bytes[1] / PUBLISH_BYTES);
 }
 
+/* ---- the capturing stream ---- */
+
+static void create_captor(struct simulation *g)
+{
+    char config[200];
+    struct sim_client *c = sim_client_new(g->servers[0], true);
+    snprintf(config, sizeof config,
+             "{\"name\":\"C\",\"subjects\":[\"a.*\",\"b\",\"b.x\"],\"duplicate_window\":86400000000000,"
+             "\"num_replicas\":%u}",
+             g->leaves || g->seed % 9 == 4 ? 1 : g->server_count);
+    sim_client_send(c, "SUB _A.* 1\r\n");
+    if (sim_client_ask(c, "$JS.API.STREAM.CREATE.C", config, "\"state\"", 60, SECOND) < 0)
+        violate(NULL, "the stream cannot be created: %s", sim_client_text(c));
+    sim_client_close(c);
+    sim_server_run(g->servers[0], SECOND);
+}
+
+/* Each acknowledged message is there in its order. Only a client's own repeat of QoS 1 is there again. */
+static void check_captured(struct simulation *g)
+{
+    static const char *const subjects[JOBS] = {"a.1", "a.two/20words", "b", "b.x"};
+    for (unsigned topic = 0; topic < JOBS; topic++) {
+        char line[64];
+        struct sim_client *c = sim_client_new(g->servers[0], true);
+        char request[200];
+        const int size = snprintf(request, sizeof request,
+                                  "{\"stream_name\":\"C\",\"config\":{\"deliver_subject\":\"copy%u\","
+                                  "\"ack_policy\":\"none\",\"filter_subject\":\"%s\"}}",
+                                  topic, subjects[topic]);
+        sim_client_send(c, "SUB _A.* 1\r\nSUB copy%u 2\r\nPUB $JS.API.CONSUMER.CREATE.C _A.1 %d\r\n%s\r\n",
+                        topic, size, request);
+        run(g, SECOND);
+        const char *at = sim_client_text(c);
+        for (unsigned number = 1; number <= g->published[topic]; number++) {
+            unsigned copies = 0;
+            snprintf(line, sizeof line, "\r\n%u\r\n", number);
+            for (const char *next; (next = strstr(at, line)) != NULL; at = next + 1)
+                copies++;
+            if ((copies == 0 && !g->is_uncaptured[topic][number]) ||
+                copies > (topics[topic].qos == 2 ? 1 : g->attempts[topic][number]))
+                violate(NULL, "the stream has %u copies of %s %u", copies, topics[topic].name, number);
+            sum.captured += copies;
+        }
+        sim_client_close(c);
+    }
+}
+
 /* Clean sessions replace the others, and end: by a crash of their server if `crash` is set. */
 static void check_nothing_is_left(struct simulation *g, bool crash)
 {
@@ -711,6 +843,8 @@ static void open_world(struct simulation *g, uint64_t seed)
     g->seed = seed;
     g->leaves = (seed + seed / 8) % 3 == 0 && seed % 2 == 1;
     g->converts = seed % 7 > 4;
+    g->is_captured = seed % 17 < 13;
+    g->is_small = (seed + seed / 8) % 4 == 2;
     g->server_count = seed % 2 == 0 || g->leaves ? SERVERS : 1;
     for (unsigned i = 0; i < g->server_count; i++) {
         configure(g, i, g->converts && i == 0);
@@ -741,6 +875,8 @@ const char *mqtt_sim(uint64_t seed, FILE *log)
     violation[0] = '\0';
     g->log = log;
     open_world(g, seed);
+    if (g->is_captured)
+        create_captor(g);
     settle(g, all_are_subscribed, "the sessions cannot subscribe");
     for (unsigned i = 0; i < STEPS && violation[0] == '\0'; i++)
         step(g, seed % 8 > 1);
@@ -749,6 +885,8 @@ const char *mqtt_sim(uint64_t seed, FILE *log)
         interrupt_release(g);
         settle(g, all_has_arrived, "messages are missing after a long outage");
     }
+    if (violation[0] == '\0' && g->is_captured)
+        check_captured(g);
     if (violation[0] == '\0')
         check_nothing_is_left(g, seed % 4 > 1);
     sim_server_free(g->servers[0]);

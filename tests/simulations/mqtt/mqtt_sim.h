@@ -13,6 +13,10 @@
  * - With queues, overlapping filters bring one copy, and the order holds across topics and QoS.
  * - The window is never exceeded, and the session is always present.
  * - A delayed will arrives once, before the first message of a clean start with its client id.
+ * - In most seeds a stream captures the topics. It has each acknowledged message, in order, and a second copy
+ *   only if the client has repeated a message of QoS 1.
+ * - In a quarter of the seeds an absent session fills a small store, and later gets all that was
+ * acknowledged.
  * - Each filter of a share name gets one copy of a NATS message, also of one with the headers of QoS 1.
  *
  * At the end everything has arrived, a shared subscription's messages at one of its members at least, and
@@ -24,7 +28,7 @@
 #include "sim/sim_seeds.h"
 
 struct mqtt_sim_totals {
-    unsigned received, resent, takeovers, moves, restarts, full_disks, refusals;
+    unsigned received, resent, takeovers, moves, restarts, full_disks, full_stores, refusals, captured;
 };
 
 /* Runs one seed. Returns the violation, or NULL. */

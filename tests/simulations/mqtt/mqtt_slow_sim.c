@@ -339,12 +339,13 @@ static void play_crowded(struct world *w)
 static const char *configure(struct world *w, unsigned i)
 {
     char *text = w->configs[i];
-    int n = snprintf(text, sizeof w->configs[0],
-                     "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nhttp: \"10.0.0.%u:%d\"\n"
-                     "jetstream { store_dir: \"/js\", max_mem: 64M, max_file: %u }\n"
-                     "mqtt { listen: \"10.0.0.%u:%d\", max_ack_pending: %u\n%s }\n",
-                     i + 1, i + 1, i + 1, HTTP_PORT, w->limit, i + 1, MQTT_PORT, w->window,
-                     w->holder == CONSUMERS ? "session_form: consumers" : "");
+    int n =
+        snprintf(text, sizeof w->configs[0],
+                 "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nhttp: \"10.0.0.%u:%d\"\n"
+                 "jetstream { store_dir: \"/js\", max_mem: 64M, max_file: %u }\n"
+                 "mqtt { listen: \"10.0.0.%u:%d\", max_ack_pending: %u, queues_give_way_to_all: true\n%s }\n",
+                 i + 1, i + 1, i + 1, HTTP_PORT, w->limit, i + 1, MQTT_PORT, w->window,
+                 w->holder == CONSUMERS ? "session_form: consumers" : "");
     if (w->count > 1)
         snprintf(text + n, sizeof w->configs[0] - (size_t)n,
                  "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.1:6222\", "

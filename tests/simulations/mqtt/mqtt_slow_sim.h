@@ -1,4 +1,4 @@
-/* mqtt_slow_sim.h: a slow MQTT subscriber fills a small store, on one server or three.
+/* mqtt_slow_sim.h: a slow MQTT subscriber fills a small store, on one server or three, whose queues give way.
  *
  * The slow one has a queue or consumers, or is the member of a group. The seed draws its pace and window, the
  * sizes of the store and the messages, and how soon the store is full. Some seeds add a reconnect, a change

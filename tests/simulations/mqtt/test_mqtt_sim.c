@@ -13,7 +13,7 @@ static void test_histories(void)
     printf("%u received, %u of them again; %u takeovers, %u moves, %u restarts, %u full disks, %u refusals\n",
            sum.received, sum.resent, sum.takeovers, sum.moves, sum.restarts, sum.full_disks, sum.refusals);
     CU_ASSERT(sum.received > 0 && sum.resent > 0 && sum.takeovers > 0 && sum.full_disks > 0 &&
-              sum.refusals > 0);
+              sum.refusals > 0 && sum.captured > 0 && sum.full_stores > 0);
 }
 
 /* Each server of each topology gets one fault here. `simulate mqtt-fleet` runs all combinations. */

@@ -1,5 +1,6 @@
 /* The MQTT simulations find planted bugs. The linker puts the __wrap_ functions in the place of the server's
  * own (--wrap in CMakeLists.txt). */
+#include "jetstream/catalog/captures.h"
 #include "jetstream/stream/holder.h"
 #include "mqtt/session/queue_private.h"
 #include "mqtt/retained/retained.h"
@@ -21,6 +22,7 @@ static enum bug {
     PROGRESS_IGNORED, /* ack_wait runs from the sending, and not from the last acknowledgement */
     ORDER_IGNORED,    /* the leader stores a publisher's message although it lacks the one before */
     REFUSAL_MEANS_ABSENT, /* a refusal reads like "no such message" */
+    CAPTURE_UNAWAITED,    /* a PUBACK waits for no capturing stream */
 } bug;
 
 __typeof__(mqtt_parse_response) __real_mqtt_parse_response, __wrap_mqtt_parse_response;
@@ -105,6 +107,18 @@ bool __wrap_queue_order_read(slice reply, struct queue_order *order)
     return bug != ORDER_IGNORED && __real_queue_order_read(reply, order);
 }
 
+__typeof__(meta_find_captor) __real_meta_find_captor, __wrap_meta_find_captor;
+uint32_t __wrap_meta_find_captor(struct meta *m, slice account, slice subject, bool *has_account)
+{
+    const uint32_t captor = __real_meta_find_captor(m, account, subject, has_account);
+    return bug == CAPTURE_UNAWAITED ? 0 : captor;
+}
+
+static void an_early_puback_is_found(void)
+{
+    CU_ASSERT(sim_seeds_find_bug(&bug, CAPTURE_UNAWAITED, SEARCHED_SEEDS, mqtt_sim));
+}
+
 static void forgotten_messages_in_flight_are_found(void)
 {
     CU_ASSERT(sim_seeds_find_bug(&bug, IN_FLIGHT_FORGOTTEN, SEARCHED_SEEDS, mqtt_sim));
@@ -144,6 +158,6 @@ static void faults_of_fleets_are_found(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(faults_of_fleets_are_found), UNIT_TEST(forgotten_messages_in_flight_are_found),
     UNIT_TEST(a_missing_pubrel_is_found),  UNIT_TEST(faults_of_queues_are_found),
-    UNIT_TEST(a_misread_error_is_found),
+    UNIT_TEST(a_misread_error_is_found),   UNIT_TEST(an_early_puback_is_found),
 };
 UNIT_MAIN("MQTT simulations with planted bugs", tests)

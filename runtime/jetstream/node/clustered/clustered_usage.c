@@ -20,7 +20,6 @@ enum {
 /* The latest report of one server about one account. */
 struct report {
     struct usage_report usage;
-    struct usage_history history;
     uint8_t key[]; /* The key in clustered_usage.reports: "ACCOUNT.PEER", as in the report's subject. */
 };
 
@@ -53,25 +52,6 @@ static struct usage_report sum_reports(const struct js_clustered *c, slice accou
     return sum;
 }
 
-/* Passes the bytes in a server's latest report, and the usage histories of all members, to
- * account_usage_follow for each tier and kind of storage. */
-static void follow_growth(const struct js_clustered *c, struct js_account *a, struct report *latest)
-{
-    const struct raft_status s = members_of(c);
-    struct usage_history *members[RAFT_PEERS_MAX];
-    size_t count = 0;
-    for (uint32_t i = 0; i < s.peers.count && count < RAFT_PEERS_MAX; i++) {
-        struct report *r = report_of(c, a->account->name, &s.peers.ids[i]);
-        if (r != NULL)
-            members[count++] = &r->history;
-    }
-    for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
-        for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
-            account_usage_follow(&a->usage, tier, kind, &latest->history, latest->usage.bytes[tier][kind],
-                                 members, count);
-    }
-}
-
 /* Validates and stores another server's report, and updates the account's totals. `key` is the account's
  * name, a dot and the sender's peer ID. */
 static void take_report(struct js_clustered *c, slice key, slice body)
@@ -101,7 +81,6 @@ static void take_report(struct js_clustered *c, slice key, slice body)
     if (a == NULL)
         return;
     usage_report_apply(&a->usage, sum_reports(c, a->account->name));
-    follow_growth(c, a, r);
 }
 
 void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice body)
@@ -140,7 +119,7 @@ static bool is_due_again(struct js_account *a)
 }
 
 /* Returns whether the account's first report would lack streams that are still opening. The other servers
- * would later mistake their bytes for growth. */
+ * would take their bytes for free. */
 static bool is_opening(const struct js_clustered *c, const struct js_account *a)
 {
     static const uint8_t nothing[USAGE_REPORT_MAX];

@@ -279,6 +279,8 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
         rc = destroy ? store_dispose(store, h->shard->loop->el) : store_close(store, js_shard_wall(h->shard));
     storage_unplug(h->shard->host.port);
     hosted_queues_close(h);
+    table_free_items(&h->ingest.publishers.numbers);
+    h->ingest.publishers = (struct hosted_publishers){.led_since = 0};
     stream_free(h->engine);
     h->engine = NULL;
     hosted_stream_set_state(h, HOSTED_STREAM_CLOSED);

@@ -5,6 +5,7 @@
  *   hosted_checkpoint.c  ids.db, sched.db, sources.db     redrive.c      redriven messages
  *   hosted_mqtt.c        the queues of MQTT sessions      plain_data.c   warnings of readable data
  *   hosted_latency.c     the time until an ack            dormant.c      what waits for JetStream
+ *   hosted_capture.c     captured MQTT messages
  *
  * Owner thread: the stream's loop, unless a comment names another.
  *
@@ -32,6 +33,10 @@ bool hosted_queues_admit(const struct hosted_stream *);
 void hosted_queues_close(struct hosted_stream *);
 /* [any] Returns whether a message with these headers is a QoS 2 message that another domain stages. */
 bool hosted_is_staged_elsewhere(const struct hosted_stream *, slice hdr);
+
+/* ==== hosted_capture.c: does what stream_publish does, for a message whose reply subject mqtt_capture_read
+ * has accepted with this ID. It may change the publish. */
+bool hosted_capture_publish(struct hosted_stream *, struct stream_publish *, slice id, int64_t now);
 
 /* ==== ingest.c: the ingress of a stream, which queues published messages for the stream's loop.
  *

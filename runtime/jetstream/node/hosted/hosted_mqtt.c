@@ -1,6 +1,7 @@
 /* What the streams of MQTT have beyond other streams: the queues of the sessions (mqtt_queues/queues.h), and
  * checks of the domain of session records and staged QoS 2 messages. */
 #include "delivery/mqtt_edge.h"
+#include "jetstream/catalog/captures.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/mqtt_queues/queues.h"
 #include "jetstream/mqtt_queues/wire.h"
@@ -26,7 +27,6 @@ struct peer_share {
     raft_id id;
     int64_t limit; /* the server's max_file_store */
     struct queues_share share;
-    int64_t growth; /* usage_growth.on_peers when the share was sampled */
 };
 
 struct hosted_queues {
@@ -39,9 +39,6 @@ struct hosted_queues {
      * stream's size at that time. */
     struct peer_share shares[SHARES_MAX];
     int64_t sampled_at, sampled_bytes;
-    /* The account's growth that the shares did not reflect yet when a member returned or got another
-     * limit. */
-    int64_t earlier_growth;
     /* On an edge server: the filters for which the hub is to send messages. */
     struct table wants;
     int64_t renew_at;
@@ -83,58 +80,6 @@ static struct queues_room room_on_disk(const struct hosted_stream *h)
     return (struct queues_room){.limit = limit, .free = left < limit ? left : limit, .is_disk = true};
 }
 
-static uint64_t saturating_subtract(uint64_t bytes, int64_t part)
-{
-    return part <= 0 ? bytes : bytes > (uint64_t)part ? bytes - (uint64_t)part : 0;
-}
-
-/* Returns the bytes of the account's other streams on other servers. */
-static uint64_t other_streams_remote_bytes(const struct hosted_stream *h)
-{
-    return saturating_subtract((uint64_t)atomic_load(&h->js_account->usage.remote[USAGE_ALL][STORE_FILE]),
-                               (stream_config(h->engine)->num_replicas - 1) * h->quota.bytes);
-}
-
-static struct usage_growth growth_of(const struct hosted_stream *h)
-{
-    const struct stream_config *c = stream_config(h->engine);
-    return account_usage_growth(&h->js_account->usage, usage_tier(c->num_replicas), c->storage,
-                                h->quota.is_extra ? 0 : h->quota.bytes);
-}
-
-/* Returns the part of the growth on other servers that all their shares include. */
-static int64_t shown_growth(const struct hosted_queues *q, int64_t growth)
-{
-    for (const struct peer_share *s = q->shares; s < q->shares + SHARES_MAX; s++)
-        growth = s->id != 0 && s->growth < growth ? s->growth : growth;
-    return growth;
-}
-
-/* Returns `room` with the usage of the account's other streams and of other accounts filled in. `used` is the
- * bytes of all streams on this server. */
-static struct queues_room with_usage(const struct hosted_stream *h, struct queues_room room, int64_t used)
-{
-    const struct account_usage *u = &h->js_account->usage;
-    const struct stream_config *c = stream_config(h->engine);
-    const struct usage_growth growth = growth_of(h);
-    if (room.quota != 0) {
-        room.quota = growth.quota;
-        room.own = saturating_subtract(account_usage_toward_limit(u, usage_tier(c->num_replicas), c->storage),
-                                       h->quota.bytes);
-        room.growth = growth.in_quota;
-    } else {
-        uint64_t all = used > 0 ? (uint64_t)used : 0, own = account_usage_local(u, USAGE_ALL, c->storage);
-        /* The account's usage can exceed the server's, because it includes tiered storage. */
-        own = own < all ? own : all;
-        room.own = saturating_subtract(own, h->quota.bytes);
-        room.foreign = all - own;
-        room.growth = growth.here;
-    }
-    if (h->queues != NULL)
-        room.growth_on_peers = shown_growth(h->queues, growth.on_peers) - h->queues->earlier_growth;
-    return room;
-}
-
 static struct queues_room room(void *ctx)
 {
     const struct hosted_stream *h = ctx;
@@ -147,14 +92,14 @@ static struct queues_room room(void *ctx)
     used -= memory ? 0 : tier_service_cached(n->options.tier);
     struct queues_room server = {.limit = limit > 0 ? (uint64_t)limit : 0,
                                  .free = limit > used ? (uint64_t)(limit - used) : 0},
-                       account = {.quota = 1 /* with_usage replaces this with the actual quota. */};
+                       account = {.limit = 0};
     account.free =
         account_usage_room(&h->js_account->usage, usage_tier(c->num_replicas), c->storage, &account.limit);
     const struct queues_room quota = tighter_limit(account, server), disk = memory ? quota : room_on_disk(h);
     /* The queues use the limit of which the smaller fraction is free. */
     bool disk_is_nearer =
         disk.limit > 0 && (double)disk.free * (double)quota.limit <= (double)quota.free * (double)disk.limit;
-    return with_usage(h, disk_is_nearer ? disk : quota, used);
+    return disk_is_nearer ? disk : quota;
 }
 
 /* Returns how much of a server's limit this stream can use. A server that other streams have filled has no
@@ -169,17 +114,13 @@ static struct queues_share share_of(int64_t limit, int64_t used, int64_t own)
 
 /* Updates the shares of the other replicas' servers. A peer's reported usage includes its replica, so this
  * replica's size is subtracted when the report arrives. With a tier the report also includes a cache of
- * unknown size.
- *
- * What the account has added before a member got its limit has not taken that member's room. */
+ * unknown size. */
 static void sample_shares(struct hosted_stream *h, const struct raft_group *g, int64_t now)
 {
     struct hosted_queues *q = h->queues;
     const struct js_peers *peers = js_cluster_peers(h->shard->node->cluster);
     int64_t own = h->quota.bytes > q->sampled_bytes ? h->quota.bytes : q->sampled_bytes;
     bool was_watching = now - q->sampled_at < REPORT_FRESH;
-    int64_t growth = growth_of(h).on_peers, unshown = growth - shown_growth(q, growth);
-    bool has_new_limit = false;
     struct raft_status status;
     js_group_status(g, &status);
     for (size_t i = 0; i < SHARES_MAX; i++) {
@@ -190,52 +131,27 @@ static void sample_shares(struct hosted_stream *h, const struct raft_group *g, i
             *s = (struct peer_share){.id = 0};
             continue;
         }
-        bool is_new = s->id != p->id || s->limit != p->max_storage;
-        if (is_new)
+        if (s->id != p->id || s->limit != p->max_storage)
             *s = (struct peer_share){.id = p->id, .limit = p->max_storage};
-        if (p->reported_at > q->sampled_at) {
+        if (p->reported_at > q->sampled_at)
             s->share = share_of(p->max_storage, p->has_tier ? 0 : (int64_t)p->storage, own);
-            s->growth = growth;
-        }
-        has_new_limit |= is_new;
     }
-    for (size_t i = 0; has_new_limit && i < SHARES_MAX; i++)
-        q->shares[i].growth = growth;
-    q->earlier_growth += has_new_limit ? unshown : 0;
     q->sampled_at = now;
     q->sampled_bytes = h->quota.bytes;
 }
 
-/* Returns the share, or no share if other accounts hold more than half of its server's limit, since the
- * queues do not drop messages for other accounts. The account's other streams have at most `own` bytes on
- * that server. */
-static struct queues_share unless_crowded(const struct js_node *n, struct queues_share s, uint64_t own)
-{
-    bool is_crowded = s.usable + own < s.limit / 2 && !atomic_load(&n->queues_give_way_to_all);
-    return is_crowded ? (struct queues_share){0, 0} : s;
-}
-
-static struct queues_share smaller(struct queues_share least, struct queues_share s, uint64_t at_least)
-{
-    return s.limit > 0 && s.usable >= at_least && (least.limit == 0 || s.usable < least.usable) ? s : least;
-}
-
-static struct queues_share smallest_share(void *ctx, uint64_t at_least)
+static struct queues_share smallest_share(void *ctx)
 {
     const struct hosted_stream *h = ctx;
     const struct js_node *n = h->shard->node;
-    const struct stream_config *c = stream_config(h->engine);
-    const struct account_usage *u = &h->js_account->usage;
-    if (h->replica == NULL || c->storage == STORE_MEMORY)
+    if (h->replica == NULL || stream_config(h->engine)->storage == STORE_MEMORY)
         return (struct queues_share){0, 0};
-    uint64_t own_here = saturating_subtract(account_usage_local(u, USAGE_ALL, STORE_FILE), h->quota.bytes);
-    const struct queues_share here =
-        share_of(n->max_storage, n->storage - tier_service_cached(n->options.tier), h->quota.bytes);
     struct queues_share least =
-        smaller((struct queues_share){0, 0}, unless_crowded(n, here, own_here), at_least);
-    for (size_t i = 0; i < SHARES_MAX; i++)
-        least = smaller(least, unless_crowded(n, h->queues->shares[i].share, other_streams_remote_bytes(h)),
-                        at_least);
+        share_of(n->max_storage, n->storage - tier_service_cached(n->options.tier), h->quota.bytes);
+    for (const struct peer_share *s = h->queues->shares; s < h->queues->shares + SHARES_MAX; s++) {
+        if (s->share.limit > 0 && (least.limit == 0 || s->share.usable < least.usable))
+            least = s->share;
+    }
     return least;
 }
 
@@ -286,6 +202,11 @@ static void count_drop(void *ctx)
 
 void hosted_queues_find_problems(const struct hosted_stream *h, const struct finding_sink *sink)
 {
+    char text[FINDING_DETAIL_MAX];
+    struct codec_out names = codec_out_on(text, sizeof text);
+    if (h->queues != NULL && queues_name_hoarders(h->queues->engine, &names))
+        problem_report(sink, PROBLEM_MQTT_FILLING, (struct finding){.account = h->account->name}, "%.*s",
+                       LOG_SLICE(codec_out_slice(&names)));
     if (h->queues != NULL && h->queues->dropped > 0)
         problem_report(sink, PROBLEM_MQTT_DROPPING,
                        (struct finding){.account = h->account->name, .stamp = h->queues->dropped},
@@ -296,6 +217,15 @@ static void warn(void *ctx, const char *line)
 {
     const struct hosted_stream *h = ctx;
     log_wrn(h->shard->node->options.log, "MQTT account \"%.*s\": %s", LOG_SLICE(h->account->name), line);
+}
+
+static bool captures(void *ctx, slice subject)
+{
+    const struct hosted_stream *h = ctx;
+    struct meta *catalog = h->shard->node->meta;
+    bool unused;
+    return subject.len == 0 ? meta_has_captors(catalog, h->account->name)
+                            : meta_find_captor(catalog, h->account->name, subject, &unused) != 0;
 }
 
 /* ---- the interest of an edge server ---- */
@@ -363,7 +293,8 @@ bool hosted_queues_open(struct hosted_stream *h)
                                      older_server,
                                      register_filter_interest,
                                      count_drop,
-                                     warn};
+                                     warn,
+                                     captures};
     uint64_t seed;
     if (!stream_has_queues(stream_config(h->engine)))
         return true;

@@ -165,7 +165,6 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     free(h->subs.subjects);
     h->subs.subjects = subs;
     h->subs.count = count;
-    atomic_store(&h->ingest.confirms_mqtt, h->shard->node->cluster == NULL && !c->no_ack);
     atomic_store(&h->ingest.accepts, leads);
     ok = hosted_queues_listen(h, leads, HOSTED_TAG_QUEUES) && ok;
     ok = hosted_redrive_listen(h, leads, HOSTED_TAG_REDRIVE) && ok;

@@ -50,14 +50,11 @@ enum hosted_stream_state {
     HOSTED_STREAM_RELEASED, /* It has left the shard's list, and will be freed. */
 };
 
-/* The state of ingest.c. Publishers use all fields but `traced` on their own loops. */
+/* The state of ingest.c. Publishers use all fields but the last two on their own loops. */
 struct hosted_ingest {
-    struct delivery_service service; /* the subscriber for the stream's subjects */
-    struct sub *enqueue_sub;         /* `service` queues through it; it is in no sublist */
-    atomic_bool accepts;             /* The stream leads, or hands over. */
-    atomic_bool has_warned_of_mqtt;
-    /* The PUBACK to an MQTT publisher waits for this stream's PubAck. */
-    atomic_bool confirms_mqtt;
+    struct delivery_service service;       /* the subscriber for the stream's subjects */
+    struct sub *enqueue_sub;               /* `service` queues through it; it is in no sublist */
+    atomic_bool accepts;                   /* The stream leads, or hands over. */
     _Atomic size_t waiting, waiting_bytes; /* the publishes in the stream's `box` */
     /* The time at which a publish last left the queue, or entered it while it was empty. */
     _Atomic int64_t moved_at;
@@ -67,6 +64,11 @@ struct hosted_ingest {
      * it applies. */
     _Atomic int64_t republish_cost, republish_cost_until;
     struct msg_trace_part *traced; /* The trace part of the message that is being published, or NULL. */
+    /* The last message of each MQTT publisher under this leadership (hosted_capture.c). */
+    struct hosted_publishers {
+        struct table numbers;
+        int64_t led_since, sweep_at;
+    } publishers;
 };
 
 /* Times the confirmation of one publish for each scan of problems (view_streams.c). */

@@ -1,6 +1,6 @@
 #include "base/memory_budget.h"
 #include "base/time_text.h"
-#include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_capture.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -150,20 +150,6 @@ static bool accepts(struct hosted_stream *h, slice hdr)
            !(h->name[0] == '$' && hosted_is_staged_elsewhere(h, hdr));
 }
 
-/* Warns once if the stream captures an MQTT message whose PUBACK does not wait until it is stored. Waiting
- * needs a reply subject, which plain subscribers see too. The Go server gives them none, so waiting must be
- * enabled with mqtt.confirmed_subjects. */
-static void warn_of_unconfirmed_mqtt(struct hosted_stream *h, slice hdr, slice reply)
-{
-    if (!mqtt_copy_is_announced(hdr) || mqtt_copy_is_confirmed(reply) || h->name[0] == '$' ||
-        atomic_exchange(&h->ingest.has_warned_of_mqtt, true))
-        return;
-    log_wrn(h->shard->node->options.log,
-            "Stream '%.*s' > '%s' captures MQTT messages that are acknowledged before it has stored them. "
-            "To lose none, list its subjects in mqtt.confirmed_subjects: see docs/mqtt-reference.md",
-            LOG_SLICE(h->account->name), h->name);
-}
-
 static enum delivery_verdict take(struct delivery_service *ingress, struct delivery *d, struct origin *from,
                                   struct message *m)
 {
@@ -172,10 +158,10 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
     if (!accepts(h, m->hdr))
         return DELIVERY_NO;
     slice reply = m->reply;
-    if (from->capture != NULL && !from->imported && h->ingest.confirms_mqtt)
-        m->reply = from->capture->expect_ack(from->capture);
-    else if (from->from >= FROM_ROUTE || from->capture != NULL)
-        warn_of_unconfirmed_mqtt(h, m->hdr, m->reply);
+    if (from->capture != NULL && !from->imported && d->account == h->account) {
+        m->reply = from->capture->reply;
+        from->capture->was_taken = true;
+    }
     size_t size = size_of(m), msgs = atomic_load_explicit(&h->ingest.waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->ingest.waiting_bytes, memory_order_relaxed);
     bool too_many = msgs >= o->max_buffered_msgs;
@@ -209,8 +195,6 @@ static void take_run(struct delivery_service *ingress, struct delivery *d, struc
     size_t size = 0;
     for (size_t i = 0; i < run.count; i++)
         size += run.items[i].subject.len + run.items[i].reply.len + run.items[i].payload.len;
-    for (size_t i = 0; from->from >= FROM_ROUTE && i < run.count; i++)
-        warn_of_unconfirmed_mqtt(h, message_of_run(run, i).hdr, run.items[i].reply);
     count(h, d, run.count, size);
     for (size_t i = internal_sub_ops.take_run(d, from, h->ingest.enqueue_sub, run); i < run.count; i++) {
         const struct message m = message_of_run(run, i);

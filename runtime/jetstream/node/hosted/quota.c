@@ -280,7 +280,6 @@ void js_quota_count(struct hosted_stream *h, bool on)
     }
     int64_t bytes = (int64_t)hosted_store_state(h).bytes;
     if (!h->quota.is_extra)
-        account_usage_add_opened(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage,
-                                 bytes);
+        account_usage_add(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage, bytes);
     count_on_server(h, bytes);
 }

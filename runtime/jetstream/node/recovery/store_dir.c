@@ -174,8 +174,8 @@ bool js_store_dir_claim(struct js_node *n, struct owner_survey *found, char err[
         n->former_server = arena_copy(n->arena, found->owner.former_server);
     if (found->recorded && found->owner.server.len > 0 && !slice_eq(found->owner.domain, self.domain))
         log_wrn(n->options.log,
-                "The JetStream domain has changed from \"%.*s\" to \"%.*s\". Streams and consumers stay, but "
-                "MQTT clients start new sessions if their streams were created without a domain",
+                "The JetStream domain has changed from \"%.*s\" to \"%.*s\". Streams, consumers and MQTT "
+                "sessions stay",
                 LOG_SLICE(found->owner.domain), LOG_SLICE(self.domain));
     enum store_rc rc =
         arena_failed(n->arena) ? STORE_NO_MEMORY : owner_claim(&n->root, found, &self, js_node_wall(n));

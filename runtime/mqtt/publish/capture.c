@@ -1,0 +1,356 @@
+/* Publishes the live copy of a message, and lets its acknowledgement wait for the stream that captures it
+ * (delivery/mqtt_capture.h).
+ *
+ * A connection's messages for one stream form a *lane*, and are pipelined. After a transient error or a
+ * missing reply only the oldest is repeated. When that has been stored, the others are sent again.
+ *
+ * A server that does not know the streams has a lane for each subject. It also asks the leader of the queues,
+ * which replies in the stream's place if there is none. */
+#include "base/list.h"
+#include "delivery/mqtt_capture.h"
+#include "mqtt/publish/publish.h"
+
+#include <midge/subject.h>
+#include <stdlib.h>
+
+#define SILENCE                (2 * NS_PER_SECOND)
+#define REPLY_TIMEOUT_PER_BYTE 6000 /* ns */
+#define TICK                   (NS_PER_SECOND / 4)
+#define REFUSAL_PAUSE          (NS_PER_SECOND / 100)
+
+struct capture {
+    struct capture *next;
+    struct mqtt_capture_lane *lane;
+    struct mqtt_ack *ack;
+    struct mqtt_message *message;
+    struct mqtt_pending_request *call; /* NULL: it has ended, or has been refused for now */
+    uint64_t id;                       /* 0: the stream cannot recognize a repeat */
+    uint32_t number;
+    bool was_taken, has_ended;
+};
+
+struct mqtt_capture_lane {
+    struct mqtt_capture_lane *next;
+    struct client *client;
+    struct capture *first, *last;
+    struct mqtt_pending_request *pause; /* the next check; it also ends the lane when the loop stops */
+    /* When the first message became the first, and when it was last sent. */
+    int64_t progress_at, tried_at;
+    uint32_t key, numbered;
+    bool has_repeated;
+};
+
+static struct mqtt_captor find_captor(const struct mqtt_account *a, const struct mqtt_settings *settings,
+                                      slice subject)
+{
+    struct mqtt_captor c = settings->find_captor(settings->cluster_ctx, a->account->name, subject);
+    if (c.stream == 0 && (!c.is_certain || a->store_is_remote) && a->link.has_captors)
+        return (struct mqtt_captor){.stream = (uint32_t)hash_bytes(subject, 0) | 1, .is_clustered = true};
+    c.is_certain = true;
+    return c;
+}
+
+static size_t size_of(const struct capture *x)
+{
+    return sizeof *x + x->message->subject.len + mqtt_message_size(x->message);
+}
+
+/* ---- outcomes ---- */
+
+/* Returns true if the client stays connected when the stream has not stored its message. Only the PUBACK of
+ * MQTT 5 can report a full stream. Otherwise the client learns of it by a disconnect, and sends the message
+ * again, unless ack_when_stream_full is set. A message that the stream can never accept is acknowledged,
+ * because its client would repeat it for ever. */
+static bool stays_connected(const struct mqtt_ack *a, enum mqtt_outcome outcome)
+{
+    return (outcome != MQTT_FULL && outcome != MQTT_TRANSIENT) ||
+           (outcome == MQTT_FULL && a->type == CODEC_MQTT_PUBACK && mqtt_is_v5(a->client)) ||
+           mqtt_settings_now(mqtt_of(a->client)->host).ack_when_stream_full;
+}
+
+static void report_failure(struct mqtt_ack *a, const struct mqtt_js_response *answer)
+{
+    char why[MQTT_ERROR_MAX];
+    log_limited_key(
+        a->client->host->log, LOG_WRN, SLICE_LIT("mqtt capture"),
+        "%s - The stream that captures an MQTT topic has not stored a message: %s (stream '%.*s')",
+        a->client->label, mqtt_error_text(&answer->error, why), LOG_SLICE(answer->stream));
+    if (!stays_connected(a, answer->outcome))
+        mqtt_ack_fail(a, answer);
+    else if (a->type == CODEC_MQTT_PUBACK)
+        a->reason = answer->outcome == MQTT_FULL ? MQTT_QUOTA : MQTT_UNSPECIFIED;
+}
+
+/* Parses the reply, and returns whether it is a success. A message within an atomic batch gets an empty one.
+ */
+static bool is_stored(const struct mqtt_reply *reply, struct mqtt_js_response *answer)
+{
+    return mqtt_parse_response(reply, answer) || (reply->failed == NULL && reply->data.len == 0);
+}
+
+/* ---- attempts ---- */
+
+static void on_reply(void *ctx, const struct mqtt_reply *reply);
+static void on_tick(void *ctx, const struct mqtt_reply *unused);
+
+/* Publishes `m`, which is the capture's message. Returns false, and publishes nothing, on allocation failure
+ * or after the loop has stopped. */
+static bool send_attempt(struct capture *x, enum mqtt_attempt attempt, struct origin *from, struct message *m,
+                         bool is_certain)
+{
+    struct client *c = x->lane->client;
+    struct mqtt_account *a = mqtt_of(c)->account;
+    const struct queue_order order = {.store = x->lane->key,
+                                      .publisher = mqtt_of(c)->captures.publisher,
+                                      .number = x->number,
+                                      .is_first = x->lane->first == x};
+    uint8_t text[MQTT_CAPTURE_ID + sizeof ".MS." + QUEUE_ORDER_TEXT], token[QUEUE_ORDER_TEXT];
+    char room[MQTT_REPLY_MAX], subject[MQTT_NAME];
+    struct codec_out middle = codec_out_on(text, sizeof text);
+    for (unsigned i = 0; i < (x->id != 0 ? MQTT_CAPTURE_ID : 1); i++)
+        codec_out_byte(&middle, x->id != 0 ? "0123456789abcdef"[x->id >> 4 * i & 15] : '_');
+    codec_out_put(&middle, SLICE_LIT(".MS."));
+    codec_out_put(&middle, queue_order_write(&order, token));
+    const char kind[] = {'C', (char)attempt, '\0'};
+    const struct mqtt_request q = {.kind = kind, .hash = codec_out_slice(&middle), .handle = &x->call};
+    struct mqtt_capture request = {.reply = mqtt_expect_reply(a, c->conn.loop, &q, on_reply, x, room),
+                                   .is_repeat = attempt == MQTT_ATTEMPT_REPEAT,
+                                   .is_beyond_leaf = !is_certain && a->store_is_remote};
+    if (request.reply.len == 0)
+        return false;
+    from->capture = &request;
+    mqtt_deliver_live(a, c->conn.loop, from, m);
+    from->capture = NULL;
+    x->was_taken = request.was_taken;
+    if (!is_certain)
+        mqtt_call_unawaited(a, c->conn.loop, mqtt_link_subject(a, "uncaptured", subject), request.reply,
+                            m->subject);
+    return true;
+}
+
+/* The capture ends if its stream no longer exists. After an allocation failure the next check repeats it. */
+static void repeat(struct capture *x)
+{
+    const struct mqtt_account *a = mqtt_of(x->lane->client)->account;
+    const struct mqtt_settings settings = mqtt_settings_now(a->host);
+    const struct mqtt_message *m = x->message;
+    const struct mqtt_captor captor = find_captor(a, &settings, m->subject);
+    x->has_ended = captor.stream == 0;
+    if (!x->has_ended && (x->call == NULL || x->id != 0 || !x->was_taken))
+        (void)send_attempt(x, MQTT_ATTEMPT_REPEAT, &(struct origin){.from = FROM_INTERNAL},
+                           &(struct message){.subject = m->subject, .hdr = m->hdr, .data = m->payload},
+                           captor.is_certain);
+}
+
+static bool check_after(struct mqtt_capture_lane *l, int64_t delay)
+{
+    mqtt_cancel(&l->pause);
+    return mqtt_pause(mqtt_of(l->client)->account, l->client->conn.loop, delay, on_tick, l, &l->pause);
+}
+
+static void free_lane(struct mqtt_capture_lane *l)
+{
+    struct mqtt_capture_lane **at = &mqtt_of(l->client)->captures.lanes;
+    while (*at != l)
+        at = &(*at)->next;
+    *at = l->next;
+    mqtt_cancel(&l->pause);
+    free(l);
+}
+
+/* Settles the first capture's acknowledgement, which may add captures. */
+static void end_first(struct mqtt_capture_lane *l)
+{
+    struct capture *x = l->first;
+    struct mqtt_ack *a = x->ack;
+    l->first = x->next;
+    l->progress_at = l->tried_at = l->client->conn.loop->now;
+    mqtt_of(l->client)->captures.bytes -= size_of(x);
+    mqtt_cancel(&x->call);
+    mqtt_message_drop(x->message);
+    free(x);
+    mqtt_ack_settle(a);
+}
+
+/* Settles the captures that have ended, and sends the others again if the stream may have missed or refused
+ * them. This may free the lane. */
+static void advance(struct mqtt_capture_lane *l)
+{
+    struct client *c = l->client;
+    net_conn_hold(&c->conn);
+    while (l->first != NULL && l->first->has_ended) {
+        while (l->first != NULL && l->first->has_ended)
+            end_first(l);
+        const bool resends = l->first != NULL && (l->has_repeated || l->first->call == NULL);
+        l->has_repeated = false;
+        for (struct capture *x = l->first; resends && x != NULL; x = x->next) {
+            if (!x->has_ended)
+                repeat(x);
+        }
+    }
+    if (l->first == NULL)
+        free_lane(l);
+    net_conn_unhold(&c->conn);
+}
+
+/* Ends all captures of the lane with a failure, and frees it. */
+static void give_up(struct mqtt_capture_lane *l, const char *why, bool is_timeout)
+{
+    struct mqtt_js_response failure = MQTT_FAILURE(why);
+    failure.outcome = MQTT_TRANSIENT;
+    for (struct capture *x = l->first; x != NULL; x = x->next) {
+        if (!x->has_ended)
+            (is_timeout ? report_failure : mqtt_ack_fail)(x->ack, &failure);
+        x->has_ended = true;
+    }
+    advance(l);
+}
+
+/* A client that has gone sends its message of QoS 1 again. A released one is the server's, until the
+ * client returns to repeat the PUBREL. */
+static bool is_abandoned(const struct mqtt_capture_lane *l)
+{
+    for (const struct capture *x = l->first; x != NULL; x = x->next) {
+        if (!x->ack->dropped || (x->ack->session != NULL && !x->ack->session->is_wanted))
+            return false;
+    }
+    return true;
+}
+
+static void on_tick(void *ctx, const struct mqtt_reply *unused)
+{
+    struct mqtt_capture_lane *l = ctx;
+    struct capture *x = l->first;
+    const int64_t now = l->client->conn.loop->now;
+    (void)unused;
+    if (is_abandoned(l) || !check_after(l, TICK)) {
+        give_up(l, l->client->conn.loop->stopping ? "server shutdown" : "out of memory", false);
+    } else if (now - l->progress_at >= mqtt_of(l->client)->host->api_timeout) {
+        give_up(l, "it has not replied within js_api_timeout", true);
+    } else if (x->call == NULL ||
+               now - l->tried_at >= SILENCE + (int64_t)size_of(x) * REPLY_TIMEOUT_PER_BYTE) {
+        l->tried_at = now;
+        l->has_repeated = true;
+        repeat(x);
+        advance(l);
+    }
+}
+
+static void on_reply(void *ctx, const struct mqtt_reply *reply)
+{
+    struct capture *x = ctx;
+    struct mqtt_capture_lane *l = x->lane;
+    struct mqtt_js_response answer;
+    /* The leader of the queues refuses the question if it runs an earlier release. */
+    const bool stored = is_stored(reply, &answer) || answer.error.err_code == QUEUE_BAD_REQUEST;
+    x->has_ended |= stored || answer.outcome != MQTT_TRANSIENT;
+    if (!stored && answer.outcome != MQTT_TRANSIENT)
+        report_failure(x->ack, &answer);
+    free(answer.memory);
+    if (x->has_ended)
+        advance(l);
+    else if (x == l->first &&
+             !check_after(l, REFUSAL_PAUSE + mqtt_backoff(l->client->conn.loop->now - l->progress_at)))
+        give_up(l, reply->failed != NULL ? reply->failed : "out of memory", false);
+}
+
+/* ---- new messages ---- */
+
+static struct mqtt_capture_lane *lane_for(struct client *c, uint32_t key)
+{
+    struct mqtt_captures *all = &mqtt_of(c)->captures;
+    struct mqtt_capture_lane *l = all->lanes;
+    while (l != NULL && l->key != key)
+        l = l->next;
+    if (l != NULL || (l = malloc(sizeof *l)) == NULL)
+        return l;
+    if (all->publisher == 0)
+        env_random(c->conn.loop->env, &all->publisher, sizeof all->publisher);
+    *l = (struct mqtt_capture_lane){.next = all->lanes,
+                                    .client = c,
+                                    .progress_at = c->conn.loop->now,
+                                    .tried_at = c->conn.loop->now,
+                                    .key = key,
+                                    .numbered = (uint32_t)all->count};
+    if (check_after(l, TICK))
+        return all->lanes = l;
+    free(l);
+    return NULL;
+}
+
+/* Returns false on allocation failure, or after the loop has stopped. */
+static bool begin_capture(struct origin *from, struct message *m, struct mqtt_ack *a,
+                          struct mqtt_live_copy how, struct mqtt_captor captor)
+{
+    struct mqtt_captures *all = &mqtt_of(a->client)->captures;
+    struct capture *x = malloc(sizeof *x);
+    struct mqtt_message *copy = x == NULL ? NULL : mqtt_message_new(m->subject, m->hdr, m->data, 0);
+    struct mqtt_capture_lane *l = copy == NULL ? NULL : lane_for(a->client, captor.stream);
+    if (l == NULL) {
+        mqtt_message_drop(copy);
+        free(x);
+        return false;
+    }
+    all->count++;
+    *x = (struct capture){.lane = l, .ack = a, .message = copy, .id = how.id, .number = ++l->numbered};
+    if (x->id == 0 && captor.is_clustered)
+        x->id = all->publisher + all->count;
+    QUEUE_APPEND(l, x, next);
+    all->bytes += size_of(x);
+    mqtt_ack_wait(a);
+    return send_attempt(x,
+                        how.is_repeat      ? MQTT_ATTEMPT_REPEAT
+                        : m->reply.len > 0 ? MQTT_ATTEMPT_REQUEST
+                                           : MQTT_ATTEMPT_FIRST,
+                        from, m, captor.is_certain);
+}
+
+/* ---- confirmed_subjects ---- */
+
+static void on_confirmed(void *ctx, const struct mqtt_reply *reply)
+{
+    struct mqtt_js_response answer;
+    if (!is_stored(reply, &answer))
+        report_failure(ctx, &answer);
+    free(answer.memory);
+    mqtt_ack_settle(ctx);
+}
+
+static bool is_listed(const struct mqtt_settings *settings, slice subject)
+{
+    bool found = false;
+    for (size_t i = 0; !found && i < settings->confirmed_count; i++)
+        found = codec_subject_matches(settings->confirmed[i], subject);
+    return found;
+}
+
+/* Only a reply subject in the message itself reaches a stream of another domain or account. A repeat would
+ * reach the subscribers too, so a short timeout leaves it to the client. */
+static bool publish_confirmed(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a)
+{
+    char room[MQTT_REPLY_MAX];
+    const int64_t most = s->account->host->api_timeout;
+    const struct mqtt_request q = {
+        .kind = "CP", .timeout = most < MQTT_SHORT_RETRY_TIMEOUT ? most : MQTT_SHORT_RETRY_TIMEOUT};
+    m->reply = mqtt_expect_reply(s->account, s->loop, &q, on_confirmed, a, room);
+    if (m->reply.len == 0)
+        return false;
+    mqtt_ack_wait(a);
+    mqtt_deliver_live(s->account, s->loop, s->from, m);
+    m->reply = SLICE_EMPTY;
+    return true;
+}
+
+bool mqtt_publish_awaited(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
+                          struct mqtt_live_copy how)
+{
+    const struct mqtt_settings settings = mqtt_settings_now(s->account->host);
+    const struct mqtt_captor captor = find_captor(s->account, &settings, m->subject);
+    if ((captor.stream == 0 || !captor.is_certain) && is_listed(&settings, m->subject))
+        return publish_confirmed(s, m, a);
+    if (captor.stream != 0)
+        return begin_capture(s->from, m, a, how, captor);
+    if (!how.is_repeat)
+        mqtt_deliver_live(s->account, s->loop, s->from, m);
+    return true;
+}
