@@ -42,12 +42,6 @@ static inline struct client_loop *client_loop(const struct client *c)
     return c->conn.loop->user;
 }
 
-/* Add to a counter that only this loop writes. */
-static inline void counter_add(_Atomic uint64_t *n, uint64_t by)
-{
-    atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + by, memory_order_relaxed);
-}
-
 /* What its account counts on this loop. */
 static inline struct account_cell *client_account_cell(const struct client *c)
 {

@@ -95,6 +95,12 @@ struct client_counters {
     _Atomic uint64_t in_msgs, in_bytes, out_msgs, out_bytes, slow_consumers, stale, stalled, total;
 };
 
+/* Add to a counter that only this loop writes. */
+static inline void counter_add(_Atomic uint64_t *n, uint64_t by)
+{
+    atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + by, memory_order_relaxed);
+}
+
 /* What happened to a client, for who tells it on. Everything lives during the call. */
 enum client_event_kind {
     CLIENT_CAME,    /* it was let in, or again after a reload */

@@ -188,7 +188,7 @@ void msg_trace_begin(struct msg_trace *t, struct delivery *d, const struct msg_t
     t->ops[DELIVERY_CLIENT] = d->host->traced_clients;
     t->ops[DELIVERY_ROUTE] = t->ops[DELIVERY_LEAF] = t->ops[DELIVERY_GATEWAY] = &traced_peers;
     if (start->only) {
-        t->ops[DELIVERY_MQTT] = t->ops[DELIVERY_MAILBOX] = &skip_delivery_ops;
+        t->ops[DELIVERY_MAILBOX] = &skip_delivery_ops;
         t->ops[DELIVERY_SERVICE] = &trace_only_service_ops;
     }
     msg_trace_resume(d, t);

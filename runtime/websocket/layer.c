@@ -193,11 +193,17 @@ static const char *unmask_payload(struct websocket *w, const struct codec_ws_eve
     return NULL;
 }
 
+#define MQTT_IN_TEXT "MQTT packets need binary frames"
+
 static const char *handle_frame_event(struct websocket *w, const struct codec_ws_event *e,
                                       struct websocket_target *to)
 {
     switch (e->kind) {
     case CODEC_WS_FRAME:
+        if (w->params.mqtt && e->opcode == CODEC_WS_TEXT) {
+            websocket_queue_close(&w->layer, 1003, SLICE_LIT(MQTT_IN_TEXT));
+            return MQTT_IN_TEXT;
+        }
         if (e->opcode != CODEC_WS_CONTINUATION)
             w->in_packed = e->compressed;
         /* fall through */

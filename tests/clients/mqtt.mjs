@@ -340,6 +340,28 @@ tests['a refused client ID with the same hash does not keep the owner out of its
     }
 });
 
+// Node-RED's MQTT nodes use this library. They number their filters, subscribe to each by itself, and give a message to a
+// filter only if it has no identifier or exactly that one.
+tests['overlapping flows of Node-RED each get a message once'] = only5(async (peer) => {
+    const flows = [['home/#', 2], ['home/+/alarm', 1], ['+/kitchen/+', 0]].map(([topic, qos], i) => ({ topic, qos, id: i + 1 }));
+    const editor = await Device.connect(`mqtt://${peer.mqtt}`, { protocolVersion: 5, clientId: 'nodered', clean: true,
+        keepalive: 60, resubscribe: false, properties: { requestResponseInformation: true, requestProblemInformation: true } });
+    const sensor = await Device.connect(`mqtt://${peer.mqtt}`, { clientId: 'sensor' });
+    for (const { topic, qos, id } of flows)
+        await editor.subscribe(topic, { qos, nl: false, rap: true, rh: 0, properties: { subscriptionIdentifier: id } });
+    for (const published of [0, 1, 2]) {
+        await sensor.publish('home/kitchen/alarm', `smoke ${published}`, { qos: published });
+        const got = [await editor.next(), await editor.next(), await editor.next()];
+        for (const { qos, id } of flows) {
+            const own = got.filter((m) => m.properties.subscriptionIdentifier === id);
+            assert.deepEqual(own.map((m) => [m.text, m.qos]), [[`smoke ${published}`, Math.min(qos, published)]]);
+        }
+    }
+    await sensor.publish('home', 'end', { qos: 2 });
+    assert.equal((await editor.next()).text, 'end');
+    await Promise.all([editor.end(), sensor.end()]);
+});
+
 expectWarnings({
     '*': [PLAIN_WEBSOCKET, PLAINTEXT],
     'a shared subscription keeps what one member cannot have for another': [/A member of a shared subscription may not read/,

@@ -72,7 +72,7 @@ static void on_packet(struct client *c, const struct codec_mqtt_event *ev)
     if (mqtt_of(c)->exchange != NULL && !mqtt_of(c)->greeted && ev->type != CODEC_MQTT_AUTH &&
         ev->type != CODEC_MQTT_DISCONNECT) {
         mqtt_send_connack(c, false, MQTT_PROTOCOL_ERROR);
-        mqtt_fail(c, "%s instead of AUTH", codec_mqtt_type_name(ev->type));
+        mqtt_fail_for(c, MQTT_PROTOCOL_ERROR, "%s instead of AUTH", codec_mqtt_type_name(ev->type));
         return;
     }
     switch (ev->type) {

@@ -111,7 +111,7 @@ void mqtt_on_auth(struct client *c, const struct codec_mqtt_reason *p)
     if (m->exchange == NULL || p->reason != MQTT_CONTINUE_AUTH || !ours) {
         if (!m->greeted)
             mqtt_send_connack(c, false, MQTT_PROTOCOL_ERROR);
-        mqtt_fail(c, "unexpected AUTH packet");
+        mqtt_fail_for(c, MQTT_PROTOCOL_ERROR, "unexpected AUTH packet");
         return;
     }
     struct mqtt_auth_exchange *exchange = m->exchange;

@@ -79,6 +79,9 @@ uint8_t mqtt_return_code(enum mqtt_reason reason)
         return 1;
     case MQTT_BAD_CLIENT_ID:
         return 2;
+    case MQTT_UNAVAILABLE:
+    case MQTT_BUSY:
+        return 3;
     case MQTT_BAD_USER:
         return 4;
     case MQTT_NOT_AUTHORIZED:

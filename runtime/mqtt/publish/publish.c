@@ -489,7 +489,8 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
     bool staged_here = swap_staged(mqtt_of(c), id, false);
     for (const struct mqtt_ack *a = mqtt_of(c)->acks; a != NULL; a = a->next) {
         if (a->type == CODEC_MQTT_PUBREC && a->id == id) {
-            mqtt_fail(c, "QoS2 PUBREL (pi=%u) received before its PUBREC was sent", id);
+            mqtt_fail_for(c, MQTT_PROTOCOL_ERROR, "QoS2 PUBREL (pi=%u) received before its PUBREC was sent",
+                          id);
             return;
         }
         if (a->type == CODEC_MQTT_PUBCOMP && a->id == id) { /* The message is already being released. */

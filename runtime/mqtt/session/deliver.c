@@ -2,6 +2,7 @@
  * publisher's loop. QoS 1 and 2 and retained messages go through queue.c. */
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_warnings.h"
+#include "delivery/msg_trace.h"
 #include "mqtt/session/crossing.h"
 #include "mqtt/session/session.h"
 #include "mqtt/format/sparkplug.h"
@@ -37,7 +38,6 @@ static void put_properties(const struct client *to, const struct mqtt_out *p, st
     mqtt_properties_write(p->hdr, p->reply, p->stored, now_ms(to), out);
     if (id.number != 0)
         mqtt_property_put(out, &id);
-    codec_out_put(out, p->ids);
     if (!codec_out_ok(out))
         out->len = 0; /* After an allocation failure, the message is sent without properties. */
 }
@@ -117,9 +117,22 @@ static uint8_t *put_head(uint8_t *end, const struct mqtt_out *p, const struct he
     return end + h->more.len;
 }
 
-static bool put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct touched *t)
+/* Counts a PUBLISH for the connection, and in the calling loop's counters of the server and the account. */
+static void count_outbound(struct client *to, const struct delivery *d, size_t size)
+{
+    struct client_counters *server = &to->host->per_loop[d->slot].counters;
+    to->conn.out.msgs++;
+    to->conn.out.bytes += size;
+    counter_add(&server->out_msgs, 1);
+    counter_add(&server->out_bytes, size);
+    counter_add(&mqtt_of(to)->account->account->cells[d->slot].out_msgs, 1);
+    counter_add(&mqtt_of(to)->account->account->cells[d->slot].out_bytes, size);
+}
+
+static bool put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct delivery *d)
 {
     struct outbox *o = &to->conn.out;
+    struct touched *t = &d->loop->touched;
     struct head h;
     if (!prepare_head(to, p, &h))
         return false;
@@ -140,12 +153,13 @@ static bool put_publish(struct client *to, const struct mqtt_out *p, struct body
     outbox_put(o, (size_t)(end - at), t);
     if (shared != NULL)
         outbox_put_body(o, shared, p->payload.ptr, p->payload.len, t);
+    count_outbound(to, d, p->payload.len);
     return true;
 }
 
 /* Sends this client a Sparkplug death message whose timestamp is set to now. Returns false and sends nothing
  * if the payload cannot be rewritten. Otherwise `*fits` receives the result of put_publish. */
-static bool put_death(struct client *to, const struct mqtt_out *p, struct touched *t, bool *fits)
+static bool put_death(struct client *to, const struct mqtt_out *p, struct delivery *d, bool *fits)
 {
     uint8_t *payload = malloc(p->payload.len + SPARKPLUG_DEATH_ROOM);
     uint64_t ms = (uint64_t)env_wall_ns(to->host->env) / 1000000;
@@ -153,7 +167,7 @@ static bool put_death(struct client *to, const struct mqtt_out *p, struct touche
     if (n > 0) {
         struct mqtt_out changed = *p;
         changed.payload = slice_make(payload, n);
-        *fits = put_publish(to, &changed, NULL, t);
+        *fits = put_publish(to, &changed, NULL, d);
     }
     free(payload);
     return n > 0;
@@ -184,7 +198,7 @@ static void note_reply(struct client *to, const struct mqtt_out *p)
         client_note_reply(to, reply, env_mono_ns(to->host->env));
 }
 
-bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct touched *t)
+bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct delivery *d)
 {
     struct mqtt_out out = *p;
     const struct sparkplug kind = sparkplug_of(p->subject);
@@ -193,13 +207,13 @@ bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *
         return false;
     if (p->reply.len > 0 || p->hdr.len > 0)
         note_reply(to, p);
-    if (kind.death && !kind.certificate && put_death(to, p, t, &fits))
+    if (kind.death && !kind.certificate && put_death(to, p, d, &fits))
         return fits;
     if (kind.birth && kind.certificate && out.id == 0)
         out.flags |= 1;
     if (client_tracing(to))
         trace(to, &out);
-    return put_publish(to, &out, shared, t);
+    return put_publish(to, &out, shared, d);
 }
 
 uint8_t mqtt_retain_flag(uint32_t options, slice hdr)
@@ -263,26 +277,25 @@ static bool sub_wants_live_message(const struct sub *sub, const struct origin *f
     return !(sub->flags & MQTT_SUB_STORED) || !mqtt_copy_exists(from, m);
 }
 
-/* A message is sent once, even if several filters match. Returns whether this subscription is the one that
- * sends it, and adds the options of all matching filters to `p`. The outbox's lock is held. */
+/* A message is sent once for all matching filters without an identifier. Returns whether this subscription is
+ * the one that sends it, and adds the options of all matching filters to `p`. The outbox's lock is held. */
 static bool sends_for_all_filters(struct mqtt_session *s, const struct sub *sub, bool own, bool has_copy,
-                                  struct mqtt_out *p, struct codec_out *ids)
+                                  struct mqtt_out *p)
 {
     struct mqtt_match all = {.count = 0};
-    if (s->matcher.count > 1)
-        mqtt_match_live(s, p->subject, own, &all, ids);
+    if (s->matcher.count > 1 && (sub->max & MQTT_OPTIONS_ID) == 0)
+        mqtt_match_live(s, p->subject, own, &all);
     if (all.count < 2)
         return true;
     slice sid = sub_sid(sub), key = all.parent ? mqtt_parent_of(all.filter->subject) : all.filter->subject;
     p->options = all.options;
     p->flags = mqtt_retain_flag(all.options, p->hdr);
-    p->ids = codec_out_ok(ids) ? codec_out_slice(ids) : SLICE_EMPTY;
     return slice_starts(sid, key) && slice_eq_str(slice_from(sid, key.len), all.parent ? " fwc" : "") &&
            (!all.stored || !has_copy);
 }
 
 /* Sends a message to the client with QoS 0, from the publisher's loop. A retained message is sent for each
- * subscription, and any other once for the session. */
+ * subscription, and any other as sends_for_all_filters says. */
 static enum delivery_verdict send_direct(struct delivery *d, const struct origin *from, struct sub *sub,
                                          struct message *m, bool retained)
 {
@@ -294,7 +307,6 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
         mqtt_warn(d->host, mqtt_of(to)->account->account, MQTT_WARN_ARRIVAL, message_shown(m));
     struct body *shared = m->data.len >= SHARE_MIN ? message_share(m) : NULL;
     struct mqtt_session *s = sub_queue(sub).len == 0 ? mqtt_of(to)->receiver : NULL;
-    struct codec_out ids = {.grow = delivery_text_grow};
     struct mqtt_out p = {.subject = message_shown(m),
                          .payload = m->data,
                          .hdr = m->hdr,
@@ -312,9 +324,9 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
         mqtt_crossing_note_live(mqtt_of(to)->crossing, p.subject);
     open = open && (s == NULL || retained ||
                     sends_for_all_filters(s, sub, from->self == (const void *)sub->target,
-                                          mqtt_copy_exists(from, m), &p, &ids));
+                                          mqtt_copy_exists(from, m), &p));
     bool waits = open && s != NULL && atomic_load(&s->order.ahead) > 0;
-    bool sent = waits || (open && mqtt_put_publish(to, &p, shared, &d->loop->touched));
+    bool sent = waits || (open && mqtt_put_publish(to, &p, shared, d));
     if (sent) {
         o->last = d->loop->now;
         sub->delivered++;
@@ -325,14 +337,36 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
         mqtt_note_declined(to);
     if (waits)
         sent = mqtt_order_post(s, &p);
-    free(ids.ptr);
     return sent ? DELIVERY_YES : DELIVERY_NO;
+}
+
+/* Adds the subscription to the message's trace, and returns true, if it takes the message. A message of QoS 1
+ * or 2 then reaches the client through its session's queue. */
+static bool trace_delivery(struct delivery *d, const struct origin *from, const struct sub *sub,
+                           const struct message *m)
+{
+    struct client *to = (struct client *)sub->target;
+    if (!sub_wants_live_message(sub, from, m) &&
+        !((sub->flags & MQTT_SUB_STORED) && mqtt_copy_exists(from, m)))
+        return false;
+    outbox_lock(&to->conn.out); /* The lock also guards the client's name. */
+    const struct codec_connect *said = client_said(to);
+    const char *why = to->conn.out.state != OUTBOX_OPEN ? "Not delivered because client is closed"
+                      : sub_closed(sub)                 ? "Not delivered because subscription is closed"
+                      : denies(d, to, sub, message_shown(m))
+                          ? "Not delivered because subscription denies this subject"
+                          : NULL;
+    msg_trace_egress(d->trace, d, to->cid, said == NULL ? SLICE_EMPTY : said->name, sub, why);
+    outbox_unlock(&to->conn.out);
+    return why == NULL;
 }
 
 static enum delivery_verdict deliver_live_message(struct delivery *d, struct origin *from, struct sub *sub,
                                                   struct message *m)
 {
-    return send_direct(d, from, sub, m, false);
+    if (d->trace != NULL && !trace_delivery(d, from, sub, m))
+        return DELIVERY_NO;
+    return d->trace != NULL && d->trace->start.only ? DELIVERY_YES : send_direct(d, from, sub, m, false);
 }
 
 const struct delivery_ops mqtt_delivery_ops = {.take = deliver_live_message};

@@ -1,4 +1,4 @@
-/* Finds the filters of a session that match a message, so that the client gets the message only once.
+/* Finds the filters of a session that match a message, so that those without an identifier share one packet.
  * Publishers do that on their own loops, so the connection's outbox lock guards `session.matcher` and the
  * members of a filter that they read. */
 #include "mqtt/session/session.h"
@@ -88,7 +88,7 @@ struct search {
     uint64_t seq;
     bool own; /* The session itself has published the message. */
     struct mqtt_match *found;
-    struct codec_out *ids; /* Receives the subscription identifiers. May be NULL. */
+    struct byte_buf *identified; /* May be NULL. */
 };
 
 static bool on_match(void *search, void *filter)
@@ -107,6 +107,8 @@ static void search_filters(const struct mqtt_matcher *m, struct search *s)
     *s->found = (struct mqtt_match){.filter = NULL};
     if (!failed)
         filter_index_each(m->index, s->subject, on_match, s, &failed);
+    if (failed && s->identified != NULL)
+        s->identified->len = 0;
     for (struct mqtt_filter *f = m->first; failed && f != NULL; f = f->next_matched) {
         slice parent = mqtt_parent_of(f->subject);
         if (codec_subject_matches(f->subject, s->subject) ||
@@ -115,26 +117,24 @@ static void search_filters(const struct mqtt_matcher *m, struct search *s)
     }
 }
 
-/* Returns false if the filter's options exclude the message. */
-static bool add_options(struct search *s, uint32_t options)
+static bool excludes(const struct search *s, uint32_t options)
 {
-    const struct codec_mqtt_property id = {
-        .id = CODEC_MQTT_SUBSCRIPTION_ID, .value = CODEC_MQTT_VARINT, .number = options & MQTT_OPTIONS_ID};
-    if (s->own && (options & MQTT_NO_LOCAL))
-        return false;
-    if (s->ids != NULL && id.number != 0)
-        mqtt_property_put(s->ids, &id);
+    return s->own && (options & MQTT_NO_LOCAL);
+}
+
+static void add_options(struct search *s, uint32_t options)
+{
     s->found->options |= options & MQTT_AS_PUBLISHED;
     s->found->count++;
-    return true;
 }
 
 /* Adds a matching filter to the result for a live message. The oldest filter is chosen to send it, because a
  * publisher may not see the subscription of a new one yet. */
 static void consider_live(struct search *s, struct mqtt_filter *f, bool parent)
 {
-    if (!f->live || !add_options(s, f->live_options))
+    if (!f->live || excludes(s, f->live_options) || (f->live_options & MQTT_OPTIONS_ID) != 0)
         return;
+    add_options(s, f->live_options);
     s->found->stored |= f->live_stored;
     if (s->found->filter == NULL || f->serial < s->found->filter->serial) {
         s->found->filter = f;
@@ -142,13 +142,11 @@ static void consider_live(struct search *s, struct mqtt_filter *f, bool parent)
     }
 }
 
-void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqtt_match *found,
-                     struct codec_out *ids)
+void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqtt_match *found)
 {
     search_filters(
         &s->matcher,
-        &(struct search){
-            .consider = consider_live, .subject = subject, .own = own, .found = found, .ids = ids});
+        &(struct search){.consider = consider_live, .subject = subject, .own = own, .found = found});
 }
 
 /* Returns whether the subject matches one of the removed filters in `list`, each of which ends with a
@@ -166,22 +164,30 @@ static bool is_inherited(const char *list, slice subject)
  * one with the highest QoS is chosen. */
 static void consider_stored(struct search *s, struct mqtt_filter *f, bool parent)
 {
-    if (f->paused || !add_options(s, f->options) || !mqtt_filter_is_stored(f) ||
-        s->seq <= f->positions[parent] || (s->seq <= f->own_from && !is_inherited(f->inherited, s->subject)))
+    const bool has_id = (f->options & MQTT_OPTIONS_ID) != 0;
+    if (f->paused || excludes(s, f->options))
         return;
-    if (s->found->filter == NULL || f->qos > s->found->filter->qos) {
+    if (!has_id)
+        add_options(s, f->options);
+    if (!mqtt_filter_is_stored(f) || s->seq <= f->positions[parent] ||
+        (s->seq <= f->own_from && !is_inherited(f->inherited, s->subject)))
+        return;
+    if (has_id && s->identified != NULL) {
+        buf_bytes(s->identified, &(struct mqtt_match){.filter = f, .parent = parent, .count = 1},
+                  sizeof(struct mqtt_match));
+    } else if (!has_id && (s->found->filter == NULL || f->qos > s->found->filter->qos)) {
         s->found->filter = f;
         s->found->parent = parent;
     }
 }
 
 void mqtt_match_stored(struct mqtt_session *s, uint64_t seq, const struct mqtt_message *m,
-                       struct mqtt_match *found, struct codec_out *ids)
+                       struct mqtt_match *found, struct byte_buf *identified)
 {
     slice publisher;
     bool own =
         codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) && slice_eq_str(publisher, s->hash);
     lock(s);
-    search_filters(&s->matcher, &(struct search){consider_stored, m->subject, seq, own, found, ids});
+    search_filters(&s->matcher, &(struct search){consider_stored, m->subject, seq, own, found, identified});
     unlock(s);
 }

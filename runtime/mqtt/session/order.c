@@ -56,7 +56,7 @@ static void send_first_held(struct mqtt_session *s)
         client_may_receive(c, client_delivery(c), client_account(c), m->out.subject, SLICE_EMPTY)) {
         outbox_lock(&c->conn.out);
         if (c->conn.out.state == OUTBOX_OPEN)
-            mqtt_put_publish(c, &m->out, NULL, &s->loop->touched);
+            mqtt_put_publish(c, &m->out, NULL, client_delivery(c));
         outbox_unlock(&c->conn.out);
     }
     free(m);
@@ -99,8 +99,7 @@ static void run_live(struct net_task *task, struct net_loop *l)
 
 bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p)
 {
-    size_t size =
-        sizeof(struct mqtt_live) + p->subject.len + p->payload.len + p->hdr.len + p->reply.len + p->ids.len;
+    size_t size = sizeof(struct mqtt_live) + p->subject.len + p->payload.len + p->hdr.len + p->reply.len;
     struct mqtt_live *m = malloc(size);
     if (m == NULL)
         return false;
@@ -111,7 +110,6 @@ bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p)
     m->out.payload = bytes_keep(&at, p->payload);
     m->out.hdr = bytes_keep(&at, p->hdr);
     m->out.reply = bytes_keep(&at, p->reply);
-    m->out.ids = bytes_keep(&at, p->ids);
     atomic_fetch_add(&s->order.ahead, 1);
     net_post(s->loop, &m->task);
     return true;

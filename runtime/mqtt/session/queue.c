@@ -261,6 +261,24 @@ bool mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e)
     return true;
 }
 
+bool mqtt_queue_admit_copy(struct mqtt_session *s, const struct mqtt_entry *copy)
+{
+    struct mqtt_queue *q = &s->queue;
+    uint16_t id = mqtt_queue_next_id(q);
+    struct mqtt_entry *e = id != 0 ? malloc(sizeof *e) : NULL;
+    if (e == NULL)
+        return false;
+    *e = *copy;
+    e->message = NULL;
+    mqtt_entry_set_message(q, e, mqtt_message_ref(copy->message));
+    e->state = MQTT_ENTRY_PUBLISH;
+    e->change = ++s->changes;
+    e->needs_save = !s->lifecycle.clean; /* Only the record has its packet id. */
+    set_id(q, e, id);
+    append(&q->publishes, e);
+    return true;
+}
+
 void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e)
 {
     s->changes++;

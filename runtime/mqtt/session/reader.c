@@ -134,11 +134,18 @@ void mqtt_reader_leave(struct mqtt_session *s)
 
 /* ---- pins ---- */
 
+/* The copies of a message for several subscription identifiers follow each other, and need one pin. */
+static bool needs_pin(const struct mqtt_entry *e)
+{
+    return mqtt_entry_is_pinned(e) &&
+           (e->prev == NULL || !mqtt_entry_is_pinned(e->prev) || e->prev->source.seq != e->source.seq);
+}
+
 static uint32_t count_pins(const struct mqtt_session *s)
 {
     uint32_t count = 0;
     for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next)
-        count += mqtt_entry_is_pinned(e);
+        count += needs_pin(e);
     return count;
 }
 
@@ -147,7 +154,7 @@ static void write_pins(struct mqtt_session *s, struct byte_buf *body)
     char subject[sizeof QUEUES_PIN + 20];
     s->reading.pins = 0;
     for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
-        if (!mqtt_entry_is_pinned(e))
+        if (!needs_pin(e))
             continue;
         snprintf(subject, sizeof subject, QUEUES_PIN "%llu", (unsigned long long)e->source.seq);
         queue_filter_write(body, &(struct queue_filter_spec){.subject = slice_str(subject)});

@@ -191,28 +191,25 @@ static bool put_entry(struct mqtt_session *s, const struct mqtt_entry *e, const 
                       bool dup)
 {
     struct client *c = s->client;
-    struct codec_out ids = {.grow = delivery_text_grow};
     struct mqtt_match all = {.options = e->options};
     if (!client_may_receive(c, client_delivery(c), client_account(c), m->subject, group_of(e)))
         return false;
-    if (e->overlaps)
-        mqtt_match_stored(s, e->source.seq, m, &all, &ids);
+    if (e->overlaps && (e->options & MQTT_OPTIONS_ID) == 0)
+        mqtt_match_stored(s, e->source.seq, m, &all, NULL);
     const struct mqtt_out out = {.subject = m->subject,
                                  .payload = m->payload,
                                  .hdr = m->hdr,
                                  .stored = true,
                                  .options = all.options,
-                                 .ids = codec_out_ok(&ids) ? codec_out_slice(&ids) : SLICE_EMPTY,
                                  .flags =
                                      (uint8_t)((dup && e->qos > 0 ? 8 : 0) | e->qos << 1 |
                                                (e->retained ? 1 : mqtt_retain_flag(all.options, m->hdr))),
                                  .id = e->id};
     outbox_lock(&c->conn.out);
-    bool sent = c->conn.out.state != OUTBOX_OPEN || mqtt_put_publish(c, &out, NULL, &s->loop->touched);
+    bool sent = c->conn.out.state != OUTBOX_OPEN || mqtt_put_publish(c, &out, NULL, client_delivery(c));
     outbox_unlock(&c->conn.out);
     if (sent)
         mqtt_pace_sent(s, m);
-    free(ids.ptr);
     return sent;
 }
 
@@ -293,19 +290,63 @@ static bool waits_for_feeds(struct mqtt_session *s)
     return false;
 }
 
-/* Chooses the filter that delivers a message from the session's queue in $MQTT_msgs. Returns false if every
- * matching filter has already passed that message. */
-static bool choose_filter(struct mqtt_session *s, struct mqtt_entry *e)
+static void assign(struct mqtt_entry *e, const struct mqtt_match *to)
 {
-    struct mqtt_match found;
-    mqtt_match_stored(s, e->source.seq, e->message, &found, NULL);
-    e->filter = found.filter;
-    e->parent = found.parent;
-    e->overlaps = found.count > 1;
-    return e->filter != NULL;
+    e->filter = to->filter;
+    e->parent = to->parent;
+    e->overlaps = to->count > 1;
 }
 
-static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e)
+static void choose_qos(struct mqtt_entry *e)
+{
+    e->qos = e->message->qos < e->filter->qos ? e->message->qos : e->filter->qos;
+    e->options = e->filter->options;
+}
+
+/* Chooses the filter with the highest QoS to deliver a message from the session's queue in $MQTT_msgs, and
+ * lists the other filters that need a packet in `others`. Returns false if every matching filter has already
+ * passed that message. */
+static bool choose_filter(struct mqtt_session *s, struct mqtt_entry *e, struct byte_buf *others)
+{
+    struct mqtt_match found, other;
+    mqtt_match_stored(s, e->source.seq, e->message, &found, others);
+    if (found.filter == NULL && others->len > 0)
+        memcpy(&found, others->ptr + (others->len -= sizeof found), sizeof found);
+    for (size_t at = 0; at < others->len; at += sizeof other) {
+        memcpy(&other, others->ptr + at, sizeof other);
+        if (other.filter->qos > found.filter->qos) {
+            memcpy(others->ptr + at, &found, sizeof found);
+            found = other;
+        }
+    }
+    assign(e, &found);
+    return e->filter != NULL || others->failed;
+}
+
+/* Admits a copy of the entry for each of the other filters. The copies precede the entry, which keeps the
+ * message in the session's queue until the client has received them all. Returns false if the entry has to
+ * wait, or the connection has failed. */
+static bool admit_copies(struct mqtt_session *s, const struct mqtt_entry *e, slice others)
+{
+    struct mqtt_match other;
+    if (others.len / sizeof other >= UINT16_MAX - s->queue.by_id.count && s->queue.by_id.count > 0)
+        return false;
+    for (size_t at = 0; at < others.len; at += sizeof other) {
+        struct mqtt_entry copy = {.source.seq = e->source.seq, .message = e->message, .dup = e->dup};
+        memcpy(&other, others.ptr + at, sizeof other);
+        assign(&copy, &other);
+        choose_qos(&copy);
+        if (copy.qos == 0) {
+            (void)put_entry(s, &copy, e->message, false); /* The entry itself is then declined too. */
+        } else if (!mqtt_queue_admit_copy(s, &copy)) {
+            mqtt_fail_for(s->client, MQTT_BUSY, "unable to queue a message for all its subscriptions");
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e, struct byte_buf *others)
 {
     const struct mqtt_message *m = e->message;
     slice publisher;
@@ -316,7 +357,7 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e)
     if (e->retained)
         return !m->replaced;
     if (e->source.feed == s->reader)
-        return choose_filter(s, e);
+        return choose_filter(s, e, others);
     if ((e->filter->options & MQTT_NO_LOCAL) &&
         codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-From"), &publisher) && slice_eq_str(publisher, s->hash))
         return false;
@@ -340,6 +381,35 @@ static bool backlog_goes_first(struct mqtt_session *s)
     return false;
 }
 
+/* Sends, admits or ends a waiting entry that has its message. Returns false if it has to wait. */
+static bool admit(struct mqtt_session *s, struct mqtt_entry *e, bool has_room, struct byte_buf *others)
+{
+    if (!is_wanted(s, e, others)) {
+        mqtt_entry_finish(s, e);
+        return true;
+    }
+    if (others->failed) {
+        mqtt_fail(s->client, "out of memory");
+        return false;
+    }
+    if (!client_may_receive(s->client, client_delivery(s->client), client_account(s->client),
+                            e->message->subject, group_of(e))) {
+        mqtt_entry_decline(s, e);
+        return true;
+    }
+    choose_qos(e);
+    if (!(e->qos > 0 ? has_room : s->queue.publishes.unsent == NULL) || !admit_copies(s, e, buf_view(others)))
+        return false;
+    if (e->qos > 0)
+        return mqtt_entry_admit(s, e);
+    s->order.progress_at = s->loop->now;
+    if (put_entry(s, e, e->message, false))
+        mqtt_entry_finish(s, e);
+    else
+        mqtt_entry_decline(s, e);
+    return true;
+}
+
 /* Handles the first entry that waits. Returns false when there is nothing to do. */
 static bool admit_next(struct mqtt_session *s)
 {
@@ -357,26 +427,10 @@ static bool admit_next(struct mqtt_session *s)
         return false;
     if (needs_load(e))
         return has_room && q->publishes.unsent == NULL && load(s, e);
-    if (!is_wanted(s, e)) {
-        mqtt_entry_finish(s, e);
-        return true;
-    }
-    if (!client_may_receive(s->client, client_delivery(s->client), client_account(s->client),
-                            e->message->subject, group_of(e))) {
-        mqtt_entry_decline(s, e);
-        return true;
-    }
-    e->qos = e->message->qos < e->filter->qos ? e->message->qos : e->filter->qos;
-    e->options = e->filter->options;
-    if (e->qos == 0 && q->publishes.unsent == NULL) {
-        s->order.progress_at = s->loop->now;
-        if (put_entry(s, e, e->message, false))
-            mqtt_entry_finish(s, e);
-        else
-            mqtt_entry_decline(s, e);
-        return true;
-    }
-    return e->qos > 0 && has_room && mqtt_entry_admit(s, e);
+    struct byte_buf others = {0};
+    bool has_advanced = admit(s, e, has_room, &others);
+    buf_free(&others);
+    return has_advanced;
 }
 
 static bool has_work(const struct mqtt_queue *q)

@@ -239,7 +239,7 @@ struct mqtt_match {
     bool parent;                /* The message matches that filter's parent topic. */
     /* For a live message: a matching filter also gets stored messages, from the session's queue. */
     bool stored;
-    uint32_t count;   /* The number of matching filters. */
+    uint32_t count;   /* The number of matching filters that share a packet. */
     uint32_t options; /* MQTT_AS_PUBLISHED if any of them has that */
 };
 
@@ -249,13 +249,15 @@ void mqtt_match_remove(struct mqtt_session *s, struct mqtt_filter *f);
 /* Copies the state of the filter's NATS subscription into the fields that publishers read. Call it after that
  * subscription has changed. */
 void mqtt_match_follow(struct mqtt_session *s, struct mqtt_filter *f);
-/* Both find the matching filters, and append their subscription identifiers to `ids` as properties, unless
- * that is NULL. mqtt_match_live runs on any loop that holds the outbox lock. mqtt_match_stored chooses the
- * highest QoS among the filters whose position is before `seq`. */
-void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqtt_match *found,
-                     struct codec_out *ids);
+/* Both find the matching filters without a subscription identifier, which share one packet. A filter with an
+ * identifier gets a packet of its own, because clients such as Node-RED read only one identifier.
+ *
+ * mqtt_match_live runs on any loop that holds the outbox lock. mqtt_match_stored chooses the highest QoS
+ * among the filters whose position is before `seq`. Unless `identified` is NULL, it appends a struct
+ * mqtt_match for each such filter that has an identifier. */
+void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqtt_match *found);
 void mqtt_match_stored(struct mqtt_session *s, uint64_t seq, const struct mqtt_message *m,
-                       struct mqtt_match *found, struct codec_out *ids);
+                       struct mqtt_match *found, struct byte_buf *identified);
 
 /* ---- the reader: reader.c ---- */
 
@@ -333,7 +335,6 @@ struct mqtt_out {
     slice hdr, reply; /* The message's NATS headers and reply subject, which become MQTT 5 properties. */
     bool stored;      /* it comes from one of MQTT's streams */
     uint32_t options; /* The MQTT 5 options of the subscription. */
-    slice ids;        /* the identifiers of further subscriptions, as properties */
     uint8_t flags;    /* The DUP, QoS and retain bits of the packet's first byte. */
     uint16_t id;      /* 0: QoS 0 */
 };
@@ -343,7 +344,7 @@ void mqtt_note_declined(struct client *member);
 /* [any loop, holding the outbox lock] Appends a PUBLISH to the outbox of `to`. `shared` is a body that holds
  * the payload, or NULL. Returns false if the packet is longer than the client accepts or the subject is no
  * valid topic. On allocation failure the outbox closes itself. */
-bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct touched *t);
+bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *shared, struct delivery *d);
 
 /* [within a delivery] Delivers a retained value from another JetStream domain to a subscription
  * (mqtt_events.value_arrived). If the subscription has requested the value (`is_fetched`), it goes out as a
