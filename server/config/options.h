@@ -176,7 +176,6 @@ struct opt_jetstream {
     bool has_stale_reads, stale_reads;
     bool acks_written; /* `replica_ack: written` */
     bool balance_leaders;
-    bool start_seq_once, exclusive_copies;
 };
 
 /* ---- cluster ----------------------------------------------------------------------------------------------

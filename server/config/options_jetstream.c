@@ -317,8 +317,6 @@ static bool set_tpm(struct opt_reader *r, void *into, const struct cfg_entry *e)
 /* ---- the table ---- */
 
 #define OPT_OWNER struct opt_jetstream
-#define SWITCH(name, doc) \
-    OPT_KEY(#name, OPT_FIELD(OPT_BOOL, name), OPT_NONE, OPT_RESTART("jetstream." #name), "midge only. " doc)
 static const struct opt_key keys[] = {
     OPT_KEY("enabled enable", OPT_FIELD(OPT_BOOL, enabled), OPT_UNSET("`true`"),
             OPT_REACH(OPT_LIVE, OPT_UNRELATED), "`false` turns JetStream off although the block is present."),
@@ -394,9 +392,8 @@ static const struct opt_key keys[] = {
     OPT_RETIRED("keep_memory_streams"),
     OPT_RETIRED("duplicates_first"),
     OPT_RETIRED("expire_to_dead_letter"),
-    SWITCH(start_seq_once, "Do not apply a source's `opt_start_seq` to an origin that was created again."),
-    SWITCH(exclusive_copies,
-           "Never let a mirror or source take over a consumer that another live site uses."),
+    OPT_RETIRED("start_seq_once"),
+    OPT_RETIRED("exclusive_copies"),
     OPT_KEY("meta_compact", OPT_FIELD_SET(OPT_INTEGER, meta_compact, set_meta_compact), OPT_NONE,
             OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "Take the periodic snapshot of the meta group only when its log has more entries than this."),

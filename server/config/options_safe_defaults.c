@@ -28,8 +28,6 @@ static const struct safe_key {
     SETS(RELEASE_0_6_0, hardening.guard_websocket),
     SETS(RELEASE_0_6_0, hardening.discard_unchecked_wills),
     SETS(RELEASE_0_6_0, hardening.limit_consumers),
-    SETS(RELEASE_0_6_0, jetstream.start_seq_once),
-    SETS(RELEASE_0_6_0, jetstream.exclusive_copies),
 };
 #define KEY_COUNT (sizeof safe_keys / sizeof safe_keys[0])
 

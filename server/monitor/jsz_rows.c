@@ -67,7 +67,6 @@ ROW_TABLE(state, ROW_NUMBER(state_row, messages, "messages"), ROW_NUMBER(state_r
           ROW_NUMBER(state_row, first, "first_seq"), ROW_NUMBER(state_row, last, "last_seq"),
           ROW_NUMBER(state_row, subjects, "num_subjects"), ROW_NUMBER(state_row, consumers, "consumer_count"),
           ROW_NUMBER(state_row, refused_copies, "midge_refused_copies"),
-          ROW_NUMBER(state_row, skipped_by_start, "midge_skipped_by_start"),
           ROW_OBJECT(state_row, tier, "midge_tier", tiering_table));
 
 ROW_TABLE(stream_config, ROW_NUMBER(stream_config_row, max_messages, "max_msgs"),

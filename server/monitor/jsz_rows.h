@@ -100,7 +100,7 @@ struct state_row {
     double messages, bytes, first, last, subjects, consumers;
     /* The number of republished or pushed messages that the stream has refused, and the number of sequences
      * of new origin streams that opt_start_seq has skipped. */
-    double refused_copies, skipped_by_start;
+    double refused_copies;
     struct tiering_row tier;
     bool has_tier;
 };

@@ -185,8 +185,6 @@ static void put_refused_and_skipped(struct writer *w)
         {"stream_refused_copies",
          "Republished or pushed messages that the stream has refused on this server.",
          offsetof(struct stream_row, state.refused_copies)},
-        {"stream_skipped_by_start", "Sequences of new origins that opt_start_seq has skipped on this server.",
-         offsetof(struct stream_row, state.skipped_by_start)},
     };
     for (size_t m = 0; m < COUNT(all); m++) {
         for (size_t i = 0; i < w->count; i++) {

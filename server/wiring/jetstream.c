@@ -196,8 +196,6 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .max_queued_messages = (uint64_t)o->mqtt.max_queued_messages,
         .max_queued_bytes = (uint64_t)o->mqtt.max_queued_bytes,
         .queues_give_way_to_all = o->mqtt.queues_give_way_to_all,
-        .start_seq_once = js->start_seq_once,
-        .exclusive_copies = js->exclusive_copies,
         .batches = batches_of(&js->limits),
         .max_payload = o->max_payload,
         .max_pending = o->max_pending,

@@ -39,8 +39,7 @@ expectWarnings({
     'a republish loop across accounts ends with a warning': [/stops republishing a message/, /^Problem stream_full:/],
     'a loop of push consumers causes a warning when a stream is full': [/may be in a loop, because a push/,
         /^Problem (copy_stopped|stream_full):/],
-    'a loop of external sources causes a warning, and a shared name does not': [/may be in a loop, because a source/,
-        /^Problem (copy_stopped|stream_full):/],
+    'a loop of external sources ends with a warning, and a shared name causes none': [/keep returning to it/],
 });
 
 await runAll({
@@ -66,7 +65,7 @@ await runAll({
         assert.doesNotMatch(peer.output, /'X > B' may be in a loop/);
     }),
 
-    'a loop of external sources causes a warning, and a shared name does not': withAccounts(async (peer, x, y) => {
+    'a loop of external sources ends with a warning, and a shared name causes none': withAccounts(async (peer, x, y) => {
         const from = (owner, name) => ({ sources: [{ name, external: { api: 'other', deliver: `from.${owner}.d` } }] });
         await stream(x, 'CREATE', 'A');
         await stream(y, 'CREATE', 'B', from('X', 'A'));
@@ -74,7 +73,8 @@ await runAll({
         await ask(x, 'A.x');
         await holds(y, 'A', 1);
         await stream(x, 'UPDATE', 'A', from('Y', 'B'));
-        await peer.logs(/'X > A' may be in a loop, because a source/);
-        assert.doesNotMatch(peer.output, /'Y > A' may be in a loop/);
+        await peer.logs(/'X > A' drops a message that sources or push consumers keep returning/);
+        await holds(y, 'A', 3);
+        assert.doesNotMatch(peer.output, /'Y > A' drops/);
     }),
 });

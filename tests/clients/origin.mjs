@@ -30,7 +30,8 @@ async function until(check, what) {
 // A request without what is random in it.
 function told(m) {
     const lines = m.headers ? [...m.headers].map(([name, [value]]) => `${name}: ${value}`) : [];
-    return [m.subject, lines.join(', '), m.string().replace(/\.([MS])\.\w{8}/, '.$1.x')];
+    const body = m.string().replace(/\.([MS])\.\w{8}/, '.$1.x').replace(/,"_nats\.owner":"\w{8}"/, '');
+    return [m.subject, lines.join(', '), body];
 }
 
 const asked = (name, kind, stream, middle) =>

@@ -70,6 +70,7 @@ struct meta_account {
     struct meta_limits limits;
     struct names streams;                         /* name -> struct meta_stream */
     struct subject_owners subject_owners;         /* the subjects of these streams */
+    struct meta_stream *copies;                   /* those of them that have a mirror or sources */
     struct meta_totals sums[JS_REPLICAS_MAX + 1]; /* indexed by number of replicas */
     uint64_t requests;                            /* audited API requests */
     /* The number of API requests that have failed. */
@@ -88,6 +89,7 @@ struct meta_stream {
     struct names consumers; /* name -> struct meta_consumer */
     /* The reason why the stream cannot run on this server, such as a newer API level, or NULL if it can. */
     char *offline;
+    struct meta_stream *next_copy, **copy_link; /* in the account's `copies` */
     bool hidden; /* it is being restored: its name and subjects are taken, but the API hides it */
 };
 

@@ -1,5 +1,7 @@
 /* Decides on creating, restoring and updating streams (docs/spec/jetstream-api.md 6, 7.4 and 7.5). */
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/copies.h"
+#include "base/list.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/tier_settings.h"
 #include <midge/subject.h>
@@ -110,11 +112,25 @@ static bool reserve_subjects(struct meta_account *a, size_t more)
     return ok;
 }
 
-/* The caller holds the lock. */
-static void index_subjects(struct meta_stream *s)
+static bool is_copy(const struct meta_stream *s)
+{
+    return s->config.has_mirror || s->config.sources.count > 0;
+}
+
+/* The caller of this function and the next holds the lock. */
+static void unindex_stream(struct meta_stream *s)
+{
+    subject_owners_remove(&s->account->subject_owners, s);
+    if (is_copy(s))
+        DLIST_UNLINK(s, next_copy, copy_link);
+}
+
+static void index_stream(struct meta_stream *s)
 {
     _Atomic uint64_t *changes = s->account->meta->options.changes;
     subject_owners_add(&s->account->subject_owners, &s->config.subjects, s);
+    if (is_copy(s))
+        DLIST_PUSH(&s->account->copies, s, next_copy, copy_link);
     if (changes != NULL)
         atomic_fetch_add(changes, 1);
 }
@@ -128,7 +144,7 @@ static bool enter(struct meta_account *a, struct meta_stream *s, const struct st
     bool ok =
         subject_owners_reserve(&a->subject_owners, c->subjects.count) && names_put(&a->streams, s->name, s);
     if (ok)
-        index_subjects(s);
+        index_stream(s);
     pthread_mutex_unlock(&a->meta->lock);
     return ok;
 }
@@ -236,11 +252,11 @@ static void swap_config(struct meta_stream *s, struct stream_config *c)
     struct stream_config old = s->config;
     meta_count(s, -1);
     pthread_mutex_lock(&a->meta->lock);
-    subject_owners_remove(&a->subject_owners, s);
+    unindex_stream(s);
     s->config = *c;
     *c = old;
     s->revision = ++a->meta->serials;
-    index_subjects(s);
+    index_stream(s);
     pthread_mutex_unlock(&a->meta->lock);
     meta_count(s, 1);
 }
@@ -284,11 +300,21 @@ void meta_stream_drop(struct meta_stream *s)
         meta_consumer_drop(consumer_at(s, s->consumers.count - 1));
     meta_count(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
-    subject_owners_remove(&s->account->subject_owners, s);
+    unindex_stream(s);
     names_take(&s->account->streams, s->name);
     pthread_mutex_unlock(&s->account->meta->lock);
     free(s->consumers.items);
     stream_config_free(&s->config);
     free(s->offline);
     free(s);
+}
+
+void meta_each_copy(struct meta *m, slice account, void (*fn)(void *ctx, const struct stream_config *),
+                    void *ctx)
+{
+    pthread_mutex_lock(&m->lock);
+    const struct meta_account *a = meta_account(m, account);
+    for (const struct meta_stream *s = a != NULL ? a->copies : NULL; s != NULL; s = s->next_copy)
+        fn(ctx, &s->config);
+    pthread_mutex_unlock(&m->lock);
 }

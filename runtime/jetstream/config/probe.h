@@ -11,6 +11,17 @@
 /* The metadata of the real consumer repeats its start sequence under this key, unless the mirror or source
  * has that message already and reads it again as a check. */
 #define UNREAD_FROM_KEY "_nats.unread_from"
+/* A mirror or source that needs another start than its durable consumer may have names it under this key: a
+ * sequence, or "t" and a time in ns. An update cannot change the consumer's configured start. */
+#define RESTART_KEY "_nats.restart_at"
+/* A mirror's probe has this key if the mirror has stopped, so that its origin does not wait for it. */
+#define STOPPED_KEY "_nats.stopped"
+/* The identity of the mirror or sourcing stream that has requested the consumer (source/rival.c). */
+#define OWNER_KEY "_nats.owner"
+
+/* A heartbeat to a mirror that has been sent every message describes the origin in this header: its first
+ * sequence, its numbers of messages and subjects, and its max_msgs_per_subject or 0. */
+#define CONTENTS_HEADER "Midge-Stream-Contents"
 
 static inline bool consumer_is_probe(const struct consumer_config *c)
 {

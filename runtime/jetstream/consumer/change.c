@@ -1,6 +1,11 @@
 /* Changes a consumer: update, pause and reset (semantics 13.12 to 13.14). */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "jetstream/config/metadata.h"
+#include "jetstream/config/probe.h"
+
+#include <stdlib.h>
+
 /* ---- pause ---- */
 
 bool consumer_paused(const struct consumer *c, int64_t now)
@@ -210,6 +215,8 @@ bool start_again(struct consumer *c, uint64_t at, int64_t now)
 {
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = at};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
+    if (c->config.sourcing && at == 1 && c->config.opt_start_seq > 1) /* See stored_cursor. */
+        written &= remark(c, (struct remark){.kind = REMARK_PASSED, .key = REMARK_ONLY, .a = at}, now);
     c->next = at;
     members_free(c);
     redriven_reset(c);
@@ -229,10 +236,8 @@ bool start_again(struct consumer *c, uint64_t at, int64_t now)
     return written;
 }
 
-bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *f)
+static bool reset_at(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *f)
 {
-    if (seq > 0 && !may_start_at(c, seq, f))
-        return false;
     if (seq > STORE_SEQUENCE_MAX)
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
     follow_epochs(c, now);
@@ -251,4 +256,45 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     if (c->stream->config->retention == RETENTION_INTEREST && (skips || c->config.sourcing))
         release_skipped(c, skips, written, now); /* A work queue keeps its jobs. */
     return written || js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "could not be written");
+}
+
+bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *f)
+{
+    return (seq == 0 || may_start_at(c, seq, f)) && reset_at(c, seq, now, at, f);
+}
+
+/* Sets *seq to the start that RESTART_KEY names, or to 0 if there is none. */
+static enum store_rc requested_start(const struct consumer *c, uint64_t *seq)
+{
+    char text[24] = "";
+    slice value = js_metadata_get(&c->config.metadata, RESTART_KEY);
+    if (value.len < sizeof text)
+        memcpy(text, slice_ptr(value), value.len);
+    *seq = strtoull(text, NULL, 10);
+    return text[0] == 't' ? store_seq_from_time(c->stream->store, strtoll(text + 1, NULL, 10), seq)
+                          : STORE_OK;
+}
+
+/* A source only goes back to messages below the configured start, because it has had the later ones. In an
+ * interest stream it does so only from that start, since the stream may keep its copies for other consumers.
+ */
+static bool may_restart_at(const struct consumer *c, uint64_t seq)
+{
+    const struct consumer_config *k = &c->config;
+    if (js_metadata_get(&k->metadata, "_nats.mirror.stream").len > 0)
+        return true;
+    if (seq >= stored_cursor(c) || (seq >= k->opt_start_seq && !k->has_opt_start_time))
+        return false;
+    return c->stream->config->retention == RETENTION_WORKQUEUE || stored_cursor(c) <= k->opt_start_seq;
+}
+
+bool consumer_reattach(struct consumer *c, int64_t now, struct js_failure *f)
+{
+    uint64_t seq;
+    enum store_rc rc = requested_start(c, &seq);
+    if (rc != STORE_OK)
+        return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "%s",
+                            store_rc_text(rc == STORE_AGAIN ? STORE_UNAVAILABLE : rc));
+    c->was_attached = true;
+    return reset_at(c, seq > 0 && may_restart_at(c, seq) ? seq : 0, now, &seq, f);
 }

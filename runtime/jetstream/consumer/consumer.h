@@ -52,12 +52,13 @@ struct consumer_stream {
     uint64_t visible; /* the highest sequence that is durable or committed, and may be delivered */
     /* During a rollback, the position of the first store write that is undone; otherwise 0. */
     uint64_t lost_from;
-    int64_t created;     /* the stream's creation time, which identifies it */
-    int64_t wall_offset; /* the wall clock minus the monotonic clock; a change needs a consumer_run */
-    slice account;       /* the account's name */
-    slice account_hash;  /* 8 characters (semantics 13.9); only needed with ack_v2 */
-    slice domain;        /* empty: none */
-    int64_t max_payload; /* bytes, of the account or server; 0 or less: no limit */
+    uint64_t removal_mark; /* The store's write position after the last purge or message delete, or 0. */
+    int64_t created;       /* the stream's creation time, which identifies it */
+    int64_t wall_offset;   /* the wall clock minus the monotonic clock; a change needs a consumer_run */
+    slice account;         /* the account's name */
+    slice account_hash;    /* 8 characters (semantics 13.9); only needed with ack_v2 */
+    slice domain;          /* empty: none */
+    int64_t max_payload;   /* bytes, of the account or server; 0 or less: no limit */
     const struct memory_budget *memory; /* or NULL */
     bool ack_v2; /* write ack subjects with domain and account (feature flag js_ack_fc_v2) */
     /* Reports to all consumers the removals that the owner has queued. A consumer calls it before it counts
@@ -309,6 +310,9 @@ bool consumer_paused(const struct consumer *, int64_t now);
  * new start. Returns false with a failure if the deliver policy forbids that start or the state cannot be
  * written. */
 bool consumer_reset(struct consumer *, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *);
+/* Resets the durable consumer of a mirror or source that has requested it again: after its floor, or at the
+ * start that RESTART_KEY names. The result is that of consumer_reset. */
+bool consumer_reattach(struct consumer *, int64_t now, struct js_failure *);
 /* Returns true if a tier has to download something before consumer_reset can compare `seq` with the start
  * time. The consumer then asks for a run after the download has ended or stalled. */
 bool consumer_reset_waits(struct consumer *, uint64_t seq);

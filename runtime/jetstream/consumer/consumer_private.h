@@ -119,6 +119,8 @@ struct flow {
     bool queued;       /* the last reply has waited in a queue, so probes decide about the window */
     int64_t byte_cost; /* ns that a byte took in the latest probe; 0: unknown */
     struct flow_probe probe;
+    uint64_t replies;  /* The number of requests that the reader has replied to. */
+    int64_t report_at; /* The earliest time for the next push_report. */
 };
 
 struct consumer {
@@ -198,6 +200,7 @@ struct consumer {
     int64_t pinned_at; /* STORE_TIME_NONE: no client is pinned */
 
     struct flow flow;
+    bool was_attached; /* consumer_reattach has run on this engine. */
     bool bound;
     bool blocked;              /* a delivery met backpressure, and consumer_resume has not been called */
     int64_t last_delivery;     /* STORE_TIME_NONE: none yet */
@@ -668,6 +671,15 @@ void push_heartbeat(struct consumer *, int64_t now);
 /* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update
  * has given the stream interest retention. The consumer then keeps the messages for its successor. */
 bool push_force_reattach(struct consumer *);
+/* Call it when there is nothing to deliver. Sends a mirror the heartbeat that steady deliveries postpone,
+ * because that describes the stream. */
+void push_report(struct consumer *, int64_t now);
+/* Sends a flow control request to the reader of a mirror's or source's durable consumer, if none is open. The
+ * replies show another site that this reader is alive. */
+void push_check_reader(struct consumer *, int64_t now);
+/* Returns true if the consumer feeds a mirror or source, which would pass a removal that can still fail if it
+ * learned of sequence `seq`, or of the consumer's position for 0. The consumer then runs again soon. */
+bool undo_holds_copy(struct consumer *, uint64_t seq, int64_t now);
 void send_heartbeat(struct consumer *, slice to);
 /* Returns the time, `now` or later, at which replay and the rate limit allow the message. */
 int64_t pace(struct consumer *, const struct store_msg *, size_t size, int64_t now);

@@ -180,6 +180,8 @@ bool count_new(struct consumer *c)
 bool consumer_update_count(struct consumer *c, int64_t now)
 {
     catch_up(c, now);
+    if (undo_holds_copy(c, 0, now))
+        return false;
     /* While the storage tier is unreachable, the info may show an upper bound. But the reply to a create
      * request needs the true start and the true length of a last_per_subject list, by which clients detect
      * the end of that list. */

@@ -132,6 +132,9 @@ static void write_info_fields(struct codec_json_writer *w, struct consumer *c, s
 void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now)
 {
     write_info_fields(w, c, cluster, now, true, false, false);
+    if (c->config.sourcing && c->flow.replies > 0) /* source/rival.c reads this field. */
+        codec_json_put_uint(w, "midge_replies", c->flow.replies);
+    push_check_reader(c, now);
     c->is_new = false;
 }
 

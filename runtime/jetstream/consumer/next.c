@@ -146,9 +146,11 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
         c->next = c->gap.before;
     enum store_rc rc = store_next(c->stream->store, filter_of(c), c->next, &m->msg, NULL);
     if (rc == STORE_OK && m->msg.seq <= visible)
-        return FOUND;
+        return undo_holds_copy(c, m->msg.seq, now) ? FOUND_WAIT : FOUND;
     if (rc != STORE_OK && rc != STORE_EOF)
         return wait_after_failed_read(c, rc, now);
+    if (undo_holds_copy(c, visible + 1, now))
+        return FOUND_WAIT;
     c->next = visible + 1;
     if (rc == STORE_EOF) {
         c->ahead = 0;

@@ -3,8 +3,11 @@
 
 #include "base/memory_budget.h"
 #include "jetstream/config/metadata.h"
+#include "jetstream/config/probe.h"
 
+#include <inttypes.h>
 #include <midge/headers.h>
+#include <stdio.h>
 
 /* The first flow control window for a mirror or source in another domain. Such a stream is fed over a leaf
  * connection, which may be slow or rate-limited and carries all other traffic too. The window grows while
@@ -72,14 +75,31 @@ void consumer_continue_heartbeats(struct consumer *c, int64_t now)
     set_timer(c, TIMER_HEARTBEAT, now + (left > soon ? left : soon));
 }
 
+/* Returns true if the consumer feeds a mirror, and has sent it every message of the stream. */
+static bool has_served_mirror(const struct consumer *c, struct store_state *st)
+{
+    if (!c->config.sourcing || js_metadata_get(&c->config.metadata, "_nats.mirror.stream").len == 0)
+        return false;
+    store_state(c->stream->store, st);
+    return c->next > st->last && c->stream->visible == st->last && c->stream->lost_from == 0;
+}
+
 void send_heartbeat(struct consumer *c, slice to)
 {
     uint8_t text[REPLY_MAX];
+    char contents[128] = "";
+    struct store_state st;
+    int64_t per_subject = c->stream->config->max_msgs_per_subject;
+    if (has_served_mirror(c, &st))
+        snprintf(contents, sizeof contents,
+                 CONTENTS_HEADER ": %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRId64 "\r\n",
+                 st.msgs > 0 ? st.first : st.last + 1, st.msgs, st.num_subjects,
+                 per_subject > 0 ? per_subject : 0);
     slice stalled = c->flow.open ? flow_subject(c, text) : SLICE_EMPTY;
     answer(
         c, to,
-        "NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: %llu\r\nNats-Last-Stream: %llu\r\n%s%.*s%s\r\n",
-        (unsigned long long)(next_delivery(c) - 1), (unsigned long long)(c->next - 1),
+        "NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: %llu\r\nNats-Last-Stream: %llu\r\n%s%s%.*s%s\r\n",
+        (unsigned long long)(next_delivery(c) - 1), (unsigned long long)(c->next - 1), contents,
         stalled.len > 0 ? "Nats-Consumer-Stalled: " : "", (int)stalled.len, (const char *)slice_ptr(stalled),
         stalled.len > 0 ? "\r\n" : "");
 }
@@ -94,6 +114,17 @@ static bool withholds_heartbeat(const struct consumer *c)
            c->config.ack_policy != CONSUMER_ACK_FLOW_CONTROL;
 }
 
+void push_report(struct consumer *c, int64_t now)
+{
+    struct store_state st;
+    if (!c->config.sourcing || c->config.idle_heartbeat <= 0 || now < c->flow.report_at || c->flow.open ||
+        !has_served_mirror(c, &st))
+        return;
+    if (c->flow.report_at != 0)
+        send_heartbeat(c, c->config.deliver_subject);
+    c->flow.report_at = now + span(c->config.idle_heartbeat);
+}
+
 void push_heartbeat(struct consumer *c, int64_t now)
 {
     if (!c->bound)
@@ -103,6 +134,7 @@ void push_heartbeat(struct consumer *c, int64_t now)
         return;
     }
     send_heartbeat(c, c->config.deliver_subject);
+    c->flow.report_at = now + span(c->config.idle_heartbeat);
     if (c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && state_of(c)->pending.count > 0 && !c->flow.open)
         request_flow_control(c, now);
     /* If the client has never replied to flow control, the window doubles at each heartbeat up to the Go
@@ -224,6 +256,12 @@ static void request_flow_control(struct consumer *c, int64_t now)
     send_flow_request(c, c->flow.id);
 }
 
+void push_check_reader(struct consumer *c, int64_t now)
+{
+    if (c->config.sourcing && c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && c->bound && !c->flow.open)
+        request_flow_control(c, now);
+}
+
 /* Returns true if a consumer with the flow control ack policy must request acks now. An idle consumer
  * requests them with its heartbeat, but steady deliveries postpone the heartbeat. */
 static bool acks_are_due(const struct consumer *c, int64_t now)
@@ -285,6 +323,7 @@ static void confirm_window(struct consumer *c, int64_t now)
     f->bytes = f->bytes > f->asked ? f->bytes - f->asked : 0;
     f->asked = 0;
     f->open = false;
+    f->replies++;
     /* A full window allows no delivery that would trigger the next request, so it is sent here. */
     if (window_is_full(c))
         request_flow_control(c, now);
@@ -377,11 +416,20 @@ void reset_pace(struct consumer *c, int64_t now)
     c->rate_at = now;
 }
 
+/* Returns true if a midge source has not attached to its durable consumer since that was opened. The source
+ * has to learn of the stream's new run before it copies from it (stream/runs.h). */
+static bool has_unverified_source(const struct consumer *c)
+{
+    return !c->was_attached && c->stream->config->num_replicas <= 1 &&
+           js_metadata_get(&c->config.metadata, OWNER_KEY).len > 0 &&
+           js_metadata_get(&c->config.metadata, "_nats.src.stream").len > 0;
+}
+
 /* Mirrors and sources, also the Go server's, request a new consumer when a heartbeat shows a missed delivery.
  */
 bool push_force_reattach(struct consumer *c)
 {
-    if (!c->config.direct || !c->config.sourcing || !keeps_interest(c))
+    if (!c->config.sourcing || !(c->config.direct ? keeps_interest(c) : has_unverified_source(c)))
         return false;
     answer(c, c->config.deliver_subject, "NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: %llu\r\n\r\n",
            (unsigned long long)next_delivery(c));

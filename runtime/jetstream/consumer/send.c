@@ -175,6 +175,7 @@ static enum sent send_next(struct consumer *c, struct ack_text *text, int64_t no
     case FOUND:
         break;
     case FOUND_NONE:
+        push_report(c, now);
         return SENT_NONE;
     case FOUND_FULL:
         return SENT_FULL;

@@ -6,6 +6,7 @@
  */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "store/absence.h"
 #include "store/tail.h"
 
 /* An element of `undo`, which is in the order of the removals. */
@@ -109,6 +110,28 @@ void undo_note_start(struct consumer *c, uint64_t at, bool resumes)
     }
     c->undo_start.mark = p.written;
     c->undo_start.next = at;
+}
+
+/* A mirror or source never goes back, so it must not learn of a gap before that is durable. Only the removals
+ * that a request has made can be undone without the messages that follow them. */
+bool undo_holds_copy(struct consumer *c, uint64_t seq, int64_t now)
+{
+    const struct consumer_config *k = &c->config;
+    struct store_progress p;
+    if (c->stream->removal_mark == 0 || !may_roll_back(c) ||
+        !(k->direct || k->sourcing || k->ack_policy == CONSUMER_ACK_FLOW_CONTROL))
+        return false;
+    store_progress(c->stream->store, &p);
+    bool holds = c->stream->lost_from > 0 && c->stream->removal_mark >= c->stream->lost_from;
+    if (!holds && c->stream->removal_mark > p.durable) {
+        uint64_t from = earlier(trim_positions(c, p.durable), c->next);
+        holds = c->undo_start.mark > p.durable ||
+                (from < seq &&
+                 !store_absence_is_durable(store_local(c->stream->store), filter_of(c), from, seq - 1));
+    }
+    if (holds)
+        set_timer(c, TIMER_READY, now + (c->stream->lost_from > 0 ? NS_PER_SECOND : 5 * MS));
+    return holds;
 }
 
 /* Returns where to restart if the consumer was created or reset during a write that has failed, or else 0. */
@@ -224,6 +247,8 @@ void undo_removals(struct consumer *c, int64_t now)
     buf_free(&c->undo);
     uint64_t start = corrected_start(c);
     undo_position(c, start);
+    if (c->begun.stream > state_of(c)->delivered.stream) /* The reply to the creation may still be due. */
+        c->begun = state_of(c)->delivered;
     if (c->config.deliver_policy == DELIVER_LAST && state_of(c)->delivered.consumer == 0)
         raise_start(c, start, now); /* The rollback may have restored a later matching message. */
     if (!complete)

@@ -76,7 +76,6 @@ struct js_node_options {
     struct js_server_limits limits;
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     bool queues_give_way_to_all;                    /* see struct queue_limits */
-    bool start_seq_once, exclusive_copies;          /* see struct sourcing_options */
     bool mqtt_edge;                                 /* delivery/mqtt_edge.h */
     struct js_batch_limits batches;
     int64_t max_payload; /* bytes, at the start; 0 or less: no limit */

@@ -38,10 +38,11 @@ struct predecessor {
     bool has_position;
     bool unattached; /* The predecessor never had a consumer, and `baseline` is valid. */
     struct baseline baseline;
-    bool erased;         /* The stream's history no longer has the predecessor's facts. */
-    uint64_t start, seq; /* The predecessor has copied the origin's messages after `start`, through `seq`. */
-    uint64_t finished;   /* the origin awaits no ack through this sequence */
-    int64_t latest;      /* no message up to `seq` is newer */
+    bool erased;          /* The stream's history no longer has the predecessor's facts. */
+    uint64_t start, seq;  /* The predecessor has copied the origin's messages after `start`, through `seq`. */
+    bool began_at_start;  /* `start` comes from the predecessor's opt_start_seq. */
+    uint64_t spent_start; /* The predecessor's opt_start_seq if that no longer applied, or 0. */
+    int64_t latest;       /* no message up to `seq` is newer */
 };
 
 struct handover {
@@ -161,7 +162,8 @@ bool handover_retire(const struct upstream *in, const struct stream_config *conf
                               .durable = in->acknowledges,
                               .start = in->start,
                               .seq = in->seq,
-                              .finished = in->acknowledges && in->start < in->seq ? in->start : in->seq,
+                              .began_at_start = in->began_at_start,
+                              .spent_start = in->start_is_spent ? in->config->opt_start_seq : 0,
                               .latest = in->last.ts != STORE_TIME_NONE ? in->last.ts : in->last.latest};
     source_name(in->config, &p->name);
     codec_out_put(&p->identity, codec_out_slice(&in->identity));
@@ -188,7 +190,7 @@ static void load_predecessor_position(const struct sourcing *s, struct predecess
     p->durable |= a.acknowledges;
     p->start = a.start;
     p->seq = at.seq;
-    p->finished = a.acknowledges && a.start < at.seq ? a.start : at.seq;
+    p->began_at_start = a.began_at_start;
     p->latest = at.times.latest;
 }
 
@@ -232,7 +234,10 @@ bool handovers_recover(struct sourcing *s)
 
 bool source_erase_facts(const struct sourcing *s, slice name)
 {
-    return former_erase(s, name) && stream_record(s->options.stream, FACT_POSITION, name, SLICE_EMPTY) &&
+    bool has_runs = name.len > 0 && facts_get(stream_facts(s->options.stream), FACT_RUNS, name) != NULL;
+    return former_erase(s, name) &&
+           (!has_runs || stream_record(s->options.stream, FACT_RUNS, name, SLICE_EMPTY)) &&
+           stream_record(s->options.stream, FACT_POSITION, name, SLICE_EMPTY) &&
            stream_record(s->options.stream, FACT_ATTACHMENT, name, SLICE_EMPTY);
 }
 
@@ -437,7 +442,15 @@ void handover_inherit(struct upstream *in)
     for (const struct predecessor *p = h != NULL ? h->first : NULL; p != NULL; p = p->next) {
         if (p->unattached && p->baseline.newest <= in->baseline.newest)
             in->baseline = p->baseline;
+        in->start_is_spent |= p->spent_start > 0 && p->spent_start == in->config->opt_start_seq;
     }
+}
+
+/* Returns the sequence through which a successor needs no message. An origin that takes acks has only the
+ * messages that are still due, at any sequence. A start that was never reached ends with its source. */
+static uint64_t finished_through(const struct predecessor *p)
+{
+    return p->durable || (p->began_at_start && p->seq == p->start) ? 0 : p->seq;
 }
 
 uint64_t handover_start(const struct upstream *in, slice *identity)
@@ -445,8 +458,8 @@ uint64_t handover_start(const struct upstream *in, slice *identity)
     const struct handover *h = handover_of(in);
     uint64_t start = 0;
     for (const struct predecessor *p = h != NULL ? h->first : NULL; p != NULL; p = p->next) {
-        if (p->has_position && (start == 0 || p->finished < start)) {
-            start = p->finished + 1;
+        if (p->has_position && (start == 0 || finished_through(p) < start)) {
+            start = finished_through(p) + 1;
             *identity = codec_out_slice(&p->identity);
         }
     }

@@ -74,23 +74,24 @@ bool sourcing_track(struct stream *stream)
 
 /* Appends the name, account and domain of the stream that is being filled, which are the same on all its
  * servers. */
-static void put_own_name(const struct sourcing *s, const struct stream_config *config, struct codec_out *out)
+static void put_own_name(slice account, slice domain, const struct stream_config *config,
+                         struct codec_out *out)
 {
     codec_out_put(out, config->name);
     codec_out_byte(out, ' ');
-    codec_out_put(out, codec_out_slice(&s->account));
-    if (s->domain.len > 0) {
+    codec_out_put(out, account);
+    if (domain.len > 0) {
         codec_out_byte(out, ' ');
-        codec_out_put(out, codec_out_slice(&s->domain));
+        codec_out_put(out, domain);
     }
 }
 
-bool source_consumer_name(const struct sourcing *s, const struct stream_config *config,
+bool source_consumer_name(slice account, slice domain, const struct stream_config *config,
                           const struct stream_source *c, bool shares_origin, struct codec_out *out)
 {
     struct codec_out own = js_out(), id = js_out();
     bool mirror = c == &config->mirror;
-    put_own_name(s, config, &own);
+    put_own_name(account, domain, config, &own);
     put_hash(&id, codec_out_ok(&own) ? codec_out_slice(&own) : SLICE_EMPTY);
     if (shares_origin) {
         codec_out_byte(&id, ' ');
@@ -105,6 +106,34 @@ bool source_consumer_name(const struct sourcing *s, const struct stream_config *
     free(own.ptr);
     free(id.ptr);
     return ok && codec_out_ok(out);
+}
+
+static bool shares_origin(const struct stream_config *config, const struct stream_source *c)
+{
+    for (size_t i = 0; i < config->sources.count; i++) {
+        if (stream_config_source(config, i) != c && slice_eq(stream_config_source(config, i)->name, c->name))
+            return true;
+    }
+    return false;
+}
+
+void sourcing_list_consumers(const struct stream_config *config, slice account, slice domain, slice origin,
+                             struct byte_buf *names)
+{
+    for (size_t i = 0; !config->sealed && i < config->sources.count + config->has_mirror; i++) {
+        const struct stream_source *c =
+            i < config->sources.count ? stream_config_source(config, i) : &config->mirror;
+        if (!slice_eq(c->name, origin) || c->has_consumer || (c->has_external && c->external.api.len > 0))
+            continue;
+        struct codec_out name = js_out();
+        if (source_consumer_name(account, domain, config, c, shares_origin(config, c), &name)) {
+            buf_uv(names, name.len);
+            buf_slice(names, codec_out_slice(&name));
+        } else {
+            names->failed = true;
+        }
+        free(name.ptr);
+    }
 }
 
 /* Appends the text, and collapses consecutive dots, because an API prefix may end in a dot. */
@@ -124,6 +153,22 @@ void source_api_subject(const struct stream_source *c, slice subject, struct cod
     } else {
         codec_out_put(out, subject);
     }
+}
+
+slice source_take_word(slice *rest)
+{
+    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, ' ', rest->len);
+    slice word = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
+    *rest = slice_from(*rest, word.len + 1);
+    return word;
+}
+
+int64_t source_number(slice text)
+{
+    char digits[24] = "";
+    if (text.len < sizeof digits)
+        memcpy(digits, slice_ptr(text), text.len);
+    return strtoll(digits, NULL, 10);
 }
 
 void source_random(const struct sourcing *s, struct codec_out *out)

@@ -90,7 +90,7 @@ static slice transformed(struct upstream *in, slice subject)
 static bool has_memory(const struct sourcing *s)
 {
     return codec_out_ok(&s->hdr[0]) && codec_out_ok(&s->hdr[1]) && codec_out_ok(&s->text) &&
-           codec_out_ok(&s->subject);
+           codec_out_ok(&s->subject) && codec_out_ok(&s->path);
 }
 
 /* ---- storing ---- */
@@ -139,13 +139,19 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     if (!stream_keeps_up(s->options.stream, l->hdr.len + l->data.len))
         return STREAM_LATER;
     warn_of_dead_letter(in, l->hdr);
-    loop_check_source(s->options.stream, l->hdr, now);
     enum copy_kind kind = mirror ? COPY_MIRROR : COPY_SOURCE;
     slice hdr = without_origin_headers(s, kind, l->hdr);
     struct origin_times times = {0};
     if (!mirror) {
+        bool is_copy = msg_header(hdr, SLICE_LIT("Nats-Stream-Source")).len > 0;
         hdr = with_time(s, with_source(in, hdr, r->stream_seq, l->subject),
                         upstream_time_to_record(in, r->timestamp, now));
+        /* Only a copy of a copy can be in a circle. */
+        const struct stream_message m = {.subject = l->subject, .hdr = hdr, .data = l->data};
+        s->path.len = 0;
+        if (is_copy && has_memory(s) && !loop_extend_path(s->options.stream, &m, &s->path, now))
+            return STREAM_DUPLICATE;
+        hdr = s->path.len > 0 && has_memory(s) ? codec_out_slice(&s->path) : hdr;
         times = upstream_times_with(in, r->timestamp);
     }
     const struct stream_entry e = {
@@ -388,7 +394,8 @@ static void on_stalled_heartbeat(struct upstream *in, slice reply)
     s->options.sink.send(s->options.sink.ctx, &(struct stream_message){.subject = reply});
 }
 
-static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
+/* The result is that of sourcing_receive. */
+static bool take_heartbeat(struct upstream *in, slice hdr, int64_t now)
 {
     slice value;
     char last[24];
@@ -396,6 +403,8 @@ static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
     if (codec_headers_get(hdr, SLICE_LIT("Nats-Last-Consumer"), &value) && value.len > 0 &&
         !slice_eq(value, slice_make(last, (size_t)n)))
         upstream_renew(in, now); /* A delivery is missing, or the consumer has restarted. */
+    else if (!contents_on_heartbeat(in, hdr, now))
+        return false;
     else if (codec_headers_get(hdr, SLICE_LIT("Nats-Consumer-Stalled"), &value) && value.len > 0)
         on_stalled_heartbeat(in, value);
     else if (in->check.step == CHECK_DONE || verify_idle(in, now)) { /* The origin has nothing to send. */
@@ -405,6 +414,7 @@ static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
         in->idle = true;
         in->has_backlog = false;
     }
+    return true;
 }
 
 bool upstream_receive(struct upstream *in, const struct sourcing_msg *l, int64_t now)
@@ -417,7 +427,7 @@ bool upstream_receive(struct upstream *in, const struct sourcing_msg *l, int64_t
         if (l->reply.len > 0)
             on_flow_request(in, l->reply);
         else if (in->state == UPSTREAM_RUNNING)
-            take_heartbeat(in, l->hdr, now);
+            return take_heartbeat(in, l->hdr, now);
         return true;
     }
     if (!codec_ack_reply_read(l->reply, &r) || !slice_eq(r.consumer, codec_out_slice(&in->consumer)))

@@ -2,7 +2,15 @@
  * a position that has advanced without a stored message, and the identity of a mirror's origin. */
 #include "jetstream/source/source_private.h"
 
-enum { ACKNOWLEDGES = 1, CONTINUES = 2, NAMES_STREAM = 4, TRIMMED = 8, START_IS_SPENT = 16, YIELDS = 32 };
+enum {
+    ACKNOWLEDGES = 1,
+    CONTINUES = 2,
+    NAMES_STREAM = 4,
+    TRIMMED = 8,
+    START_IS_SPENT = 16,
+    YIELDS = 32,
+    BEGAN_AT_START = 64
+};
 
 struct attachment attachment_of(const struct fact *f)
 {
@@ -12,6 +20,7 @@ struct attachment attachment_of(const struct fact *f)
     a.acknowledges = (flags & ACKNOWLEDGES) != 0;
     a.continues = (flags & CONTINUES) != 0;
     a.start_is_spent = (flags & START_IS_SPENT) != 0;
+    a.began_at_start = (flags & BEGAN_AT_START) != 0;
     a.yields = (flags & YIELDS) != 0;
     if (a.start == UINT64_MAX)
         a.baseline = (struct baseline){(int64_t)take_uv(&r), (flags & TRIMMED) != 0};
@@ -48,7 +57,8 @@ static bool record_attachment(const struct upstream *in)
     buf_uv(&value, upstream_is_mirror(in) ? 0 : in->start);
     buf_u8(&value, (in->acknowledges ? ACKNOWLEDGES : 0) | (in->continues ? CONTINUES : 0) |
                        (in->baseline.trimmed ? TRIMMED : 0) | (in->start_is_spent ? START_IS_SPENT : 0) |
-                       (in->rival.yields ? YIELDS : 0) | NAMES_STREAM);
+                       (in->rival.yields ? YIELDS : 0) | (in->began_at_start ? BEGAN_AT_START : 0) |
+                       NAMES_STREAM);
     if (in->start == UINT64_MAX && !upstream_is_mirror(in))
         buf_uv(&value, (uint64_t)in->baseline.newest);
     buf_uv(&value, in->all->config->name.len);
@@ -71,8 +81,9 @@ static bool record_position(const struct upstream *in)
            stream_record_position(stream, codec_out_slice(&in->name), &p);
 }
 
-/* The bits of a FACT_STANDING. A mirror that has none of them needs no record. */
-enum { COMPLETE = 1, ORIGIN_ABSENT = 2 };
+/* The bits of a FACT_STANDING, which the origin's first sequence can follow. A mirror that has none of them
+ * needs no record. */
+enum { COMPLETE = 1, ORIGIN_ABSENT = 2, HOLDS_REMOVED = 4, HAS_FIRST = 8 };
 
 static uint8_t standing_of(const struct stream *stream)
 {
@@ -82,9 +93,29 @@ static uint8_t standing_of(const struct stream *stream)
 
 static bool record_standing(const struct upstream *in)
 {
-    uint8_t bits = (in->complete && in->all->config->mirror_direct ? COMPLETE : 0) |
-                   (in->origin_absent && in->seq > 0 ? ORIGIN_ABSENT : 0);
-    return record(in, FACT_STANDING, slice_make(&bits, bits != 0));
+    const struct contents *c = &in->contents;
+    uint8_t value[1 + UV_MAX_BYTES];
+    value[0] = (in->complete && in->all->config->mirror_direct ? COMPLETE : 0) |
+               (in->origin_absent && in->seq > 0 ? ORIGIN_ABSENT : 0) |
+               (c->holds_removed ? HOLDS_REMOVED : 0) | (c->first > 0 ? HAS_FIRST : 0);
+    size_t len = c->first > 0 ? 1 + put_uv(value + 1, c->first) : value[0] != 0;
+    return record(in, FACT_STANDING, slice_make(value, len));
+}
+
+static struct contents recorded_contents(const struct stream *stream)
+{
+    const struct fact *f = facts_get(stream_facts(stream), FACT_STANDING, SLICE_EMPTY);
+    struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
+    uint8_t bits = take_u8(&r);
+    return (struct contents){.first = (bits & HAS_FIRST) != 0 ? take_uv(&r) : 0,
+                             .holds_removed = (bits & HOLDS_REMOVED) != 0};
+}
+
+/* The runs follow the position, because earlier ones can only make a source go back too far. */
+static bool record_runs(const struct upstream *in)
+{
+    return in->check.step != CHECK_DONE ||
+           record(in, FACT_RUNS, codec_out_ok(&in->runs) ? codec_out_slice(&in->runs) : SLICE_EMPTY);
 }
 
 void upstream_set_absent(struct upstream *in, bool absent)
@@ -111,15 +142,17 @@ void upstream_record(struct upstream *in)
     else if (in->start == UINT64_MAX)
         in->unrecorded = !record_attachment(in);
     else if (in->state == UPSTREAM_RUNNING || !in->recreated)
-        in->unrecorded = !record_position(in) || !record_attachment(in);
+        in->unrecorded = !record_position(in) || !record_attachment(in) || !record_runs(in);
 }
 
+/* A server that records no facts may have run the source, and the copies may be gone. Like that server, the
+ * source then resumes at the time of the stream's last message. */
 static void take_baseline(struct upstream *in)
 {
     struct stream *stream = in->all->options.stream;
     struct store_state st;
     store_state(stream_store(stream), &st);
-    int64_t newest = stream_last_time(stream);
+    int64_t newest = in->is_added || stream_facts(stream)->had_attachment ? 0 : stream_last_time(stream);
     if (st.last > 0 && st.last >= in->all->config->first_seq)
         in->baseline = (struct baseline){newest > 0 ? newest : 0, st.first > 1};
     handover_inherit(in);
@@ -133,7 +166,8 @@ void upstream_locate(struct upstream *in)
     struct store_state st;
     if (!in->placed) {
         superseded_recover(in, &a);
-        in->rival.yields = a.yields && in->all->options.exclusive_copies;
+        in->rival.yields = a.yields;
+        in->contents = recorded_contents(stream);
         in->complete = (standing_of(stream) & COMPLETE) != 0;
         in->origin_absent = sourcing_is_cut_off(stream);
     }
@@ -163,4 +197,5 @@ void upstream_locate(struct upstream *in)
     in->acknowledges = a.acknowledges;
     in->continues = a.continues;
     in->start_is_spent = a.start_is_spent;
+    in->began_at_start = a.began_at_start;
 }

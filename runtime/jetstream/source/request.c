@@ -1,11 +1,11 @@
 /* Requests a consumer from the origin, and handles the reply. */
 #include "jetstream/source/source_private.h"
-#include "jetstream/stream/misses.h"
 
 #include "base/duration.h"
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/config/probe.h"
+#include "jetstream/stream/runs.h"
 #include "store/format/hash.h"
 
 #include <inttypes.h>
@@ -71,8 +71,8 @@ static bool continue_predecessors(struct upstream *in, struct consumer_config *c
     return true;
 }
 
-/* Sets the consumer to start after the upstream's position, or else at the configured start. As in the Go
- * server, a source that was added to a stream in use may begin after the time of that stream's last message.
+/* Sets the consumer to start after the upstream's position, or else at the configured start. A source
+ * whose position another server has not recorded begins after the time of the stream's last message.
  * That time is exclusive, because a copied message can have exactly the timestamp of its original. */
 static void choose_start(struct upstream *in, struct consumer_config *c)
 {
@@ -126,11 +126,32 @@ static size_t origin_metadata(const struct upstream *in, struct codec_json_pair 
     return n;
 }
 
+/* Returns the value of RESTART_KEY, or an empty slice if a durable consumer is to go on where it is. */
+static slice restart_of(const struct upstream *in, const struct consumer_config *c, char text[24])
+{
+    bool has_new_start =
+        in->recreated || upstream_is_resumed(in) || (in->succeeds && in->start == UINT64_MAX);
+    if (!has_new_start || in->check.step == CHECK_PROBE)
+        return SLICE_EMPTY;
+    if (c->has_opt_start_time)
+        snprintf(text, 24, "t%" PRId64, js_time_ns(c->opt_start_time));
+    else
+        snprintf(text, 24, "%" PRIu64, c->opt_start_seq > 0 ? c->opt_start_seq : 1);
+    return slice_str(text);
+}
+
+static void add_metadata(struct consumer_config *c, struct codec_json_pair *pairs, const char *key,
+                         slice value)
+{
+    if (value.len > 0)
+        pairs[c->metadata.count++] = (struct codec_json_pair){slice_str(key), value};
+}
+
 static bool write_request(struct upstream *in, struct codec_out *out, slice *filter)
 {
     const struct stream_source *o = in->config;
-    struct codec_json_pair pairs[METADATA_MAX + 1];
-    char start[24];
+    struct codec_json_pair pairs[METADATA_MAX + 4];
+    char start[24], restart[24], owner[HASH_LEN];
     slice *several = calloc(o->subject_transforms.count + 1, sizeof *several);
     if (several == NULL)
         return false;
@@ -149,8 +170,13 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
     choose_start(in, &c);
     if (c.opt_start_seq > in->seq) {
         snprintf(start, sizeof start, "%" PRIu64, c.opt_start_seq);
-        pairs[c.metadata.count++] = (struct codec_json_pair){SLICE_LIT(UNREAD_FROM_KEY), slice_str(start)};
+        add_metadata(&c, pairs, UNREAD_FROM_KEY, slice_str(start));
     }
+    js_time_identity(stream_created(in->all->options.stream), owner);
+    add_metadata(&c, pairs, OWNER_KEY, slice_make(owner, sizeof owner));
+    add_metadata(&c, pairs, RESTART_KEY, restart_of(in, &c, restart));
+    if (in->check.step == CHECK_PROBE && upstream_has_stopped(in))
+        add_metadata(&c, pairs, STOPPED_KEY, SLICE_LIT("true"));
     choose_filters(o, &c, several);
     *filter = c.filter_subject; /* The filter points into the source's configuration. */
     struct codec_json_writer w = codec_json_writer_on(out);
@@ -362,7 +388,8 @@ static void request_next(struct upstream *in, int64_t now)
     if (in->config->has_consumer)
         codec_out_put(&in->consumer, in->config->consumer.name);
     else
-        ok = source_consumer_name(in->all, config, in->config, in->shares_origin, &in->consumer);
+        ok = source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
+                                  in->shares_origin, &in->consumer);
     if (in->check.step == CHECK_PROBE)
         use_plain_level(in);
     if (ok && codec_out_ok(&in->consumer) && codec_out_ok(&in->deliver) && codec_out_ok(&in->offered))
@@ -384,7 +411,8 @@ bool upstream_delete_subject(const struct upstream *in, const struct stream_conf
 {
     struct codec_out name = js_out();
     bool ok = !in->config->has_consumer && !in->rival.yields &&
-              source_consumer_name(in->all, config, in->config, shares_origin, &name) &&
+              source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
+                                   shares_origin, &name) &&
               put_request_subject(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
     free(name.ptr);
     return ok;
@@ -469,6 +497,7 @@ struct answer {
     void *memory;
     slice name;
     slice midge_restored_from;
+    slice midge_runs;
     int64_t midge_started; /* the origin's clock at the start of its server, or 0 */
     struct refusal error;
     struct made config;
@@ -482,6 +511,7 @@ struct answer {
 static const struct codec_json_field answer_rows[] = {
     FIELD(struct answer, name, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct answer, midge_restored_from, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct answer, midge_runs, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct answer, midge_started, CODEC_JSON_T_INT, KEEP),
     FIELD_OBJECT(struct answer, error, &refusal_table),
     FIELD_OBJECT(struct answer, config, &made_table),
@@ -571,7 +601,7 @@ static void on_request_refused(struct upstream *in, const struct answer *a, int6
                (const char *)s->config->name.ptr, upstream_is_mirror(in) ? "mirror" : "source",
                (int)in->config->name.len, (const char *)in->config->name.ptr, api.len > 0 ? " at " : "",
                (int)api.len, (const char *)slice_ptr(api), in->error.text);
-    if (s->options.exclusive_copies && in->error.error == JS_ERR_CONSUMER_NAME_EXIST)
+    if (in->error.error == JS_ERR_CONSUMER_NAME_EXIST)
         watch_rival(in, now);
     else
         upstream_retry(in, true, now);
@@ -643,22 +673,6 @@ static bool had_no_durable(const struct upstream *in)
            (in->start != UINT64_MAX || (upstream_is_mirror(in) && in->seq > 0 && in->check.made_durable));
 }
 
-/* By default, as in the Go server, opt_start_seq applies to each origin from which nothing has been copied
- * yet. */
-static void warn_of_repeated_start(const struct upstream *in, int64_t now)
-{
-    const struct sourcing *s = in->all;
-    uint64_t start = upstream_start_seq(in);
-    if (in->recreated && in->seq == 0 && start > 1 && !in->config->has_consumer &&
-        misses_add(s->options.stream, MISS_SKIPPED_BY_START, start - 1, now))
-        source_log(s, 2,
-                   "JetStream stream '%.*s > %.*s' skips the sequences below %" PRIu64
-                   " of the new stream '%.*s', because opt_start_seq applies again",
-                   (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
-                   (const char *)s->config->name.ptr, start, (int)in->config->name.len,
-                   (const char *)in->config->name.ptr);
-}
-
 /* The server subscribes to the reply's deliver subject, and puts its consumer's name into requests. A client
  * can pose as an external origin, so the subject may differ from the requested one only in its last token. */
 static bool has_foreign_subjects(const struct upstream *in, const struct answer *a)
@@ -697,7 +711,6 @@ static void attach_to_consumer(struct upstream *in, const struct answer *a, int6
         return;
     }
     in->rival = (struct rival){0};
-    warn_of_repeated_start(in, now);
     in->unawaited = takes_acks(a) && (in->unawaited || in->recreated || had_no_durable(in));
     in->attached_at = origin_time(a);
     if (in->seq < start) {
@@ -708,7 +721,10 @@ static void attach_to_consumer(struct upstream *in, const struct answer *a, int6
         remove_consumer(in, in->all->config, in->shares_origin);
     warn_of_expiry(in, a);
     in->acknowledges = takes_acks(a);
-    in->start = start < in->start ? start : in->start;
+    if (start < in->start) {
+        in->start = start;
+        in->began_at_start = start + 1 == upstream_start_seq(in);
+    }
     in->unrecorded = true;
     upstream_record(in);
     in->delivery = 0;
@@ -732,8 +748,9 @@ static void take_probe(struct upstream *in, const struct answer *a, int64_t now)
         request_next(in, now);
 }
 
-/* A durable consumer keeps the start that it was created with. Returns true if that start makes it pass over
- * messages that the upstream needs, or deliver messages that a resumed mirror would acknowledge unstored. */
+/* A durable consumer keeps the start that it was created with. Unless its server obeys RESTART_KEY, that
+ * start can be wrong. Returns true if it makes the consumer pass over messages that the upstream needs, or
+ * deliver messages that a resumed mirror would acknowledge unstored. */
 static bool starts_wrong(const struct upstream *in, const struct answer *a)
 {
     const struct stream_source *o = in->config;
@@ -741,6 +758,8 @@ static bool starts_wrong(const struct upstream *in, const struct answer *a)
         return false;
     if (upstream_is_resumed(in))
         return start_of(a) < in->seq;
+    if (start_of(a) <= in->seq || start_of(a) + 1 == upstream_start_seq(in))
+        return false;
     if (in->recreated && in->seq > 0 && !o->has_consumer)
         return a->config.opt_start_seq > in->seq + 1;
     return in->recreated && in->seq == 0 && !o->has_consumer &&
@@ -808,6 +827,9 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         clear(&in->offered);
         codec_out_put(&in->offered, identity);
         verify_ancestry(in, a.midge_restored_from);
+        clear(&in->runs);
+        codec_out_put(&in->runs, a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY);
+        runs_compare(in);
         in->unawaited = upstream_has_other_identity(in) && !in->check.from_backup;
         if (in->check.step == CHECK_PROBE)
             take_probe(in, &a, now);

@@ -1,13 +1,16 @@
-/* Keeps two sites from taking turns at one consumer (`exclusive_copies`).
+/* Keeps two sites from taking turns at one consumer.
  *
  * Streams of the same name, account and domain get the same durable consumer on their origin. The origin
  * refuses a request while that consumer has a subscriber. That may be the dead connection of a site that was
- * rebuilt, so a refusal proves nothing. The upstream therefore reads the consumer's info after each one. If
- * later deliveries get acknowledged, a *rival* is alive. The upstream then *yields*: it creates the consumer
+ * rebuilt, so a refusal proves nothing. The upstream therefore reads the consumer's info after each one. That
+ * makes a midge origin send its reader a flow control request. If such requests get replies, or later
+ * deliveries get acknowledged, a *rival* is alive. The upstream then *yields*: it creates the consumer
  * only if there is none, and never deletes the rival's. The stream's history records that. */
 #include "jetstream/source/source_private.h"
 
 #include "jetstream/config/fields.h"
+#include "jetstream/config/metadata.h"
+#include "jetstream/config/probe.h"
 
 /* A deposed leader of this very stream may acknowledge deliveries for some seconds. */
 #define LEADER_OVERLAP INT64_C(30000000000)
@@ -21,13 +24,26 @@ static const struct codec_json_field position_rows[] = {
 static const struct codec_json_table position_table =
     CODEC_JSON_TABLE("server.SequenceInfo", struct position, position_rows);
 
+struct settings {
+    struct codec_json_map metadata;
+};
+static const struct codec_json_field settings_rows[] = {
+    FIELD(struct settings, metadata, CODEC_JSON_T_MAP, KEEP),
+};
+static const struct codec_json_table settings_table =
+    CODEC_JSON_TABLE("server.ConsumerConfig", struct settings, settings_rows);
+
 struct progress {
     void *memory;
     slice name;
+    uint64_t midge_replies;
+    struct settings config;
     struct position delivered, ack_floor;
 };
 static const struct codec_json_field progress_rows[] = {
     FIELD(struct progress, name, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct progress, midge_replies, CODEC_JSON_T_UINT, KEEP),
+    FIELD_FIXED(struct progress, config, &settings_table),
     FIELD_FIXED(struct progress, delivered, &position_table),
     FIELD_FIXED(struct progress, ack_floor, &position_table),
 };
@@ -44,6 +60,16 @@ void rival_explain(struct upstream *in)
         (int)in->consumer.len, (const char *)in->consumer.ptr);
 }
 
+/* Returns true if a deposed leader of this stream may be the consumer's reader. A site that was made from an
+ * image of this one has the same identity too. */
+static bool may_be_own(const struct sourcing *s, const struct settings *consumer)
+{
+    char own[HASH_LEN];
+    slice owner = js_metadata_get(&consumer->metadata, OWNER_KEY);
+    js_time_identity(stream_created(s->options.stream), own);
+    return s->config->num_replicas > 1 && (owner.len == 0 || slice_eq(owner, slice_make(own, sizeof own)));
+}
+
 void rival_on_info(struct upstream *in, const struct sourcing_msg *m, int64_t now)
 {
     const struct sourcing *s = in->all;
@@ -53,21 +79,26 @@ void rival_on_info(struct upstream *in, const struct sourcing_msg *m, int64_t no
     upstream_unsubscribe(in, &in->answers);
     if (!js_document_read(&progress_table, &p, m->data, false, &why))
         return;
-    bool exists = p.name.len > 0;
-    uint64_t delivered = p.delivered.consumer_seq, acked = p.ack_floor.consumer_seq;
+    bool exists = p.name.len > 0, overlaps = may_be_own(s, &p.config);
+    uint64_t delivered = p.delivered.consumer_seq, acked = p.ack_floor.consumer_seq,
+             replies = p.midge_replies;
     js_document_free(&progress_table, &p);
     if (!exists || r->yields)
         return;
     if (!r->is_watched)
         *r = (struct rival){.is_watched = true,
-                            .counts_from = now + (s->config->num_replicas > 1 ? LEADER_OVERLAP : 0),
-                            .delivered = UINT64_MAX};
+                            .counts_from = now + (overlaps ? LEADER_OVERLAP : 0),
+                            .delivered = UINT64_MAX,
+                            .replies = UINT64_MAX};
     if (now < r->counts_from)
         return;
     /* The consumer's sequence restarts at 0 whenever its reader attaches again. */
     if (delivered < r->delivered)
         r->delivered = delivered;
-    if (acked <= r->delivered)
+    if (replies < r->replies)
+        r->replies = replies;
+    /* One reply may be this upstream's own, to a request from before the refusal. */
+    if (acked <= r->delivered && replies - r->replies < 2)
         return;
     r->yields = in->unrecorded = true;
     upstream_record(in);

@@ -123,6 +123,7 @@ static void free_upstream(struct upstream *in)
     free(in->superseded.ptr);
     free(in->identity.ptr);
     free(in->offered.ptr);
+    free(in->runs.ptr);
     free(in->flow_reply.ptr);
     free(in->stalled.ptr);
     free(in);
@@ -162,6 +163,8 @@ static struct upstream *make_upstream(struct sourcing *s, const struct stream_so
                             .start = UINT64_MAX,
                             .identity = js_out(),
                             .offered = js_out(),
+                            .runs = js_out(),
+                            .is_added = s->config != NULL || s->options.are_added,
                             .flow_reply = js_out(),
                             .stalled = js_out()};
     codec_out_put(&in->name, name);
@@ -232,6 +235,10 @@ static bool keep_or_add_upstream(struct sourcing *s, const struct stream_source 
         if (in->state == UPSTREAM_RUNNING && (in->seq == 0 || in->seq < upstream_start_seq(in)) &&
             !same_start(c, in->config))
             upstream_renew(in, now);
+        if (in->start_is_spent && c->opt_start_seq != in->config->opt_start_seq) {
+            in->start_is_spent = false;
+            in->unrecorded = true;
+        }
         in->wanted = true;
         in->config = c;
     }
@@ -442,7 +449,7 @@ struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
     s->options = *o;
     s->losses = stream_losses(o->stream);
     s->wake_requested = STORE_TIME_NONE;
-    s->account = s->domain = s->hdr[0] = s->hdr[1] = s->subject = s->text = js_out();
+    s->account = s->domain = s->hdr[0] = s->hdr[1] = s->path = s->subject = s->text = js_out();
     codec_out_put(&s->account, o->account);
     codec_out_put(&s->domain, o->domain);
     bool ok = codec_out_ok(&s->account) && codec_out_ok(&s->domain) && sourcing_update(s, now);
@@ -478,6 +485,7 @@ void sourcing_free(struct sourcing *s)
     free(s->domain.ptr);
     free(s->hdr[0].ptr);
     free(s->hdr[1].ptr);
+    free(s->path.ptr);
     free(s->subject.ptr);
     free(s->text.ptr);
     free(s);
@@ -667,10 +675,16 @@ static bool keeps_all(const struct sourcing *s)
 enum mirror_service sourcing_mirror_service(const struct sourcing *s)
 {
     const struct upstream *mirror = find(s, SLICE_EMPTY);
-    if (mirror == NULL || !keeps_all(s))
+    if (mirror == NULL || !keeps_all(s) || mirror->contents.holds_removed)
         return MIRROR_SERVES_NONE;
     if (mirror->near && mirror->error.error == JS_OK)
-        return MIRROR_SERVES_CURRENT;
+        return contents_agree(mirror) ? MIRROR_SERVES_CURRENT : MIRROR_SERVES_NONE;
     bool stands_in = mirror->complete && mirror->origin_absent && mirror->state != UPSTREAM_SEALED;
     return stands_in ? MIRROR_SERVES_STALE : MIRROR_SERVES_NONE;
+}
+
+uint64_t sourcing_origin_first(const struct sourcing *s)
+{
+    const struct upstream *mirror = find(s, SLICE_EMPTY);
+    return mirror != NULL ? mirror->contents.first : 0;
 }

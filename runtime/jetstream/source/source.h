@@ -44,17 +44,21 @@ struct sourcing_options {
     struct stream *stream; /* must be ready; borrowed for the engine's lifetime */
     slice account;         /* the account's name; copied, like the JetStream `domain`, which may be empty */
     slice domain;
-    slice mirrored;        /* the origin's identity if the history lacks it, or empty */
-    bool at_once;          /* the stream is new: skip the jitter that spreads the requests at startup */
-    bool scoped_replies;   /* reply subjects name the origin and the consumer, so that permissions can too */
-    bool start_seq_once;   /* a source's opt_start_seq does not apply to an origin that was created again */
-    bool exclusive_copies; /* never take over the consumer of another live site (rival.c) */
+    slice mirrored;      /* the origin's identity if the history lacks it, or empty */
+    bool at_once;        /* the stream is new: skip the jitter that spreads the requests at startup */
+    bool are_added;      /* an update has just given the stream its first sources */
+    bool scoped_replies; /* reply subjects name the origin and the consumer, so that permissions can too */
     struct sourcing_sink sink;
 };
 
 /* For a follower, which runs no sourcing: makes the stream track the positions of its configured sources
  * (stream_track_sources). Returns false on allocation failure. */
 bool sourcing_track(struct stream *);
+
+/* [any thread] Appends the names of the durable consumers that a stream with this configuration needs on the
+ * stream `origin` of its own account and domain, each after its length. */
+void sourcing_list_consumers(const struct stream_config *, slice account, slice domain, slice origin,
+                             struct byte_buf *names);
 
 /* Creates the engine for the stream's current configuration. Returns NULL on allocation failure. */
 struct sourcing *sourcing_new(const struct sourcing_options *, int64_t now);
@@ -89,13 +93,15 @@ bool sourcing_receive(struct sourcing *, const struct sourcing_msg *, int64_t no
 bool sourcing_settled(const struct sourcing *);
 
 /* How a mirror may serve its origin's direct gets. It serves none unless it copies and keeps all the origin's
- * messages. */
+ * messages, and none if it holds removed ones that it cannot tell from the others. */
 enum mirror_service {
     MIRROR_SERVES_NONE,
     MIRROR_SERVES_CURRENT, /* The mirror is attached to a verified origin, and has nearly caught up. */
     MIRROR_SERVES_STALE,   /* The mirror had caught up, and the origin does not reply now. */
 };
 enum mirror_service sourcing_mirror_service(const struct sourcing *);
+/* Returns the sequence below which a mirror's origin is known to have removed all messages, or 0. */
+uint64_t sourcing_origin_first(const struct sourcing *);
 /* Returns true if the stream is a mirror that has stopped, because its origin has another history. It works
  * on every replica. */
 bool sourcing_has_stopped(const struct stream *);

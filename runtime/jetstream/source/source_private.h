@@ -65,6 +65,10 @@ struct origin_check {
     uint64_t shared; /* the last sequence of the backup from which the origin was restored, or 0 */
     bool adjoins;    /* the origin's first newer message is the one after the position */
     bool probe_timed_out;
+    /* What the runs of the origin show (runs.c). With RUNS_SHARED, it has the known history through `common`.
+     */
+    enum { RUNS_UNKNOWN, RUNS_SHARED, RUNS_FOREIGN } runs;
+    uint64_t common;
     /* The copied messages of a former origin that a restore has brought back. */
     struct copied_range restored;
 };
@@ -83,7 +87,8 @@ struct copy_search {
 /* The state of the stream at the time when a source was configured. It decides where that source begins,
  * however late it attaches. */
 struct baseline {
-    /* The timestamp of the stream's last message, or 0 if it had none or the time is unknown. */
+    /* The timestamp of the stream's last message if another server has run the source without recording its
+     * position, and otherwise 0. */
     int64_t newest;
     bool trimmed; /* The stream had stored messages, and no longer had sequence 1. */
 };
@@ -93,6 +98,16 @@ struct rival {
     bool is_watched, yields;
     int64_t counts_from; /* Acks before this time do not prove that a rival exists. */
     uint64_t delivered;  /* The lowest delivered consumer sequence seen since `counts_from`, or UINT64_MAX. */
+    uint64_t replies;    /* Likewise, the lowest count of the consumer's flow control replies. */
+};
+
+/* How a mirror's messages compare with those that its origin still has (contents.c). */
+struct contents {
+    uint64_t first;      /* The origin has removed the mirror's messages below this sequence; or 0. */
+    bool holds_removed;  /* The origin has removed later ones too. */
+    unsigned doubts;     /* The number of reports that must still agree with the mirror. */
+    bool has_report;     /* The origin has sent a report. */
+    int64_t reported_at; /* The time of the last one. */
 };
 
 struct upstream {
@@ -126,6 +141,7 @@ struct upstream {
     int64_t requested_at; /* time of the last request, or STORE_TIME_NONE */
     unsigned fails;       /* consecutive failures */
     struct rival rival;
+    struct contents contents;
     unsigned unanswered; /* consecutive requests that timed out */
 
     /* Progress. */
@@ -149,6 +165,7 @@ struct upstream {
     int64_t began;             /* when the upstream was created */
     struct codec_out identity; /* The identity of the origin that was last accepted; may be empty. */
     struct codec_out offered;  /* The identity of the origin that replies now; may be empty. */
+    struct codec_out runs;     /* The runs that this origin has named (stream/runs.h); may be empty. */
     struct last_copied last;
     struct origin_check check;
     bool unrecorded; /* The stream's history may lack a change of the upstream's state. */
@@ -156,6 +173,8 @@ struct upstream {
     bool unawaited;  /* before `attached_at`, the origin may have dropped messages for lack of its consumer */
     /* The source's opt_start_seq referred to an origin that has been replaced, and no longer applies. */
     bool start_is_spent;
+    bool began_at_start; /* `start` is the sequence before the source's opt_start_seq. */
+    bool is_added;       /* An update has added the source, so no other server has run it. */
     bool ignores_probes; /* The origin's last reply came to a request that followed a timed-out probe. */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
     bool warned_of_dead_letters;
@@ -183,7 +202,7 @@ struct sourcing {
     bool handing_over;      /* a successor has not caught up yet */
     unsigned deletes;       /* A counter for the tags of the delete requests that await a reply. */
     struct copy_search search;
-    struct codec_out hdr[2], subject, text;
+    struct codec_out hdr[2], path, subject, text;
     struct codec_out account, domain;
     int64_t wake_requested;
 };
@@ -205,10 +224,14 @@ static inline uint64_t upstream_start_seq(const struct upstream *in)
 void source_name(const struct stream_source *, struct codec_out *);
 /* Appends the name of the consumer on the origin, JS_MIRROR_<hash> or JS_SRC_<hash>. The source must be
  * part of `config`. Returns false on allocation failure. */
-bool source_consumer_name(const struct sourcing *, const struct stream_config *config,
+bool source_consumer_name(slice account, slice domain, const struct stream_config *config,
                           const struct stream_source *, bool shares_origin, struct codec_out *);
 /* Appends `subject`, with its prefix $JS.API replaced by the source's external API prefix if it has one. */
 void source_api_subject(const struct stream_source *, slice subject, struct codec_out *);
+/* Takes the text up to the next space from *rest, and that space. */
+slice source_take_word(slice *rest);
+/* Returns the decimal number, or 0. */
+int64_t source_number(slice text);
 /* Appends 8 random letters and digits. */
 void source_random(const struct sourcing *, struct codec_out *);
 
@@ -242,7 +265,7 @@ bool source_reply_is_final(slice reply);
 struct attachment {
     uint64_t start;
     struct baseline baseline;
-    bool acknowledges, continues, start_is_spent, yields;
+    bool acknowledges, continues, start_is_spent, began_at_start, yields;
     /* The name of the stream that owns the consumer, or empty. A backup can be restored under another
      * name. */
     slice stream;
@@ -278,6 +301,20 @@ void rival_on_info(struct upstream *, const struct sourcing_msg *, int64_t now);
 /* Sets the error of an upstream that yields. */
 void rival_explain(struct upstream *);
 
+/* ---- contents.c ---- */
+
+/* Compares a mirror with the report in a heartbeat, if that has one. Returns false if the heartbeat has to be
+ * offered again, because earlier messages are not applied yet. */
+bool contents_on_heartbeat(struct upstream *, slice hdr, int64_t now);
+/* Returns true unless the origin's reports differ from the mirror, or have ceased. */
+bool contents_agree(const struct upstream *);
+
+/* ---- runs.c ---- */
+
+/* Sets `runs` and `common` of the check, from the runs that the origin names now and those it named before.
+ */
+void runs_compare(struct upstream *);
+
 /* ---- handover.c ---- */
 
 /* Finds the predecessors that an earlier leader or process has left. Returns false on allocation failure. */
@@ -294,7 +331,8 @@ void handovers_settle(struct sourcing *, bool leaving, int64_t now);
  * handovers_on_reply handles them. */
 #define DELETE_TAGS UINT32_C(0xffff0000)
 void handovers_on_reply(struct sourcing *, const struct sourcing_msg *);
-/* Takes the baseline of a predecessor that never attached, whose backlog is still due. */
+/* Takes the baseline of a predecessor that never attached, whose backlog is still due. A start that
+ * a predecessor has spent stays spent. */
 void handover_inherit(struct upstream *);
 /* Reads the old positions again, because the stream has lost messages. */
 void handovers_locate(struct sourcing *);
@@ -359,6 +397,8 @@ bool upstream_takes_any_origin(const struct upstream *);
  * from. */
 void verify_ancestry(struct upstream *, slice ancestors);
 bool upstream_has_other_identity(const struct upstream *);
+/* Returns true if the upstream is a mirror that has stopped. */
+bool upstream_has_stopped(const struct upstream *);
 /* Ends the verification, and accepts the origin and its identity. */
 void upstream_accept_origin(struct upstream *);
 /* Stops a mirror that has a position, and makes any other upstream begin again. `why` completes the sentence

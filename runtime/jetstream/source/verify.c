@@ -136,14 +136,6 @@ static enum store_rc load_last_mirrored(struct upstream *in, int64_t now)
     return rc;
 }
 
-static slice take_word(slice *rest)
-{
-    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, ' ', rest->len);
-    slice word = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
-    *rest = slice_from(*rest, word.len + 1);
-    return word;
-}
-
 static bool is_number(slice text, uint64_t value)
 {
     char digits[24];
@@ -153,15 +145,6 @@ static bool is_number(slice text, uint64_t value)
 static bool is_sought(const struct upstream *in)
 {
     return in != NULL && !in->placed && in->seq > 0 && in->last.seq != in->seq;
-}
-
-/* Returns the decimal number, or 0. */
-static int64_t number_of(slice text)
-{
-    char digits[24] = "";
-    if (text.len < sizeof digits)
-        memcpy(digits, slice_ptr(text), text.len);
-    return strtoll(digits, NULL, 10);
 }
 
 /* Notes the message if it is the last copy from a source that is being placed. */
@@ -175,7 +158,7 @@ static void note_if_sought_message(struct sourcing *s, const struct store_msg *m
     struct upstream *in = codec_out_ok(&s->text) ? names_get(&s->by_name, codec_out_slice(&s->text)) : NULL;
     if (!is_sought(in) || h.seq != in->seq)
         return;
-    int64_t recorded = number_of(msg_header(m->hdr, SLICE_LIT(SOURCE_TIME_HEADER)));
+    int64_t recorded = source_number(msg_header(m->hdr, SLICE_LIT(SOURCE_TIME_HEADER)));
     in->last = (struct last_copied){.seq = in->seq,
                                     .ts = STORE_TIME_NONE,
                                     .latest = recorded > m->ts ? recorded : m->ts,
@@ -248,8 +231,7 @@ bool source_mirrors_all(const struct stream_config *c)
 
 static bool can_spend_start(const struct upstream *in)
 {
-    return in->all->options.start_seq_once && !upstream_is_mirror(in) && !in->config->has_consumer &&
-           upstream_start_seq(in) > 1;
+    return !upstream_is_mirror(in) && !in->config->has_consumer && upstream_start_seq(in) > 1;
 }
 
 void verify_begin(struct upstream *in, int64_t now)
@@ -289,10 +271,10 @@ bool verify_note_clock(struct upstream *in, int64_t origin_now)
 static slice known_identity(const struct upstream *in)
 {
     slice rest = codec_out_slice(&in->identity);
-    return take_word(&rest);
+    return source_take_word(&rest);
 }
 
-static bool has_stopped(const struct upstream *in)
+bool upstream_has_stopped(const struct upstream *in)
 {
     return known_identity(in).len < in->identity.len;
 }
@@ -309,12 +291,13 @@ void verify_ancestry(struct upstream *in, slice ancestors)
     in->check.from_backup = ancestors.len > 0;
     in->check.restored = (struct copied_range){0};
     while (ancestors.len > 0) {
-        slice identity = take_word(&ancestors), last = take_word(&ancestors);
-        in->check.descends |= slice_eq(identity, known_identity(in)) && number_of(last) >= (int64_t)in->seq;
-        if (slice_eq(identity, known_identity(in)) && number_of(last) > 0)
-            in->check.shared = (uint64_t)number_of(last);
-        if (number_of(last) > 0)
-            former_note_backup(in, identity, (uint64_t)number_of(last));
+        slice identity = source_take_word(&ancestors), last = source_take_word(&ancestors);
+        in->check.descends |=
+            slice_eq(identity, known_identity(in)) && source_number(last) >= (int64_t)in->seq;
+        if (slice_eq(identity, known_identity(in)) && source_number(last) > 0)
+            in->check.shared = (uint64_t)source_number(last);
+        if (source_number(last) > 0)
+            former_note_backup(in, identity, (uint64_t)source_number(last));
     }
 }
 
@@ -338,6 +321,8 @@ static void stop_mirror(struct upstream *in, const char *why, int64_t now)
     in->identity.len = known_identity(in).len;
     codec_out_put(&in->identity, STOPPED);
     in->unrecorded = true;
+    if (news) /* The next probe tells the origin, which may be keeping messages for this mirror. */
+        in->fails = 0;
     upstream_retry(in, true, now);
 }
 
@@ -400,11 +385,13 @@ static enum store_rc find_newer_copy(const struct upstream *in, uint64_t seq)
 /* Returns the last sequence that a rolled-back origin has in common with what was copied, or 0. The origin's
  * messages up to `start` are no newer than the last copied one, but that proves a common history only if its
  * clock has not gone back. It can: a machine without a battery clock starts with the time of its image, and
- * NTP corrects that before the link is up. */
+ * NTP corrects that before the link is up. So the time decides only for an origin that names no runs. */
 static uint64_t last_common(const struct upstream *in, uint64_t start, int64_t earliest)
 {
     if (in->check.shared > 0)
         return start < in->check.shared ? start : in->check.shared;
+    if (in->check.runs != RUNS_UNKNOWN)
+        return in->check.runs == RUNS_FOREIGN ? 0 : start;
     bool same = in->offered.len > 0 && slice_eq(codec_out_slice(&in->offered), known_identity(in));
     return same && in->last.ts != STORE_TIME_NONE && earliest > in->last.latest ? start : 0;
 }
@@ -431,18 +418,21 @@ bool verify_probe(struct upstream *in, uint64_t start, int64_t earliest, int64_t
         in->last.latest = INT64_MAX;
     if (newer == STORE_OK || newer == STORE_AGAIN)
         return true;
+    if (in->check.runs == RUNS_SHARED && in->check.common < start)
+        start = in->check.common;
     uint64_t common = upstream_is_mirror(in) ? 0 : last_common(in, start, earliest);
     if (start < in->seq && common > 0 && common + 1 >= upstream_start_seq(in)) {
         resume_after(in, common);
         return true;
     }
     if (start < in->seq) {
+        in->start_is_spent |= start == 0 && can_spend_start(in); /* All the origin's messages are new. */
         upstream_diverged(in, "ends before the last copied message, or has newer messages in its place", now);
         return false;
     }
     /* No message could prove that this is the known origin, and the consumer for a reread would stay on it
      * and retain its messages. */
-    if (has_stopped(in) && in->last.ts == STORE_TIME_NONE && upstream_has_other_identity(in))
+    if (upstream_has_stopped(in) && in->last.ts == STORE_TIME_NONE && upstream_has_other_identity(in))
         return verify_without_message(in, now);
     in->check = (struct origin_check){.step = CHECK_REREAD, .probed = true, .adjoins = start == in->seq};
     return true;
@@ -472,7 +462,7 @@ bool verify_without_message(struct upstream *in, int64_t now)
 {
     const struct origin_check *k = &in->check;
     /* For a stopped mirror the next sequence proves nothing, because any origin reaches it eventually. */
-    bool stopped = has_stopped(in);
+    bool stopped = upstream_has_stopped(in);
     bool proven = k->probed && (!upstream_is_mirror(in) || ((k->adjoins || has_no_history(in)) && !stopped));
     if (is_other_backup(in) || (!proven && upstream_has_other_identity(in))) {
         upstream_diverged(in, "is another stream, and lacks the last copied message", now);
@@ -487,7 +477,7 @@ bool verify_message(struct upstream *in, const struct codec_ack_reply *r, const 
 {
     const struct last_copied *last = &in->last;
     bool at_position = r->stream_seq == in->seq;
-    bool comparable = last->ts != STORE_TIME_NONE || (!has_stopped(in) && !is_other_backup(in));
+    bool comparable = last->ts != STORE_TIME_NONE || (!upstream_has_stopped(in) && !is_other_backup(in));
     if (r->stream_seq > in->seq || (at_position && !comparable))
         return verify_without_message(in, now);
     if (r->timestamp > last->latest ||

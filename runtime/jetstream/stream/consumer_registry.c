@@ -168,7 +168,7 @@ bool stream_may_lack_consumers(const struct stream *s)
 {
     const struct consumer_registry *m = &s->consumer_registry;
     return s->config.retention == RETENTION_INTEREST &&
-           (m->migrating || m->unopened[0] != '\0' || absent_awaits_assignments(s));
+           (m->migrating || m->unopened[0] != '\0' || absent_awaits_assignments(s) || copies_are_awaited(s));
 }
 
 struct stream_consumer *stream_consumer_join(struct stream *s, const struct consumer_config *config,
@@ -196,6 +196,7 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
     m->count++;
     count_consumer(m, config, true);
     absent_note_consumer(s, config, false);
+    awaited_copies_note(s, config);
     list_dead_letters(m, who, true);
     s->view.report_removals = report_removals;
     note_invisible_messages(s, who);
@@ -244,9 +245,10 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
     while (m->list[at] != who)
         at++;
     /* A last-per-subject consumer starts with a list of sequences, and can hold messages below its floor
-     * (position_counts). */
-    uint64_t floor =
-        who->config->deliver_policy == DELIVER_LAST_PER_SUBJECT ? 0 : who->ops->floor(who->consumer);
+     * (position_counts). So can that of a mirror or source. */
+    uint64_t floor = who->config->deliver_policy == DELIVER_LAST_PER_SUBJECT || who->config->sourcing
+                         ? 0
+                         : who->ops->floor(who->consumer);
     if (deleted)
         retention_note_deletion(s, who);
     remove_filters(m, who->config, filter_count(who->config), who);
@@ -257,10 +259,8 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
         absent_note_consumer(s, who->config, true);
     m->count--;
     memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));
-    /* In a work queue, a direct consumer may have retained messages that other consumers have acknowledged,
-     * so a sweep follows. Messages retained by the durable consumer of a mirror or source stay, because that
-     * consumer may be about to be replaced. */
-    bool kept_jobs = who->config->direct && s->config.retention == RETENTION_WORKQUEUE;
+    /* In a work queue, the consumer of a mirror or source may have retained jobs that are finished. */
+    bool kept_jobs = consumer_is_copier(who->config) && s->config.retention == RETENTION_WORKQUEUE;
     free(who);
     if (deleted && (s->config.retention == RETENTION_INTEREST || kept_jobs))
         retention_sweep(s, m->count == 0 ? 1 : floor + 1);
@@ -494,6 +494,7 @@ void registry_retention_changed(struct stream *s)
         m->list[i]->ops->wake(m->list[i]->consumer);
         absent_note_consumer(s, m->list[i]->config, false);
     }
+    awaited_copies_check(s);
     if (s->config.retention == RETENTION_INTEREST)
         retention_sweep(s, 1);
 }
@@ -520,6 +521,7 @@ void registry_rewound(struct stream *s, uint64_t last, int64_t now)
 void registry_notify(struct stream *s, int64_t now)
 {
     stream_report_removals(s, now);
+    awaited_copies_turn(s, now);
     /* Consumers deliver nothing during the recovery. stream_open has already enforced the limits. */
     s->view.visible = s->ready && !jobs_hide_messages(s, now) ? stream_visible(s) : 0;
     if (s->tier != NULL && is_replicated(s))

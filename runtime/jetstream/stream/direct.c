@@ -97,6 +97,7 @@ struct direct_get {
     bool stale; /* The get is served with GET_STALE. */
     struct store_cursor cursor;
     struct expansion expansion; /* The literal subjects for the filters of multi_last. */
+    uint64_t first;             /* The get sees no message below this sequence. */
     uint64_t seq;               /* The sequence at which the get continues. */
     uint64_t pending;           /* The number of matches that are still to be sent. */
     uint64_t valid_through;     /* The stream's last sequence when `pending` was counted. */
@@ -276,9 +277,10 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
     struct store_filter filter;
     enum store_rc rc = filters_of(s, g, budget, up_to, &filter);
     if (rc == STORE_OK) {
-        rc = copies_last_msgs(s, filter, r->seq, up_to, MULTI_MAX, on_multi, &x, &total);
+        rc = copies_last_msgs(s, filter, r->seq > g->first ? r->seq : g->first, up_to, MULTI_MAX, on_multi,
+                              &x, &total);
         if (rc == STORE_OK && total == 0 && r->seq > 0) /* Matches below `seq` make an empty batch. */
-            rc = copies_last_msgs(s, filter, 0, up_to, MULTI_MAX, only_count, NULL, &total);
+            rc = copies_last_msgs(s, filter, g->first, up_to, MULTI_MAX, only_count, NULL, &total);
     } else if (rc == STORE_NOT_FOUND) {
         rc = STORE_OK; /* No subject matches, so the reply is "No Results". */
     }
@@ -302,6 +304,11 @@ static enum store_rc seek(struct stream *s, struct direct_get *g)
     enum store_rc rc = store_seq_from_time(s->store, js_time_ns(g->request.start_time), &g->seq);
     g->seq = rc == STORE_OK ? g->seq : 0;
     return rc;
+}
+
+static bool searches_forward(const struct request *r)
+{
+    return r->has_start_time || r->next_by_subj.len > 0 || r->batch > 0;
 }
 
 static enum store_rc load_next(struct stream *s, struct direct_get *g, struct store_msg *m)
@@ -346,6 +353,8 @@ static enum store_rc send_step(struct stream *s, struct direct_get *g)
     int64_t before = g->bytes;
     for (int i = 0; i < STEP_SIZE && g->bytes - before < STEP_BYTES; i++) {
         enum store_rc rc = load_next(s, g, &m);
+        if (rc == STORE_OK && m.seq < g->first)
+            rc = STORE_NOT_FOUND;
         if (rc != STORE_OK && rc != STORE_NOT_FOUND && rc != STORE_EOF)
             return rc;
         if (rc != STORE_OK) {
@@ -379,6 +388,8 @@ static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budg
         switch (g->step) {
         case STEP_SEEK:
             rc = g->request.has_start_time ? seek(s, g) : STORE_OK;
+            if (g->seq < g->first && searches_forward(&g->request))
+                g->seq = g->first;
             break;
         case STEP_COUNT:
             rc = g->request.batch > 0 ? count_pending(s, g, budget) : STORE_OK;
@@ -472,13 +483,21 @@ void stream_direct_get(struct stream *s, const struct stream_message *m, const s
 void stream_direct_get_as(struct stream *s, const struct stream_message *m, const slice *subject,
                           enum get_freshness freshness, int64_t now)
 {
+    stream_direct_get_from(s, m, subject, freshness, 0, now);
+}
+
+void stream_direct_get_from(struct stream *s, const struct stream_message *m, const slice *subject,
+                            enum get_freshness freshness, uint64_t first, int64_t now)
+{
     size_t more = subject == NULL ? 0 : subject->len;
     struct direct_get *g = m->reply.len == 0 ? NULL : malloc(sizeof(*g) + m->reply.len + more);
     if (g == NULL)
         return;
     stream_roll_back(s, now);
-    *g = (struct direct_get){
-        .task = {.step = get_step, .cancel = free_get}, .stream = s, .reply_len = m->reply.len};
+    *g = (struct direct_get){.task = {.step = get_step, .cancel = free_get},
+                             .stream = s,
+                             .first = first,
+                             .reply_len = m->reply.len};
     memcpy(g->reply, m->reply.ptr, m->reply.len);
     const char *refused = read_request(&g->request, m, subject);
     if (refused == NULL && freshness == GET_REFUSED)

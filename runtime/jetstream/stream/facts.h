@@ -18,11 +18,12 @@ enum fact_kind {
     FACT_ATTACHMENT = 'A', /* Named by source: where its consumer on the origin began. */
     FACT_ORIGIN = 'O',     /* the identity of a mirror's origin */
     FACT_MIRRORING = 'M',  /* a mirror's durable consumer on its origin */
-    FACT_STANDING = 'N',   /* whether a mirror has caught up, and whether its origin replies */
+    FACT_STANDING = 'N',   /* how a mirror compares with its origin, and whether that replies */
     /* Named by stream identity: the last sequence of the stream that a backup was taken from. */
     FACT_ANCESTOR = 'I',
     /* Named by source: what the source has copied from origins that have been replaced since. */
     FACT_FORMER = 'F',
+    FACT_RUNS = 'U',     /* the stream's runs (runs.h); named by source: those of its origin */
     FACT_AWAITED = 'C',  /* the digest of the consumers' filters at a backup, and its last sequence */
     FACT_SCHEDULE = 'S', /* Named by subject: when its schedule fires next, or that it was cancelled. */
     /* Named by sequence: the consumer and the subject of a redriven message (redriven_copies.h). */

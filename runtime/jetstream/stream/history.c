@@ -2,6 +2,7 @@
 
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/stream_private.h"
+#include "jetstream/stream/runs.h"
 #include "jetstream/stream/redriven_copies.h"
 #include "tier/tier.h"
 
@@ -109,18 +110,20 @@ bool history_begin(struct incoming *d)
     if (!d->replayed && !history_log_prepare(s))
         return false;
     history_log_count(d);
-    if (d->hdr.len == 0 && !s->config.allow_msg_schedules)
+    if (d->hdr.len == 0 && !s->config.allow_msg_schedules && !runs_note_is_due(s))
         return true;
     if (!d->replayed)
         d->seq = stream_last(s) + 1;
     return (id.len == 0 || d->replayed || !keeps_id(s, d->hdr) || history_log_id(d, id)) &&
-           (is_replicated(s) || note_write(d)) && positions_note(d) && schedules_note(d) && copies_note(d);
+           (is_replicated(s) || note_write(d)) && positions_note(d) && schedules_note(d) && copies_note(d) &&
+           runs_note(d);
 }
 
 void history_abort(const struct incoming *d)
 {
     if (d->seq > 0)
         facts_undo(&d->s->facts, d->seq - 1);
+    d->s->history.has_noted_run = false;
     history_log_retract(d);
 }
 
@@ -128,6 +131,7 @@ void history_undo(struct stream *s, uint64_t last)
 {
     msg_ids_undo(&s->ids, last);
     facts_undo(&s->facts, last);
+    s->history.has_noted_run = false;
     s->history.through = s->history.through < last ? s->history.through : last;
     s->history.settled = s->history.settled < last ? s->history.settled : last;
     s->ids_through = s->ids_through < last ? s->ids_through : last;
@@ -288,10 +292,11 @@ void stream_ancestors_write(const struct stream *s, struct codec_json_writer *w)
 {
     char text[1024];
     size_t len = 0;
+    /* A mirror gets the messages after its backup again, with their sequences and timestamps. */
     for (const struct fact *f = NULL; len + 32 < sizeof text && (f = facts_next(&s->facts, f)) != NULL;) {
         if (f->kind == FACT_ANCESTOR && f->name.len == 8)
             len += (size_t)snprintf(text + len, 32, "%.8s %" PRIu64 " ", (const char *)f->name.ptr,
-                                    fact_number(f));
+                                    s->config.has_mirror ? (uint64_t)INT64_MAX : fact_number(f));
     }
     if (len > 0)
         codec_json_put_string(w, "midge_restored_from", slice_make(text, len - 1));

@@ -46,6 +46,8 @@ struct source_position {
 struct source_position stream_position(const struct stream *, slice name);
 /* Like stream_record, for a position that no stored message shows. */
 bool stream_record_position(struct stream *, slice name, const struct source_position *);
+/* Returns true if an update has given the stream its first sources since it was opened. */
+bool stream_gained_sources(const struct stream *);
 /* Returns true if the position of every configured source is known. */
 bool stream_knows_positions(const struct stream *);
 

@@ -1,15 +1,23 @@
 #include "jetstream/stream/loops.h"
 
 #include "base/log.h"
-#include "jetstream/config/js_time.h"
 #include "jetstream/stream/stream_private.h"
 
+#include <inttypes.h>
 #include <midge/headers.h>
+#include <stdio.h>
 
 /* How often a message may return to a stream before that counts as a loop. A single return need not be one:
  * streams of other accounts can have the same name, and a path can pass one stream on several subjects. */
 #define ROUNDS_MAX       8
 #define WARN_INTERVAL_NS INT64_C(60000000000)
+
+#define PATH_HEADER "Midge-Path"
+#define MARK_LEN    8
+/* How often a stream stores a message with the same mark. The second time can be a refill from its own copy.
+ */
+#define PATH_ROUNDS 2
+#define PATH_HOPS   64 /* The longest path, for a circle in which the subject keeps changing. */
 
 static void warn(struct stream *s, const char *what, int64_t now)
 {
@@ -48,6 +56,52 @@ bool loop_ends_republish(struct stream *s, const struct stream_message *m, int64
     return true;
 }
 
+/* The mark names this stream and the subject. Streams of several sites can agree in their names, and a stream
+ * that is created again can get its predecessor's messages back. */
+static void mark_of(const struct stream *s, slice subject, char mark[MARK_LEN + 1])
+{
+    const slice parts[] = {codec_out_slice(&s->domain), codec_out_slice(&s->account), s->config.name,
+                           subject};
+    uint64_t hash = (uint64_t)s->options.created;
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+        hash = hash_bytes(parts[i], hash);
+    snprintf(mark, MARK_LEN + 1, "%08" PRIx32, (uint32_t)hash);
+}
+
+bool loop_extend_path(struct stream *s, const struct stream_message *m, struct codec_out *hdr, int64_t now)
+{
+    char mark[MARK_LEN + 1], text[(PATH_HOPS + 1) * MARK_LEN];
+    slice path = SLICE_EMPTY;
+    unsigned rounds = 0;
+    mark_of(s, m->subject, mark);
+    if (m->hdr.len > 0)
+        codec_headers_get(m->hdr, SLICE_LIT(PATH_HEADER), &path);
+    for (size_t at = 0; at + MARK_LEN <= path.len; at += MARK_LEN)
+        rounds += memcmp(path.ptr + at, mark, MARK_LEN) == 0;
+    if (rounds >= PATH_ROUNDS || path.len >= (size_t)PATH_HOPS * MARK_LEN) {
+        warn(s, "drops a message that sources or push consumers keep returning to it", now);
+        return false;
+    }
+    memcpy(text, slice_ptr(path), path.len);
+    memcpy(text + path.len, mark, MARK_LEN);
+    codec_headers_set_unchecked(hdr, m->hdr, SLICE_LIT(PATH_HEADER), slice_make(text, path.len + MARK_LEN));
+    /* The mark must not cost a message that would fit without it. */
+    if (codec_out_ok(hdr) && s->config.max_msg_size > 0 &&
+        hdr->len + m->data.len > (size_t)s->config.max_msg_size)
+        hdr->len = 0;
+    return true;
+}
+
+bool loop_check_publish(struct stream *s, const struct stream_message *m, struct codec_out *hdr, int64_t now)
+{
+    slice path;
+    if (is_delivery(m))
+        return loop_extend_path(s, m, hdr, now);
+    if (m->hdr.len > 0 && codec_headers_get(m->hdr, SLICE_LIT(PATH_HEADER), &path))
+        codec_headers_strip(hdr, m->hdr, SLICE_LIT(PATH_HEADER));
+    return true;
+}
+
 void loop_check_delivery(struct stream *s, const struct stream_message *m, int64_t now)
 {
     if (!is_delivery(m) || now < s->warn_again)
@@ -59,17 +113,4 @@ void loop_check_delivery(struct stream *s, const struct stream_message *m, int64
     if ((l->max_msgs > 0 && st.msgs >= (uint64_t)l->max_msgs) ||
         (l->max_bytes > 0 && bytes > (uint64_t)l->max_bytes))
         warn(s, "may be in a loop, because a push consumer delivers to it and it is full", now);
-}
-
-/* Nats-Stream-Source begins with the stream's name, and ends with its identity. */
-void loop_check_source(struct stream *s, slice hdr, int64_t now)
-{
-    char identity[8];
-    slice source;
-    if (now < s->warn_again || !codec_headers_get(hdr, header_name(HEADER_STREAM_SOURCE), &source) ||
-        source.len < sizeof identity || !slice_starts(source, s->config.name))
-        return;
-    js_time_identity(s->options.created, identity);
-    if (slice_eq(slice_from(source, source.len - sizeof identity), slice_make(identity, sizeof identity)))
-        warn(s, "may be in a loop, because a source returns its own messages to it", now);
 }

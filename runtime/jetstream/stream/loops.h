@@ -1,9 +1,8 @@
-/* loops.h: notices messages that return to a stream through a republish, a push consumer or a source.
+/* loops.h: stops messages that keep returning to a stream through a republish, a push consumer or a source.
  *
  * Their copies would fill the stream, whose limits then remove or refuse other messages. A republish records
- * its path in headers, so its loop is ended. The other two leave too little evidence to drop a message, and
- * only cause a warning. All functions run on the stream's thread, keep nothing and cannot fail. A stream
- * warns at most once a minute. */
+ * its path in the headers Nats-Stream. For the other two, each stream adds its mark to the header Midge-Path.
+ * All functions run on the stream's thread, and keep nothing. A stream warns at most once a minute. */
 #ifndef JETSTREAM_STREAM_LOOPS_H
 #define JETSTREAM_STREAM_LOOPS_H
 
@@ -11,9 +10,14 @@
 
 /* Returns true and warns if the stream has republished this message too often to do so again. */
 bool loop_ends_republish(struct stream *, const struct stream_message *, int64_t now);
-/* Warns if a push consumer delivers to a full stream. A delivery does not show its earlier path. */
+/* Returns false and warns if the stream has stored this copy too often. Otherwise writes the message's
+ * headers with the stream's mark into the empty `hdr`, unless they would exceed max_msg_size. The caller
+ * checks `hdr` for an allocation failure. */
+bool loop_extend_path(struct stream *, const struct stream_message *, struct codec_out *hdr, int64_t now);
+/* Works like loop_extend_path for the delivery of a push consumer. Any other publish begins a new path, so
+ * its headers are written without the old one, if it has one. */
+bool loop_check_publish(struct stream *, const struct stream_message *, struct codec_out *hdr, int64_t now);
+/* Warns if a push consumer delivers to a full stream. */
 void loop_check_delivery(struct stream *, const struct stream_message *, int64_t now);
-/* Warns if a source delivers a message that its origin has copied from this stream. */
-void loop_check_source(struct stream *, slice hdr, int64_t now);
 
 #endif

@@ -15,8 +15,7 @@ bool misses_add(struct stream *s, enum miss kind, uint64_t count, int64_t now)
 
 void misses_write(const struct stream *s, struct codec_json_writer *w)
 {
-    static const char *const keys[MISS_KINDS] = {
-        [MISS_REFUSED_COPY] = "midge_refused_copies", [MISS_SKIPPED_BY_START] = "midge_skipped_by_start"};
+    static const char *const keys[MISS_KINDS] = {[MISS_REFUSED_COPY] = "midge_refused_copies"};
     for (int kind = 0; kind < MISS_KINDS; kind++) {
         if (s->misses.counts[kind] > 0)
             codec_json_put_uint(w, keys[kind], s->misses.counts[kind]);

@@ -12,7 +12,6 @@ struct stream;
 enum miss {
     /* The stream has refused a message that another stream republished or a push consumer delivered. */
     MISS_REFUSED_COPY,
-    MISS_SKIPPED_BY_START, /* A source's opt_start_seq has applied again to a new origin. */
     MISS_KINDS
 };
 

@@ -202,6 +202,11 @@ enum store_rc stream_track_sources(struct stream *s, const slice *names, size_t 
     return rc;
 }
 
+bool stream_gained_sources(const struct stream *s)
+{
+    return s->history.gained_sources;
+}
+
 bool stream_knows_positions(const struct stream *s)
 {
     return s->config.sources.count == 0 || (s->source_names.len > 0 && s->search == NULL);

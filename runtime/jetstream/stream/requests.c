@@ -74,7 +74,7 @@ static void note_removal(struct stream *s)
 {
     struct store_progress p;
     store_progress(s->store, &p);
-    s->removal_mark = p.written;
+    s->view.removal_mark = p.written;
 }
 
 static void purge_free(struct purge *p)
@@ -317,6 +317,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
         history_log_invalidate(s);
     warn_of_removed_settings(s, &config);
     warn_of_unreached_consumers(s, &config);
+    s->history.gained_sources |= s->config.sources.count == 0 && config.sources.count > 0;
     bool other_retention = config.retention != s->config.retention;
     bool other_age = config.max_age != s->config.max_age;
     stream_config_free(&s->config);

@@ -312,6 +312,7 @@ void stream_free(struct stream *s)
     buf_free(&s->unreadable_subject);
     mappings_free(&s->mappings);
     registry_free(&s->consumer_registry);
+    awaited_copies_free(&s->awaited_copies);
     msg_ids_free(&s->ids);
     reply_queue_free(&s->waiting);
     reply_queue_free(&s->owed);
@@ -493,15 +494,15 @@ bool stream_sync(struct stream *s)
 
 bool stream_settle_removals(struct stream *s, int64_t now)
 {
-    if (is_replicated(s) || s->removal_mark == 0)
+    if (is_replicated(s) || s->view.removal_mark == 0)
         return true;
-    if (!s->rewound && !stream_is_durable(s, s->removal_mark)) {
+    if (!s->rewound && !stream_is_durable(s, s->view.removal_mark)) {
         BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
         (void)store_sync_now(s->store); /* on_progress reports a failure. */
     }
     if (!stream_roll_back(s, now))
         return false;
-    s->removal_mark = 0;
+    s->view.removal_mark = 0;
     return true;
 }
 

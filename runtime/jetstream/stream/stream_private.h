@@ -8,6 +8,7 @@
 
 #include "jetstream/config/document.h"
 #include "jetstream/config/stream_store.h"
+#include "jetstream/stream/awaited_copies.h"
 #include "jetstream/stream/misses.h"
 #include "jetstream/stream/bulk_removal.h"
 #include "jetstream/stream/headers.h"
@@ -90,6 +91,8 @@ struct history_state {
     uint64_t noted_seq;
     int64_t noted_ts;
     bool has_snapshot_ids;
+    bool gained_sources; /* see stream_gained_sources */
+    bool has_noted_run;  /* The next message need not record the run (runs.h). */
     struct byte_buf note;
 };
 
@@ -124,7 +127,6 @@ struct stream {
     struct codec_out proposed_id;          /* The Nats-Msg-Id of the last message in `inflight`. */
     uint64_t mqtt_refusals, size_refusals; /* see service.h */
     uint64_t losses;                       /* see stream_losses */
-    uint64_t removal_mark;                 /* the store's write position after the last purge or delete */
     bool rewound;                          /* a write has failed, and stream_roll_back has yet to succeed */
     struct schedule_table *schedules;      /* NULL: the stream has none */
     bool schedules_stale;                  /* a bulk removal may have removed schedules */
@@ -144,6 +146,7 @@ struct stream {
     struct byte_buf source_names;  /* The names of the tracked sources, each after a u32 length. */
 
     struct consumer_registry consumer_registry;
+    struct awaited_copies awaited_copies;
     struct reply_queue waiting;
     struct reply_queue owed;     /* see owed.h */
     struct inflight inflight;    /* proposed and not yet applied */

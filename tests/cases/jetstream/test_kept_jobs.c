@@ -690,21 +690,6 @@ ON_BOTH(refused_copies_are_counted)
     CU_ASSERT_EQUAL(lines_with("has refused a message"), 1);
 }
 
-ON_BOTH(a_start_that_applies_to_a_new_origin_is_counted)
-{
-    stream("CREATE", "S", "");
-    publish("s.a", 5);
-    stream("CREATE", "G", ",'sources':[{'name':'S','opt_start_seq':4}]");
-    NEED(has_messages("G", 2));
-    crash();
-    CU_ASSERT(says(INFO "G", "", "'state'") && !reply_has("midge_skipped"));
-    NEED(says(API "STREAM.DELETE.S", "", "success"));
-    stream("CREATE", "S", "");
-    publish("s.a", 4);
-    CU_ASSERT(has_messages("G", 3) && reply_has("'midge_skipped_by_start':3"));
-    CU_ASSERT_EQUAL(lines_with("opt_start_seq applies again"), 1);
-}
-
 static void source_filter(const char *verb, const char *filter)
 {
     stream(verb, "G", text(",'sources':[{'name':'S','filter_subject':'%s'}]", filter));
@@ -840,7 +825,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_redriven_message_is_not_the_last_of_its_subject),
     UNIT_TEST(a_redrive_counts_the_dead_letters_from_before_a_rename),
     UNIT_TEST(refused_copies_are_counted),
-    UNIT_TEST(a_start_that_applies_to_a_new_origin_is_counted),
     UNIT_TEST(quick_changes_of_a_filter_copy_no_job_twice),
     UNIT_TEST(a_message_that_expires_while_its_consumer_is_down_holds_its_key),
     UNIT_TEST(an_ack_is_confirmed_during_a_redrive_once_its_dead_letter_is_gone),

@@ -13,6 +13,8 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/history.h"
+#include "jetstream/stream/runs.h"
+#include "jetstream/config/metadata.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/sync.h"
 #include "store/format/bytes.h"
@@ -433,6 +435,9 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
         stream_ancestors_write(c->stream->engine, &w);
     if (feeds_copy && as_created) /* source/verify.c reads this field. */
         codec_json_put_int(&w, "midge_started", c->stream->shard->node->writer.run.now);
+    if (feeds_copy && as_created &&
+        js_metadata_get(&consumer_config(c->engine)->metadata, "_nats.src.stream").len > 0)
+        stream_runs_write(c->stream->engine, &w);
     codec_json_object_end(&w);
     free(cluster.ptr);
     return ok && codec_out_ok(info);

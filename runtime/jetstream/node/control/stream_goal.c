@@ -1,3 +1,4 @@
+#include "jetstream/catalog/copies.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
@@ -5,6 +6,8 @@
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/replica/replica.h"
+#include "jetstream/source/source.h"
+#include "jetstream/stream/awaited_copies.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/restored.h"
 
@@ -81,6 +84,26 @@ static void on_group(struct net_task *task, struct net_loop *l)
     stream_goal_reach(CONTAINER_OF(task, struct js_goal, resume));
 }
 
+struct copy_listing {
+    const struct hosted_stream *origin;
+    struct byte_buf *names;
+};
+
+static void list_consumers_of(void *ctx, const struct stream_config *copy)
+{
+    const struct copy_listing *l = ctx;
+    const struct hosted_stream *h = l->origin;
+    sourcing_list_consumers(copy, h->account->name, h->shard->node->options.domain, slice_str(h->name),
+                            l->names);
+}
+
+static void list_copies(void *stream, struct byte_buf *names)
+{
+    const struct hosted_stream *h = stream;
+    meta_each_copy(h->shard->node->meta, h->account->name, list_consumers_of,
+                   &(struct copy_listing){h, names});
+}
+
 static bool open_all(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
@@ -93,6 +116,7 @@ static bool open_all(struct js_goal *g)
     /* The first Raft snapshot needs the positions of the sources. */
     if (g->restored != NULL && !hosted_source_track(h))
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    stream_await_copies(h->engine, list_copies, h);
     if (g->lacks_consumers)
         stream_note_unopened(h->engine, SLICE_LIT("*"));
     if (!hosted_consumers_open(h, g->consumers, &g->failure))

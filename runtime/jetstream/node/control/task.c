@@ -279,10 +279,9 @@ static bool restarts_sourcing(const struct js_task *t, const struct consumer_con
 static void answer_consumer_info(struct js_waiter *w, struct hosted_consumer *c)
 {
     if (restarts_sourcing(w->task, consumer_config(c->engine))) {
-        uint64_t first;
         int64_t now = now_of(w);
         stream_report_removals(w->stream->engine, now);
-        if (!consumer_reset(c->engine, 0, now, &first, &w->failure)) {
+        if (!consumer_reattach(c->engine, now, &w->failure)) {
             finish_as(w, false);
             return;
         }

@@ -173,7 +173,11 @@ static void direct_get(struct hosted_source *s, const struct internal_msg *l, in
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
     enum get_freshness freshness =
         service_of(s) == MIRROR_SERVES_CURRENT ? GET_CURRENT : stale_get_policy(s->stream);
-    stream_direct_get_as(s->stream->engine, &m, subject.len > 0 ? &subject : NULL, freshness, now);
+    /* If the mirror has its origin's name, the get names the mirror too, and sees all its messages. */
+    const struct stream_config *c = stream_config(s->stream->engine);
+    uint64_t first =
+        c->allow_direct && slice_eq(c->name, c->mirror.name) ? 0 : sourcing_origin_first(s->engine);
+    stream_direct_get_from(s->stream->engine, &m, subject.len > 0 ? &subject : NULL, freshness, first, now);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
@@ -230,9 +234,8 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
                                        .mirrored = buf_view(&identity),
                                        .at_once = h->just_created || stream_created(h->engine) >
                                                                          stream_wall(h->engine, now) - YOUNG,
+                                       .are_added = stream_gained_sources(h->engine),
                                        .scoped_replies = h->shard->node->options.api_reply_v2,
-                                       .start_seq_once = h->shard->node->options.start_seq_once,
-                                       .exclusive_copies = h->shard->node->options.exclusive_copies,
                                        .sink = {.ctx = s,
                                                 .send = send_message,
                                                 .subscribe = subscribe,

@@ -13,7 +13,7 @@ static const char *const uncompared[] = {
     "*/ts", "*/created", "*/midge_started", "*_ts", "*/last_active", "*/pause_remaining", "*/opt_start_time", "*Time*", "*/state/bytes",
     "*/Nats-Pending-Bytes", "*Nats-Schedule-Next",
     /* Random identifiers. */
-    "*/Nats-Pin-Id", "*/_nats.*",
+    "*/Nats-Pin-Id", "*/Midge-Path", "*/_nats.*",
     /* Tells a source that its origin was restored, which is its purpose. */
     "*/midge_restored_from",
     /* The account's usage counts replicas, and the requests of events. */
@@ -22,7 +22,7 @@ static const char *const uncompared[] = {
     "/mirror", "/sources", "/*[0-9]/mirror", "/*[0-9]/sources", "*/midge_tier", "*/state/consumer_count",
     "*/midge_dead_letter/stored", "*/midge_dead_letter/failures", "*/midge_dead_letter/error", "*/midge_problem",
     "*/midge_dead_letter/no_redrive_since", "*/midge_dead_letter/evicted", "*/state/midge_refused_copies",
-    "*/state/midge_skipped_by_start", "*/midge_problems", "*/midge_stuck",
+    "*/midge_replies", "*/midge_runs", "*/midge_problems", "*/midge_stuck",
     /* How far a consumer has read past messages that it does not deliver. */
     "*/delivered/stream_seq", "*/ack_floor/stream_seq", "*/reset_seq", "*/midge_ordering", "*/midge_blocked_keys",
     /* The bytes of a torn record are reported as lost, although it was never acknowledged. */

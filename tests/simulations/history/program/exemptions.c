@@ -122,9 +122,6 @@ static const struct exemption exemptions[] = {
     /* The order of two origins decides what a limit, a rollup, an ID or a counter makes of their messages. */
     {"two-origins-interleave", ALLOWED, "^. state: /(message|state)", "\\[G copies both origins]",
      {CONFIG "[GH] .*('max_(msgs|bytes)[a-z_]*':[1-9]|counter|rollup|duplicate_window)"}},
-    /* A change to interest retention drops what a full copy has refused so far, unless the copy attaches first. */
-    {"full-copy-races-with-a-drop", ALLOWED, "^[STMG] state: /(message|state)", "^(update <F> .*'interest'|event [MG] recreate)",
-     {FULL_COPY, CONFIG "<F> .*'interest'"}},
     /* A copy asks ever more rarely for an origin that is missing or often away, and at once after a restart. */
     {"copy-waits-for-its-origin", ALLOWED, "^. state: /(message|state)", "\\[<F> is detached]",
      {"<F> lacks its origin|(event . (replace_peer|move|evacuate|kill|power_cut)(.|\n)*){4}"}},
@@ -167,29 +164,15 @@ static const struct exemption exemptions[] = {
     /* DISK-10: A hole in the unacknowledged last write of an origin looks like damage. */
     {"hole-counts-as-damage", DEFECT, "^[ST] (event|backup): .*is damaged", "",
      {"^publish <S> (pipelined|fast).*during power_cut_in_write.*inconclusive.*<S> removed a new message"}},
-    /* MIRROR-10: A restored copy reads its last job again. The queue then keeps that job for a deleted worker. */
-    {"job-waits-for-a-deleted-worker", DEFECT, "^S state: /message", "^(stream|update) [MG].*\\[subject has more]",
-     {"S .*'workqueue'", "^event [MG] restore", "^(edit|drop) S"}},
-    /* DISK-11: A full copy tries again during a failing delete, skips that message, and acknowledges beyond it. */
-    {"copy-passes-a-failed-delete", DEFECT, "^S state: /message", "\\[overlaps a delete].*\\[the deleted message is gone]",
-     {FULL_COPY, CONSUMED}},
     /* DISK-11: The removal of what a failed creation has left cannot be made durable either. */
     {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH "|^event . (stop|lame_duck)",
      {"^stream <S> .*during (failing|full)_disk.*inconclusive"}},
-    /* MIRROR-10: The finished jobs that a deleted copier has kept stay until the next sweep. */
-    {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT "|^delete [MG].*\\[subject has more]",
-     {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>|^delete [MGH]|^update G .*'sources':\\[]"}},
+    /* MIRROR-10: A restored copy reads its last job again. The queue then keeps that job for a deleted worker. */
+    {"job-waits-for-a-deleted-worker", DEFECT, "^S state: /message", "^(stream|update) [MG].*\\[subject has more]",
+     {"S .*'workqueue'", "^event [MG] restore", "^(edit|drop) S"}},
     /* ORDER-11: A copy attaches again after a restore of either stream, and its origin then takes it for a new one. */
     {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /(message|state)", "^api S.*REDRIVE",
      {"S .*'workqueue'", "^event (S|<S>) restore"}},
-    /* MIRROR-6: A new filter goes on at the old one's start, unless a probe has shown that the origin ends before that. */
-    {"start-beyond-the-origin", DEFECT, "^G state: /message", "\\[subject has more]",
-     {"^stream G .*opt_start_seq", "event S recreate(.|\n)*update G .*'sources'"}},
-    {"start-beyond-the-origin", DEFECT, "^[SG] state: /message", EVENT,
-     {"S .*'workqueue'", "^stream G .*opt_start_seq(.|\n)*update G .*'sources'"}},
-    /* MIRROR-5: A restored source gets a consumer that starts at its last copy, and new filters go back only that far. */
-    {"new-filter-after-a-restore", DEFECT, "^(S state: /message|G state: /message is null)", "^update G .*'sources'",
-     {"S .*'workqueue'", CONFIG "G .*(filter_subject|transforms)(.|\n)*event G restore"}},
 };
 /* clang-format on */
 

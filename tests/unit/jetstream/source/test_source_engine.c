@@ -549,7 +549,7 @@ static void test_a_late_source_starts_as_it_was_configured(void)
     CU_ASSERT(asks_for(&w, "\"deliver_policy\":\"all\""));
     update(&w, "\"sources\":[{\"name\":\"P\"}]");
     await_request(&w);
-    CU_ASSERT(asks_for(&w, "\"by_start_time\""));
+    CU_ASSERT(asks_for(&w, "\"deliver_policy\":\"all\""));
     stop(&w);
 }
 

@@ -1,0 +1,16 @@
+/* copies.h: lists the streams that have a mirror or sources. Any thread may call the function, which holds
+ * the catalog's lock and cannot fail. */
+#ifndef JETSTREAM_CATALOG_COPIES_H
+#define JETSTREAM_CATALOG_COPIES_H
+
+#include <midge/slice.h>
+
+struct meta;
+struct stream_config;
+
+/* Calls `fn` for each such stream of the account. It must neither keep the configuration nor call the
+ * catalog. */
+void meta_each_copy(struct meta *, slice account, void (*fn)(void *ctx, const struct stream_config *),
+                    void *ctx);
+
+#endif

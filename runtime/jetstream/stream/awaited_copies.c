@@ -1,0 +1,119 @@
+#include "jetstream/stream/awaited_copies.h"
+
+#include "base/duration.h"
+#include "jetstream/config/metadata.h"
+#include "jetstream/config/probe.h"
+#include "jetstream/stream/stream_private.h"
+
+static bool has_name(const struct byte_buf *names, slice name)
+{
+    for (struct byte_reader r = byte_reader_of(buf_view(names)); !names->failed && reader_left(&r) > 0;) {
+        if (slice_eq(take_bytes(&r, take_uv(&r)), name))
+            return true;
+    }
+    return false;
+}
+
+static void put_name(struct byte_buf *names, slice name)
+{
+    buf_uv(names, name.len);
+    buf_slice(names, name);
+}
+
+static bool has_any(const struct awaited_copies *a)
+{
+    return a->names.len > 0 || a->names.failed;
+}
+
+bool copies_are_awaited(const struct stream *s)
+{
+    return has_any(&s->awaited_copies) && s->leads;
+}
+
+/* Awaits those of the consumers that are absent, and frees their list. */
+static void await_absent(struct stream *s, struct byte_buf due)
+{
+    struct awaited_copies *a = &s->awaited_copies;
+    struct byte_buf absent = {.failed = due.failed};
+    for (struct byte_reader r = byte_reader_of(buf_view(&due)); !due.failed && reader_left(&r) > 0;) {
+        slice name = take_bytes(&r, take_uv(&r));
+        if (stream_consumer_find(s, name) == NULL && !has_name(&a->stopped, name))
+            put_name(&absent, name);
+    }
+    buf_free(&due);
+    buf_free(&a->names);
+    a->names = absent;
+}
+
+static void release_if_complete(struct stream *s, bool was_awaiting)
+{
+    if (was_awaiting && !copies_are_awaited(s) && s->config.retention != RETENTION_LIMITS)
+        retention_sweep(s, 1);
+}
+
+/* Under limits retention a mirror or source has direct consumers named NAME-RANDOM, and next requests NAME.
+ * They show an external one, which may have refused the messages that they have delivered. */
+static void list_direct_consumers(const struct consumer_registry *m, struct byte_buf *due)
+{
+    for (size_t i = 0; m->internal > 0 && i < m->count; i++) {
+        const struct consumer_config *c = m->list[i]->config;
+        const uint8_t *dash = c->direct && c->sourcing ? memchr(slice_ptr(c->name), '-', c->name.len) : NULL;
+        if (dash != NULL)
+            put_name(due, slice_first(c->name, (size_t)(dash - c->name.ptr)));
+    }
+}
+
+void awaited_copies_check(struct stream *s)
+{
+    struct awaited_copies *a = &s->awaited_copies;
+    struct byte_buf due = {0};
+    bool was_awaiting = copies_are_awaited(s);
+    if (a->list != NULL && s->config.retention != RETENTION_LIMITS) {
+        a->list(a->ctx, &due);
+        list_direct_consumers(&s->consumer_registry, &due);
+    }
+    await_absent(s, due);
+    release_if_complete(s, was_awaiting);
+}
+
+void stream_await_copies(struct stream *s, stream_copies_fn *list, void *ctx)
+{
+    s->awaited_copies.list = list;
+    s->awaited_copies.ctx = ctx;
+    awaited_copies_check(s);
+}
+
+void awaited_copies_turn(struct stream *s, int64_t now)
+{
+    if (!copies_are_awaited(s) || now < s->awaited_copies.check_at)
+        return;
+    s->awaited_copies.check_at = now + NS_PER_SECOND;
+    awaited_copies_check(s);
+}
+
+void awaited_copies_note(struct stream *s, const struct consumer_config *c)
+{
+    struct awaited_copies *a = &s->awaited_copies;
+    bool was_awaiting = copies_are_awaited(s);
+    if (!has_any(a))
+        return;
+    /* The name of a probe is that of the durable consumer, an underscore and a random suffix. */
+    const uint8_t *end = consumer_is_probe(c) ? memrchr(slice_ptr(c->name), '_', c->name.len) : NULL;
+    slice name = end != NULL ? slice_first(c->name, (size_t)(end - c->name.ptr)) : c->durable_name;
+    if (!has_name(&a->names, name))
+        return;
+    if (a->stopped.failed) /* The mirrors probe again. */
+        buf_free(&a->stopped);
+    if (end != NULL && js_metadata_get(&c->metadata, STOPPED_KEY).len > 0)
+        put_name(&a->stopped, name);
+    struct byte_buf due = a->names;
+    a->names = (struct byte_buf){0};
+    await_absent(s, due);
+    release_if_complete(s, was_awaiting);
+}
+
+void awaited_copies_free(struct awaited_copies *a)
+{
+    buf_free(&a->names);
+    buf_free(&a->stopped);
+}

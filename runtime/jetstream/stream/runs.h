@@ -1,0 +1,26 @@
+/* runs.h: lets a source see, without a clock, where a rolled-back origin's history has branched.
+ *
+ * A *run* of a stream lasts from its opening to its close, and has a random ID. Once a source has read it, a
+ * stream without replicas records each run with the first message of that run. The record is the text "ID
+ * SEQUENCE ID SEQUENCE ...", with the stream's last sequence before each run. It keeps the newest runs that
+ * fit into RUNS_TEXT_MAX bytes.
+ *
+ * Owner thread: the stream's. The stream must be open. */
+#ifndef JETSTREAM_STREAM_RUNS_H
+#define JETSTREAM_STREAM_RUNS_H
+
+#include "jetstream/stream/stream.h"
+
+#define RUNS_TEXT_MAX 512
+
+struct incoming;
+
+/* Writes the member midge_runs for a source's consumer, and begins the record if there is none. Writes
+ * nothing if the stream has replicas, or cannot record now. */
+void stream_runs_write(struct stream *, struct codec_json_writer *);
+/* Returns true if the next message has to record the present run. */
+bool runs_note_is_due(struct stream *);
+/* Records the present run if it is due, for history_begin. Returns false on allocation failure. */
+bool runs_note(struct incoming *);
+
+#endif
