@@ -2,7 +2,7 @@
 #include "delivery/import_private.h"
 #include "account/permissions.h"
 #include "delivery/mqtt_copy.h"
-#include "delivery/mqtt_warnings.h"
+#include "delivery/mqtt_forward.h"
 #include "delivery/msg_trace.h"
 
 #include "base/pull_cancel.h"
@@ -79,11 +79,16 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
     if (m->subject.len == 0)
         return 0;
     enum mqtt_copy copy = from->mqtt_copy;
-    bool follows = way->import != NULL && mqtt_copy_exists(from, m) &&
-                   mqtt_copy_follows_service(way->import->importer, way->share, way->before, unmapped) &&
-                   mqtt_copy_follows_mapping(way->share, unmapped, m->subject);
-    if (!follows && way->import != NULL && mqtt_copy_exists(from, m))
-        mqtt_warn(d->host, way->to, MQTT_WARN_SERVICE_IMPORT, m->subject);
+    const bool is_stored = mqtt_stored_topic(unmapped).len > 0 && mqtt_stored_topic(way->before).len > 0,
+               has_copy = way->import != NULL && mqtt_copy_exists(from, m),
+               is_followed = way->import != NULL && (has_copy || is_stored) &&
+                             mqtt_is_followed(d, way->import->importer->account, way->to);
+    if (is_stored && is_followed)
+        return 0;
+    const bool follows =
+        has_copy && ((is_followed && !mqtt_copy_is_request(way->hdr_before)) ||
+                     (mqtt_copy_follows_service(way->import->importer, way->share, way->before, unmapped) &&
+                      mqtt_copy_follows_mapping(way->share, unmapped, m->subject)));
     from->mqtt_copy = follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
     uint32_t n = d->trace == NULL ? import_enter(d, from, way->to, m) : import_enter_traced(d, from, way, m);
     from->mqtt_copy = copy;
@@ -142,7 +147,7 @@ static enum delivery_verdict forward_request(struct delivery *d, struct origin *
                             .number = m->number};
     struct import_step step = {im, im->export, d->steps};
     d->steps = &step; /* cppcheck-suppress autoVariables; until the end of this call */
-    const struct crossing way = {im->exporter->account, im->exporter, im, m->subject};
+    const struct crossing way = {im->exporter->account, im->exporter, im, m->subject, m->hdr};
     uint32_t n = import_cross(d, from, &way, &there);
     d->steps = step.before;
     if (answer != NULL && n > 0 && d->trace != NULL && d->trace->start.only)

@@ -1,5 +1,6 @@
 #include "delivery/import_stream.h"
 
+#include "delivery/mqtt_forward.h"
 #include "account/share.h"
 #include "base/container_of.h"
 #include "base/log.h"
@@ -49,13 +50,22 @@ static slice local_subject(struct delivery *d, const struct stream_import *im, s
     return codec_out_ok(text) ? codec_out_slice(text) : SLICE_EMPTY;
 }
 
-static enum mqtt_copy mqtt_copy_after_import(const struct origin *from, const struct account *importer,
-                                             const struct stream_import *im, const struct message *m,
-                                             slice local)
+static enum mqtt_copy mqtt_copy_after_import(struct delivery *d, const struct origin *from,
+                                             const struct account *importer, const struct stream_import *im,
+                                             const struct message *m, slice local)
 {
     bool follows = mqtt_copy_exists(from, m) &&
-                   mqtt_copy_follows_stream(account_share(importer), im->exporter, m->subject, local);
+                   (mqtt_is_followed(d, im->exporter, importer) ||
+                    mqtt_copy_follows_stream(account_share(importer), im->exporter, m->subject, local));
     return follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
+}
+
+/* Returns whether this is a stored MQTT message that the importer gets through its forwarding queue. */
+static bool is_forwarded(struct delivery *d, const struct account *importer, const struct stream_import *im,
+                         const struct message *m, slice local)
+{
+    return mqtt_stored_topic(local).len > 0 && mqtt_stored_topic(m->subject).len > 0 &&
+           mqtt_is_followed(d, im->exporter, importer);
 }
 
 /* Warns once if the message is a dead letter that crosses the import. The exporter can name any account in
@@ -99,11 +109,14 @@ static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin
     there.subject = local_subject(d, shadow->import, m->subject);
     if (there.subject.len == 0)
         return DELIVERY_NO;
-    if (delivery_kind(shadow->original) == DELIVERY_SERVICE) /* The subscriber is a JetStream stream. */
+    if (delivery_kind(shadow->original) == DELIVERY_SERVICE) { /* The subscriber is a JetStream stream. */
+        if (is_forwarded(d, shadow->importer, shadow->import, m, there.subject))
+            return DELIVERY_NO;
         warn_of_dead_letter(d, shadow->importer, shadow->import, &there, &shadow->warned);
+    }
     enum mqtt_copy copy = from->mqtt_copy;
     if (delivery_kind(shadow->original) == DELIVERY_MQTT)
-        from->mqtt_copy = mqtt_copy_after_import(from, shadow->importer, shadow->import, m, there.subject);
+        from->mqtt_copy = mqtt_copy_after_import(d, from, shadow->importer, shadow->import, m, there.subject);
     enum delivery_verdict verdict = d->trace == NULL ? delivery_take(d, from, shadow->original, &there)
                                                      : take_traced(d, from, shadow, &there);
     from->mqtt_copy = copy;
@@ -136,14 +149,14 @@ static bool forward_to_leaf(struct delivery *d, struct origin *from, struct acco
     struct message there = *m;
     (void)a;
     there.subject = local_subject(d, p->import, m->subject);
-    if (there.subject.len == 0)
+    if (there.subject.len == 0 || is_forwarded(d, p->importer, p->import, m, there.subject))
         return false;
     warn_of_dead_letter(d, p->importer, p->import, &there, &p->warned);
     frame.peer = p->peer.behind;
     /* The message is new to the importer's account, also at the leaf cluster that has published it. */
     struct origin crossed = *from;
     crossed.imported = true;
-    crossed.mqtt_copy = mqtt_copy_after_import(from, p->importer, p->import, m, there.subject);
+    crossed.mqtt_copy = mqtt_copy_after_import(d, from, p->importer, p->import, m, there.subject);
     struct passed_imports passed = {.exporter = p->import->exporter, .subject = m->subject},
                           *outer = d->passed;
     d->passed = &passed; /* cppcheck-suppress autoVariables; until the end of this call */

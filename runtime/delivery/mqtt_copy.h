@@ -1,8 +1,9 @@
 /* mqtt_copy.h: tracks whether a live message also has a stored copy for MQTT sessions.
  *
  * An MQTT message of QoS 1 or 2 is published twice: on its subject, and below "$MQTT.msgs.". A subscription
- * of QoS 1 or 2 skips the first and waits for the second. Imports, mappings, republishing streams and NATS
- * clients pass the first on with its headers but without the second, and then it must not be skipped.
+ * of QoS 1 or 2 skips the first and waits for the second. NATS clients pass the first on with its headers but
+ * without the second, and then it must not be skipped. So do imports and mappings until the second is
+ * forwarded (mqtt_forward.h).
  *
  * Within a server, origin.mqtt_copy tells which case it is. Between servers, a message has a stored copy if
  * its headers begin exactly as servers write them. Otherwise the sender inserts a space after the colon,
@@ -30,6 +31,9 @@ static inline bool mqtt_copy_is_confirmed(slice reply)
 {
     return reply.len > 0 && slice_starts(reply_prefix_strip(reply), SLICE_LIT("$MQTT.JSA."));
 }
+
+/* Returns whether the message has a Response Topic. */
+bool mqtt_copy_is_request(slice hdr);
 
 static inline bool mqtt_copy_exists(const struct origin *from, const struct message *m)
 {

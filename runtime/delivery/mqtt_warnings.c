@@ -1,23 +1,10 @@
 #include "delivery/mqtt_warnings.h"
 
-#include "account/share.h"
 #include "base/log.h"
-#include "delivery/mqtt_copy.h"
-
-#include <midge/subject.h>
-
-#define LOWERED "have QoS 0, so offline sessions miss them. "
 
 static const char *const texts[MQTT_WARNINGS] = {
-    [MQTT_WARN_STREAM_IMPORT] =
-        "that come through a stream import " LOWERED "Export and import \"$MQTT.msgs.SUBJECT\" too",
-    [MQTT_WARN_SERVICE_IMPORT] =
-        "that come through a service import " LOWERED "Export and import \"$MQTT.msgs.SUBJECT\" too",
-    [MQTT_WARN_MAPPING] = "that are mapped after a leaf link " LOWERED "Map \"$MQTT.msgs.SUBJECT\" too",
-    [MQTT_WARN_REPUBLISH] =
-        "that a stream republishes " LOWERED "Republish to \"$MQTT.msgs.SUBJECT\" for them",
-    [MQTT_WARN_ARRIVAL] =
-        "that arrive without their stored copy " LOWERED "Import, map or publish \"$MQTT.msgs.SUBJECT\" too",
+    [MQTT_WARN_ARRIVAL] = "that arrive without their stored copy have QoS 0, so offline sessions miss them. "
+                          "Import, map or publish \"$MQTT.msgs.SUBJECT\" too",
     [MQTT_WARN_MIXED_GROUP] =
         "can reach both a NATS and an MQTT member of a group. Keep each group to one protocol",
 };
@@ -41,15 +28,4 @@ void mqtt_warn(const struct delivery_host *h, struct account *a, enum mqtt_warni
     slice shown = slice_first(subject, SUBJECT_MAX);
     log_wrn(h->log, "MQTT account \"%.*s\": MQTT messages of QoS 1 and 2 on subjects such as \"%.*s\" %s",
             LOG_SLICE(a->name), LOG_SLICE(shown), texts[w]);
-}
-
-void mqtt_warn_of_imports(const struct delivery_host *h, struct account *a, slice filter)
-{
-    const struct share *share = is_due(a, MQTT_WARN_STREAM_IMPORT) ? account_share(a) : NULL;
-    for (size_t i = 0; share != NULL && i < share->stream_count; i++) {
-        const struct stream_import *im = share->streams[i].import;
-        if (!im->exporter->system && codec_subject_collide(filter, im->local) &&
-            !mqtt_copy_follows_stream(share, im->exporter, im->subject, im->local))
-            mqtt_warn(h, a, MQTT_WARN_STREAM_IMPORT, im->local);
-    }
 }

@@ -222,10 +222,12 @@ static bool next_orphan(struct subjects *queues, slice known, struct stored *ent
         codec_json_object(&w);
         codec_json_put_string(&w, "id", spec.label);
         codec_json_put_string(&w, "queue", spec.name);
+        codec_json_put_string(&w, "form",
+                              spec.session == QUEUE_FOLLOWER ? SLICE_LIT("forwarding") : SLICE_LIT("orphan"));
         codec_json_key(&w, SLICE_LIT("subs"));
         codec_json_object(&w);
         for (struct byte_reader r = byte_reader_of(spec.filters); queue_filter_next(&r, &f);) {
-            if (f.parent)
+            if (f.parent || slice_starts(f.subject, SLICE_LIT(QUEUES_PIN)))
                 continue;
             codec_json_key(&w, f.subject);
             codec_json_int(&w, 1);
@@ -280,7 +282,7 @@ static void run_ls(void)
         codec_out_byte(&queues, ' ');
     }
     for (struct subjects w = ALL_QUEUES; next_orphan(&w, codec_out_slice(&queues), &session);)
-        list_session(&address, &session, "orphan", &t, &all);
+        list_session(&address, &session, cli_str(json_get_text(session.json, "form")), &t, &all);
     codec_json_array_end(&all);
     if (flag_on("json"))
         json_print(codec_out_slice(&out));

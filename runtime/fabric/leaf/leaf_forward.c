@@ -3,7 +3,6 @@
 #include "account/mapping.h"
 #include "delivery/api_guard.h"
 #include "delivery/mqtt_copy.h"
-#include "delivery/mqtt_warnings.h"
 #include "delivery/mqtt_edge.h"
 #include "delivery/peers.h"
 #include "delivery/targets.h"
@@ -165,9 +164,9 @@ static bool send_parts(struct delivery *d, struct origin *from, struct account *
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
-    const struct leaf *f = leaf_of(link_of_peer(to->peer));
+    struct leaf *f = leaf_of(link_of_peer(to->peer));
     struct message unwrapped;
-    if (leaf_mqtt_stops(f, from, m))
+    if (leaf_mqtt_stops(f, d, from, m))
         return false;
     bool allowed = peer_may_receive(d, a, to, leaf_mqtt_unwrap(m, &unwrapped));
     if (allowed && part_size(f, m) > 0)
@@ -444,11 +443,9 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         slice before = m.message.subject;
         delivery_map(d, f->principal.account, &m.message);
         if (mqtt_copy_exists(&from, &m.message) &&
-            !mqtt_copy_follows_mapping(m.message.share, before, m.message.subject)) {
+            !mqtt_copy_follows_mapping(m.message.share, before, m.message.subject) &&
+            !leaf_mqtt_is_followed(f, d))
             from.mqtt_copy = MQTT_COPY_NONE;
-            if (m.message.subject.len > 0)
-                mqtt_warn(d->host, f->principal.account, MQTT_WARN_MAPPING, m.message.subject);
-        }
         if (from.capture != NULL && !slice_eq(before, m.message.subject))
             end_capture(d, f, &from, &m.message);
         from.choice = leaf_choice_of(f, &from, before);

@@ -87,10 +87,14 @@ struct leaf {
     uint32_t highest_max_payload;
     /* A server on the peer's side keeps its MQTT sessions in this domain. */
     atomic_bool serves_mqtt;
-    bool peer_is_midge;    /* The `go` field of the peer's INFO identifies it as midge. */
-    bool headers;          /* the peer supports headers */
-    bool isolated;         /* The peer receives no interest of other leaf nodes. */
-    atomic_bool hides_api; /* neither this server nor the account has JetStream */
+    /* The hash of the peer's domain, or 0 if the two sides cannot have forwarding queues for each other
+     * (delivery/mqtt_forward.h). */
+    _Atomic uint64_t mqtt_neighbour;
+    atomic_bool peer_follows; /* The peer has shown on this connection that it can follow such a queue. */
+    bool peer_is_midge;       /* The `go` field of the peer's INFO identifies it as midge. */
+    bool headers;             /* the peer supports headers */
+    bool isolated;            /* The peer receives no interest of other leaf nodes. */
+    atomic_bool hides_api;    /* neither this server nor the account has JetStream */
     bool warned_of_dead_letters, warned_of_replies;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
@@ -359,7 +363,7 @@ bool leaf_mqtt_hides(const struct leaf *f, slice subject);
  * streams. */
 void leaf_mqtt_note(struct leaf *f, const struct message *m);
 /* [any, online] Returns whether the message is one of MQTT's that must not travel further. */
-bool leaf_mqtt_stops(const struct leaf *f, const struct origin *from, const struct message *m);
+bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *from, const struct message *m);
 /* [any] Returns the message in the form that the permissions check: `m`, or a modified clone in `room`. */
 const struct message *leaf_mqtt_unwrap(const struct message *m, struct message *room);
 /* Delivers a message with the subject prefix MQTT_SYNC only to this server's MQTT service. Returns false for
@@ -368,6 +372,10 @@ bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, str
 /* Warns if sessions beyond the closing connection will miss stored messages. Call it before its interest is
  * dropped. */
 void leaf_mqtt_warn_of_loss(struct leaf *f);
+/* Notes the domain that the peer has named. */
+void leaf_mqtt_set_domain(struct leaf *f, slice domain);
+/* Returns whether this side's $MQTT_msgs follows that of the peer's domain. */
+bool leaf_mqtt_is_followed(const struct leaf *f, struct delivery *d);
 /* Advertises plain interest of this server to the peer. */
 void leaf_advertise(struct leaf *f, slice subject);
 /* [any, online] Lets the peer reply to a message that is about to be sent to it. */

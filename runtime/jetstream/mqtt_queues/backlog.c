@@ -18,7 +18,7 @@ enum {
 
 /* ---- the ring ---- */
 
-static uint32_t expiry_of(slice hdr)
+uint32_t queue_expiry_of(slice hdr)
 {
     slice text;
     uint64_t ms = 0;
@@ -35,7 +35,7 @@ static uint32_t expiry_of(slice hdr)
 static struct queue_item item_of(const struct store_msg *m, bool shared)
 {
     return (struct queue_item){.seq = m->seq,
-                               .expires = expiry_of(m->hdr),
+                               .expires = queue_expiry_of(m->hdr),
                                .size = (m->subject.len + m->hdr.len + m->data.len + QUEUES_RECORD_OVERHEAD) &
                                        INT32_MAX,
                                .shared = shared};
@@ -475,7 +475,8 @@ enum store_rc queue_send(struct queues *t, struct queue *q)
             return rc;
         const struct queue_item *item = queue_item_at(q, r->sent);
         rc = store_load(stream_store(t->stream), item->seq, &m);
-        if (rc == STORE_NOT_FOUND || rc == STORE_EOF)
+        if (rc == STORE_NOT_FOUND || rc == STORE_EOF ||
+            (rc == STORE_OK && queue_forwards(q) && queue_leaves_out(q, m.hdr)))
             m = (struct store_msg){.seq = item->seq};
         else if (rc != STORE_OK)
             return rc;

@@ -15,6 +15,9 @@
 #define ROUND_PAUSE           (2 * QUEUES_MS)
 #define NOTHING_TO_DROP_PAUSE (100 * QUEUES_MS)
 
+/* The limit of a forwarding queue, which also gives way in a store that is nearly full. */
+#define FORWARDED_MAX (UINT64_C(1) << 30)
+
 /* A new message is written this many times: to the Raft log, the journal and the store. */
 enum { DISK_COPIES = 3 };
 
@@ -41,7 +44,8 @@ void queue_note_drop(struct queues *t, struct queue *q)
 /* Returns the words that precede the queue's label in a message. */
 static const char *holder_of(const struct queue *q)
 {
-    return q->group == NULL               ? "session"
+    return queue_forwards(q)              ? "the queue for"
+           : q->group == NULL             ? "session"
            : q->group->consumer[0] == '$' ? "a shared subscription to"
                                           : "a session's consumer of";
 }
@@ -70,12 +74,22 @@ static bool is_offline(const struct queues *t, const struct queue *q)
     return q->reader.link == NULL || t->now - q->reader.progress_at >= QUEUES_STUCK_AFTER;
 }
 
-/* Returns whether the queue drops messages when the store is nearly full, which offline and slow queues do. A
- * reader that lags only briefly is spared, so a burst is refused to its publisher instead of being lost. */
-static bool is_offline_or_slow(const struct queues *t, const struct queue *q)
+/* Returns whether the queue drops messages when the store is nearly full. No publisher waits for a follower.
+ * A session that lags only briefly is spared, so a burst is refused to its publisher instead of being lost.
+ */
+static bool gives_way(const struct queues *t, const struct queue *q)
 {
-    return is_offline(t, q) ||
-           (queue_messages(q) > q->reader.sent && t->now - q->behind_at >= QUEUES_STUCK_AFTER);
+    const bool is_behind = queue_messages(q) > q->reader.sent;
+    if (queue_forwards(q))
+        return q->reader.link == NULL || t->now - q->reader.progress_at >= QUEUES_TICK ||
+               (is_behind && t->now - q->behind_at >= QUEUES_TICK);
+    return t->term.limits.give_way &&
+           (is_offline(t, q) || (is_behind && t->now - q->behind_at >= QUEUES_STUCK_AFTER));
+}
+
+static bool any_may_give_way(const struct queues *t)
+{
+    return t->term.limits.give_way || t->term.followers > 0;
 }
 
 /* Returns how many of the queue's messages are exempt from its limits. For a session these are the messages
@@ -102,9 +116,11 @@ static const char *exceeded(const struct queues *t, const struct queue *q, uint6
         waiting -= spared < waiting ? spared : waiting;
         bytes = waiting * average;
     }
-    if (l->messages > 0 && waiting > l->messages)
+    if (queue_forwards(q) && bytes > FORWARDED_MAX)
+        return "it holds 1 GiB";
+    if (l->messages > 0 && waiting > l->messages && !queue_forwards(q))
         return "max_queued_messages is reached";
-    if (l->bytes > 0 && bytes > l->bytes)
+    if (l->bytes > 0 && bytes > l->bytes && !queue_forwards(q))
         return "max_queued_bytes is reached";
     return q->excess > 0 ? "the store is nearly full" : NULL;
 }
@@ -166,7 +182,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         q->group != NULL ? skip_delivered_messages(t, q) : queue_drop_withheld(t, q, withholds_too_much);
     if (rc != STORE_OK)
         return rc;
-    if (!t->term.limits.give_way || !is_offline_or_slow(t, q))
+    if (!gives_way(t, q))
         q->excess = 0;
     if (q->group != NULL && t->now - q->behind_at < GROUP_GRACE)
         return STORE_OK;
@@ -238,7 +254,8 @@ bool queues_admit(const struct queues *t)
  * droppable, and the others only if the queue is offline or slow. */
 static uint64_t above(const struct queues *t, const struct queue *q, uint64_t level)
 {
-    uint64_t bytes = q->withheld.bytes + (is_offline_or_slow(t, q) ? queue_bytes(q) : 0);
+    uint64_t bytes =
+        (t->term.limits.give_way ? q->withheld.bytes : 0) + (gives_way(t, q) ? queue_bytes(q) : 0);
     return bytes > level ? bytes - level : 0;
 }
 
@@ -262,7 +279,7 @@ static uint64_t droppable_bytes(const struct queues *t)
         uint64_t bytes = above(t, q, 0);
         sum += bytes;
         largest = bytes > largest ? bytes : largest;
-        if (!is_offline_or_slow(t, q) && queue_bytes(q) > largest_spared)
+        if (!gives_way(t, q) && queue_bytes(q) > largest_spared)
             largest_spared = queue_bytes(q);
     }
     return largest_spared > largest && largest_spared > stream_bytes(t) / 2 ? 0 : sum;
@@ -327,6 +344,7 @@ static uint64_t allowance_of(struct queues_share s)
 static uint64_t kept_bytes(const struct queues *t, struct queues_room room, const struct queues_share *nearer)
 {
     uint64_t half = nearer != NULL ? nearer->limit / 2 : room.is_disk ? 0 : room.limit / 2;
+    half = t->term.limits.give_way ? half : 0; /* Forwarding queues keep nothing from this site. */
     return t->term.relief.claim < half ? t->term.relief.claim : half;
 }
 
@@ -339,7 +357,7 @@ void queues_relieve(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
     const struct stream_config *config = stream_config(t->stream);
-    if (!t->term.limits.give_way && !r->dropping)
+    if (!any_may_give_way(t) && !r->dropping)
         return;
     if (t->now < r->next_at || stream_visible(t->stream) < r->awaited ||
         config->retention != RETENTION_INTEREST)
@@ -377,7 +395,7 @@ void queues_relieve(struct queues *t)
 
 bool queues_make_room(struct queues *t, uint64_t bytes)
 {
-    if (!t->term.limits.give_way)
+    if (!any_may_give_way(t))
         return false;
     const struct queues_room room = t->sink.room(t->sink.ctx);
     if (room.limit == 0)

@@ -13,11 +13,12 @@ enum { PREFIX = sizeof QUEUES_TOPICS - 1 };
 
 /* Returns whether the filter holds this message, whose subject is known to match it. As MQTT requires, a
  * filter that begins with a wildcard does not hold a topic that begins with "$". The filter of a group does,
- * because the group's consumer delivers such topics. */
+ * because the group's consumer delivers such topics, and so does that of a follower. */
 bool queue_filter_holds(const struct queue_filter *f, uint64_t seq, slice subject)
 {
     return seq > f->position && (f->paused || seq > f->queue->floor) &&
-           (subject.ptr[PREFIX] != '$' || f->subject.ptr[PREFIX] == '$' || f->queue->group != NULL) &&
+           (subject.ptr[PREFIX] != '$' || f->subject.ptr[PREFIX] == '$' || f->queue->group != NULL ||
+            queue_forwards(f->queue)) &&
            (!f->restricted || read_rules_admit(f->queue->rules, slice_from(subject, PREFIX)));
 }
 
@@ -176,6 +177,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
         return false;
     uint8_t *text = (uint8_t *)&all[spec->filter_count];
     uint64_t end = stream_last_proposed(t->stream);
+    const bool is_for_domain = spec->session == QUEUE_FOLLOWER && slice_starts(spec->label, SLICE_LIT("d"));
     while (queue_filter_next(&r, &f)) {
         const struct queue_filter *old = queue_filter_find(q, &f);
         uint64_t start = starts_at_spec_position(q, &f) && f.position < end ? f.position : end;
@@ -185,7 +187,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
                                              f.parent, f.paused, f.restricted};
         if (f.inherits && removes)
             all[count - 1].position = inherited_position(q, &all[count - 1]);
-        if (old == NULL && pinned_by(&all[count - 1]) == 0)
+        if (old == NULL && pinned_by(&all[count - 1]) == 0 && !is_for_domain)
             t->sink.wants(t->sink.ctx, subject);
     }
     qsort(all, count, sizeof *all, compare_filters);
@@ -240,6 +242,7 @@ bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec 
         warn_of_new_rules(t, q);
     other_messages |= other_rules || kept != q->filter_count;
     bool changed = q->deleted || other_rules || kept != q->filter_count || kept != spec->filter_count;
+    const bool forwarded = queue_forwards(q);
     q->session = spec->session;
     q->fence = spec->fence;
     queue_settle_positions(t, q);
@@ -249,6 +252,8 @@ bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec 
         t->state = QUEUES_STALE;
     t->term.count += q->deleted;
     q->deleted = false;
+    t->term.followers += (size_t)queue_forwards(q) - (size_t)forwarded;
+    t->term.followers_have_changed |= queue_forwards(q) != forwarded;
     if (other_messages)
         queue_recount(t, q);
     return changed;
@@ -259,7 +264,7 @@ bool queues_report_filters(const struct queues *t)
     EACH_QUEUE(t, q)
     {
         for (size_t i = 0; i < q->filter_count; i++) {
-            if (pinned_by(&q->filters[i]) == 0)
+            if (pinned_by(&q->filters[i]) == 0 && !queue_forwards_to_domain(q))
                 t->sink.wants(t->sink.ctx, q->filters[i].subject);
         }
     }

@@ -36,13 +36,27 @@ static bool store(struct queues *t, const struct stream_publish *publish, bool c
     return true;
 }
 
+/* The write of another store's publisher goes on to further domains by itself. */
+static bool store_for_this_domain(struct queues *t, const struct stream_publish *publish)
+{
+    struct stream_publish marked = *publish;
+    struct byte_buf hdr = {0};
+    buf_slice(&hdr, SLICE_LIT(MQTT_SYNCED_HEAD));
+    buf_slice(&hdr, slice_from(publish->message.hdr, sizeof "NATS/1.0\r\n" - 1));
+    if (!hdr.failed && publish->message.hdr.len > 0)
+        marked.message.hdr = buf_view(&hdr);
+    const bool taken = store(t, &marked, false);
+    buf_free(&hdr);
+    return taken;
+}
+
 bool queues_publish(struct queues *t, const struct stream_publish *publish, int64_t now)
 {
     struct queue_order o;
     slice reply = publish->message.reply;
     t->now = now;
     if (!queue_order_read(reply, &o))
-        return store(t, publish, false);
+        return queues_have_sent_out(t, publish->message.hdr) || store(t, publish, false);
     bool is_home = o.store == t->store;
     /* An account that imports the messages gets both the publisher's write and the relay's. */
     if (!is_home && (queue_order_is_relayed(reply, t->store) ||
@@ -68,7 +82,7 @@ bool queues_publish(struct queues *t, const struct stream_publish *publish, int6
             "docs/mqtt-websocket.md");
     }
     uint64_t before = stream_last_proposed(t->stream);
-    bool taken = store(t, publish, is_home);
+    bool taken = is_home ? store(t, publish, true) : store_for_this_domain(t, publish);
     if (stream_last_proposed(t->stream) > before && t->state != QUEUES_STALE)
         queue_numbers_note(&t->term.publishers, &o);
     return taken;

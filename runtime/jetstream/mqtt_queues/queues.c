@@ -35,6 +35,8 @@ struct queue *queue_slot(struct queues *t, slice name)
 
 void queue_clear(struct queues *t, struct queue *q)
 {
+    t->term.followers -= queue_forwards(q);
+    t->term.followers_have_changed |= queue_forwards(q);
     queue_forget(t, q);
     queue_remove_filters(t, q);
     t->term.count -= !q->deleted && q->group == NULL;
@@ -216,7 +218,7 @@ static void look_for_entries(struct queues *t)
 static bool has_queues(struct queues *t)
 {
     if (t->state == QUEUES_SERVING)
-        return t->term.count > 0;
+        return t->term.count > t->term.followers;
     look_for_entries(t);
     return t->has_entries && !t->must_look;
 }
@@ -231,7 +233,7 @@ static void write_state(struct stream_holder *h, struct codec_json_writer *w)
     codec_json_put_string(w, "address", slice_str(t->address));
     codec_json_put_uint(w, "store", t->store);
     if (t->state == QUEUES_SERVING) {
-        codec_json_put_uint(w, "count", t->term.count);
+        codec_json_put_uint(w, "count", t->term.count - t->term.followers);
         codec_json_put_uint(w, "dropped", t->term.dropped);
     }
     codec_json_object_end(w);
@@ -266,7 +268,7 @@ static void warn_of_older_servers(struct queues *t)
 {
     enum { NAME_MAX_SHOWN = 100 };
     char line[400];
-    if (t->term.count == 0 || t->sink.is_supported(t->sink.ctx)) {
+    if (t->term.count == t->term.followers || t->sink.is_supported(t->sink.ctx)) {
         t->term.warn_at = t->now + WARN_INTERVAL;
         t->term.has_named_older = false;
         return;
@@ -435,7 +437,7 @@ static int64_t follower_turn(struct queues *t)
 static bool may_lack_entries(const struct queues *t)
 {
     const struct stream_config *c = stream_config(t->stream);
-    return t->term.count == 0 || c->max_age > 0 || c->max_msgs > 0 || c->max_bytes > 0;
+    return t->term.count == t->term.followers || c->max_age > 0 || c->max_msgs > 0 || c->max_bytes > 0;
 }
 
 static bool is_damaged(const struct queues *t)
@@ -468,6 +470,7 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
         if (rc != STORE_OK)
             return rc == STORE_MORE ? STREAM_NOW : now + QUEUES_TICK;
         t->state = QUEUES_SERVING;
+        t->term.id = ++t->last_id;
         t->term.tick_at = now + QUEUES_TICK;
         t->term.warn_at = now + WARN_INTERVAL;
         t->term.spares_until = is_damaged(t) ? now + RESTORE_WAIT : 0;

@@ -85,4 +85,25 @@ bool queues_admit(const struct queues *);
  * then appends the names and sizes of the largest queues. */
 bool queues_name_hoarders(const struct queues *, struct codec_out *);
 
+/* ---- forwarding ---- */
+
+/* Returns a number that changes whenever a write may have been lost, or 0 while the queues are not served. */
+uint64_t queues_term(const struct queues *);
+/* Returns whether a forwarding queue has been added or deleted since the last call. */
+bool queues_followers_have_changed(struct queues *);
+/* Calls `fn` with the target of each forwarding queue, and with a reply subject that names this store. */
+void queues_report_followers(const struct queues *, void (*fn)(void *ctx, slice target, slice own_reply),
+                             void *ctx);
+
+enum queues_verdict {
+    QUEUES_STORED, /* or proposed */
+    QUEUES_KNOWN,  /* The stream knows the message's ID. */
+    QUEUES_LATER,  /* Offer the message again after a turn. */
+    QUEUES_NO_ROOM,
+    QUEUES_NEVER,
+};
+/* Stores a message of another stream. With the last two verdicts, `why` has the reason. */
+enum queues_verdict queues_store_forwarded(struct queues *, const struct stream_message *,
+                                           struct js_failure *why, int64_t now);
+
 #endif

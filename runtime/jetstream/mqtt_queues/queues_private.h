@@ -4,7 +4,7 @@
  *   entries.c   writing and reading entries       backlog.c   finding, sending and releasing messages
  *   filters.c   filters and positions             bounds.c    limits, expiry and a store that is nearly full
  *   groups.c    consumers that are behind         limits.c    the limits of the stream
- *   publishers.c  the order of writes
+ *   publishers.c  the order of writes             forwarding.c  queues for other domains and accounts
  *
  * Invariants:
  *
@@ -182,6 +182,10 @@ struct queues_term {
     struct filter_index *filters;
     /* The numbers of session queues and of group queues, without deleted ones. */
     size_t count, groups;
+    uint64_t id;
+    size_t followers; /* the forwarding queues, which `count` includes */
+    bool followers_have_changed;
+    int64_t warn_of_expiry_at;
     size_t pins;      /* the filters that are pins (wire.h) */
     uint64_t dropped; /* The messages that the existing queues have dropped. */
     uint64_t loaded;  /* the entries up to this sequence have been read */
@@ -276,6 +280,11 @@ static inline bool queues_are_limited(const struct queues *t)
     return t->term.limits.messages > 0 || t->term.limits.bytes > 0;
 }
 
+static inline bool queue_forwards(const struct queue *q)
+{
+    return q->session == QUEUE_FOLLOWER && !q->deleted && q->label.len > QUEUE_NAME;
+}
+
 static inline uint64_t queue_messages(const struct queue *q)
 {
     return q->listed + q->rest;
@@ -337,6 +346,9 @@ void queues_remove_obsolete(struct queues *);
 void queues_audit(struct queues *);
 
 /* ---- backlog.c. Functions that read the store have the same results as queues_load. ---- */
+
+/* Returns when the message expires, in seconds of Unix time, or 0. */
+uint32_t queue_expiry_of(slice hdr);
 
 /* Gives the stream's new messages to their queues. */
 enum store_rc queues_index(struct queues *);
@@ -403,6 +415,16 @@ enum store_rc queues_check_limits(const struct queues *, uint64_t size);
 
 /* Forgets the publishers that have been silent for long, if that is due. */
 void queues_forget_publishers(struct queues *);
+
+/* ---- forwarding.c ---- */
+
+/* Returns whether a forwarding queue may have this label and name. */
+bool queue_label_is_followers(slice label, slice name);
+bool queue_forwards_to_domain(const struct queue *);
+/* Returns whether a forwarding queue delivers the message without contents, because its follower has it. */
+bool queue_leaves_out(const struct queue *, slice hdr);
+/* Returns whether a message with these headers has been forwarded from this domain. */
+bool queues_have_sent_out(const struct queues *, slice hdr);
 
 /* ---- groups.c ---- */
 

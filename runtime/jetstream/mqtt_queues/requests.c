@@ -283,7 +283,9 @@ static void on_open(struct queues *t, const struct stream_message *m)
     }
     const struct queue *q = queue_find(t, spec.name);
     bool creates = q == NULL || q->session != spec.session;
-    if (q != NULL && spec.fence < q->fence)
+    if (q != NULL && queue_forwards(q)) /* A client has chosen its label as its ID. */
+        refuse(t, m->reply, QUEUE_BAD_REQUEST, "the name is that of a forwarding queue", 0);
+    else if (q != NULL && spec.fence < q->fence)
         refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
     else if (creates && (!spec.may_create || precedes_deletion(t, &spec)))
         refuse(t, m->reply, QUEUE_MISSING, "queue not found", 0);
@@ -291,12 +293,31 @@ static void on_open(struct queues *t, const struct stream_message *m)
         open_queue(t, &spec, m->reply, creates);
 }
 
+/* A Go server or an earlier release that leads this stream would serve no follower. */
+static void on_follow(struct queues *t, const struct stream_message *m)
+{
+    struct queue_spec spec;
+    const bool is_valid = m->data.len > 0 && queue_spec_read(m->data, &spec) && spec.inbox.len > 0 &&
+                          queue_label_is_followers(spec.label, spec.name);
+    const struct queue *q = is_valid ? queue_find(t, spec.name) : NULL;
+    if (!is_valid || (q != NULL ? !queue_forwards(q) : !t->sink.is_supported(t->sink.ctx))) {
+        refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
+        return;
+    }
+    spec.session = QUEUE_FOLLOWER;
+    spec.fence = 0;
+    open_queue(t, &spec, m->reply, q == NULL);
+}
+
 static void on_ack(struct queues *t, const struct stream_message *m)
 {
-    struct queue_ack ack;
+    struct queue_ack ack = {.ticket = 0};
     struct queue *q = queue_ack_read(m->data, &ack) ? queue_find(t, ack.name) : NULL;
-    if (q == NULL || q->reader.link == NULL || q->reader.ticket != ack.ticket)
+    if (q == NULL || q->reader.link == NULL || q->reader.ticket != ack.ticket) {
+        if (m->reply.len > 0)
+            refuse(t, m->reply, QUEUE_MISSING, "unknown ticket", ack.ticket);
         return;
+    }
     struct queue_reader *r = &q->reader;
     r->heard_at = r->link->heard_at = t->now;
     r->credit = ack.credit;
@@ -336,11 +357,11 @@ static void on_delete(struct queues *t, const struct stream_message *m)
     }
 }
 
-/* Handles a request to delete a queue unless its session is connected. */
+/* Handles a request to delete a queue unless its session is connected, or it is a forwarding queue. */
 static void on_sweep(struct queues *t, const struct stream_message *m)
 {
     const struct queue *q = queue_find(t, slice_first(m->data, QUEUE_NAME));
-    if (q != NULL && q->reader.link != NULL)
+    if (q != NULL && (q->reader.link != NULL || queue_forwards(q)))
         refuse(t, m->reply, QUEUE_FENCED, "the session is connected", q->fence);
     else
         on_delete(t, m);
@@ -417,7 +438,8 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
                  {"info", on_info},
                  {"whole", on_restore_complete},
                  {"sweep", on_sweep},
-                 {"uncaptured", on_uncaptured}};
+                 {"uncaptured", on_uncaptured},
+                 {"follow", on_follow}};
     if (t->state != QUEUES_SERVING)
         return false;
     t->now = now;

@@ -7,7 +7,8 @@
  *   open    struct queue_spec  ticket, link, did_create, positions (in the order of the filters),
  *                              newest (the last message that waits, or 0), and
  *                              delivered.stream_seq, the newest message that the client may have got
- *   ack     struct queue_ack   none
+ *   follow  struct queue_spec  as open, for a forwarding queue
+ *   ack     struct queue_ack   none, but a follower gets an error if its ticket, which is `seq`, is unknown
  *   delete  name [uv fence]    success
  *   sweep   name, uv fence     as delete, but a queue with a connected session stays
  *   info    name               num_pending, bytes, dropped
@@ -21,6 +22,11 @@
  * the reply subject $JS.ACK.<stream>.<name>.<ticket>.<sequence>.<number>.0.<the queue's newest sequence>.
  * Numbers count from 1 for each ticket. A *probe* has sequence 0 and the number of the last delivery.
  * A message without a reply subject says that its sender no longer leads.
+ *
+ * A *forwarding queue* serves a *follower*, which is the stream of another domain or account. Its session is
+ * QUEUE_FOLLOWER, its label begins with the follower's target (delivery/mqtt_forward.h), and its name is the
+ * hash of that label. A forwarded message has the header QUEUES_VIA: a digit that counts its hops, and then
+ * the targets that it comes from.
  *
  * The reply subject of a write to the stream may carry a struct queue_order, in its last token but one. */
 #ifndef JETSTREAM_QUEUES_WIRE_H
@@ -38,8 +44,10 @@
  * it. */
 #define QUEUES_PIN    "$MQTT."
 #define QUEUES_GROUPS "$MQTT_share_" /* The prefix of the name of a shared subscription's consumer. */
+#define QUEUES_VIA    "Nmqtt-Via"
 
 enum {
+    QUEUE_FOLLOWER = 1,
     QUEUE_RULES_MAX = 65536, /* bytes */
     /* The length of a queue's name, which is the hash of the client ID in letters and digits. */
     QUEUE_NAME = 8,

@@ -76,7 +76,8 @@ struct js_node_options {
     struct js_server_limits limits;
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     bool queues_give_way_to_all;                    /* see struct queue_limits */
-    bool mqtt_edge;                                 /* delivery/mqtt_edge.h */
+    bool has_leaf_links; /* This server, or another of its cluster, may have leaf connections. */
+    bool mqtt_edge;      /* delivery/mqtt_edge.h */
     struct js_batch_limits batches;
     int64_t max_payload; /* bytes, at the start; 0 or less: no limit */
     int64_t max_pending; /* bytes that may be queued for a client; it bounds one direct get */

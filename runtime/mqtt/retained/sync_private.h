@@ -19,6 +19,9 @@
 #include "mqtt/retained/retained.h"
 #include "mqtt/retained/sync.h"
 
+/* The headers of a value in a response begin so if a forwarding queue has it for the sessions. */
+#define SYNC_FORWARDED_HEAD "NATS/1.0\r\nNmqtt-Synced-As:forwarded\r\n"
+
 /* One of these may follow MQTT_SYNCED_HEAD in a pulled value. It tells each server how to announce the value.
  */
 #define SYNC_FETCHED "Nmqtt-Synced-As:fetched\r\n" /* An existing value that was pulled for a new filter. */
@@ -67,6 +70,7 @@ struct sync_peer {
         uint64_t id, ticket;
         struct mqtt_matches values;
         size_t sent;
+        bool is_followed; /* The peer's domain has a forwarding queue here. */
         bool is_whole;
     } answer;
     char node[MQTT_HASH + 1];

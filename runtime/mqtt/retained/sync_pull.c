@@ -135,7 +135,7 @@ static void on_queued(void *ctx, const struct mqtt_reply *r)
 static void queue_import(struct import *i)
 {
     struct mqtt_message *next = find_successor(i);
-    if (next != NULL)
+    if (next != NULL || slice_starts(i->message->hdr, SLICE_LIT(SYNC_FORWARDED_HEAD)))
         end_import(i, MQTT_DONE);
     else if (!write_for_sessions(i, i->message, on_queued))
         on_queued(i, &(struct mqtt_reply){.failed = "out of memory, or server shutdown"});

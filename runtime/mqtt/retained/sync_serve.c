@@ -1,6 +1,8 @@
 /* Answers a peer's pulls from the index of retained messages: sync_private.h. */
 #include "mqtt/retained/sync_private.h"
 
+#include "delivery/mqtt_forward.h"
+
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -9,6 +11,13 @@ enum { PAGE_BYTES = 256 << 10 };
 static uint64_t epoch_of(const struct mqtt_sync *y)
 {
     return (uint64_t)y->account->host->start;
+}
+
+static bool has_marker(const struct mqtt_sync *y, enum mqtt_target kind, slice domain)
+{
+    return domain.len == MQTT_NAME_HASH &&
+           mqtt_has_marker(delivery_on(y->account->host->clients->delivery, y->loop), y->account->account,
+                           kind, (const char *)domain.ptr, SLICE_EMPTY);
 }
 
 /* A value without a stamp is from an earlier release or a Go server, and gets the time at which it was
@@ -23,7 +32,9 @@ static bool send_value(const struct sync_peer *p, const struct mqtt_message *m)
     buf_slice(&b, SLICE_LIT("." MQTT_RETAINED_PREFIX));
     buf_slice(&b, m->subject);
     size_t subject = b.len;
-    buf_slice(&b, SLICE_LIT("NATS/1.0\r\n"));
+    const bool is_forwarded = p->answer.is_followed && (slice_eq_str(domain, y->domain) ||
+                                                        has_marker(y, MQTT_TARGET_FOLLOWED, domain));
+    buf_slice(&b, is_forwarded ? SLICE_LIT(SYNC_FORWARDED_HEAD) : SLICE_LIT("NATS/1.0\r\n"));
     sync_put_lines(m->hdr, (struct mqtt_stamp){domain.len > 0 ? domain : slice_str(y->domain), m->time}, &b);
     if (!b.failed)
         mqtt_publish_internal(y->account, y->loop, slice_first(buf_view(&b), subject),
@@ -114,6 +125,7 @@ static void start_answer(struct sync_peer *p, struct byte_reader r)
     uint64_t end = values->last_seq;
     since = epoch == epoch_of(y) && since <= end ? since : 0;
     p->answer.is_whole = since == 0 && !shares;
+    p->answer.is_followed = has_marker(y, MQTT_TARGET_KNOWN, asker);
     p->answer.sent = 0;
     for (unsigned n = 0; reader_left(&r) > 0 && !r.bad && !shares && (since == 0 || since < end); n++) {
         slice filter = take_bytes(&r, take_uv(&r));

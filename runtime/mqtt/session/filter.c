@@ -2,7 +2,6 @@
  * or 2 also a part of the session's queue or a feed of its own. A filter that ends in "#" has a second
  * subscription and a second part or feed for its parent topic. */
 #include "mqtt/session/session.h"
-#include "delivery/mqtt_warnings.h"
 
 #include "mqtt/retained/sync.h"
 #include <midge/subject.h>
@@ -63,8 +62,6 @@ bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options)
                    "Subscription Violation - an MQTT user needs an allow entry that begins with $JS");
         return false;
     }
-    if (stored)
-        mqtt_warn_of_imports(c->host->delivery, client_account(c), subject);
     const struct sub *before = sid_map_find(&c->subs, key);
     if (before != NULL && (before->flags & (MQTT_SUB_STORED | MQTT_SUB_RESERVED)) == flags &&
         ((before->max ^ options) & MQTT_OPTIONS_ALL) == 0)

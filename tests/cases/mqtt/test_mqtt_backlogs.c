@@ -495,7 +495,8 @@ static void a_queue_that_is_made_without_its_client_keeps_to_the_permissions(voi
                    JETSTREAM USER_DENIED, "u");
         subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
         if (converts)
-            *strstr(config, "session_form") = '#';
+            memcpy(strstr(config, "consumers"), "queues   ",
+                   9); // NOLINT(bugprone-not-null-terminated-result)
         else
             NEED(api_says("$JS.API.STREAM.DELETE.$MQTT_msgs", "", "\"success\":true"));
         crash();

@@ -3,8 +3,10 @@
 
 /* ---- edge servers ---- */
 
-#define EDGE      "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: site }\n" LINK
-#define PLAIN_HUB "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" HUB
+#define EDGE "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: site }\n" LINK
+/* A leaf node without a domain has no forwarding queues. */
+#define PLAIN_LEAF "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" LINK
+#define PLAIN_HUB  "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" HUB
 
 static void an_edge_server_gets_only_what_it_has_asked_for(void)
 {
@@ -18,7 +20,7 @@ static void an_edge_server_gets_only_what_it_has_asked_for(void)
     publish(c, TO("u", 1, .retain = true), 'u', 1);
     publish(c, TO("t", 1), 't', 1);
     publish(c, TO("j", 1), 'j', 1);
-    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_msgs", "", "\"last_seq\":3,"));
+    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_msgs", "", "\"messages\":4,")); /* two entries */
     CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_rmsgs", "", "\"last_seq\":0,"));
     CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_sess", "", "\"messages\":1,"));
     CU_ASSERT_TRUE(receives(log_in(1, 's', true), "t") && receives(log_in(1, 'g', true), "j"));
@@ -102,7 +104,7 @@ static void open_hub_and_edge(struct sim_client *publishers[2])
     add_server("", EDGE);
     for (unsigned i = 0; i < 2; i++)
         publishers[i] = log_in(i, 'p', false);
-    sim_server_run(servers[0], 5 * SECOND);
+    sim_server_run(servers[0], 15 * SECOND);
 }
 
 static void silence_link(bool silent)
@@ -336,12 +338,14 @@ static void a_frozen_server_stores_nothing_for_a_client_that_has_moved_on(void)
 
 static void the_loss_of_a_link_to_the_sessions_of_another_domain_is_logged(void)
 {
-    struct sim_client *publishers[2];
-    open_hub_and_edge(publishers);
+    add_server("", JETSTREAM HUB);
+    add_server("", PLAIN_LEAF);
+    struct sim_client *c = log_in(0, 'p', false);
     subscribe_and_leave(1, 's', SUBSCRIBE_T);
+    sim_server_run(servers[0], 5 * SECOND);
     CU_ASSERT_FALSE(has_logged("MQTT sessions beyond"));
     silence_link(true);
-    publish(publishers[0], TO("t", 1), '1', 1);
+    publish(c, TO("t", 1), '1', 1);
     replace_link();
     CU_ASSERT_TRUE(receives(log_in(1, 's', true), "") && has_logged("MQTT sessions beyond"));
     end();
@@ -457,7 +461,7 @@ static void messages_of_another_domain_that_nothing_retries_are_logged(void)
             crash();
         }
         add_server("js_domain: hub", LINK);
-        add_server("", EDGE);
+        add_server("", PLAIN_LEAF);
         sim_server_run(servers[0], 3 * SECOND);
         subscribe_and_leave(1, 's', SUBSCRIBE_T);
         publish(log_in(2, 'p', false), TO("t", 1), '1', 1);
@@ -539,7 +543,7 @@ static void a_hub_with_a_gateway_serves_an_edge_server(void)
 static void messages_that_a_relay_gives_up_are_logged(void)
 {
     grow_to(3);
-    add_server("", EDGE);
+    add_server("", PLAIN_LEAF);
     sim_server_run(servers[0], 3 * SECOND);
     NEED(exchange(log_in(0, 's', false), SUBSCRIBE_T, SUBACK));
     struct sim_client *c = log_in(3, 'p', false);

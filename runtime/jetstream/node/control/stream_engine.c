@@ -1,6 +1,5 @@
 /* Creates the engine of a hosted stream, and carries out its effects (control.h). */
 #include "delivery/mqtt_copy.h"
-#include "delivery/mqtt_warnings.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/hosted_log.h"
@@ -21,11 +20,13 @@ static void send_republished(void *ctx, const struct stream_message *m)
 {
     struct hosted_stream *h = ctx;
     const uint64_t withheld = h->shard->delivery->kept_from_api;
-    if (mqtt_copy_is_announced(m->hdr))
-        mqtt_warn(h->shard->delivery->host, h->account, MQTT_WARN_REPUBLISH, m->subject);
     struct pacing *pacing = &h->shard->delivery->pacing;
     pacing->pause = 0;
-    send_message(ctx, m);
+    const bool has_copy = mqtt_copy_is_announced(m->hdr) && hosted_forward_republished(h, m);
+    js_shard_send(
+        h->shard, h->account,
+        &(struct js_outgoing){
+            .to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data, .has_mqtt_copy = has_copy});
     js_ingest_note_republish(h, pacing->pause);
     if (h->shard->delivery->kept_from_api != withheld)
         h->withheld_at = js_shard_now(h->shard);

@@ -166,7 +166,7 @@ bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
             return false;
         }
     } else if (l->tag == HOSTED_TAG_QUEUES) {
-        if (!stream_keeps_up(h->engine, m.data.len) || !hosted_queues_take(h, &m, now))
+        if (!stream_keeps_up(h->engine, m.data.len) || !hosted_queues_take(h, l, now))
             return false;
     } else if (l->tag == HOSTED_TAG_REDRIVE) {
         if (!hosted_redrive_take(h, &m, now))

@@ -132,6 +132,7 @@ enum delivery_verdict js_shard_send(struct js_shard *s, struct account *a, const
     struct origin from = {.from = FROM_INTERNAL,
                           .patient = out->may_retry,
                           .calls_api = out->calls_api,
+                          .mqtt_copy = out->has_mqtt_copy ? MQTT_COPY_STORED : MQTT_COPY_DEFAULT,
                           .client = out->client,
                           .after = out->after};
     struct message m = {

@@ -147,7 +147,8 @@ struct js_outgoing {
     slice data;
     /* The message is a request. Only then may it reach the JetStream API. */
     bool calls_api;
-    bool may_retry;                     /* a subscriber with a full outbox may refuse it for now */
+    bool has_mqtt_copy; /* MQTT sessions get the message from their store (delivery/mqtt_copy.h). */
+    bool may_retry;     /* a subscriber with a full outbox may refuse it for now */
     const struct origin_client *client; /* the requester, for service imports; or NULL */
     const struct account *after;        /* see struct origin; or NULL */
 };

@@ -31,6 +31,7 @@ struct peer_share {
 
 struct hosted_queues {
     struct queues *engine;
+    struct hosted_forwarder *forwarder;
     struct sub *requests; /* The subscription for the requests to the queues, or NULL on a follower. */
     struct net_timer timer;
     uint64_t dropped;   /* The number of messages dropped since the stream was opened. */
@@ -41,6 +42,7 @@ struct hosted_queues {
     int64_t sampled_at, sampled_bytes;
     /* On an edge server: the filters for which the hub is to send messages. */
     struct table wants;
+    bool wants_have_changed;
     int64_t renew_at;
     size_t consumers; /* The number of the stream's consumers at the last renewal. */
 };
@@ -235,11 +237,13 @@ static bool captures(void *ctx, slice subject)
 static void register_hub_interest(void *ctx, slice subject)
 {
     struct hosted_stream *h = ctx;
+    const size_t before = h->queues->wants.count;
     struct mqtt_want *w = h->shard->node->options.mqtt_edge
                               ? mqtt_want(&h->queues->wants, h->account, &h->shard->loop->reader, subject)
                               : NULL;
     if (w != NULL)
         w->used_at = h->queues->renew_at;
+    h->queues->wants_have_changed |= h->queues->wants.count != before;
 }
 
 /* Registers interest in a session's filter, and in the retained values for it, which the session also needs
@@ -269,7 +273,9 @@ static void renew_hub_interest(struct hosted_stream *h, int64_t now)
         register_hub_interest(h, slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS)) ? c.filter : all);
     if (!queues_report_filters(q->engine) || stream_config(h->engine)->retention != RETENTION_INTEREST)
         register_hub_interest(h, all);
+    const size_t before = q->wants.count;
     mqtt_wants_expire(&q->wants, h->account, &h->shard->loop->reader, q->renew_at);
+    q->wants_have_changed |= q->wants.count != before;
 }
 
 /* ---- the stream's calls ---- */
@@ -307,7 +313,11 @@ bool hosted_queues_open(struct hosted_stream *h)
     }
     q->wants.seed = seed;
     h->queues = q;
-    return true;
+    q->forwarder =
+        hosted_forward_new(h, q->engine, h->shard->node->options.mqtt_edge ? &q->wants : NULL, seed);
+    if (q->forwarder == NULL)
+        hosted_queues_close(h);
+    return h->queues != NULL;
 }
 
 void hosted_queues_close(struct hosted_stream *h)
@@ -317,6 +327,7 @@ void hosted_queues_close(struct hosted_stream *h)
     js_unsubscribe(&h->box, h->account, &h->queues->requests, 1);
     net_disarm(h->shard->loop, &h->queues->timer);
     mqtt_wants_expire(&h->queues->wants, h->account, &h->shard->loop->reader, INT64_MAX);
+    hosted_forward_free(h->queues->forwarder);
     queues_free(h->queues->engine);
     free(h->queues);
     h->queues = NULL;
@@ -335,9 +346,17 @@ bool hosted_queues_listen(struct hosted_stream *h, bool leads, uint32_t tag)
     return q->requests != NULL;
 }
 
-bool hosted_queues_take(struct hosted_stream *h, const struct stream_message *m, int64_t now)
+bool hosted_queues_take(struct hosted_stream *h, const struct internal_msg *l, int64_t now)
 {
-    return h->queues == NULL || !hosted_stream_leads(h) || queues_request(h->queues->engine, m, now);
+    const struct stream_message m = {l->subject, l->reply, l->hdr, l->data};
+    bool taken;
+    if (h->queues == NULL || !hosted_stream_leads(h))
+        return true;
+    if (l->shown.len > 0 && js_ingest_awaits_commits(h))
+        return false;
+    return hosted_forward_take(h->queues->forwarder, l, now, &taken)
+               ? taken
+               : queues_request(h->queues->engine, &m, now);
 }
 
 /* Returns whether the subject is that of a session record of another domain. A $MQTT_sess stream that was
@@ -426,6 +445,12 @@ void hosted_queues_turn(struct hosted_stream *h, int64_t now)
         renew_hub_interest(h, now);
         due = due == STORE_TIME_NONE ? h->queues->renew_at : due;
     }
+    const int64_t polls_at =
+        waits ? STORE_TIME_NONE
+              : hosted_forward_turn(h->queues->forwarder, h->queues->wants_have_changed, now);
+    h->queues->wants_have_changed &= waits;
+    if (polls_at != STORE_TIME_NONE && due != STREAM_NOW && (due == STORE_TIME_NONE || polls_at < due))
+        due = polls_at;
     if (due == STREAM_NOW)
         hosted_stream_wake(h);
     else if (h->queues->timer.slot == 0 || due != h->queues->timer.at)

@@ -220,6 +220,8 @@ void hosted_stream_reload(struct hosted_stream *h)
                     h->name);
     }
     hosted_source_reload(h);
+    if (h->queues != NULL) /* Its next turn follows the new imports. */
+        hosted_stream_wake(h);
 }
 
 int64_t hosted_wall_offset(const struct hosted_stream *h)

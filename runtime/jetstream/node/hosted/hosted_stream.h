@@ -50,7 +50,7 @@ enum hosted_stream_state {
     HOSTED_STREAM_RELEASED, /* It has left the shard's list, and will be freed. */
 };
 
-/* The state of ingest.c. Publishers use all fields but the last two on their own loops. */
+/* The state of ingest.c. Publishers use all fields but the last three on their own loops. */
 struct hosted_ingest {
     struct delivery_service service;       /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;               /* `service` queues through it; it is in no sublist */
@@ -64,6 +64,7 @@ struct hosted_ingest {
      * it applies. */
     _Atomic int64_t republish_cost, republish_cost_until;
     struct msg_trace_part *traced; /* The trace part of the message that is being published, or NULL. */
+    bool ignores_own; /* The stream's loop is publishing a message that the stream already has. */
     /* The last message of each MQTT publisher under this leadership (hosted_capture.c). */
     struct hosted_publishers {
         struct table numbers;

@@ -155,7 +155,7 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     const struct js_node_options *o = &h->shard->node->options;
-    if (!accepts(h, m->hdr))
+    if (!accepts(h, m->hdr) || (h->name[0] == '$' && d == h->shard->delivery && h->ingest.ignores_own))
         return DELIVERY_NO;
     slice reply = m->reply;
     if (from->capture != NULL && !from->imported && d->account == h->account) {

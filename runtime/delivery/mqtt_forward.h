@@ -1,0 +1,52 @@
+/* mqtt_forward.h: what the delivery of messages must know about forwarding queues
+ * (jetstream/node/hosted/hosted_forward.c).
+ *
+ * The $MQTT_msgs of a neighbouring domain or of an importing account follows this account's through a queue.
+ * A stored message must then not reach it directly as well. The stream's leader says so with a *marker*, a
+ * subscription that takes no messages, and that the other servers of the domain see as interest:
+ *
+ *   $MQTT.forwarded.<target>.<writer>
+ *
+ * A target is a letter of enum mqtt_target and the hash of a name. For a domain, <writer> is the store in the
+ * reply subject of a publisher's write (struct queue_order). Otherwise, and without such a reply, it is "_".
+ *
+ * The functions run on the publisher's loop, online, and keep nothing.
+ *
+ * Tests: test_mqtt_forwarding */
+#ifndef DELIVERY_MQTT_FORWARD_H
+#define DELIVERY_MQTT_FORWARD_H
+
+#include "delivery/delivery.h"
+
+#define MQTT_FORWARDED "$MQTT.forwarded."
+/* The leader of $MQTT_msgs announces itself on MQTT_HELLO, with the hash and the name of its domain. A leaf
+ * connection passes that on to the neighbouring domain as "$MQTT.domains.<that domain's hash>". */
+#define MQTT_DOMAINS "$MQTT.domains."
+#define MQTT_HELLO   "$MQTT.hello"
+
+enum mqtt_target {
+    MQTT_TARGET_ACCOUNT = 'a',
+    MQTT_TARGET_DOMAIN = 'd',
+    MQTT_TARGET_FOLLOWED = 'f', /* a domain that this account's stream follows */
+    /* A domain whose queue is not new. Until then, the exchange of retained values brings it what was
+     * published before the first contact. */
+    MQTT_TARGET_KNOWN = 'k',
+};
+enum { MQTT_NAME_HASH = 8, MQTT_TARGET = 1 + MQTT_NAME_HASH, MQTT_MARKER_MAX = 40 /* bytes */ };
+
+/* Writes the subject of a marker, and returns it. `reply` is that of a write, and may be empty. */
+slice mqtt_marker(enum mqtt_target, const char hash[MQTT_NAME_HASH], slice reply, char out[MQTT_MARKER_MAX]);
+/* Returns whether the account has that marker. */
+bool mqtt_has_marker(struct delivery *d, struct account *a, enum mqtt_target, const char hash[MQTT_NAME_HASH],
+                     slice reply);
+/* Returns whether the stream of the account `to` follows that of `from`. */
+bool mqtt_is_followed(struct delivery *d, struct account *from, const struct account *to);
+
+/* Returns the topic's subject if this is the subject of a stored message, and otherwise an empty slice. */
+static inline slice mqtt_stored_topic(slice subject)
+{
+    const slice prefix = SLICE_LIT("$MQTT.msgs.");
+    return slice_starts(subject, prefix) ? slice_from(subject, prefix.len) : SLICE_EMPTY;
+}
+
+#endif

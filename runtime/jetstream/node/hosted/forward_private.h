@@ -1,0 +1,27 @@
+/* forward_private.h: what hosted_forward.c, which follows other streams, takes from forward_topics.c, which
+ * knows the subjects and headers that their messages get here.
+ *
+ * Owner thread: the stream's loop, online. After an allocation failure a buffer has `failed` set. */
+#ifndef JETSTREAM_NODE_FORWARD_PRIVATE_H
+#define JETSTREAM_NODE_FORWARD_PRIVATE_H
+
+#include "delivery/mqtt_forward.h"
+#include "jetstream/node/hosted/hosted.h"
+
+/* Appends the filters of a forwarding queue: for what this account gets from the account `from`, or from a
+ * domain if that is NULL. `wants` has the filters of an edge server, and is NULL on any other. */
+void forward_write_filters(const struct hosted_stream *, const struct account *from,
+                           const struct table *wants, struct byte_buf *out);
+
+enum forward_way { FORWARD_DOMAIN, FORWARD_STREAM_IMPORT, FORWARD_SERVICE_IMPORT };
+
+/* Appends the copies that this stream is to store of a message on the stored subject `subject`. Each is a
+ * byte of enum forward_way, and its stored subject after a varint length. */
+void forward_list_copies(struct hosted_stream *, const struct account *from, slice subject, slice hdr,
+                         struct byte_buf *out);
+
+/* Appends the headers of a copy that comes from this target (delivery/mqtt_forward.h). Only the first copy of
+ * a message keeps its ID. Returns false if the message has made too many hops. */
+bool forward_write_headers(slice hdr, slice from, enum forward_way, bool keeps_id, struct byte_buf *out);
+
+#endif

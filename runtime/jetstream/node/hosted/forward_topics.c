@@ -1,0 +1,267 @@
+/* Takes a stored MQTT message along the way that its live copy takes: through imports and mappings. */
+#include "account/share.h"
+#include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_edge.h"
+#include "interest/transform.h"
+#include "jetstream/mqtt_queues/wire.h"
+#include "jetstream/node/hosted/forward_private.h"
+
+#include <midge/headers.h>
+#include <midge/subject.h>
+
+#define IMPORTED "Nmqtt-Imported"
+
+/* ---- filters ---- */
+
+struct filters {
+    struct byte_buf text;
+    struct table seen;
+    bool takes_all;
+};
+
+static void put_filter(struct byte_buf *out, slice subject)
+{
+    queue_filter_write(out, &(struct queue_filter_spec){.subject = subject, .inherits = true});
+}
+
+/* The pattern is that of live subjects, of stored ones, or of both. */
+static void add_pattern(struct filters *f, slice pattern)
+{
+    const slice topic = mqtt_stored_topic(pattern), filter = topic.len > 0 ? topic : pattern;
+    f->takes_all |= topic.len == 0 && codec_subject_collide(pattern, SLICE_LIT(QUEUES_TOPICS ">")) &&
+                    pattern.ptr[0] == '$';
+    if (slice_starts(filter, SLICE_LIT("$MQTT.")) || slice_starts(filter, SLICE_LIT("$JS.")) ||
+        table_get(&f->seen, filter) != NULL)
+        return;
+    struct table_item *item = malloc(sizeof *item);
+    if (item != NULL)
+        table_put(&f->seen, item, filter);
+    f->text.failed |= item == NULL;
+    put_filter(&f->text, filter);
+}
+
+static void add_imports(struct filters *f, const struct account *to, const struct account *from)
+{
+    const struct share *own = account_share(to), *other = account_share(from);
+    for (size_t i = 0; own != NULL && i < own->stream_count; i++) {
+        if (own->streams[i].import->exporter == from)
+            add_pattern(f, own->streams[i].import->subject);
+    }
+    for (size_t i = 0; other != NULL && i < other->service_count; i++) {
+        if (other->services[i].exporter->account == to)
+            add_pattern(f, other->services[i].local);
+    }
+}
+
+static void add_wants(struct filters *f, const struct account *a, const struct table *wants)
+{
+    const struct share *share = account_share(a);
+    for (const struct table_item *w = table_item_after(wants, NULL); w != NULL;
+         w = table_item_after(wants, w)) {
+        if (mqtt_stored_topic(w->key).len > 0)
+            add_pattern(f, w->key);
+    }
+    slice source;
+    for (size_t i = 0; share != NULL && (source = account_mappings_source(share->mappings, i)).len > 0; i++)
+        add_pattern(f, source);
+}
+
+/* A request that exceeded the peer's max_payload would never arrive. */
+void forward_write_filters(const struct hosted_stream *h, const struct account *from,
+                           const struct table *wants, struct byte_buf *out)
+{
+    struct filters f = {.takes_all = from == NULL && wants == NULL};
+    const int64_t most = (int64_t)atomic_load(&h->shard->node->max_payload) / 2;
+    if (from != NULL)
+        add_imports(&f, h->account, from);
+    else if (wants != NULL)
+        add_wants(&f, h->account, wants);
+    if (f.takes_all || (int64_t)f.text.len > most)
+        put_filter(out, SLICE_LIT(">"));
+    else
+        buf_slice(out, buf_view(&f.text));
+    out->failed |= f.text.failed;
+    buf_free(&f.text);
+    table_free_items(&f.seen);
+}
+
+/* ---- subjects ---- */
+
+struct copies {
+    struct delivery *delivery;
+    const struct share *share; /* of the account that gets them */
+    struct byte_buf *out;
+};
+
+/* Adds a copy on this live subject, unless it has one. */
+static void add_copy(const struct copies *c, enum forward_way way, slice topic)
+{
+    if (!codec_subject_is_literal(topic) || slice_starts(topic, SLICE_LIT("$MQTT.")))
+        return;
+    for (struct byte_reader r = byte_reader_of(buf_view(c->out)); reader_left(&r) > 0 && !c->out->failed;) {
+        take_u8(&r);
+        if (slice_eq(mqtt_stored_topic(take_bytes(&r, take_uv(&r))), topic))
+            return;
+    }
+    buf_u8(c->out, (uint8_t)way);
+    buf_uv(c->out, sizeof QUEUES_TOPICS - 1 + topic.len);
+    buf_slice(c->out, SLICE_LIT(QUEUES_TOPICS));
+    buf_slice(c->out, topic);
+}
+
+static slice mapped(const struct copies *c, slice subject)
+{
+    return delivery_map_subject(c->delivery, c->share, subject);
+}
+
+/* The mapping of a topic's own subject takes precedence over one of its stored subject. */
+static void add_mapped(const struct copies *c, enum forward_way way, slice topic)
+{
+    struct byte_buf stored = {0};
+    const slice live = mapped(c, topic);
+    if (!slice_eq(live, topic)) {
+        add_copy(c, way, live);
+        return;
+    }
+    buf_slice(&stored, SLICE_LIT(QUEUES_TOPICS));
+    buf_slice(&stored, topic);
+    if (!stored.failed)
+        add_copy(c, way, mqtt_stored_topic(mapped(c, buf_view(&stored))));
+    c->out->failed |= stored.failed;
+    buf_free(&stored);
+}
+
+/* An import of either kind: it takes `pattern` to `fixed`, unless it has a transform or keeps the subject. */
+struct import {
+    enum forward_way way;
+    slice pattern, fixed;
+    const struct transform *transform;
+    bool same;
+};
+
+static void add_imported(const struct copies *c, const struct import *im, slice subject)
+{
+    struct codec_out text = {.grow = delivery_text_grow};
+    if (!codec_subject_matches(im->pattern, subject))
+        return;
+    if (im->transform != NULL)
+        transform_apply(im->transform, subject, 0, &text);
+    slice local = im->transform != NULL ? codec_out_slice(&text) : im->same ? subject : im->fixed;
+    local = mqtt_stored_topic(subject).len > 0 ? mqtt_stored_topic(local) : local;
+    c->out->failed |= !codec_out_ok(&text);
+    if (!c->out->failed && local.len > 0)
+        (im->way == FORWARD_SERVICE_IMPORT ? add_mapped : add_copy)(c, im->way, local);
+    free(text.ptr);
+}
+
+/* As for live messages, only a service import takes what an import has brought, and only if that was a
+ * service import too. A request's live copy is the one whose response finds its way back. */
+static void add_imports_of(const struct copies *c, const struct account *from, slice stored, slice hdr)
+{
+    const struct share *own = c->share, *other = account_share(from);
+    const slice topic = mqtt_stored_topic(stored);
+    slice came = SLICE_EMPTY;
+    codec_headers_get(hdr, SLICE_LIT(IMPORTED), &came);
+    for (size_t i = 0; own != NULL && came.len == 0 && i < own->stream_count; i++) {
+        const struct stream_import *s = own->streams[i].import;
+        const struct import im = {FORWARD_STREAM_IMPORT, s->subject, s->local, s->transform, s->same};
+        if (s->exporter == from) {
+            add_imported(c, &im, topic);
+            add_imported(c, &im, stored);
+        }
+    }
+    for (size_t i = 0;
+         own != NULL && other != NULL && !slice_eq_str(came, "stream") && i < other->service_count; i++) {
+        const struct service_import *s = &other->services[i];
+        const struct import im = {FORWARD_SERVICE_IMPORT, s->local, s->subject, s->transform, s->same};
+        if (s->exporter->account != own->account)
+            continue;
+        if (!mqtt_copy_is_request(hdr))
+            add_imported(c, &im, topic);
+        add_imported(c, &im, stored);
+    }
+}
+
+void forward_list_copies(struct hosted_stream *h, const struct account *from, slice subject, slice hdr,
+                         struct byte_buf *out)
+{
+    const struct copies c = {h->shard->delivery, account_share(h->account), out};
+    if (!codec_subject_is_literal(mqtt_stored_topic(subject)))
+        return;
+    if (from == NULL)
+        add_mapped(&c, FORWARD_DOMAIN, mqtt_stored_topic(subject));
+    else
+        add_imports_of(&c, from, subject, hdr);
+}
+
+/* ---- headers ---- */
+
+static bool is_kept(slice name, enum forward_way way, bool keeps_id)
+{
+    static const char *const replaced[] = {"Nmqtt-Pub", "Nmqtt-Synced", "Nmqtt-From", QUEUES_VIA, IMPORTED};
+    for (size_t i = 0; i < sizeof replaced / sizeof replaced[0]; i++) {
+        if (slice_eq_str(name, replaced[i]))
+            return false;
+    }
+    if (slice_starts(name, SLICE_LIT("Nats-")))
+        return keeps_id && slice_eq_str(name, "Nats-Msg-Id");
+    return way != FORWARD_SERVICE_IMPORT || !slice_eq_str(name, "Nmqtt-Reply");
+}
+
+static void put_kept_lines(slice hdr, enum forward_way way, bool keeps_id, struct byte_buf *out)
+{
+    slice value;
+    const bool is_qos2 =
+        codec_headers_get(hdr, SLICE_LIT("Nmqtt-Pub"), &value) && slice_starts(value, SLICE_LIT("2"));
+    buf_slice(out, MQTT_COPY_HEAD);
+    buf_slice(out, is_qos2 ? SLICE_LIT("2\r\n") : SLICE_LIT("1\r\n"));
+    for (const uint8_t *end; hdr.len > 0 && (end = memchr(hdr.ptr, '\n', hdr.len)) != NULL;) {
+        const slice line = slice_first(hdr, (size_t)(end - hdr.ptr) + 1);
+        const uint8_t *colon = memchr(line.ptr, ':', line.len);
+        if (colon != NULL && is_kept(slice_first(line, (size_t)(colon - line.ptr)), way, keeps_id))
+            buf_slice(out, line);
+        hdr = slice_from(hdr, line.len);
+    }
+}
+
+/* The names of accounts hold only within a domain, and a message that has changed its account is new to every
+ * domain. So a hop drops the places of the other kind. */
+bool forward_write_headers(slice hdr, slice from, enum forward_way way, bool keeps_id, struct byte_buf *out)
+{
+    slice via = SLICE_EMPTY;
+    codec_headers_get(hdr, SLICE_LIT(QUEUES_VIA), &via);
+    const uint8_t hops = via.len > 0 && via.ptr[0] > '0' ? via.ptr[0] : '0';
+    if (hops >= '9')
+        return false;
+    put_kept_lines(hdr, way, keeps_id, out);
+    buf_slice(out, SLICE_LIT(QUEUES_VIA ":"));
+    buf_u8(out, (uint8_t)(hops + 1));
+    if (via.len > 2 && via.ptr[2] == from.ptr[0])
+        buf_slice(out, slice_from(via, 1));
+    buf_u8(out, ' ');
+    buf_slice(out, from);
+    buf_slice(out, way == FORWARD_STREAM_IMPORT    ? SLICE_LIT("\r\n" IMPORTED ":stream")
+                   : way == FORWARD_SERVICE_IMPORT ? SLICE_LIT("\r\n" IMPORTED ":service")
+                                                   : SLICE_EMPTY);
+    buf_slice(out, SLICE_LIT("\r\n\r\n"));
+    return true;
+}
+
+/* ---- republishing ---- */
+
+bool hosted_forward_republished(struct hosted_stream *h, const struct stream_message *m)
+{
+    struct byte_buf subject = {0}, hdr = {0};
+    if (h->name[0] == '$' || m->subject.ptr[0] == '$')
+        return false;
+    buf_slice(&subject, SLICE_LIT(QUEUES_TOPICS));
+    buf_slice(&subject, m->subject);
+    put_kept_lines(m->hdr, FORWARD_DOMAIN, false, &hdr);
+    buf_slice(&hdr, SLICE_LIT("\r\n"));
+    const struct js_outgoing out = {.to = buf_view(&subject), .hdr = buf_view(&hdr), .data = m->data};
+    const bool is_taken =
+        !subject.failed && !hdr.failed && js_shard_send(h->shard, h->account, &out) == DELIVERY_YES;
+    buf_free(&subject);
+    buf_free(&hdr);
+    return is_taken;
+}
