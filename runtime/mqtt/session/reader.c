@@ -186,8 +186,7 @@ void mqtt_reader_review_pins(struct mqtt_session *s)
 
 static slice rules_of(const struct mqtt_session *s)
 {
-    slice rules = s->client != NULL ? read_rules_of(s->client->principal.perms) : SLICE_EMPTY;
-    return rules.len <= QUEUE_RULES_MAX ? rules : SLICE_EMPTY;
+    return s->client != NULL ? read_rules_of(s->client->principal.perms) : SLICE_EMPTY;
 }
 
 static uint64_t rules_hash(const struct mqtt_session *s)
@@ -221,6 +220,34 @@ static bool is_restricted(const struct mqtt_session *s, const struct mqtt_filter
            (codec_subject_has_wildcard(subject) && !read_rules_cover(rules, subject));
 }
 
+static bool concerns_restricted_filter(const void *session, slice pattern)
+{
+    const struct mqtt_session *s = session;
+    MQTT_EACH_FILTER(s, f)
+    {
+        for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
+            if ((f->access & MQTT_ACCESS_RESTRICTED << part) &&
+                codec_subject_collide(pattern, subject_of(f, part)))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Returns a copy of the rules, or of the wanted ones if all are too many for a queue. Returns NULL if those
+ * are too many as well, and on allocation failure. */
+static char *copy_rules(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx)
+{
+    struct codec_out few = {.grow = delivery_text_grow};
+    if (rules.len > QUEUE_RULES_MAX) {
+        read_rules_select(rules, is_wanted, ctx, &few);
+        rules = codec_out_ok(&few) && few.len <= QUEUE_RULES_MAX ? codec_out_slice(&few) : SLICE_EMPTY;
+    }
+    char *copy = rules.len > 0 ? strndup((const char *)rules.ptr, rules.len) : NULL;
+    free(few.ptr);
+    return copy;
+}
+
 bool mqtt_reader_note_access(struct mqtt_session *s)
 {
     bool is_connected = s->client != NULL && !s->closed;
@@ -238,18 +265,27 @@ bool mqtt_reader_note_access(struct mqtt_session *s)
     }
     if (is_connected) { /* After an allocation failure the queue holds all that matches. */
         free(s->rules);
-        s->rules = all > MQTT_ACCESS_FORBIDDEN
-                       ? strndup((const char *)slice_ptr(rules_of(s)), rules_of(s).len)
-                       : NULL;
+        s->rules =
+            all > MQTT_ACCESS_FORBIDDEN ? copy_rules(rules_of(s), concerns_restricted_filter, s) : NULL;
     }
     return all != 0;
 }
 
+static bool concerns_subject(const void *subject, slice pattern)
+{
+    return codec_subject_collide(pattern, *(const slice *)subject);
+}
+
 bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject)
 {
-    slice rules = read_rules_of(s->client->principal.perms);
-    return rules.len > QUEUE_RULES_MAX && codec_subject_has_wildcard(subject) &&
-           !read_rules_cover(rules, subject);
+    slice rules = rules_of(s);
+    if (rules.len <= QUEUE_RULES_MAX || !codec_subject_has_wildcard(subject) ||
+        read_rules_cover(rules, subject))
+        return false;
+    char *needed = copy_rules(rules, concerns_subject, &subject);
+    const bool lacks = needed == NULL;
+    free(needed);
+    return lacks;
 }
 
 /* ---- opening ---- */

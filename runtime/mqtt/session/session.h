@@ -304,7 +304,8 @@ enum { MQTT_ACCESS_FORBIDDEN = 1, MQTT_ACCESS_RESTRICTED = 2, MQTT_ACCESS_ALL = 
 /* Sets s->rules and the filters' `access` from the open connection, if there is one. The record keeps them
  * for a queue that is created without the client. Returns whether any filter has a flag. */
 bool mqtt_reader_note_access(struct mqtt_session *s);
-/* Returns true if the user's read rules restrict this subject but are too large to give to the queue. */
+/* Returns true if the user's read rules for this subject restrict it but are too large to give to the queue.
+ */
 bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject);
 /* Stops the reader and opens the queue again. */
 void mqtt_reader_reopen(struct mqtt_session *s);

@@ -508,20 +508,35 @@ static void a_queue_that_is_made_without_its_client_keeps_to_the_permissions(voi
     }
 }
 
-static void a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules(void)
+/* Adds 80 KB of subjects with this prefix to the deny list. */
+static void start_with_long_list(const char *prefix)
 {
     struct byte_buf text = {0};
     char entry[256];
-    add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "?");
-    const char *denied = strchr(config, '?');
+    add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "u");
+    const char *denied = strstr(config, "u\"]");
     buf_bytes(&text, config, (size_t)(denied - config));
     for (int i = 0; i < 400; i++)
-        buf_bytes(&text, entry, (size_t)snprintf(entry, sizeof entry, "%0200d\",\"", i));
+        buf_bytes(&text, entry, (size_t)snprintf(entry, sizeof entry, "%s%0200d\",\"", prefix, i));
     buf_bytes(&text, denied, strlen(denied) + 1);
     NEED(sim_server_reload(servers[0], (const char *)text.ptr));
+    buf_free(&text);
+}
+
+static void a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules(void)
+{
+    start_with_long_list("");
     CU_ASSERT_TRUE(exchange(log_in(0, 's', false), SLICE_LIT("\x82\x0a\0\1\0\1+\1\0\1t\1"),
                             SLICE_LIT("\x90\4\0\1\x80\1")));
-    buf_free(&text);
+    end();
+}
+
+static void a_queue_gets_the_part_of_a_long_list_that_its_filters_need(void)
+{
+    start_with_long_list("other.");
+    subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
+    publish_allowed_and_forbidden(log_in(0, 'p', false));
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12"));
     end();
 }
 
@@ -875,6 +890,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(new_permissions_that_cut_a_backlog_are_logged),
     UNIT_TEST(a_queue_that_is_made_without_its_client_keeps_to_the_permissions),
     UNIT_TEST(a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules),
+    UNIT_TEST(a_queue_gets_the_part_of_a_long_list_that_its_filters_need),
     UNIT_TEST(a_new_store_is_not_searched_for_lost_queues),
     UNIT_TEST(a_start_after_a_kill_does_not_read_a_block_for_each_commit),
     UNIT_TEST(a_queue_whose_entry_is_damaged_is_restored_with_its_messages),
