@@ -73,6 +73,14 @@ static void format_url(const struct http_url *url, uint16_t port, const char *ta
     codec_out_byte(&out, '\0');
 }
 
+/* Makes libcurl abandon the thread of a name lookup when the transfer ends, instead of waiting for a name
+ * server that hangs. The thread frees itself later. A libcurl before 7.87 refuses the option, and waits. */
+static void abandon_hung_lookups(struct http_transfer *t)
+{
+    enum { QUICK_EXIT = CURLOPTTYPE_LONG + 322 }; /* CURLOPT_QUICK_EXIT, which older headers lack */
+    (void)SET(t, (CURLoption)QUICK_EXIT, 1L);
+}
+
 /* Sets the URL, the proxy and the connection options. The proxy and its exceptions are set even if empty, so
  * that libcurl reads no environment variables. */
 static bool set_route(struct http_transfer *t)
@@ -82,6 +90,7 @@ static bool set_route(struct http_transfer *t)
     format_url(t->url, t->url->port_given ? t->url->port : 0, t->url->target, url);
     if (t->proxy != NULL)
         format_url(t->proxy, t->proxy->port, "", proxy);
+    abandon_hung_lookups(t);
     return SET(t, CURLOPT_URL, url) && SET(t, CURLOPT_PATH_AS_IS, 1L) && SET(t, CURLOPT_PROXY, proxy) &&
            SET(t, CURLOPT_NOPROXY, "") && SET(t, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
            SET(t, CURLOPT_OPENSOCKETFUNCTION, open_socket) && SET(t, CURLOPT_NOSIGNAL, 1L) &&

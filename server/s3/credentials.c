@@ -223,15 +223,16 @@ static bool call_sts(struct search *s)
 
 static bool from_web_identity(struct search *s, slice token_file)
 {
-    slice endpoint = s3_endpoint_variable(s->config, "AWS_ENDPOINT_URL_STS"), region = s->config->region;
+    slice endpoint = s3_endpoint_variable(s->config, "AWS_ENDPOINT_URL_STS");
+    char host[HTTP_HOST_MAX];
+    s3_aws_host(s->config, S3_SERVICE_STS, host);
     s->source = "the web identity";
     if (!read_file(s, (const char *)token_file.ptr))
         return false;
     if (endpoint.len > 0)
         s3_printf(&s->url, "%.*s", S3_TEXT(endpoint));
     else
-        s3_printf(&s->url, "https://sts.%.*s.amazonaws.com%s/", S3_TEXT(region),
-                  slice_starts(region, SLICE_LIT("cn-")) ? ".cn" : "");
+        s3_printf(&s->url, "https://%s/", host);
     s3_printf(&s->body, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
     s3_put_encoded(&s->body, variable(s, "AWS_ROLE_ARN"), false);
     s3_printf(&s->body, "&RoleSessionName=");
@@ -291,17 +292,27 @@ static bool from_container(struct search *s, slice relative, slice full)
            checked(s, s3_credentials_of_json(reply_of(s), s->out));
 }
 
+/* Extends the error of a request for the instance's token that got no reply. Returns false. */
+static bool suggest_hop_limit(const struct search *s)
+{
+    const struct bucket_error cause = *s->error;
+    return bucket_fail(s->error, "%s; a container needs an HttpPutResponseHopLimit of 2", cause.text);
+}
+
 static bool from_instance(struct search *s)
 {
-    slice endpoint =
-        either(variable(s, "AWS_EC2_METADATA_SERVICE_ENDPOINT"), SLICE_LIT("http://169.254.169.254"));
+    slice endpoint = s3_instance_endpoint(s->config);
     s->source = "the instance";
-    if (strcasecmp((const char *)variable(s, "AWS_EC2_METADATA_DISABLED").ptr, "true") == 0)
+    if (s3_variable_is(s->config, "AWS_EC2_METADATA_DISABLED", "true"))
         return fail(s, "AWS_EC2_METADATA_DISABLED is set");
+    if (endpoint.len == 0)
+        return fail(s, "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE must be IPv4 or IPv6");
     endpoint.len -= endpoint.ptr[endpoint.len - 1] == '/';
     s3_printf(&s->url, "%.*s/latest/api/token", S3_TEXT(endpoint));
     s3_printf(&s->headers, "X-aws-ec2-metadata-token-ttl-seconds: 60\r\n");
-    if (!call(s, "PUT") || !checked(s, fits_a_header(reply_of(s))))
+    if (!call(s, "PUT"))
+        return s->reply.status == 0 ? suggest_hop_limit(s) : false;
+    if (!checked(s, fits_a_header(reply_of(s))))
         return false;
     s->url.len = s->headers.len = 0;
     s3_printf(&s->url, "%.*s/latest/meta-data/iam/security-credentials/", S3_TEXT(endpoint));

@@ -488,6 +488,9 @@ const char *s3_config_check(const struct s3_config *given)
     if (c->address_style.len > 0 && !slice_eq_str(c->address_style, "path") &&
         !slice_eq_str(c->address_style, "virtual"))
         return "address_style must be \"path\" or \"virtual\"";
+    if (c->endpoint.len == 0 && s3_variable_is(c, "AWS_USE_FIPS_ENDPOINT", "true") &&
+        slice_starts(region, SLICE_LIT("cn-")))
+        return "AWS_USE_FIPS_ENDPOINT is set, but this region has no FIPS address";
     if ((c->access_key.len == 0) != (c->secret_key.len == 0) ||
         (c->session_token.len > 0 && c->access_key.len == 0))
         return "access_key and secret_key must be given together";
@@ -511,8 +514,7 @@ static void find_address(struct s3 *s)
     if (c->endpoint.len > 0)
         (void)http_url_parse(c->endpoint, &endpoint); /* s3_config_check has validated the endpoint. */
     else
-        snprintf(endpoint.host, sizeof endpoint.host, "s3.%.*s.amazonaws.com%s", S3_TEXT(c->region),
-                 slice_starts(c->region, SLICE_LIT("cn-")) ? ".cn" : "");
+        s3_aws_host(c, S3_SERVICE_S3, endpoint.host);
     http_put_authority(&out, slice_str(endpoint.host), endpoint.port_given ? endpoint.port : 0);
     /* A wildcard certificate does not cover a bucket whose name has a dot. */
     bool in_host = c->address_style.len > 0 ? slice_eq_str(c->address_style, "virtual")

@@ -95,7 +95,71 @@ static void google_is_known_by_its_domain(void)
     CU_ASSERT_FALSE(s3_host_is_google("storage.googleapis.com.example") || s3_host_is_google("com"));
 }
 
-static const struct unit_test tests[] = {
-    UNIT_TEST(google_is_known_by_its_domain), UNIT_TEST(both_address_styles_are_formed),
-    UNIT_TEST(wrong_settings_are_named), UNIT_TEST(any_names_make_distinct_plain_keys)};
+static const char *const *variables; /* The names and values of the environment. NULL ends the list. */
+
+static char *listed_variable(const char *name)
+{
+    static char value[64];
+    const char *const *v = variables;
+    while (*v != NULL && strcmp(*v, name) != 0)
+        v += 2;
+    return *v != NULL && snprintf(value, sizeof value, "%s", v[1]) > 0 ? value : NULL;
+}
+
+#define FIPS "AWS_USE_FIPS_ENDPOINT", "true"
+#define DUAL "AWS_USE_DUALSTACK_ENDPOINT", "True"
+
+static void addresses_follow_partitions_and_variables(void)
+{
+    static const struct {
+        const char *region, *variables[5], *s3, *sts;
+    } rows[] = {
+        {"eu-west-1", {NULL}, "s3.eu-west-1.amazonaws.com", "sts.eu-west-1.amazonaws.com"},
+        {"eu-west-1",
+         {"AWS_USE_FIPS_ENDPOINT", "false"},
+         "s3.eu-west-1.amazonaws.com",
+         "sts.eu-west-1.amazonaws.com"},
+        {"eusc-de-east-1", {NULL}, "s3.eusc-de-east-1.amazonaws.eu", "sts.eusc-de-east-1.amazonaws.eu"},
+        {"us-isob-east-1", {NULL}, "s3.us-isob-east-1.sc2s.sgov.gov", "sts.us-isob-east-1.sc2s.sgov.gov"},
+        {"cn-north-1",
+         {DUAL},
+         "s3.dualstack.cn-north-1.amazonaws.com.cn",
+         "sts.cn-north-1.api.amazonwebservices.com.cn"},
+        {"us-east-1", {FIPS}, "s3-fips.us-east-1.amazonaws.com", "sts-fips.us-east-1.amazonaws.com"},
+        {"us-east-1",
+         {FIPS, DUAL},
+         "s3-fips.dualstack.us-east-1.amazonaws.com",
+         "sts-fips.us-east-1.api.aws"},
+        {"us-gov-west-1", {FIPS}, "s3-fips.us-gov-west-1.amazonaws.com", "sts.us-gov-west-1.amazonaws.com"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        char host[HTTP_HOST_MAX];
+        const struct s3_config c = {.region = slice_str(rows[i].region), .variable = listed_variable};
+        variables = rows[i].variables;
+        s3_aws_host(&c, S3_SERVICE_S3, host);
+        CU_ASSERT_STRING_EQUAL(host, rows[i].s3);
+        s3_aws_host(&c, S3_SERVICE_STS, host);
+        CU_ASSERT_STRING_EQUAL(host, rows[i].sts);
+    }
+}
+
+static void the_instance_is_found_by_its_mode(void)
+{
+    static const char *const rows[][2] = {
+        {"IPv4", "http://169.254.169.254"}, {"ipv6", "http://[fd00:ec2::254]"}, {"both", ""}};
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const char *const mode[] = {"AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE", rows[i][0], NULL};
+        variables = mode;
+        CU_ASSERT_TRUE(
+            slice_eq_str(s3_instance_endpoint(&(struct s3_config){.variable = listed_variable}), rows[i][1]));
+    }
+    variables = NULL;
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(addresses_follow_partitions_and_variables),
+                                         UNIT_TEST(the_instance_is_found_by_its_mode),
+                                         UNIT_TEST(google_is_known_by_its_domain),
+                                         UNIT_TEST(both_address_styles_are_formed),
+                                         UNIT_TEST(wrong_settings_are_named),
+                                         UNIT_TEST(any_names_make_distinct_plain_keys)};
 UNIT_MAIN("the S3 client", tests)
