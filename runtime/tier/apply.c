@@ -269,6 +269,7 @@ static void update_ownership(struct tier *t, enum tier_record_kind kind)
         (kind == TIER_BRANCH ||
          (kind == TIER_CHECKPOINT && t->manifest.checkpoint.version > t->loaded_version)))
         t->place = PLACE_OWN;
+    t->is_vetted |= kind == TIER_BRANCH && t->view.leads;
     if (kind == TIER_BRANCH)
         tier_step_down(t);
     if (kind == TIER_CHECKPOINT || kind == TIER_CLOSE)
@@ -309,6 +310,8 @@ static enum store_rc apply_versioned_record(struct tier *t, struct tier_record r
     if (has_discarded_erased(&t->manifest, garbage))
         tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
     update_ownership(t, kind);
+    if (kind == TIER_CHECKPOINT && t->leading.upload == NULL) /* Another leader has written it. */
+        tier_set_clock(t);
     upload_check_recorded(t);
     tier_fold(t);
     /* A reader may wait for an object that has been replaced. */

@@ -64,15 +64,45 @@ static bool is_mounted(const struct directory *d, bool *marked, struct bucket_er
                        d->root);
 }
 
+/* Returns the device of the path, or of its nearest parent that exists. Returns 0 if that is unknown. */
+static uint64_t device_of(struct disk *disk, const char *path)
+{
+    char at[DISK_PATH_MAX];
+    struct disk_stat st;
+    snprintf(at, sizeof at, "%s", path);
+    for (char *slash; disk_stat(disk, at, &st) != 0; *slash = '\0') {
+        if ((slash = strrchr(at, '/')) == NULL || slash == at)
+            return disk_stat(disk, slash == NULL ? "." : "/", &st) == 0 ? st.inode >> 32 : 0;
+    }
+    return st.inode >> 32;
+}
+
+/* Returns whether the root lies on the root file system, although it is hardly meant to: it is below a
+ * directory for mount points, or the store has a volume of its own, as in a container. */
+static bool looks_unmounted(const struct directory *d)
+{
+    uint64_t system = device_of(d->disk, "/");
+    slice root = slice_str(d->root);
+    return system != 0 && device_of(d->disk, d->root) == system &&
+           (slice_starts(root, SLICE_LIT("/mnt/")) || slice_starts(root, SLICE_LIT("/media/")) ||
+            device_of(d->disk, d->witness) != system);
+}
+
 /* Returns true if the marker file may be created in the root. Before a server's first put, a missing marker
- * cannot reveal a missing mount, so fstab is checked instead. `midge tier init` has no witness directory, and
- * accepts any root. */
+ * cannot reveal a missing mount, so fstab and the file systems are checked instead. `midge tier init` has no
+ * witness directory, and accepts any root. */
 static bool may_mark(const struct directory *d, struct bucket_error *e)
 {
     char point[DISK_PATH_MAX];
-    return d->witness[0] == '\0' || !mounts_find_missing(d->disk, d->root, point) ||
-           bucket_fail(e, "%s is in fstab, but is not mounted; `midge tier init` accepts the tier as it is",
-                       point);
+    if (d->witness[0] == '\0')
+        return true;
+    if (mounts_find_missing(d->disk, d->root, point))
+        return bucket_fail(
+            e, "%s is in fstab, but is not mounted; `midge tier init` accepts the tier as it is", point);
+    return !looks_unmounted(d) ||
+           bucket_fail(e,
+                       "%s is on the root file system; mount its volume, or accept it with `midge tier init`",
+                       d->root);
 }
 
 /* Checks that the root is mounted, marks it, and creates the directories above the key. Writes the object's

@@ -185,8 +185,12 @@ static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uin
     bool changes = manifest_cut(m, filter, below);
     /* Even without a change of the manifest, this purge may remove the messages that replace those of an
      * earlier purge. */
-    if (changes || tier_may_be_torn(t))
+    if (changes || tier_may_be_torn(t)) {
         t->purged_after = local_state(t).last;
+        if (filter.len > 0 || !t->leading.expects_purge)
+            t->leading.replaced_after = t->purged_after;
+    }
+    t->leading.expects_purge &= filter.len > 0;
     if (changes) {
         struct byte_buf record = cut_record(t, filter, below);
         c->count += before - m->remote_msgs;
@@ -315,6 +319,7 @@ enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, 
         return rc;
     *below = bound;
     *keep = 0;
+    t->leading.expects_purge |= f.count == 0;
     struct tier_segment *s = bound <= t->manifest.evicted ? manifest_find(&t->manifest, bound) : NULL;
     return s != NULL && needs_index(s, f, bound) ? tier_want_index(t, s) : STORE_OK;
 }
@@ -359,7 +364,9 @@ static uint64_t op_trusted_first(struct store *s)
     struct tier *t = tier_of(s);
     struct store_state st;
     tier_state(s, &st);
-    return !tier_may_read(t, 0) ? 1 : t->manifest.remote_msgs > 0 ? st.first : store_trusted_first(t->local);
+    if (!tier_may_read(t, 0) || tier_passes_gap(t, (struct store_range){1, st.first}))
+        return 1;
+    return t->manifest.remote_msgs > 0 ? st.first : store_trusted_first(t->local);
 }
 
 /* ---- what only concerns the local store ---- */

@@ -5,6 +5,9 @@
  * back. It is deleted a second time after BUCKET_LATE_NS, in case a put that was reported as failed has
  * completed since. Only then is it forgotten.
  *
+ * The grace period is counted in *running time*, so that no wall clock shortens it. Each checkpoint records
+ * that time with the objects that it releases, and a start or another replica continues from there.
+ *
  * An erase, a reclaim and a full bucket skip the grace period, but nothing skips the time in which the
  * original of a clone can object (claim.h). */
 #include "tier/tier_private.h"
@@ -13,6 +16,8 @@
 /* The interval between checks of the garbage. The bucket may fill, or a reload may shorten the grace
  * period. */
 #define COLLECT_INTERVAL_NS (3 * NS_PER_SECOND)
+
+#define CLOCK_SAVE_MIN_NS (600 * NS_PER_SECOND)
 
 enum { BATCH = 64, DELETIONS = 2 };
 
@@ -60,9 +65,54 @@ static void deletion_done(struct tier_job *job)
     free(d);
 }
 
-/* Returns true if the object is to be deleted now. If not even a checkpoint fits into the bucket, segments
- * without live messages are deleted without waiting for a checkpoint that omits them. */
-static bool is_due_for_deletion(const struct tier *t, const struct tier_garbage *g, bool is_full)
+/* Returns the running time of the last release, or 0. TIER_CLOSE releases objects with the time 1. */
+static int64_t last_release(const struct manifest *m)
+{
+    int64_t last = 0;
+    for (const struct tier_garbage *g = m->garbage; g < m->garbage + m->garbage_count; g++)
+        last = g->released > 1 && g->released > last ? g->released : last;
+    return last;
+}
+
+void tier_set_clock(struct tier *t)
+{
+    int64_t last = last_release(&t->manifest), wall = env_wall_ns(t->service->env);
+    t->clock = last > 0 ? last : wall > 2 ? wall : 2;
+    t->clock_at = env_mono_ns(t->service->env);
+}
+
+bool tier_clock_needs_checkpoint(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    int64_t interval = (int64_t)max_u64((uint64_t)atomic_load(&t->service->grace) / 4, CLOCK_SAVE_MIN_NS);
+    bool waits = false;
+    if (t->view.now - t->clock_at < interval || t->view.now - t->leading.checkpoint_at < interval)
+        return false;
+    for (const struct tier_garbage *g = m->garbage; !waits && g < m->garbage + m->garbage_count; g++)
+        waits = !g->object.is_checkpoint && g->deletions == 0 && g->object.version > m->borrowed;
+    return waits;
+}
+
+static bool is_erased_segment(const struct tier_garbage *g)
+{
+    return g->urgent && !g->object.is_checkpoint && g->since != 0 && g->released != 0;
+}
+
+/* Returns whether a checkpoint may list a segment that must go at once. It then shows the subject of an
+ * erased message, or is not encrypted. */
+static bool lists_erased_segment(const struct manifest *m, const struct tier_garbage *checkpoint)
+{
+    for (const struct tier_garbage *g = m->garbage; g < m->garbage + m->garbage_count; g++) {
+        if (is_erased_segment(g) && g->object.version < checkpoint->object.version &&
+            checkpoint->released <= g->released)
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if the object is to be deleted now. Only a reclaim deletes a segment that the stored
+ * checkpoint lists, and only if not even a new checkpoint fits into the bucket. */
+static bool is_due_for_deletion(const struct tier *t, const struct tier_garbage *g, bool is_full, bool erases)
 {
     if (g->deletions > 0)
         return g->deletions < DELETIONS && t->view.now / SECOND_DELETION_ROUND_NS >
@@ -70,10 +120,12 @@ static bool is_due_for_deletion(const struct tier *t, const struct tier_garbage 
     if (g->object.version <= t->manifest.borrowed)
         return false;
     if (g->released == 0)
-        return is_full && t->leading.checkpoint_is_stuck && !g->object.is_checkpoint && !g->replaced;
+        return is_full && t->leading.checkpoint_is_stuck && tier_reclaims(t, g) && !g->object.is_checkpoint &&
+               !g->replaced;
     int64_t grace = atomic_load(&t->service->grace);
     return g->urgent || is_full || grace == 0 || tier_reclaims(t, g) ||
-           (t->view.trusts_wall && wrap_sub(t->view.wall, g->released) >= grace);
+           wrap_sub(tier_clock(t), g->released) >= grace ||
+           (erases && g->object.is_checkpoint && lists_erased_segment(&t->manifest, g));
 }
 
 /* Checkpoints are deleted first, so that no recovery uses one whose segments are being deleted. */
@@ -81,11 +133,13 @@ static void start_deletion(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     struct deletion batch = {.job = {.work = delete_objects, .done = deletion_done}};
-    bool is_full = service_is_full(t->service);
+    bool is_full = service_is_full(t->service), erases = false;
+    for (size_t i = 0; !erases && i < m->garbage_count; i++)
+        erases = is_erased_segment(&m->garbage[i]);
     for (size_t n = 0; n < 2 * m->garbage_count && batch.count < BATCH; n++) {
         size_t i = n < m->garbage_count ? n : n - m->garbage_count;
         if (m->garbage[i].object.is_checkpoint == (i == n) &&
-            is_due_for_deletion(t, &m->garbage[i], is_full)) {
+            is_due_for_deletion(t, &m->garbage[i], is_full, erases)) {
             batch.items[batch.count].object = m->garbage[i].object;
             batch.items[batch.count++].position = i;
         }

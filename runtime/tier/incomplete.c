@@ -1,8 +1,16 @@
 /* The local store of a stream without replicas may lack messages that the bucket has: after damage, after a
- * power cut with sync_interval, or when a crash has interrupted a removal. The stream then evicts up to the
- * newest incomplete segment, so that the bucket serves them. Like any eviction, that first needs an
- * inspection of the objects, and reads of those segments wait for it. */
+ * power cut with sync_interval, or when a crash has interrupted a removal. New replicas inherit those gaps.
+ * The stream then evicts up to the newest incomplete segment, so that the bucket serves them. Like any
+ * eviction, that first needs the objects, and readers wait at the gaps meanwhile.
+ *
+ * A replica's disk can also be ahead of its manifest for a moment, so a replica repeats the comparison. */
+#include "store/loss.h"
 #include "tier/tier_private.h"
+
+static bool has_fewer_locally(struct tier *t, const struct tier_segment *s)
+{
+    return tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL) < s->msgs;
+}
 
 /* Compares the segments up to t->uncompared with the local store. Leaves t->uncompared at the newest stale
  * segment, whose count cannot be compared yet. */
@@ -13,11 +21,10 @@ static void find_incomplete(struct tier *t)
     t->uncompared = 0;
     for (size_t i = m->count; i-- > 0 && m->segments[i]->last > max_u64(m->evicted, t->incomplete);) {
         const struct tier_segment *s = m->segments[i];
-        if (s->first > through)
+        bool is_beyond = s->last > local_state(t).last;
+        if (s->first > through || (is_beyond && t->view.replicated)) /* A catch-up brings its messages. */
             continue;
-        if (s->last > local_state(t).last ||
-            (s->last <= m->confirmed && !s->stale &&
-             tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL) < s->msgs))
+        if (is_beyond || (s->last <= m->confirmed && !s->stale && has_fewer_locally(t, s)))
             t->incomplete = s->last;
         else if (s->stale)
             t->uncompared = max_u64(t->uncompared, s->last);
@@ -27,8 +34,9 @@ static void find_incomplete(struct tier *t)
 enum store_rc tier_compare_disk(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
-    t->uncompared = t->view.replicated ? 0 : UINT64_MAX;
-    t->incomplete = 0;
+    t->uncompared = UINT64_MAX;
+    t->incomplete = t->lost_bytes = 0;
+    t->covered_loss = (struct store_range){0};
     find_incomplete(t);
     if (t->incomplete <= m->confirmed)
         return STORE_OK;
@@ -39,6 +47,14 @@ enum store_rc tier_compare_disk(struct tier *t)
     enum store_rc rc = record.failed ? STORE_NO_MEMORY : tier_apply(t, buf_view(&record));
     buf_free(&record);
     return rc == STORE_OK ? tier_save_now(t) : rc;
+}
+
+void tier_compare_copy(struct tier *t)
+{
+    t->uncompared = UINT64_MAX;
+    find_incomplete(t);
+    if (t->incomplete + t->uncompared > 0)
+        t->options.wake(t->options.hooks.ctx);
 }
 
 size_t tier_end_of_incomplete(const struct tier *t)
@@ -57,16 +73,120 @@ static const struct tier_segment *next_to_evict(const struct tier *t)
     return i < m->count && m->segments[i]->first <= t->incomplete ? m->segments[i] : NULL;
 }
 
+/* Returns the part of a range that the local store has lost to damage, as far as its record of losses tells.
+ * The store counts a damaged message until it has read its blocks again. */
+static struct store_range lost_within(const struct tier *t, struct store_range r)
+{
+    const struct store_range lost = store_loss_of(t->local).span;
+    r = (struct store_range){max_u64(r.first, lost.first), min_u64(r.last, lost.last)};
+    return lost.first != 0 && r.first <= r.last && !t->view.replicated ? r : (struct store_range){0};
+}
+
+void tier_notice_damage(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    size_t ranges = 0;
+    uint64_t bytes = 0;
+    if (t->view.replicated || store_lost_data(t->local, NULL, 0, &ranges, &bytes) != STORE_OK ||
+        bytes + ranges == t->lost_bytes)
+        return;
+    t->lost_bytes = bytes + ranges;
+    const struct store_range lost = lost_within(t, (struct store_range){m->evicted + 1, m->confirmed});
+    const struct tier_segment *s = NULL;
+    for (size_t i = manifest_position(m, lost.first); i < m->count && m->segments[i]->first <= lost.last; i++)
+        s = m->segments[i];
+    if (s == NULL || s->last <= t->incomplete)
+        return;
+    t->incomplete = s->last;
+    t->options.wake(t->options.hooks.ctx);
+}
+
+bool tier_disk_may_lack(struct tier *t, const struct tier_segment *s)
+{
+    return s->first > t->manifest.split && s->first <= max_u64(t->incomplete, t->uncompared) &&
+           (has_fewer_locally(t, s) || lost_within(t, (struct store_range){s->first, s->last}).first != 0);
+}
+
+const struct tier_segment *tier_awaited_segment(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    uint64_t last = max_u64(t->incomplete, t->uncompared);
+    for (size_t i = manifest_position(m, m->split + 1); i < m->count && m->segments[i]->first <= last; i++) {
+        if (tier_awaits_object(t, m->segments[i]))
+            return m->segments[i];
+    }
+    return NULL;
+}
+
+/* A follower's result must not change how it applies the log. */
 bool tier_awaits_eviction(struct tier *t, uint64_t from)
 {
-    const struct tier_segment *s = from <= t->incomplete ? next_to_evict(t) : NULL;
-    return s != NULL && (!t->view.replicated || t->view.leads) && !tier_can_repair(t, s);
+    return from <= t->incomplete && next_to_evict(t) != NULL && (!t->view.replicated || t->view.leads);
 }
 
 bool tier_eviction_fails(struct tier *t)
 {
-    return tier_awaits_eviction(t, 0) && (t->troubles[TIER_INSPECTING].backoff.failures > 1 ||
-                                          t->troubles[TIER_SAVING].backoff.failures > 1);
+    return tier_awaits_eviction(t, 0) &&
+           (t->troubles[TIER_INSPECTING].backoff.failures > 1 ||
+            t->troubles[TIER_SAVING].backoff.failures > 1 || (next_to_evict(t)->lost && t->leading.refused) ||
+            tier_awaited_segment(t) != NULL);
+}
+
+struct gap_search {
+    const struct tier_segment *segment;
+    uint64_t found; /* The first sequence in a gap that the segment may have, or 0. */
+};
+
+static bool find_live_in_gap(void *ctx, uint64_t first, uint64_t last)
+{
+    struct gap_search *g = ctx;
+    const struct tier_segment *s = g->segment;
+    enum { LOOKED_AT = 4096 };
+    first = max_u64(first, s->oldest);
+    for (uint64_t seq = first; g->found == 0 && seq <= last; seq++) {
+        if (seq - first == LOOKED_AT ||
+            (s->index != NULL ? segment_entry(s, seq) != NULL : segment_may_have(s, seq)))
+            g->found = seq;
+    }
+    return g->found == 0;
+}
+
+/* Returns a sequence of the range that the segment may have and the disk lacks, or 0. */
+static uint64_t find_gap(struct tier *t, const struct tier_segment *s, struct store_range r)
+{
+    struct gap_search g = {s, 0};
+    r = (struct store_range){max_u64(r.first, s->first), min_u64(r.last, s->last)};
+    (void)tier_local_gaps(t, r, find_live_in_gap, &g);
+    return s->msgs == 0 ? 0 : g.found != 0 ? g.found : lost_within(t, r).first;
+}
+
+const char *tier_explain_wait(struct tier *t, const struct tier_segment *s)
+{
+    bucket_fail(
+        &t->wait_text,
+        "waits for the lost object of the sequences %llu to %llu, because its disk may lack some of them; "
+        "put that back, or give those up with `midge tier skip %.*s %llu`",
+        (unsigned long long)s->first, (unsigned long long)s->last, LOG_SLICE(t->options.stream),
+        (unsigned long long)max_u64(s->first, find_gap(t, s, (struct store_range){s->first, s->last})));
+    return t->wait_text.text;
+}
+
+bool tier_passes_gap(struct tier *t, struct store_range r)
+{
+    const struct manifest *m = &t->manifest;
+    tier_notice_damage(t);
+    r = (struct store_range){max_u64(r.first, m->split + 1),
+                             min_u64(r.last, max_u64(t->incomplete, t->uncompared))};
+    if (r.first > r.last)
+        return false;
+    for (size_t i = manifest_position(m, r.first); i < m->count && m->segments[i]->first <= r.last; i++) {
+        const struct tier_segment *s = m->segments[i];
+        if (find_gap(t, s, r) != 0 && tier_disk_may_lack(t, s)) {
+            t->stalled = tier_eviction_fails(t) || s->lost || t->troubles[TIER_READING].backoff.failures > 1;
+            return true;
+        }
+    }
+    return false;
 }
 
 uint64_t tier_count_missing_locally(struct tier *t, uint64_t *bytes)
@@ -82,15 +202,50 @@ uint64_t tier_count_missing_locally(struct tier *t, uint64_t *bytes)
     return lacking;
 }
 
+/* Returns whether the segments have the messages of the local store's lost files. Their ends must lie in
+ * segments that have more than the disk, because a loss from before the upload is in neither. */
+static bool segments_cover(struct tier *t, struct store_range lost)
+{
+    const struct manifest *m = &t->manifest;
+    const struct tier_segment *first = manifest_find(m, lost.first), *last = manifest_find(m, lost.last);
+    return first != NULL && last != NULL && first->first > m->evicted && last->last <= t->incomplete &&
+           has_fewer_locally(t, first) && has_fewer_locally(t, last);
+}
+
+/* Makes the local store forget a loss once the tier serves those messages. */
+static void settle_loss(struct tier *t)
+{
+    const struct store_range lost = store_loss_of(t->local).span, covered = t->covered_loss;
+    if (lost.first == 0 || t->view.replicated)
+        return;
+    if (t->manifest.split < lost.last && segments_cover(t, lost))
+        t->covered_loss = lost;
+    if (tier_awaited_segment(t) != NULL)
+        t->covered_loss = (struct store_range){0};
+    else if (covered.first <= lost.first && lost.last <= min_u64(covered.last, t->manifest.split) &&
+             store_forget_loss(t->local))
+        tier_log(t, 2, "serves the lost sequences %llu to %llu from its tier", (unsigned long long)lost.first,
+                 (unsigned long long)lost.last);
+}
+
 void tier_compare_turn(struct tier *t)
 {
-    if (t->incomplete > 0 && next_to_evict(t) == NULL) {
+    const uint64_t incomplete = t->incomplete, uncompared = t->uncompared;
+    tier_notice_damage(t);
+    if (t->incomplete > 0)
+        settle_loss(t);
+    if (t->incomplete > 0 && t->view.replicated && tier_is_time(t, t->leading.compare_at)) {
+        t->leading.compare_at = t->view.now + NS_PER_SECOND;
+        tier_turn_in(t, NS_PER_SECOND);
+        t->uncompared = max_u64(t->uncompared, t->incomplete);
         t->incomplete = 0;
-        t->options.hooks.ready(t->options.hooks.ctx);
-    }
-    if (t->uncompared <= t->manifest.evicted || t->view.replicated)
-        return;
-    const struct tier_segment *s = manifest_find(&t->manifest, t->uncompared);
-    if (s == NULL || !s->stale)
         find_incomplete(t);
+    }
+    if (t->incomplete > 0 && next_to_evict(t) == NULL)
+        t->incomplete = 0;
+    const struct tier_segment *s = manifest_find(&t->manifest, t->uncompared);
+    if (t->uncompared > 0 && (s == NULL || !s->stale || s->last <= t->manifest.evicted))
+        find_incomplete(t);
+    if (t->incomplete < incomplete || t->uncompared < uncompared)
+        t->options.hooks.ready(t->options.hooks.ctx);
 }

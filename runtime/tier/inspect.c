@@ -31,18 +31,16 @@ static bool find_objects(struct tier_job *job)
 
 static void record_inspection(struct tier *t, struct tier_segment *s, bool found)
 {
-    bool is_news = !found && !s->lost;
+    bool is_news = s->lost == found;
     s->inspected_at = t->view.now;
     s->lost = !found;
     t->changes += is_news;
-    if (!is_news || !tier_can_repair(t, s))
-        return;
-    tier_log(t, 2, "has the sequences %llu to %llu only on its disks, because its tier has lost their object",
-             (unsigned long long)s->first, (unsigned long long)s->last);
-    uint64_t local = tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL);
-    if (s->first <= t->incomplete && local < s->msgs)
-        tier_log(t, 3, "loses up to %llu of those messages, because its disk lacks them too",
-                 (unsigned long long)(s->msgs - local));
+    if (is_news && tier_awaits_object(t, s))
+        tier_log(t, 3, "%s", tier_explain_wait(t, s));
+    else if (is_news && tier_can_repair(t, s))
+        tier_log(t, 2,
+                 "has the sequences %llu to %llu only on its disks, because its tier has lost their object",
+                 (unsigned long long)s->first, (unsigned long long)s->last);
 }
 
 static void inspection_done(struct tier_job *job)
@@ -57,14 +55,19 @@ static void inspection_done(struct tier_job *job)
     }
     if (t->view.leads)
         tier_record_outcome(t, TIER_INSPECTING, job->ok ? NULL : job->error.text);
-    if (t->view.leads && t->incomplete > 0)
+    if (t->view.leads && t->incomplete + t->uncompared > 0)
         t->options.hooks.ready(t->options.hooks.ctx);
     free(x);
 }
 
+bool tier_awaits_object(struct tier *t, const struct tier_segment *s)
+{
+    return s->lost && (t->settings.skip < s->first || t->settings.skip > s->last) && tier_disk_may_lack(t, s);
+}
+
 bool tier_can_repair(struct tier *t, const struct tier_segment *s)
 {
-    return s->lost && s->first > t->manifest.evicted &&
+    return s->lost && s->first > t->manifest.evicted && !tier_awaits_object(t, s) &&
            tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL) > 0;
 }
 

@@ -4,6 +4,7 @@
 
 #define CHECKPOINT_PAUSE_MAX (10 * NS_PER_SECOND)
 #define INSPECTION_VALID     (10 * NS_PER_SECOND)
+#define CLOCK_TOLERANCE      (60 * NS_PER_SECOND)
 #define AGE_MAX              (INT64_MAX / 4)
 
 enum {
@@ -72,12 +73,12 @@ static void confirm_newest_segment(struct tier *t)
     tier_propose(t, &record);
 }
 
-/* Returns true if the segment has no message left. That includes a lost segment whose messages have left the
- * local store: without its object, a stale segment could never be recounted. */
+/* Returns true if the segment has no message left. That includes a lost segment whose messages were removed
+ * from the local store or skipped: without its object, a stale segment could never be recounted. */
 static bool is_empty(struct tier *t, const struct tier_segment *s)
 {
-    return s->msgs == 0 || (s->lost && s->first > t->manifest.evicted &&
-                            (s->stale || s->first > t->incomplete) && !tier_can_repair(t, s));
+    return s->msgs == 0 ||
+           (s->lost && s->first > t->manifest.evicted && !tier_awaits_object(t, s) && !tier_can_repair(t, s));
 }
 
 /* Drops the empty segments from a position on. */
@@ -116,6 +117,13 @@ void tier_watch_disk(struct tier *t)
         t->options.wake(t->options.hooks.ctx);
 }
 
+/* A segment from the future counts as old, because the clock has been set back by an unknown time. */
+static bool has_local_age(struct tier *t, const struct tier_segment *s)
+{
+    return wrap_sub(s->newest_ts, t->view.wall) > CLOCK_TOLERANCE ||
+           tier_is_time(t, t->view.now + t->settings.local_age - age_of(t, s->newest_ts));
+}
+
 /* Returns the position after the last segment that should leave the disks. A stale one whose index cannot be
  * read counts too, so that it is inspected. */
 static size_t end_of_segments_to_evict(struct tier *t)
@@ -126,10 +134,8 @@ static size_t end_of_segments_to_evict(struct tier *t)
     size_t first = manifest_position(m, m->split + 1), i = first;
     for (; i < m->count && m->segments[i]->last <= m->confirmed; i++) {
         const struct tier_segment *s = m->segments[i];
-        bool goes =
-            s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
-            (c->local_age > 0 && tier_is_time(t, t->view.now + c->local_age - age_of(t, s->newest_ts))) ||
-            (i == first && must_free_disk(t));
+        bool goes = s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
+                    (c->local_age > 0 && has_local_age(t, s)) || (i == first && must_free_disk(t));
         if (!goes && !(s->stale && t->troubles[TIER_READING].backoff.failures > 0))
             break;
         bytes -= min_u64(bytes, s->bytes);
@@ -146,11 +152,13 @@ static void evict(struct tier *t, size_t end)
     uint64_t through = 0;
     for (; i < end; i++) {
         const struct tier_segment *s = m->segments[i];
-        if (s->stale && s->first <= t->incomplete && is_empty(t, s)) {
+        if (s->lost && s->first <= t->incomplete && is_empty(t, s)) {
             drop_empty_segments(t, i);
             return;
         }
-        if ((s->stale && s->first > t->incomplete) || tier_can_repair(t, s))
+        if (s->lost) /* The object may come back. */
+            tier_turn_in(t, INSPECTION_VALID);
+        if ((s->stale && s->first > t->incomplete) || s->lost)
             break;
         through = s->last;
     }
@@ -366,6 +374,8 @@ static bool is_torn(struct tier *t)
     const struct manifest *m = &t->manifest;
     if (!t->leading.knows_purges && manifest_may_have_purges(m) && !upload_is_up_to_date(t))
         t->purged_after = local_state(t).last;
+    if (!t->leading.knows_purges)
+        t->leading.replaced_after = t->purged_after;
     t->leading.knows_purges = true;
     return tier_may_be_torn(t) &&
            tier_local_gaps(t, (struct store_range){m->uploaded + 1, t->purged_after}, NULL, NULL) > 0;
@@ -379,14 +389,14 @@ void tier_before_purge(struct tier *t)
         l->frozen = frozen_new(&t->manifest);
 }
 
-/* Only a checkpoint frees the space that uploads may be waiting for, or cancels a deletion by a clone of the
- * stream. */
+/* Returns whether a torn manifest may go into a checkpoint, because only that frees the space for which
+ * uploads wait. The removal of what newer messages replace needs the operator's reclaim for that. */
 static bool checkpoint_cannot_wait(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
-    return !m->modern || !t->settings.on || t->leading.revives || manifest_size(m) >= MANIFEST_SIZE_MAX ||
-           service_is_full(t->service) ||
-           (t->settings.reclaim != 0 && t->troubles[TIER_UPLOADING].backoff.failures > 0);
+    bool lacks_room = manifest_size(m) >= MANIFEST_SIZE_MAX || service_is_full(t->service);
+    return !m->modern || !t->settings.on ||
+           (lacks_room && (t->leading.replaced_after <= m->uploaded || t->settings.reclaim != 0));
 }
 
 /* Starts a checkpoint, or the upload that has to precede it. */
@@ -396,12 +406,12 @@ static void start_checkpoint_or_upload(struct tier *t, bool needed)
     bool is_live = !is_torn(t) || checkpoint_cannot_wait(t);
     if (is_live || (l->frozen != NULL && l->frozen->of < t->manifest.checkpoint_of))
         frozen_drop(&l->frozen);
-    if (is_live || (l->frozen != NULL && l->frozen->is_news)) {
+    if (is_live || (l->frozen != NULL && (l->frozen->is_news || l->revives))) {
         upload_start_checkpoint(t, needed);
         return;
     }
     /* With a waiting_seq of 0, the messages to upload are not committed or not loaded yet. */
-    if (l->waiting_seq != 0)
+    if (l->waiting_seq != 0 && manifest_size(&t->manifest) < MANIFEST_SIZE_MAX)
         start_upload(t);
     tier_turn_in(t, NS_PER_SECOND);
 }
@@ -411,10 +421,10 @@ static void consider_checkpoint(struct tier *t, bool upload_is_due)
 {
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
-    bool needed =
-        m->pending.version != 0 || (m->garbage_count > 0 && m->garbage[m->garbage_count - 1].released == 0) ||
-        (t->settings.on &&
-         (m->checkpoint.version == 0 || m->checkpoint_of < m->reshaped || !m->modern || l->revives));
+    bool needed = tier_clock_needs_checkpoint(t) || m->pending.version != 0 ||
+                  (m->garbage_count > 0 && m->garbage[m->garbage_count - 1].released == 0) ||
+                  (t->settings.on && (m->checkpoint.version == 0 || m->checkpoint_of < m->reshaped ||
+                                      !m->modern || l->revives));
     if ((!t->settings.on && !needed) || (has_to_flush(t) && t->view.now - l->checkpoint_at < NS_PER_SECOND))
         return;
     bool is_busy = upload_is_due || (l->frozen != NULL && l->frozen->of == m->checkpoint_of);

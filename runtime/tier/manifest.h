@@ -117,7 +117,7 @@ struct tier_garbage {
     struct tier_object object;
     uint64_t since;           /* Checkpoints of versions below this one may name the object. */
     struct store_range range; /* For a segment: a range that includes all its sequences. */
-    int64_t released;         /* The wall time of the first checkpoint without the object, or 0. */
+    int64_t released;         /* The running time at the first checkpoint without the object, or 0. */
     bool urgent;              /* The object gets no grace period. */
     bool replaced;            /* its messages live on in another segment */
     /* How often the leader has deleted the object, and when it last did so. These two fields are not

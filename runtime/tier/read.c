@@ -4,6 +4,7 @@
 
 bool tier_may_read(struct tier *t, uint64_t from)
 {
+    tier_notice_damage(t);
     bool awaits = tier_awaits_eviction(t, from);
     t->stalled = (tier_is_recovering(t) && t->troubles[TIER_READING].backoff.failures > 0) ||
                  (awaits && tier_eviction_fails(t));
@@ -159,7 +160,7 @@ enum store_rc tier_find_last(struct tier *t, struct store_filter f, struct store
 static enum store_rc next_remote(struct tier *t, struct store_filter f, uint64_t from, struct tier_hit *hit,
                                  struct store_msg *m)
 {
-    if (!tier_may_read(t, from))
+    if (!tier_may_read(t, UINT64_MAX))
         return STORE_AGAIN;
     if (from > t->manifest.split)
         return STORE_EOF;
@@ -187,16 +188,22 @@ static enum store_rc find_one(struct tier *t, uint64_t seq, struct tier_hit *hit
 
 /* ---- the store's reads ---- */
 
+/* Returns the result of a read of the local store that has looked at the sequences in the range. */
+static enum store_rc unless_gap(struct tier *t, enum store_rc rc, uint64_t first, uint64_t last)
+{
+    return rc != STORE_AGAIN && tier_passes_gap(t, (struct store_range){first, last}) ? STORE_AGAIN : rc;
+}
+
 enum store_rc tier_load_msg(struct store *s, uint64_t seq, struct store_msg *m)
 {
     struct tier *t = tier_of(s);
     struct tier_hit hit;
-    if (!tier_may_read(t, seq))
+    if (!tier_may_read(t, seq == 0 ? 0 : UINT64_MAX))
         return STORE_AGAIN;
     if (seq == 0 && t->manifest.remote_msgs > 0)
         return tier_next(s, STORE_ALL, 1, m, NULL);
     if (seq == 0 || seq > t->manifest.split)
-        return store_load(t->local, seq, m);
+        return unless_gap(t, store_load(t->local, seq, m), seq, seq);
     enum store_rc rc = find_one(t, seq, &hit);
     return rc == STORE_OK ? tier_want_message(t, hit.segment, hit.entry, NULL, m) : rc;
 }
@@ -205,10 +212,10 @@ enum store_rc tier_subject_at(struct store *s, uint64_t seq, slice *subject)
 {
     struct tier *t = tier_of(s);
     struct tier_hit hit;
-    if (!tier_may_read(t, seq))
+    if (!tier_may_read(t, seq == 0 ? 0 : UINT64_MAX))
         return STORE_AGAIN;
     if (seq == 0 || seq > t->manifest.split)
-        return store_subject_at(t->local, seq, subject);
+        return unless_gap(t, store_subject_at(t->local, seq, subject), seq, seq);
     enum store_rc rc = find_one(t, seq, &hit);
     if (rc == STORE_OK)
         *subject = hit.segment->index->subjects[hit.entry->subject].text;
@@ -220,8 +227,7 @@ enum store_rc tier_load_last(struct store *s, slice filter, struct store_msg *m)
     struct tier *t = tier_of(s);
     const struct store_filter f = {.subjects = &filter, .count = 1};
     enum store_rc rc = tier_may_read(t, UINT64_MAX) ? store_load_last(t->local, filter, m) : STORE_AGAIN;
-    if (rc != STORE_AGAIN && !tier_may_read(t, rc == STORE_OK ? m->seq : 0))
-        return STORE_AGAIN;
+    rc = unless_gap(t, rc, rc == STORE_OK ? m->seq : 0, UINT64_MAX);
     if ((rc != STORE_NOT_FOUND && rc != STORE_EOF) || t->manifest.remote_msgs == 0)
         return rc;
     if (tier_plain_filter(f).count == 0)
@@ -236,7 +242,14 @@ enum store_rc tier_next(struct store *s, struct store_filter f, uint64_t from, s
     struct tier *t = tier_of(s);
     struct tier_hit hit;
     enum store_rc rc = next_remote(t, f, from, &hit, m);
-    return rc == STORE_EOF ? store_next(t->local, f, max_u64(from, t->manifest.split + 1), m, skip) : rc;
+    if (rc != STORE_EOF)
+        return rc;
+    uint64_t passed = 0;
+    rc = store_next(t->local, f, max_u64(from, t->manifest.split + 1), m, &passed);
+    rc = unless_gap(t, rc, from, rc == STORE_OK ? m->seq : UINT64_MAX);
+    if (skip != NULL && rc == STORE_EOF)
+        *skip = passed;
+    return rc;
 }
 
 enum store_rc tier_prev(struct store *s, struct store_filter f, uint64_t from, struct store_msg *m,
@@ -245,14 +258,25 @@ enum store_rc tier_prev(struct store *s, struct store_filter f, uint64_t from, s
     struct tier *t = tier_of(s);
     struct store_state st;
     enum store_rc rc = tier_may_read(t, UINT64_MAX) ? store_prev(t->local, f, from, m, skip) : STORE_AGAIN;
-    if (rc != STORE_AGAIN && !tier_may_read(t, rc == STORE_OK ? m->seq : 0))
-        return STORE_AGAIN;
+    rc = unless_gap(t, rc, rc == STORE_OK ? m->seq : 0, from);
     if (rc != STORE_EOF)
         return rc;
     tier_state(s, &st);
     if (skip != NULL)
         *skip = st.first;
     return previous_remote(t, f, from, m);
+}
+
+/* Near a gap the batch has one message at most. */
+static enum store_rc batch_local(struct tier *t, struct store_filter f, uint64_t from, struct store_msg *out,
+                                 size_t max, size_t *count, uint64_t *next)
+{
+    enum store_rc rc = store_batch(t->local, f, max_u64(from, t->manifest.split + 1), out, max, count, next);
+    if (!tier_passes_gap(t, (struct store_range){from, rc == STORE_EOF ? UINT64_MAX : *next}))
+        return rc;
+    *count = *count > 0 && !tier_passes_gap(t, (struct store_range){from, out->seq});
+    *next = *count > 0 ? out->seq + 1 : from;
+    return *count > 0 ? STORE_OK : STORE_AGAIN;
 }
 
 enum store_rc tier_batch(struct store *s, struct store_filter f, uint64_t from, struct store_msg *out,
@@ -263,7 +287,7 @@ enum store_rc tier_batch(struct store *s, struct store_filter f, uint64_t from, 
     assert(max > 0);
     enum store_rc rc = next_remote(t, f, from, &hit, out);
     if (rc == STORE_EOF)
-        return store_batch(t->local, f, max_u64(from, t->manifest.split + 1), out, max, count, next);
+        return batch_local(t, f, from, out, max, count, next);
     *count = 0;
     *next = from;
     if (rc != STORE_OK)

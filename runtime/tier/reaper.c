@@ -10,7 +10,8 @@
  *     ID+TIME_  Its checkpoint has been missing since that time, so the deletion is not marked yet.
  *     ID+TIME~  The deletion has been marked since that time, and the original of a clone may still object.
  *     ID+TIME   Objects with erased messages are gone, and the others wait for the grace period from that
- *               time. Then the claim is proved again.
+ *               time. Then the claim is proved again. A suffix =NS counts the part of that period for which
+ *               the server has run, because the wall clock may jump.
  *     ID-TIME   Its objects are deleted. A second pass at that time catches uploads that completed late. */
 #include "store/files.h"
 #include "tier/tier_private.h"
@@ -410,6 +411,14 @@ static int64_t rename_to_stage(const struct reaping *r, char stage, int64_t time
                : RETRY_LONG;
 }
 
+/* Renames the note to the stage of the grace period, of which the server has run for `counted`. */
+static int64_t begin_grace(const struct reaping *r, int64_t since, int64_t counted)
+{
+    char suffix[24];
+    snprintf(suffix, sizeof suffix, "=%" PRId64, counted);
+    return rename_to_stage(r, '+', since, suffix);
+}
+
 static bool is_unmarked(const struct reaping *r)
 {
     return r->stage == '\0' || strchr(r->name, '_') != NULL;
@@ -433,7 +442,7 @@ static int64_t take_next_deletion_step(struct reaping *r, int64_t grace)
         return -1;
     if ((is_new || awaits_objections(r)) && grace > 0 && !r->has[TAG_INTAKE])
         return each_marker(r, mark_as_sure) && remove_keys(r, true)
-                   ? rename_to_stage(r, '+', is_new ? r->wall : r->time, "")
+                   ? begin_grace(r, is_new ? r->wall : r->time, is_new ? 0 : CLAIM_OBJECTION_NS)
                    : -1;
     /* Without a grace period, the markers still tell the commands why the checkpoint is gone. */
     if ((is_new && !r->has[TAG_INTAKE] && !each_marker(r, mark_as_sure)) || !delete_all(r))
@@ -472,7 +481,27 @@ static int64_t execute_note(struct reaping *r, int64_t grace)
                                                 : RETRY_LONG;
 }
 
-static int64_t run_note(struct tier_service *s, const char *dir, const char *name)
+static int64_t counting_interval(int64_t grace)
+{
+    return (int64_t)min_u64((uint64_t)grace / 16, BUCKET_LATE_NS);
+}
+
+/* Adds `elapsed` to the running time of a note in its grace period. Returns how long to wait, or -1 if that
+ * time is complete. */
+static int64_t count_running_time(const struct reaping *r, int64_t grace, int64_t elapsed)
+{
+    const char *suffix = strchr(r->name, '=');
+    int64_t counted = suffix != NULL ? strtoll(suffix + 1, NULL, 10) : 0;
+    counted = counted < 0 ? 0 : counted;
+    if (counted >= grace)
+        return -1;
+    return elapsed > 0
+               ? begin_grace(r, r->time,
+                             counted + (int64_t)min_u64((uint64_t)elapsed, (uint64_t)(grace - counted)))
+               : counting_interval(grace);
+}
+
+static int64_t run_note(struct tier_service *s, const char *dir, const char *name, int64_t elapsed)
 {
     struct reaping r = {.service = s, .notes = dir, .name = name, .wall = env_wall_ns(s->env)};
     if (strchr(name, '.') != NULL || strlen(name) < TIER_ID_LEN || !files_path(r.path, dir, name))
@@ -482,6 +511,11 @@ static int64_t run_note(struct tier_service *s, const char *dir, const char *nam
     int64_t grace = service_is_full(s) ? 0 : atomic_load(&s->grace);
     int64_t wait = awaits_objections(&r) ? CLAIM_OBJECTION_NS : r.stage == '+' ? grace : 0;
     int64_t pause = is_unmarked(&r) ? 0 : wrap_add(wrap_sub(r.time, r.wall), wait);
+    if (r.stage == '+' && !is_unmarked(&r) && !awaits_objections(&r)) {
+        int64_t uncounted = count_running_time(&r, grace, elapsed);
+        if (uncounted >= 0)
+            return uncounted;
+    }
     if (pause > 0)
         return pause < BUCKET_LATE_NS ? pause : BUCKET_LATE_NS;
     if (files_read(s->env->disk, r.path, NOTE_MAX, &r.bytes) != STORE_OK ||
@@ -498,13 +532,20 @@ int64_t reaper_run(struct tier_service *s)
 {
     char dir[DISK_PATH_MAX];
     struct files_list l;
-    int64_t soonest = TIER_NEVER;
+    int64_t soonest = TIER_NEVER, now = env_mono_ns(s->env);
+    /* The time without a note in its grace period does not count. */
+    int64_t interval = counting_interval(atomic_load(&s->grace)),
+            elapsed = s->counted_at != 0 ? now - s->counted_at : 0;
+    elapsed =
+        elapsed < interval ? 0 : (int64_t)min_u64((uint64_t)elapsed, 2 * (uint64_t)interval + NS_PER_SECOND);
+    if (elapsed > 0 || s->counted_at == 0)
+        s->counted_at = now;
     enum store_rc rc =
         files_path(dir, s->dir, "deleted") ? files_list_dir(s->env->disk, dir, &l) : STORE_NOT_FOUND;
     if (rc != STORE_OK)
         return rc == STORE_NOT_FOUND ? TIER_NEVER : RETRY_LONG;
     for (size_t i = 0; i < l.count && !atomic_load(&s->stopped) && !atomic_load(&s->read_only); i++) {
-        int64_t pause = run_note(s, dir, l.names[i]);
+        int64_t pause = run_note(s, dir, l.names[i], elapsed);
         soonest = pause < soonest ? pause : soonest;
     }
     files_free_list(&l);

@@ -16,6 +16,7 @@ struct audit {
     bool is_marked; /* A clone has marked the stream as deleted. */
     bool is_disputed;
     bool is_brief;
+    bool vets, is_outdated; /* The audit looks for a later history, and has found one. */
     /* For the skip command: the segment that may be lost, the position of its index, and whether this stream
      * may write to the bucket. */
     struct tier_object segment;
@@ -107,6 +108,7 @@ static void start_audit_job(struct tier *t, struct tier_job job, const struct ti
                   tier_object_eq(a->checkpoint, t->leading.audited);
     if (t->settings.seize == t->manifest.recoveries + 1)
         a->claim.owner = tier_owner_token(t);
+    a->vets = !t->is_vetted;
     t->auditing = true;
     tier_start_job(t, &a->job, false);
 }
@@ -134,6 +136,10 @@ static bool run_audit(struct tier_job *job)
     if (a->is_brief)
         return true;
     a->verdict = claim_prove(s, &a->claim, &job->error);
+    struct bucket_error e;
+    if (a->vets && a->verdict > CLAIM_HOLDS &&
+        !claim_find_later_history(s, &a->claim, a->verdict, &a->is_outdated, &e))
+        a->is_outdated = true; /* The next audit decides. */
     return a->verdict == CLAIM_HOLDS && claim_find_dispute(s, &a->claim, &a->is_disputed, &job->error) &&
            (a->claim.tip.version == 0 ||
             claim_find_marker(s, &a->claim, CLAIM_DELETED, &a->is_marked, &job->error));
@@ -154,6 +160,14 @@ static void apply_full_audit_result(struct tier *t, const struct audit *a)
     l->is_disputed = a->is_disputed;
 }
 
+/* Lets the publishes go on that have waited for the first audit. */
+static void end_wait_for_verdict(struct tier *t)
+{
+    if (!t->leading.has_verdict)
+        t->options.hooks.ready(t->options.hooks.ctx);
+    t->leading.has_verdict = true;
+}
+
 static void on_audit_done(struct tier_job *job)
 {
     const struct audit a = finish_audit_job(job);
@@ -170,7 +184,10 @@ static void on_audit_done(struct tier_job *job)
         if (!a.job.ok && !l->refused)
             t->troubles[TIER_CLAIMING].backoff.failures = 0;
         l->refused = !a.job.ok;
+        l->is_outdated = a.is_outdated;
+        t->is_vetted |= a.job.ok;
     }
+    end_wait_for_verdict(t);
     l->disputes = l->proven_since != 0 && a.verdict == CLAIM_OVERTAKEN;
     l->revives |= a.is_marked;
     if (a.job.ok && !a.is_brief)
@@ -328,13 +345,42 @@ static bool may_take_over(struct tier *t)
     return false;
 }
 
+static bool has_claim(const struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    return m->version != 0 &&
+           (t->settings.on || m->count + m->garbage_count + m->checkpoint.version + m->pending.version != 0);
+}
+
+static bool awaits_verdict(const struct tier *t)
+{
+    return !t->is_vetted && !t->leading.has_verdict;
+}
+
+void tier_vet_turn(struct tier *t)
+{
+    struct tier_leading *l = &t->leading;
+    if (!awaits_verdict(t))
+        return;
+    l->verdict_by = l->verdict_by != 0 ? l->verdict_by : t->view.now + TIER_STALL_NS / 2;
+    if (!has_claim(t) || !tier_is_writer(t) || tier_is_time(t, l->verdict_by))
+        end_wait_for_verdict(t);
+}
+
+enum store_rc tier_admit(const struct tier *t)
+{
+    if (t->is_vetted || !t->settings.on || !has_claim(t) || !tier_is_writer(t))
+        return STORE_OK;
+    return awaits_verdict(t) ? STORE_AGAIN : t->leading.is_outdated ? STORE_OLD_UPDATE : STORE_OK;
+}
+
 bool tier_standing_step(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
     bool is_free = !t->auditing && tier_is_time(t, t->troubles[TIER_CLAIMING].backoff.retry_at);
-    if (m->version == 0 ||
-        (!t->settings.on && m->count + m->garbage_count + m->checkpoint.version + m->pending.version == 0))
+    t->is_vetted |= m->version == 0; /* This leader begins the history. */
+    if (!has_claim(t))
         return tier_is_writer(t);
     if (t->settings.seize == m->recoveries + 1) {
         upload_abandon(t);

@@ -247,6 +247,7 @@ void tier_observe(struct tier *t)
     t->fold_at = 0;
     t->changes++;
     tier_drop_merged(t);
+    tier_set_clock(t);
 }
 
 /* ---- lifecycle ---- */
@@ -300,28 +301,25 @@ static bool has_unencrypted_segment(const struct manifest *m)
     return i < m->count;
 }
 
-/* Creates the witness file (TIER_WITNESS) if a manifest was loaded. If only the witness is left, logs the
- * loss of the manifest and deletes the witness. A replica does not, because it gets its manifest back from
- * its Raft snapshot and log. */
-static void update_witness_file(const struct tier *t)
+/* Creates the witness file (TIER_WITNESS) if a manifest was loaded. Returns STORE_CORRUPT if only the
+ * witness is left. A replica goes on, because it gets its manifest back from its Raft snapshot and log. */
+static enum store_rc check_witness_file(const struct tier *t)
 {
-    char path[DISK_PATH_MAX];
     struct disk *disk = t->service->env->disk;
     const char *dir = t->options.host.dir;
-    enum store_rc rc = STORE_OK;
-    if (t->manifest.version > 0) {
-        rc = tier_witness_create(disk, dir);
-    } else if (!t->options.replicated && tier_file_find(disk, dir, TIER_WITNESS) == STORE_OK &&
-               tier_file_find(disk, dir, TIER_FILE) == STORE_NOT_FOUND &&
-               files_path(path, dir, TIER_WITNESS)) {
-        tier_log(t, 3,
-                 "has lost " TIER_FILE " and " TIER_PLACE_FILE ", and starts without any messages before "
-                 "sequence %llu that its tier has. Their objects stay: see `midge tier recover`",
-                 (unsigned long long)local_state(t).first);
-        rc = files_rc(disk_unlink(disk, path));
-    }
+    enum store_rc rc = t->manifest.version > 0 ? tier_witness_create(disk, dir) : STORE_OK;
     if (rc != STORE_OK)
         tier_log(t, 2, "cannot update \"%s/" TIER_WITNESS "\": %s", dir, store_rc_text(rc));
+    if (t->manifest.version > 0 || t->options.replicated ||
+        tier_file_find(disk, dir, TIER_WITNESS) != STORE_OK ||
+        tier_file_find(disk, dir, TIER_FILE) != STORE_NOT_FOUND)
+        return STORE_OK;
+    tier_log(t, 3,
+             "has lost " TIER_FILE " and " TIER_PLACE_FILE
+             ". Run `midge tier recover --replace`, or delete \"%s/" TIER_WITNESS
+             "\" to go on without its messages before sequence %llu",
+             dir, (unsigned long long)local_state(t).first);
+    return STORE_CORRUPT;
 }
 
 enum store_rc tier_open(const struct tier_options *o, struct tier **out)
@@ -337,7 +335,7 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
                      ? "it is missing"
                      : tier_stored_error(rc));
     else
-        update_witness_file(t);
+        rc = check_witness_file(t);
     bool has_history = t->manifest.version > 0 || rc == STORE_CORRUPT;
     if (rc == STORE_CORRUPT && o->replicated) { /* The Raft snapshot and log have the same manifest. */
         tier_observe(t);
@@ -474,6 +472,8 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     tier_review_recall(t, view->leads);
     t->view = *view;
     t->due = t->recall_waits ? view->now + RECALL_RETRY_NS : TIER_NEVER;
+    if (view->leads)
+        tier_vet_turn(t);
     if (t->saving.rolled_back)
         return view->now + NS_PER_SECOND;
     if (!view->busy) {
@@ -531,8 +531,10 @@ void tier_hold_reads(struct tier *t, bool hold)
 {
     bool released = t->held && !hold;
     t->held = hold;
-    if (released)
-        t->options.hooks.ready(t->options.hooks.ctx);
+    if (!released)
+        return;
+    tier_compare_copy(t);
+    t->options.hooks.ready(t->options.hooks.ctx);
 }
 
 uint64_t tier_first_local(const struct tier *t)
@@ -549,6 +551,22 @@ static bool is_checkpointed(const struct tier *t)
                                !tier_has_unnoted_last(t)));
 }
 
+static bool has_stale_remote_segment(const struct tier *t)
+{
+    const struct tier_segment *s = NULL;
+    for (size_t i = 0; t->manifest.stale_count > 0 && (s = remote_at(t, i)) != NULL && !s->stale;)
+        i++;
+    return s != NULL;
+}
+
+bool tier_is_recounting(struct tier *t)
+{
+    enum { STALE_AWAITED = 16 }; /* More would take longer than a request's timeout. */
+    return t->manifest.stale_count <= STALE_AWAITED && has_stale_remote_segment(t) &&
+           !t->saving.rolled_back && t->troubles[TIER_READING].backoff.failures == 0 &&
+           !tier_store_is_unavailable(tier_store(t));
+}
+
 void tier_status(struct tier *t, struct tier_status *out)
 {
     const struct manifest *m = &t->manifest;
@@ -560,6 +578,7 @@ void tier_status(struct tier *t, struct tier_status *out)
                                 .prefix = m->prefix,
                                 .borrowed = m->borrowed > 0 && m->standing == TIER_WRITER,
                                 .read_only = !tier_is_writer(t) || t->leading.refused,
+                                .is_estimate = has_stale_remote_segment(t),
                                 .version = m->version,
                                 .recoveries = m->recoveries,
                                 .segments = m->count,
@@ -602,6 +621,10 @@ void tier_status(struct tier *t, struct tier_status *out)
         if (t->troubles[i].backoff.failures > 0 && (!has_left || i == TIER_SAVING))
             out->error = t->troubles[i].error.text;
     }
+    if (tier_awaited_segment(t) != NULL)
+        out->error = tier_explain_wait(t, tier_awaited_segment(t));
+    if (t->leading.is_outdated && t->leading.seizing_since == 0)
+        out->error = TIER_OUTDATED_TEXT;
     if (t->leading.seizing_since != 0 && t->inspecting && t->troubles[TIER_INSPECTING].backoff.failures == 0)
         out->error = TIER_INSPECTING_TEXT;
 }

@@ -129,6 +129,15 @@ bool tier_is_borrowed(const struct tier *);
  * as a read does. tier_prepare_purge also replaces *keep by the equivalent *below. */
 enum store_rc tier_prepare_purge(struct tier *, slice filter, uint64_t *below, uint64_t *keep);
 enum store_rc tier_prepare_remove(struct tier *, uint64_t seq);
+#define TIER_OUTDATED_TEXT                                                                            \
+    "is read-only, because its tier has a newer checkpoint than this store; choose with `midge tier " \
+    "recover --replace` or `midge tier take-over`"
+/* Returns STORE_OK if the leader may take a message. Returns STORE_AGAIN for a few seconds while it checks
+ * that its store is no outdated snapshot, and STORE_OLD_UPDATE if it is one. */
+enum store_rc tier_admit(const struct tier *);
+/* Returns whether the store's counts are too high until indexes have been loaded, which will happen soon.
+ * hooks.ready is called then, or when a download fails. */
+bool tier_is_recounting(struct tier *);
 /* Returns true if the read that has just returned STORE_AGAIN waits for an object that has been unreadable
  * for seconds. A request should then fail, while a consumer keeps waiting. */
 bool tier_is_stalled(const struct tier *);
@@ -172,6 +181,7 @@ struct tier_status {
     uint64_t local_bytes, remote_bytes, remote_msgs;
     uint64_t uploaded;      /* the last sequence in the bucket */
     bool checkpointed;      /* a recovery would find all segments, removals and updates */
+    bool is_estimate;       /* The stream's counts may include removed messages. */
     bool borrowed;          /* The stream was recovered, and has not taken the objects over. */
     uint64_t pending_bytes; /* not uploaded yet */
     int64_t lag;            /* on the leader: the age of the oldest message that is not uploaded, in ns */

@@ -106,6 +106,10 @@ struct tier_leading {
     uint64_t noted_last;
     struct frozen *frozen; /* The frozen clone of the manifest (frozen.h), or NULL. */
     bool knows_purges;     /* tier.purged_after also covers the purges from before this server started. */
+    /* As tier.purged_after, but without the requests that only purge the oldest messages. */
+    uint64_t replaced_after;
+    bool expects_purge;    /* A client has just requested a purge of the oldest messages. */
+    int64_t compare_at;    /* When a replica next checks whether its disk is still incomplete. */
     uint64_t review_from;  /* the sequence after the last rewrite that could not read its segments */
     bool rewrote;          /* the last segment that was uploaded replaced others */
     bool no_erase;         /* nothing was erased since the last run of uploads began */
@@ -126,6 +130,10 @@ struct tier_leading {
     /* The fields below belong to the audits of the stream's right to write to the bucket (standing.c). */
     /* The last audit has proven, or refused, this stream's claim to write to the bucket. */
     bool proven, refused;
+    /* The tier has a later history than this store's, so the stream takes no messages. */
+    bool is_outdated;
+    bool has_verdict;     /* The first audit has ended, or has taken too long. */
+    int64_t verdict_by;   /* When the first audit has taken too long, or 0 before it has begun. */
     int64_t proven_since; /* The time of the first successful audit, or 0. */
     /* `disputes`: a clone of this stream has written a newer checkpoint. `is_disputed`: a clone has reported
      * that this stream has overtaken it. */
@@ -184,10 +192,15 @@ struct tier {
     /* The time by which a running original of a cloned stream would have objected to this process (claim.h).
      * It is 0 until this process has linked a checkpoint. */
     int64_t unopposed_at;
+    bool is_vetted; /* This process has found that the store is no outdated snapshot. */
+    /* The stream's running time (garbage.c) was `clock` at the monotonic time `clock_at`. */
+    int64_t clock, clock_at;
     uint64_t loaded_version; /* The version of the manifest in tier.db when the tier was opened. */
     uint64_t uncompared;     /* the disk may lack messages of the segments up to this sequence */
     /* The last sequence of the newest segment of which the disk lacks messages, or 0. */
     uint64_t incomplete;
+    uint64_t lost_bytes; /* The bytes of the local store's damage that has been compared with the segments. */
+    struct store_range covered_loss; /* The local store's loss, if the segments have those messages. */
     /* True while this leader uploads its messages through `flush_through` for tier_flush. */
     bool flushes;
     uint64_t flush_through;
@@ -219,6 +232,7 @@ struct tier {
     struct tier_leading leading;
     struct tier_members members;
     struct tier_trouble troubles[TIER_ACTIVITIES];
+    struct bucket_error wait_text; /* see tier_explain_wait */
     uint64_t cache_hits, cache_misses, errors;
     char texts[];
 };
@@ -379,6 +393,8 @@ void census_sweep(struct tier *, bool all);
 bool tier_is_writer(const struct tier *);
 /* Returns why the stream is read-only although the operator wants it writable, or NULL. */
 const char *tier_standing_problem(const struct tier *);
+/* Ends the leader's wait for its first audit (tier_admit) when that has taken too long. */
+void tier_vet_turn(struct tier *);
 /* Returns whether the leader may upload, evict and delete in this turn. */
 bool tier_standing_step(struct tier *);
 /* Returns this stream's claim to write to the bucket (claim.h). The caller frees tier_claim.own. */
@@ -399,20 +415,35 @@ uint64_t tier_owner_token(const struct tier *);
 /* Returns the first of the positions from..to-1 whose segment has not been inspected since that time, or
  * `to`. Starts to inspect the segments from there on. */
 size_t tier_inspect(struct tier *, size_t from, size_t to, int64_t since);
-/* Returns whether the segment's object is lost, and the disk has its messages. */
+/* Returns whether the segment's object is lost, and the disk may lack some of its messages. The stream then
+ * waits until the object is back, or the operator skips it. */
+bool tier_awaits_object(struct tier *, const struct tier_segment *);
+/* Returns whether the segment's object is lost, and the disk's messages may replace it. */
 bool tier_can_repair(struct tier *, const struct tier_segment *);
 
 /* ---- incomplete.c ---- */
 
 /* Looks for messages that the disk lacks, in a manifest that was just read or installed. */
 enum store_rc tier_compare_disk(struct tier *);
+/* Does the same after a replica's catch-up. */
+void tier_compare_copy(struct tier *);
 /* Completes tier_compare_disk for the segments that were stale at the time, once their counts are exact. */
 void tier_compare_turn(struct tier *);
 /* Returns the position after the newest incomplete segment. */
 size_t tier_end_of_incomplete(const struct tier *);
-/* Returns whether a read from this sequence on has to wait for an eviction. It does not while a lost object
- * blocks that eviction, because the disk then has the only copy of some messages. */
+/* Compares damage that the local store has found since the last call with the segments. */
+void tier_notice_damage(struct tier *);
+/* Returns whether the disk may lack messages that the segment has. */
+bool tier_disk_may_lack(struct tier *, const struct tier_segment *);
+/* Returns whether a count or a search from this sequence on has to wait for an eviction. */
 bool tier_awaits_eviction(struct tier *, uint64_t from);
+/* Returns whether a read of the local store has passed a message in this range that only a segment may have.
+ * Sets tier.stalled. */
+bool tier_passes_gap(struct tier *, struct store_range);
+/* Returns a segment for which tier_awaits_object holds, or NULL. */
+const struct tier_segment *tier_awaited_segment(struct tier *);
+/* Returns the problem of such a segment. The text is valid until the next call. */
+const char *tier_explain_wait(struct tier *, const struct tier_segment *);
 
 /* Returns whether reads wait for an eviction (see tier_awaits_eviction) that keeps failing. */
 bool tier_eviction_fails(struct tier *);
@@ -426,7 +457,7 @@ void tier_members_turn(struct tier *);
 /* ---- read.c ---- */
 
 /* Every read starts with this call, and returns STORE_AGAIN if it returns false. `from` is the lowest
- * sequence on which its result depends. */
+ * sequence on which its result depends, or UINT64_MAX if the read ends with tier_passes_gap. */
 bool tier_may_read(struct tier *, uint64_t from);
 /* Returns STORE_ALL for any filter that matches everything. */
 struct store_filter tier_plain_filter(struct store_filter);
@@ -523,6 +554,16 @@ static inline bool tier_reclaims(const struct tier *t, const struct tier_garbage
     return max_u64(g->since, g->object.version) <= t->settings.reclaim;
 }
 void tier_collect_garbage(struct tier *);
+/* Returns the stream's running time, in which grace periods are counted. */
+static inline int64_t tier_clock(const struct tier *t)
+{
+    return wrap_add(t->clock, t->view.now - t->clock_at);
+}
+/* Continues the running time from the manifest's last release of garbage. */
+void tier_set_clock(struct tier *);
+/* Returns whether a checkpoint has to record the running time, because a restart would lose too much of it.
+ */
+bool tier_clock_needs_checkpoint(struct tier *);
 
 /* Advances a recovery: loads the checkpoint of the stream's origin, and proposes its manifest. */
 void tier_adopt_step(struct tier *);

@@ -397,7 +397,7 @@ void upload_start_checkpoint(struct tier *t, bool always)
         u->checkpoint.failed |= config.failed;
         buf_uv(&u->fields, frozen != NULL ? frozen->of : m->version);
         buf_u32(&u->fields, digest);
-        buf_sv(&u->fields, t->view.wall | 1);
+        buf_sv(&u->fields, tier_clock(t) | 1);
         buf_u8(&u->fields, should_keep_previous_checkpoint(t, m));
         start_job(t, u, ENCODING);
     }

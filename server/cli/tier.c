@@ -528,7 +528,9 @@ static void run_reclaim(void)
     slice tier = running_tier(name);
     if (json_get(tier, "read_only").len + json_get(tier, "borrowed").len > 0)
         cli_fail(CLI_FAILED, "stream %s does not own its objects; see `midge tier take-over`", name);
-    question_confirm("delete the removed data of stream %s for good", name);
+    bool is_behind = json_get_int(tier, "pending_bytes") > 0 && json_get_text(tier, "problem").len > 0;
+    question_confirm("delete the removed data of stream %s for good%s", name,
+                     is_behind ? ", although newer messages that may replace it are not uploaded" : "");
     await_checkpoint(name);
     command(name, RECLAIM_PATH, json_get_int(tier_of(name), "version") + 1, has_reclaimed, 60 * WAIT);
     output_line("Stream %s has no objects that wait for their deletion", name);
@@ -545,9 +547,11 @@ static void run_skip(void)
 {
     const char *name = operand_name(0, "stream");
     int64_t seq = operand_number(1, "sequence");
-    (void)running_tier(name);
-    question_confirm("give up all messages of the lost segment with sequence %lld", (long long)seq);
-    command(name, SKIP_PATH, seq, has_skipped, WAIT_FAILING);
+    /* The stream may have to upload the part of the segment that its disk has. */
+    bool uploads =
+        slice_starts(json_get_text(running_tier(name), "problem"), SLICE_LIT("waits for the lost object"));
+    question_confirm("give up the lost messages of the segment with sequence %lld", (long long)seq);
+    command(name, SKIP_PATH, seq, has_skipped, uploads ? WAIT : WAIT_FAILING);
     output_line("Readers of stream %s now pass sequence %lld", name, (long long)seq);
 }
 
@@ -600,6 +604,22 @@ static const struct listed_stream *origin_of_restored(const struct tier_listing 
     return count == 1 ? origin : NULL;
 }
 
+/* Returns whether a deleted recovery has messages of its own, and the current history has not gone on since.
+ * The bucket does not tell whether that was a rehearsal, or the stream's successor. */
+static bool has_deleted_successor(const struct listed_stream *s)
+{
+    for (const struct listed_checkpoint *k = s->heads; k != NULL; k = k->next) {
+        const struct manifest *m = &k->c.manifest;
+        if (k == s->current || k->abandoned || !k->deleted || k->c.time < s->current->c.time)
+            continue;
+        for (size_t i = 0; i < m->count; i++) {
+            if (m->segments[i]->object.version > m->borrowed && !tier_segment_is_missing(s, m->segments[i]))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* Chooses the stream and checkpoint to recover, or fails if the choice is ambiguous. A deleted stream is a
  * candidate only if no other has its name, or with --replace, because the stream to be replaced may have been
  * created by an application after the deletion. */
@@ -625,7 +645,7 @@ static struct choice choose_current(const struct tier_listing *l, const char *na
                  l->count, name);
     if (s->heads == NULL)
         cli_fail(CLI_FAILED, "stream %s: %s", name, why_no_checkpoint(s));
-    if (s->current == NULL) {
+    if (s->current == NULL || has_deleted_successor(s)) {
         print_histories(s);
         cli_fail(CLI_USAGE, "stream %s has more than one history: choose with --checkpoint", name);
     }

@@ -128,6 +128,23 @@ await runAll({
         return peer;
     },
 
+    async 'a deleted recovery with messages of its own needs a choice'() {
+        const { peer, block } = await start();
+        await peer.stop();
+        const other = await Peer.start(`jetstream { ${block} }`);
+        await succeeds(recover(other, 'S'));
+        await publish(other, 'later');
+        await settled(other, 'S', 0);
+        await command(other, 'stream', 'rm', 'S', '--force');
+        const heads = async () => JSON.parse(await command(other, 'tier', 'ls', '-c', other.config, '--json'));
+        await until('the tier shows the deletion', async () => (await heads()).some((c) => c.state === 'deleted'));
+        assert.match((await recover(other, 'S')).text, /choose with --checkpoint/);
+        await succeeds(recover(other, 'S', '--checkpoint', (await heads()).find((c) => c.state === 'deleted').checkpoint_name));
+        assert.equal((await stateOf(other)).messages, COUNT + 1);
+        await peer.close();
+        return other;
+    },
+
     async 'a read-only recovery changes nothing, and two histories need a choice'() {
         const { peer, block, tier } = await start();
         const other = await Peer.start(`jetstream { ${block} }`);

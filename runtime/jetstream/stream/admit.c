@@ -163,6 +163,7 @@ static const struct rule {
     {admit_ttl, STAGED | HEADERS | CLIENTS}, /* direct: rule_ttl, just before the append */
     /* The retry of a stored message expects an outdated sequence, so its ID is checked first. */
     {admit_id, BOTH | HEADERS},
+    {rule_tier, BOTH},
     {rule_no_source, STAGED | HEADERS | CLIENTS},
     {rule_counter, STAGED},
     {admit_last_seq, STAGED | HEADERS},

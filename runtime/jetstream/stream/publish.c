@@ -197,6 +197,7 @@ static void change_role(struct stream *s, bool leads, int64_t now)
         tier_step_down(s->tier);
     inflight_free(&s->inflight);
     registry_forget_leaving(&s->consumer_registry, 0);
+    retention_end_leases(&s->consumer_registry);
     s->dropped_sourced_entry = false;
     fast_batches_lead(s, now);
     s->expire_at = stream_wall(s, now);

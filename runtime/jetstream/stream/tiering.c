@@ -190,6 +190,14 @@ bool stream_prepare_purge(struct stream *s, slice filter, uint64_t *below, uint6
                                                     JS_ERR_STREAM_PURGE_FAILED, again, ctx);
 }
 
+bool stream_prepare_counts(struct stream *s, stream_done_fn again, void *ctx)
+{
+    if (s->tier == NULL || !tier_is_recounting(s->tier))
+        return true;
+    stream_when_ready(s, again, ctx);
+    return false;
+}
+
 bool stream_prepare_remove(struct stream *s, uint64_t seq, stream_done_fn again, void *ctx)
 {
     return s->tier == NULL || handle_prepare_result(s, tier_prepare_remove(s->tier, seq),
@@ -269,6 +277,8 @@ void tiering_write(struct stream *s, struct codec_json_writer *w)
     codec_json_put_uint(w, "recoveries", st.recoveries);
     if (st.read_only)
         codec_json_put_bool(w, "read_only", true);
+    if (st.is_estimate)
+        codec_json_put_bool(w, "counts_estimated", true);
     if (st.borrowed)
         codec_json_put_bool(w, "borrowed", true);
     if (st.error != NULL)

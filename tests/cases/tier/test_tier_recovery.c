@@ -207,7 +207,7 @@ static void a_mistake_can_be_undone_for_the_grace_period(void)
         wait_minutes(2);
         if (i % 2 == 1)
             NEED(rig_expect(r, 0, DELETE, "", "_response") && rig_expect(r, 0, CREATE, before, "\"config\""));
-        wait_minutes(i % 2 == 1 ? 6 : 2);
+        wait_minutes(i % 2 == 1 ? 6 : 4); /* The time since the last checkpoint counts again after a crash. */
         CU_ASSERT_TRUE(i % 2 == 1 ? has_first(0) : sim_bucket_count(bucket, ".seg") == 0);
         rig_close(r);
     }

@@ -101,10 +101,85 @@ static void removals_free_a_full_bucket(void)
         bucket->faults.quota = sim_bucket_size(bucket) + room;
         NEED(rig_publish(r, 0, 51, 60, 1, 1000) && rig_await(r, 0, INFO, "", "cannot upload"));
         NEED(rig_expect(r, 0, PURGE, "{\"keep\":10}", SUCCESS));
+        if (room == 0) { /* The stored checkpoint needs the segment, so only the operator gives it up. */
+            wait_minutes(1);
+            CU_ASSERT_TRUE(sim_bucket_contains(bucket, "message-1-"));
+            NEED(rig_expect(r, 0, UPDATE, WITH("reclaim\":\"9999\""), "\"config\""));
+        }
         CU_ASSERT_TRUE(
             rig_await(r, 0, INFO, "", "\"uploaded_seq\":60,\"pending_bytes\":0,\"checkpointed\":true"));
         rig_close(r);
     }
+}
+
+/* The bucket has room for a checkpoint, but not for the new messages that replace the old ones. */
+static void a_full_bucket_keeps_what_pending_messages_replace(void)
+{
+    for (unsigned rolls_up = 0; rolls_up < 2; rolls_up++) {
+        open_with(1, GRACEFUL, TIERED ",\"allow_rollup_hdrs\":true");
+        evict(1, 50, 1);
+        bucket->faults.quota = sim_bucket_size(bucket) + 3000;
+        NEED(rig_publish(r, 0, 51, 60, 1, 1000) && rig_await(r, 0, INFO, "", "cannot upload"));
+        char header[5000] = "Nats-Rollup: all\r\nA: ";
+        memset(header + strlen(header), 'x', 4000);
+        NEED(rolls_up ? publish_with(header, "\"seq\":61")
+                      : rig_expect(r, 0, PURGE, "{\"filter\":\"s.0\",\"seq\":51}", SUCCESS));
+        wait_minutes(1);
+        CU_ASSERT_TRUE(sim_bucket_contains(bucket, "message-1-"));
+        NEED(rig_expect(r, 0, UPDATE,
+                        STREAM "\"allow_rollup_hdrs\":true,\"metadata\":{\"midge.tier.reclaim\":\"9999\"}}",
+                        "\"config\""));
+        CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"pending_bytes\":0,\"checkpointed\":true"));
+        rig_close(r);
+    }
+}
+
+static void an_erase_takes_its_subject_out_of_older_checkpoints(void)
+{
+    open_with(1, GRACEFUL, TIERED);
+    NEED(rig_expect(r, 0, "s.secret", "", "\"seq\":1"));
+    evict(2, 5, 1);
+    NEED(sim_bucket_contains(bucket, "s.secret") &&
+         rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":1}", SUCCESS));
+    rig_run(r, 10 * RIG_SECOND);
+    CU_ASSERT_FALSE(sim_bucket_contains(bucket, "s.secret"));
+    rig_close(r);
+}
+
+static void step_clock(int64_t ns)
+{
+    sim_env_skew(sim_server_env(r->servers[0]), ns);
+}
+
+static void a_jump_of_the_clock_does_not_shorten_the_grace_period(void)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        open_with(1, "tier { url: \"file:///tier\", deletion_grace: \"20m\" }", TIERED);
+        evict(1, 5, 1);
+        NEED(rig_expect(r, 0, i < 2 ? PURGE : DELETE, "", SUCCESS));
+        wait_minutes(1);
+        step_clock(3600 * RIG_SECOND);
+        if (i % 2 == 1)
+            restart(0, SIM_END_STOP);
+        wait_minutes(15);
+        CU_ASSERT_TRUE(sim_bucket_contains(bucket, "message-1-"));
+        if (i % 2 == 1) /* Frequent restarts do not begin the period again. */
+            restart(0, SIM_END_STOP);
+        wait_minutes(15);
+        CU_ASSERT_FALSE(sim_bucket_contains(bucket, "message-1-"));
+        rig_close(r);
+    }
+}
+
+static void a_clock_that_is_set_back_does_not_keep_messages_on_the_disk(void)
+{
+    open_with(1, TIER,
+              "\"metadata\":{\"midge.tier.local_age\":\"1m\",\"midge.tier.upload_interval\":\"200ms\"}");
+    NEED(rig_publish(r, 0, 1, 5, 1, 100) && rig_await(r, 0, INFO, "", "\"uploaded_seq\":5,"));
+    step_clock(-3600 * RIG_SECOND);
+    wait_minutes(2);
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", EVICTED));
+    rig_close(r);
 }
 
 /* The server has two threads for its streams' requests, and room for one upload. */
@@ -248,6 +323,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_name_can_be_used_again),
     UNIT_TEST(parallel_uploads_leave_no_orphans),
     UNIT_TEST(an_erase_and_a_reclaim_do_not_wait),
+    UNIT_TEST(a_full_bucket_keeps_what_pending_messages_replace),
+    UNIT_TEST(an_erase_takes_its_subject_out_of_older_checkpoints),
+    UNIT_TEST(a_jump_of_the_clock_does_not_shorten_the_grace_period),
+    UNIT_TEST(a_clock_that_is_set_back_does_not_keep_messages_on_the_disk),
     UNIT_TEST(removals_free_a_full_bucket),
     UNIT_TEST(a_stuck_stream_holds_up_no_other),
     UNIT_TEST(the_cache_yields_to_writes),
