@@ -281,9 +281,8 @@ static enum store_rc skip_tail(struct restore *r)
     return rc == STORE_OK ? store_pass_over(r->store, r->reader.state.last_ts) : rc;
 }
 
-static enum store_rc take_message(void *ctx, const struct store_msg *e)
+static enum store_rc store_message(struct restore *r, const struct store_msg *e)
 {
-    struct restore *r = ctx;
     uint64_t size = e->hdr.len + e->data.len, got;
     int64_t ttl = msg_ttl(e->hdr), due;
     if (r->diverted < r->to_divert) { /* The store skips these sequences later. */
@@ -291,7 +290,7 @@ static enum store_rc take_message(void *ctx, const struct store_msg *e)
         return r->opt.outlet->take(r->opt.outlet, e);
     }
     enum store_rc rc = skip_to(r, e->seq, e->ts);
-    bool expired = ttl > 0 && r->opt.store.limits.allow_ttl &&
+    bool expired = ttl > 0 && r->opt.store.limits.allow_ttl && !r->opt.has_delete_markers &&
                    !__builtin_mul_overflow(ttl, 1000000000, &due) &&
                    !__builtin_add_overflow(due, e->ts, &due) && due <= r->opt.store.now;
     struct store_append a = {
@@ -307,6 +306,23 @@ static enum store_rc take_message(void *ctx, const struct store_msg *e)
         rc = store_commit(r->store);
     }
     return rc == STORE_OK ? admit_more(r) : rc;
+}
+
+/* A record whose headers lack their final empty line could not be told from a damaged one, so such headers
+ * get that line. */
+static enum store_rc take_message(void *ctx, const struct store_msg *e)
+{
+    if (e->hdr.len == 0 || !record_headers_end_elsewhere(e->hdr, e->data))
+        return store_message(ctx, e);
+    struct store_msg whole = *e;
+    struct byte_buf hdr = {0};
+    bool ends_line = e->hdr.len >= 2 && slice_eq_str(slice_from(e->hdr, e->hdr.len - 2), "\r\n");
+    buf_slice(&hdr, e->hdr);
+    buf_slice(&hdr, slice_str(ends_line ? "\r\n" : "\r\n\r\n"));
+    whole.hdr = buf_view(&hdr);
+    enum store_rc rc = hdr.failed ? STORE_NO_MEMORY : store_message(ctx, &whole);
+    buf_free(&hdr);
+    return rc;
 }
 
 /* ---- both versions ---- */

@@ -166,6 +166,13 @@ static void add_basis(struct journal *j, const char *path, uint64_t number)
     journal_add(j, &(struct journal_entry){.kind = JOURNAL_BASIS, .path = slice_str(path), .offset = number});
 }
 
+bool basis_removes_messages(const struct journal_entry *e)
+{
+    const slice name = path_name(e->path);
+    return e->kind == JOURNAL_REMOVE && (slice_eq_str(name, "index.db") || path_number(name, ".blk") != 0) &&
+           !path_is_in_group(e->path) && storage_parent(storage_parent(e->path)).len > 0;
+}
+
 void basis_add(struct journal *j, struct disk *d, const struct journal_entry *e)
 {
     char path[DISK_PATH_MAX];
@@ -173,5 +180,7 @@ void basis_add(struct journal *j, struct disk *d, const struct journal_entry *e)
     if (read_version(d, e, path, &number))
         add_basis(j, path, number);
     if (e->kind == JOURNAL_REMOVE && e->offset > 0 && put_path(path, e->path, ""))
+        add_basis(j, path, read_identity(d, path));
+    else if (basis_removes_messages(e) && put_path(path, storage_parent(storage_parent(e->path)), ""))
         add_basis(j, path, read_identity(d, path));
 }

@@ -7,6 +7,7 @@
  *   the edit                                    path        number
  *   replaces meta.inf, or removes a directory   meta.inf    a hash of the file
  *   removes a directory                         itself      its identity (base/disk.h)
+ *   removes a stream's block or index.db        the stream  the identity of that directory
  *   replaces o.log or blocks.db                 that file   the checksum of its first record
  *   removes a block of a Raft log               snapshots   the index of the oldest snapshot
  *
@@ -21,6 +22,8 @@
 
 /* Reads the bases of an edit, and adds them to the journal's group. The edit must follow. */
 void basis_add(struct journal *, struct disk *, const struct journal_entry *edit);
+/* Returns whether the edit removes a stream's block or its index.db. */
+bool basis_removes_messages(const struct journal_entry *edit);
 
 /* These return the number for a file with that content. */
 uint64_t basis_of_meta(slice content);

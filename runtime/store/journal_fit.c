@@ -21,6 +21,9 @@ const char *misfit_text(enum misfit_kind kind)
         return "lacks writes that the journal relies on, whose removals and later changes there are skipped";
     case MISFIT_INCOMPLETE:
         return "lacks blocks, and is of another time than the journal, which restores only earlier blocks";
+    case MISFIT_PUT_BACK:
+        return "is a copy that was put back after messages were removed, and the journal's changes of it are "
+               "skipped";
     case MISFIT_STALE:
         break;
     }
@@ -177,7 +180,8 @@ static bool has_original_mtimes(struct fit *f)
 static void check_directory(struct fit *f, struct fit_path *dir, bool trusts_times, bool *has_doubt)
 {
     static bool (*const judges[])(struct fit *, const struct fit_path *, struct verdict *) = {
-        fit_check_meta, fit_check_consumer_log, fit_check_raft_group, fit_check_block_list, fit_check_blocks};
+        fit_check_identity,   fit_check_meta,       fit_check_consumer_log,
+        fit_check_raft_group, fit_check_block_list, fit_check_blocks};
     for (size_t i = 0; f->rc == 0 && i < sizeof judges / sizeof judges[0]; i++) {
         struct verdict v = {0};
         if (!judges[i](f, dir, &v) || storage_find_hold(f->q->storage, dir->item.key) != NULL)

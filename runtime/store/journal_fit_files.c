@@ -5,6 +5,9 @@
 #include "store/journal_fit_private.h"
 
 #include "store/consumer/state_log.h"
+#include "store/storage_private.h"
+
+#include <stdio.h>
 
 /* ---- versions ---- */
 
@@ -42,6 +45,36 @@ static bool is_unknown_version(struct fit *f, slice dir, const char *name, struc
     v->kind = s.is_complete ? MISFIT_OTHER : MISFIT_LATER;
     v->is_by_time = !s.is_complete;
     return s.is_complete || (fit_stat(f, dir, name, &there) == 0 && there.mtime_ns > f->q->ended);
+}
+
+/* ---- the directory ---- */
+
+/* Every directory of a copied store is another. A directory that was moved after the crash is another too,
+ * but lacks the removed files. */
+bool fit_check_identity(struct fit *f, const struct fit_path *dir, struct verdict *v)
+{
+    char name[48];
+    struct disk_stat there, file;
+    if (f->q->storage->origin != STORAGE_IN_PLACE || dir->first == NO_EDIT ||
+        fit_stat(f, dir->item.key, ".", &there) != 0 || there.identity == 0)
+        return false;
+    bool has_removed_file = false;
+    for (size_t i = dir->first; i != NO_EDIT; i = f->next[i]) {
+        const struct journal_entry *e = &f->edits[i];
+        if (e->kind != JOURNAL_BASIS) { /* The journal creates or removes the directory itself. */
+            has_removed_file = false;
+        } else if (e->offset == there.identity || e->offset == BASIS_UNKNOWN) {
+            return false;
+        } else if (!has_removed_file && e->offset != BASIS_ABSENT && i + 1 < f->count && f->counts[i + 1] &&
+                   basis_removes_messages(e + 1)) {
+            snprintf(name, sizeof name, "msgs/%.*s", (int)path_name(e[1].path).len,
+                     (const char *)path_name(e[1].path).ptr);
+            has_removed_file = fit_stat(f, dir->item.key, name, &file) == 0;
+        }
+    }
+    if (has_removed_file)
+        *v = (struct verdict){.kind = MISFIT_PUT_BACK, .edits = SKIPS_TREE};
+    return has_removed_file;
 }
 
 /* ---- meta.inf ---- */

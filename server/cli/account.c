@@ -21,6 +21,8 @@
 
 static const struct flag save_flags[] = {
     FLAG_SKIP,
+    {"lease", FLAG_SWITCH, NULL, NULL,
+     "keep finished jobs until their queue is saved (on; --no-lease turns it off)"},
     {"critical-warnings w", FLAG_SWITCH, NULL, NULL, NULL},
     FLAGS_END,
 };
@@ -28,6 +30,7 @@ static const struct flag verify_flags[] = {FLAG_SKIP, FLAGS_END};
 static const struct flag replace_flags[] = {
     FLAG_SKIP,
     {"replace", FLAG_SWITCH, NULL, NULL, "replace the streams that have the names of the backup's"},
+    {"from-account", FLAG_TEXT, "NAME", NULL, "let --replace use a backup of this other account"},
     FLAG_KEEP,
     FLAG_KEEP_IN,
     FLAG_FORCE,
@@ -130,27 +133,34 @@ static void run_account_backup(void)
     struct account_streams all = list_account();
     const char *writing = account_files_begin(operand(0));
     size_t step = 0, saved = 0;
-    struct account_stream **in_order = cli_alloc(all.count * sizeof(struct account_stream *));
+    bool has_leases = false;
+    const struct account_stream *unleased = NULL;
     account_order_backup(all);
     for (struct account_stream *s; (s = account_order_next(all)) != NULL;) {
         if (api_stream_info(s->name).len == 0) {
             print_step(++step, all, s, SLICE_LIT("was deleted meanwhile"));
             continue;
         }
+        /* No job moves to a mirror, so the leases begin with the first other stream. */
+        if (!has_leases && json_get(s->config, "mirror").len == 0) {
+            unleased = account_leases_take(all);
+            has_leases = true;
+        }
         s->directory = path_in(writing, s->name);
         path_check(mkdir(s->directory, 0700) == 0, "create", s->directory);
         account_redrives_before(s);
         struct arena *outer = cli_scope_begin();
-        s->backup.totals = backup_save(slice_str(s->name), s->directory, true);
+        s->backup.totals = backup_save(slice_str(s->name), s->directory, true, s->lease);
+        account_leases_release(all, s);
         account_redrives_after(all, s);
         print_step(++step, all, s, format_totals(s->backup.totals));
         cli_scope_end(outer);
-        in_order[saved++] = s;
+        saved++;
     }
     if (saved == 0)
         cli_fail(CLI_NOT_FOUND, "the account has no streams to back up");
-    account_order_warn_of_moved_jobs(in_order, saved);
     account_files_commit(operand(0), all, began);
+    account_leases_warn(unleased);
     output_line("Backed up %zu streams to %s", saved, operand(0));
 }
 
@@ -196,6 +206,9 @@ static void find_existing(struct account_streams all)
         /* A restore sets the files of a stream aside that a single server could not recover. */
         bool has_failed = api_error(reply) == API_STREAM_OFFLINE_REASON && failed_streams().len > 0;
         s->info = api_error(reply) == API_STREAM_NOT_FOUND || has_failed ? SLICE_EMPTY : reply;
+        if (api_error(s->info) == API_STREAM_OFFLINE_REASON &&
+            replaced_are_kept()) /* It can be neither compared nor saved. */
+            api_check(s->info, cli_format("nothing was restored, because stream %s exists", s->name));
         s->backup.sought = (uint64_t)json_get_int(s->info, "state.first_seq");
     }
 }
@@ -222,7 +235,7 @@ static void refuse_replacing_failed(struct account_streams all)
 static bool is_unused_by_mqtt(const struct account_stream *s)
 {
     return s->info.len > 0 && slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_")) &&
-           json_get_int(s->info, "state.last_seq") == 0 && s->backup.last_seq > 0;
+           json_get_int(s->info, "state.last_seq") == 0 && s->backup.totals.last_seq > 0;
 }
 
 static void delete_unused(struct account_streams all)
@@ -248,18 +261,28 @@ static bool is_restored(const struct account_stream *s)
     bool ends_earlier = json_get_time(state, "last_ts") < created;
     bool is_mirror = json_get(s->config, "mirror").len > 0;
     if (created <= json_get_time(b->state, "last_ts") || created <= json_get_time(s->record, "began") ||
-        last < b->last_seq || (last > b->last_seq && ends_earlier && !is_mirror) ||
+        last < b->totals.last_seq || (last > b->totals.last_seq && ends_earlier && !is_mirror) ||
         !slice_eq(json_get_list(s->info, "config.subjects"), json_get_list(s->config, "subjects")))
         return false;
-    bool overlaps = json_get_int(state, "messages") > 0 && json_get_int(state, "first_seq") <= b->last_seq;
+    bool overlaps =
+        json_get_int(state, "messages") > 0 && json_get_int(state, "first_seq") <= b->totals.last_seq;
     bool matches = overlaps ? json_get_time(state, "first_ts") == b->sought_time
                             : b->totals.messages == 0 || ends_earlier;
     return matches && backup_missing_consumer(b, b->name).len == 0;
 }
 
-/* Fails if streams of the backup exist and were not restored by an earlier run. If every stream exists, no
- * earlier run is unfinished, so a restored stream with fewer messages than its backup is refused too: the
- * user wants those messages back. */
+/* Returns whether the messages before the existing stream's first have expired, or may have by their TTLs. */
+static bool has_lost_only_expired(const struct account_stream *s)
+{
+    int64_t age = json_get_int(s->config, "max_age");
+    return json_get_bool(s->config, "allow_msg_ttl") ||
+           (age > 0 && s->backup.time_before > 0 &&
+            json_get_time(s->info, "ts") - s->backup.time_before >= age);
+}
+
+/* Fails if streams of the backup exist and were not restored by an earlier run. A restored stream with fewer
+ * messages than its backup is refused too, because the user may want those back. Only an unfinished run
+ * passes over one whose messages have expired. */
 static void refuse_existing(struct account_streams all)
 {
     bool unfinished = false;
@@ -267,10 +290,9 @@ static void refuse_existing(struct account_streams all)
         unfinished |= all.items[i].info.len == 0 || is_unused_by_mqtt(&all.items[i]);
     struct json_list names = json_list_new();
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
-        bool is_consumed = !slice_eq_str(json_get_text(s->config, "retention"), "limits") &&
-                           json_get_int(s->info, "state.consumer_count") > 0;
-        bool has_fewer = !is_consumed && json_get_int(s->info, "state.messages") < s->backup.totals.messages;
-        if (s->info.len > 0 && !is_unused_by_mqtt(s) && (!is_restored(s) || (has_fewer && !unfinished)))
+        bool has_fewer = json_get_int(s->info, "state.messages") < s->backup.totals.messages;
+        if (s->info.len > 0 && !is_unused_by_mqtt(s) &&
+            (!is_restored(s) || (has_fewer && !(unfinished && has_lost_only_expired(s)))))
             json_list_add(&names, json_of_text(s->backup.name));
     }
     if (names.count > 0)
@@ -298,14 +320,40 @@ static void check_skipped(const char *directory, struct account_streams all)
     }
 }
 
+/* Fails if --replace would put the streams of another account in place of existing ones. A backup of the
+ * `nats` tool or of release 0.6.0 does not name its account. */
+static void refuse_other_account(struct account_streams all)
+{
+    slice theirs = json_get_text(all.items->record, "account"), own = account_files_own_account();
+    bool replaces = false;
+    if (theirs.len == 0 || slice_eq(theirs, own) ||
+        (flag_given("from-account") && slice_eq_str(theirs, flag_text("from-account"))))
+        return;
+    for (size_t i = 0; i < all.count; i++)
+        replaces |= all.items[i].info.len > 0;
+    for (struct json_walk w = json_walk_of(failed_streams()); json_next(&w);)
+        replaces |= account_find(all, w.key) != NULL;
+    if (replaces)
+        cli_fail(CLI_FAILED,
+                 "nothing was replaced, because the backup is of account %.*s, and this login is of %.*s; if "
+                 "that is intended, add --from-account '%.*s'",
+                 CLI_S(theirs), CLI_S(own.len > 0 ? own : SLICE_LIT("an unknown one")), CLI_S(theirs));
+}
+
+static bool is_outside_backup(struct account_streams all, slice origin)
+{
+    return json_get_text(origin, "external.api").len > 0 ||
+           account_find(all, json_get_text(origin, "name")) == NULL;
+}
+
 /* Returns whether the stream mirrors or sources a stream outside the backup. A stream that is restored with
  * all its origins takes from them only what it would have taken before. */
 static bool has_origin_outside_backup(struct account_streams all, const struct account_stream *s)
 {
     slice mirror = json_get(s->config, "mirror");
-    bool outside = mirror.len > 0 && account_find(all, json_get_text(mirror, "name")) == NULL;
+    bool outside = mirror.len > 0 && is_outside_backup(all, mirror);
     for (struct json_walk w = json_walk_of(json_get(s->config, "sources")); json_next(&w);)
-        outside |= account_find(all, json_get_text(w.value, "name")) == NULL;
+        outside |= is_outside_backup(all, w.value);
     return outside;
 }
 
@@ -318,13 +366,15 @@ static void run_account_restore(void)
     else
         refuse_replacing_failed(all);
     find_existing(all);
+    if (flag_on("replace"))
+        refuse_other_account(all);
     for (size_t i = 0; i < all.count; i++) {
         choose_config(&all.items[i]);
         account_files_check(&all.items[i]);
     }
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
         if (has_origin_outside_backup(all, s))
-            stream_confirm_creation("restore", cli_format("stream %s", s->name), s->config);
+            stream_confirm_creation("restore", cli_format("stream %s", s->name), s->config, s->backup.state);
     }
     bool deleted = flag_on("replace") && account_delete_existing(all, operand(0));
     for (size_t i = 0; deleted && i < all.count; i++)
@@ -337,7 +387,7 @@ static void run_account_restore(void)
         struct arena *outer = cli_scope_begin();
         /* A broker has created this stream at its start, and the backup has nothing to add. */
         bool is_ready = s->info.len > 0 && slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_")) &&
-                        s->backup.last_seq == 0;
+                        s->backup.totals.last_seq == 0;
         restored += s->info.len == 0 || is_ready;
         print_step(++step, all, s,
                    is_ready ? SLICE_LIT("0 messages")

@@ -3,6 +3,7 @@
  *   account.c          the commands      account_files.c  the directory
  *   account_replace.c  --replace         account_order.c  the order of the streams
  *   account_redrives.c redrives during a backup
+ *   account_leases.c   jobs that move during a backup
  *
  * Results live in the current scope, and a failure ends the process (cli.h). */
 #ifndef SERVER_CLI_ACCOUNT_H
@@ -17,6 +18,7 @@ struct account_stream {
     const char *directory;
     slice record; /* empty in a backup of the `nats` tool */
     slice info;   /* the server's reply; empty if it has no such stream */
+    slice lease;  /* The ID of the lease on the stream, or empty. */
 
     /* These belong to account_redrives.c. */
     /* The routes from this stream to the streams that receive its dead letters. */
@@ -48,8 +50,8 @@ bool account_skips(slice name);
 /* ==== account_files.c
  *
  * The `nats` tool takes every entry of the directory for a stream's backup. So there is no manifest. Instead
- * each stream has a *record* with the backup's time, the checksums of its files, and the name of the next
- * stream in a ring. */
+ * each stream has a *record* with the backup's time and account, the checksums of its files, and the name of
+ * the next stream in a ring. */
 
 /* Fails if the directory is an account's backup or one of its streams, or would be created in one. */
 void account_files_refuse_inside(const char *directory);
@@ -60,6 +62,8 @@ const char *account_files_begin(const char *directory);
  * leaves one of the two whole. A stream that the new one lacks or does not continue is kept in another
  * directory, with a warning. `began` is a time as JSON. */
 void account_files_commit(const char *directory, struct account_streams, slice began);
+/* Returns the name of the account that the command reaches, as a record has it, or an empty slice. */
+slice account_files_own_account(void);
 /* Removes a backup that this process has begun, with its directory. */
 void account_files_remove(const char *directory);
 /* Returns the backup's streams that are not skipped, after it has checked all but their archives. */
@@ -80,9 +84,21 @@ bool account_delete_existing(struct account_streams, const char *directory);
 
 /* Records that `dead` takes dead letters of `origin`. */
 void account_redrives_watch(struct account_stream *origin, struct account_stream *dead);
-/* Call these around the backup of each stream. The second fails if a job may be missing. */
+/* Call these around the backup of each stream, and the first also before its lease. The second fails if a job
+ * may be missing. */
 void account_redrives_before(struct account_stream *);
 void account_redrives_after(struct account_streams, const struct account_stream *);
+
+/* ==== account_leases.c */
+
+/* Takes a lease on each stream that is not `taken`, if the server offers that. Returns NULL, or a stream that
+ * gets none although jobs can leave it. */
+const struct account_stream *account_leases_take(struct account_streams);
+/* Warns of that stream, unless it is NULL. */
+void account_leases_warn(const struct account_stream *unleased);
+/* Releases the lease of a stream that has just been saved. Fails if it has lapsed, and a job may be missing.
+ */
+void account_leases_release(struct account_streams, const struct account_stream *);
 
 /* ==== account_order.c */
 
@@ -93,7 +109,5 @@ void account_order_restore(struct account_streams);
 /* Marks the next stream in the order as taken and returns it, or NULL after the last. In a backup it may wait
  * for a mirror. */
 struct account_stream *account_order_next(struct account_streams);
-/* Warns if applications may have moved jobs against the order in which these streams were saved. */
-void account_order_warn_of_moved_jobs(struct account_stream *const *saved, size_t count);
 
 #endif

@@ -9,10 +9,12 @@
 #include "base/make_path.h"
 #include "server/cli/account.h"
 #include "server/cli/backup_earlier.h"
+#include "server/cli/connection.h"
 #include "server/cli/files.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/question.h"
+#include "server/cli/settings.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -187,8 +189,18 @@ const char *account_files_begin(const char *directory)
     return writing;
 }
 
+/* A prefix that does not name a domain leads through an import to another account than the user's. */
+slice account_files_own_account(void)
+{
+    slice account = connection_account(), prefix = slice_str(settings_get()->api_prefix);
+    return account.len == 0 || slice_starts(prefix, SLICE_LIT("$JS."))
+               ? account
+               : cli_format("%.*s:%.*s", CLI_S(account), CLI_S(prefix));
+}
+
 void account_files_commit(const char *directory, struct account_streams all, slice began)
 {
+    slice account = json_of_text(account_files_own_account());
     for (size_t i = 0; i < all.count; i++) {
         const struct account_stream *s = &all.items[i];
         size_t next = (i + 1) % all.count;
@@ -199,10 +211,11 @@ void account_files_commit(const char *directory, struct account_streams all, sli
         slice cluster = json_of_text(json_get_text(s->info, "cluster.name"));
         file_put(path_in(s->directory, RECORD),
                  cli_format("{\"version\":%d,\"began\":%.*s,\"next\":%.*s,\"archive_crc\":%u,\"metadata_"
-                            "crc\":%u,\"cluster\":%.*s}\n",
+                            "crc\":%u,\"cluster\":%.*s,\"account\":%.*s}\n",
                             RECORD_VERSION, CLI_S(began),
                             CLI_S(json_of_text(slice_str(all.items[next].name))),
-                            s->backup.totals.archive_crc, s->backup.totals.metadata_crc, CLI_S(cluster)));
+                            s->backup.totals.archive_crc, s->backup.totals.metadata_crc, CLI_S(cluster),
+                            CLI_S(account)));
         directory_sync(s->directory);
     }
     directory_sync(path_in(directory, WRITING));

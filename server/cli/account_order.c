@@ -75,6 +75,16 @@ static unsigned backup_rank(const struct account_stream *s)
     return keeps_messages(s);
 }
 
+/* Of two queues, the one that a lease burdens more comes first, because the first needs none. */
+static int64_t tightness_of(const struct account_stream *s)
+{
+    if (json_get_int(s->config, "max_msgs_per_subject") > 0)
+        return 3;
+    if (json_get_int(s->config, "max_msgs") <= 0 && json_get_int(s->config, "max_bytes") <= 0)
+        return 0;
+    return slice_eq_str(json_get_text(s->config, "discard"), "new") ? 1 : 2;
+}
+
 static void order_dead_letters(struct account_streams all, struct account_stream *s, slice consumer)
 {
     slice subject = json_get_text(
@@ -100,6 +110,7 @@ void account_order_backup(struct account_streams all)
 {
     for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
         s->rank = backup_rank(s);
+        s->size = !keeps_messages(s) * tightness_of(s);
         for (struct json_walk w = json_walk_of(origins_of(s)); json_next(&w);) {
             struct account_stream *origin = find_origin(all, w.value);
             if (origin != NULL && keeps_messages(origin))
@@ -153,28 +164,6 @@ static bool yields_to_mirrors(struct account_stream *origin)
         yields = true;
     }
     return yields;
-}
-
-static int64_t removed_count(slice info)
-{
-    return json_get_int(info, "state.last_seq") - json_get_int(info, "state.messages");
-}
-
-void account_order_warn_of_moved_jobs(struct account_stream *const *saved, size_t count)
-{
-    const struct account_stream *grown = NULL;
-    for (size_t i = 0; i < count; i++) {
-        const struct account_stream *s = saved[i];
-        if (keeps_messages(s) || slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_")))
-            continue;
-        slice now = api_stream_info(s->name);
-        if (grown != NULL && (now.len == 0 || removed_count(now) > removed_count(s->info)))
-            cli_note("warning: the backup can lack jobs that workers have moved meanwhile from %s to a queue "
-                     "that was saved before it, such as %s",
-                     s->name, grown->name);
-        if (json_get_int(now, "state.last_seq") > json_get_int(s->info, "state.last_seq"))
-            grown = s;
-    }
 }
 
 /* ---- restores ---- */

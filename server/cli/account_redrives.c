@@ -36,6 +36,8 @@ static slice consumers_of(const struct account_stream *s)
 
 void account_redrives_before(struct account_stream *s)
 {
+    if (s->lease.len > 0) /* The backup has the consumers as they were when the lease began. */
+        return;
     for (struct letter_route *r = s->routes; r != NULL; r = r->next)
         r->removed = removed_from(r->dead);
     if (s->routes != NULL)

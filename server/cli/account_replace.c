@@ -93,10 +93,10 @@ static void warn_of_mirrors(struct account_streams all)
         slice info = api_optional(api_subject(cli_format("STREAM.INFO.%.*s", CLI_S(name))), SLICE_EMPTY);
         const struct account_stream *origin = account_find(all, json_get_text(info, "config.mirror.name"));
         if (origin != NULL && json_get_text(info, "config.mirror.external.api").len == 0 &&
-            json_get_int(info, "state.last_seq") > origin->backup.last_seq)
+            json_get_int(info, "state.last_seq") > origin->backup.totals.last_seq)
             cli_note("warning: mirror %.*s will stop, because it is not restored and its origin %s goes back "
                      "to sequence %lld; save what only the mirror has, then delete it and create it again",
-                     CLI_S(name), origin->name, (long long)origin->backup.last_seq);
+                     CLI_S(name), origin->name, (long long)origin->backup.totals.last_seq);
     }
 }
 

@@ -98,7 +98,7 @@ static void check_chunk(struct stream_backup *b, slice chunk)
     uint64_t count = reader.messages < reader.state.msgs ? reader.messages : reader.state.msgs;
     bool counted = reader.form == BACKUP_ARCHIVE;
     b->totals.messages = counted ? (int64_t)count : json_get_int(b->state, "messages");
-    b->last_seq = counted ? (int64_t)reader.state.last : json_get_int(b->state, "last_seq");
+    b->totals.last_seq = counted ? (int64_t)reader.state.last : json_get_int(b->state, "last_seq");
 }
 
 static const char *find_archive(const char *directory)
@@ -166,6 +166,8 @@ static enum store_rc note_message(void *backup, const struct store_msg *m)
     struct stream_backup *b = backup;
     if (m->seq == b->sought)
         b->sought_time = m->ts;
+    if (m->seq < b->sought && m->ts > b->time_before)
+        b->time_before = m->ts;
     return STORE_OK;
 }
 
@@ -290,16 +292,17 @@ static void rename_partial_files(const char *directory)
     directory_sync(directory);
 }
 
-static slice snapshot_request(slice chunks)
+static slice snapshot_request(slice chunks, slice lease)
 {
     slice request = cli_format("{\"deliver_subject\":%.*s,\"chunk_size\":%zu}", CLI_S(json_of_text(chunks)),
                                chunk_limit());
     request =
         json_set(request, "no_consumers", flag_number("consumers", 1) == 0 ? SLICE_LIT("true") : SLICE_EMPTY);
+    request = json_set(request, "midge_lease", lease.len > 0 ? json_of_text(lease) : SLICE_EMPTY);
     return json_set(request, "jsck", flag_on("check") ? SLICE_LIT("true") : SLICE_EMPTY);
 }
 
-struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc)
+struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc, slice lease)
 {
     const struct backup_files partial = partial_files_in(directory);
     struct stream_backup b = {
@@ -308,8 +311,9 @@ struct backup_totals backup_save(slice stream, const char *directory, bool wants
     FILE *f = file_create(b.archive);
     slice chunks = cli_format("%.*s.chunks", CLI_S(connection_inbox()));
     unsigned sid = connection_subscribe(chunks, NULL);
-    slice reply = api_call(cli_format("stream %.*s", CLI_S(stream)),
-                           cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream)), snapshot_request(chunks));
+    slice reply =
+        api_call(cli_format("stream %.*s", CLI_S(stream)), cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream)),
+                 snapshot_request(chunks, lease));
     b.state = json_get(reply, "state");
     receive_archive(&b, f);
     connection_unsubscribe(sid);
@@ -340,7 +344,7 @@ void run_backup(void)
         rename_partial_files(directory);
     if (path_exists(path_in(directory, BACKUP_METADATA)))
         question_confirm("replace the backup in %s", directory);
-    struct backup_totals t = backup_save(slice_str(name), directory, false);
+    struct backup_totals t = backup_save(slice_str(name), directory, false, SLICE_EMPTY);
     output_line("Backed up %lld messages of stream %s to %s (%.*s)", (long long)t.messages, name, directory,
                 CLI_S(output_size(t.bytes)));
 }
@@ -497,7 +501,7 @@ static void print_tier_recovery_hint(const struct stream_backup *b)
         "the tier of stream %.*s may have messages after sequence %lld, where this backup ends; see `midge "
         "tier ls`. To get them and keep the consumers, run this before anything is published: midge tier "
         "recover %.*s --replace%s%.*s -c SERVER_CONFIG",
-        CLI_S(b->name), (long long)b->last_seq, CLI_S(b->name), id.len > 0 ? " --id " : "", CLI_S(id));
+        CLI_S(b->name), (long long)b->totals.last_seq, CLI_S(b->name), id.len > 0 ? " --id " : "", CLI_S(id));
 }
 
 static bool has_tier(slice config)
@@ -557,7 +561,7 @@ void run_restore(void)
     if (name.len == 0)
         cli_fail(CLI_FAILED, "%s names no stream", flag_text("config"));
     backup_check(&b);
-    stream_confirm_creation("restore", cli_format("stream %.*s", CLI_S(name)), config);
+    stream_confirm_creation("restore", cli_format("stream %.*s", CLI_S(name)), config, b.state);
     output_line("Restored stream %.*s with %lld messages", CLI_S(name),
                 (long long)backup_restore(&b, config, false));
 }

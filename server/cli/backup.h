@@ -23,7 +23,7 @@
 enum { API_NAME_IN_USE = 10130, BACKUP_METADATA_MAX = 64 << 20 };
 
 struct backup_totals {
-    int64_t messages, bytes;
+    int64_t messages, bytes, last_seq;
     uint32_t archive_crc, metadata_crc;
 };
 
@@ -43,17 +43,18 @@ struct stream_backup {
     slice cluster; /* the cluster that the restore should try first, or empty */
 
     /* backup_check sets these, and completes `totals`. */
-    int64_t last_seq;
     int64_t consumer_count, max_ack_pending; /* without the consumers of mirrors and sources */
     /* The timestamp of the message with the sequence `sought`, or 0. */
     int64_t sought_time;
+    int64_t time_before; /* The newest timestamp of the messages before that sequence, or 0. */
     /* The names of the consumers that are listed and never expire, one on each line. */
     struct codec_out consumers;
 };
 
 /* Backs a stream up into a directory that exists. An earlier backup there stays until the new one is durable,
- * and is kept if the new one does not continue it (backup_earlier.h). */
-struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc);
+ * and is kept if the new one does not continue it (backup_earlier.h). `lease` is the ID of a lease on
+ * the stream, or empty. */
+struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc, slice lease);
 /* Reads the metadata. */
 struct stream_backup backup_open(const char *directory);
 /* Reads the whole archive, without a server. */

@@ -59,6 +59,9 @@ static struct connection {
         char *subject, *queue;
     } subs[SUBS_MAX + 1]; /* by sid */
     char *inbox;
+    char *repeated; /* The subject of connection_repeat, or NULL. */
+    int64_t repeat_at, repeat_interval;
+    char *account; /* from the INFO after the login, or NULL */
     /* The inbox prefix that the server has named in the INFO after the login. */
     char named_prefix[PREFIX_MAX + 1];
     unsigned long long inboxes;
@@ -147,6 +150,25 @@ static enum outcome read_more_input(int64_t deadline)
                  : broken(n == 0 ? "the server has closed the connection" : current_socket()->error);
 }
 
+/* Sends what is queued, and reads more bytes like read_more_input. */
+static enum outcome write_and_read(int64_t deadline)
+{
+    for (bool repeats = nc.repeated != NULL && nc.logged_in;;) {
+        if (repeats && cli_now() >= nc.repeat_at) {
+            queue_event(&(struct codec_client_event){
+                .kind = CODEC_CLIENT_PUB,
+                .pub = {.subject = slice_str(nc.repeated), .payload_complete = true}});
+            nc.repeat_at = cli_now() + nc.repeat_interval;
+        }
+        if (nc.out.len > 0 && !write_queued())
+            return broken(current_socket()->error);
+        bool is_last = !repeats || deadline <= nc.repeat_at;
+        enum outcome o = read_more_input(is_last ? deadline : nc.repeat_at);
+        if (o != TIMED_OUT || is_last)
+            return o;
+    }
+}
+
 static void take_message(const struct codec_server_msg *in, struct nats_message *m)
 {
     struct codec_headers parser = {0};
@@ -172,6 +194,8 @@ static bool take_info(slice json)
     nc.info = (struct codec_info){.headers = false};
     if (!codec_info_read(&nc.info, json, &arena, &error))
         return false;
+    if (nc.info.connect_info && nc.account == NULL)
+        nc.account = heap_text(nc.info.remote_account);
     nc.has_grants |= nc.info.connect_info && slice_eq_str(json_get(json, "midge_grants"), "true");
     const slice prefix = nc.info.connect_info ? json_get_text(json, "midge_inbox_prefix") : SLICE_EMPTY;
     if (slice_starts(prefix, SLICE_LIT("_INBOX")) && prefix.len <= PREFIX_MAX &&
@@ -193,8 +217,7 @@ static enum outcome receive(struct nats_message *m, int64_t deadline)
             return broken("the peer does not speak the NATS client protocol");
         /* An incomplete event is parsed again from its start after the next read. */
         if (rc == CODEC_MORE || (is_message && !e.msg.payload_complete)) {
-            enum outcome o = nc.out.len > 0 && !write_queued() ? broken(current_socket()->error)
-                                                               : read_more_input(deadline);
+            enum outcome o = write_and_read(deadline);
             if (o != GOT_MESSAGE)
                 return o;
             continue;
@@ -369,6 +392,7 @@ slice connection_open_another(struct cli_socket *socket)
     free(nc.in.ptr);
     free(nc.out.ptr);
     free(nc.info_strings);
+    free(nc.account);
     nc = saved;
     if (why != NULL)
         cli_fail(CLI_UNREACHABLE, "%s", why);
@@ -513,6 +537,20 @@ bool connection_has_grants(void)
 {
     await_user_info();
     return nc.has_grants;
+}
+
+slice connection_account(void)
+{
+    if (nc.account == NULL)
+        connection_flush();
+    return nc.account != NULL ? slice_str(nc.account) : SLICE_EMPTY;
+}
+
+void connection_repeat(slice subject, int64_t interval)
+{
+    free(nc.repeated);
+    nc.repeated = heap_text(subject);
+    nc.repeat_interval = interval;
 }
 
 const char *connection_inbox_prefix(void)

@@ -132,7 +132,7 @@ void replaced_save(struct account_streams all, const char *beside, bool puts_bac
         s->directory = path_in(writing, s->name);
         path_check(mkdir(s->directory, 0700) == 0, "create", s->directory);
         struct arena *outer = cli_scope_begin();
-        s->backup.totals = backup_save(slice_str(s->name), s->directory, true);
+        s->backup.totals = backup_save(slice_str(s->name), s->directory, true, SLICE_EMPTY);
         cli_scope_end(outer);
     }
     account_files_commit(saved.directory, saved.streams, began);

@@ -11,12 +11,12 @@ static const struct config_kind streams = {.is_consumer = false};
 
 /* Only the risk of removing messages stops the command, because scripts commonly create streams that collect
  * a queue's messages. */
-void stream_confirm_creation(const char *verb, slice title, slice config)
+void stream_confirm_creation(const char *verb, slice title, slice config, slice state)
 {
     if (question_is_skipped() || json_get(config, "mirror").len + json_get(config, "sources").len == 0)
         return;
     const struct config_changes changes = config_compare(&streams, config, config);
-    const struct risks risks = risks_of_stream(&changes, SLICE_EMPTY);
+    const struct risks risks = risks_of_new_stream(&changes, state);
     if (risks.kinds == 0)
         return;
     slice existing = api_optional(
@@ -44,7 +44,7 @@ slice stream_create(slice title, slice config)
 {
     config = metadata_with_pin(config);
     check_settings(title, SLICE_EMPTY, config);
-    stream_confirm_creation("create", title, config);
+    stream_confirm_creation("create", title, config, SLICE_EMPTY);
     slice info = api_try(cli_format("STREAM.CREATE.%.*s", CLI_S(json_get_text(config, "name"))), config);
     mistakes_of_stream(title, SLICE_EMPTY, json_get(api_check(info, title), "config"));
     return info;

@@ -9,8 +9,8 @@
 #include "server/cli/cli.h"
 
 /* Prompts or warns if the sources of a new stream would take messages out of a queue. `verb` names the
- * command. */
-void stream_confirm_creation(const char *verb, slice title, slice config);
+ * command. `state` is that of the backup with which the stream begins, or empty. */
+void stream_confirm_creation(const char *verb, slice title, slice config, slice state);
 /* Returns why the server would store and ignore a `midge.` setting that is new in `after`, or an empty slice.
  */
 slice stream_ignored_setting(slice before, slice after);

@@ -662,15 +662,18 @@ def test_cluster_info_shows_no_counts_for_an_error(p):
     assert re.search(r"error: .+ - +- +- +-$", p.run("cluster", "info", "--user", "s", "--password", "s"))
 
 
-def pausing_proxy(port, marker, action):
-    """Forwards one connection, and calls `action` before it first passes `marker` to the server. Returns its port."""
+def pausing_proxy(port, marker, action, after=b""):
+    """Forwards one connection, and calls `action` before it first passes `marker` to the server, once it has passed
+    `after`. Returns its port."""
     listener = socket.create_server(("127.0.0.1", 0))
 
     def forward(source, sink, pending):
+        is_armed = not after
         with contextlib.suppress(OSError):  # the other direction has ended the connection
             while data := source.recv(65536):
-                if pending and marker in data:
+                if pending and is_armed and marker in data:
                     pending.pop()()
+                is_armed = is_armed or after in data
                 sink.sendall(data)
             sink.shutdown(socket.SHUT_RDWR)
 
@@ -694,7 +697,7 @@ def test_redrive_during_an_account_backup(p):
         time.sleep(0.05)
 
     def back_up(meanwhile, code):
-        proxy = pausing_proxy(port, b"STREAM.SNAPSHOT.DEAD", lambda: p.run(*meanwhile.split()))
+        proxy = pausing_proxy(port, b"STREAM.SNAPSHOT.DEAD", lambda: p.run(*meanwhile.split()), after=b"deliver_subject")
         return p.run("account", "backup", "b", "-f", "-s", f"127.0.0.1:{proxy}", code=code)
     back_up("stream rmm DEAD 1 -f", 0)
     earlier = p.run("account", "verify", "b")
@@ -703,34 +706,66 @@ def test_redrive_during_an_account_backup(p):
     assert "Q: 1 messages" in p.run("account", "backup", "b", "-f")
 
 
-def test_a_job_that_moves_during_an_account_backup_causes_a_warning(p):
+def move_a_job_during_a_backup(p, *limits):
+    """Moves a job from the queue B to A between their backups. Returns the exit code and stderr."""
     port = p.serve("jetstream { store_dir: js }")[1]
     for name in "AB":
-        p.run("stream", "add", name, "--retention", "work")
+        p.run("stream", "add", name, "--retention", "work", *limits)
+        p.run("consumer", "add", name, "w")
     p.run("pub", "-J", "B", "job")
 
-    def warnings(*meanwhile):
-        proxy = pausing_proxy(port, b"STREAM.SNAPSHOT.B", lambda: [p.run(*line.split()) for line in meanwhile])
-        return p.start("account", "backup", "b", "-f", "-s", f"127.0.0.1:{proxy}", ready=False).stderr.read()
-    assert warnings("pub -J A other") == b""
-    assert b"meanwhile from B to a queue" in warnings("pub -J A job", "stream rmm B 1 -f")
+    def move():
+        p.run("pub", "-J", "A", "job")
+        p.run("consumer", "next", "B", "w", "--ack")
+    proxy = pausing_proxy(port, b"STREAM.INFO.B", move, after=b"deliver_subject")
+    command = p.start("account", "backup", "b", "-s", f"127.0.0.1:{proxy}", ready=False)
+    return command.wait(), command.stderr.read().decode()
 
 
-def test_an_account_backup_fails_if_it_cannot_check_a_queue(p):
+def test_a_job_that_moves_during_an_account_backup_is_saved(p):
+    code, said = move_a_job_during_a_backup(p)
+    if p.program != MIDGE:
+        assert code == 0 and "the server offers no lease" in said
+        return
+    assert (code, said) == (0, "") and p.json("stream", "info", "B")["state"]["messages"] == 0
+    p.run("account", "restore", "b", "--replace", "-f")
+    assert "job" in p.run("consumer", "next", "B", "w")
+
+
+def test_an_account_backup_fails_if_its_lease_has_lapsed(p):
     p.program = MIDGE
-    server, port = p.serve("jetstream { store_dir: js }")
-    for name in "AB":
-        p.run("stream", "add", name, "--retention", "work")
-    p.start("reply", "offline", '{"error":{"code":500,"err_code":10118,"description":"stream is offline"}}')
+    code, said = move_a_job_during_a_backup(p, "--max-msgs", 1)
+    assert code == REFUSED and "from stream B to A" in said
+    p.run("account", "backup", "b", "--no-lease")
 
-    def take_offline():
-        with open(p.dir / "s.conf", "a") as config:
-            config.write("mappings { '$JS.API.STREAM.INFO.A': offline }")
-        server.send_signal(signal.SIGHUP)
-        while "Reloaded server configuration" not in (p.dir / "s.log").read_text():
-            time.sleep(0.02)
-    proxy = pausing_proxy(port, b"STREAM.SNAPSHOT.B", take_offline)
-    assert "stream A: stream is offline" in p.run("account", "backup", "b", "-s", f"127.0.0.1:{proxy}", code=REFUSED)
+
+def test_a_backup_replaces_no_other_account(p):
+    p.serve("jetstream { store_dir: js }\naccounts { %s }" % ", ".join(
+        f"{name} {{ jetstream: on, users: [{{user: {name}, password: p}}] }}" for name in ("PROD", "TEST", "NEW")))
+
+    def run(account, *args, code=0):
+        return p.run(*args, "--user", account, "--password", "p", code=code)
+    for account in "PROD", "TEST":
+        run(account, "stream", "add", "S")
+        run(account, "pub", "-J", "S", account)
+    run("TEST", "account", "backup", "b")
+    assert "is of account TEST" in run("PROD", "account", "restore", "b", "--replace", "-f", code=REFUSED)
+    run("PROD", "account", "restore", "b", "--replace", "-f", "--from-account", "NEW", code=REFUSED)
+    assert run("PROD", "stream", "view", "S", "--raw") == "PROD\n"
+    run("NEW", "account", "restore", "b", "--replace", "-f")
+    run("PROD", "account", "restore", "b", "--replace", "-f", "--from-account", "TEST")
+    assert run("PROD", "stream", "view", "S", "--raw") == "TEST\n"
+    record = p.dir / "b/S/account.json"  # Release 0.6.0 wrote no account.
+    record.write_text(record.read_text().replace(',"account":"TEST"', ""))
+    run("PROD", "account", "restore", "b", "--replace", "-f")
+
+
+def test_a_repeated_restore_does_not_pass_over_a_purged_stream(p):
+    small_account(p)
+    p.run("account", "restore", "b", "--replace", "-f")
+    p.run("stream", "purge", "A", "-f")
+    p.run("stream", "rm", "B", "-f")
+    assert p.run("account", "restore", "b", code=REFUSED).endswith(": A\n")
 
 
 def test_interrupted_account_backup(p):

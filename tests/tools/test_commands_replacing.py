@@ -41,8 +41,8 @@ def interrupted(p, port, step, number, *args, at=b"PUB ", closes_output=False):
                 if count is not None and at in data and next(count) == step:
                     if closes_output:
                         command.stdout.close()
-                    command.send_signal(number)
                     reached.set()
+                    command.send_signal(number)
             sink.shutdown(socket.SHUT_WR)
 
     def accept():
@@ -199,7 +199,7 @@ def test_a_failed_restore_puts_the_old_streams_back(p):
 
 
 def test_nothing_is_deleted_that_cannot_be_saved(p):
-    p.serve(JETSTREAM)
+    p.serve(DENYING % ("first", "none"))
     fill(p, "A", "new")
     p.run("account", "backup", "b")
     p.serve(DENYING % ("other", "SNAPSHOT.A"))

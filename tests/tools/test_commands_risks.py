@@ -187,6 +187,36 @@ def test_a_restore_is_judged_as_a_creation(p):
     p.run("stream", "restore", "recent", "--force")
 
 
+def test_a_restore_counts_the_messages_of_its_backup(p):
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "RECENT", "--subjects", "own", "--source", "JOBS", "--max-msgs", 12)
+    p.run("pub", "-J", "own", "m", "--count", 5)
+    p.run("stream", "backup", "RECENT", "recent")
+    p.run("stream", "rm", "RECENT", "-f")
+    p.run("stream", "add", "JOBS", "--retention", "workqueue")
+    p.run("pub", "-J", "JOBS", "m", "--count", 10)
+    assert "may not keep them all" in p.run("stream", "restore", "recent", code=USAGE)
+
+
+def test_a_restore_judges_an_external_origin_with_the_name_of_a_stream_in_the_backup(p):
+    p.serve("""jetstream { store_dir: js }
+no_auth_user: site
+accounts {
+  HUB { jetstream: on, users: [{user: hub, password: p}], exports: [{service: "$JS.API.STREAM.INFO.*"}] }
+  SITE { jetstream: on, users: [{user: site, password: p}],
+         imports: [{service: {account: HUB, subject: "$JS.API.STREAM.INFO.*"}, to: "hub.STREAM.INFO.*"}] } }""")
+    hub = "--user", "hub", "--password", "p"
+    p.run("stream", "add", "JOBS")
+    p.run("stream", "add", "RECENT", "--config", "-", "-f", stdin=b"""{"name": "RECENT", "max_msgs": 2,
+          "sources": [{"name": "JOBS", "external": {"api": "hub", "deliver": "d"}}]}""")
+    p.run("account", "backup", "b")
+    for name in "RECENT", "JOBS":
+        p.run("stream", "rm", name, "-f")
+    p.run("stream", "add", "JOBS", "--retention", "workqueue", *hub)
+    p.run("pub", "-J", "JOBS", "m", "--count", 10, *hub)
+    assert "10 messages out of JOBS" in p.run("account", "restore", "b", code=USAGE)
+
+
 def test_the_restore_of_an_account_is_judged_too(p):
     p.serve(JETSTREAM)
     p.run("stream", "add", "RECENT", "--source", "JOBS", "--max-msgs", 2)

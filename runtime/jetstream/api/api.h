@@ -81,8 +81,12 @@ struct js_remove_request {
     bool erase;
 };
 
+enum { JS_LEASE_ID_MAX = 32 };
+
 struct js_snapshot_request {
-    slice deliver_subject;
+    slice deliver_subject; /* empty if the request only takes or releases a lease (node/backup/lease.h) */
+    slice lease;           /* the lease's ID, or empty */
+    bool releases;
     int64_t chunk_size;  /* bytes */
     int64_t window_size; /* the most unacknowledged bytes */
     bool no_consumers;

@@ -412,9 +412,10 @@ static bool allows_body(struct judge *j, union request_body *b, slice subject)
         return !b->get.no_hdr || may_get_bare(j, "no_hdr for", j->call->rest);
     if (j->call->kind == TARGETS_CALL_SNAPSHOT)
         return may_get_bare(j, "backup of", SLICE_EMPTY) &&
-               allows(j, &(struct effect){.kind = EFFECT_DELIVER,
-                                          .setting = "deliver_subject",
-                                          .subject = b->snapshot.deliver_subject});
+               (b->snapshot.deliver_subject.len == 0 || /* A request for a lease delivers nothing. */
+                allows(j, &(struct effect){.kind = EFFECT_DELIVER,
+                                           .setting = "deliver_subject",
+                                           .subject = b->snapshot.deliver_subject}));
     if (b->stream.name.len == 0)
         b->stream.name = j->call->stream;
     j->stream = b->stream.name; /* The API refuses any other name than that of the subject. */

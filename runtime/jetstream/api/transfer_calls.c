@@ -2,6 +2,7 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
+#include <ctype.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -30,6 +31,7 @@ struct snapshot_body {
     int64_t chunk_size;
     int64_t window_size;
     bool jsck;
+    slice midge_lease, midge_release;
 };
 
 static const struct codec_json_field snapshot_rows[] = {
@@ -38,9 +40,19 @@ static const struct codec_json_field snapshot_rows[] = {
     FIELD(struct snapshot_body, chunk_size, CODEC_JSON_T_INT, KEEP),
     FIELD(struct snapshot_body, window_size, CODEC_JSON_T_INT, KEEP),
     FIELD(struct snapshot_body, jsck, CODEC_JSON_T_BOOL, KEEP),
+    FIELD(struct snapshot_body, midge_lease, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct snapshot_body, midge_release, CODEC_JSON_T_STRING, KEEP),
 };
 static const struct codec_json_table snapshot_table =
     CODEC_JSON_TABLE("server.JSApiStreamSnapshotRequest", struct snapshot_body, snapshot_rows);
+
+static bool is_lease_id(slice id)
+{
+    size_t i = 0;
+    while (i < id.len && id.ptr[i] < 0x80 && isalnum(id.ptr[i]))
+        i++;
+    return i == id.len && i <= JS_LEASE_ID_MAX;
+}
 
 void start_stream_snapshot(struct js_call *call)
 {
@@ -54,7 +66,13 @@ void start_stream_snapshot(struct js_call *call)
     const struct snapshot_body *b = s == NULL ? NULL : js_body_read(call, &snapshot_table, true);
     if (b == NULL)
         return;
-    if (!codec_subject_is_destination(b->deliver_subject)) {
+    bool releases = b->midge_release.len > 0;
+    slice lease = releases ? b->midge_release : b->midge_lease;
+    if (!is_lease_id(lease) || (releases && b->midge_lease.len + b->deliver_subject.len > 0)) {
+        call_fail(call, JS_ERR_BAD_REQUEST);
+        return;
+    }
+    if ((lease.len == 0 || b->deliver_subject.len > 0) && !codec_subject_is_destination(b->deliver_subject)) {
         call_fail(call, JS_ERR_SNAPSHOT_DELIVER_SUBJECT_INVALID);
         return;
     }
@@ -66,9 +84,11 @@ void start_stream_snapshot(struct js_call *call)
     int64_t chunk = clamp(b->chunk_size, CHUNK_DEFAULT, CHUNK_LEAST, CHUNK_MOST);
     task->snapshot =
         (struct js_snapshot_request){.deliver_subject = b->deliver_subject,
+                                     .lease = lease,
+                                     .releases = releases,
                                      .chunk_size = chunk,
                                      .window_size = clamp(b->window_size, WINDOW_DEFAULT, chunk, WINDOW_MOST),
-                                     .no_consumers = b->no_consumers,
+                                     .no_consumers = b->no_consumers || releases,
                                      .check = b->jsck};
     call->serial = s->serial;
     call_run(call);
@@ -89,7 +109,8 @@ void finish_stream_snapshot(struct js_call *call, const struct js_task_result *a
     stream_config_write(&w, &s->config);
     codec_json_key(&w, SLICE_LIT("state"));
     codec_json_raw(&w, answer->state);
-    advise_snapshot_create(call, answer->state);
+    if (call->tasks->snapshot.deliver_subject.len > 0)
+        advise_snapshot_create(call, answer->state);
     reply_end(call, &w);
 }
 

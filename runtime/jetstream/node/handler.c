@@ -94,7 +94,7 @@ void js_node_on_event(struct js_event *e)
         js_marks_propose_barrier(c);
         return;
     case JS_EVENT_UNRESTORED:
-        js_clustered_restore_failed(r->account, r->stream, r->number);
+        js_clustered_keep_unrestored(r->account, r->stream, r->number);
         return;
     case JS_EVENT_REQUEST_RELEASED:
         js_clustered_repeat(c, CONTAINER_OF(e, struct js_released_request, event));

@@ -53,7 +53,11 @@ struct consumer_registry {
     struct stream_holder *holder; /* NULL: none */
     /* The name of a stored consumer that could not be opened; "*": several or unknown ones; empty: none. */
     char unopened[256];
-    unsigned holds; /* see stream_hold_retention */
+    unsigned holds;       /* see stream_hold_retention */
+    unsigned leases;      /* see stream_lease_take */
+    uint64_t lease_token; /* The token of those leases. It changes when they lapse. */
+    /* What this leader has last proposed as FACT_LEASED. */
+    enum { LEASED_UNPROPOSED, LEASED_NO, LEASED_YES } proposed_leased;
     bool migrating; /* see stream_set_migrating */
     /* The consumers that have new matches. */
     struct stream_consumer *with_matches;
@@ -111,6 +115,8 @@ void registry_purged(struct stream *, const struct stream_purged *, int64_t now)
 void registry_retention_changed(struct stream *);
 /* Notifies all consumers that the store now ends at `last`. */
 void registry_rewound(struct stream *, uint64_t last, int64_t now);
+/* Makes all leases lapse. */
+void retention_end_leases(struct consumer_registry *);
 /* Takes one bounded step of retention. Returns true if more work is ready. */
 bool retention_step(struct stream *);
 /* Returns for at least how many messages on this subject the leader has proposed the removal. */

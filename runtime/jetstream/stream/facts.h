@@ -32,6 +32,7 @@ enum fact_kind {
     FACT_WORKERS = 'W',
     /* Named by slot: a term of the stream's Raft group that began after `as_of` (epoch_facts.h). */
     FACT_EPOCH = 'E',
+    FACT_LEASED = 'L', /* The leader postpones removals for a backup (stream_lease_take). */
     /* Named by a durable consumer with mem_storage: whether a restart has ended it, and its filters. */
     FACT_VOLATILE = 'v',
     FACT_LAST_ID = 'l',    /* the ID of the message `as_of` */

@@ -244,7 +244,8 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
 bool stream_owes_removal(struct stream *s, uint64_t seq)
 {
     struct store_msg m = {0};
-    if (s->config.retention == RETENTION_LIMITS || !is_replicated(s) || s->consumer_registry.holder != NULL)
+    if (s->config.retention == RETENTION_LIMITS || !is_replicated(s) || s->consumer_registry.holder != NULL ||
+        facts_get(&s->facts, FACT_LEASED, SLICE_EMPTY) != NULL)
         return false;
     enum store_rc rc = store_subject_at(s->store, seq, &m.subject);
     if (rc == STORE_OK && schedule_may_be_needed(s, m.subject, seq))
@@ -469,6 +470,60 @@ void stream_hold_retention(struct stream *s, bool on)
         stream_wake(s, STREAM_NOW);
 }
 
+uint64_t stream_lease_take(struct stream *s)
+{
+    s->consumer_registry.leases++;
+    stream_wake(s, STREAM_NOW);
+    return s->consumer_registry.lease_token;
+}
+
+bool stream_lease_holds(const struct stream *s, uint64_t token)
+{
+    return token == s->consumer_registry.lease_token;
+}
+
+void stream_lease_release(struct stream *s, uint64_t token)
+{
+    if (stream_lease_holds(s, token) && --s->consumer_registry.leases == 0 && !s->ended)
+        stream_wake(s, STREAM_NOW);
+}
+
+void retention_end_leases(struct consumer_registry *m)
+{
+    m->leases = 0;
+    m->lease_token++;
+    m->proposed_leased = LEASED_UNPROPOSED;
+}
+
+/* Returns whether the acknowledged messages that a lease keeps could cost others their place. Half of a limit
+ * leaves room for what arrives until they are removed. A stream with discard new only refuses publishes
+ * meanwhile, but the refusal of one subject would look like that of a duplicate job. */
+static bool leases_endanger_jobs(const struct stream *s)
+{
+    const struct stream_config *c = &s->config;
+    struct store_state st;
+    if (s->consumer_registry.settled.len == 0 && s->consumer_registry.sweep_from == 0)
+        return false;
+    store_state(s->store, &st);
+    return c->max_msgs_per_subject > 0 ||
+           (c->discard != STORE_DISCARD_NEW && ((c->max_msgs > 0 && st.msgs > (uint64_t)c->max_msgs / 2) ||
+                                                (c->max_bytes > 0 && st.bytes > (uint64_t)c->max_bytes / 2)));
+}
+
+/* Tells the replicas whether there are leases. A consumer's leader on any of them would otherwise withhold
+ * the confirmation of an ack until the message is removed. */
+static void announce_leases(struct stream *s)
+{
+    struct consumer_registry *m = &s->consumer_registry;
+    bool is_leased = m->leases > 0 && is_replicated(s);
+    bool is_announced = m->proposed_leased == LEASED_UNPROPOSED
+                            ? facts_get(&s->facts, FACT_LEASED, SLICE_EMPTY) != NULL
+                            : m->proposed_leased == LEASED_YES;
+    if (s->leads && is_leased != is_announced &&
+        stream_record(s, FACT_LEASED, SLICE_EMPTY, is_leased ? SLICE_LIT("\1") : SLICE_EMPTY))
+        m->proposed_leased = is_leased ? LEASED_YES : LEASED_NO;
+}
+
 bool stream_is_copied_queue(const struct stream *s)
 {
     return s->config.retention == RETENTION_WORKQUEUE && s->consumer_registry.copiers > 0;
@@ -487,6 +542,11 @@ bool retention_step(struct stream *s)
         cancel_removals(&s->consumer_registry);
         return false;
     }
+    if (s->consumer_registry.leases > 0 && leases_endanger_jobs(s))
+        retention_end_leases(&s->consumer_registry);
+    announce_leases(s);
+    if (s->consumer_registry.leases > 0)
+        return false;
     /* A store that is not loaded looks empty, so every ack would seem to precede its message. */
     if (s->consumer_registry.holds > 0 || may_lack_workers(s) || !store_is_loaded(store_local(s->store)))
         return false;

@@ -74,6 +74,16 @@ enum verdict rule_record_size(struct incoming *d)
     return VERDICT_PASS;
 }
 
+/* Refuses a message that the operator would have to give up, or else the later ones in the stream's tier. */
+enum verdict rule_tier(struct incoming *d)
+{
+    enum store_rc rc = d->s->tier != NULL ? tier_admit(d->s->tier) : STORE_OK;
+    if (rc == STORE_AGAIN)
+        return VERDICT_LATER;
+    return rc == STORE_OK ? VERDICT_PASS
+                          : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, "the stream " TIER_OUTDATED_TEXT);
+}
+
 enum verdict rule_sealed(struct incoming *d)
 {
     return d->s->config.sealed ? refuse(d, JS_ERR_STREAM_SEALED) : VERDICT_PASS;

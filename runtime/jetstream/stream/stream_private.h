@@ -301,6 +301,7 @@ enum verdict refuse_no_memory(struct incoming *);
 
 /* Each rule checks one condition of semantics 1.4. Some also fill in or rewrite the message. */
 enum verdict rule_record_size(struct incoming *);
+enum verdict rule_tier(struct incoming *);
 enum verdict rule_sealed(struct incoming *);
 enum verdict rule_size(struct incoming *);
 enum verdict rule_header_size(struct incoming *);

@@ -321,14 +321,14 @@ static void add_backlog_risks(struct risks *r, const struct config_changes *c, s
                  (long long)lag);
 }
 
-static void add_origin_risks(struct risks *r, const struct config_changes *c, slice info,
+static void add_origin_risks(struct risks *r, const struct config_changes *c, slice info, slice state,
                              risks_planned_filters planned)
 {
     slice before = info.len > 0 ? origins_of(c->before) : SLICE_EMPTY, after = origins_of(c->after);
     const struct json_index had = index_of(before, source_key), had_origin = index_of(before, origin_key),
                             has = index_of(after, source_key), has_origin = index_of(after, origin_key);
     struct json_list ended = json_list_new();
-    struct load load = {json_get_int(info, "state.messages"), json_get_int(info, "state.bytes")};
+    struct load load = {json_get_int(state, "messages"), json_get_int(state, "bytes")};
     bool was_mirror = json_get(info, "config.mirror").len > 0;
     for (struct json_walk w = json_walk_of(after); json_next(&w) && !json_get_bool(c->after, "sealed");) {
         if (json_index_get(&had, source_key(w.value)).len == 0 ||
@@ -357,6 +357,13 @@ struct risks risks_of_stream(const struct config_changes *c, slice info)
     return risks_of_planned_stream(c, info, NULL);
 }
 
+struct risks risks_of_new_stream(const struct config_changes *c, slice state)
+{
+    struct risks r = {.effects = json_list_new()};
+    add_origin_risks(&r, c, SLICE_EMPTY, state, NULL);
+    return r;
+}
+
 struct risks risks_of_planned_stream(const struct config_changes *c, slice info,
                                      risks_planned_filters planned)
 {
@@ -365,7 +372,7 @@ struct risks risks_of_planned_stream(const struct config_changes *c, slice info,
         return r;
     if (info.len > 0)
         add_limit_risks(&r, c, info);
-    add_origin_risks(&r, c, info, planned);
+    add_origin_risks(&r, c, info, json_get(info, "state"), planned);
     add_backlog_risks(&r, c, info);
     if (info.len > 0)
         add_irreversible_risks(&r, c);

@@ -31,6 +31,8 @@ struct risks {
 /* `info` is the stream's, or empty for a creation. For a source that changes, this requests the infos of its
  * origin. An origin that does not reply is taken for a stream with limits and any number of messages. */
 struct risks risks_of_stream(const struct config_changes *, slice info);
+/* Like risks_of_stream for a creation. The stream begins with the messages of `state`, which may be empty. */
+struct risks risks_of_new_stream(const struct config_changes *, slice state);
 /* Returns the filters whose jobs the workers of a work queue will take after other changes, as a JSON array.
  * Returns an empty slice if its present consumers decide. */
 typedef slice (*risks_planned_filters)(slice stream);

@@ -617,6 +617,15 @@ static void a_restored_stream_outlives_the_copy_of_its_receiver(void)
     restore_and_lose_a_copy(in_memory, disable_and_enable_account);
 }
 
+/* Returns whether S is gone, or offline as an unfinished restore. It is deleted then. */
+static bool is_unrestored(void)
+{
+    if (strstr(rig_request(&rig, 0, false, "$JS.API.STREAM.INFO.S", "", RIG_SECOND),
+               "restore was not completed") != NULL)
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.DELETE.S", "", "\"success\":true"));
+    return rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "stream not found");
+}
+
 static void an_interrupted_restore_can_be_repeated(void)
 {
     for (unsigned n = 0; n < 6; n++) {
@@ -626,9 +635,9 @@ static void an_interrupted_restore_can_be_repeated(void)
         begin_restore(0, n < 3 ? CONFIG : "{\"name\":\"S\"}");
         kill_and_start(server);
         rig_run(&rig, 20 * RIG_SECOND);
+        CU_ASSERT(is_unrestored());
         for (unsigned i = 0; i < 3; i++)
             CU_ASSERT(rig_await_monitor(&rig, i, "HEALTHZ", "\"status\":\"ok\""));
-        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "stream not found"));
         CU_ASSERT(restore(0, 0) && rig_await_copy(&rig, server, MESSAGES));
         rig_close(&rig);
     }
@@ -708,14 +717,30 @@ static void a_crash_leaves_all_of_a_restore_or_nothing(void)
         }
         crash_all(SIM_END_POWER);
         rig_run(&rig, 20 * RIG_SECOND);
-        if (strstr(rig_request(&rig, 0, false, "$JS.API.STREAM.INFO.S", "", RIG_SECOND),
-                   "stream not found") == NULL) {
+        if (!is_unrestored()) {
             CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":2"));
             whole++;
         }
         rig_close(&rig);
     }
     CU_ASSERT(whole > 0 && whole < 32);
+}
+
+/* The second cut can come after the receiver has created an empty replica. */
+static void two_crashes_leave_no_empty_restore(void)
+{
+    for (uint64_t n = 0; n < seeds(12); n++) {
+        rig_open(&rig, 1 + n, 3, "");
+        send_request(rig_client(&rig, 0, false), "$JS.API.STREAM.RESTORE.S",
+                     "{\"config\":" CONFIG ",\"state\":{}}");
+        rig_run(&rig, (RIG_MS / 2) << n % 4);
+        crash_all(SIM_END_POWER);
+        rig_run(&rig, (int64_t)(1 + n % 11) * RIG_SECOND / 2);
+        crash_all(SIM_END_POWER);
+        rig_run(&rig, 30 * RIG_SECOND);
+        CU_ASSERT(is_unrestored());
+        rig_close(&rig);
+    }
 }
 
 static bool is_unpacked(void)
@@ -749,7 +774,7 @@ static void a_crash_during_a_restore_keeps_skipped_jobs(void)
         rig_run(&rig, (RIG_MS / 100 << n / 2) - RIG_MS / 100);
         crash_all(SIM_END_POWER);
         rig_run(&rig, 20 * RIG_SECOND);
-        if (!rig_expect(&rig, 0, "$JS.API.STREAM.INFO.S", "", "stream not found")) {
+        if (!is_unrestored()) {
             CU_ASSERT(strstr(rig.reply, "\"messages\":5,") != NULL);
             whole++;
         }
@@ -875,6 +900,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_crash_after_a_restore_keeps_the_stream),
     UNIT_TEST(a_restore_outlasts_a_crash_in_its_first_election),
     UNIT_TEST(a_crash_leaves_all_of_a_restore_or_nothing),
+    UNIT_TEST(two_crashes_leave_no_empty_restore),
     UNIT_TEST(a_crash_during_a_restore_keeps_skipped_jobs),
     UNIT_TEST(a_backup_goes_without_lost_watchers),
     UNIT_TEST(only_the_restored_copy_leads_after_a_restart),

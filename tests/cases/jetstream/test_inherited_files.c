@@ -85,6 +85,25 @@ static void a_stream_that_is_put_back_is_set_aside(void)
     close_rig();
 }
 
+static void a_purge_is_not_repeated_on_a_copy_that_is_put_back(void)
+{
+    static const char *const purges[] = {"", "{\"keep\":3}", "{\"filter\":\"s.0\",\"seq\":15}"};
+    for (size_t i = 0; i < 2 * sizeof purges / sizeof purges[0]; i++) {
+        bool is_moved = i % 2 == 1; /* The purged directory itself comes back, as from another disk. */
+        open_rig(1);
+        CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.PURGE.S", purges[i / 2], "\"success\""));
+        rig_run(r, 100 * RIG_MS);
+        rig_kill(r, 0);
+        if (is_moved)
+            volume_copy(r->servers[0], RIG_STREAM_DIR, "/saved/jetstream/A/streams/S");
+        volume_copy(r->servers[0], "/saved/jetstream/A/streams/S", RIG_STREAM_DIR);
+        rig_start(r, 0);
+        CU_ASSERT(has_messages(!is_moved ? 20 : 3 * (unsigned)(i / 2)));
+        CU_ASSERT_EQUAL(logged("put back after messages were removed"), !is_moved);
+        close_rig();
+    }
+}
+
 static void a_consumer_that_is_put_back_is_set_aside(void)
 {
     open_rig(1);
@@ -235,6 +254,7 @@ static void a_real_directory_differs_from_its_successor(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_stream_that_is_put_back_is_set_aside),
+    UNIT_TEST(a_purge_is_not_repeated_on_a_copy_that_is_put_back),
     UNIT_TEST(a_consumer_that_is_put_back_is_set_aside),
     UNIT_TEST(without_room_for_an_item_it_is_renamed),
     UNIT_TEST(a_power_cut_while_it_is_set_aside_loses_nothing),

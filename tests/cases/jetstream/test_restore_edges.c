@@ -92,6 +92,72 @@ static void a_member_from_before_a_restore_does_not_undo_it(void)
     }
 }
 
+static void a_member_from_before_a_restore_keeps_its_stream_offline(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    begin(3, 1);
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 5, 1, 20));
+    for (unsigned i = 0; i < 3; i++)
+        volume_snapshot_take(rig.servers[i]);
+    back_up_and_restore();
+    CU_ASSERT_FATAL(rig_replicas(&rig, 0, order) == 1);
+    struct sim_server *holder = rig.servers[order[0]];
+    rig_stop(&rig, order[0]);
+    volume_copy(holder, "/data", "/newest");
+    volume_snapshot_restore(holder);
+    rig_start(&rig, order[0]);
+    rig_run(&rig, 30 * RIG_SECOND);
+    CU_ASSERT(rig_await(&rig, order[1], API "STREAM.INFO.S", "", "10194"));
+    rig_stop(&rig, order[0]);
+    volume_copy(holder, "/newest", "/data");
+    rig_start(&rig, order[0]);
+    CU_ASSERT(rig_await(&rig, order[1], API "STREAM.INFO.S", "", "\"messages\":5,"));
+    rig_close(&rig);
+}
+
+/* The key expires between the backup and the restore. */
+static void a_restore_writes_overdue_delete_markers(void)
+{
+    for (unsigned run = 0; run < 3; run++) {
+        struct byte_buf bytes = {0};
+        rig_open(&rig, 1, run == 2 ? 3 : 1, "");
+        rig_site(&rig, &site, NULL);
+        CU_ASSERT_FATAL(rig_create(&rig, 0,
+                                   text_of("\"num_replicas\":%u,\"storage\":\"%s\",\"allow_msg_ttl\":true,"
+                                           "\"subject_delete_marker_ttl\":60000000000",
+                                           rig.count, run == 1 ? "memory" : "file")));
+        struct sim_client *publisher = rig_client(&rig, 0, false);
+        sim_client_send(publisher, "HPUB s.0 _A.1 27 27\r\nNATS/1.0\r\nNats-TTL: 70s\r\n\r\n\r\n");
+        sim_client_expect(publisher, "\"seq\":1");
+        struct sim_conn *c = site_conn(&site, false);
+        unsigned inbox = sim_conn_subscribe(c, "_BACKUP");
+        struct json *saved = sim_conn_api(c, "STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"_BACKUP\"}");
+        CU_ASSERT_FATAL(site_download(&site, inbox, &bytes) &&
+                        rig_await(&rig, 0, API "STREAM.DELETE.S", "", "success"));
+        rig_run(&rig, 75 * RIG_SECOND);
+        CU_ASSERT(site_upload(&site, (struct event){.stream = "S"}, saved, buf_view(&bytes)));
+        CU_ASSERT(rig_await(&rig, 0, API "STREAM.MSG.GET.S", "{\"last_by_subj\":\"s.0\"}", "\"seq\":2,"));
+        json_free(saved);
+        buf_free(&bytes);
+        site_disconnect(&site);
+        rig_close(&rig);
+    }
+}
+
+/* Only a memory stream takes such a message. */
+static void a_message_with_unfinished_headers_is_restored(void)
+{
+    rig_open(&rig, 1, 1, "");
+    rig_site(&rig, &site, NULL);
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"storage\":\"memory\""));
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(c, "HPUB s.0 _A.1 16 22\r\nNATS/1.0\r\nA: b\r\nx\r\n\r\ny\r\n");
+    sim_client_expect(c, "\"seq\":1");
+    back_up_and_restore();
+    CU_ASSERT(rig_expect(&rig, 0, API "STREAM.MSG.GET.S", "{\"seq\":1}", "\"data\":\"eA0KDQp5\""));
+    rig_close(&rig);
+}
+
 /* ---- acks whose removals the backup lacks ---- */
 
 static struct json *backup;
@@ -268,6 +334,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_restored_queue_waits_for_all_its_consumers),
     UNIT_TEST(a_message_above_max_payload_is_restored),
     UNIT_TEST(a_member_from_before_a_restore_does_not_undo_it),
+    UNIT_TEST(a_member_from_before_a_restore_keeps_its_stream_offline),
+    UNIT_TEST(a_restore_writes_overdue_delete_markers),
+    UNIT_TEST(a_message_with_unfinished_headers_is_restored),
     UNIT_TEST(a_reset_beyond_the_end_is_restored),
 };
 UNIT_MAIN("edges of restores", tests)

@@ -18,12 +18,13 @@
 
 /* Prepares a backup of an open stream and its consumers as they are now, and sends nothing yet. Takes
  * ownership of `elsewhere`, the consumers that other servers may lead; the transfer fails if the state of one
- * stays unknown. Returns false with the failure. */
+ * stays unknown. A request without a deliver subject only takes or releases a lease (lease.h). Returns false
+ * with the failure. */
 bool js_snapshot_begin(struct hosted_stream *, const struct js_task *, struct js_saved_consumer *elsewhere,
                        struct js_failure *);
 /* Lets the oldest prepared snapshot send its chunks. Call it after the reply to its request was sent. */
 void js_snapshot_start_sending(struct hosted_stream *, const struct js_args *none);
-/* Fails all snapshots of a stream that is closing, and notifies their receivers. */
+/* Fails all snapshots of a stream that is closing, notifies their receivers, and ends its leases. */
 void js_snapshots_end(struct hosted_stream *);
 
 #endif

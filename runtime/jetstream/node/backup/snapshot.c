@@ -1,6 +1,7 @@
 #include "base/memory_budget.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/node/backup/backup.h"
+#include "jetstream/node/backup/lease.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/bulk_removal.h"
@@ -321,13 +322,18 @@ static bool has_receiver(const struct js_snapshot *s)
                                 s->stream->shard->delivery->scratch);
 }
 
+static const struct js_saved_consumer *first_unknown(const struct js_saved_consumer *k)
+{
+    while (k != NULL && k->known)
+        k = k->next;
+    return k;
+}
+
 /* Fails the backup and returns true if the leader of one of the consumers has not reported its state. */
 static bool fail_if_consumer_state_unknown(struct js_snapshot *s)
 {
     char why[WHY_MAX];
-    const struct js_saved_consumer *k = s->consumers;
-    while (k != NULL && k->known)
-        k = k->next;
+    const struct js_saved_consumer *k = first_unknown(s->consumers);
     if (k == NULL)
         return false;
     snprintf(why, sizeof why, "failed to get consumer state for '%s > %s'", s->stream->name, k->name);
@@ -382,6 +388,7 @@ void js_snapshots_end(struct hosted_stream *h)
     JS_ASSERT_OWNER(h->shard);
     while (h->snapshots != NULL)
         fail(h->snapshots, store_rc_text(STORE_CLOSED));
+    js_leases_end(h);
 }
 
 /* ---- the beginning ---- */
@@ -398,14 +405,13 @@ static bool shows_acks(const struct hosted_stream *h, const struct consumer_stat
 /* Adds the consumers that this server leads, whose local state replaces any reported one. Direct consumers
  * are left out, because mirrors and sources create them again when needed. Returns false on allocation
  * failure. */
-static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
+static bool add_consumers(struct js_saved_consumer **list, const struct hosted_stream *h)
 {
-    size_t count = 0;
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
         const struct consumer_config *config = consumer_config(c->engine);
         struct js_saved_consumer *k =
-            config->direct ? NULL : js_saved_consumer(&s->consumers, consumer_name(c->engine), config);
+            config->direct ? NULL : js_saved_consumer(list, consumer_name(c->engine), config);
         if (config->direct)
             continue;
         if (k == NULL)
@@ -415,11 +421,19 @@ static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
         if (!k->known)
             return false;
     }
-    for (struct js_saved_consumer *k = s->consumers; k != NULL; k = k->next) {
+    for (struct js_saved_consumer *k = *list; k != NULL; k = k->next) {
         if (!shows_acks(h, &k->state))
             k->state.filters = 0; /* See hosted_protect_skipped_jobs. */
-        count++;
     }
+    return true;
+}
+
+/* Sets the snapshot's `items`. Returns false on allocation failure. */
+static bool list_consumers(struct js_snapshot *s)
+{
+    size_t count = 0;
+    for (const struct js_saved_consumer *k = s->consumers; k != NULL; k = k->next)
+        count++;
     s->items = calloc(count + 1, sizeof *s->items);
     for (const struct js_saved_consumer *k = s->consumers; s->items != NULL && k != NULL; k = k->next)
         s->items[s->count++] = (struct backup_consumer){
@@ -452,6 +466,17 @@ static void refuse_failed_consumer(void *why, slice name)
                  LOG_SLICE(name));
 }
 
+/* Takes ownership of `consumers`. A lease without one of their states would fail the backup, although that
+ * consumer may have a leader by then. */
+static bool take_lease(struct hosted_stream *h, const struct js_snapshot_request *r,
+                       struct js_saved_consumer *consumers, struct js_failure *why)
+{
+    if ((r->no_consumers || add_consumers(&consumers, h)) && first_unknown(consumers) == NULL)
+        return js_lease_take(h, r->lease, consumers, why);
+    js_saved_free(consumers);
+    return js_fail_text(why, JS_ERR_STREAM_SNAPSHOT, "%s", "failed to get the states of the consumers");
+}
+
 bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct js_saved_consumer *elsewhere,
                        struct js_failure *why)
 {
@@ -465,6 +490,9 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
         *why = refusal;
         return false;
     }
+    assert(!r->releases || elsewhere == NULL);
+    if (r->deliver_subject.len == 0)
+        return r->releases ? js_lease_release(h, r->lease, why) : take_lease(h, r, elsewhere, why);
     struct js_snapshot *s = calloc(1, sizeof *s);
     if (s == NULL) {
         js_saved_free(elsewhere);
@@ -491,12 +519,14 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     internal_sub_init(&s->box, h->shard->delivery, (size_t)s->slots + 1024, (size_t)16 << 20, read_ack);
     s->next = h->snapshots;
     h->snapshots = s;
-    bool ok = is_whole && codec_out_ok(&s->client) && codec_out_ok(&s->deliver) &&
-              (r->no_consumers || add_consumers(s, h)) &&
-              js_subscribe(&s->box, h->account, &s->acks, 0, "$JS.SNAPSHOT.ACK.%s.%.*s.>", h->name, JS_ID_LEN,
-                           s->id) &&
-              backup_new(stream_store(h->engine), s->items, s->count, s->start, &s->backup) == STORE_OK &&
-              stream_config_copy(&s->config, stream_config(h->engine));
+    bool ok =
+        is_whole && codec_out_ok(&s->client) && codec_out_ok(&s->deliver) &&
+        (js_lease_use(h, r->lease, &s->consumers) || r->no_consumers || add_consumers(&s->consumers, h)) &&
+        list_consumers(s) &&
+        js_subscribe(&s->box, h->account, &s->acks, 0, "$JS.SNAPSHOT.ACK.%s.%.*s.>", h->name, JS_ID_LEN,
+                     s->id) &&
+        backup_new(stream_store(h->engine), s->items, s->count, s->start, &s->backup) == STORE_OK &&
+        stream_config_copy(&s->config, stream_config(h->engine));
     if (!ok) {
         release(s);
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);

@@ -91,8 +91,7 @@ static bool send_requests(struct js_clustered *c, struct clustered_restored_cons
     if (s == NULL || s->now == NULL || js_time_ns(s->now->created) != b->created)
         return false;
     if (b->consumer.len == 0) {
-        /* On a disk that was rolled back, the marker of an interrupted restore may belong to a stream that
-         * has moved since. */
+        /* The stream may have moved since. */
         if (!slice_eq(s->now->group.name, codec_out_slice(&b->request)))
             return false;
         if (!js_stored_is_current(c))
@@ -318,6 +317,26 @@ static void check_consumer_settings(const struct js_clustered *c, const struct j
     }
 }
 
+/* Has the meta leader remove a stream whose restore has failed in this process, and repeats that until it is
+ * gone. */
+static void remove_failed_restore(struct js_account *a, slice stream, int64_t created)
+{
+    struct js_clustered *c = a->node->clustered;
+    const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, a->account->name, stream);
+    if (s == NULL || js_time_ns(s->now->created) != created ||
+        *find(c, s->account, s->now, SLICE_EMPTY) != NULL)
+        return;
+    log_wrn(c->node->options.log,
+            "JetStream removes stream '%.*s > %.*s', because its restore was not completed",
+            LOG_SLICE(s->account), LOG_SLICE(stream));
+    struct clustered_restored_consumer *b = *entry(c, s->account, s->now, SLICE_EMPTY);
+    if (b != NULL)
+        codec_out_put(&b->request, s->now->group.name);
+    else
+        js_clustered_lost_goal(c);
+    js_node_arm(c->node, &c->restored->timer, RESEND_INTERVAL, send_all_requests, c);
+}
+
 void js_clustered_on_restore(const struct js_restore_report *r, struct js_failure *why)
 {
     struct js_clustered *c = r->account->node->clustered;
@@ -337,7 +356,7 @@ void js_clustered_on_restore(const struct js_restore_report *r, struct js_failur
         log_wrn(c->node->options.log, "Stream restore failed for '%.*s > %.*s': %s", LOG_SLICE(task.account),
                 LOG_SLICE(r->stream), why->text);
         js_clustered_failed(c, &task, why);
-        js_clustered_restore_failed(r->account, r->stream, r->created);
+        remove_failed_restore(r->account, r->stream, r->created);
         return;
     case JS_RESTORE_RELEASED:
         js_clustered_name_freed(r->account, r->stream, r->created);
@@ -378,22 +397,26 @@ void js_clustered_resume_restore(struct js_clustered *c, const struct asset_stre
     send_all_requests(c);
 }
 
-void js_clustered_restore_failed(struct js_account *a, slice stream, int64_t created)
+bool js_clustered_is_unrestored(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return names_get(&c->restored->unrestored, s->group.name) != NULL;
+}
+
+/* After an allocation failure the replica reports again. */
+void js_clustered_keep_unrestored(struct js_account *a, slice stream, int64_t created)
 {
     struct js_clustered *c = a->node->clustered;
     const struct asset_stream *s = c->ended ? NULL : meta_engine_stream(c->table, a->account->name, stream);
-    if (s == NULL || js_time_ns(s->now->created) != created ||
-        *find(c, s->account, s->now, SLICE_EMPTY) != NULL)
+    if (s == NULL || s->now == NULL || js_time_ns(s->now->created) != created ||
+        js_clustered_is_unrestored(c, s->now))
         return;
-    log_wrn(c->node->options.log,
-            "JetStream removes stream '%.*s > %.*s', because its restore was not completed",
-            LOG_SLICE(s->account), LOG_SLICE(stream));
-    struct clustered_restored_consumer *b = *entry(c, s->account, s->now, SLICE_EMPTY);
-    if (b != NULL)
-        codec_out_put(&b->request, s->now->group.name);
+    slice group = s->now->group.name;
+    char *name = malloc(group.len + 1);
+    if (name != NULL && names_put(&c->restored->unrestored,
+                                  slice_make(memcpy(name, slice_ptr(group), group.len), group.len), name))
+        js_clustered_run_again(c, s);
     else
-        js_clustered_lost_goal(c);
-    js_node_arm(c->node, &c->restored->timer, RESEND_INTERVAL, send_all_requests, c);
+        free(name);
 }
 
 /* ---- assignments that wait for their name ---- */
@@ -423,4 +446,8 @@ void js_clustered_drop_restored(struct js_clustered *c)
     net_disarm(c->node->api_loop, &c->restored->timer);
     while (c->restored->consumers != NULL)
         drop(&c->restored->consumers);
+    for (size_t i = 0; i < c->restored->unrestored.count; i++)
+        free(c->restored->unrestored.items[i].value);
+    free(c->restored->unrestored.items);
+    c->restored->unrestored = (struct names){0};
 }

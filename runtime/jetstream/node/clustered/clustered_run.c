@@ -146,13 +146,6 @@ static void forget_stream(struct js_clustered *c, const struct meta_change *m)
         js_stored_set_mark(c, m->stream, kind, false);
 }
 
-static void give_up_restore(struct js_clustered *c, const struct meta_change *m)
-{
-    struct js_account *a = js_account_find(c->node, m->account);
-    if (a != NULL)
-        js_clustered_restore_failed(a, m->stream->config.name, js_time_ns(m->stream->created));
-}
-
 static bool replace_consumer(struct js_clustered *c, const struct meta_change *m, enum js_removal_reason why,
                              bool again)
 {
@@ -175,6 +168,11 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
         forget_stream(c, m);
     switch (v.action) {
     case COPY_RUN:
+        /* The replica gets an empty directory, which a later start must not take for the restored one. */
+        if (of_stream && runs && e.is_replicated && copy_lacks_backup(&e)) {
+            js_stored_set_mark(c, m->stream, MARK_RECEIVING, true);
+            js_stored_sync_marks(c);
+        }
         return js_clustered_want(c, m, again);
     case COPY_WAIT: /* Whatever ends the wait runs the assignment again. */
         c->doubts_consumers |= e.consumer.stored == COPY_NEWER && !e.table.is_current;
@@ -191,10 +189,6 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
     case COPY_SET_ASIDE:
     case COPY_DELETE:
         break;
-    }
-    if (v.reason == COPY_UNRESTORED) {
-        give_up_restore(c, m);
-        return true;
     }
     return of_stream || !runs ? js_clustered_want_removal(c, m, v.removal, again)
                               : replace_consumer(c, m, v.removal, again);

@@ -6,6 +6,7 @@
 #include "jetstream/node/clustered/clustered_adopt.h"
 #include "jetstream/node/clustered/clustered_deleted.h"
 #include "jetstream/node/clustered/clustered_holder.h"
+#include "jetstream/node/clustered/clustered_restored.h"
 #include "jetstream/node/clustered/clustered_stored.h"
 #include "jetstream/node/control/control.h"
 
@@ -92,8 +93,9 @@ static enum copy_backup backup_of(const struct js_clustered *c, const struct str
     if (!s->recovered && !s->predates_start)
         return is_receiver && is_creation ? COPY_BACKUP_EXPECTED : COPY_NO_BACKUP;
     bool is_same_volume = js_stored_had_log(c) && !js_cluster_had_other_volume(c->node->cluster);
-    return is_receiver && is_same_volume && s->config.storage == STORE_FILE ? COPY_BACKUP_WAS_DUE
-                                                                            : COPY_BACKUP_POSSIBLE;
+    /* A snapshot of the table can bring a restore that has begun since this process did. */
+    bool is_due = js_time_ns(s->created) >= w->run.now || (is_same_volume && s->config.storage == STORE_FILE);
+    return is_receiver && is_due ? COPY_BACKUP_WAS_DUE : COPY_BACKUP_POSSIBLE;
 }
 
 static void add_assignment(const struct js_clustered *c, const struct stream_assignment *s,
@@ -105,6 +107,7 @@ static void add_assignment(const struct js_clustered *c, const struct stream_ass
     e->founds_group = s->group.store != STORE_MEMORY && group_founder(&s->group, slice_str(c->self));
     e->holder = js_holder_accepts_loss(c, s) ? COPY_SHARED : js_holder_of(c, s);
     e->backup = backup_of(c, s, false);
+    e->is_unrestored = js_clustered_is_unrestored(c, s);
 }
 
 struct copy_evidence js_copy_of_assignment(const struct js_clustered *c, slice account,
@@ -153,6 +156,7 @@ struct copy_evidence js_copy_of_change(const struct js_clustered *c, const struc
         e.backup = backup_of(c, m->stream, m->old_stream == NULL);
     } else {
         e.assignment = m->effect == META_REMOVED ? COPY_UNASSIGNED : COPY_ELSEWHERE;
+        e.backup = backup_of(c, last, false);
         e.was_replica = e.was_handed_over = group_has_log(&last->group);
         e.has_tombstone = tombstones_have(&c->deleted->tombstones, m->account, last->config.name,
                                           js_time_ns(last->created), slice_str(c->self));

@@ -100,6 +100,9 @@ static struct copy_verdict judge_volume(const struct copy_evidence *e)
 {
     bool is_recorded = e->holder != COPY_HOLDER_UNRECORDED || has_mark(e, MARK_AWAY) ||
                        has_mark(e, MARK_HELD) || has_mark(e, MARK_PARTIAL);
+    if (e->is_unrestored ||
+        (e->state != COPY_OPEN && !e->is_replicated && e->has_directory == COPY_NO && copy_lacks_backup(e)))
+        return offline(COPY_UNRESTORED);
     if (e->holder == COPY_SHARED || !is_recorded)
         return run;
     if (e->state != COPY_OPEN && e->has_directory != COPY_YES)
@@ -151,8 +154,6 @@ static struct copy_verdict judge_closed(const struct copy_evidence *e)
         return judge_volume(e).action == COPY_OFFLINE ? judge_volume(e) : ignore;
     if (e->backup == COPY_BACKUP_EXPECTED)
         return wait_for(COPY_AWAITS_BACKUP);
-    if (!e->is_replicated && e->has_directory == COPY_NO && copy_lacks_backup(e))
-        return (struct copy_verdict){.action = COPY_DELETE, .reason = COPY_UNRESTORED};
     return judge_volume(e);
 }
 
@@ -209,7 +210,8 @@ const char *copy_explain(struct copy_verdict v, slice server, char text[COPY_TEX
 {
     static const char *const texts[] = {
         [COPY_AS_ASSIGNED] = "it is as the cluster has assigned it",
-        [COPY_UNRESTORED] = "its restore was not completed",
+        [COPY_UNRESTORED] = "its restore was not completed, or this server runs on an earlier snapshot of "
+                            "its volume. Mount the newest one, or delete the stream and restore it again",
         [COPY_AWAITS_ACCOUNT] = "it waits until the streams of its account have closed",
         [COPY_AWAITS_RESTORE] = "it waits for the end of a restore",
         [COPY_AWAITS_DISK] = "it waits until its meta.inf can be read",

@@ -25,7 +25,8 @@
  *   stored        the table may lack the consumers of its backup          wait
  *   open          it founds a Raft group, and the table is not current    wait
  *   any           a client is about to send its backup                    wait
- *   absent        its restore was interrupted, and it has one replica     delete
+ *   absent        its restore was interrupted, and it has one replica     offline
+ *   any           its restore was interrupted, and no replica has it      offline
  *   any           the only or the newest copy is on another volume        offline
  *
  * A consumer is deleted when a change of the table takes it from an open stream. One that is only found on
@@ -96,8 +97,7 @@ enum copy_backup {
     COPY_NO_BACKUP,
     COPY_BACKUP_EXPECTED,
     COPY_BACKUP_POSSIBLE, /* The assignment is older than this process, so only the marks show a restore. */
-    /* The assignment is older than this process, and this server and volume were to receive the backup as
-     * files. */
+    /* This server and volume were to receive the backup, and would have a mark of its end. */
     COPY_BACKUP_WAS_DUE,
 };
 
@@ -141,6 +141,7 @@ struct copy_evidence {
     bool founds_group;
     enum copy_holder holder;
     enum copy_backup backup;
+    bool is_unrestored; /* An election has shown that no replica has the backup's messages. */
 
     /* The verdict is about a consumer of that stream if `is_judged` is set. */
     struct {
@@ -170,9 +171,6 @@ enum copy_outcome {
 enum copy_reason {
     COPY_AS_ASSIGNED, /* with COPY_RUN and COPY_IGNORE */
     COPY_OBSOLETE,    /* with COPY_SET_ASIDE and COPY_DELETE; `removal` has the details */
-    /* The stream's restore was interrupted. This goes with COPY_DELETE: the assignment has to be removed, and
-     * there are no files. */
-    COPY_UNRESTORED,
     /* The reasons for COPY_WAIT. */
     COPY_AWAITS_ACCOUNT,
     COPY_AWAITS_RESTORE,
@@ -187,6 +185,8 @@ enum copy_reason {
     COPY_MISSING,
     COPY_OUTDATED,
     COPY_UNSEEN, /* The disk cannot tell whether the only copy is here. */
+    /* The stream's restore was interrupted, or this volume is a snapshot from before its end. */
+    COPY_UNRESTORED,
 };
 
 struct copy_verdict {

@@ -408,6 +408,9 @@ static void dispatch_task(struct js_waiter *w)
     }
     switch (w->task->kind) {
     case JS_STREAM_INFO:
+        if (stream_prepare_counts(w->stream->engine, retry_after_read, w))
+            check_leader_for_info(w);
+        return;
     case JS_CONSUMER_INFO:
         check_leader_for_info(w);
         return;

@@ -195,6 +195,7 @@ struct hosted_stream {
     struct replica *replica; /* NULL for an R1 stream */
     struct hosted_consumers consumers;
     struct js_snapshot *snapshots; /* the backups that are being sent */
+    struct js_lease *leases;       /* see backup/lease.h */
     struct hosted_tasks tasks;
     struct stream_control *control; /* Points into the stream's own allocation. */
 

@@ -152,7 +152,10 @@ static enum store_rc complete(struct js_restore *r)
     enum store_rc rc = rewrite_meta(&r->unpacker);
     if (rc != STORE_OK || !r->unpacker.assigned)
         return rc;
-    rc = stream_mark_set(r->node->stream_marks, MARK_RECEIVING, slice_str(r->name), r->start, false);
+    if (r->config.storage == STORE_MEMORY) /* It has no directory that would show the restore's end. */
+        rc = stream_mark_set(r->node->stream_marks, MARK_RESTORED, slice_str(r->name), r->start, true);
+    if (rc == STORE_OK)
+        rc = stream_mark_set(r->node->stream_marks, MARK_RECEIVING, slice_str(r->name), r->start, false);
     return rc == STORE_OK ? stream_marks_sync(r->node->stream_marks) : rc;
 }
 
@@ -581,6 +584,7 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
                                  .staging = s->staging,
                                  .account = r->account->account->name,
                                  .for_memory = r->config.storage == STORE_MEMORY,
+                                 .has_delete_markers = r->config.subject_delete_marker_ttl > 0,
                                  .admit = admit,
                                  .ctx = r};
     s->options.store.keys.info = r->account->account->name;

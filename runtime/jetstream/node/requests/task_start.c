@@ -221,7 +221,8 @@ void js_waiter_complete(struct js_waiter *w)
     JS_ASSERT_API_LOOP(w->node);
     assert(!w->copied);
     const struct js_task_result result = js_waiter_result(w);
-    bool sends_backup = w->task->kind == JS_STREAM_SNAPSHOT && !w->failed;
+    bool sends_backup =
+        w->task->kind == JS_STREAM_SNAPSHOT && w->task->snapshot.deliver_subject.len > 0 && !w->failed;
     if (w->with.restore != NULL)
         js_restore_opened(w->with.restore, &result, w->with.consumers);
     else

@@ -66,9 +66,9 @@ static const struct {
     {{CURRENT, ABSENT, HERE, .backup = COPY_BACKUP_EXPECTED}, {WAITS(BACKUP)}},
     {{CURRENT, OPEN, HERE, .backup = COPY_BACKUP_EXPECTED}, {WAITS(RESTORE)}},
     {{CURRENT, ABSENT, HERE, .backup = COPY_BACKUP_WAS_DUE},
-     {.action = COPY_DELETE, .reason = COPY_UNRESTORED}},
+     {.action = COPY_OFFLINE, .reason = COPY_UNRESTORED}},
     {{CURRENT, ABSENT, HERE, .backup = COPY_BACKUP_POSSIBLE, .marks = MARK_BIT(MARK_RECEIVING)},
-     {.action = COPY_DELETE, .reason = COPY_UNRESTORED}},
+     {.action = COPY_OFFLINE, .reason = COPY_UNRESTORED}},
     {{CURRENT, ABSENT, HERE, .backup = COPY_BACKUP_WAS_DUE, .marks = MARK_BIT(MARK_RESTORED)}, {RUNS}},
     {{CURRENT, ABSENT, HERE, .backup = COPY_BACKUP_WAS_DUE, .is_replicated = true}, {RUNS}},
 
@@ -132,9 +132,7 @@ static bool reason_fits(struct copy_verdict v)
         return v.action == (js_removal_deletes(v.removal) ? COPY_DELETE : COPY_SET_ASIDE);
     if (v.reason == COPY_AS_ASSIGNED)
         return v.action == COPY_RUN || v.action == COPY_IGNORE;
-    return v.action == (v.reason == COPY_UNRESTORED ? COPY_DELETE
-                        : v.reason >= COPY_MISSING  ? COPY_OFFLINE
-                                                    : COPY_WAIT);
+    return v.action == (v.reason >= COPY_MISSING ? COPY_OFFLINE : COPY_WAIT);
 }
 
 /* A delete needs a recorded fact, and nothing that it rests on may be unknown. */
@@ -147,8 +145,7 @@ static bool may_delete(const struct copy_evidence *e)
     if (e->state != COPY_OPEN && (!e->knows_marks || e->is_restoring || e->is_account_closing))
         return false;
     if (e->state == COPY_ABSENT || e->state == COPY_UNREADABLE)
-        return e->has_directory == COPY_NO && !e->is_replicated &&
-               (has(e, MARK_RECEIVING) || e->backup == COPY_BACKUP_WAS_DUE);
+        return false;
     if (e->table.is_rebuilt || (e->state == COPY_STORED && e->adoption != COPY_NOT_LISTED))
         return false;
     return e->assignment == COPY_ELSEWHERE ? e->was_handed_over
@@ -217,6 +214,7 @@ static void draw_volume(uint32_t *n, struct copy_evidence *e)
     e->is_restoring = take(n, 2);
     e->is_replicated = take(n, 2);
     e->holder = take(n, COPY_HOLDER_OTHER_VOLUME + 1);
+    e->is_unrestored = take(n, 2) && e->is_replicated;
     e->backup = take(n, COPY_BACKUP_WAS_DUE + 1);
     e->marks = take(n, MARK_BIT(STREAM_MARKS));
 }
@@ -263,13 +261,13 @@ static void test_no_evidence_breaks_a_rule(void)
     unsigned of_place = check_all(draw_place), of_volume = check_all(draw_volume),
              of_consumer = check_all(draw_consumer);
     CU_ASSERT(of_place != 0 && of_volume != 0 && of_consumer != 0);
-    CU_ASSERT_EQUAL(of_place | of_volume | of_consumer, (2u << COPY_UNSEEN) - 1);
+    CU_ASSERT_EQUAL(of_place | of_volume | of_consumer, (2u << COPY_UNRESTORED) - 1);
 }
 
 static void test_each_reason_has_a_text_of_its_own(void)
 {
-    static char texts[COPY_UNSEEN + 1][COPY_TEXT_MAX];
-    for (enum copy_reason reason = 0; reason <= COPY_UNSEEN; reason++) {
+    static char texts[COPY_UNRESTORED + 1][COPY_TEXT_MAX];
+    for (enum copy_reason reason = 0; reason <= COPY_UNRESTORED; reason++) {
         copy_explain((struct copy_verdict){.reason = reason}, SLICE_LIT("east"), texts[reason]);
         CU_ASSERT(texts[reason][0] != '\0' && strstr(texts[reason], "(null)") == NULL);
         for (enum copy_reason other = 0; other < reason; other++)

@@ -1,0 +1,34 @@
+/* lease.h: keeps a stream as it was when the backup of its account began.
+ *
+ * An account's streams are saved one at a time, while workers move jobs between them. So the client first
+ * takes a *lease* on each. It records the states of the consumers, and postpones the removal of acknowledged
+ * messages (stream_lease_take). The stream's backup then has every job that was unfinished at that time, and
+ * a job that was finished before is already in the stream to which it has moved.
+ *
+ * A lease lives in the memory of the stream's leader. It lapses after LEASE_NS without a message on
+ * $JS.SNAPSHOT.ACK.lease.ID, and when the stream can no longer keep its promise. The client learns that when
+ * it releases the lease. A stream has at most LEASES_MAX.
+ *
+ * Owner thread: the stream's loop.
+ *
+ * Tests: test_backup_leases, commands */
+#ifndef JETSTREAM_NODE_BACKUP_LEASE_H
+#define JETSTREAM_NODE_BACKUP_LEASE_H
+
+#include "jetstream/node/hosted/hosted_stream.h"
+
+#define LEASE_NS (20 * NS_PER_SECOND)
+
+enum { LEASES_MAX = 8 };
+
+/* Takes a lease, and ownership of `consumers`. Returns false with the failure. */
+bool js_lease_take(struct hosted_stream *, slice id, struct js_saved_consumer *consumers,
+                   struct js_failure *);
+/* If the lease holds, frees *consumers, moves the recorded ones there, and returns true. That works once. */
+bool js_lease_use(struct hosted_stream *, slice id, struct js_saved_consumer **consumers);
+/* Ends the lease. Returns false with the failure unless a backup has used it, and it has held until now. */
+bool js_lease_release(struct hosted_stream *, slice id, struct js_failure *);
+/* Ends all leases of a stream that is closing. */
+void js_leases_end(struct hosted_stream *);
+
+#endif
