@@ -903,7 +903,7 @@ def test_replace_checks_before_it_deletes(p):
         p.serve(f"jetstream {{ store_dir: js{i} }}\nno_auth_user: u\naccounts {{ T {{ jetstream: {limits}\n"
                 f"users: [{{ user: u, password: p, permissions {{ publish {{ deny: '{denied}' }} }} }}] }} }}", f"t{i}")
         p.run("stream", "add", "A", "--max-bytes", "1000")
-        assert re.search(f"{cause}.*no stream was deleted", p.run(*replace, code=REFUSED))
+        assert re.search(f"{cause}.*no stream was deleted", p.run(*replace, "--from-account", "$G", code=REFUSED))
         assert p.json("stream", "ls") == ["A"]
 
 
