@@ -141,13 +141,37 @@ bool queue_ack_read(slice bytes, struct queue_ack *a)
     return !r.bad;
 }
 
-/* The token uses the letters "a" to "p", each of which encodes four bits. */
+/* The token uses the letters "a" to "p", each of which encodes four bits, the lowest first. Every write of a
+ * publisher has one, so they are converted eight at a time. */
+#define EIGHT_A UINT64_C(0x6161616161616161)
+#define NIBBLES UINT64_C(0x0f0f0f0f0f0f0f0f)
+#define BYTES   UINT64_C(0x00ff00ff00ff00ff)
+#define HALVES  UINT64_C(0x0000ffff0000ffff)
+
+static void put_letters(uint8_t out[8], uint32_t value)
+{
+    uint64_t x = (value | (uint64_t)value << 16) & HALVES;
+    x = (x | x << 8) & BYTES;
+    put_u64(out, ((x | x << 4) & NIBBLES) + EIGHT_A);
+}
+
+/* Sets bits in *bad if a byte is no such letter. */
+static uint32_t get_letters(const uint8_t text[8], uint64_t *bad)
+{
+    uint64_t x = get_u64(text) - EIGHT_A;
+    *bad |= x & ~NIBBLES;
+    x = (x | x >> 4) & BYTES;
+    x = (x | x >> 8) & HALVES;
+    return (uint32_t)(x | x >> 16);
+}
+
 slice queue_order_write(const struct queue_order *o, uint8_t out[QUEUE_ORDER_TEXT])
 {
-    const uint64_t words[] = {o->publisher, (uint64_t)o->store << 32 | o->number,
-                              (o->is_first ? 1u : 0u) | (o->was_refused ? 2u : 0u)};
-    for (unsigned i = 0; i < QUEUE_ORDER_TEXT; i++)
-        out[i] = (uint8_t)('a' + (words[i / 16] >> 4 * (i % 16) & 15));
+    put_letters(out, (uint32_t)o->publisher);
+    put_letters(out + 8, (uint32_t)(o->publisher >> 32));
+    put_letters(out + 16, o->number);
+    put_letters(out + 24, o->store);
+    out[32] = (uint8_t)('a' + (o->is_first ? 1 : 0) + (o->was_refused ? 2 : 0));
     return slice_make(out, QUEUE_ORDER_TEXT);
 }
 
@@ -158,17 +182,16 @@ enum {
 
 bool queue_order_read(slice reply, struct queue_order *o)
 {
-    uint64_t words[3] = {0};
     if (reply.len < TAIL || !slice_starts(slice_from(reply, reply.len - TAIL), SLICE_LIT(".MS.")))
         return false;
     const uint8_t *text = reply.ptr + reply.len - TAIL + KIND;
-    for (unsigned i = 0; i < QUEUE_ORDER_TEXT; i++) {
-        if (text[i] < 'a' || text[i] > 'p')
-            return false;
-        words[i / 16] |= (uint64_t)(text[i] - 'a') << 4 * (i % 16);
-    }
-    *o = (struct queue_order){(uint32_t)(words[1] >> 32), words[0], (uint32_t)words[1], words[2] & 1,
-                              words[2] & 2};
+    const unsigned flags = text[32] - (unsigned)'a';
+    uint64_t bad = flags & ~15u;
+    const uint64_t low = get_letters(text, &bad), high = get_letters(text + 8, &bad);
+    const uint32_t number = get_letters(text + 16, &bad), store = get_letters(text + 24, &bad);
+    if (bad != 0)
+        return false;
+    *o = (struct queue_order){store, high << 32 | low, number, flags & 1, flags & 2};
     return true;
 }
 
