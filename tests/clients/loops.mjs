@@ -37,8 +37,7 @@ if (!onMidge)
 expectWarnings({
     '*': [PLAINTEXT],
     'a republish loop across accounts ends with a warning': [/stops republishing a message/, /^Problem stream_full:/],
-    'a loop of push consumers causes a warning when a stream is full': [/may be in a loop, because a push/,
-        /^Problem (copy_stopped|stream_full):/],
+    'a loop of push consumers ends with a warning': [/keep returning to it/],
     'a loop of external sources ends with a warning, and a shared name causes none': [/keep returning to it/],
 });
 
@@ -52,17 +51,17 @@ await runAll({
         await holds(y, 'B', 8);
     }),
 
-    'a loop of push consumers causes a warning when a stream is full': withAccounts(async (peer, nc) => {
+    'a loop of push consumers ends with a warning': withAccounts(async (peer, nc) => {
         const push = (from, to) => api(nc, `CONSUMER.CREATE.${from}.c`,
             { stream_name: from, config: { durable_name: 'c', ack_policy: 'explicit', deliver_subject: `${to}.x` } });
         for (const name of 'AB')
-            await stream(nc, 'CREATE', name, { subjects: [`${name}.x`], max_msgs: name === 'A' ? 5 : -1 });
+            await stream(nc, 'CREATE', name, { subjects: [`${name}.x`] });
         await push('A', 'B');
         await ask(nc, 'A.x');
         await holds(nc, 'B', 1);
         await push('B', 'A');
-        await peer.logs(/'X > A' may be in a loop, because a push consumer/);
-        assert.doesNotMatch(peer.output, /'X > B' may be in a loop/);
+        await peer.logs(/'X > B' drops a message that sources or push consumers keep returning/);
+        await holds(nc, 'A', 3);
     }),
 
     'a loop of external sources ends with a warning, and a shared name causes none': withAccounts(async (peer, x, y) => {

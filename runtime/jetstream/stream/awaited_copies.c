@@ -20,14 +20,14 @@ static void put_name(struct byte_buf *names, slice name)
     buf_slice(names, name);
 }
 
-static bool has_any(const struct awaited_copies *a)
+bool copies_are_absent(const struct stream *s)
 {
-    return a->names.len > 0 || a->names.failed;
+    return s->awaited_copies.names.len > 0 || s->awaited_copies.names.failed;
 }
 
 bool copies_are_awaited(const struct stream *s)
 {
-    return has_any(&s->awaited_copies) && s->leads;
+    return copies_are_absent(s) && s->leads;
 }
 
 /* Awaits those of the consumers that are absent, and frees their list. */
@@ -95,7 +95,7 @@ void awaited_copies_note(struct stream *s, const struct consumer_config *c)
 {
     struct awaited_copies *a = &s->awaited_copies;
     bool was_awaiting = copies_are_awaited(s);
-    if (!has_any(a))
+    if (!copies_are_absent(s))
         return;
     /* The name of a probe is that of the durable consumer, an underscore and a random suffix. */
     const uint8_t *end = consumer_is_probe(c) ? memrchr(slice_ptr(c->name), '_', c->name.len) : NULL;

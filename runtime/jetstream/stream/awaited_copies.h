@@ -26,6 +26,8 @@ void stream_await_copies(struct stream *, stream_copies_fn *, void *ctx);
 
 /* ---- for the stream's own files ---- */
 
+/* Returns true if a consumer that is due has not joined this replica. */
+bool copies_are_absent(const struct stream *);
 /* Returns true if this replica leads, and has to keep its messages. */
 bool copies_are_awaited(const struct stream *);
 /* Asks which consumers are due. */

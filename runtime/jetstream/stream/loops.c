@@ -101,16 +101,3 @@ bool loop_check_publish(struct stream *s, const struct stream_message *m, struct
         codec_headers_strip(hdr, m->hdr, SLICE_LIT(PATH_HEADER));
     return true;
 }
-
-void loop_check_delivery(struct stream *s, const struct stream_message *m, int64_t now)
-{
-    if (!is_delivery(m) || now < s->warn_again)
-        return;
-    const struct store_limits *l = &s->policy.current.limits;
-    struct store_state st;
-    store_state(s->store, &st);
-    uint64_t bytes = st.bytes + message_size(s->config.storage, m->subject, m->hdr, m->data);
-    if ((l->max_msgs > 0 && st.msgs >= (uint64_t)l->max_msgs) ||
-        (l->max_bytes > 0 && bytes > (uint64_t)l->max_bytes))
-        warn(s, "may be in a loop, because a push consumer delivers to it and it is full", now);
-}

@@ -17,7 +17,5 @@ bool loop_extend_path(struct stream *, const struct stream_message *, struct cod
 /* Works like loop_extend_path for the delivery of a push consumer. Any other publish begins a new path, so
  * its headers are written without the old one, if it has one. */
 bool loop_check_publish(struct stream *, const struct stream_message *, struct codec_out *hdr, int64_t now);
-/* Warns if a push consumer delivers to a full stream. */
-void loop_check_delivery(struct stream *, const struct stream_message *, int64_t now);
 
 #endif

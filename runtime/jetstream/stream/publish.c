@@ -328,9 +328,8 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     return fast ? fast_publish(&d, &place) : batch ? atomic_publish(&d) : propose(&d);
 }
 
-bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
+static bool strip_and_route(struct stream *s, const struct stream_publish *p, int64_t now)
 {
-    loop_check_delivery(s, &p->message, now);
     if (p->message.hdr.len == 0)
         return route_publish(s, p, now);
     struct stream_publish copy = *p;
@@ -342,6 +341,22 @@ bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t no
             stream_log(s, 3, "Out of memory: a republished message may be refused");
     }
     bool taken = route_publish(s, &copy, now);
+    free(hdr.ptr);
+    return taken;
+}
+
+bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
+{
+    struct codec_out hdr = js_out();
+    if (!loop_check_publish(s, &p->message, &hdr, now))
+        return true;
+    if (hdr.len == 0 && hdr.ptr == NULL)
+        return strip_and_route(s, p, now);
+    struct stream_publish copy = *p;
+    if (hdr.len > 0 &&
+        codec_out_ok(&hdr)) /* Without memory the path stays as it is, and the next hop extends it. */
+        copy.message.hdr = codec_out_slice(&hdr);
+    bool taken = strip_and_route(s, &copy, now);
     free(hdr.ptr);
     return taken;
 }

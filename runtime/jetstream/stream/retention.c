@@ -245,7 +245,7 @@ bool stream_owes_removal(struct stream *s, uint64_t seq)
 {
     struct store_msg m = {0};
     if (s->config.retention == RETENTION_LIMITS || !is_replicated(s) || s->consumer_registry.holder != NULL ||
-        facts_get(&s->facts, FACT_LEASED, SLICE_EMPTY) != NULL)
+        facts_get(&s->facts, FACT_LEASED, SLICE_EMPTY) != NULL || copies_are_absent(s))
         return false;
     enum store_rc rc = store_subject_at(s->store, seq, &m.subject);
     if (rc == STORE_OK && schedule_may_be_needed(s, m.subject, seq))
@@ -353,8 +353,11 @@ static bool may_read_again(const struct consumer_config *c, uint64_t seq)
     char text[24];
     if (!c->sourcing || c->opt_start_seq != seq)
         return false;
+    /* After a restart below its configured start, the consumer delivers this message like any other. */
+    slice restart = js_metadata_get(&c->metadata, RESTART_KEY);
     snprintf(text, sizeof text, "%" PRIu64, seq);
-    return !slice_eq_str(js_metadata_get(&c->metadata, UNREAD_FROM_KEY), text);
+    return (restart.len == 0 || slice_eq_str(restart, text)) &&
+           !slice_eq_str(js_metadata_get(&c->metadata, UNREAD_FROM_KEY), text);
 }
 
 /* A repeated ack does not show that the message is consumed, so a sweep decides by the consumers'
@@ -448,6 +451,7 @@ void stream_check_interest(struct stream *s)
 {
     if (is_replicated(s))
         settle_unproven(s);
+    awaited_copies_check(s);
     if (s->config.retention == RETENTION_INTEREST)
         absent_find_lost(s);
     if (s->config.retention != RETENTION_LIMITS)
@@ -552,6 +556,8 @@ bool retention_step(struct stream *s)
         return false;
     absent_note_workers(s);
     absent_note_assignments(s);
+    if (copies_are_awaited(s)) /* A work queue keeps its acks too, because a sweep may not find them. */
+        return false;
     bool more = settle(s);
     sweep_early_acks(s);
     return sweep(s) || more;

@@ -208,7 +208,7 @@ ON_BOTH(a_new_filter_gets_the_older_jobs_of_a_work_queue)
 
 ON_BOTH(a_new_origin_keeps_its_messages_until_its_copies_attach)
 {
-    for (unsigned is_queue = 0; is_queue < 1; is_queue++) {
+    for (unsigned is_queue = 0; is_queue < 2; is_queue++) {
         stream("CREATE", "S", is_queue ? QUEUE : INTEREST);
         stream("CREATE", "G", FROM_S);
         mirror("M", "S", "");
@@ -274,6 +274,32 @@ ON_BOTH(a_source_does_not_repeat_what_a_restored_mirror_gets_again)
     site_disconnect(&site);
     json_free(reply);
     buf_free(&archive);
+}
+
+/* ---- circles ---- */
+
+static void push(const char *from, const char *to)
+{
+    NEED(says(text_of(API "CONSUMER.CREATE.%s.P", from),
+              text_of("{'stream_name':'%s','config':{'durable_name':'P','deliver_subject':'%s'}}", from, to),
+              "num_pending"));
+}
+
+ON_BOTH(a_circle_of_push_consumers_ends)
+{
+    /* A push consumer needs a subscription to exactly its subject. */
+    for (int name = 'S'; name <= 'U'; name++)
+        NEED(says(text_of(API "STREAM.CREATE.%c", name),
+                  text_of("{'name':'%c','subjects':['%c.a'],'num_replicas':%u,'max_msgs':20,'discard':'new'}",
+                          name, name - 'A' + 'a', rig.count),
+                  "'state'"));
+    push("S", "t.a");
+    push("T", "u.a");
+    push("U", "s.a");
+    publish("s.a", 1);
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT(says(API "STREAM.INFO.S", "", "'messages':3,") &&
+              says(API "STREAM.INFO.U", "", "'messages':2,"));
 }
 
 /* ---- gets in the origin's name ---- */
@@ -593,6 +619,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_new_origin_does_not_wait_for_a_stopped_mirror_or_a_deleted_source),
     UNIT_TEST(a_copy_does_not_pass_a_removal_that_fails),
     UNIT_TEST(a_source_does_not_repeat_what_a_restored_mirror_gets_again),
+    UNIT_TEST(a_circle_of_push_consumers_ends),
     UNIT_TEST(a_mirror_serves_nothing_that_its_origin_has_removed),
     UNIT_TEST(a_second_live_site_never_takes_the_consumer),
     UNIT_TEST(a_rebuilt_site_takes_the_consumer_over),
