@@ -7,6 +7,7 @@
 #include "store/format/promise_slot.h"
 #include "store/storage_job.h"
 #include "base/descriptors.h"
+#include "raft/sealed_snapshot.h"
 
 #include <midge/raft.h>
 
@@ -217,8 +218,15 @@ int raft_files_sync_names(const struct raft_files *f)
     return rc == 0 ? disk_sync_dir(f->disk, parent) : rc;
 }
 
+int raft_files_use_keys(struct raft_files *f, const struct raft_log_keys *keys, slice group)
+{
+    return keys == NULL || keys->key.len == 0 ? 0 : raft_log_keyring_new(keys, group, &f->keys);
+}
+
 void raft_files_close(struct raft_files *f)
 {
+    raft_log_keyring_free(f->keys);
+    f->keys = NULL;
     storage_edits_free(&f->edits);
     if (f->promise != NULL)
         disk_close(f->promise);
@@ -728,6 +736,21 @@ static bool parse_snapshot(const struct raft_files *f, uint8_t *bytes, size_t le
     return out->index > 0 && raft_peers_decode(slice_make(bytes + 20, peers), &out->peers, ids);
 }
 
+/* Frees the snapshot's bytes if it fails. */
+static int unseal_snapshot(const struct raft_files *f, struct raft_snapshot_file *s)
+{
+    struct byte_buf plain = {0};
+    const int rc = raft_snapshot_unseal(f->keys, s->data, &plain, &s->is_outdated);
+    if (rc == 0 && plain.len == 0)
+        return 0;
+    free(s->bytes);
+    if (rc != 0)
+        buf_free(&plain);
+    s->bytes = plain.ptr;
+    s->data = buf_view(&plain);
+    return rc;
+}
+
 int raft_files_load_snapshot(struct raft_files *f, uint64_t most, struct raft_snapshot_file *out,
                              raft_id *ids)
 {
@@ -750,11 +773,11 @@ int raft_files_load_snapshot(struct raft_files *f, uint64_t most, struct raft_sn
         return -EBADMSG;
     }
     out->bytes = bytes;
-    return 0;
+    return f->keys != NULL ? unseal_snapshot(f, out) : 0;
 }
 
-int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snapshot_file *s,
-                              struct raft_snapshot_draft *out)
+static int encode_snapshot(const struct raft_files *f, const struct raft_snapshot_file *s,
+                           struct raft_snapshot_draft *out)
 {
     size_t peers = 10 + s->peers.count * sizeof *s->peers.ids;
     size_t len = 20 + peers + s->data.len + STORE_SUM_SIZE;
@@ -772,6 +795,20 @@ int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snap
     hash_sum(&f->key, slice_make(bytes, len - STORE_SUM_SIZE), bytes + len - STORE_SUM_SIZE);
     *out = (struct raft_snapshot_draft){.term = s->term, .index = s->index, .bytes = bytes, .len = len};
     return 0;
+}
+
+int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snapshot_file *s,
+                              struct raft_snapshot_draft *out)
+{
+    struct raft_snapshot_file stored = *s;
+    struct byte_buf sealed = {0};
+    int rc = f->keys != NULL ? raft_snapshot_seal(f->keys, s->data, &sealed) : 0;
+    if (sealed.len > 0)
+        stored.data = buf_view(&sealed);
+    if (rc == 0)
+        rc = encode_snapshot(f, &stored, out);
+    buf_free(&sealed);
+    return rc;
 }
 
 /* A directory that the journal creates again after a power cut would be empty. */

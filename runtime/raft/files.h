@@ -23,6 +23,9 @@
 
 #include <stdatomic.h>
 
+struct raft_log_keyring;
+struct raft_log_keys;
+
 struct raft_promise {
     uint64_t term; /* current */
     raft_id vote;
@@ -34,7 +37,8 @@ struct raft_files {
     struct disk *disk;
     char dir[DISK_PATH_MAX - 64]; /* the group's folder */
     struct hash_key key;
-    struct disk_file *promise; /* open while the group is */
+    struct raft_log_keyring *keys; /* for sealed_snapshot.h; NULL: the group is not encrypted */
+    struct disk_file *promise;     /* open while the group is */
     struct disk_file *commit;
     uint8_t peers_sum[STORE_SUM_SIZE]; /* of what both files of the peers hold, if `peers_known` */
     bool peers_known, peers_durable;
@@ -59,6 +63,8 @@ int raft_files_open(struct raft_files *f, struct disk *disk, const char *dir, sl
 int raft_files_create(struct raft_files *f, struct disk *disk, const char *dir, slice group);
 /* Makes the name of the directory durable, and the names in it. */
 int raft_files_sync_names(const struct raft_files *f);
+/* Makes the open files seal and unseal their snapshots, unless `keys` is NULL or has no key. */
+int raft_files_use_keys(struct raft_files *f, const struct raft_log_keys *keys, slice group);
 void raft_files_close(struct raft_files *f);
 
 /* Term and vote as far as they can be trusted, and the promise. For a folder that only the Go server wrote
@@ -110,7 +116,8 @@ struct raft_snapshot_file {
     uint64_t term, index;
     struct raft_peers peers; /* ids in the caller's array */
     slice data;
-    uint8_t *bytes; /* owner of data; free it */
+    uint8_t *bytes;   /* owner of data; free it */
+    bool is_outdated; /* The loaded file is not sealed under the current key. */
 };
 /* The newest snapshot with an index up to `most`. -ENOENT: none. -EBADMSG: it is damaged. Names that are no
  * snapshot's are removed. */

@@ -99,6 +99,34 @@ int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, stru
     return 0;
 }
 
+/* No block has the number 0. */
+bool raft_log_keyring_seal(const struct raft_log_keyring *k, slice plain, struct byte_buf *out)
+{
+    struct raft_block_key key;
+    uint8_t file[CRYPT_KEY_FILE_MAX], nonce[CRYPT_NONCE_MAX];
+    if (raft_log_keyring_make(k, 0, &key, file) != 0)
+        return false;
+    k->random(k->random_ctx, nonce, sizeof nonce);
+    buf_bytes(out, file, crypt_key_file_size(k->keys.cipher));
+    const bool sealed = crypt_seal(&key.key, nonce, plain, out);
+    crypt_forget(&key.key);
+    return sealed && !out->failed;
+}
+
+bool raft_log_keyring_unseal(const struct raft_log_keyring *k, slice sealed, struct byte_buf *out,
+                             bool *has_old_key)
+{
+    char text[512];
+    struct crypt_key key;
+    const size_t file_size = crypt_key_file_size(k->keys.cipher);
+    const enum store_rc rc =
+        keyring_open(&k->keys, context_of(k, 0, text), slice_first(sealed, file_size), &key, has_old_key);
+    const bool opened = rc == STORE_OK && crypt_open(&key, slice_from(sealed, file_size), out);
+    out->failed |= rc == STORE_NO_MEMORY;
+    crypt_forget(&key);
+    return opened;
+}
+
 int raft_block_key_apply(const struct raft_block_key *k, uint64_t at, uint8_t *bytes, size_t len)
 {
     return !k->encrypted || crypt_block(&k->key, at, bytes, bytes, len) ? 0 : -ENOMEM;

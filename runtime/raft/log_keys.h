@@ -33,6 +33,13 @@ int raft_log_keyring_convert(const struct raft_log_keyring *k, struct disk *disk
 /* Makes the key of a new block. If that is encrypted, `file` gets the bytes of the key's file. */
 int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, struct raft_block_key *out,
                           uint8_t file[CRYPT_KEY_FILE_MAX]);
+/* Appends a new key's file, and the text sealed under that key. The keyring must have a key. Returns false on
+ * allocation failure. */
+bool raft_log_keyring_seal(const struct raft_log_keyring *k, slice plain, struct byte_buf *out);
+/* Appends the text of such bytes, and sets *has_old_key if it needed the previous key. After false,
+ * out->failed tells an allocation failure from a wrong key. */
+bool raft_log_keyring_unseal(const struct raft_log_keyring *k, slice sealed, struct byte_buf *out,
+                             bool *has_old_key);
 /* En- or decrypt bytes that lie at `at` of the block, in place. */
 int raft_block_key_apply(const struct raft_block_key *k, uint64_t at, uint8_t *bytes, size_t len);
 

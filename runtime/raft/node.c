@@ -686,6 +686,8 @@ static int load_snapshot(struct raft_node *n, const struct raft_node_config *c, 
         stored->snapshot_term = s.term;
         stored->snapshot_index = s.index;
         stored->peers = s.peers;
+        /* The next start may lack the previous key. */
+        rc = s.is_outdated ? raft_files_save_snapshot(&n->files, &s) : 0;
         free(s.bytes);
     } else if (rc == -EBADMSG) {
         rc = raft_files_drop_snapshots(&n->files, 0, 0);
@@ -832,6 +834,8 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
     bool fresh;
     struct raft_stored stored = {.now = now};
     int rc = open_files(&n->files, c, &fresh);
+    if (rc == 0)
+        rc = raft_files_use_keys(&n->files, c->keys, c->group);
     n->port = c->port;
     n->files.port = c->port;
     n->files.is_read_early = !c->raft.managed;
