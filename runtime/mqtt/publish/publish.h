@@ -76,6 +76,8 @@ void mqtt_ack_settle(struct mqtt_ack *a);
 struct mqtt_will *mqtt_will_new(const struct codec_mqtt_connect *p);
 /* Publishes and frees s->will if it is due, unless its user may no longer publish it. */
 void mqtt_will_settle(struct mqtt_session *s);
+/* Returns whether only another site can check the user of the session's will. */
+bool mqtt_will_is_of_other_site(const struct mqtt_session *s);
 /* Returns whether an account is being loaded, without which the will's user cannot be checked. The will may
  * be NULL. */
 bool mqtt_will_awaits_account(const struct mqtt_host *h, const struct mqtt_will *w);

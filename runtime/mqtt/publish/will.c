@@ -133,16 +133,29 @@ static void drop_will(struct mqtt_session *s)
     s->will = NULL;
 }
 
-/* Checks the login of a will whose connection has ended, and logs a refusal or an incomplete check. */
-static bool is_still_allowed(const struct mqtt_session *s, const struct mqtt_will *w)
+static struct login_record_check check_of(const struct mqtt_session *s, const struct mqtt_will *w)
 {
-    struct login_record_check check = {.host = s->account->host->clients,
+    return (struct login_record_check){.host = s->account->host->clients,
                                        .account = s->account->account,
                                        .subject = w->subject,
                                        .record = w->login,
                                        .user = slice_str(w->user),
                                        .configured = w->configured,
                                        .is_leaf = mqtt_settings_now(s->account->host).hubs > 0};
+}
+
+bool mqtt_will_is_of_other_site(const struct mqtt_session *s)
+{
+    if (s->will == NULL)
+        return false;
+    struct login_record_check check = check_of(s, s->will);
+    return login_record_refusal(&check) == NULL && check.incomplete;
+}
+
+/* Checks the login of a will whose connection has ended, and logs a refusal or an incomplete check. */
+static bool is_still_allowed(const struct mqtt_session *s, const struct mqtt_will *w)
+{
+    struct login_record_check check = check_of(s, w);
     const char *refusal = login_record_refusal(&check);
     if (refusal == NULL && check.incomplete && client_settings(check.host)->hardening.discard_unchecked_wills)
         refusal = "this server cannot check its user (hardening.discard_unchecked_wills)";

@@ -236,6 +236,17 @@ static void choose_will(struct watch *w, struct mqtt_session *s, int64_t now)
         life->will_due = 0;
 }
 
+/* Returns whether the session's will is left to the server that has stored it. That server has not failed,
+ * and can check the will's user, which this one cannot. */
+static bool leaves_will_to_site(const struct watch *w, const struct mqtt_session *s)
+{
+    if (w->note.connected != 0 || was_written_here(w->reaper, &s->lifecycle) ||
+        !mqtt_will_is_of_other_site(s))
+        return false;
+    const struct peer *p = peer_of(w->reaper, s->lifecycle.origin);
+    return p != NULL && !p->dead;
+}
+
 /* Records when the session lost its connection, and marks it as clean if it has expired. mqtt_session_close
  * then deletes a clean session. */
 static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mqtt_js_message *record)
@@ -254,8 +265,10 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
         mqtt_session_close(s);
         return;
     }
-    if (mqtt_will_awaits_account(r->account->host, w->note.connected != 0 ? w->note.will : s->will)) {
-        schedule(w, ACCOUNTS_RETRY_NS);
+    const bool awaits_account =
+        mqtt_will_awaits_account(r->account->host, w->note.connected != 0 ? w->note.will : s->will);
+    if (awaits_account || leaves_will_to_site(w, s)) {
+        schedule(w, awaits_account ? ACCOUNTS_RETRY_NS : TICK);
         mqtt_session_unload(s);
         mqtt_session_close(s);
         return;

@@ -497,6 +497,32 @@ static void test_a_hub_keeps_the_will_of_a_user_of_its_leaf_node(void)
     }
 }
 
+static void test_a_connected_site_checks_its_own_delayed_will(void)
+{
+#define SITE(users)                                                                                    \
+    "server_name: s2\nlisten: \"10.0.0.2:4222\"\nmqtt { listen: \"10.0.0.2:1883\", js_domain: hub }\n" \
+    "leafnodes { remotes: [{url: \"nats://admin:p@10.0.0.1:7422\"}] }\nauthorization { users: [" users "] }"
+    for (int is_removed = 0; is_removed < 2; is_removed++) {
+        start(LISTEN LEAFS
+              "jetstream { store_dir: \"/data\", domain: hub }\nmqtt { listen: \"10.0.0.1:1883\" }\n" USERS(
+                  "", ""));
+        struct sim_server *hub = server;
+        join(1, GUEST_MQTT, "admin", NULL);
+        server = sim_server_beside(hub, 1, SITE(USER("p") ", {user: other, password: p}"));
+        sim_server_run(server, 3 * SECOND);
+        sim_client_close(connect_device("u", "p"));
+        sim_server_run(server, SECOND);
+        if (is_removed)
+            CU_ASSERT(sim_server_reload(server, SITE("{user: other, password: p}")));
+        server = hub;
+        struct guest *watcher = join(2, GUEST_NATS, "admin", "gone");
+        sim_server_run(server, 3 * WILL_DELAY * SECOND);
+        CU_ASSERT_EQUAL(messages_of(watcher), !is_removed);
+        CU_ASSERT_EQUAL(in_log("cannot check whether its user was revoked"), 0);
+        end();
+    }
+}
+
 /* The members dial a hub that is away, which makes them a site. */
 static const char *member_config(unsigned n, const char *users)
 {
@@ -606,6 +632,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_the_will_of_a_removed_nkey_is_discarded),
     UNIT_TEST(test_a_will_ends_with_the_issuer_of_its_callout),
     UNIT_TEST(test_a_hub_keeps_the_will_of_a_user_of_its_leaf_node),
+    UNIT_TEST(test_a_connected_site_checks_its_own_delayed_will),
     UNIT_TEST(test_a_cluster_checks_the_wills_of_a_crashed_member),
 };
 UNIT_MAIN("revocations", tests)
