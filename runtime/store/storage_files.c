@@ -476,14 +476,43 @@ void storage_tick(struct storage *st, int64_t now)
         st->opt.wake(st->opt.wake_ctx);
 }
 
+uint64_t storage_shed(struct storage *st)
+{
+    const uint64_t ticket = atomic_fetch_add(&st->shed_requested, 1) + 1;
+    atomic_store(&st->shed_due, true);
+    if (st->opt.wake != NULL)
+        st->opt.wake(st->opt.wake_ctx);
+    return ticket;
+}
+
+bool storage_has_shed(struct storage *st, uint64_t ticket)
+{
+    return atomic_load(&st->shed_done) >= ticket;
+}
+
+static bool is_shedding(const struct storage *st)
+{
+    return st->dirty != NULL && st->dirty->next != NULL && st->dirty->generation <= st->shed_through;
+}
+
+static void note_shed(struct storage *st)
+{
+    if (!is_shedding(st))
+        atomic_store(&st->shed_done, st->shed_ticket);
+}
+
 void storage_shed_segments(struct storage *st)
 {
-    if (!atomic_load(&st->shed_due))
+    if (!atomic_load(&st->shed_due) || is_shedding(st))
         return;
     atomic_store(&st->shed_due, false);
+    const uint64_t ticket = atomic_load(&st->shed_requested);
     st->shed_through = journal_generation(st->journal);
-    if (journal_end_reuse(st->journal) == 0 && begin_segment(st) == 0)
+    if (journal_end_reuse(st->journal) == 0 && begin_segment(st) == 0) {
+        st->shed_ticket = ticket;
+        note_shed(st);
         return;
+    }
     st->journal_broken = true; /* The next group tries a new segment, and reports the error. */
     storage_note_erase(st);
 }
@@ -596,8 +625,10 @@ static int retire_oldest(struct storage *st)
                  ? journal_retire(st->journal, st->dirty->generation, !storage_is_scarce(st))
                  : 0;
     pthread_mutex_unlock(&st->claim_lock);
-    if (rc == 0)
+    if (rc == 0) {
         drop_oldest_list(st);
+        note_shed(st);
+    }
     return rc;
 }
 

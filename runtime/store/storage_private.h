@@ -148,6 +148,8 @@ struct storage {
     } tick; /* belongs to storage_tick's thread */
     /* The seconds since the last group of the journal, up to QUIET_DONE; see storage_confirm_journal. */
     atomic_uint quiet;
+    _Atomic uint64_t shed_requested, shed_done; /* the last tickets of storage_shed */
+    uint64_t shed_ticket;                       /* becomes `shed_done` when those segments are gone */
     uint64_t shed_through; /* the segments up to this generation are unlinked as soon as possible */
 
     _Atomic uint64_t scarce_segment; /* while space is scarce: the size at which a segment is full; else 0 */

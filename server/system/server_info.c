@@ -33,7 +33,7 @@ void server_info_write(struct server_info *s, struct codec_json_writer *w)
     flags |= has_peers && o->http_password.len > 0 ? JS_PEER_HTTP_PASSWORD : 0;
     codec_json_put_uint(w, "flags",
                         flags | (has_peers ? JS_PEER_MQTT_QUEUES | JS_PEER_PENDING | JS_PEER_REPORTS_ABSENCE |
-                                                 JS_PEER_LARGE_ENTRIES
+                                                 JS_PEER_LARGE_ENTRIES | JS_PEER_REPORTS_ERASES
                                            : 0));
     codec_json_put_uint(w, "seq", atomic_fetch_add(&s->seq, 1) + 1);
     codec_json_put_string(w, "time", time_text(env_wall_ns(s->host->env), time));

@@ -227,6 +227,13 @@ void stream_group_message(struct stream_group *, slice subject, slice reply, sli
  * after the next turn. */
 bool stream_group_defers(struct stream_group *, slice subject, slice body);
 
+/* Returns the log index of the last erase that this replica has applied or replayed, or 0. */
+uint64_t stream_group_last_erase(const struct stream_group *);
+/* Makes the next turn save a snapshot. If the last attempt has failed, it also ends the catch-ups from the
+ * log.
+ */
+void stream_group_compact_now(struct stream_group *);
+
 struct stream_group_status {
     bool leads;
     uint64_t term;

@@ -267,7 +267,7 @@ static void apply_range(struct stream_group *g, uint64_t first, uint64_t count, 
         group_stop(g, STREAM_GROUP_RESET, "a gap does not follow the last message");
 }
 
-static void apply_remove(struct stream_group *g, const struct entry_remove *r, int64_t now)
+static void apply_remove(struct stream_group *g, const struct entry_remove *r, uint64_t index, int64_t now)
 {
     struct js_failure why = {0};
     uint64_t gone = 0;
@@ -283,7 +283,7 @@ static void apply_remove(struct stream_group *g, const struct entry_remove *r, i
     if (stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
     if (e.erase && (gone > 0 || group_is_replaying(g)))
-        group_save_after_erase(g, now);
+        g->last_erase = index;
     if (group_leads(g) && r->requester.client.len > 0)
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }
@@ -386,7 +386,7 @@ static bool apply_entry(struct stream_group *g, uint64_t index, slice bytes, int
         if (e.remove.tier.len > 0)
             apply_tier_record(g, e.remove.tier);
         else if (e.remove.fact.len == 0)
-            apply_remove(g, &e.remove, now);
+            apply_remove(g, &e.remove, index, now);
         else if (stream_apply_fact(g->stream, e.remove.fact, g->cursor) != STORE_OK)
             group_stop(g, STREAM_GROUP_BROKEN, "a fact could not be recorded");
         else

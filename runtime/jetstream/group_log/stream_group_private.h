@@ -97,7 +97,7 @@ struct stream_group {
     int64_t save_after; /* the last attempt failed: no retry before this time */
     unsigned unsaved;   /* consecutive failed attempts */
     bool save_soon;
-    unsigned erase_saves;   /* The snapshots that are still due early, because of an erased message. */
+    uint64_t last_erase;    /* see stream_group_last_erase */
     size_t state_len;       /* size of the last snapshot */
     bool snapshot_unsynced; /* the last snapshot may not have reached the disk */
     bool snapshot_pending;  /* a pending snapshot waits until the store is durable up to
@@ -174,8 +174,6 @@ bool group_save(struct stream_group *, int64_t now);
  * durable. */
 bool group_draft(struct stream_group *, int64_t now);
 void group_save_when_due(struct stream_group *, int64_t now);
-/* Brings the snapshots forward that take an erased message out of the log. */
-void group_save_after_erase(struct stream_group *, int64_t now);
 
 /* ---- stream_group.c ---- */
 /* Stops applying entries and calls sink.trouble, once. */

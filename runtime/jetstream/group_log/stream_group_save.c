@@ -18,8 +18,6 @@
 #define STATE_RETRY  (15 * NS_PER_SECOND)
 /* After this many failed attempts, a snapshot is forced even while other replicas catch up. */
 #define STATE_TRIES 5
-/* The delay of a snapshot after an erase, which also bounds the cost of many erases. */
-#define ERASE_DELAY (5 * NS_PER_SECOND)
 
 /* Returns true if the stream's state corresponds exactly to one log index, so that a snapshot can be
  * taken. */
@@ -37,8 +35,6 @@ static bool schedule_next_snapshot(struct stream_group *g, enum raft_rc rc, int6
     /* RAFT_NO_SNAPSHOT means that the saved snapshot is already up to date. */
     bool done = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT;
     g->state_at = now + (done ? STATE_EVERY + (int64_t)(spread % STATE_SPREAD) * NS_PER_SECOND : STATE_RETRY);
-    if (done && g->erase_saves > 0 && --g->erase_saves > 0)
-        g->state_at = now + ERASE_DELAY;
     g->save_after = done ? STORE_TIME_NONE : now + STATE_RETRY;
     g->unsaved = done ? 0 : g->unsaved + 1;
     if (done)
@@ -125,12 +121,15 @@ void group_save_when_due(struct stream_group *g, int64_t now)
     }
 }
 
-/* The first snapshot may cover only a part of the message's block. The second one then removes it. */
-void group_save_after_erase(struct stream_group *g, int64_t now)
+uint64_t stream_group_last_erase(const struct stream_group *g)
 {
-    g->erase_saves = 2;
-    if (g->state_at == STORE_TIME_NONE || g->state_at > now + ERASE_DELAY)
-        g->state_at = now + ERASE_DELAY;
+    return g->last_erase;
+}
+
+void stream_group_compact_now(struct stream_group *g)
+{
+    g->save_soon = true;
+    g->save_after = STORE_TIME_NONE;
 }
 
 void stream_group_compact_soon(struct stream_group *g, bool always)

@@ -143,6 +143,7 @@ void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer 
         .has_tier = (s->flags & JS_PEER_TIER) != 0,
         .consumer_settings = (s->flags & JS_PEER_CONSUMER_SETTINGS) != 0,
         .mqtt_queues = (s->flags & JS_PEER_MQTT_QUEUES) != 0,
+        .reports_erases = (s->flags & JS_PEER_REPORTS_ERASES) != 0,
         .large_entries = (s->flags & JS_PEER_LARGE_ENTRIES) != 0,
         .pending_requests = (s->flags & JS_PEER_PENDING) != 0,
         .reports_absence = (s->flags & JS_PEER_REPORTS_ABSENCE) != 0,

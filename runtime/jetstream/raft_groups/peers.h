@@ -22,6 +22,8 @@ raft_id js_peer_id(slice server_name);
 /* Bits of the `flags` that a clustered server announces, far above the Go server's. */
 #define JS_PEER_CONSUMER_SETTINGS (UINT64_C(1) << 30)
 #define JS_PEER_MQTT_QUEUES       (UINT64_C(1) << 24)
+/* The server's replicas report their erases (node/replica/erasure.h). */
+#define JS_PEER_REPORTS_ERASES (UINT64_C(1) << 17)
 /* The server's monitoring port has a password. */
 #define JS_PEER_HTTP_PASSWORD (UINT64_C(1) << 20)
 /* The server reads meta entries of up to META_ENTRY_MAX. */
@@ -53,6 +55,7 @@ struct js_peer {
     bool pending_requests;  /* it announces JS_PEER_PENDING */
     bool reports_absence;   /* it announces JS_PEER_REPORTS_ABSENCE */
     bool mqtt_queues;       /* it supports the queues of MQTT sessions */
+    bool reports_erases;    /* it announces JS_PEER_REPORTS_ERASES */
     bool large_entries;     /* it announces JS_PEER_LARGE_ENTRIES */
     bool has_tier;          /* its configuration has a tier */
     bool has_open_port;     /* It has reported since this process began, and without JS_PEER_HTTP_PASSWORD. */

@@ -185,8 +185,7 @@ static void await_checkpoint(void)
 static void an_erased_message_leaves_the_raft_log(void)
 {
     open_rig(3, "");
-    CU_ASSERT(create(",\"num_replicas\":3") && rig_await(r, 0, "s.1", "to-be-erased", "\"seq\":1}") &&
-              remove_message(1, true));
+    CU_ASSERT(create(",\"num_replicas\":3") && rig_await(r, 0, "s.1", "to-be-erased", "\"seq\":1}"));
     CU_ASSERT(tree_has(0, "/data", "to-be-erased"));
     struct sim_client *c = rig_client(r, 0, false);
     for (unsigned i = 0; i < 3; i++) {
@@ -194,7 +193,9 @@ static void an_erased_message_leaves_the_raft_log(void)
             sim_delay(sim_server_host(r->servers[i]), sim_server_host(r->servers[(i + step) % 3]),
                       300 * RIG_MS);
     }
-    for (unsigned i = 0; i < 370 * 4; i++) {
+    for (unsigned i = 0; i < 10 * 4; i++) {
+        if (i == 4)
+            sim_client_send(c, "PUB $JS.API.STREAM.MSG.DELETE.S r 9\r\n{\"seq\":1}\r\n");
         sim_client_send(c, "PONG\r\nPUB s.1 0\r\n\r\n");
         rig_run(r, 250 * RIG_MS);
     }

@@ -84,8 +84,8 @@ static const struct step {
      "success",
      STREAM_INFO,
      "\"messages\":1,",
-     {4 + 5, 1},
-     11}, /* The five directories above the block are new. */
+     {22, 37},
+     52}, /* The journal's segments are retired, which syncs all files and directories that they name. */
     {"update a stream",
      API "STREAM.UPDATE.S",
      STREAM(",\"max_msgs\":77"),

@@ -3,6 +3,7 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/plain_data.h"
+#include "jetstream/node/replica/erasure.h"
 #include "store/tail.h"
 
 bool js_task_configures(const struct js_task *t)
@@ -39,6 +40,7 @@ static void finish_as(struct js_waiter *w, bool ok)
 void js_task_abandon(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
+    erasure_close(h);
     for (struct js_waiter *w = h->control->running, *next; w != NULL; w = next) {
         next = w->next;
         if (!h->shard->stopped) {
@@ -202,6 +204,11 @@ static void report_absence(void *ctx, const struct js_failure *failure, uint64_t
 static void when_deleted(void *ctx, const struct js_failure *failure, uint64_t count)
 {
     struct js_waiter *w = ctx;
+    if (failure == NULL && w->task->remove.erase) {
+        DLIST_UNLINK(w, next, link);
+        erasure_hold_reply(w->stream, w);
+        return;
+    }
     if (failure == NULL || failure->error == JS_ERR_STREAM_STORE_FAILED) {
         when_done(w, failure, count);
         return;

@@ -72,6 +72,10 @@ struct js_waiter {
     struct codec_out state, mirror, sources, object, cluster;
     uint64_t count;
 
+    struct {
+        uint64_t count, index;
+        int64_t until;
+    } erase; /* what the reply to an erase waits for (replica/erasure.h) */
     struct consumer_waiter counted;
     struct leader_waiter checked;
     /* The waiter is in stream_control.running while its task runs. A struct js_waiters uses only `next`. */

@@ -193,6 +193,7 @@ struct hosted_stream {
 
     /* The state of the layers above this directory. */
     struct replica *replica; /* NULL for an R1 stream */
+    struct erasure *erasure; /* replica/erasure.h; NULL until the first erase */
     struct hosted_consumers consumers;
     struct js_snapshot *snapshots; /* the backups that are being sent */
     struct js_lease *leases;       /* see backup/lease.h */

@@ -2,6 +2,7 @@
 
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/replica/erasure.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/holder.h"
@@ -32,6 +33,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         replica_repair_receive(&r->repair, l);
     else if (l->tag == REST_TAG)
         replica_rest_receive(r, l);
+    else if (l->tag == READS_TAG && l->data.len == ERASURE_REPORT_LEN)
+        erasure_on_report(r->member.stream, l->data);
     /* A ReadIndex request is empty, so this one is a follower's request to rest. */
     else if (l->tag == READS_TAG && l->data.len > 0)
         replica_rest_advise(r, l);
@@ -259,6 +262,7 @@ bool replica_turn(struct hosted_stream *h, int64_t now)
     bool waits = r->awaits_consumers && r->watch.informed_mark == 0;
     stream_group_hold(r->engine, replica_repair_before(&r->repair) || waits);
     stream_group_turn(r->engine, now);
+    erasure_follow_log(h);
     replica_note_applied(r);
     replica_repair_after(&r->repair);
     replica_follow_role(r, before, now);

@@ -13,6 +13,7 @@
  *   group_member.c      shared with consumers      leader_check.c      confirms the leadership
  *   group_advise.c      advisories                   term_probe.c        the terms of the members
  *   replica_rest.c      a follower without room      config_watch.c      the meta group's configuration
+ *   erasure.c           the copies of an erased message
  *
  * Owner thread: the stream's loop.
  *

@@ -1,5 +1,6 @@
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/replica/replica_private.h"
+#include "jetstream/node/replica/erasure.h"
 
 /* Returns whether other servers may have acknowledged messages that this one lacks. NULL is an R1 stream. */
 static bool needs_read_index(const struct replica *r)
@@ -8,7 +9,7 @@ static bool needs_read_index(const struct replica *r)
 }
 
 static void answer(struct replica *r, enum js_task_kind kind, const struct entry_requester *who,
-                   const struct js_failure *why, uint64_t count)
+                   const struct js_failure *why, uint64_t count, bool erases)
 {
     const struct js_task request = {.kind = kind,
                                     .account = r->member.stream->account->name,
@@ -20,17 +21,20 @@ static void answer(struct replica *r, enum js_task_kind kind, const struct entry
         return; /* The client repeats its request. */
     w->count = count;
     js_waiter_set_result(w, why);
-    js_waiter_return(w);
+    if (erases && why == NULL)
+        erasure_hold_reply(r->member.stream, w);
+    else
+        js_waiter_return(w);
 }
 
 void replica_on_purged(void *ctx, const struct entry_purge *p, const struct js_failure *why, uint64_t count)
 {
-    answer(ctx, JS_STREAM_PURGE, &p->requester, why, count);
+    answer(ctx, JS_STREAM_PURGE, &p->requester, why, count, false);
 }
 
 void replica_on_removed(void *ctx, const struct entry_remove *e, const struct js_failure *why)
 {
-    answer(ctx, JS_MSG_DELETE, &e->requester, why, 0);
+    answer(ctx, JS_MSG_DELETE, &e->requester, why, 0, !e->no_erase);
 }
 
 static struct entry_requester requester_of(const struct js_task *t)

@@ -1,0 +1,268 @@
+#include "jetstream/node/replica/erasure.h"
+
+#include "jetstream/node/hosted/hosted_log.h"
+#include "jetstream/node/replica/replica.h"
+#include "jetstream/node/replica/replica_private.h"
+#include "store/format/bytes.h"
+#include "store/storage_edit.h"
+
+#define POLL_NS (NS_PER_SECOND / 1000)
+/* A round that no client can be waiting for any more is looked at, and a snapshot is repeated, this often. */
+#define RETRY_NS (NS_PER_SECOND / 2)
+/* Client libraries wait five seconds for a reply. */
+#define PATIENCE_NS (3 * NS_PER_SECOND)
+/* A member that has been silent for longer has missed a heartbeat, and counts as stopped. */
+#define SILENCE_NS (3 * NS_PER_SECOND / 2)
+
+enum step {
+    STEP_IDLE,
+    /* A leader waits until its followers have the erase. A snapshot would only tell them of a removal. */
+    STEP_REPLICATE,
+    STEP_COMPACT,       /* The first snapshot covers the erase, and ends the log's last block. */
+    STEP_COMPACT_BLOCK, /* The second one covers the rest of that block. */
+    STEP_JOURNAL,
+};
+
+/* All erases up to a count, the last of which has this log index, or 0 without a log. */
+struct erases {
+    uint64_t count, index;
+};
+
+struct erasure {
+    struct erases wanted, running, done;
+    enum step step;
+    uint64_t goal; /* the log index that a snapshot must cover, or the ticket of storage_shed */
+    int64_t began, next_snapshot;
+    struct js_waiters clients;
+    struct net_timer timer;
+    struct {
+        raft_id member;
+        uint64_t index;
+    } reports[READ_PEERS_MAX];
+    unsigned next_report;
+};
+
+static struct raft_group *group_of(const struct hosted_stream *h)
+{
+    return h->replica != NULL ? h->replica->member.group : NULL;
+}
+
+static bool is_on_disk(const struct hosted_stream *h)
+{
+    return stream_config(h->engine)->storage == STORE_FILE;
+}
+
+/* Returns the stream's state, which the first call allocates, or NULL on allocation failure. */
+static struct erasure *open_erasure(struct hosted_stream *h)
+{
+    if (h->erasure == NULL)
+        h->erasure = calloc(1, sizeof *h->erasure);
+    return h->erasure;
+}
+
+/* ---- the other replicas ---- */
+
+static bool has_reported(const struct erasure *e, raft_id member, uint64_t index)
+{
+    for (size_t i = 0; i < READ_PEERS_MAX; i++) {
+        if (e->reports[i].member == member)
+            return e->reports[i].index >= index;
+    }
+    return index == 0;
+}
+
+/* Returns whether a running follower lacks the entry, or with `needs_report` has not reported its erase. */
+static bool awaits_follower(const struct hosted_stream *h, uint64_t index, bool needs_report)
+{
+    struct raft_peer_status p;
+    if (group_of(h) == NULL || !replica_is_leader(h->replica))
+        return false;
+    for (size_t i = 0; raft_peer_at(raft_node_raft(raft_group_node(group_of(h))), i, &p); i++) {
+        const struct js_peer *server = js_node_peer(h->shard->node, p.id);
+        if (!p.member || server == NULL || !server->online || h->shard->loop->now - p.last_heard > SILENCE_NS)
+            continue;
+        if (needs_report ? server->reports_erases && !has_reported(h->erasure, p.id, index) : p.match < index)
+            return true;
+    }
+    return false;
+}
+
+/* A follower has reported to an earlier leader, so only the leader of the erase knows the result. */
+static bool lacks_reports(const struct hosted_stream *h, uint64_t index)
+{
+    return group_of(h) != NULL && (!replica_is_leader(h->replica) || awaits_follower(h, index, true));
+}
+
+static void send_report(struct hosted_stream *h, uint64_t index)
+{
+    char subject[32];
+    uint8_t body[ERASURE_REPORT_LEN];
+    const raft_id self = js_cluster_self(h->shard->node->cluster);
+    memcpy(body, &self, sizeof self);
+    put_u64(body + 8, index);
+    snprintf(subject, sizeof subject, "$JSC.READ.%.8s", h->replica->reads.name);
+    js_shard_send(h->shard, h->replica->system,
+                  &(struct js_outgoing){.to = slice_str(subject), .data = slice_make(body, sizeof body)});
+}
+
+void erasure_on_report(struct hosted_stream *h, slice report)
+{
+    struct erasure *e = h->erasure;
+    raft_id member;
+    size_t i = 0;
+    if (e == NULL)
+        return;
+    memcpy(&member, report.ptr, sizeof member);
+    while (i < READ_PEERS_MAX && e->reports[i].member != member)
+        i++;
+    if (i == READ_PEERS_MAX)
+        i = e->next_report++ % READ_PEERS_MAX;
+    e->reports[i].member = member;
+    e->reports[i].index = get_u64(report.ptr + 8);
+}
+
+/* ---- rounds ---- */
+
+static void begin_step(struct erasure *e, enum step step, uint64_t goal)
+{
+    e->step = step;
+    e->goal = goal;
+    e->next_snapshot = 0;
+}
+
+/* Returns whether a snapshot covers the goal, and requests one otherwise. */
+static bool is_compacted(struct hosted_stream *h, int64_t now)
+{
+    struct erasure *e = h->erasure;
+    if (group_of(h) == NULL || js_group_state(group_of(h)).snapshot_index >= e->goal)
+        return true;
+    const struct raft_status s = js_group_state(group_of(h));
+    e->goal = e->goal < s.pindex ? e->goal : s.pindex; /* A new leader may have cut the log. */
+    if (now >= e->next_snapshot && s.applied >= e->goal) {
+        e->next_snapshot = now + RETRY_NS;
+        stream_group_compact_now(h->replica->engine);
+        hosted_stream_wake(h);
+    }
+    return false;
+}
+
+/* Takes the next step if it is due, and returns whether it has. The log and the journal of an encrypted
+ * stream need no round. */
+static bool advance(struct hosted_stream *h, int64_t now)
+{
+    struct erasure *e = h->erasure;
+    struct storage *storage = h->shard->node->writer.storage;
+    const bool is_plain = h->shard->node->options.keys.key.len == 0;
+    switch (e->step) {
+    case STEP_IDLE:
+        if (e->wanted.count == e->done.count)
+            return false;
+        e->running = e->wanted;
+        e->began = now;
+        begin_step(e, is_plain ? STEP_REPLICATE : STEP_JOURNAL, 0);
+        return true;
+    case STEP_REPLICATE:
+        if (now - e->began < SILENCE_NS && awaits_follower(h, e->running.index, false))
+            return false;
+        begin_step(e, STEP_COMPACT, e->running.index);
+        return true;
+    case STEP_COMPACT:
+        if (!is_compacted(h, now))
+            return false;
+        begin_step(e, STEP_COMPACT_BLOCK, group_of(h) != NULL ? js_group_state(group_of(h)).pindex : 0);
+        return true;
+    case STEP_COMPACT_BLOCK:
+        if (!is_compacted(h, now))
+            return false;
+        begin_step(e, STEP_JOURNAL, storage_shed(storage));
+        return true;
+    case STEP_JOURNAL:
+        if (!storage_has_shed(storage, e->goal))
+            return false;
+        e->done = e->running;
+        e->step = STEP_IDLE;
+        if (group_of(h) != NULL && !replica_is_leader(h->replica))
+            send_report(h, e->done.index);
+        return true;
+    }
+    return false;
+}
+
+static void reply_unconfirmed(const struct hosted_stream *h, struct js_waiter *w)
+{
+    log_limited(h->shard->node->options.log, LOG_WRN,
+                "JetStream stream '%.*s > %s' has erased a message, but a replica may still have it in its "
+                "journal or Raft log",
+                LOG_SLICE(h->account->name), h->name);
+    js_waiter_return(w);
+}
+
+static void on_timer(void *stream)
+{
+    struct hosted_stream *h = stream;
+    struct erasure *e = h->erasure;
+    const int64_t now = js_shard_now(h->shard);
+    while (advance(h, now))
+        continue;
+    for (const struct js_waiter *w; (w = e->clients.first) != NULL;) {
+        if (w->erase.count <= e->done.count && !lacks_reports(h, w->erase.index))
+            js_waiter_return(js_waiters_take(&e->clients));
+        else if (now >= w->erase.until)
+            reply_unconfirmed(h, js_waiters_take(&e->clients));
+        else
+            break;
+    }
+    if (e->step != STEP_IDLE || e->clients.first != NULL)
+        js_shard_arm(h->shard, &e->timer,
+                     now + (e->clients.first != NULL || now - e->began < PATIENCE_NS ? POLL_NS : RETRY_NS),
+                     on_timer, h);
+}
+
+static uint64_t last_erase_in_log(const struct hosted_stream *h)
+{
+    return h->replica != NULL ? stream_group_last_erase(h->replica->engine) : 0;
+}
+
+static void want_round(struct hosted_stream *h)
+{
+    struct erasure *e = h->erasure;
+    e->wanted = (struct erases){e->wanted.count + 1, last_erase_in_log(h)};
+    js_shard_arm(h->shard, &e->timer, js_shard_now(h->shard), on_timer, h);
+}
+
+void erasure_follow_log(struct hosted_stream *h)
+{
+    /* After an allocation failure the next turn tries again. */
+    if (last_erase_in_log(h) != (h->erasure != NULL ? h->erasure->wanted.index : 0) && is_on_disk(h) &&
+        open_erasure(h) != NULL)
+        want_round(h);
+}
+
+void erasure_hold_reply(struct hosted_stream *h, struct js_waiter *w)
+{
+    JS_ASSERT_OWNER(h->shard);
+    if (!is_on_disk(h)) {
+        js_waiter_return(w);
+    } else if (open_erasure(h) == NULL) {
+        reply_unconfirmed(h, w);
+    } else {
+        want_round(h);
+        w->erase.count = h->erasure->wanted.count;
+        w->erase.index = h->erasure->wanted.index;
+        w->erase.until = js_shard_now(h->shard) + PATIENCE_NS;
+        js_waiters_add(&h->erasure->clients, w);
+    }
+}
+
+void erasure_close(struct hosted_stream *h)
+{
+    struct erasure *e = h->erasure;
+    if (e == NULL)
+        return;
+    while (h->shard->stopped && e->clients.first != NULL)
+        js_waiter_free(js_waiters_take(&e->clients));
+    js_waiters_drop(&e->clients);
+    net_disarm(h->shard->loop, &e->timer);
+    free(e);
+    h->erasure = NULL;
+}
