@@ -63,8 +63,22 @@ bool grants_has_own_inbox(const struct permissions_config *);
 
 /* Returns whether a message with this subject and reply subject is a consumer's delivery to an inbox, which
  * the user has lost the right to. A pull request or push consumer can outlast the grant that allowed it, so
- * each delivery is checked if principal_must_check_deliveries says so. The permissions may be NULL. */
+ * each delivery is checked if it is marked, or if principal_must_check_deliveries says so. The permissions
+ * may be NULL. */
 bool grants_withhold_delivery(const struct permissions *, slice subject, slice reply);
+
+/* The server of a user with grants adds this header to that user's pulls, and to its requests to create a
+ * consumer. The consumer then *marks* its deliveries: the last number of their ack subjects gets a leading
+ * zero. Every server checks a marked delivery, even if it has never seen a grant. */
+#define GRANTS_HEADER "Midge-Granted"
+
+static inline bool grants_delivery_is_marked(slice reply)
+{
+    size_t at = reply.len;
+    while (at > 0 && reply.ptr[at - 1] != '.')
+        at--;
+    return at + 1 < reply.len && reply.ptr[at] == '0';
+}
 
 enum { GRANTS_SUBJECT_MAX = 4096 }; /* bytes of room for the next function */
 

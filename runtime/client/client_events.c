@@ -377,6 +377,7 @@ size_t client_bytes(struct net_conn *conn, slice all)
 void client_events_free(struct client *c)
 {
     net_conn_sink(&c->conn, NULL, 0);
+    client_drop_waiting_publish(c);
     drop_pending(c);
     client_forget_last_request(c);
 }

@@ -188,6 +188,8 @@ bool client_pub_line(struct client *c, const struct codec_client_pub *pub, slice
 /* Publish; payload has CRLF behind it. `body` (may be NULL) is where the payload stands. */
 void client_publish_now(struct client *c, const struct codec_client_pub *pub, slice payload,
                         struct body *body);
+/* Forgets the publish that waits for a peer's verdict, if there is one. */
+void client_drop_waiting_publish(struct client *c);
 /* Publishes the next messages of `in` as one run (delivery/run.h), as far as they share their receivers and
  * need no check of their own. Advances `in` past them, and returns their number. */
 size_t client_publish_run(struct client *c, slice *in);

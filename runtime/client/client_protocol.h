@@ -84,9 +84,10 @@ struct client {
     struct codec_client parser;
     struct sid_map subs;
     struct pending_pub *pending;
-    struct client_options *options; /* what CONNECT said; NULL before the first one */
-    struct origin origin;           /* The client as the origin of the messages that it publishes. */
-    struct origin_client who;       /* Gives the delivery code the client's details on request. */
+    struct waiting_publish *waiting_publish; /* client_pub.c; NULL: none */
+    struct client_options *options;          /* what CONNECT said; NULL before the first one */
+    struct origin origin;                    /* The client as the origin of the messages that it publishes. */
+    struct origin_client who;                /* Gives the delivery code the client's details on request. */
     /* The shadow subscriptions that stream imports create for this client in other accounts. */
     struct shadows shadows;
     struct cert_identity *cert; /* The identity in the peer's certificate, if that selects the user. */

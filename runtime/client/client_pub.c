@@ -235,7 +235,9 @@ static __attribute__((noinline)) bool may_publish(struct client *c, slice subjec
     return false;
 }
 
-static bool may_use_targets(struct client *c, const struct message *m, struct targets_referral *referral)
+/* Unless it is NULL, the check may set *must_wait instead of refusing the message. */
+static bool may_use_targets(struct client *c, const struct message *m, struct targets_referral *referral,
+                            bool *must_wait)
 {
     char q[CLIENT_QUOTE_MAX];
     if (c->principal.perms == NULL || m->subject.len == 0)
@@ -244,9 +246,14 @@ static bool may_use_targets(struct client *c, const struct message *m, struct ta
                                   .principal = &c->principal,
                                   .conn = &c->conn,
                                   .hardening = &client_settings(c->host)->hardening,
-                                  .referral = referral};
+                                  .referral = referral,
+                                  .can_wait = must_wait != NULL};
     if (targets_allow_dead_letter(&check, m->hdr) && targets_allowed(&check, m))
         return true;
+    if (must_wait != NULL && check.must_wait) {
+        *must_wait = true;
+        return false;
+    }
     /* Clients find the request by the subject, so the target and the rule follow it. */
     char all[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + sizeof " ()"];
     snprintf(all, sizeof all, "%s (%.*s)%s", client_quote(m->subject, q), (int)check.target_len,
@@ -258,7 +265,14 @@ static bool may_use_targets(struct client *c, const struct message *m, struct ta
 
 bool client_may_use_targets(struct client *c, const struct message *m)
 {
-    return may_use_targets(c, m, NULL);
+    return may_use_targets(c, m, NULL, NULL);
+}
+
+/* An ack with a reply subject can be a pull, which then needs GRANTS_HEADER from delivery_host.screen. */
+static inline bool may_be_granted_pull(const struct client *c, slice subject)
+{
+    return targets_is_jetstream_subject(subject) && slice_starts(subject, SLICE_LIT("$JS.ACK.")) &&
+           permissions_have_grants(c->principal.perms);
 }
 
 /* Returns whether the reply subject needs no check beyond this one. */
@@ -267,7 +281,8 @@ static inline bool has_plain_reply(const struct client *c, const struct share *s
 {
     return c->principal.perms == NULL
                ? !is_forbidden_reply(c, reply)
-               : targets_know_reply(client_delivery(c), &c->principal, share, subject, reply);
+               : targets_know_reply(client_delivery(c), &c->principal, share, subject, reply) &&
+                     !may_be_granted_pull(c, subject);
 }
 
 static inline bool may_be_call(const struct client *c, const struct share *share, slice subject)
@@ -362,11 +377,81 @@ publish_admitted(struct client *c, const struct share *share, const struct codec
         send_no_responders(c, subject, pub->reply);
 }
 
-static __attribute__((noinline)) void publish_with_targets(struct client *c, const struct share *share,
+/* ---- a publish that waits for a peer's verdict (delivery/peer_streams.h) ---- */
+
+#define WAIT_POLL_NS (NS_PER_SECOND / 1000)
+/* Verdicts come within two seconds, unless they are evicted or the subscribers keep changing. */
+#define WAIT_MAX_NS (4 * NS_PER_SECOND)
+
+/* The connection is parked meanwhile, so its later messages keep their order. */
+struct waiting_publish {
+    struct net_timer timer;
+    int64_t until;
+    struct codec_client_pub pub;
+    slice subject; /* after the account's mappings */
+    uint8_t bytes[];
+};
+
+static bool publish_with_targets(struct client *c, const struct share *share, struct codec_client_pub pub,
+                                 slice subject, slice payload, struct body *body, bool can_wait);
+
+void client_drop_waiting_publish(struct client *c)
+{
+    if (c->waiting_publish != NULL)
+        net_disarm(c->conn.loop, &c->waiting_publish->timer);
+    free(c->waiting_publish);
+    c->waiting_publish = NULL;
+}
+
+static void retry_publish(void *client)
+{
+    struct client *c = client;
+    struct waiting_publish *w = c->waiting_publish;
+    struct net_loop *l = c->conn.loop;
+    /* A reload may have changed the permissions. */
+    if (!c->conn.closing && may_publish(c, w->subject) &&
+        !publish_with_targets(c, account_share(c->principal.account), w->pub, w->subject, w->pub.payload,
+                              NULL, l->now < w->until)) {
+        net_arm(l, &w->timer, l->now + WAIT_POLL_NS, retry_publish, c);
+        return;
+    }
+    client_drop_waiting_publish(c);
+    if (!c->conn.closing)
+        net_conn_resume(&c->conn);
+}
+
+static __attribute__((noinline)) void delay_publish(struct client *c, const struct codec_client_pub *pub,
+                                                    slice subject, slice payload)
+{
+    struct waiting_publish *w = calloc(1, sizeof *w + subject.len + pub->reply.len + pub->hdr_text.len +
+                                              pub->size_text.len + payload.len + CRLF_SIZE);
+    if (w == NULL) {
+        client_log(c, LOG_ERR, "out of memory");
+        client_close(c, CLOSE_PROTOCOL);
+        return;
+    }
+    uint8_t *at = w->bytes;
+    w->until = c->conn.loop->now + WAIT_MAX_NS;
+    w->subject = bytes_keep(&at, subject);
+    w->pub =
+        (struct codec_client_pub){.has_reply = pub->has_reply, .hdr_size = pub->hdr_size, .size = pub->size};
+    w->pub.reply = bytes_keep(&at, pub->reply);
+    w->pub.hdr_text = bytes_keep(&at, pub->hdr_text);
+    w->pub.size_text = bytes_keep(&at, pub->size_text);
+    w->pub.payload = bytes_keep(&at, payload);
+    memcpy(at, "\r\n", CRLF_SIZE);
+    c->waiting_publish = w;
+    net_conn_park(&c->conn);
+    net_arm(c->conn.loop, &w->timer, c->conn.loop->now + WAIT_POLL_NS, retry_publish, c);
+}
+
+/* Returns false, and has done nothing, if the message must wait. */
+static __attribute__((noinline)) bool publish_with_targets(struct client *c, const struct share *share,
                                                            struct codec_client_pub pub, slice subject,
-                                                           slice payload, struct body *body)
+                                                           slice payload, struct body *body, bool can_wait)
 {
     struct delivery *d = client_delivery(c);
+    bool must_wait = false;
     struct targets_referral referral;
     referral.count = referral.len = 0;
     if (has_useless_inbox(c, pub.reply)) {
@@ -375,17 +460,18 @@ static __attribute__((noinline)) void publish_with_targets(struct client *c, con
     }
     if (pub.has_reply && is_forbidden_reply(c, pub.reply)) {
         refuse_reply(c, pub.reply);
-        return;
+        return true;
     }
     const struct message m = {.subject = subject,
                               .reply = pub.reply,
                               .hdr = slice_first(payload, pub.hdr_size),
                               .data = slice_from(payload, pub.hdr_size)};
-    if (!may_use_targets(c, &m, &referral))
-        return;
+    if (!may_use_targets(c, &m, &referral, can_wait ? &must_wait : NULL))
+        return !must_wait;
     d->referral = referral.count > 0 ? &referral : NULL; /* cppcheck-suppress autoVariables; reset below */
     publish_admitted(c, share, &pub, subject, payload, body);
     d->referral = NULL;
+    return true;
 }
 
 void client_publish_now(struct client *c, const struct codec_client_pub *pub, slice payload,
@@ -401,10 +487,10 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
         (c->principal.perms != NULL &&
          ((pub->hdr_size > 0 && targets_are_in_headers(slice_first(payload, pub->hdr_size))) ||
           may_be_call(c, share, subject)));
-    if (has_targets)
-        publish_with_targets(c, share, *pub, subject, payload, body);
-    else
+    if (!has_targets)
         publish_admitted(c, share, pub, subject, payload, body);
+    else if (!publish_with_targets(c, share, *pub, subject, payload, body, client_delivery(c)->trace == NULL))
+        delay_publish(c, pub, subject, payload);
 }
 
 /* ---- runs ---- */

@@ -61,9 +61,14 @@ static void note_stall(struct origin *from, const struct outbox *o)
         from->stall = wait;
 }
 
+static inline bool is_marked_delivery(const struct client *to, const struct message *m)
+{
+    return m->shown.len > 0 && to->principal.perms != NULL && grants_delivery_is_marked(m->reply);
+}
+
 static bool is_withdrawn_delivery(const struct client *to, const struct message *m)
 {
-    return to->principal.checks_deliveries &&
+    return (to->principal.checks_deliveries || is_marked_delivery(to, m)) &&
            grants_withhold_delivery(to->principal.perms, m->subject, m->reply);
 }
 
@@ -122,7 +127,8 @@ static __attribute__((noinline)) bool withhold_if_denied(const struct delivery *
  * is denied. */
 static inline bool needs_check(const struct client *to, const struct sub *sub, const struct message *m)
 {
-    return (sub->flags & CLIENT_SUB_FILTERED) || (m->shown.len > 0 && client_hides_stored(to));
+    return (sub->flags & CLIENT_SUB_FILTERED) ||
+           (m->shown.len > 0 && (client_hides_stored(to) || is_marked_delivery(to, m)));
 }
 
 enum get_reply client_judge_get(struct client *c, const struct delivery *d, const struct sub *sub,

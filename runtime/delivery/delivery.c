@@ -4,6 +4,7 @@
 #include "delivery/latency_remote.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_warnings.h"
+#include "delivery/peer_streams.h"
 #include "delivery/peers.h"
 #include "delivery/reply_notes.h"
 #include "delivery/mapped_reply.h"
@@ -32,7 +33,8 @@ bool delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops
     h->per_loop = calloc(loops, sizeof *h->per_loop);
     h->reply_map = reply_notes_new(env, REPLY_MAP_TTL, REPLY_MAP_MAX_BYTES, &h->reply_map_count);
     h->measured = reply_notes_new(env, LATENCY_REMOTE_TTL, LATENCY_REMOTE_MAX_BYTES, &h->measured_count);
-    if (h->per_loop == NULL || h->reply_map == NULL || h->measured == NULL)
+    h->peer_verdicts = reply_notes_new(env, PEER_STREAMS_TTL, PEER_STREAMS_MAX_BYTES, &h->peer_verdict_count);
+    if (h->per_loop == NULL || h->reply_map == NULL || h->measured == NULL || h->peer_verdicts == NULL)
         return false;
     for (; h->count < loops; h->count++) {
         if (!init_one(&h->per_loop[h->count], h, h->count))
@@ -59,7 +61,8 @@ void delivery_host_free(struct delivery_host *h)
     free(h->per_loop);
     reply_notes_free(h->reply_map);
     reply_notes_free(h->measured);
-    h->reply_map = h->measured = NULL;
+    reply_notes_free(h->peer_verdicts);
+    h->reply_map = h->measured = h->peer_verdicts = NULL;
     h->per_loop = NULL;
     h->count = 0;
 }

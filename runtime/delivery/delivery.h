@@ -165,6 +165,20 @@ struct delivery_peer {
     _Atomic int64_t distance; /* ns; the nearest cluster serves a queue group */
 };
 
+/* Returns whether the subscriber lies beyond a leaf connection to the same cluster as this one. */
+static inline bool delivery_is_of_cluster(const struct sub *s, const struct delivery_peer *leaf)
+{
+    if (!delivery_is_beyond_leaf(s))
+        return false;
+    const struct delivery_peer *peer = (const struct delivery_peer *)s->target;
+    const slice sid = sub_sid(s);
+    const uint8_t *space = sid.len > 0 ? memchr(sid.ptr, ' ', sid.len) : NULL;
+    const slice cluster = delivery_kind(s) == DELIVERY_LEAF ? peer->cluster
+                          : space != NULL                   ? slice_first(sid, (size_t)(space - sid.ptr))
+                                                            : sid;
+    return peer == leaf || (cluster.len > 0 && slice_eq(cluster, leaf->cluster));
+}
+
 /* Returns the peer's name for a message trace, else its id, else an empty slice. */
 static inline slice delivery_peer_name(const struct delivery_peer *p)
 {
@@ -208,6 +222,8 @@ struct delivery_ops {
     /* [any loop] Remote kinds, optional: returns whether the connection's permissions let this message pass
      * to a member of the queue group. If not, another member is chosen. */
     bool (*accepts)(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue);
+    /* [any loop] Remote kinds: queues a note for the peer (peer_streams.h). */
+    void (*note)(struct delivery *d, struct delivery_peer *to, slice text);
     /* [the peer's loop] Leaf connections: returns whether the peer that has sent the current message also
      * carries it in the exporter's account, under this subject. */
     bool (*has_imported)(const struct origin *from, const struct account *exporter, slice subject);
@@ -256,6 +272,9 @@ struct delivery_host {
     _Atomic int64_t gateways_open_by;
     struct reply_notes *reply_map, *measured; /* mapped_reply.h, latency_remote.h */
     _Atomic uint64_t reply_map_count, measured_count;
+    struct reply_notes *peer_verdicts; /* peer_streams.h */
+    _Atomic uint64_t peer_verdict_count;
+    atomic_uint link_kinds; /* A bit for each delivery_kind of which this server has had a connection. */
     /* Replaces the operations of DELIVERY_CLIENT for traced messages (msg_trace.h). */
     const struct delivery_ops *traced_clients;
     struct imports *imports; /* import.h */

@@ -24,7 +24,6 @@ struct shadow {
     struct shadow_peer *peer;
     /* Marks a shadow that still applies, while shadows_follow compares the imports. */
     bool keep;
-    atomic_bool warned; /* The warning about imported dead letters has been logged. */
 };
 
 /* The proxy peer that represents a leaf connection in an exporter's account. */
@@ -35,7 +34,6 @@ struct shadow_peer {
     struct account *importer;
     struct stream_import *import; /* The shadows hold the references to this import. */
     size_t count;                 /* The number of shadows that use this peer. */
-    atomic_bool warned;           /* The warning about imported dead letters has been logged. */
 };
 
 /* ---- messages ---- */
@@ -68,16 +66,10 @@ static bool is_forwarded(struct delivery *d, const struct account *importer, con
            mqtt_is_followed(d, im->exporter, importer);
 }
 
-/* Warns once if the message is a dead letter that crosses the import. The exporter can name any account in
- * such a message. */
-static void warn_of_dead_letter(const struct delivery *d, const struct account *importer,
-                                const struct stream_import *im, const struct message *m, atomic_bool *warned)
+/* The exporter can name any account in a dead letter. */
+static bool is_dead_letter(const struct message *m)
 {
-    if (m->hdr.len > 0 && targets_is_published_dead_letter(m) && !atomic_exchange(warned, true))
-        log_wrn(d->host->log,
-                "Account \"%.*s\" imports dead letters on \"%.*s\" from account \"%.*s\". "
-                "They cannot be verified, and a redrive would deliver forged ones",
-                LOG_SLICE(importer->name), LOG_SLICE(im->local), LOG_SLICE(im->exporter->name));
+    return m->hdr.len > 0 && targets_is_published_dead_letter(m);
 }
 
 static enum delivery_verdict take_traced(struct delivery *d, struct origin *from, const struct shadow *shadow,
@@ -98,6 +90,20 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
     return verdict;
 }
 
+static enum delivery_verdict take_dead_letter(struct delivery *d, struct origin *from,
+                                              const struct shadow *shadow, struct message there)
+{
+    struct unchecked_letter room;
+    const enum delivery_verdict verdict = !targets_mark_unchecked(&there, &room) ? DELIVERY_NO
+                                          : d->trace == NULL
+                                              ? delivery_take(d, from, shadow->original, &there)
+                                              : take_traced(d, from, shadow, &there);
+    if (codec_out_ok(&room.hdr)) /* The body then belongs to the marked clone. */
+        body_drop(there.body);
+    free(room.hdr.ptr);
+    return verdict;
+}
+
 static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin *from, struct sub *sub,
                                                struct message *m)
 {
@@ -112,7 +118,8 @@ static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin
     if (delivery_kind(shadow->original) == DELIVERY_SERVICE) { /* The subscriber is a JetStream stream. */
         if (is_forwarded(d, shadow->importer, shadow->import, m, there.subject))
             return DELIVERY_NO;
-        warn_of_dead_letter(d, shadow->importer, shadow->import, &there, &shadow->warned);
+        if (is_dead_letter(&there))
+            return take_dead_letter(d, from, shadow, there);
     }
     enum mqtt_copy copy = from->mqtt_copy;
     if (delivery_kind(shadow->original) == DELIVERY_MQTT)
@@ -151,7 +158,12 @@ static bool forward_to_leaf(struct delivery *d, struct origin *from, struct acco
     there.subject = local_subject(d, p->import, m->subject);
     if (there.subject.len == 0 || is_forwarded(d, p->importer, p->import, m, there.subject))
         return false;
-    warn_of_dead_letter(d, p->importer, p->import, &there, &p->warned);
+    struct unchecked_letter room;
+    const bool is_marked = is_dead_letter(&there);
+    if (is_marked && !targets_mark_unchecked(&there, &room)) {
+        free(room.hdr.ptr);
+        return false;
+    }
     frame.peer = p->peer.behind;
     /* The message is new to the importer's account, also at the leaf cluster that has published it. */
     struct origin crossed = *from;
@@ -164,6 +176,11 @@ static bool forward_to_leaf(struct delivery *d, struct origin *from, struct acco
                                  : forward_to_leaf_traced(d, &crossed, p, &frame, &there);
     d->passed = outer;
     from->stall = crossed.stall;
+    if (is_marked) {
+        body_drop(there.body);
+        free(room.hdr.ptr);
+        return sent;
+    }
     m->body = there.body;
     m->hdr = there.hdr;
     m->data = there.data;

@@ -126,6 +126,21 @@ bool targets_is_published_dead_letter(const struct message *m)
            !targets_is_servers_inbox(m->subject);
 }
 
+bool targets_mark_unchecked(struct message *m, struct unchecked_letter *room)
+{
+    const uint8_t *lf = memchr(m->hdr.ptr, '\n', m->hdr.len);
+    const size_t first = lf == NULL ? m->hdr.len : (size_t)(lf - m->hdr.ptr) + 1;
+    room->hdr = (struct codec_out){.grow = delivery_text_grow};
+    codec_out_put(&room->hdr, SLICE_LIT("NATS/1.0\r\n" DEAD_LETTER "Unchecked: true\r\n"));
+    codec_out_put(&room->hdr, slice_from(m->hdr, first));
+    if (!codec_out_ok(&room->hdr))
+        return false;
+    m->hdr = codec_out_slice(&room->hdr);
+    m->body = NULL;
+    message_sizes(m, &room->sizes);
+    return true;
+}
+
 bool targets_is_local_dead_letter(const struct message *m, slice account, slice domain)
 {
     char hash[8];

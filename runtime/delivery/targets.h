@@ -27,9 +27,10 @@ enum { TARGETS_REFUSAL_MAX = 3 * PERMISSIONS_RULE_TEXT };
 /* What `hardening.check_targets` or `check_reads` means for one user. */
 enum targets_level { TARGETS_UNCHECKED, TARGETS_DEFAULT, TARGETS_STRICT };
 
-/* A user may name a target that it may only subscribe to, unless a stream captures it. A server cannot tell
- * the streams beyond a leaf connection from other subscribers. If the request itself goes only there, the
- * server *refers* the target to that peer, which drops the request if it would refuse its own client. */
+/* A user may name a target that it may only subscribe to, unless a stream captures it. A server must ask
+ * for the streams beyond a leaf connection (peer_streams.h). If a request to JetStream goes only there, the
+ * server instead *refers* the target to that peer, which drops the request if it would refuse its own client.
+ */
 enum { TARGETS_REFERRAL_MAX = 768 };
 struct targets_referral {
     const struct delivery_peer *to;
@@ -49,6 +50,7 @@ struct targets_check {
     /* Receives the referred targets, and starts empty. The caller sets delivery.referral to it while it
      * publishes the message. With NULL, such targets are refused. */
     struct targets_referral *referral;
+    bool can_wait; /* The caller can repeat the check later (`must_wait`). */
 
     /* targets_allowed sets the other fields. */
     slice subject; /* of the message */
@@ -59,6 +61,8 @@ struct targets_check {
     /* A leaf node's message passes, but without its reply subject. A one-way link carries requests that the
      * leaf node answers itself, and the hub's subscribers must still get them. */
     bool drops_reply;
+    bool must_wait;   /* The refusal is for now: a peer has yet to tell of its streams (peer_streams.h). */
+    bool skips_peers; /* The target is a pattern for the memo, which covers only this server's knowledge. */
     char refusal[TARGETS_REFUSAL_MAX]; /* the target and the rule */
     size_t target_len;                 /* the bytes of `refusal` that name the target */
 };
@@ -80,12 +84,14 @@ static inline bool targets_check_reads(const struct hardening *h, const struct p
 
 /* Reply subjects that a connection was last allowed to name, as the pattern `text`>, `text`* or `text`.
  * None of them is reserved, mapped or imported. */
-enum { REPLY_MEMO_MAX = 116 };
+enum { REPLY_MEMO_MAX = 114 };
 struct reply_memo {
     uint64_t stamp; /* targets_stamp */
     uint8_t len;
     char wildcard;     /* '>', '*' or 0 */
     bool is_own_inbox; /* JetStream may reply there without a further check. */
+    /* The kinds of connection (delivery_host.link_kinds) beyond which each subject must still be checked. */
+    uint16_t unknown_links;
     uint8_t text[REPLY_MEMO_MAX];
 };
 
@@ -100,20 +106,37 @@ static inline bool targets_is_jetstream_subject(slice subject)
     return subject.len > 0 && subject.ptr[0] == '$' && slice_starts(subject, SLICE_LIT("$JS."));
 }
 
+/* Returns whether the memo is current, and has this reply subject. */
+static inline bool targets_memo_has(const struct delivery *d, const struct reply_memo *k,
+                                    const struct share *share, slice reply)
+{
+    if (k == NULL || share == NULL || reply.len < k->len || k->stamp != targets_stamp(d, share) ||
+        !bytes_equal(slice_make(reply.ptr, k->len), slice_make(k->text, k->len)))
+        return false;
+    const size_t rest = reply.len - k->len;
+    return k->wildcard == '>'   ? rest > 0
+           : k->wildcard == '*' ? rest > 0 && memchr(reply.ptr + k->len, '.', rest) == NULL
+                                : rest == 0;
+}
+
+static inline bool targets_has_leaf_nodes(const struct account *a)
+{
+    return ledger_used(&a->leafnodes) > 0 ||
+           atomic_load_explicit(&a->leafnodes_elsewhere, memory_order_relaxed) > 0;
+}
+
 /* Returns whether an earlier check has shown that the user may name this reply subject. It then cannot lead
  * to the API either. */
 static inline bool targets_know_reply(const struct delivery *d, const struct principal *p,
                                       const struct share *share, slice subject, slice reply)
 {
     const struct reply_memo *k = p->reply_memo;
-    if (k == NULL || share == NULL || reply.len < k->len || k->stamp != targets_stamp(d, share) ||
-        !bytes_equal(slice_make(reply.ptr, k->len), slice_make(k->text, k->len)))
-        return false;
-    const size_t rest = reply.len - k->len;
-    return (k->wildcard == '>'   ? rest > 0
-            : k->wildcard == '*' ? rest > 0 && memchr(reply.ptr + k->len, '.', rest) == NULL
-                                 : rest == 0) &&
-           (k->is_own_inbox || !targets_is_jetstream_subject(subject));
+    return targets_memo_has(d, k, share, reply) &&
+           (k->is_own_inbox ||
+            (!targets_is_jetstream_subject(subject) &&
+             (k->unknown_links == 0 ||
+              ((k->unknown_links & atomic_load_explicit(&d->host->link_kinds, memory_order_relaxed)) == 0 &&
+               !targets_has_leaf_nodes(p->account)))));
 }
 
 bool targets_find_call(struct delivery *, const struct principal *, slice subject);
@@ -122,12 +145,14 @@ bool targets_find_call(struct delivery *, const struct principal *, slice subjec
 static inline bool targets_may_be_call(struct delivery *d, const struct principal *p,
                                        const struct share *share, slice subject)
 {
-    const struct account *a = p->account;
     return (targets_is_jetstream_subject(subject) || share == NULL || share_may_import(share, subject) ||
-            ledger_used(&a->leafnodes) > 0 ||
-            atomic_load_explicit(&a->leafnodes_elsewhere, memory_order_relaxed) > 0) &&
+            targets_has_leaf_nodes(p->account)) &&
            targets_find_call(d, p, subject);
 }
+
+/* Returns whether a service import takes the subject to any account but the system account. `share` may be
+ * NULL. */
+bool targets_go_to_other_account(const struct share *share, slice subject);
 
 /* Returns whether the headers may name a target, or claim to be a dead letter's. */
 bool targets_are_in_headers(slice hdr);
@@ -193,6 +218,14 @@ bool targets_allow_site(struct targets_check *c, slice hdr);
 bool targets_is_local_dead_letter(const struct message *m, slice account, slice domain);
 /* Returns whether the message claims to be a dead letter of any consumer, and is no delivery to an inbox. */
 bool targets_is_published_dead_letter(const struct message *m);
+/* Gives a dead letter a header that makes a redrive demand its consumer's signature, because this server
+ * cannot check its publisher. The message then points into `room`, whose `hdr.ptr` the caller frees. Returns
+ * false on allocation failure. */
+struct unchecked_letter {
+    struct codec_out hdr;
+    struct message_sizes sizes;
+};
+bool targets_mark_unchecked(struct message *m, struct unchecked_letter *room);
 /* Returns whether the headers claim to be those of a dead letter. */
 bool targets_is_dead_letter(slice hdr);
 

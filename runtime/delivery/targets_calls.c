@@ -121,7 +121,7 @@ static slice prefix_of(slice subject, slice call)
     return slice_first(subject, slice_eq(slice_from(subject, len), call) ? len : 0);
 }
 
-static bool goes_to_other_account(const struct share *share, slice subject)
+bool targets_go_to_other_account(const struct share *share, slice subject)
 {
     for (size_t i = 0; share != NULL && i < share->service_count; i++) {
         const struct service_import *import = &share->services[i];
@@ -138,7 +138,7 @@ static bool may_restore_there(struct targets_check *c, const struct targets_call
 {
     const bool is_unrecorded = call->is_uncertain
                                    ? memchr(slice_ptr(m->data), '{', m->data.len) != NULL
-                                   : goes_to_other_account(c->share, reply_prefix_strip(m->subject));
+                                   : targets_go_to_other_account(c->share, reply_prefix_strip(m->subject));
     return c->targets != TARGETS_DEFAULT || !is_unrecorded || targets_administers(c, call) ||
            targets_refuse(c, "request", m->subject,
                           "hardening.check_targets: the consumers of a backup cannot be checked through an "

@@ -2,6 +2,7 @@
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "base/log.h"
+#include "delivery/peer_streams.h"
 #include "delivery/peers.h"
 #include "delivery/targets_private.h"
 
@@ -128,20 +129,43 @@ static bool is_own_inbox(const struct targets_check *c, slice pattern)
 /* Returns whether the subscriber lies in the cluster that has referred the target, and so has checked it. */
 static bool is_of_sender(const struct targets_check *c, const struct sub *s)
 {
-    if (c->sender == NULL || !delivery_is_beyond_leaf(s))
-        return false;
-    const struct delivery_peer *peer = (const struct delivery_peer *)s->target;
-    slice sid = sub_sid(s);
-    const uint8_t *space = sid.len > 0 ? memchr(sid.ptr, ' ', sid.len) : NULL;
-    const slice cluster = delivery_kind(s) == DELIVERY_LEAF ? peer->cluster
-                          : space != NULL                   ? slice_first(sid, (size_t)(space - sid.ptr))
-                                                            : sid;
-    return peer == c->sender || (cluster.len > 0 && slice_eq(cluster, c->sender->cluster));
+    return c->sender != NULL && delivery_is_of_cluster(s, c->sender);
+}
+
+/* Like delivery_host.captures, the checks ignore the subscribers that would take any inbox. */
+static bool takes_any_inbox(slice pattern, slice subject)
+{
+    return slice_eq_str(pattern, ">") || (subject.ptr[0] == '_' && begins_with_wildcard(pattern));
+}
+
+/* Returns the verdict of the peers on their subscribers of the subject, as far as the catalog does not show
+ * them. */
+static enum peer_verdict ask_peers(const struct targets_check *c, slice subject, bool knows_cluster)
+{
+    struct delivery *d = c->delivery;
+    enum peer_verdict verdict = PEER_CLIENTS;
+    d->depth++; /* The match of the current message must stay valid. */
+    const struct sublist_result *r = delivery_match(d, c->principal->account, subject);
+    for (uint32_t i = 0; verdict != PEER_STREAM && i < r->plain_count; i++) {
+        const struct sub *s = r->plain[i];
+        if (takes_any_inbox(sub_subject(s), subject) || is_of_sender(c, s))
+            continue;
+        enum peer_verdict one = delivery_kind(s) == DELIVERY_SERVICE ? PEER_UNKNOWN : PEER_CLIENTS;
+        if (delivery_kind(s) >= DELIVERY_ROUTE) {
+            /* A gateway does not say which of its subscribers lie beyond a leaf connection. */
+            const bool is_in_catalog = knows_cluster && !delivery_is_beyond_leaf(s);
+            if (!is_in_catalog || ((const struct delivery_peer *)s->target)->kind == DELIVERY_GATEWAY)
+                one = peer_streams_judge(d, c->principal->account, s, c->can_wait);
+            one = is_in_catalog && one == PEER_UNKNOWN ? PEER_CLIENTS : one;
+        }
+        verdict = one > verdict ? one : verdict;
+    }
+    d->depth--;
+    return verdict;
 }
 
 /* Returns whether the subject has a subscriber that may be a stream which the catalog does not show. If all
- * of those lie beyond one leaf connection of this server, it sets *only to that. Like delivery_host.captures,
- * it ignores those that would take any inbox. */
+ * of those lie beyond one leaf connection of this server, it sets *only to that. */
 static bool may_reach_unknown_stream(const struct targets_check *c, slice subject, bool knows_cluster,
                                      const struct delivery_peer **only)
 {
@@ -152,9 +176,7 @@ static bool may_reach_unknown_stream(const struct targets_check *c, slice subjec
     for (uint32_t i = 0; i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         const enum delivery_kind kind = delivery_kind(s);
-        const slice pattern = sub_subject(s);
-        if (slice_eq_str(pattern, ">") || (subject.ptr[0] == '_' && begins_with_wildcard(pattern)) ||
-            is_of_sender(c, s) ||
+        if (takes_any_inbox(sub_subject(s), subject) || is_of_sender(c, s) ||
             !(delivery_is_beyond_leaf(s) || kind == DELIVERY_SERVICE ||
               (kind == DELIVERY_ROUTE && !knows_cluster)))
             continue;
@@ -190,16 +212,22 @@ static bool goes_only_to(const struct targets_check *c, const struct delivery_pe
     return does && !atomic_load_explicit(&d->host->gateways_optimistic, memory_order_relaxed);
 }
 
+/* A subject from a JSON body may have any byte, and a peer would read another subject. */
+static bool fits_a_frame(slice pattern)
+{
+    for (size_t i = 0; i < pattern.len; i++) {
+        if (pattern.ptr[i] <= ' ')
+            return false;
+    }
+    return true;
+}
+
 /* Adds the target to the referral, and returns whether the peer will check it. */
 static bool refer(const struct targets_check *c, slice pattern, const struct delivery_peer *peer)
 {
     struct targets_referral *r = c->referral;
     if (r == NULL || peer == NULL || !peer->checks_referred || !goes_only_to(c, peer))
         return false;
-    for (size_t i = 0; i < pattern.len; i++) { /* A subject from a JSON body may have any byte. */
-        if (pattern.ptr[i] <= ' ')
-            return false;
-    }
     struct codec_out out = codec_out_on(r->names + r->len, sizeof r->names - r->len);
     if (r->count > 0)
         codec_out_byte(&out, ' ');
@@ -213,21 +241,39 @@ static bool refer(const struct targets_check *c, slice pattern, const struct del
     return true;
 }
 
-/* Returns what would take a message on the subject for more than a reply, or NULL. A leaf node's own
- * subscribers cannot be distinguished from streams, so only the catalog counts for its user. */
-static const char *taker_of(const struct targets_check *c, slice pattern, bool by_jetstream)
+/* Only a request to JetStream is refused if nobody can tell, because a responder's replies would stop
+ * whenever a client of a Go server listened to them. */
+static const char *taker_elsewhere(struct targets_check *c, slice pattern, bool by_jetstream,
+                                   bool knows_cluster)
+{
+    const struct delivery_peer *only = NULL;
+    if (by_jetstream && may_reach_unknown_stream(c, pattern, knows_cluster, &only)) {
+        if (!fits_a_frame(pattern))
+            return "it is no subject";
+        if (refer(c, pattern, only))
+            return NULL;
+    }
+    const enum peer_verdict verdict = ask_peers(c, pattern, knows_cluster);
+    c->must_wait |= verdict == PEER_PENDING && c->can_wait;
+    /* An MQTT client has no referral. Its publish cannot wait, and a refusal would lose it. */
+    return verdict == PEER_STREAM || (verdict == PEER_PENDING && c->referral != NULL) ||
+                   (by_jetstream && verdict != PEER_CLIENTS)
+               ? "a stream on another server may capture it"
+               : NULL;
+}
+
+/* Returns what would take a message on the subject for more than a reply, or NULL. A leaf node checks its own
+ * clients, so only the catalog counts for its user. */
+static const char *taker_of(struct targets_check *c, slice pattern, bool by_jetstream)
 {
     struct delivery_host *h = c->delivery->host;
-    const struct delivery_peer *only = NULL;
     if (is_imported(c->share, pattern, false))
         return "a service import takes it";
     const enum delivery_capture capture = h->captures(h, c->principal->account->name, pattern);
     if (capture == DELIVERY_CAPTURED)
         return "a stream captures it";
-    return by_jetstream && (c->leaf_subject.len == 0 || c->sender != NULL) &&
-                   may_reach_unknown_stream(c, pattern, capture == DELIVERY_NOT_CAPTURED, &only) &&
-                   !refer(c, pattern, only)
-               ? "a stream on another server may capture it"
+    return !c->skips_peers && (c->leaf_subject.len == 0 || c->sender != NULL)
+               ? taker_elsewhere(c, pattern, by_jetstream, capture == DELIVERY_NOT_CAPTURED)
                : NULL;
 }
 
@@ -323,6 +369,12 @@ static bool note_replies(struct targets_check *c, slice text, char wildcard, uin
         is_mapped(c->share, pattern) || is_imported(c->share, pattern, false))
         return false;
     struct principal *p = c->principal;
+    struct delivery_host *h = c->delivery->host;
+    if (!memo.is_own_inbox && c->leaf_subject.len == 0)
+        memo.unknown_links = (uint16_t)(1u << DELIVERY_GATEWAY |
+                                        (h->captures(h, p->account->name, pattern) != DELIVERY_NOT_CAPTURED
+                                             ? 1u << DELIVERY_ROUTE
+                                             : 0));
     if (p->reply_memo != NULL || (p->reply_memo = malloc(sizeof memo)) != NULL)
         *p->reply_memo = memo;
     return true;
@@ -336,7 +388,7 @@ static void remember(struct targets_check *c, slice reply)
     const bool needs_inbox = permissions_have_grants(c->permissions);
     if (c->share == NULL || reply.ptr[0] == '$' || permissions_reserved_reply(reply) ||
         !codec_subject_is_literal(reply) || (needs_inbox && !is_own_inbox(c, reply)) ||
-        targets_know_reply(c->delivery, c->principal, c->share, SLICE_EMPTY, reply))
+        targets_memo_has(c->delivery, c->principal->reply_memo, c->share, reply))
         return;
     const uint64_t stamp = targets_stamp(c->delivery, c->share);
     size_t end = 0, tokens = 0;
@@ -361,6 +413,10 @@ bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstrea
         if (c->targets == TARGETS_DEFAULT &&
             principal_may_respond(c->principal, &c->conn->out, reply, c->conn->loop->now, false))
             return true;
+        const struct reply_memo *k = c->principal->reply_memo;
+        if (!by_jetstream && targets_memo_has(c->delivery, k, c->share, reply) &&
+            ask_peers(c, reply, (k->unknown_links & 1u << DELIVERY_ROUTE) == 0) <= PEER_UNKNOWN)
+            return true;
         if (!may_receive_on(c, "reply", reply, SLICE_EMPTY, by_jetstream, false))
             return false;
         c->refusal[0] = '\0';
@@ -368,7 +424,9 @@ bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstrea
             !account_mappings_all(c->share->mappings, reply, may_receive_mapped, c))
             return c->refusal[0] == '\0' && targets_refuse(c, "mapped reply", reply, "it is too long");
     }
+    c->skips_peers = true;
     remember(c, reply);
+    c->skips_peers = false;
     return true;
 }
 

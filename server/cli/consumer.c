@@ -102,6 +102,8 @@ static const struct flag redrive_flags[] = {
     {"from-stream", FLAG_TEXT, "NAME", "stream",
      "the dead-letter stream (the one that listens on the subject)"},
     {"from-domain", FLAG_TEXT, "NAME", "domain", "its JetStream domain"},
+    {"unverified", FLAG_SWITCH, NULL, "unverified",
+     "also the dead letters that lack the consumer's signature"},
     FLAG_JSON,
     FLAGS_END,
 };

@@ -124,7 +124,8 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
                : link_send_run(&g->link, d, a, a->name, (struct message_run){run.items, count}, &pending);
 }
 
-const struct delivery_ops gateway_delivery_ops = {.send = send_message, .send_run = send_run};
+const struct delivery_ops gateway_delivery_ops = {
+    .send = send_message, .note = link_note_to_peer, .send_run = send_run};
 
 /* ---- responses to this cluster's requests ---- */
 

@@ -209,6 +209,7 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
 }
 
 const struct delivery_ops leaf_delivery_ops = {.send = send_message,
+                                               .note = link_note_to_peer,
                                                .send_run = send_run,
                                                .accepts = accepts,
                                                .has_imported = leaf_has_imported,
@@ -253,22 +254,18 @@ static bool requester_may_publish(void *ctx, slice subject)
     return allowed;
 }
 
-/* Returns whether the message is a dead letter that can be checked against the user's permissions. It warns
- * once of any other dead letter, because a hub does not know which accounts and domains lie beyond a link. */
+/* Returns whether the message is a dead letter that can be checked against the user's permissions. A consumer
+ * of another domain checks its own signature instead. */
 static bool checks_dead_letter(struct leaf *f, const struct message *m)
 {
-    if (f->principal.perms == NULL || m->hdr.len == 0 || !targets_is_published_dead_letter(m))
-        return false;
-    if (targets_is_local_dead_letter(m, f->principal.account->name, leaf_nodes_of(f)->options.info.domain))
-        return true;
-    if (!f->warned_of_dead_letters)
-        link_log(&f->link, LOG_WRN,
-                 "User \"%s\" sends dead letters, and can name any other site in them. "
-                 "They cannot be verified, and a redrive would deliver forged ones. "
-                 "Allow each site only the subjects of its own dead-letter stream",
-                 f->user);
-    f->warned_of_dead_letters = true;
-    return false;
+    return f->principal.perms != NULL && m->hdr.len > 0 &&
+           targets_is_local_dead_letter(m, f->principal.account->name, leaf_nodes_of(f)->options.info.domain);
+}
+
+/* A hub passes on the dead letters of all its sites, and checks none that names another domain. */
+static bool is_letter_from_hub(const struct link *l, slice hdr)
+{
+    return hdr.len > 0 && l->peer.spoke && targets_is_dead_letter(hdr);
 }
 
 static bool leads_to_api(const struct leaf *f, slice reply)
@@ -326,7 +323,8 @@ static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, stru
     return false;
 }
 
-static void publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
+static void publish_screened(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
+                             struct message *m)
 {
     struct requester requester = {f, sent, m->subject};
     const struct delivery_publisher p = {f->principal.perms, requester_may_publish, &requester,
@@ -340,6 +338,19 @@ static void publish(struct leaf *f, struct delivery *d, struct origin *from, sli
         delivery_publish(d, from, f->principal.account, m);
     m->reply = reply;
     free(relayed);
+}
+
+static void publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
+{
+    if (!is_letter_from_hub(&f->link, m->hdr) || !targets_is_published_dead_letter(m)) {
+        publish_screened(f, d, from, sent, m);
+        return;
+    }
+    struct message marked = *m;
+    struct unchecked_letter room;
+    if (targets_mark_unchecked(&marked, &room)) /* Without an ack, its consumer sends it again. */
+        publish_screened(f, d, from, sent, &marked);
+    free(room.hdr.ptr);
 }
 
 static bool refers_targets(const struct origin *from)
@@ -397,7 +408,9 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
 {
     const struct principal *p = &leaf_of(l)->principal;
     const struct share *share = account_share(p->account);
-    return leaf_size_fits(leaf_of(l), m->size, m->hdr_size) && !leads_to_api(leaf_of(l), m->reply) &&
+    return leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
+           !is_letter_from_hub(l, slice_first(m->payload, m->hdr_size)) &&
+           !leads_to_api(leaf_of(l), m->reply) &&
            !has_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size)) &&
            (known_subject || (is_ordinary(m->subject) && leaf_peer_may_publish(l, m->subject) &&
                               (share == NULL || share->mappings == NULL ||

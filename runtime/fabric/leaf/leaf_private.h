@@ -95,7 +95,7 @@ struct leaf {
     bool headers;             /* the peer supports headers */
     bool isolated;            /* The peer receives no interest of other leaf nodes. */
     atomic_bool hides_api;    /* neither this server nor the account has JetStream */
-    bool warned_of_dead_letters, warned_of_replies;
+    bool warned_of_replies;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
     struct http_head http;     /* the response of a proxy, or of a hub to the upgrade */

@@ -280,7 +280,9 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
 
 bool leaf_rules_withhold_delivery(const struct leaf_rules *r, const struct message *m)
 {
-    return r->checks_deliveries && grants_withhold_delivery(r->user, m->subject, m->reply);
+    return (r->checks_deliveries ||
+            (m->shown.len > 0 && r->user != NULL && grants_delivery_is_marked(m->reply))) &&
+           grants_withhold_delivery(r->user, m->subject, m->reply);
 }
 
 const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice subject, slice queue,

@@ -1,5 +1,6 @@
 #include "fabric/link/link_private.h"
 
+#include "delivery/peer_streams.h"
 #include "base/duration.h"
 #include "client/host.h"
 #include "account/auth.h"
@@ -446,6 +447,25 @@ void link_send_note(struct link *l, struct touched *t, slice text)
     outbox_unlock(o);
 }
 
+void link_note_to_peer(struct delivery *d, struct delivery_peer *to, slice text)
+{
+    link_send_note(link_of_peer(to), &d->loop->touched, text);
+}
+
+/* A question about an account that this server does not know stays open. */
+static void on_ask(struct link *l, slice words)
+{
+    struct origin unused;
+    slice name = words;
+    (void)link_note_word(&name);
+    (void)link_note_word(&name);
+    struct account *a = l->peer.kind == DELIVERY_LEAF
+                            ? l->kind->account_of_run(l, SLICE_EMPTY, &unused)
+                            : accounts_find(accounts_now(l->params->accounts), name);
+    if (a != NULL)
+        peer_streams_on_ask(delivery_on(l->params->delivery, l->conn.loop), &l->peer, a, words);
+}
+
 slice link_note_word(slice *words)
 {
     size_t len = 0;
@@ -467,8 +487,14 @@ static void on_ok(struct link *l, slice line)
     if (!slice_starts(line, SLICE_LIT(NOTE_PREFIX)) || (l->dial == NULL && !l->received_connect))
         return;
     slice words = slice_from(line, sizeof NOTE_PREFIX - 1), verb = link_note_word(&words);
+    while (words.len > 0 && words.ptr[words.len - 1] < ' ')
+        words.len--;
     if (slice_eq_str(verb, "PACE"))
         link_on_pace_note(l, words);
+    else if (slice_eq_str(verb, "ASK"))
+        on_ask(l, words);
+    else if (slice_eq_str(verb, "TELL"))
+        peer_streams_on_tell(delivery_on(l->params->delivery, l->conn.loop), &l->peer, words);
     else if (l->kind->on_note != NULL)
         l->kind->on_note(l, verb, words);
 }
@@ -1049,6 +1075,7 @@ static void begin(struct link *l, const struct link_kind *kind, const struct lin
     l->offered_compression = l->conn.layer == NULL ? params->compression.mode : COMPRESSION_UNSUPPORTED;
     l->compression = params->compression;
     l->peer.kind = kind->delivery;
+    atomic_fetch_or(&l->params->delivery->link_kinds, 1u << kind->delivery);
     l->peer.number = number;
     l->started = env_wall_ns(params->env);
     l->pinged = env_mono_ns(params->env);

@@ -283,6 +283,8 @@ enum { LINK_NOTE_MAX = 1024 }; /* bytes of the line */
 /* [any loop] Queues a note. `text` has the verb and the words, and no line end. A note is advice, so it is
  * dropped if it is too long. */
 void link_send_note(struct link *l, struct touched *t, slice text);
+/* Implements delivery_ops.note. */
+void link_note_to_peer(struct delivery *d, struct delivery_peer *to, slice text);
 /* Removes the next word from `words` and returns it, or an empty slice at the end. */
 slice link_note_word(slice *words);
 

@@ -194,7 +194,7 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
 }
 
 const struct delivery_ops route_delivery_ops = {
-    .send = send_message, .send_run = send_run, .accepts = accepts};
+    .send = send_message, .note = link_note_to_peer, .send_run = send_run, .accepts = accepts};
 
 static struct account *account_of(struct route *r, slice named)
 {

@@ -8,6 +8,7 @@
 #include "jetstream/config/fields.h"
 #include "jetstream/config/metadata.h"
 #include "store/format/hash.h"
+#include "account/grants.h"
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -206,6 +207,16 @@ static bool copy_with_settings(struct consumer_config *own, struct consumer_conf
     return copied;
 }
 
+/* Returns whether the consumer gets JS_GRANTED_KEY. A repeated create must match the `existing` one. */
+static bool is_granted(const struct js_call *call, const struct create_body *b,
+                       const struct meta_consumer *existing)
+{
+    slice value;
+    return existing != NULL && b->action == ACTION_CREATE
+               ? js_metadata_get(&existing->config.metadata, JS_GRANTED_KEY).len > 0
+               : codec_headers_get(call->r.hdr, SLICE_LIT(GRANTS_HEADER), &value);
+}
+
 static enum meta_verdict put_consumer_in_catalog(struct js_call *call, struct meta_stream *s,
                                                  const struct create_body *b, struct meta_consumer **c)
 {
@@ -226,11 +237,15 @@ static enum meta_verdict put_consumer_in_catalog(struct js_call *call, struct me
                                : js_requester_is_client(call->r.client, meta_charges_leaf_nodes(s)));
     if (counted)
         marked = js_metadata_mark_counted(&config.metadata);
+    const bool granted = is_granted(call, b, *c);
+    struct codec_json_pair *with_grant = granted ? js_metadata_mark_granted(&config.metadata) : NULL;
     const struct codec_json_map old = *c != NULL ? (*c)->config.metadata : (struct codec_json_map){0};
     /* A repeated create must match, although the stream's settings may have changed since the first one. */
     const struct stream_config defaults = {
         .metadata = *c != NULL && b->action == ACTION_CREATE ? old : s->config.metadata};
-    bool copied = (!counted || marked != NULL) && copy_with_settings(&own, config, &old, &defaults);
+    bool copied = (!counted || marked != NULL) && (!granted || with_grant != NULL) &&
+                  copy_with_settings(&own, config, &old, &defaults);
+    free(with_grant);
     free(marked);
     if (!copied) {
         js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);

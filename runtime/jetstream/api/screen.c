@@ -1,11 +1,13 @@
 #include "jetstream/api/screen.h"
 
+#include "account/grants.h"
 #include "account/mapping.h"
 #include "account/permissions.h"
 #include "account/share.h"
 #include "base/log.h"
 #include "delivery/client_info.h"
 #include "delivery/delivery.h"
+#include "delivery/targets.h"
 #include "jetstream/api/api.h"
 #include "jetstream/api/requester.h"
 #include "jetstream/config/consumer_settings.h"
@@ -145,13 +147,28 @@ static slice checked_before(const struct origin *from, const struct message *m)
                : SLICE_EMPTY;
 }
 
-/* Publishes the request with this server's headers first, where they hide any of the same names. Returns the
- * number of receivers. On allocation failure it publishes nothing. */
-static uint32_t publish_screened(struct delivery *d, struct origin *from, struct account *a,
-                                 const struct message *m, slice checked, bool needs_midge)
+/* Returns a clone of the request with the headers that `hdr` has begun. They come first, where they hide any
+ * of the same names. The clone is valid only if `hdr` has not failed. */
+static struct message with_headers(const struct message *m, struct codec_out *hdr,
+                                   struct message_sizes *sizes)
 {
     const uint8_t *lf = m->hdr.len == 0 ? NULL : memchr(m->hdr.ptr, '\n', m->hdr.len);
     slice others = lf == NULL ? SLICE_EMPTY : slice_from(m->hdr, (size_t)(lf - m->hdr.ptr) + 1);
+    codec_out_put(hdr, others.len > 0 ? others : SLICE_LIT("\r\n"));
+    struct message clone = {.subject = m->subject,
+                            .reply = m->reply,
+                            .hdr = codec_out_ok(hdr) ? codec_out_slice(hdr) : SLICE_EMPTY,
+                            .data = m->data,
+                            .share = m->share};
+    message_sizes(&clone, sizes);
+    return clone;
+}
+
+/* Publishes the request with the result of its screening. Returns the number of receivers. On allocation
+ * failure it publishes nothing. */
+static uint32_t publish_screened(struct delivery *d, struct origin *from, struct account *a,
+                                 const struct message *m, slice checked, bool needs_midge)
+{
     struct codec_out hdr = js_out();
     struct message_sizes sizes;
     codec_headers_begin(&hdr, 0, SLICE_EMPTY);
@@ -159,13 +176,7 @@ static uint32_t publish_screened(struct delivery *d, struct origin *from, struct
     if (needs_midge && !js_api_level_too_high(m->hdr))
         codec_headers_field_unchecked(&hdr, SLICE_LIT("Nats-Required-Api-Level"),
                                       SLICE_LIT(JS_API_LEVEL_MIDGE));
-    codec_out_put(&hdr, others.len > 0 ? others : SLICE_LIT("\r\n"));
-    struct message marked = {.subject = m->subject,
-                             .reply = m->reply,
-                             .hdr = codec_out_slice(&hdr),
-                             .data = m->data,
-                             .share = m->share};
-    message_sizes(&marked, &sizes);
+    struct message marked = with_headers(m, &hdr, &sizes);
     uint32_t takers = codec_out_ok(&hdr) ? delivery_publish(d, from, a, &marked) : 0;
     free(hdr.ptr);
     return takers;
@@ -372,12 +383,20 @@ static int rule_for_deliveries(const struct message *m, const struct delivery_pu
                                                       : DELIVERS_ANYWHERE;
 }
 
+/* Returns whether a leaf node has passed on the restore of a user who is no administrator, and an import then
+ * takes it to another account. The record of that user's lists would end there (delivery/targets_calls.c). */
+static bool loses_record(struct account *a, const struct message *m, slice record)
+{
+    return contains(record, "{\"delivers\":2,") && targets_go_to_other_account(account_share(a), m->subject);
+}
+
 static uint32_t screen_restore(struct delivery *d, struct origin *from, struct account *a,
                                const struct message *m, const struct delivery_publisher *p)
 {
     uint8_t *text = malloc(CHECKED_MAX), *other = malloc(codec_base64_size(CHECKED_MAX, CODEC_BASE64_STD));
     struct codec_out list = codec_out_on(text, text == NULL || other == NULL ? 0 : CHECKED_MAX);
     slice recorded = checked_before(from, m), before = read_permissions(recorded, other);
+    const bool is_refused = loses_record(a, m, before);
     codec_out_byte(&list, '[');
     slice permissions = p->permissions == NULL ? SLICE_LIT("{}") : permissions_json(p->permissions);
     bool written = true;
@@ -401,7 +420,14 @@ static uint32_t screen_restore(struct delivery *d, struct origin *from, struct a
         codec_base64_encode(checked, CODEC_BASE64_STD, other);
         checked = slice_make(other, codec_base64_size(checked.len, CODEC_BASE64_STD));
     }
-    uint32_t takers = publish_screened(d, from, a, m, checked, false);
+    if (is_refused)
+        log_limited(
+            d->host->log, LOG_ERR,
+            "Publish Violation: a restore from a leaf node was dropped - Subject \"%.*s\" "
+            "(hardening.check_targets: the consumers of a backup cannot be checked through an import, "
+            "so its user needs \"STREAM.RESTORE.*\" under the import's prefix in publish)",
+            LOG_SLICE(slice_first(m->subject, 256)));
+    uint32_t takers = is_refused ? 0 : publish_screened(d, from, a, m, checked, false);
     free(text);
     free(other);
     return takers;
@@ -415,6 +441,35 @@ bool js_needs_screen(slice subject)
     return call.len > 0 && !slice_starts(call, SLICE_LIT("DIRECT.GET."));
 }
 
+static bool creates_consumer(slice call)
+{
+    return slice_starts(call, SLICE_LIT("CONSUMER.CREATE.")) ||
+           slice_starts(call, SLICE_LIT("CONSUMER.DURABLE.CREATE."));
+}
+
+static bool is_pull(const struct message *m, slice call)
+{
+    return slice_starts(call, SLICE_LIT("CONSUMER.MSG.NEXT.")) ||
+           (slice_starts(m->subject, SLICE_LIT("$JS.ACK.")) && slice_starts(m->data, SLICE_LIT("+NXT")));
+}
+
+/* Publishes a pull or a consumer's creation with GRANTS_HEADER, and returns the number of its receivers. */
+static uint32_t publish_granted(struct delivery *d, struct origin *from, struct account *a,
+                                const struct message *m, const struct delivery_publisher *p)
+{
+    struct codec_out hdr = js_out();
+    struct message_sizes sizes;
+    uint32_t takers = 0;
+    codec_headers_begin(&hdr, 0, SLICE_EMPTY);
+    codec_headers_field_unchecked(&hdr, SLICE_LIT(GRANTS_HEADER), SLICE_LIT("true"));
+    struct message marked = with_headers(m, &hdr, &sizes);
+    if (codec_out_ok(&hdr) &&
+        !(creates_consumer(api_call(m->subject)) && screen_create(d, from, a, &marked, p, &takers)))
+        takers = delivery_publish(d, from, a, &marked);
+    free(hdr.ptr);
+    return takers;
+}
+
 bool js_screen(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
                const struct delivery_publisher *p, uint32_t *takers)
 {
@@ -424,10 +479,14 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
         return forbids_mqtt(p->permissions, m->subject);
     }
     slice call = api_call(m->subject);
+    if (p->permissions != NULL && permissions_have_grants(p->permissions) && !a->system &&
+        (creates_consumer(call) || is_pull(m, call))) {
+        *takers = publish_granted(d, from, a, m, p);
+        return true;
+    }
     if (call.len == 0 || a->system) /* in the system account a request was screened before its import */
         return false;
-    if (slice_starts(call, SLICE_LIT("CONSUMER.CREATE.")) ||
-        slice_starts(call, SLICE_LIT("CONSUMER.DURABLE.CREATE.")))
+    if (creates_consumer(call))
         return screen_create(d, from, a, m, p, takers);
     if (slice_starts(call, SLICE_LIT("STREAM.CREATE.")) || slice_starts(call, SLICE_LIT("STREAM.UPDATE.")))
         return screen_stream(d, from, a, m, p, takers);

@@ -100,6 +100,11 @@ struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map)
     return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_COUNTED_KEY), SLICE_LIT("true")}, 1);
 }
 
+struct codec_json_pair *js_metadata_mark_granted(struct codec_json_map *map)
+{
+    return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_GRANTED_KEY), SLICE_LIT("true")}, 1);
+}
+
 slice js_metadata_get(const struct codec_json_map *map, const char *key)
 {
     for (size_t i = 0; i < map->count; i++) {

@@ -33,6 +33,11 @@ struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice 
 /* Adds JS_COUNTED_KEY to the map. The result is as for js_metadata_for_storage. */
 struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map);
 
+/* Marks a consumer that a user with grants has created or last updated (account/grants.h). */
+#define JS_GRANTED_KEY "_nats.granted"
+/* Adds JS_GRANTED_KEY to the map. The result is as for js_metadata_for_storage. */
+struct codec_json_pair *js_metadata_mark_granted(struct codec_json_map *map);
+
 /* A request that names this key removes the settings that it omits. If the stored value is "false", every
  * update does. If it is "true", a consumer's settings do not follow those of its stream. */
 #define JS_PIN_KEY "midge.pin"

@@ -243,7 +243,8 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
         return;
     case CODEC_ACK_NEXT: /* The reply subject receives the requested messages instead of a confirmation. */
         handle_plain_ack(c, &to, SLICE_EMPTY, now);
-        pull(c, &(struct consumer_request){.reply = r->reply, .data = ack.rest, .late = true}, now);
+        pull(c, &(struct consumer_request){.reply = r->reply, .hdr = r->hdr, .data = ack.rest, .late = true},
+             now);
         return;
     case CODEC_ACK_TERM:
         if (handle_term(c, &to, ack.rest, now))

@@ -1,5 +1,6 @@
 /* Changes a consumer: update, pause and reset (semantics 13.12 to 13.14). */
 #include "jetstream/consumer/consumer_private.h"
+#include "jetstream/config/metadata.h"
 
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/probe.h"
@@ -85,6 +86,7 @@ static void update_settings(struct consumer *c, const struct consumer_config *ol
                      was.stop_key == next.stop_key && consumer_config_same_filters(&c->config, old);
     if (same_keys) {
         c->settings = next;
+        c->is_granted = js_metadata_get(&c->config.metadata, JS_GRANTED_KEY).len > 0;
         c->called_through = 0;
         dead_letters_restart(c);
     } else {

@@ -2,6 +2,7 @@
 #include "jetstream/consumer/consumer_private.h"
 
 #include "jetstream/config/document.h"
+#include "jetstream/config/metadata.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -165,6 +166,7 @@ uint64_t stored_cursor(const struct consumer *c)
 void apply_settings(struct consumer *c)
 {
     c->settings = consumer_settings_of(&c->config);
+    c->is_granted = js_metadata_get(&c->config.metadata, JS_GRANTED_KEY).len > 0;
     c->expired_through = c->called_through = 0;
     order_free(c);
     dead_letters_restart(c);

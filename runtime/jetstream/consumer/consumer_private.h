@@ -131,6 +131,8 @@ struct consumer {
     const struct consumer_state *state; /* The state inside `store`. */
     struct consumer_config config;
     struct consumer_settings settings; /* The midge settings, parsed from `config`. */
+    bool has_granted_pulls; /* A user with grants has pulled, so deliveries are marked (account/grants.h). */
+    bool is_granted;        /* `config` has JS_GRANTED_KEY, which marks them too. */
     int64_t created;
     bool is_new; /* no info has been written yet; `begun` is the starting position */
     struct consumer_position begun;

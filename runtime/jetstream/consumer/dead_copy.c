@@ -4,11 +4,13 @@
 #include "jetstream/config/errors.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/config/js_time.h"
+#include "store/format/crypt.h"
 #include "store/format/hash.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -110,6 +112,76 @@ static void put_original(struct codec_out *out, slice block)
     }
 }
 
+static slice value_of(slice hdr, const char *name)
+{
+    slice value;
+    return codec_headers_get(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
+}
+
+enum { SIGNATURE_BYTES = 16, SIGNATURE_TEXT = 2 * SIGNATURE_BYTES };
+
+static void put_counted(struct byte_buf *b, slice text)
+{
+    buf_uv(b, text.len);
+    buf_slice(b, text);
+}
+
+/* Writes the HMAC of a dead letter in hexadecimal digits. It leaves out the headers that sources, mirrors and
+ * imports add or remove. Returns false on allocation failure. */
+static bool make_signature(slice hdr, slice data, slice secret, char text[SIGNATURE_TEXT + 1])
+{
+    static const char *const names[] = {"Nats-Msg-Id",  OURS "Subject", OURS "Sequence", OURS "Time-Stamp",
+                                        OURS "Omitted", OURS "Key",     OURS "Reason"};
+    struct byte_buf covered = {0};
+    uint8_t mac[32];
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        put_counted(&covered, value_of(hdr, names[i]));
+    for ((void)next_line(&hdr); hdr.len > 0;) {
+        const slice line = next_line(&hdr);
+        if (line.len > 0 && copy_action_for(COPY_REDRIVE, line, NULL) != COPY_DROP &&
+            !begins(line, "Midge-Source-Time:"))
+            put_counted(&covered, line);
+    }
+    put_counted(&covered, SLICE_EMPTY);
+    const bool is_whole = !covered.failed;
+    if (is_whole) {
+        crypt_kek(secret, buf_view(&covered), slice_make(slice_ptr(data), data.len), mac);
+        sodium_bin2hex(text, SIGNATURE_TEXT + 1, mac, SIGNATURE_BYTES);
+    }
+    buf_free(&covered);
+    return is_whole;
+}
+
+/* Adds the signature to the complete header block, which is all that `out` holds. */
+static void put_signature(struct codec_out *out, slice data, slice secret)
+{
+    char text[SIGNATURE_TEXT + 1];
+    if (!codec_out_ok(out))
+        return;
+    if (!make_signature(codec_out_slice(out), data, secret, text)) {
+        out->len = out->cap + 1; /* The block counts as failed. */
+        return;
+    }
+    out->len -= CRLF.len;
+    put_text(out, OURS "Signature", slice_str(text));
+    codec_headers_end(out);
+}
+
+bool dead_copy_is_signed(slice hdr, slice data, const struct dead_origin *o)
+{
+    char text[SIGNATURE_TEXT + 1];
+    const slice given = value_of(hdr, OURS "Signature");
+    return o->secret.len > 0 && given.len == SIGNATURE_TEXT && make_signature(hdr, data, o->secret, text) &&
+           sodium_memcmp(given.ptr, text, SIGNATURE_TEXT) == 0;
+}
+
+bool dead_copy_is_unchecked(slice hdr)
+{
+    slice value;
+    return codec_headers_get(hdr, SLICE_LIT(OURS "Unchecked"), &value) ||
+           codec_headers_get(hdr, SLICE_LIT("Nats-Stream-Source"), &value);
+}
+
 void dead_copy_headers(struct codec_out *out, const struct dead_origin *o, const struct store_msg *m)
 {
     static const char *const reasons[] = {"max_deliver", "terminated", "expired"};
@@ -133,15 +205,11 @@ void dead_copy_headers(struct codec_out *out, const struct dead_origin *o, const
         put_text(out, OURS "Detail", slice_first(o->detail, DEAD_DETAIL_MAX));
     put_number(out, OURS "Hops", dead_copy_hops(m->hdr) + 1);
     codec_headers_end(out);
+    if (o->secret.len > 0)
+        put_signature(out, o->omitted ? SLICE_EMPTY : m->data, o->secret);
 }
 
 /* ---- redriving ---- */
-
-static slice value_of(slice hdr, const char *name)
-{
-    slice value;
-    return codec_headers_get(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
-}
 
 static bool read_sequence(slice text, uint64_t *seq)
 {

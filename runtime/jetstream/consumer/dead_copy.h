@@ -14,6 +14,8 @@ enum {
     DEAD_ERROR_MAX = 256,
 };
 
+enum { LETTERS_STREAM = 1, LETTERS_DOMAIN, LETTERS_SECRET }; /* the keys of REMARK_LETTERS */
+
 enum dead_reason { DEAD_MAX_DELIVER, DEAD_TERMINATED, DEAD_EXPIRED };
 
 struct dead_origin {
@@ -25,6 +27,7 @@ struct dead_origin {
     slice detail; /* what the client sent after +TERM; any bytes */
     bool omitted; /* The dead letter omits the message's body and headers. */
     slice key;    /* The message's ordering key. A dead letter names it only if `omitted` is set. */
+    slice secret; /* The consumer's key for signatures. Without it, a dead letter is not signed. */
 };
 
 /* Returns how often the message has been a dead letter, by its own header. */
@@ -44,6 +47,13 @@ struct dead_letter_view {
 };
 /* Returns true if the headers are those of a valid dead letter of the consumer that `origin` names. */
 bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_letter_view *);
+
+/* Returns true if the dead letter has the signature of `origin`. That covers all that a redrive uses. It
+ * returns false on allocation failure. */
+bool dead_copy_is_signed(slice hdr, slice data, const struct dead_origin *origin);
+/* Returns true if the dead letter has reached its stream on a way that does not check its publisher: through
+ * a source, a stream import, or from a hub (targets_mark_unchecked). */
+bool dead_copy_is_unchecked(slice hdr);
 
 /* Returns true if the headers name the stream and consumer of `origin`, but another account or domain. */
 bool dead_copy_is_namesake(slice hdr, const struct dead_origin *origin);

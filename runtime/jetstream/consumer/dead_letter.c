@@ -180,12 +180,27 @@ void dead_letters_restart(struct consumer *c)
         run_at(c, CONSUMER_NOW);
 }
 
+/* Creates the key with which the consumer signs its dead letters, unless it has one. Returns false on
+ * failure.
+ */
+static bool make_secret(struct consumer *c, int64_t now)
+{
+    uint8_t text[32];
+    if (remark_on(c, REMARK_LETTERS, LETTERS_SECRET).text.len > 0)
+        return true;
+    random_text(c, text, sizeof text);
+    return remark(c, (struct remark){REMARK_LETTERS, LETTERS_SECRET, .text = slice_make(text, sizeof text)},
+                  now);
+}
+
 static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t mark, slice detail,
                            int64_t now)
 {
     uint32_t random;
     c->sink->random(c->ctx, &random, sizeof random);
     mark -= (1 + random % (CONSUMER_NONCES - 1)) * CONSUMER_NONCE_UNIT;
+    /* The key becomes durable with the mark. After a failure, `publish` tries again. */
+    (void)make_secret(c, now);
     if (!decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, mark}, now))
         return false;
     dequeue(c, seq);
@@ -226,7 +241,8 @@ struct dead_origin dead_origin_of(const struct consumer *c)
                                 .domain = c->stream->domain,
                                 .stream = c->stream->config->name,
                                 .consumer = name_of(c),
-                                .created = c->created};
+                                .created = c->created,
+                                .secret = remark_on(c, REMARK_LETTERS, LETTERS_SECRET).text};
 }
 
 bool restore_headers(struct consumer *c, struct store_msg *m)
@@ -420,7 +436,7 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
 {
     struct dead_letters *d = c->dead;
     uint8_t text[KEY_TEXT_MAX], subject[CONSUMER_SETTING_TEXT_MAX + KEY_TEXT_MAX];
-    if (!restore_headers(c, m))
+    if (!restore_headers(c, m) || !make_secret(c, now))
         return "out of memory";
     if (dead_copy_hops(m->hdr) >= DEAD_HOPS_MAX)
         return "the message has been a dead letter 16 times, which looks like a loop";

@@ -2,6 +2,7 @@
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/pull_cancel.h"
+#include "account/grants.h"
 
 #include <midge/ack.h>
 #include <midge/duration.h>
@@ -217,6 +218,8 @@ void pull(struct consumer *c, const struct consumer_request *r, int64_t now)
         codec_json_error_text(&error, body, text);
         answer(c, reply, "NATS/1.0 400 Bad Request - %s\r\n\r\n", text);
     } else if (within_limits(c, reply, &p) && fits_priority(c, reply, &p, now)) {
+        slice value;
+        c->has_granted_pulls |= r->hdr.len > 0 && codec_headers_get(r->hdr, SLICE_LIT(GRANTS_HEADER), &value);
         queue_request(c, r, &p, now);
     }
 }

@@ -37,13 +37,12 @@
 #define TOKEN_BIT (UINT64_C(1) << 63)
 #define BODY_MAX  4096
 
-enum { LETTERS_STREAM = 1, LETTERS_DOMAIN }; /* the keys of REMARK_LETTERS */
-
 struct body {
     void *memory;
     slice key, stream, domain;
     uint64_t start_seq, end_seq, max;
-    bool has_key; /* The empty key is a key like any other. */
+    bool has_key;    /* The empty key is a key like any other. */
+    bool unverified; /* The client also wants the dead letters that lack this consumer's signature. */
 };
 static const struct codec_json_field body_rows[] = {
     CODEC_JSON_FIELD_HAS(struct body, key, has_key, "key", CODEC_JSON_T_STRING, KEEP),
@@ -52,6 +51,7 @@ static const struct codec_json_field body_rows[] = {
     FIELD(struct body, start_seq, CODEC_JSON_T_UINT, KEEP),
     FIELD(struct body, end_seq, CODEC_JSON_T_UINT, KEEP),
     FIELD(struct body, max, CODEC_JSON_T_UINT, KEEP),
+    FIELD(struct body, unverified, CODEC_JSON_T_BOOL, KEEP),
 };
 static const struct codec_json_table body_table =
     CODEC_JSON_TABLE("server.JSApiConsumerRedriveRequest", struct body, body_rows);
@@ -68,12 +68,19 @@ struct letter {
 struct extent {
     uint64_t last_seq;
 };
+struct origin_name {
+    slice name;
+};
+struct letters_config {
+    struct origin_name mirror;
+};
 struct api_reply {
     void *memory;
     struct refusal error;
     struct letter message;
     struct codec_json_strings streams;
     struct extent state;
+    struct letters_config config;
     bool has_error, has_message, has_state;
 };
 static const struct codec_json_field refusal_rows[] = {
@@ -94,7 +101,18 @@ static const struct codec_json_field extent_rows[] = {
 };
 static const struct codec_json_table extent_table =
     CODEC_JSON_TABLE("server.StreamState", struct extent, extent_rows);
+static const struct codec_json_field origin_rows[] = {
+    FIELD(struct origin_name, name, CODEC_JSON_T_STRING, KEEP),
+};
+static const struct codec_json_table origin_table =
+    CODEC_JSON_TABLE("server.StreamSource", struct origin_name, origin_rows);
+static const struct codec_json_field config_rows[] = {
+    FIELD_FIXED(struct letters_config, mirror, &origin_table),
+};
+static const struct codec_json_table config_table =
+    CODEC_JSON_TABLE("server.StreamConfig", struct letters_config, config_rows);
 static const struct codec_json_field reply_rows[] = {
+    FIELD_FIXED(struct api_reply, config, &config_table),
     FIELD_OBJECT(struct api_reply, state, &extent_table),
     FIELD_OBJECT(struct api_reply, error, &refusal_table),
     FIELD_OBJECT(struct api_reply, message, &letter_table),
@@ -105,7 +123,7 @@ static const struct codec_json_table reply_table =
 
 enum step {
     STEP_FIND,    /* awaits the name of the dead-letter stream */
-    STEP_END,     /* awaits that stream's last sequence */
+    STEP_END,     /* awaits that stream's last sequence and configuration */
     STEP_GET,     /* awaits the next letter */
     STEP_REREAD,  /* waits for this stream's store or for a cleanup, and then gets the letter `at` */
     STEP_STORE,   /* awaits the PubAck of this stream */
@@ -119,6 +137,7 @@ struct redrive {
     struct codec_out reply;  /* the client's reply subject; empty in a cleanup */
     struct codec_out stream; /* the dead-letter stream's name */
     struct codec_out filter; /* the dead-letter subject, as a pattern */
+    bool is_mirror;          /* The dead-letter stream is a mirror. */
     enum step step;
     uint64_t token; /* Identifies the request that is in flight. */
     /* The sequence of the current dead letter, or the sequence from which the next one is searched. */
@@ -240,11 +259,6 @@ static void end_request(struct consumer *c, const struct js_failure *failure, bo
     if (r->done > 0)
         consumer_log(c, 1, "has %s %llu dead letters", release ? "released" : "redriven",
                      (unsigned long long)r->done);
-    if (r->done > 0 && !release && r->body.domain.len > 0 && !slice_eq(r->body.domain, c->stream->domain))
-        consumer_log(c, 2,
-                     "cannot verify dead letters from domain '%.*s': every leaf node and account that may "
-                     "publish to their stream can forge them",
-                     (int)r->body.domain.len, (const char *)r->body.domain.ptr);
     send_reply(c, codec_out_slice(&r->reply), release, r, failure, more);
     c->redriven->next_seq = more && !release ? r->at : 0;
     if (c->redriven->next_seq == 0)
@@ -385,10 +399,6 @@ static void get_letter(struct consumer *c, int64_t now)
 /* A redrive ends at the letter that was the last when it began, because its messages may fail again. */
 static void find_end(struct consumer *c, int64_t now)
 {
-    if (c->redrive->body.end_seq > 0) {
-        get_letter(c, now);
-        return;
-    }
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
@@ -631,6 +641,17 @@ static bool delete_if_finished(struct consumer *c, uint64_t seq, const struct de
     return cleanup;
 }
 
+/* Returns whether this consumer has written the dead letter, or a publisher whose right to do so this domain
+ * has checked (targets_allow_dead_letter). */
+static bool is_trusted(const struct consumer *c, const struct letter *l)
+{
+    const struct redrive *r = c->redrive;
+    const struct dead_origin self = dead_origin_of(c);
+    const bool is_foreign = r->body.domain.len > 0 && !slice_eq(r->body.domain, c->stream->domain);
+    return r->body.unverified || !(is_foreign || r->is_mirror || dead_copy_is_unchecked(l->hdrs)) ||
+           dead_copy_is_signed(l->hdrs, l->data, &self);
+}
+
 static void on_dead_letter_read(struct consumer *c, const struct letter *l, int64_t now)
 {
     struct dead_letter_view v;
@@ -639,7 +660,8 @@ static void on_dead_letter_read(struct consumer *c, const struct letter *l, int6
     bool ours = dead_copy_read(l->hdrs, &self, &v);
     if (delete_if_finished(c, l->seq, ours ? &v : NULL, now))
         return;
-    if (ours)
+    const bool trusted = ours && is_trusted(c, l);
+    if (trusted)
         seqmap_remove(&c->redriven->unseen, v.seq);
     const struct seqmap_entry *e = ours ? seqmap_get(&state_of(c)->pending, v.seq) : NULL;
     if (ours)
@@ -652,6 +674,11 @@ static void on_dead_letter_read(struct consumer *c, const struct letter *l, int6
     free(original.ptr);
     if (!ok)
         fail(c, SLICE_LIT("out of memory"), now);
+    else if (wanted && !trusted)
+        pass_letter(c,
+                    "the dead letter lacks this consumer's signature, so it is forged, or older than the "
+                    "consumer or its server's upgrade; a redrive with \"unverified\" accepts it",
+                    now);
     else if (wanted)
         redrive_letter(c, &v, l, now);
     else if (!ours && dead_copy_is_namesake(l->hdrs, &self))
@@ -682,9 +709,11 @@ static void on_stream_names(struct consumer *c, const struct codec_json_strings 
         fail(c, SLICE_LIT("not exactly one stream has the subject; name the stream and its domain"), now);
 }
 
-static void on_last_seq(struct consumer *c, uint64_t last, int64_t now)
+static void on_stream_info(struct consumer *c, const struct api_reply *a, int64_t now)
 {
-    c->redrive->body.end_seq = last;
+    struct redrive *r = c->redrive;
+    r->body.end_seq = r->body.end_seq > 0 ? r->body.end_seq : a->state.last_seq;
+    r->is_mirror = a->config.mirror.name.len > 0;
     get_letter(c, now);
 }
 
@@ -719,7 +748,7 @@ static void take_reply(struct consumer *c, const struct api_reply *a, int64_t no
     else if (r->step == STEP_FIND)
         on_stream_names(c, &a->streams, now);
     else if (r->step == STEP_END && a->has_state)
-        on_last_seq(c, a->state.last_seq, now);
+        on_stream_info(c, a, now);
     else if (r->step == STEP_STORE)
         delete_letter(c, now);
     else if (r->step == STEP_DELETE)

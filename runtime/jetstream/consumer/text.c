@@ -23,6 +23,16 @@ static __attribute__((noinline)) void begin_ack_text(const struct consumer *c, s
     text->names = s.len;
 }
 
+/* Gives the last number a leading zero (account/grants.h). */
+static __attribute__((noinline)) slice mark_granted(struct ack_text *text, size_t len)
+{
+    size_t at = len;
+    for (; text->bytes[at - 1] != '.'; at--)
+        text->bytes[at] = text->bytes[at - 1];
+    text->bytes[at] = '0';
+    return slice_make(text->bytes, len + 1);
+}
+
 slice ack_subject(const struct consumer *c, const struct candidate *m, uint64_t pending,
                   struct ack_text *text)
 {
@@ -34,7 +44,7 @@ slice ack_subject(const struct consumer *c, const struct candidate *m, uint64_t 
                                                   .consumer_seq = next_delivery(c),
                                                   .timestamp = m->msg.ts,
                                                   .pending = pending});
-    return slice_make(text->bytes, s.len);
+    return c->is_granted || c->has_granted_pulls ? mark_granted(text, s.len) : slice_make(text->bytes, s.len);
 }
 
 slice flow_subject(const struct consumer *c, uint8_t out[REPLY_MAX])

@@ -1,7 +1,6 @@
 /* Handles what the origin's consumer delivers: messages, heartbeats and flow control requests. */
 #include "account/reply_prefix.h"
 #include "base/log.h"
-#include "jetstream/consumer/dead_copy.h"
 #include "jetstream/source/source_private.h"
 #include "jetstream/stream/loops.h"
 #include "store/msg_ttl.h"
@@ -95,19 +94,6 @@ static bool has_memory(const struct sourcing *s)
 
 /* ---- storing ---- */
 
-/* Warns once of dead letters from another account or domain, whose publishers this server has not checked. */
-static void warn_of_dead_letter(struct upstream *in, slice hdr)
-{
-    const struct sourcing *s = in->all;
-    if (!in->config->has_external || in->warned_of_dead_letters || !dead_copy_is_claimed(hdr))
-        return;
-    in->warned_of_dead_letters = true;
-    source_log(s, 2,
-               "JetStream stream '%.*s > %.*s' copies dead letters from the external stream '%.*s'. "
-               "They cannot be verified, and a redrive would deliver forged ones",
-               LOG_SLICE(s->account), LOG_SLICE(s->config->name), LOG_SLICE(in->config->name));
-}
-
 /* Removes the message that a delete marker replaces, as the origin has done. A mirror's own expiry or the
  * marker's rollup would come after its limits have evicted another message. Returns false if the marker has
  * to wait. */
@@ -138,7 +124,6 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     bool mirror = upstream_is_mirror(in);
     if (!stream_keeps_up(s->options.stream, l->hdr.len + l->data.len))
         return STREAM_LATER;
-    warn_of_dead_letter(in, l->hdr);
     enum copy_kind kind = mirror ? COPY_MIRROR : COPY_SOURCE;
     slice hdr = without_origin_headers(s, kind, l->hdr);
     struct origin_times times = {0};

@@ -177,7 +177,6 @@ struct upstream {
     bool is_added;       /* An update has added the source, so no other server has run it. */
     bool ignores_probes; /* The origin's last reply came to a request that followed a timed-out probe. */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
-    bool warned_of_dead_letters;
     struct js_failure error;
 
     /* A flow control reply that waits until sequence `safe` is visible, and the stream_proposal_mark

@@ -30,7 +30,7 @@ enum remark_kind {
     REMARK_KEPT,
     REMARK_SPENT, /* key: a dead letter that is to be deleted. a: its message. b: the hash of its ID. */
     /* text: the stream (key 1) and the domain (key 2) that hold the dead letters of REMARK_KEPT and
-     * REMARK_SPENT. */
+     * REMARK_SPENT, and the secret that signs dead letters (key 3). */
     REMARK_LETTERS,
     REMARK_PASSED, /* a: no message before this sequence is left to deliver, even with other filters */
     /* a: a reset has moved the consumer to this sequence, beyond the stream's end. b: not 0 while the sweep

@@ -312,8 +312,6 @@ static void test_a_leaf_node_cannot_forge_a_dead_letter(void)
         sim_client_send(site->client, "%s%s%s", one, one, one); /* The server takes these as a run. */
         CU_ASSERT_EQUAL(messages_of(admin), rows[i].passes ? 3 : 0);
         CU_ASSERT_EQUAL(in_log("dead letter of") > 0, !rows[i].passes);
-        CU_ASSERT_EQUAL(in_log("can name any other site"),
-                        rows[i].passes && strcmp(rows[i].domain, "hub") != 0);
         end();
     }
 }
@@ -338,56 +336,136 @@ static void test_an_importer_cannot_forge_a_dead_letter(void)
     end();
 }
 
-static void test_imported_dead_letters_get_a_warning(void)
+#define WORKER                                                                                  \
+    "{\"stream_name\":\"JOBS\",\"config\":{\"durable_name\":\"w\",\"ack_policy\":\"explicit\"," \
+    "\"ack_wait\":100000000,\"max_deliver\":1,\"metadata\":{\"midge.dead_letter\":\"dead\"}}}"
+
+/* Lets a job fail, and returns the headers of its dead letter, without their first and last line. */
+static const char *fail_job(struct sim_client *c)
 {
-    for (int to_leaf = 0; to_leaf < 2; to_leaf++) {
-        start(LISTEN JETSTREAM LEAFS
-              "accounts { B { exports: [{stream: dead}], users: [{user: u, password: p}] }\n"
-              "A { jetstream: on, imports: [{stream: {account: B, subject: dead}}],\n"
-              "users: [{user: admin, password: p}] } }");
-        struct guest *reader = join(0, GUEST_NATS, "admin", "dead");
-        request(log_in("u"), "dead", "", letter_of("A", ""), "");
-        if (to_leaf)
-            join(1, GUEST_LEAF, "admin", "dead");
-        else
-            request(log_in("admin"), "$JS.API.STREAM.CREATE.dead", "_INBOX.r", "", "{\"name\":\"dead\"}");
-        request(log_in("u"), "dead", "", "Other: header\r\n", "");
-        CU_ASSERT(messages_of(reader) == 2 && in_log("dead letters") == 0);
-        for (int i = 0; i < 2; i++)
-            request(log_in("u"), "dead", "", letter_of("A", ""), "");
-        CU_ASSERT_EQUAL(in_log("Account \"A\" imports dead letters on \"dead\" from account \"B\""), 1);
+    request(c, "$JS.API.STREAM.CREATE.JOBS", "_INBOX.r", "",
+            "{\"name\":\"JOBS\",\"subjects\":[\"jobs\"],\"retention\":\"workqueue\"}");
+    request(c, "$JS.API.CONSUMER.CREATE.JOBS.w", "_INBOX.r", "", WORKER);
+    request(c, "jobs", "", "Own: header\r\n", "job");
+    sim_client_send(c, "SUB dead d\r\n");
+    const char *at = strstr(request(c, "$JS.API.CONSUMER.MSG.NEXT.JOBS.w", "_INBOX.r", "", ""), "HMSG dead");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(at);
+    sim_client_send(c, "UNSUB d\r\n");
+    at = strstr(at, "Own:");
+    return token_format("%.*s", (int)(strstr(at, "\r\n\r\n") + 2 - at), at);
+}
+
+/* The forger has seen a dead letter. It changes the body in one copy, and a header in another. */
+static void forge(struct sim_client *forger, const char *letter)
+{
+    request(forger, "dead", "", letter, "forged");
+    request(forger, "dead", "", replaced(letter, "Own: header", "Own: forged"), "job");
+}
+
+static void expect_only_the_genuine_letter(struct sim_client *c, const char *from)
+{
+    const char *reply =
+        request(c, "$JS.API.CONSUMER.REDRIVE.JOBS.w", "_INBOX.r", "", token_format("{%s}", from));
+    CU_ASSERT(strstr(reply, "\"redriven\":1,") && strstr(reply, "\"left\":2,") && strstr(reply, "signature"));
+    reply = request(c, "$JS.API.CONSUMER.REDRIVE.JOBS.w", "_INBOX.r", "",
+                    token_format("{%s,\"unverified\":true}", from));
+    CU_ASSERT_PTR_NOT_NULL(strstr(reply, "\"left\":0,"));
+}
+
+#define DEAD_STREAM(name, more) "{\"name\":\"" name "\",\"duplicate_window\":100000000" more "}"
+
+static void test_an_exporter_cannot_forge_a_dead_letter(void)
+{
+    start(LISTEN JETSTREAM "accounts { B { exports: [{stream: dead}], users: [{user: u, password: p}] }\n"
+                           "A { jetstream: on, imports: [{stream: {account: B, subject: dead}}],\n"
+                           "users: [{user: admin, password: p}] } }");
+    struct sim_client *c = log_in("admin");
+    request(c, "$JS.API.STREAM.CREATE.dead", "_INBOX.r", "", DEAD_STREAM("dead", ""));
+    forge(log_in("u"), fail_job(c));
+    expect_only_the_genuine_letter(c, "\"stream\":\"dead\"");
+    end();
+}
+
+/* The dead-letter stream lies on the hub or at the site, and the site may read a copy of the hub's. */
+static void test_a_site_redrives_only_the_dead_letters_that_it_has_signed(void)
+{
+#define OF_HUB "{\"name\":\"dead\",\"external\":{\"api\":\"$JS.hub.API\"}}"
+    static const char site_config[] =
+        "server_name: s2\nlisten: \"10.0.0.2:4222\"\njetstream { store_dir: \"/data\", domain: site }\n"
+        "leafnodes { remotes: [{url: \"nats://u:p@10.0.0.1:7422\"}] }\n";
+    static const struct {
+        bool is_on_hub;
+        const char *copy, *from;
+    } rows[] = {{true, NULL, "\"stream\":\"dead\",\"domain\":\"hub\""},
+                {false, NULL, "\"stream\":\"dead\""},
+                {true, DEAD_STREAM("X", ",\"sources\":[" OF_HUB "]"), "\"stream\":\"X\""},
+                {true, "{\"name\":\"X\",\"mirror\":" OF_HUB "}", "\"stream\":\"X\",\"end_seq\":3"}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT("jetstream: on", ""));
+        struct sim_server *site = sim_server_beside(server, 1, site_config);
+        sim_server_run(server, 3 * SECOND);
+        struct sim_client *hub = log_in("admin"), *c = connect_to(site, "\"name\":\"worker\"");
+        request(rows[i].is_on_hub ? hub : c, "$JS.API.STREAM.CREATE.dead", "_INBOX.r", "",
+                DEAD_STREAM("dead", ""));
+        if (rows[i].copy != NULL)
+            request(c, "$JS.API.STREAM.CREATE.X", "_INBOX.r", "", rows[i].copy);
+        forge(hub, fail_job(c));
+        sim_server_end(site, SIM_END_KILL);
+        sim_server_again(site, site_config);
+        sim_server_run(server, 3 * SECOND);
+        expect_only_the_genuine_letter(connect_to(site, "\"name\":\"worker\""), rows[i].from);
         end();
     }
 }
 
-static void test_dead_letters_of_another_domain_get_a_warning(void)
+/* The site starts again without any grant, and the hub never has one. */
+static void test_deliveries_end_with_the_last_grant_of_an_account(void)
 {
-    start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT("jetstream: on", ""));
-    struct sim_server *site = sim_server_beside(
-        server, 1,
-        "server_name: s2\nlisten: \"10.0.0.2:4222\"\njetstream { store_dir: \"/data\", domain: site }\n"
-        "leafnodes { remotes: [{url: \"nats://u:p@10.0.0.1:7422\"}] }\n");
-    sim_server_run(server, 3 * SECOND);
-    struct sim_client *hub = log_in("admin"), *c = connect_to(site, "\"name\":\"worker\"");
-    request(hub, "$JS.API.STREAM.CREATE.dead", "_INBOX.r", "", "{\"name\":\"dead\"}");
-    request(hub, "$JS.API.STREAM.CREATE.L", "_INBOX.r", "",
-            "{\"name\":\"L\",\"sources\":[{\"name\":\"dead\"}]}");
-    request(c, "$JS.API.STREAM.CREATE.X", "_INBOX.r", "",
-            "{\"name\":\"X\",\"sources\":[{\"name\":\"dead\",\"external\":{\"api\":\"$JS.hub.API\"}}]}");
-    request(c, "$JS.API.STREAM.CREATE.S", "_INBOX.r", "", "{\"name\":\"S\"}");
-    request(c, "$JS.API.CONSUMER.CREATE.S.w", "_INBOX.r", "",
-            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"w\",\"ack_policy\":\"explicit\","
-            "\"ack_wait\":100000000,\"max_deliver\":1,\"metadata\":{\"midge.dead_letter\":\"dead\"}}}");
-    request(hub, "dead", "", "Other: header\r\n", "");
-    CU_ASSERT_EQUAL(in_log("dead letters"), 0);
-    for (int i = 0; i < 2; i++) {
-        request(c, "S", "", "", "job");
-        request(c, "$JS.API.CONSUMER.MSG.NEXT.S.w", "_INBOX.r", "", "");
+#define SITE(permissions)                                                      \
+    "server_name: s2\nlisten: \"10.0.0.2:4222\"\nleafnodes { remotes: [{url: " \
+    "\"nats://u:p@10.0.0.1:7422\", account: A}] }\n"                           \
+    "default_js_domain { A: hub }\n"                                           \
+    "accounts { A { users: [{user: u, password: p, permissions {" permissions "}}] } }"
+#define PUSH(to) "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"w\",\"deliver_subject\":\"" to "\"}}"
+    static const struct {
+        const char *existing, *subject, *reply, *body;
+        unsigned deliveries;
+    } rows[] = {
+        {NULL, "$JS.API.CONSUMER.CREATE.S.w", "_INBOX.r", PUSH("_INBOX.w.1"), 0},
+        {PUSH("_INBOX.old"), "$JS.API.CONSUMER.CREATE.S.w", "_INBOX.r", PUSH("_INBOX.w.1"), 0},
+        {"", "$JS.API.CONSUMER.MSG.NEXT.S.w", "_INBOX.w.1", "100", 0},
+        {"", "$JS.ACK.S.w.1.1.1.1.1", "_INBOX.w.1", "+NXT 100", 0},
+        {PUSH("_INBOX.w.1"), "$JS.API.CONSUMER.INFO.S.w", "_INBOX.r", "", 1}, /* A service has created it. */
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT("jetstream: on", ""));
+        struct sim_server *site = sim_server_beside(server, 1, SITE("create_consumers: S"));
+        sim_server_run(server, 3 * SECOND);
+        struct sim_client *admin = log_in("admin"), *c = connect_to(site, "\"user\":\"u\",\"pass\":\"p\"");
+        request(admin, "$JS.API.STREAM.CREATE.S", "_INBOX.r", "", "{\"name\":\"S\"}");
+        if (rows[i].existing != NULL)
+            request(admin, "$JS.API.CONSUMER.CREATE.S.w", "_INBOX.r", "",
+                    rows[i].existing[0] != '\0' ? rows[i].existing
+                                                : "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"w\","
+                                                  "\"ack_policy\":\"explicit\"}}");
+        request(c, "$JS.API.CONSUMER.INFO.S.w", "_INBOX.w.1", "", "");
+        const char *one = token_format("PUB %s %s %zu\r\n%s\r\n", rows[i].subject, rows[i].reply,
+                                       strlen(rows[i].body), rows[i].body);
+        sim_client_send(c, "SUB _INBOX.w.1 w\r\n%s%s", one, one); /* The server could take these as a run. */
+        sim_server_run(server, SECOND);
+        request(admin, "S", "", "", "before");
+        CU_ASSERT_EQUAL(occurrences(sim_client_sync(c), "before"), 1);
+        sim_server_end(site, SIM_END_KILL);
+        sim_server_again(site, SITE("publish: orders, subscribe: \"_INBOX.>\""));
+        c = connect_to(site, "\"user\":\"u\",\"pass\":\"p\"");
+        sim_client_send(c, "SUB _INBOX.w.1 w\r\n");
+        sim_server_run(server, 3 * SECOND);
+        request(admin, "S", "", "", "after");
+        CU_ASSERT_EQUAL(occurrences(sim_client_sync(c), "after"), rows[i].deliveries);
+        CU_ASSERT_PTR_NOT_NULL(
+            strstr(request(admin, "$JS.API.CONSUMER.INFO.S.w", "_INBOX.r", "", ""), "\"num_pending\":0"));
+        end();
     }
-    CU_ASSERT(in_log("dead letters") == 1 && in_log("> X' copies dead letters") == 1);
-    request(c, "$JS.API.CONSUMER.REDRIVE.S.w", "_INBOX.r", "", "{\"stream\":\"dead\",\"domain\":\"hub\"}");
-    CU_ASSERT(in_log("has redriven 2") == 1 && in_log("cannot verify dead letters from domain 'hub'") == 1);
-    end();
 }
 
 static void test_the_limits_on_consumers_can_be_made_to_hold(void)
@@ -1062,23 +1140,86 @@ static unsigned count_confidential_files(struct sim_server *of)
     return s.found;
 }
 
+/* Other messages arrive all the while. The disks are searched as soon as the reply is there. */
 static void test_an_erased_message_leaves_the_journal_and_the_raft_log(void)
+{
+    static struct cluster_rig rig;
+    for (unsigned replicas = 1; replicas <= 3; replicas += 2) {
+        rig_open(&rig, 1, 3, "");
+        CU_ASSERT(
+            rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S",
+                      token_format("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u}", replicas),
+                      "\"created\""));
+        for (unsigned round = 0, seq = 1; round < 3; round++, seq++) {
+            struct sim_client *c = connect_to(rig.servers[round], "\"name\":\"eraser\"");
+            CU_ASSERT(rig_expect(&rig, 0, "s.a", "confidential", token_format("\"seq\":%u", seq)));
+            rig_run(&rig, SECOND);
+            const char *body = token_format("{\"seq\":%u}", seq);
+            sim_client_send(c, "SUB r r\r\nPUB $JS.API.STREAM.MSG.DELETE.S r %zu\r\n%s\r\n", strlen(body),
+                            body);
+            for (unsigned turns = 0; strstr(sim_client_sync(c), "\"success\":true") == NULL; turns++, seq++) {
+                CU_ASSERT_FATAL(turns < 1000);
+                sim_client_send(c, "PUB s.a 6\r\npublic\r\n");
+                rig_run(&rig, SECOND / 2000);
+            }
+            for (unsigned i = 0; i < 3; i++)
+                CU_ASSERT_EQUAL(count_confidential_files(rig.servers[i]), 0);
+            rig_run(&rig, SECOND);
+        }
+        rig_close(&rig);
+    }
+}
+
+static void test_a_stopped_replica_does_not_prevent_an_erase(void)
 {
     static struct cluster_rig rig;
     rig_open(&rig, 1, 3, "");
     CU_ASSERT(rig_create(&rig, 0, "\"num_replicas\":3"));
-    for (unsigned seq = 1; seq < 5; seq += 2) {
-        CU_ASSERT(rig_expect(&rig, 0, "s.a", "confidential", token_format("\"seq\":%u", seq)));
-        CU_ASSERT(rig_expect(&rig, 0, "s.a", "public", "\"seq\":"));
-        rig_run(&rig, SECOND);
-        CU_ASSERT(count_confidential_files(rig.servers[0]) > 1);
-        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.MSG.DELETE.S", token_format("{\"seq\":%u}", seq),
-                             "\"success\":true"));
-        rig_run(&rig, 15 * SECOND);
-        for (unsigned i = 0; i < 3; i++)
-            CU_ASSERT_EQUAL(count_confidential_files(rig.servers[i]), 0);
-    }
+    CU_ASSERT(rig_expect(&rig, 0, "s.a", "confidential", "\"seq\":1"));
+    const unsigned leader = 0, stopped = 1;
+    rig_lead(&rig, leader);
+    sim_server_end(rig.servers[stopped], SIM_END_KILL);
+    CU_ASSERT(rig_expect(&rig, leader, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":1}", "\"success\":true"));
+    CU_ASSERT_EQUAL(count_confidential_files(rig.servers[leader]), 0);
     rig_close(&rig);
+}
+
+/* Each server has its own key, and changes it between the first two restarts. */
+static void test_an_encrypted_replica_has_no_plain_message_id(void)
+{
+    static const char *const keys[] = {"key: a%u", "key: b%u, prev_key: a%u", "key: b%u"};
+    struct sim_server *s[3];
+    for (unsigned run = 0; run < COUNT(keys); run++) {
+        for (unsigned i = 0; i < 3; i++) {
+            const char *config = token_format(
+                "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\njetstream { store_dir: \"/data\", max_file: "
+                "1G, %s }\n"
+                "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.1:6222\", "
+                "\"nats://10.0.0.2:6222\"] }\n",
+                i + 1, i + 1, replaced(keys[run], "%u", token_format("%u", i)), i + 1);
+            if (run > 0)
+                sim_server_again(s[i], config);
+            else if (i == 0)
+                start(config);
+            if (run == 0)
+                s[i] = i == 0 ? server : sim_server_beside(server, 1, config);
+        }
+        sim_server_run(server, 20 * SECOND);
+        struct sim_client *c = connect_to(server, "\"name\":\"publisher\"");
+        request(c, "$JS.API.STREAM.CREATE.S", "_INBOX.r", "",
+                "{\"name\":\"S\",\"num_replicas\":3,\"max_age\":3600000000000,\"duplicate_window\":"
+                "3600000000000}");
+        CU_ASSERT_EQUAL(
+            occurrences(request(c, "S", "_INBOX.r", "Nats-Msg-Id: confidential\r\n", ""), "\"duplicate\""),
+            run > 0);
+        if (run == 0)
+            request(c, "$JS.API.STREAM.PURGE.S", "_INBOX.r", "", "");
+        for (unsigned i = 0; i < 3; i++) {
+            sim_server_end(s[i], SIM_END_STOP);
+            CU_ASSERT_EQUAL(count_confidential_files(s[i]), 0);
+        }
+    }
+    end();
 }
 
 static void test_an_encrypted_stream_has_no_plain_index(void)
@@ -1128,8 +1269,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_dead_letter_cannot_be_forged),
     UNIT_TEST(test_a_leaf_node_cannot_forge_a_dead_letter),
     UNIT_TEST(test_an_importer_cannot_forge_a_dead_letter),
-    UNIT_TEST(test_imported_dead_letters_get_a_warning),
-    UNIT_TEST(test_dead_letters_of_another_domain_get_a_warning),
+    UNIT_TEST(test_an_exporter_cannot_forge_a_dead_letter),
+    UNIT_TEST(test_a_site_redrives_only_the_dead_letters_that_it_has_signed),
+    UNIT_TEST(test_deliveries_end_with_the_last_grant_of_an_account),
     UNIT_TEST(test_an_unlimited_consumer_keeps_to_the_limits),
     UNIT_TEST(test_the_limits_on_consumers_can_be_made_to_hold),
     UNIT_TEST(test_direct_consumers_give_way_in_a_full_clustered_stream),
@@ -1160,6 +1302,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_an_event_has_no_bearer_jwt),
     UNIT_TEST(test_an_allocation_failure_is_no_wrong_login),
     UNIT_TEST(test_an_erased_message_leaves_the_journal_and_the_raft_log),
+    UNIT_TEST(test_a_stopped_replica_does_not_prevent_an_erase),
+    UNIT_TEST(test_an_encrypted_replica_has_no_plain_message_id),
     UNIT_TEST(test_an_encrypted_stream_has_no_plain_index),
 };
 UNIT_MAIN("guards", tests)

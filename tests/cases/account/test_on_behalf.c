@@ -343,6 +343,91 @@ static void test_a_hub_distinguishes_its_streams_from_its_subscribers(void)
     }
 }
 
+/* The user's server has the responder and, unless it is in a cluster, the stream P. The stream KEPT and a
+ * subscriber above the user's inbox lie on another server. */
+static void test_a_server_asks_its_peers_which_subscribers_are_streams(void)
+{
+#define OWN_USER \
+    ACCOUNT("jetstream: on", "permissions {publish: [ask, p, \"$JS.API.*.*.P.>\"], subscribe: \"app.u.>\"}")
+#define SERVER(n)    "server_name: s" #n "\nlisten: \"10.0.0." #n ":4222\"\n"
+#define DOMAIN(name) "jetstream { store_dir: \"/data\", domain: " name " }\n"
+#define DIALS(n)     "leafnodes { remotes: [{url: \"nats://admin:p@10.0.0." #n ":7422\", account: A}] }\n"
+#define LISTENS(n)   "leafnodes { listen: \"10.0.0." #n ":7422\" }\n"
+#define GATEWAY(own, other)                                                                   \
+    "gateway { name: g" #own ", listen: \"10.0.0." #own ":7222\", gateways: [{name: g" #other \
+    ", url: \"nats://10.0.0." #other ":7222\"}] }\n"
+    static const struct {
+        const char *own, *between, *far;
+        bool has_jetstream;
+    } rows[] = {
+        {DOMAIN("own") DIALS(2), NULL, DOMAIN("far") LISTENS(2), true},
+        {DOMAIN("own") LISTENS(1), NULL, DOMAIN("far") DIALS(1), true},
+        {DOMAIN("own") DIALS(2), LISTENS(2), DOMAIN("far") DIALS(2), true},
+        {SITE_CLUSTER(1, 2), SITE_CLUSTER(2, 1) "\n" LISTENS(2), DOMAIN("far") DIALS(2), false},
+        {GATEWAY(1, 2), GATEWAY(2, 1) LISTENS(2), DOMAIN("far") DIALS(2), false},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start(token_format(SERVER(1) "%s\n" OWN_USER, rows[i].own));
+        if (rows[i].between != NULL)
+            sim_server_beside(server, 1, token_format(SERVER(2) "%s\n" OWN_USER, rows[i].between));
+        struct sim_server *far = sim_server_beside(
+            server, 1,
+            token_format("%s%s\n" OWN_USER, rows[i].between != NULL ? SERVER(3) : SERVER(2), rows[i].far));
+        sim_server_run(server, 5 * SECOND);
+        struct sim_client *admin = log_in("admin"), *c = log_in("u"),
+                          *other = connect_to(far, "\"user\":\"admin\",\"pass\":\"p\"");
+        add_stream(other, "KEPT", ",'subjects':['app.u.kept']");
+        sim_client_send(other, "SUB app.> 7\r\n");
+        sim_client_send(admin, "SUB ask 7\r\n");
+        sim_client_send(c, "SUB app.u.> 7\r\n");
+        sim_server_run(server, 5 * SECOND);
+        sim_client_send(
+            c, "PUB ask app.u.1 5\r\nfirst\r\nPUB ask app.u.kept 6\r\nsecond\r\nPUB ask 5\r\nthird\r\n");
+        sim_server_run(server, SECOND);
+        const char *asked = sim_client_sync(admin);
+        CU_ASSERT(has(asked, "first") && !has(asked, "second") &&
+                  strstr(asked, "third") > strstr(asked, "first"));
+        CU_ASSERT_EQUAL(occurrences(sim_client_sync(c), REFUSED), 1);
+        if (rows[i].has_jetstream) {
+            const char *const push = "$JS.API.CONSUMER.CREATE.P.c";
+            add_stream(admin, "P", ",'subjects':['p']");
+            CU_ASSERT(has(request(c, "p", "app.u.2", "", "value"), "\"seq\":1"));
+            CU_ASSERT(has(request(c, "p", "app.u.kept", "", "value"), REFUSED));
+            CU_ASSERT(has(request(c, push, "app.u.3", "", quoted(push_to("kept"))), REFUSED));
+            CU_ASSERT(has(request(c, push, "app.u.4", "", quoted(push_to("to"))), "\"created\""));
+        }
+        CU_ASSERT(has(api(other, "STREAM.INFO.KEPT", ""), "\"messages\":0"));
+        /* A stream takes the very subject that only a client had. */
+        CU_ASSERT(
+            has(api(other, "STREAM.UPDATE.KEPT", "{'name':'KEPT','subjects':['app.>']}"), "\"created\""));
+        sim_server_run(server, 3 * SECOND);
+        CU_ASSERT(has(request(c, "ask", "app.u.5", "", ""), REFUSED));
+        end();
+    }
+}
+
+static void test_a_hub_passes_only_an_administrators_restore_to_an_import(void)
+{
+    for (int administers = 0; administers < 2; administers++) {
+        start(LISTEN LEAFS JETSTREAM
+              "accounts { B { jetstream: on, exports: [{service: \"$JS.API.>\"}] }\n"
+              "A { imports: [{service: {account: B, subject: \"$JS.API.>\"}, to: \"$JS.b.API.>\"}]\n"
+              "users: [{user: admin, password: p}] } }");
+        struct sim_server *site = sim_server_beside(
+            server, 1,
+            token_format(SERVER(2) DIALS(1)
+                             ACCOUNT("", "permissions {publish: \"$JS.b.API.STREAM.RESTORE.%s\"}"),
+                         administers ? "*" : "KV_b"));
+        sim_server_run(server, 3 * SECOND);
+        const char *reply = request(
+            connect_to(site, "\"user\":\"u\",\"pass\":\"p\""), "$JS.b.API.STREAM.RESTORE.KV_b", "_INBOX.r",
+            "", quoted("{'config':{'name':'KV_b','subjects':['$KV.b.>'],'storage':'file'},'state':{}}"));
+        CU_ASSERT_EQUAL(has(reply, "deliver_subject"), administers);
+        CU_ASSERT_EQUAL(in_log("a restore from a leaf node was dropped"), !administers);
+        end();
+    }
+}
+
 static void test_a_reload_changes_no_level(void)
 {
     static const char *const keys[] = {"check_targets", "check_reads"};
@@ -636,6 +721,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_readable_reply_subject_ends_when_a_stream_takes_it),
     UNIT_TEST(test_jetstream_replies_to_nothing_that_a_leaf_node_may_store),
     UNIT_TEST(test_a_hub_distinguishes_its_streams_from_its_subscribers),
+    UNIT_TEST(test_a_server_asks_its_peers_which_subscribers_are_streams),
+    UNIT_TEST(test_a_hub_passes_only_an_administrators_restore_to_an_import),
     UNIT_TEST(test_a_reload_changes_no_level),
     UNIT_TEST(test_a_one_way_link_carries_requests_without_their_reply_subjects),
     UNIT_TEST(test_a_user_who_receives_nothing_publishes_without_its_inbox),

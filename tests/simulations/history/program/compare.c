@@ -47,6 +47,8 @@ static size_t stable_length(const struct json *v)
         return v->len;
     if (strstr(v->key, "-Msg-Id") != NULL && strncmp(v->text, "id", 2) != 0) /* of a dead letter */
         return 0;
+    if (strstr(v->key, "Dead-Letter-Signature") != NULL) /* Each consumer has a random secret. */
+        return 0;
     if (strstr(v->key, "Nats-Stream-Source") == NULL)
         return v->len;
     size_t name = strcspn(v->text, " "); /* The origin and its sequence precede the origin's identity. */
