@@ -89,6 +89,7 @@ static const struct codec_json_field stream_rows[] = {
     FIELD(S, subject, CODEC_JSON_T_STRING, OMIT),
     FIELD(S, reply, CODEC_JSON_T_STRING, OMIT),
     FIELD(S, restore_state, CODEC_JSON_T_RAW, OMIT),
+    CODEC_JSON_FIELD(S, had_restore_state, "midge_restore", CODEC_JSON_T_BOOL, CODEC_JSON_READ_ONLY),
     CODEC_JSON_FIELD(S, consumers, "Consumers", CODEC_JSON_T_RAW, CODEC_JSON_READ_ONLY),
 };
 #undef S
@@ -386,6 +387,11 @@ void meta_snapshot_stream(struct meta_snapshot *s, const struct stream_assignmen
     codec_json_raw(&s->w, a->stream);
     put_group(&s->w, &a->group, a->has_group);
     codec_json_put_string(&s->w, "sync", a->sync);
+    /* The backup's receiver may learn of the stream only from this snapshot, and must not begin it empty. */
+    if (a->restore_state.len > 0 || a->had_restore_state) {
+        codec_json_key(&s->w, SLICE_LIT("midge_restore"));
+        codec_json_raw(&s->w, SLICE_LIT("true"));
+    }
     codec_json_key(&s->w, SLICE_LIT("Consumers"));
     codec_json_array(&s->w);
 }

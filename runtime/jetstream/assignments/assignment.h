@@ -86,11 +86,12 @@ struct stream_assignment {
     struct js_time created;
     slice stream; /* the configuration's original JSON */
     struct asset_group group;
-    slice sync;          /* the subject for catch-up requests */
-    slice subject;       /* the subject of the API request */
-    slice reply;         /* its reply subject */
-    slice restore_state; /* JSON; empty unless a backup is being restored */
-    slice consumers;     /* in a snapshot, the JSON array of its consumers */
+    slice sync;             /* the subject for catch-up requests */
+    slice subject;          /* the subject of the API request */
+    slice reply;            /* its reply subject */
+    slice restore_state;    /* JSON; empty unless a backup is being restored */
+    slice consumers;        /* in a snapshot, the JSON array of its consumers */
+    bool had_restore_state; /* A snapshot has this in place of `restore_state`. */
     bool has_client;
     bool has_group;
     /* Set by the meta engine if the assignment was replayed at startup or came from a snapshot. No client

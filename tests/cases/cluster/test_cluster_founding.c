@@ -726,16 +726,18 @@ static void a_crash_leaves_all_of_a_restore_or_nothing(void)
     CU_ASSERT(whole > 0 && whole < 32);
 }
 
-/* The second cut can come after the receiver has created an empty replica. */
+/* The second cut can come after the receiver has created an empty replica. A receiver that has lost the
+ * assignment can get it again in a snapshot. Every third seed has one replica. */
 static void two_crashes_leave_no_empty_restore(void)
 {
-    for (uint64_t n = 0; n < seeds(12); n++) {
+    for (uint64_t n = 0; n < seeds(48); n++) {
         rig_open(&rig, 1 + n, 3, "");
         send_request(rig_client(&rig, 0, false), "$JS.API.STREAM.RESTORE.S",
-                     "{\"config\":" CONFIG ",\"state\":{}}");
-        rig_run(&rig, (RIG_MS / 2) << n % 4);
+                     n % 3 != 2 ? "{\"config\":" CONFIG ",\"state\":{}}"
+                                : "{\"config\":{\"name\":\"S\"},\"state\":{}}");
+        rig_run(&rig, (int64_t)(1 + n % 16) * RIG_MS / 4);
         crash_all(SIM_END_POWER);
-        rig_run(&rig, (int64_t)(1 + n % 11) * RIG_SECOND / 2);
+        rig_run(&rig, (int64_t)(1 + n % 23) * RIG_SECOND / 8);
         crash_all(SIM_END_POWER);
         rig_run(&rig, 30 * RIG_SECOND);
         CU_ASSERT(is_unrestored());

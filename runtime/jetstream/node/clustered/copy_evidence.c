@@ -83,8 +83,8 @@ static struct copy_evidence describe_server(const struct js_clustered *c, slice 
 static enum copy_backup backup_of(const struct js_clustered *c, const struct stream_assignment *s,
                                   bool is_creation)
 {
-    bool is_receiver =
-        s->restore_state.len > 0 && (s->group.peers.count == 1 || slice_eq_str(s->group.preferred, c->self));
+    bool is_receiver = (s->restore_state.len > 0 || s->had_restore_state) &&
+                       (s->group.peers.count == 1 || slice_eq_str(s->group.preferred, c->self));
     /* The log of a copied store can lack an entry that the original has applied. */
     const struct js_writer *w = &c->node->writer;
     bool may_be_done = storage_origin(w->storage) != STORAGE_IN_PLACE && js_time_ns(s->created) < w->run.now;
