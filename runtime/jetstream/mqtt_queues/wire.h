@@ -119,6 +119,7 @@ struct queue_order {
     bool was_refused;   /* An earlier attempt to write this message got an error reply. */
 };
 #define QUEUE_OUT_OF_ORDER "an earlier message of the publisher is missing"
+#define QUEUE_LATE_VALUE   "a later connection of the client has written the topic" /* retained_fence.h */
 
 /* Writes the token for a reply subject, and returns it. */
 slice queue_order_write(const struct queue_order *, uint8_t out[QUEUE_ORDER_TEXT]);

@@ -569,8 +569,7 @@ struct mqtt {
     bool hurried;
     /* The client has closed this connection and opened another, which waits until this one is read. */
     bool is_draining;
-    bool store_failed;           /* a message could not be stored, so no later one may be */
-    atomic_bool awaits_retained; /* a SUBSCRIBE has yet to look up its retained messages */
+    bool store_failed; /* a message could not be stored, so no later one may be */
     /* Reading is paused because more than MQTT_ACK_WINDOW acknowledgements are pending. */
     bool held_back;
     uint8_t reason; /* the MQTT 5 reason of the close; 0: derived from the close reason */

@@ -17,7 +17,7 @@ struct mqtt_message *mqtt_message_new(slice subject, slice hdr, slice payload, u
     m->time = 0;
     m->seen = 0;
     m->qos = qos;
-    m->partial = false;
+    m->partial = m->is_owed = false;
     m->subject = bytes_keep(&at, subject);
     m->hdr = bytes_keep(&at, hdr);
     m->payload = bytes_keep(&at, payload);
@@ -52,11 +52,16 @@ uint8_t mqtt_stored_qos(slice hdr)
 
 struct mqtt_stamp mqtt_stamp_of(slice hdr)
 {
+    return mqtt_stamp_named(hdr, MQTT_STAMP);
+}
+
+struct mqtt_stamp mqtt_stamp_named(slice hdr, const char *name)
+{
     enum { DOMAIN_HASH = 8 };
     const struct mqtt_stamp none = {.time = 0};
     slice value;
     int64_t time = 0;
-    if (!codec_headers_get(hdr, SLICE_LIT(MQTT_STAMP), &value) || value.len <= DOMAIN_HASH + 1)
+    if (!codec_headers_get(hdr, slice_str(name), &value) || value.len <= DOMAIN_HASH + 1)
         return none;
     for (size_t i = DOMAIN_HASH + 1; i < value.len; i++) {
         if (value.ptr[i] < '0' || value.ptr[i] > '9' || time >= INT64_MAX / 11)

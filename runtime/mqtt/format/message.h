@@ -14,6 +14,7 @@ struct mqtt_message {
     int64_t time;  /* retained: when it was published, in ns of Unix time */
     uint32_t seen; /* [first loop] For a retained message: the last pull that brought it (sync.c). */
     uint8_t qos;   /* The QoS with which it was published. */
+    bool is_owed;  /* [first loop] The domain that published it has only an earlier value (sync_pull.c). */
     bool partial;  /* the payload was left out to save memory: load it by sequence */
     slice subject; /* The subject without the stream's prefix. */
     slice hdr, payload;
@@ -45,6 +46,14 @@ struct mqtt_stamp {
     int64_t time;
 };
 struct mqtt_stamp mqtt_stamp_of(slice hdr);
+
+/* A stamped message has one of these headers, in the form of a stamp: the hash of its client's ID, and the
+ * time at which that client connected. */
+#define MQTT_CLIENT_STAMP "Nmqtt-RClient"
+#define MQTT_WILL_STAMP   "Nmqtt-RWill"
+/* The stamp of the last value on the topic that another domain has published, if the writer knew of one. */
+#define MQTT_RIVAL_STAMP "Nmqtt-RAfter"
+struct mqtt_stamp mqtt_stamp_named(slice hdr, const char *name);
 
 /* Returns whether the first stamp is the later one. The domain decides between equal times. */
 bool mqtt_stamp_is_later(struct mqtt_stamp a, struct mqtt_stamp b);

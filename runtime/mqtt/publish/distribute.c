@@ -182,7 +182,9 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
             codec_out_put(&hdr, s->user);
         }
         codec_out_put(&hdr, SLICE_LIT("\r\n"));
-        mqtt_sync_stamp(s->account->sync, subject, &hdr);
+        mqtt_sync_stamp(s->account->sync, subject,
+                        (struct mqtt_stamp){slice_str(s->session->hash), s->session->lifecycle.connected},
+                        p->is_will, &hdr);
         codec_out_put(&hdr, p->lines);
         codec_out_put(&hdr, SLICE_LIT("\r\n"));
     }

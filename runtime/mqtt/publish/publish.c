@@ -12,7 +12,7 @@
 
 enum { CONFLICTS_MAX = 8, CAPTURED_MAX = 4 << 20 /* bytes that may wait for capturing streams */ };
 /* Bytes of the header block that a stream stores, and of midge's own lines in it without their names. */
-enum { STORED_HDR_MAX = 65535, OWN_LINES_MAX = 256 };
+enum { STORED_HDR_MAX = 65535, OWN_LINES_MAX = 384 };
 
 /* ---- acknowledgements, in order ---- */
 

@@ -103,6 +103,9 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
 {
     char msg_id[MQTT_NAME] = "";
     struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    const struct mqtt_stamp client = {slice_str(s->session->hash), s->session->lifecycle.connected};
+    if (w->retain && mqtt_sync_has_moved(s->account->sync, w->subject, client))
+        return;
     /* The message ID deduplicates a repeated will. A clean start publishes the previous connection's will
      * under its own connect time, and so adds "-last". On a single server, a closing connection stores its
      * will without an ID, as the Go server does. */
@@ -188,11 +191,8 @@ void mqtt_will_settle(struct mqtt_session *s)
                                              .has_token = !w->configured,
                                              .session = s,
                                              .is_named = true};
-    if (is_still_allowed(s, w)) {
-        if (w->retain)
-            mqtt_sync_warn_of_will(s->account->sync, w->subject, s->lifecycle.connected);
+    if (is_still_allowed(s, w))
         publish_as(&publisher, w);
-    }
     drop_will(s);
 }
 

@@ -22,6 +22,14 @@ enum { QOS_MALFORMED = 3 };
 
 enum { REMOVALS_KEPT = 32768, MARKERS_MAX = 65536, MARKERS_AT_ONCE = 4096 };
 
+/* A removal marker or expired value that a hub keeps in the stream, because another domain may still have its
+ * predecessor. The message's own headers name that domain, so the hub also knows of it after a restart. */
+struct awaited_marker {
+    uint64_t seq;
+    int64_t time;
+    uint8_t domain[MQTT_HASH];
+};
+
 struct mqtt_retained {
     struct delivery_service service; /* Must be the first member. Receives the consumer's messages. */
     struct mqtt_account *account;
@@ -47,6 +55,7 @@ struct mqtt_retained {
     size_t removals;         /* The number of removals in removed[0]. */
     struct byte_buf markers; /* the sequences of removal markers that this server has to delete */
     size_t markers_due;      /* The bytes at the front of `markers` that are due for deletion. */
+    struct byte_buf awaited; /* an array of struct awaited_marker */
     int64_t checked_at, progress_at;
     int64_t first_expiry; /* ms of Unix time; 0: no message expires */
     uint32_t generation;  /* counts the loads */
@@ -220,6 +229,22 @@ static void delete_seq(struct mqtt_account *a, struct net_loop *l, uint64_t seq)
                         mqtt_delete_body(seq, body));
 }
 
+/* Returns whether the message must stay for another domain, and then leaves its deletion to
+ * delete_served_markers. Beyond MARKERS_MAX, and on allocation failure, it stays until the next load. */
+static bool await_rival(struct mqtt_retained *r, uint64_t seq, slice hdr)
+{
+    slice domain = mqtt_sync_rival_of(r->account->sync, hdr);
+    struct awaited_marker k = {.seq = seq, .time = mqtt_stamp_of(hdr).time};
+    if (domain.len != sizeof k.domain)
+        return false;
+    memcpy(k.domain, domain.ptr, domain.len);
+    pthread_mutex_lock(&r->lock);
+    if (r->awaited.len / sizeof k < MARKERS_MAX)
+        buf_slice(&r->awaited, slice_make(&k, sizeof k));
+    pthread_mutex_unlock(&r->lock);
+    return true;
+}
+
 static bool has_expired(const void *now_ms, const struct mqtt_node *n)
 {
     return mqtt_has_expired(n->message->hdr, *(const int64_t *)now_ms);
@@ -264,8 +289,10 @@ void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l)
         }
     }
     pthread_mutex_unlock(&r->lock);
-    for (size_t i = 0; i < removed.count; i++)
-        delete_seq(a, l, removed.items[i]->seq);
+    for (size_t i = 0; i < removed.count; i++) {
+        if (!await_rival(r, removed.items[i]->seq, removed.items[i]->hdr))
+            delete_seq(a, l, removed.items[i]->seq);
+    }
     mqtt_matches_free(&removed);
 }
 
@@ -401,9 +428,35 @@ static void plan_deletion(struct mqtt_retained *r, struct net_loop *l, uint64_t 
     }
 }
 
+/* Plans the deletion of the awaited markers whose domain has pulled from this server, or has been away for
+ * too long. */
+static void delete_served_markers(struct mqtt_retained *r, struct net_loop *l)
+{
+    struct awaited_marker k;
+    struct byte_buf waiting = {0};
+    int64_t oldest = mqtt_wall_ns(r->account->host) - MQTT_PEER_FORGET;
+    pthread_mutex_lock(&r->lock);
+    struct byte_buf all = r->awaited;
+    r->awaited = (struct byte_buf){0};
+    pthread_mutex_unlock(&r->lock);
+    for (size_t at = 0; at + sizeof k <= all.len; at += sizeof k) {
+        memcpy(&k, all.ptr + at, sizeof k);
+        if (k.time < oldest || mqtt_sync_has_served(r->account->sync, slice_make(k.domain, sizeof k.domain)))
+            plan_deletion(r, l, k.seq);
+        else
+            buf_slice(&waiting, slice_make(&k, sizeof k));
+    }
+    pthread_mutex_lock(&r->lock);
+    buf_slice(&r->awaited, buf_view(&waiting));
+    pthread_mutex_unlock(&r->lock);
+    buf_free(&waiting);
+    buf_free(&all);
+}
+
 void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l)
 {
     struct mqtt_retained *r = a->retained;
+    delete_served_markers(r, l);
     pthread_mutex_lock(&r->lock);
     struct byte_buf all = r->markers;
     size_t due = r->markers_due / 8 < MARKERS_AT_ONCE ? r->markers_due : (size_t)8 * MARKERS_AT_ONCE;
@@ -506,7 +559,8 @@ static struct mqtt_message *find_crossed(struct mqtt_retained *r, const struct m
         const struct mqtt_node *removal = find_node(r->removed[i], m->subject);
         known = removal != NULL ? removal->message : NULL;
     }
-    if (known != NULL && known->time >= m->time && mqtt_sync_outranks(known, m))
+    if (known != NULL &&
+        ((known->time >= m->time && mqtt_sync_outranks(known, m)) || mqtt_sync_is_late_will(m, known)))
         return mqtt_message_ref(known);
     bool is_overtaken = (n->storing > 0 || m->seq < n->seq) && mqtt_sync_is_foreign(r->account->sync, m->hdr);
     return is_overtaken ? mqtt_message_ref(m) : NULL;
@@ -567,8 +621,9 @@ static enum delivery_verdict on_consumer_delivery(struct delivery_service *s, st
         mqtt_sync_defend(r->account->sync, crossed);
     if (is_news)
         mqtt_sync_announce(r->account->sync, d, subject, m);
-    if (m->data.len == 0 && (mqtt_retained_is_from_here(r->account->host, m->hdr) ||
-                             mqtt_sync_is_foreign(r->account->sync, m->hdr)))
+    if (m->data.len == 0 && !await_rival(r, ack.stream_seq, m->hdr) &&
+        (mqtt_retained_is_from_here(r->account->host, m->hdr) ||
+         mqtt_sync_is_foreign(r->account->sync, m->hdr)))
         plan_deletion(r, net_connection_loop(d->loop), ack.stream_seq);
     return DELIVERY_YES;
 }
@@ -694,6 +749,7 @@ static bool switch_consumer(struct load *load, struct net_loop *l)
     snprintf(r->consumer, sizeof r->consumer, STREAM "_%s", token);
     r->sub = sub;
     r->loading = r->creating = true;
+    buf_free(&r->awaited);
     r->reloaded_for = load->end;
     r->suspect = r->has_unstored = false;
     r->progress_at = l->now;
@@ -911,6 +967,7 @@ void mqtt_retained_free(struct mqtt_retained *r)
     free_tree(r->removed[0]);
     free_tree(r->removed[1]);
     buf_free(&r->markers);
+    buf_free(&r->awaited);
     pthread_mutex_destroy(&r->lock);
     free(r);
 }

@@ -14,16 +14,15 @@
 #define WANT_RENEW  (60 * NS_PER_SECOND)
 #define FULL_RENEW  (3 * NS_PER_SECOND)
 #define WANT_LINGER (10 * WANT_RENEW)
-#define PEER_FORGET (NS_PER_SECOND * 7 * 86400)
 
 enum { PEERS_MAX = 65536, WANTS_MAX = 65536, OWN_WANTS_MAX = WANTS_MAX / 2, WATCHED_MAX = 1024 };
 enum { RENEWAL_STEP = 1024 }; /* values or wants in one turn */
 
 /* ---- stamps ---- */
 
-static slice stamp_line(struct mqtt_stamp stamp, char out[MQTT_NAME])
+static slice stamp_line(const char *name, struct mqtt_stamp stamp, char out[MQTT_NAME])
 {
-    snprintf(out, MQTT_NAME, MQTT_STAMP ":%.*s.%lld\r\n", LOG_SLICE(stamp.domain), (long long)stamp.time);
+    snprintf(out, MQTT_NAME, "%s:%.*s.%lld\r\n", name, LOG_SLICE(stamp.domain), (long long)stamp.time);
     return slice_str(out);
 }
 
@@ -39,7 +38,8 @@ static int64_t unique_time(struct mqtt_sync *y)
 }
 
 /* The new stamp is always later than that of the value that it replaces, even if the clocks differ. */
-void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct codec_out *hdr)
+void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct mqtt_stamp client, bool is_will,
+                     struct codec_out *hdr)
 {
     char line[MQTT_NAME];
     if (y == NULL)
@@ -48,8 +48,20 @@ void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct codec_out *hdr)
     int64_t now = unique_time(y);
     if (old != NULL && old->time >= now && old->time < INT64_MAX)
         now = old->time + 1;
+    codec_out_put(hdr, stamp_line(MQTT_STAMP, (struct mqtt_stamp){slice_str(y->domain), now}, line));
+    codec_out_put(hdr, stamp_line(is_will ? MQTT_WILL_STAMP : MQTT_CLIENT_STAMP, client, line));
+    const slice before = old != NULL ? old->hdr : SLICE_EMPTY;
+    const struct mqtt_stamp rival =
+        mqtt_stamp_named(before, mqtt_sync_is_foreign(y, before) ? MQTT_STAMP : MQTT_RIVAL_STAMP);
+    if (rival.domain.len > 0)
+        codec_out_put(hdr, stamp_line(MQTT_RIVAL_STAMP, rival, line));
     mqtt_message_drop(old);
-    codec_out_put(hdr, stamp_line((struct mqtt_stamp){slice_str(y->domain), now}, line));
+}
+
+slice mqtt_sync_rival_of(const struct mqtt_sync *y, slice hdr)
+{
+    slice domain = y != NULL && y->is_hub ? mqtt_stamp_named(hdr, MQTT_RIVAL_STAMP).domain : SLICE_EMPTY;
+    return domain.len > 0 && slice_eq_str(domain, y->domain) ? SLICE_EMPTY : domain;
 }
 
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr)
@@ -64,21 +76,33 @@ bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message 
     return x.domain.len > 0 && z.domain.len > 0 && !slice_eq(x.domain, z.domain) && mqtt_stamp_is_later(x, z);
 }
 
-void mqtt_sync_warn_of_will(const struct mqtt_sync *y, slice subject, int64_t connected)
+static bool is_from_later_connection(const struct mqtt_message *m, struct mqtt_stamp client)
+{
+    struct mqtt_stamp writer = mqtt_stamp_named(m->hdr, MQTT_CLIENT_STAMP);
+    if (writer.domain.len == 0)
+        writer = mqtt_stamp_named(m->hdr, MQTT_WILL_STAMP);
+    return slice_eq(writer.domain, client.domain) && writer.time > client.time;
+}
+
+bool mqtt_sync_has_moved(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client)
 {
     struct mqtt_message *m = y != NULL ? mqtt_retained_find(y->account->retained, subject) : NULL;
-    if (m != NULL && m->time > connected && mqtt_sync_is_foreign(y, m->hdr))
-        log_limited_key(y->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt late will"),
-                        "MQTT account \"%.*s\": a late will replaces the retained value of another domain on "
-                        "\"%.*s\". Its device may have moved there",
-                        LOG_SLICE(y->account->account->name), LOG_SLICE(subject));
+    bool has_moved = m != NULL && mqtt_sync_is_foreign(y, m->hdr) && is_from_later_connection(m, client);
     mqtt_message_drop(m);
+    return has_moved;
+}
+
+bool mqtt_sync_is_late_will(const struct mqtt_message *will, const struct mqtt_message *value)
+{
+    const struct mqtt_stamp client = mqtt_stamp_named(will->hdr, MQTT_WILL_STAMP);
+    return client.domain.len > 0 && is_from_later_connection(value, client) &&
+           !slice_eq(mqtt_stamp_of(will->hdr).domain, mqtt_stamp_of(value->hdr).domain);
 }
 
 void sync_put_lines(slice hdr, struct mqtt_stamp stamp, struct byte_buf *out)
 {
     char room[MQTT_NAME];
-    buf_slice(out, stamp_line(stamp, room));
+    buf_slice(out, stamp_line(MQTT_STAMP, stamp, room));
     for (const uint8_t *end; hdr.len > 0 && (end = memmem(hdr.ptr, hdr.len, "\r\n", 2)) != NULL;) {
         slice line = slice_first(hdr, (size_t)(end - hdr.ptr) + 2);
         hdr = slice_from(hdr, line.len);
@@ -90,7 +114,6 @@ void sync_put_lines(slice hdr, struct mqtt_stamp stamp, struct byte_buf *out)
     buf_slice(out, SLICE_LIT("\r\n"));
 }
 
-/* A client whose SUBSCRIBE is still waiting is skipped, because it will find the value in the index. */
 void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, const struct message *stored)
 {
     struct byte_buf hdr = {0};
@@ -116,7 +139,7 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
     const struct sublist_result *r = delivery_match(d, y->account->account, subject);
     for (uint32_t i = 0; i < r->plain_count; i++) {
         struct sub *sub = r->plain[i];
-        if (delivery_kind(sub) != DELIVERY_MQTT || mqtt_of((struct client *)sub->target)->awaits_retained)
+        if (delivery_kind(sub) != DELIVERY_MQTT)
             continue;
         y->account->host->events->value_arrived(d, &from, sub, &m, is_fetched);
     }
@@ -157,6 +180,7 @@ static void set_link(struct sync_peer *p, uint64_t link, bool is_hub)
     p->link = link;
     p->is_hub = is_hub;
     p->answers = p->round.is_open = false;
+    memset(p->served, 0, sizeof p->served);
     p->round.next_at = p->retry_at = 0;
 }
 
@@ -198,7 +222,7 @@ static bool refresh_peer(void *ctx, struct table_link *item)
     struct sync_peer *p = CONTAINER_OF(item, struct sync_peer, item.link);
     (void)ctx;
     find_link(p);
-    if (p->pull.writes > 0 || (p->present_at != 0 && p->sync->loop->now - p->present_at < PEER_FORGET))
+    if (p->pull.writes > 0 || (p->present_at != 0 && p->sync->loop->now - p->present_at < MQTT_PEER_FORGET))
         return true;
     free(p);
     return false;
@@ -234,6 +258,16 @@ bool mqtt_sync_needs_markers(const struct mqtt_sync *y)
             return true;
     }
     return y->has_hub && ledger_used(&y->account->account->leafnodes) == 0;
+}
+
+bool mqtt_sync_has_served(const struct mqtt_sync *y, slice domain)
+{
+    for (const struct sync_peer *p = table_item_after(&y->peers, NULL); p != NULL;
+         p = table_item_after(&y->peers, &p->item)) {
+        if (slice_eq(domain, slice_make(p->served, sizeof p->served)))
+            return true;
+    }
+    return false;
 }
 
 /* ---- wants ---- */

@@ -16,6 +16,8 @@
 
 /* How long a SUBSCRIBE waits for the hub's values. mqtt_sync_announce sends those that come later. */
 #define MQTT_HUB_WAIT (2 * NS_PER_SECOND)
+/* How long a hub keeps removal markers for a leaf node that is away. */
+#define MQTT_PEER_FORGET (NS_PER_SECOND * 7 * 86400)
 
 /* [any, under the host's lock] Sets a->sync if the account needs it. Returns false on allocation failure. */
 bool mqtt_sync_new(struct mqtt_account *a);
@@ -39,8 +41,16 @@ bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket);
 /* Returns whether removal markers must stay in the stream, because a link is down. */
 bool mqtt_sync_needs_markers(const struct mqtt_sync *y);
 
-/* [any] Appends the header line that stamps a new retained message. */
-void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct codec_out *hdr);
+/* Returns whether a server of the domain with this hash has pulled over a link that is still up. */
+bool mqtt_sync_has_served(const struct mqtt_sync *y, slice domain);
+/* [any] Returns the hash of a domain that may offer this hub a predecessor of the value or removal with these
+ * headers, or an empty slice. */
+slice mqtt_sync_rival_of(const struct mqtt_sync *y, slice hdr);
+
+/* [any] Appends the header lines that stamp a new retained message. `client` is its MQTT_CLIENT_STAMP or
+ * MQTT_WILL_STAMP. */
+void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct mqtt_stamp client, bool is_will,
+                     struct codec_out *hdr);
 /* [any] Returns whether the headers have the stamp of another domain. */
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr);
 /* [any] Returns whether the two values or removals are of different domains, and the first is the later one.
@@ -53,8 +63,11 @@ void mqtt_sync_defend(struct mqtt_sync *y, struct mqtt_message *m);
 /* [any] Like mqtt_sync_defend, for a removal that this server is writing. This is needed because the index
  * never sees a removal that is replaced at once. */
 void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr);
-/* [any] Logs that a will is about to replace a value that another domain has written since `connected`. */
-void mqtt_sync_warn_of_will(const struct mqtt_sync *y, slice subject, int64_t connected);
+/* [any] Returns whether the client has since connected to another domain, and written the topic there. */
+bool mqtt_sync_has_moved(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client);
+/* [any] Returns whether `will` is the will of a client that has written `value` over a later connection, in
+ * another domain. The value then wins, whatever their times are. */
+bool mqtt_sync_is_late_will(const struct mqtt_message *will, const struct mqtt_message *value);
 /* [within the delivery of `stored`] Sends a value that a pull has brought to this server's MQTT subscribers,
  * which have missed it too, and schedules a notification of the peers. Does nothing for other values. */
 void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, const struct message *stored);

@@ -41,7 +41,9 @@ struct sync_peer {
     uint64_t link;      /* the number of the connection; 0: there is none, or the peer does not listen */
     int64_t present_at; /* When the peer last had a connection, or 0. */
     bool is_hub;
-    bool answers; /* a round has been completed on this connection */
+    bool is_owed_values;       /* The peer's next pull gets all values, with those whose `is_owed` is set. */
+    uint8_t served[MQTT_HASH]; /* The peer's domain, once it has pulled on this connection. */
+    bool answers;              /* a round has been completed on this connection */
     /* The wants up to the serial `known` have been pulled. Each *round* pulls their changes after `since`. */
     uint64_t known, epoch, since;
     struct {

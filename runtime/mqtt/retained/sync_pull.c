@@ -201,6 +201,12 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
         end_import(i, MQTT_TRANSIENT);
 }
 
+/* Returns the time with which a value replaces a late will, so that all other domains prefer it too. */
+static int64_t time_after(const struct mqtt_message *will, int64_t time)
+{
+    return will->time >= time && will->time < INT64_MAX ? will->time + 1 : time;
+}
+
 static void warn_of_conflict(const struct mqtt_sync *y, slice subject, const char *outcome)
 {
     log_limited_key(y->account->host->clients->log, LOG_WRN, slice_str(outcome),
@@ -210,6 +216,21 @@ static void warn_of_conflict(const struct mqtt_sync *y, slice subject, const cha
 
 #define CLOCKS_DECIDE "The value that is later by their clocks stays"
 #define MAY_DIFFER    "Their values may differ until the next write"
+
+/* Asks a hub to pull again if it has listed a predecessor of a value that it has published itself, as after a
+ * restore. A recent value may only have overtaken the response. */
+static void offer_if_lost(struct sync_peer *p, const struct mqtt_message *listed, struct mqtt_message *own)
+{
+    const struct mqtt_stamp theirs = mqtt_stamp_of(listed->hdr);
+    if (!p->is_hub || theirs.time >= own->time ||
+        own->time >= env_wall_ns(p->sync->loop->env) - COPY_SETTLED ||
+        !slice_eq(theirs.domain, mqtt_stamp_of(own->hdr).domain))
+        return;
+    own->is_owed = true;
+    if (!p->is_owed_values)
+        sync_send(p, "news", &(struct byte_buf){0});
+    p->is_owed_values = true;
+}
 
 /* The write will pass the account's mappings, as the live one would have. */
 void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
@@ -228,11 +249,16 @@ void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
         return;
     if (old != NULL)
         old->seen = p->pull.id;
-    if (differs(m, old) && (old == NULL || stamp.time > old->time || mqtt_sync_outranks(m, old))) {
+    if (old != NULL && mqtt_sync_is_late_will(old, m)) {
+        import(p, mqtt_message_new(m->subject, m->hdr, m->payload, 0), time_after(old, stamp.time), old);
+    } else if (differs(m, old) && (old == NULL || (!mqtt_sync_is_late_will(m, old) &&
+                                                   (stamp.time > old->time || mqtt_sync_outranks(m, old))))) {
         if (old != NULL && mqtt_sync_is_foreign(p->sync, m->hdr) &&
             slice_eq_str(mqtt_stamp_of(old->hdr).domain, p->sync->domain))
             warn_of_conflict(p->sync, old->subject, CLOCKS_DECIDE);
         import(p, mqtt_message_new(m->subject, m->hdr, m->payload, 0), stamp.time, old);
+    } else if (old != NULL && differs(m, old)) {
+        offer_if_lost(p, m, old);
     }
     mqtt_message_drop(old);
 }
@@ -260,7 +286,9 @@ static void end_defence(struct defence *d)
  * their older stamp could lose against a third value. */
 static bool must_replace(const struct mqtt_message *m, const struct mqtt_message *old)
 {
-    return mqtt_sync_outranks(m, old) ||
+    if (mqtt_sync_is_late_will(m, old))
+        return false;
+    return mqtt_sync_outranks(m, old) || mqtt_sync_is_late_will(old, m) ||
            (m->time > old->time && slice_starts(old->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)));
 }
 
@@ -276,8 +304,11 @@ static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
     bool is_beaten = !failed && find_mapped(y, buf_view(&subject), &old) && old != NULL &&
                      slice_eq(old->subject, m->subject) && must_replace(m, old);
     if (is_beaten && old->seq != 0 && !m->partial) {
-        warn_of_conflict(y, m->subject, CLOCKS_DECIDE);
-        import(&y->self, mqtt_message_new(buf_view(&subject), m->hdr, m->payload, 0), m->time, old);
+        bool is_will = mqtt_sync_is_late_will(old, m);
+        if (!is_will)
+            warn_of_conflict(y, m->subject, CLOCKS_DECIDE);
+        import(&y->self, mqtt_message_new(buf_view(&subject), m->hdr, m->payload, 0),
+               is_will ? time_after(old, m->time) : m->time, old);
     }
     mqtt_message_drop(old);
     buf_free(&subject);

@@ -50,7 +50,8 @@ static void send_page(struct sync_peer *p)
     struct byte_buf body = {.failed = values->failed};
     for (size_t n = 0, bytes = 0; p->answer.sent < values->count && n < SYNC_PAGE && bytes < PAGE_BYTES;
          n++) {
-        const struct mqtt_message *m = values->items[p->answer.sent++];
+        struct mqtt_message *m = values->items[p->answer.sent++];
+        m->is_owed &= !p->is_hub;
         bytes += mqtt_message_size(m);
         body.failed |= !send_value(p, m);
     }
@@ -71,6 +72,8 @@ static bool is_offered(const struct sync_peer *p, const struct mqtt_message *m, 
 {
     const struct mqtt_sync *y = p->sync;
     slice domain = mqtt_stamp_of(m->hdr).domain;
+    if (m->is_owed && slice_eq(domain, asker))
+        return true;
     if (since > 0 && (m->seq <= since || slice_eq(domain, asker)))
         return false;
     return !p->is_hub || y->is_hub ||
@@ -123,7 +126,10 @@ static void start_answer(struct sync_peer *p, struct byte_reader r)
     bool shares = slice_eq_str(asker, y->domain);
     mqtt_retained_collect(y->account->retained, SLICE_EMPTY, values);
     uint64_t end = values->last_seq;
-    since = epoch == epoch_of(y) && since <= end ? since : 0;
+    since = epoch == epoch_of(y) && since <= end && !p->is_owed_values ? since : 0;
+    p->is_owed_values = false;
+    if (asker.len == sizeof p->served)
+        memcpy(p->served, asker.ptr, asker.len);
     p->answer.is_whole = since == 0 && !shares;
     p->answer.is_followed = has_marker(y, MQTT_TARGET_KNOWN, asker);
     p->answer.sent = 0;

@@ -336,7 +336,7 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     if (declines)
         mqtt_note_declined(to);
     if (waits)
-        sent = mqtt_order_post(s, &p);
+        sent = mqtt_order_post(s, &p, retained ? sub_sid(sub) : SLICE_EMPTY);
     return sent ? DELIVERY_YES : DELIVERY_NO;
 }
 

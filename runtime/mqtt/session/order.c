@@ -1,13 +1,15 @@
 /* Keeps a live message from overtaking the stored and retained ones that its session has yet to send.
  *
  * While `order.ahead` is not 0, publishers post their messages to the session's loop instead of writing them
- * to the outbox. Each then waits for the newest stored message that the session knows of. The order is given
- * up before a message would be lost or held for ever: when too many wait, and when the client makes no
- * progress. wait.c has the publisher's part. */
+ * to the outbox. Each then waits for the newest stored message that the session knows of, and for the
+ * retained messages of a SUBSCRIBE that has arrived before it. The order is given up before a message would
+ * be lost or held for ever: when too many wait, and when the client makes no progress. wait.c has the
+ * publisher's part. */
 #include "mqtt/session/queue_private.h"
 
 #include "base/list.h"
 #include "codec/bytes.h"
+#include "mqtt/retained/retained.h"
 #include <stdlib.h>
 
 #define HELD_BYTES_MAX ((size_t)1 << 20)
@@ -18,7 +20,8 @@ struct mqtt_live {
     struct mqtt_session *session; /* a reference, until the task has run */
     struct mqtt_live *next;
     uint64_t after;        /* the sequence of the stored message that it follows */
-    bool follows_retained; /* Retained messages were waiting when this message arrived. */
+    bool follows_retained; /* Retained messages or a SUBSCRIBE were waiting when this message arrived. */
+    slice fetched_for;
     size_t size;
     struct mqtt_out out;
     uint8_t bytes[];
@@ -34,7 +37,7 @@ static uint64_t stored_sent_through(const struct mqtt_session *s)
 void mqtt_order_update(struct mqtt_session *s)
 {
     struct mqtt_order *o = &s->order;
-    bool behind = o->first != NULL || s->queue.retained.first != NULL ||
+    bool behind = o->first != NULL || o->subscribes || s->queue.retained.first != NULL ||
                   (s->reader != NULL &&
                    (s->queue.publishes.unsent != NULL || stored_sent_through(s) < s->reading.newest));
     if (behind && !o->behind) {
@@ -65,7 +68,7 @@ static void send_first_held(struct mqtt_session *s)
 bool mqtt_order_is_next(const struct mqtt_session *s)
 {
     return s->order.first != NULL && s->order.first->after <= stored_sent_through(s) &&
-           (!s->order.first->follows_retained || s->queue.retained.first == NULL);
+           (!s->order.first->follows_retained || (s->queue.retained.first == NULL && !s->order.subscribes));
 }
 
 int64_t mqtt_order_send(struct mqtt_session *s)
@@ -78,6 +81,52 @@ int64_t mqtt_order_send(struct mqtt_session *s)
     return o->first == NULL ? 0 : o->progress_at + STALL_TIMEOUT;
 }
 
+static int compare_subject(const void *subject, const void *item)
+{
+    return slice_cmp(*(const slice *)subject, (*(struct mqtt_message *const *)item)->subject);
+}
+
+void mqtt_order_omit_held(const struct mqtt_session *s, const struct mqtt_filter *f,
+                          struct mqtt_matches *found)
+{
+    bool *omits = s->order.first != NULL && found->count > 0 ? calloc(found->count, sizeof *omits) : NULL;
+    size_t kept = 0;
+    if (omits == NULL)
+        return; /* After an allocation failure the last value is still the right one. */
+    for (const struct mqtt_live *m = s->order.first; m != NULL; m = m->next) {
+        struct mqtt_message **same = bsearch(&m->out.subject, found->items, found->count,
+                                             sizeof(struct mqtt_message *), compare_subject);
+        if (same != NULL && mqtt_retain_flag(MQTT_AS_PUBLISHED, m->out.hdr) != 0 &&
+            ((m->out.options ^ f->options) & MQTT_OPTIONS_ID) == 0)
+            omits[same - found->items] |= !slice_eq((*same)->payload, m->out.payload);
+    }
+    for (size_t i = 0; i < found->count; i++) {
+        if (omits[i])
+            mqtt_message_drop(found->items[i]);
+        else
+            found->items[kept++] = found->items[i];
+    }
+    found->count = kept;
+    free(omits);
+}
+
+/* Returns whether the message is a fetched value that its filter is about to find in the index. */
+static bool is_in_next_lookup(const struct mqtt_session *s, const struct mqtt_live *m)
+{
+    const slice parent = SLICE_LIT(" fwc");
+    struct byte_buf key = {0};
+    if (m->fetched_for.len == 0 || s->closed)
+        return false;
+    bool is_parent = m->fetched_for.len > parent.len &&
+                     slice_eq(slice_from(m->fetched_for, m->fetched_for.len - parent.len), parent);
+    buf_slice(&key, slice_first(m->fetched_for, m->fetched_for.len - (is_parent ? parent.len : 0)));
+    if (is_parent)
+        buf_slice(&key, SLICE_LIT(".>"));
+    const struct mqtt_filter *f = key.failed ? NULL : table_get(&s->filters, buf_view(&key));
+    buf_free(&key);
+    return f != NULL && f->awaits_retained;
+}
+
 /* Appends a posted live message to the session's held messages, and sends those that need not wait any
  * longer. */
 static void run_live(struct net_task *task, struct net_loop *l)
@@ -86,9 +135,13 @@ static void run_live(struct net_task *task, struct net_loop *l)
     struct mqtt_session *s = m->session;
     (void)l;
     m->after = s->reader != NULL ? s->reading.newest : 0;
-    m->follows_retained = s->queue.retained.first != NULL;
-    s->order.bytes += m->size;
-    QUEUE_APPEND(&s->order, m, next);
+    m->follows_retained = s->queue.retained.first != NULL || s->order.subscribes;
+    if (is_in_next_lookup(s, m)) {
+        free(m);
+    } else {
+        s->order.bytes += m->size;
+        QUEUE_APPEND(&s->order, m, next);
+    }
     if (mqtt_order_send(s) != 0) {
         mqtt_order_update(s);
         mqtt_session_wake(s);
@@ -97,9 +150,10 @@ static void run_live(struct net_task *task, struct net_loop *l)
     mqtt_session_drop(s);
 }
 
-bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p)
+bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p, slice fetched_for)
 {
-    size_t size = sizeof(struct mqtt_live) + p->subject.len + p->payload.len + p->hdr.len + p->reply.len;
+    size_t size = sizeof(struct mqtt_live) + p->subject.len + p->payload.len + p->hdr.len + p->reply.len +
+                  fetched_for.len;
     struct mqtt_live *m = malloc(size);
     if (m == NULL)
         return false;
@@ -110,6 +164,7 @@ bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p)
     m->out.payload = bytes_keep(&at, p->payload);
     m->out.hdr = bytes_keep(&at, p->hdr);
     m->out.reply = bytes_keep(&at, p->reply);
+    m->fetched_for = bytes_keep(&at, fetched_for);
     atomic_fetch_add(&s->order.ahead, 1);
     net_post(s->loop, &m->task);
     return true;

@@ -71,6 +71,7 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
     struct mqtt_matches found;
     mqtt_queue_drop_retained(s, f);
     mqtt_retained_match(s->account->retained, f->subject, &found);
+    mqtt_order_omit_held(s, f, &found);
     bool ok = !found.failed && s->queue.retained.count + found.count <= found.total + RETAINED_EXTRA;
     if (from == NULL)
         f->retained_seq = found.last_seq;

@@ -155,9 +155,10 @@ struct mqtt_filter {
     uint64_t own_from;
     /* The checks for missed retained values that crossing.c has yet to make for this filter. */
     uint8_t looks_left;
-    uint8_t access; /* MQTT_ACCESS_ flags, from the record or the last login */
-    bool refused;   /* the login could not subscribe to it, as at max_subscriptions */
-    bool paused;    /* the present user may not subscribe to it */
+    bool awaits_retained; /* A SUBSCRIBE has yet to look up the filter's retained messages. */
+    uint8_t access;       /* MQTT_ACCESS_ flags, from the record or the last login */
+    bool refused;         /* the login could not subscribe to it, as at max_subscriptions */
+    bool paused;          /* the present user may not subscribe to it */
     /* A SUBSCRIBE has lowered the filter to QoS 0. It stays in the queue until the connection closes, so that
      * no message is lost or overtaken. */
     bool lowered;
@@ -358,19 +359,26 @@ uint8_t mqtt_retain_flag(uint32_t options, slice hdr);
 
 /* ---- live messages that wait for stored ones: order.c ---- */
 
+struct mqtt_matches;
 struct mqtt_order {
     /* [any] The number of messages that are posted to the session's loop, plus 1 while `behind` is set.
      * Publishers write directly to the outbox only while it is 0. */
     atomic_uint ahead;
     /* The session has messages left to send, which a new live message must not overtake. */
     bool behind;
+    bool subscribes; /* A SUBSCRIBE waits for its SUBACK, which live messages follow too. */
     struct mqtt_live *first, *last;
     size_t bytes;
     int64_t progress_at; /* When the session fell behind, or last sent a stored message. */
 };
 
-/* [any] Posts a copy of a live message to the session. Returns false on allocation failure. */
-bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p);
+/* [any] Posts a copy of a live message to the session. `fetched_for` is empty, or the sid of the subscription
+ * for which this retained value has come from the hub. Returns false on allocation failure. */
+bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p, slice fetched_for);
+/* Removes from `found`, the retained messages of a new filter, those whose topic has another value among the
+ * held live messages. Those follow, and the client must not get an earlier value after a later one. */
+void mqtt_order_omit_held(const struct mqtt_session *s, const struct mqtt_filter *f,
+                          struct mqtt_matches *found);
 /* Sends the live messages that are due, or frees all after the close. Returns when to call it again at the
  * latest; 0: none waits. */
 int64_t mqtt_order_send(struct mqtt_session *s);
@@ -527,9 +535,6 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
 int64_t mqtt_writes_stall(const struct mqtt_session *s);
 /* Returns whether the session holds so many unconfirmed bytes that its client must wait. */
 bool mqtt_writes_are_many(const struct mqtt_session *s);
-/* Call this when another server has taken the session without a handover. Logs a retained message that may be
- * stored after those of the client's new connection. */
-void mqtt_writes_warn_of_takeover(const struct mqtt_session *s);
 /* Makes the next step wait until all writes have ended. */
 void mqtt_writes_await(struct mqtt_session *s);
 

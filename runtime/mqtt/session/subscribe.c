@@ -53,6 +53,7 @@ struct mqtt_batch {
     bool has_started, has_parked;
     struct net_timer timer; /* Resumes reading after PING_DELAY, so that pings get their replies. */
     int64_t since;          /* when the present wait began */
+    uint64_t backlog_end;   /* The last stored message that the session knew of when the batch began. */
     uint64_t ticket;        /* The ticket that the present wait is for (sync.h, retained.h). */
 };
 
@@ -86,13 +87,18 @@ static void read_item(struct client *c, const struct codec_mqtt_filter *f, uint3
     }
 }
 
+static uint64_t backlog_end(const struct mqtt_session *s)
+{
+    return s->reading.newest > 0 ? s->reading.newest : s->reading.backlog;
+}
+
 /* Adds a packet to the batch, with its filters as subjects. Returns NULL after closing the connection. */
 static struct packet *add_packet(struct client *c, const struct codec_mqtt_filters *p,
                                  enum codec_mqtt_type type)
 {
     struct mqtt_session *s = mqtt_of(c)->session;
     if (s->batch == NULL && (s->batch = malloc(sizeof *s->batch)) != NULL)
-        *s->batch = (struct mqtt_batch){.type = type, .since = s->loop->now};
+        *s->batch = (struct mqtt_batch){.type = type, .since = s->loop->now, .backlog_end = backlog_end(s)};
     struct packet *b =
         s->batch == NULL
             ? NULL
@@ -123,6 +129,7 @@ void mqtt_batch_free(struct mqtt_session *s)
         net_disarm(s->loop, &s->batch->timer);
     free(s->batch);
     s->batch = NULL;
+    s->order.subscribes = false;
 }
 
 static void send_reason_codes(struct client *c, const struct packet *b, enum codec_mqtt_type type)
@@ -202,6 +209,11 @@ static void start_feed(struct mqtt_feed *f)
     mqtt_feed_listen(f);
 }
 
+static bool asks_for_retained(const struct mqtt_filter *f, const struct item *item)
+{
+    return f->group.len == 0 && (item->retain_handling == 0 || (item->retain_handling == 1 && item->is_new));
+}
+
 static void send_suback_and_retained(struct mqtt_session *s, const struct packet *b)
 {
     send_reason_codes(s->client, b, CODEC_MQTT_SUBACK);
@@ -212,10 +224,13 @@ static void send_suback_and_retained(struct mqtt_session *s, const struct packet
         if (f == NULL)
             continue;
         /* After a crash, the first message of the backlog must also get the next packet id again. */
-        if (!item->is_new || (s->uncertain && s->queue.sent_at == 0))
-            s->queue.retained_after = s->reading.newest > 0 ? s->reading.newest : s->reading.backlog;
-        if (f->group.len == 0 &&
-            (item->retain_handling == 0 || (item->retain_handling == 1 && item->is_new))) {
+        if (!item->is_new || (s->uncertain && s->queue.sent_at == 0) ||
+            backlog_end(s) < s->batch->backlog_end)
+            s->queue.retained_after = backlog_end(s);
+        else if (s->queue.retained_after < s->batch->backlog_end)
+            s->queue.retained_after = s->batch->backlog_end;
+        f->awaits_retained = false;
+        if (asks_for_retained(f, item)) {
             mqtt_queue_retained(s, f, NULL);
             mqtt_crossing_watch(s, f);
         }
@@ -229,7 +244,6 @@ static void send_suback_and_retained(struct mqtt_session *s, const struct packet
 static void answer_subscribe(struct mqtt_session *s)
 {
     if (mqtt_retained_is_current(s->account, s->loop, s->batch->ticket)) {
-        mqtt_of(s->client)->awaits_retained = false;
         for (const struct packet *p = s->batch->first; p != NULL && !s->closed; p = p->next)
             send_suback_and_retained(s, p);
         end_batch(s);
@@ -261,7 +275,6 @@ static void find_retained(struct mqtt_session *s)
     if (!queue_is_current(s, find_retained))
         return;
     b->since = s->loop->now;
-    mqtt_of(s->client)->awaits_retained = true;
     EACH_ITEM(b, item)
     {
         const struct mqtt_filter *f = filter_of(s, item);
@@ -408,6 +421,7 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     if (lowered && !f->lowered)
         mqtt_queue_forget_filter(s, f);
     f->lowered = lowered;
+    f->awaits_retained |= asks_for_retained(f, item);
     f->qos = item->qos;
     f->options = item->options;
     if (!mqtt_filter_adjust_feeds(s, f))
@@ -426,6 +440,8 @@ void mqtt_on_subscribe(struct client *c, const struct codec_mqtt_filters *p)
 {
     struct mqtt_session *s = mqtt_of(c)->session;
     struct packet *b = add_packet(c, p, CODEC_MQTT_SUBSCRIBE);
+    s->order.subscribes = b != NULL;
+    mqtt_order_update(s);
     for (size_t i = 0; b != NULL && i < b->count && !s->closed; i++)
         b->items[i].code = add_filter(s, &b->items[i]);
 }

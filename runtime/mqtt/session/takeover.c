@@ -60,7 +60,6 @@ void mqtt_session_check_takeover(struct mqtt_session *s)
     if (!s->bound || s->remote_seq <= s->seq)
         return;
     s->abandoned = true;
-    mqtt_writes_warn_of_takeover(s);
     evict(s, true);
 }
 

@@ -8,13 +8,14 @@
  * A late repeat must not follow what the client has since published over another connection. So retries end
  * when another connection takes the session over, and a server that may have missed a takeover reads the
  * record first. After the process has been paused, that also holds for a first attempt, whose PUBLISH may be
- * old. */
+ * old. A retained value that is already on its way is refused by the stream's leader
+ * (jetstream/mqtt_queues/retained_fence.h). */
 #include "mqtt/session/session.h"
 
+#include "base/hash.h"
 #include "base/list.h"
 #include "client/urls.h"
 #include "mqtt/core/clock.h"
-#include "mqtt/retained/retained.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -34,14 +35,17 @@ struct write {
     mqtt_written_fn *fn;
     void *ctx;
     uint64_t seq; /* The stream sequence, once the write has ended. 0 then means MQTT_CONFLICT. */
-    /* since: the time at which the write was queued. full_until: how long the retries may have lasted before
-     * a full stream ends them, or 0 until the stream is first found full. */
-    int64_t since, full_until;
+    /* How long the retries may have lasted before a full stream ends them, or 0 until the stream is first
+     * found full. */
+    int64_t full_until;
     /* The write's position among the session's ordered writes, by which the stream's leader detects gaps and
      * repeats. */
     uint32_t number;
     unsigned flags;
-    bool was_sent, has_ended, was_refused, is_duplicate;
+    bool has_ended, was_refused, is_duplicate;
+    /* Whether the leader has refused the retained value as late, and whether the record has since shown that
+     * this server still owns the session. */
+    bool seemed_late, is_current;
 };
 
 struct mqtt_writer {
@@ -98,19 +102,13 @@ static bool send_write(struct write *x)
         .kind = "MS", .subject = m->subject, .hdr = m->hdr, .body = m->payload, .handle = &x->call};
     if ((x->flags & MQTT_WRITE_ORDERED) && order.store != 0)
         q.hash = queue_order_write(&order, text);
-    x->was_sent = true;
+    if ((x->flags & MQTT_WRITE_REPLACES) && order.store != 0 && s->seq != 0 && !s->account->host->alone)
+        q.hash = queue_order_write(&(struct queue_order){.store = order.store,
+                                                         .publisher = hash_bytes(slice_str(s->hash), 0),
+                                                         .number = (uint32_t)s->seq,
+                                                         .is_first = x->is_current},
+                                   text);
     return mqtt_send_request(s->account, s->loop, &q, on_reply, x);
-}
-
-static void warn_of_late_retained_write(const struct write *x)
-{
-    const struct mqtt_account *a = x->writer->session->account;
-    slice subject = slice_from(x->message->subject, sizeof MQTT_RETAINED_PREFIX - 1);
-    log_limited_key(
-        a->host->clients->log, LOG_WRN, SLICE_LIT("mqtt late value"),
-        "MQTT account \"%.*s\": the retained value on \"%.*s\" was delayed on its way to the store, and "
-        "may replace a newer one if its client has moved to another server",
-        LOG_SLICE(a->account->name), LOG_SLICE(subject));
 }
 
 /* Cancels the requests of all writes after the first, so that they are sent again. */
@@ -135,11 +133,6 @@ static void end_first_write(struct mqtt_writer *w, const struct mqtt_js_response
     w->progress_at = w->tried_at = writer_now(w);
     if (x->flags & MQTT_WRITE_ORDERED)
         w->session->confirmed = x->number;
-    /* The reply to the write can arrive after the request for a handover, and before this server learns of
-     * the takeover. */
-    if ((x->flags & MQTT_WRITE_REPLACES) && x->was_sent && w->session->is_wanted &&
-        !w->session->account->host->alone && writer_now(w) - x->since >= MQTT_HANDOVER_TIMEOUT)
-        warn_of_late_retained_write(x);
     if (answer->outcome == MQTT_DONE && w->session->account->host->ending)
         w->session->account->host->has_progressed = true;
     x->fn(x->ctx, x->message, answer);
@@ -205,6 +198,7 @@ static void repeat_first(struct mqtt_writer *w)
 {
     w->stalled = true;
     w->tried_at = writer_now(w);
+    w->first->is_current = w->first->seemed_late;
     cancel_later_writes(w);
     if (!send_write(w->first))
         fail_and_advance(w, &MQTT_FAILURE(w->session->loop->stopping ? "server shutdown" : "out of memory"));
@@ -278,6 +272,7 @@ static void on_reply(void *ctx, const struct mqtt_reply *r)
     bool was_early = !ok && slice_eq_str(answer.error.description, QUEUE_OUT_OF_ORDER);
     x->seq = ok ? answer.seq : 0;
     x->is_duplicate = answer.duplicate;
+    x->seemed_late |= !ok && slice_eq_str(answer.error.description, QUEUE_LATE_VALUE);
     x->has_ended = ok || answer.outcome == MQTT_CONFLICT;
     x->was_refused |= !ok && !was_early && r->failed == NULL;
     w->stalled |= !x->has_ended;
@@ -342,13 +337,8 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
     struct write *x = m == NULL ? NULL : malloc(sizeof *x);
     struct mqtt_writer *w = x == NULL ? NULL : s->writer != NULL ? s->writer : new_writer(s);
     if (w != NULL) {
-        *x = (struct write){.writer = w,
-                            .message = m,
-                            .fn = fn,
-                            .ctx = ctx,
-                            .since = s->loop->now,
-                            .number = s->numbered + 1,
-                            .flags = flags};
+        *x = (struct write){
+            .writer = w, .message = m, .fn = fn, .ctx = ctx, .number = s->numbered + 1, .flags = flags};
         w->stalled |= may_be_stale(s, flags);
     }
     if (w == NULL || (!w->stalled && !send_write(x))) {
@@ -376,16 +366,6 @@ bool mqtt_writes_are_many(const struct mqtt_session *s)
 {
     return mqtt_writes_wait(s->account, s->loop) ||
            (s->writer != NULL && s->writer->bytes > (s->writer->stalled ? STALLED_MAX : BYTES_MAX));
-}
-
-void mqtt_writes_warn_of_takeover(const struct mqtt_session *s)
-{
-    for (const struct write *x = s->writer != NULL ? s->writer->first : NULL; x != NULL; x = x->next) {
-        if ((x->flags & MQTT_WRITE_REPLACES) && x->was_sent) {
-            warn_of_late_retained_write(x);
-            return;
-        }
-    }
 }
 
 void mqtt_writes_await(struct mqtt_session *s)

@@ -111,6 +111,8 @@ static inline bool api_says(const char *subject, const char *body, const char *w
 #define SUBACK      SLICE_LIT("\x90\3\0\1\1")
 #define PUBACK      SLICE_LIT("\x40\2\0\1")
 #define MESSAGES    "$JS.API.STREAM.INFO.$MQTT_msgs"
+/* The client "d" with the retained will "w" on the topic "t". */
+#define CONNECT_WITH_WILL SLICE_LIT("\x10\x13\0\4MQTT\4\x2c\0\0\0\1d\0\1t\0\1w")
 
 /* Publishes so many times this byte with QoS 1 or 2, and waits for the first acknowledgement. */
 static inline void publish(struct sim_client *c, struct codec_mqtt_publish p, char byte, size_t size)

@@ -403,51 +403,6 @@ static void a_value_that_the_clocks_discard_after_an_outage_is_logged(void)
     end();
 }
 
-#define CONNECT_WITH_WILL SLICE_LIT("\x10\x13\0\4MQTT\4\x2c\0\0\0\1d\0\1t\0\1w")
-
-static void a_late_will_that_replaces_the_value_of_another_domain_is_logged(void)
-{
-    for (int moves = 0; moves < 2; moves++) {
-        struct sim_client *publishers[2], *device;
-        open_hub_and_edge(publishers);
-        NEED(exchange(device = sim_peer_new(servers[1], MQTT_PORT), CONNECT_WITH_WILL,
-                      SLICE_LIT("\x20\2\0\0")));
-        publish(device, TO("t", 1, .retain = true), '1', 1);
-        sim_server_end(servers[1], SIM_END_KILL);
-        if (moves)
-            publish(log_in(0, 'd', false), TO("t", 1, .retain = true), '2', 1);
-        sim_server_again(servers[1], config);
-        sim_server_run(servers[0], 15 * SECOND);
-        CU_ASSERT_EQUAL(has_logged("a late will replaces"), moves);
-        end();
-    }
-}
-
-static void silence_third_server(bool silent)
-{
-    for (unsigned i = 0; i < 2; i++) {
-        sim_cut(sim_server_host(servers[2]), sim_server_host(servers[i]), silent);
-        sim_cut(sim_server_host(servers[i]), sim_server_host(servers[2]), silent);
-    }
-}
-
-static void a_value_that_was_in_flight_during_a_takeover_is_logged(void)
-{
-    grow_to(3);
-    struct sim_client *old = log_in(2, 'd', false);
-    NEED(exchange(old, SLICE_LIT("\x82\6\0\1\0\1u\1"), SUBACK));
-    move_leader("$MQTT_msgs", 0);
-    move_leader("$MQTT_rmsgs", 0);
-    move_leader("$MQTT_sess", 0);
-    silence_third_server(true);
-    sim_client_put(old, SLICE_LIT("\x33\6\0\1t\0\1o"));
-    publish(log_in(0, 'd', true), TO("t", 1, .retain = true), 'n', 1);
-    silence_third_server(false);
-    sim_server_run(servers[0], 5 * SECOND);
-    CU_ASSERT_TRUE(has_logged("the retained value on \"t\" was delayed"));
-    end();
-}
-
 /* The hub keeps the sessions of a leaf node, and may lack the mqtt block that a relay needs. */
 static void messages_of_another_domain_that_nothing_retries_are_logged(void)
 {
@@ -637,8 +592,6 @@ static void a_stop_waits_until_its_wills_are_stored(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(writes_that_cross_on_the_link_leave_the_later_value_in_both_domains),
     UNIT_TEST(a_value_that_the_clocks_discard_after_an_outage_is_logged),
-    UNIT_TEST(a_late_will_that_replaces_the_value_of_another_domain_is_logged),
-    UNIT_TEST(a_value_that_was_in_flight_during_a_takeover_is_logged),
     UNIT_TEST(messages_of_another_domain_that_nothing_retries_are_logged),
     UNIT_TEST(a_full_edge_server_closes_no_publisher_of_another_leaf_node),
     UNIT_TEST(a_hub_with_a_gateway_serves_an_edge_server),

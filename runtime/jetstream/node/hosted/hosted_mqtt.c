@@ -322,6 +322,7 @@ bool hosted_queues_open(struct hosted_stream *h)
 
 void hosted_queues_close(struct hosted_stream *h)
 {
+    retained_fence_free(&h->fence);
     if (h->queues == NULL)
         return;
     js_unsubscribe(&h->box, h->account, &h->queues->requests, 1);
@@ -417,6 +418,13 @@ bool hosted_mqtt_publish(struct hosted_stream *h, const struct stream_publish *p
             reply(h, p->message.reply,
                   SLICE_LIT("{\"error\":{\"code\":503,\"err_code\":10023,\"description\":"
                             "\"insufficient resources\"},\"stream\":\"$MQTT_rmsgs\",\"seq\":0}"));
+        return true;
+    }
+    if (strcmp(h->name, "$MQTT_rmsgs") == 0 &&
+        !retained_fence_admits(&h->fence, p->message.subject, p->message.reply, now)) {
+        reply(h, p->message.reply,
+              SLICE_LIT("{\"error\":{\"code\":503,\"err_code\":10008,\"description\":\"" QUEUE_LATE_VALUE
+                        "\"},\"stream\":\"$MQTT_rmsgs\",\"seq\":0}"));
         return true;
     }
     return is_foreign_record(h, p->message.subject) || stream_publish(h->engine, p, now);

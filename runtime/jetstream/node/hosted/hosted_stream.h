@@ -14,6 +14,7 @@
 #ifndef JETSTREAM_NODE_HOSTED_STREAM_H
 #define JETSTREAM_NODE_HOSTED_STREAM_H
 
+#include "jetstream/mqtt_queues/retained_fence.h"
 #include "jetstream/node/core/waiter.h"
 #include "jetstream/stream/batch_limits.h"
 #include "jetstream/stream/direct_stale.h"
@@ -190,6 +191,7 @@ struct hosted_stream {
     int64_t withheld_at;          /* monotonic: when a republished message was last kept from the API; or 0 */
     struct hosted_source *source; /* NULL unless it runs a mirror or sources here */
     struct hosted_queues *queues; /* NULL unless it is $MQTT_msgs; hosted_mqtt.c */
+    struct retained_fence fence;  /* Only $MQTT_rmsgs uses it. */
 
     /* The state of the layers above this directory. */
     struct replica *replica; /* NULL for an R1 stream */
