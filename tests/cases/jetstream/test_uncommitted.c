@@ -37,20 +37,21 @@ static void open_with_three_messages(uint64_t seed, int history)
          rig_expect(&rig, 0, "s.c", "old-c", "\"seq\":3"));
 }
 
-/* Sends both requests while the disk hangs, and then fails its fsync. Returns the replies. */
+/* Sends both requests while the storage thread hangs, and fails the next fsync of any thread. Returns the
+ * replies. */
 static const char *overlap(struct request failing, struct request second)
 {
     struct sim_client *c = rig_client(&rig, 0, false);
     const struct request both[] = {failing, second};
     rig_run(&rig, RIG_SECOND);
     sim_server_stall(rig.servers[0], SIM_STALL_JOBS);
+    sim_disk_fail(sim_server_disk(rig.servers[0]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
     for (size_t i = 0; i < 2; i++) {
         sim_client_send(c, "PUB %s _A.%zu %zu\r\n%s\r\n", both[i].subject, i, strlen(both[i].body),
                         both[i].body);
         rig_run(&rig, RIG_SECOND / 20);
     }
-    sim_disk_fail(sim_server_disk(rig.servers[0]),
-                  (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
     sim_server_stall(rig.servers[0], SIM_STALL_NONE);
     rig_run(&rig, 3 * RIG_SECOND);
     const char *replies = sim_client_sync(c);

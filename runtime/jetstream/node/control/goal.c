@@ -555,7 +555,8 @@ static void reconcile_consumer(struct js_goal *g)
         g->rc = remove_asset(g, g->why);
         confirm_removal(g);
     } else if (h->replica == NULL && !stream_settle_removals(h->engine, js_shard_now(h->shard))) {
-        g->rc = STORE_WRITE_FAILED; /* Its position would depend on a removal that may not hold. */
+        /* Its position would depend on a removal that may not hold. */
+        g->rc = stream_read_error(h->engine) != STORE_OK ? stream_read_error(h->engine) : STORE_WRITE_FAILED;
         fail_to_save(g, c != NULL ? JS_GOAL_FAILED : JS_GOAL_NOT_OPENED);
     } else {
         js_preload_offer(g->preload);
