@@ -18,6 +18,7 @@ struct simulation {
     enum jobs_mode mode;
     bool is_queue, drains;
     struct job jobs[JOBS];
+    unsigned hosts[2]; /* the servers of the jobs and of the dead letters, a bit for each */
     unsigned asked;
     char answer[4096]; /* to the request `asked` */
 };
@@ -112,7 +113,12 @@ static void create_stream(struct simulation *g, char name, const char *more)
     snprintf(what, sizeof what, "STREAM.CREATE.%c", name);
     snprintf(body, sizeof body, "{\"name\":\"%c\",\"num_replicas\":%u%s%s}", name, replicas,
              is_async ? ",\"persist_mode\":\"async\"" : "", more);
-    request(g, what, body);
+    const char *info = request(g, what, body);
+    for (unsigned i = 0; i < SERVERS; i++) {
+        char server[8];
+        snprintf(server, sizeof server, "\"s%u\"", i + 1);
+        g->hosts[name == 'D'] |= (unsigned)(strstr(info, server) != NULL) << i;
+    }
 }
 
 static void create(struct simulation *g)
@@ -165,7 +171,8 @@ static void cut_power(struct simulation *g, unsigned servers)
 
 static void play_round(struct simulation *g)
 {
-    unsigned cut = draw(g, 2) == 0 ? 1 + draw(g, ALL_SERVERS) : ALL_SERVERS & ~(1u << draw(g, SERVERS));
+    /* A job on its way is most at risk if one stream loses power and the other does not. */
+    unsigned cut = draw(g, 3) == 0 ? 1 + draw(g, ALL_SERVERS) : g->hosts[draw(g, 2)];
     bool hangs = draw(g, 3) != 0;
     pull(g, 1 + draw(g, JOBS / 2));
     work(g, 2);
@@ -175,8 +182,11 @@ static void play_round(struct simulation *g)
             sim_server_stall(g->w.servers[i], SIM_STALL_JOBS);
     }
     cluster_trace(&g->w, "the disks %#x hang", hangs ? cut : 0);
-    work(g, 1);
-    if (draw(g, 2) == 0)
+    bool works =
+        draw(g, 3) != 0; /* A hanging disk holds up the workers' replies, and the redrive after them. */
+    if (works)
+        work(g, 1);
+    if (!works || draw(g, 2) == 0)
         send_request(g, "CONSUMER.REDRIVE.S.c", "");
     world_pass_time(&g->w, sched_between(g->w.sched, MS, draw(g, 3) == 0 ? 3 * SECOND : 150 * MS));
     cut_power(g, cut);
