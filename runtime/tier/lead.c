@@ -474,14 +474,11 @@ void tier_lead(struct tier *t)
         upload_abandon(t);
         return;
     }
-    const struct manifest *m = &t->manifest;
-    bool is_understood = m->modern || !t->view.replicated || t->members.are_modern;
     if (tier_is_recovering(t)) {
-        if (is_understood)
-            tier_adopt_step(t);
+        tier_adopt_step(t);
         return;
     }
-    bool writes = is_understood && tier_standing_step(t);
+    bool writes = tier_standing_step(t);
     if (writes && t->leading.upload != NULL)
         upload_step(t);
     confirm_newest_segment(t);
@@ -492,7 +489,7 @@ void tier_lead(struct tier *t)
         evict(t, tier_end_of_incomplete(t));
     /* With tiering turned off, the messages are being recalled to the local disk. Checkpoints may continue
      * below, so that the stream stays recoverable until the recall ends. */
-    if (!t->settings.on && (!is_understood || t->incomplete > 0 || !tier_recall_step(t)))
+    if (!t->settings.on && (t->incomplete > 0 || !tier_recall_step(t)))
         return;
     if (t->settings.on)
         find_first_unuploaded(t);

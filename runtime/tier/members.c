@@ -5,21 +5,17 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define VERSION_3_SUFFIX ".3"
-
 struct member_check {
     struct tier_job job;
-    /* No member of the group is known to run release 0.3.0, which cannot read version 3 of the manifest. */
-    bool are_modern;
     size_t count;
     uint64_t ids[];
 };
 
-/* An id comes from a peer, so the key has its bytes in hexadecimal. */
-static void key_of(uint64_t id, const char *suffix, char key[BUCKET_KEY_MAX])
+/* An id comes from a peer, so the key has its bytes in hexadecimal. Release 0.6.0 looks for the suffix. */
+static void key_of(uint64_t id, char key[BUCKET_KEY_MAX])
 {
     struct byte_reader bytes = byte_reader_of(slice_make(&id, sizeof id));
-    snprintf(key, BUCKET_KEY_MAX, "midge.servers/%016" PRIx64 "%s", take_u64(&bytes), suffix);
+    snprintf(key, BUCKET_KEY_MAX, "midge.servers/%016" PRIx64 ".3", take_u64(&bytes));
 }
 
 void tier_service_set_member(struct tier_service *s, uint64_t id)
@@ -27,24 +23,19 @@ void tier_service_set_member(struct tier_service *s, uint64_t id)
     atomic_store(&s->member, id);
 }
 
-static bool put_marker(struct tier_service *s, const char *suffix, struct bucket_error *e)
+static bool find_marker(struct tier_service *s, uint64_t id, bool *found, struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];
-    key_of(atomic_load(&s->member), suffix, key);
-    return service_put(s, key, SLICE_LIT("midge\n"), e);
-}
-
-static bool find_marker(struct tier_service *s, uint64_t id, const char *suffix, bool *found,
-                        struct bucket_error *e)
-{
-    char key[BUCKET_KEY_MAX];
-    key_of(id, suffix, key);
+    key_of(id, key);
     return service_find(s, key, found, e);
 }
 
 bool members_announce(struct tier_service *s, struct bucket_error *e)
 {
-    return atomic_load(&s->member) == 0 || (put_marker(s, VERSION_3_SUFFIX, e) && put_marker(s, "", e));
+    uint64_t id = atomic_load(&s->member);
+    char key[BUCKET_KEY_MAX];
+    key_of(id, key);
+    return id == 0 || service_put(s, key, SLICE_LIT("midge\n"), e);
 }
 
 /* Checks that this server's own marker is still in the bucket. Returns false, with the reason, if it is
@@ -52,7 +43,7 @@ bool members_announce(struct tier_service *s, struct bucket_error *e)
 bool members_watch(struct tier_service *s, struct bucket_error *e)
 {
     bool found;
-    return find_marker(s, atomic_load(&s->member), VERSION_3_SUFFIX, &found, e) &&
+    return find_marker(s, atomic_load(&s->member), &found, e) &&
            (found ||
             bucket_fail(e, "this server's marker is gone, so the tier is not mounted or was emptied"));
 }
@@ -69,28 +60,21 @@ void tier_set_members(struct tier *t, const uint64_t *ids, size_t count)
         return;
     buf_free(&t->members.ids);
     buf_bytes(&t->members.ids, ids, count * sizeof *ids);
-    t->members.share_bucket = t->members.are_modern = false;
+    t->members.share_bucket = false;
 }
 
 static bool find_markers(struct tier_job *job)
 {
     struct member_check *c = (struct member_check *)job;
-    struct tier_service *s = job->tier->service;
-    const uint64_t *absent = NULL;
     for (const uint64_t *id = c->ids; id < c->ids + c->count; id++) {
-        bool modern, old = false;
-        if (!find_marker(s, *id, VERSION_3_SUFFIX, &modern, &job->error) ||
-            (!modern && !find_marker(s, *id, "", &old, &job->error)))
+        bool found;
+        if (!find_marker(job->tier->service, *id, &found, &job->error))
             return false;
-        if (old)
-            return bucket_fail(&job->error, "uploads wait until peer %.8s is upgraded from release 0.3.0",
+        if (!found)
+            return bucket_fail(&job->error, "the tier is not shared with peer %.8s, or does not work there",
                                (const char *)id);
-        absent = modern ? absent : id;
     }
-    c->are_modern = true;
-    return absent == NULL ||
-           bucket_fail(&job->error, "the tier is not shared with peer %.8s, or does not work there",
-                       (const char *)absent);
+    return true;
 }
 
 static void check_done(struct tier_job *job)
@@ -100,7 +84,6 @@ static void check_done(struct tier_job *job)
     t->members.checking = false;
     if (!t->closed && equals_known_members(t, c->ids, c->count)) {
         t->members.share_bucket = job->ok;
-        t->members.are_modern = c->are_modern;
         tier_record_outcome(t, TIER_SHARING, job->ok ? NULL : job->error.text);
     }
     free(c);
@@ -109,9 +92,7 @@ static void check_done(struct tier_job *job)
 void tier_members_turn(struct tier *t)
 {
     struct tier_members *m = &t->members;
-    bool matters =
-        t->manifest.modern ? t->settings.on && tier_is_writer(t) : t->settings.on || t->manifest.version > 0;
-    if (!t->view.replicated || !matters) {
+    if (!t->view.replicated || !t->settings.on || !tier_is_writer(t)) {
         t->troubles[TIER_SHARING].backoff = (struct backoff){0};
         return;
     }

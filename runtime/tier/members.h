@@ -1,12 +1,9 @@
 /* members.h: checks that the replicas of a stream reach the same bucket.
  *
- * A server of a cluster puts the marker midge.servers/ID once its bucket has passed the check of a start or a
- * reload. Every replica looks for the markers of its group when it opens and when the members change. It
+ * A server of a cluster puts the marker midge.servers/ID.3 once its bucket has passed the check of a start or
+ * a reload. Every replica looks for the markers of its group when it opens and when the members change. It
  * reports a marker that is missing, and as the leader it evicts nothing meanwhile. The markers stay, so a
- * member that is down holds nothing up. An id is a Raft peer id: eight letters or digits.
- *
- * A second marker, ID.3, shows that the server reads version 3 of the manifest. A leader begins to use that
- * version once no member has only the first marker. */
+ * member that is down holds nothing up. An id is a Raft peer id: eight letters or digits. */
 #ifndef TIER_MEMBERS_H
 #define TIER_MEMBERS_H
 

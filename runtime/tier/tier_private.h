@@ -154,8 +154,8 @@ struct tier_leading {
 struct tier_members {
     struct byte_buf ids;
     /* `checking`: a job is checking the replicas' markers in the bucket. `share_bucket`: all replicas use the
-     * same bucket. `are_modern`: all replicas know the current record formats. */
-    bool checking, share_bucket, are_modern;
+     * same bucket. */
+    bool checking, share_bucket;
 };
 
 /* The state of a stopping follower, which stays up for as long as its leader keeps changing the manifest. */

@@ -203,28 +203,7 @@ static void a_recall_keeps_messages_that_never_expire(void)
     }
 }
 
-/* A member of release 0.3.0 writes only the older of the two markers. */
-static void uploads_wait_for_the_last_member_of_a_rolling_upgrade(void)
-{
-    open_with(3, TIER, "\"num_replicas\":3");
-    rig_run(r, 3 * RIG_SECOND);
-    sim_bucket_lose(bucket, ".3");
-    NEED(rig_await(r, 0, UPDATE, STREAM TIERED ",\"num_replicas\":3}", "\"config\""));
-    for (unsigned i = 0; i < 3; i++) {
-        NEED(rig_await(r, 0, INFO, "", "is upgraded from release 0.3.0") &&
-             rig_publish(r, 0, i + 1, i + 1, 1, 100));
-        rig_run(r, 5 * RIG_SECOND);
-        CU_ASSERT_EQUAL(objects(), 0);
-        restart(i, SIM_END_STOP);
-        NEED(rig_lead(r, i));
-    }
-    evict(4, 5, 1);
-    CU_ASSERT_TRUE(has_first(0));
-    rig_close(r);
-}
-
 static const struct unit_test tests[] = {
-    UNIT_TEST(uploads_wait_for_the_last_member_of_a_rolling_upgrade),
     UNIT_TEST(unsupported_streams_are_refused),
     UNIT_TEST(a_stream_that_is_off_needs_no_tier),
     UNIT_TEST(a_recall_downloads_whole_chunks),
