@@ -281,8 +281,9 @@ static bool has_lost_only_expired(const struct account_stream *s)
 }
 
 /* Fails if streams of the backup exist and were not restored by an earlier run. A restored stream with fewer
- * messages than its backup is refused too, because the user may want those back. Only an unfinished run
- * passes over one whose messages have expired. */
+ * messages than its backup is refused too, because the user may want those back. A queue may
+ * have given them to its restored copy. Only an unfinished run passes over a stream whose messages have
+ * expired. */
 static void refuse_existing(struct account_streams all)
 {
     bool unfinished = false;
@@ -290,7 +291,8 @@ static void refuse_existing(struct account_streams all)
         unfinished |= all.items[i].info.len == 0 || is_unused_by_mqtt(&all.items[i]);
     struct json_list names = json_list_new();
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
-        bool has_fewer = json_get_int(s->info, "state.messages") < s->backup.totals.messages;
+        bool has_fewer = json_get_int(s->info, "state.messages") < s->backup.totals.messages &&
+                         !account_is_drained_by_copy(all, s);
         if (s->info.len > 0 && !is_unused_by_mqtt(s) &&
             (!is_restored(s) || (has_fewer && !(unfinished && has_lost_only_expired(s)))))
             json_list_add(&names, json_of_text(s->backup.name));

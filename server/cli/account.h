@@ -106,6 +106,9 @@ void account_leases_release(struct account_streams, const struct account_stream 
  * account_order_backup also needs its `info`. */
 void account_order_backup(struct account_streams);
 void account_order_restore(struct account_streams);
+/* Returns whether the stream is a queue whose messages a mirror or sourcing stream of the backup takes, and
+ * that stream exists on the server. */
+bool account_is_drained_by_copy(struct account_streams, const struct account_stream *);
 /* Marks the next stream in the order as taken and returns it, or NULL after the last. In a backup it may wait
  * for a mirror. */
 struct account_stream *account_order_next(struct account_streams);

@@ -168,6 +168,19 @@ static bool yields_to_mirrors(struct account_stream *origin)
 
 /* ---- restores ---- */
 
+bool account_is_drained_by_copy(struct account_streams all, const struct account_stream *origin)
+{
+    if (keeps_messages(origin))
+        return false;
+    for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
+        for (struct json_walk w = json_walk_of(origins_of(s)); s->info.len > 0 && json_next(&w);) {
+            if (find_origin(all, w.value) == origin)
+                return true;
+        }
+    }
+    return false;
+}
+
 /* A stream that republishes comes last, so that its listeners miss nothing of what it copies. Streams
  * without max_bytes come first, because the server refuses them once the others have reserved all space.
  * Large streams come before small ones, which would otherwise leave no server with enough room. */

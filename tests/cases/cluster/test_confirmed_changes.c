@@ -128,7 +128,7 @@ static void a_pull_gets_nothing_that_was_purged_or_deleted(void)
         begin_with(1, "\"num_replicas\":3");
         rig_stall(&rig, 0, 2, true);
         CU_ASSERT(is_answered(sim_conn_send_api(&conn, deletes ? "STREAM.MSG.DELETE.S" : "STREAM.PURGE.S",
-                                                deletes ? "{\"seq\":1}" : ""),
+                                                deletes ? "{\"seq\":1,\"no_erase\":true}" : ""),
                               RIG_SECOND));
         unsigned pull = pull_from("C");
         rig_run(&rig, 300 * RIG_MS);

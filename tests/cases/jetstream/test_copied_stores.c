@@ -11,7 +11,7 @@
 #define ROOT         "/data/jetstream"
 #define COPY         LIVE_COPY_DIR "/jetstream"
 #define JOURNAL      "midge.journal.01"
-#define NEXT_JOURNAL "midge.journal.02"
+#define LATE_JOURNAL "midge.journal.03"
 #define MISFIT       "journal does not fit"
 #define BUCKET       "\"max_msgs_per_subject\":1,\"max_bytes\":127000"
 
@@ -364,13 +364,13 @@ static void a_journal_that_follows_a_retired_one_removes_nothing(void)
     put_values(1, KEYS);
     live_copy_all(r->servers[0]);
     put_values(KEYS + 1, 3 * KEYS);
-    /* An erase retires the segment, so the copy has those values neither in the block nor in the journal. */
+    /* An erase retires two segments, so the copy has those values neither in the block nor in the journal. */
     CU_ASSERT(
         rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", text_of("{\"seq\":%d}", 3 * KEYS), "\"success\""));
     rig_run(r, 3 * RIG_SECOND);
     put_values(3 * KEYS + 1, 15 * KEYS);
     rig_run(r, 3 * RIG_SECOND);
-    copy_file(0, ROOT "/" NEXT_JOURNAL, COPY "/" NEXT_JOURNAL);
+    copy_file(0, ROOT "/" LATE_JOURNAL, COPY "/" LATE_JOURNAL);
     start_on_copy();
     CU_ASSERT(has_messages("S", KEYS));
     CU_ASSERT(is_healthy(0) && logged(MISFIT));

@@ -383,7 +383,7 @@ static void a_deleted_stream_is_not_missing(void)
     }
 }
 
-static void the_loss_of_both_files_of_a_tier_is_reported_once(void)
+static void the_loss_of_both_files_of_a_tier_is_reported_at_each_start(void)
 {
     open_rig(1, TIER);
     CU_ASSERT(create(TIERED) && rig_await(r, 0, "s.1", "", "\"seq\":3}"));
@@ -393,8 +393,8 @@ static void the_loss_of_both_files_of_a_tier_is_reported_once(void)
     CU_ASSERT_EQUAL(disk_unlink(disk_of(0), RIG_STREAM_DIR "/tier.place"), 0);
     for (unsigned starts = 0; starts < 2; starts++) {
         rig_start(r, 0);
-        CU_ASSERT(rig_await(r, 0, "s.1", "", "\"seq\""));
-        CU_ASSERT(logged("has lost tier.db") == 1 && logged("before sequence 4 ") == 1);
+        CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", "is offline"));
+        CU_ASSERT(logged("has lost tier.db") == starts + 1 && logged("before sequence 4") == starts + 1);
         rig_stop(r, 0);
     }
     close_rig();
@@ -433,7 +433,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_missing_stream_is_named_at_each_start),
     UNIT_TEST(a_delete_gives_a_missing_stream_up),
     UNIT_TEST(a_deleted_stream_is_not_missing),
-    UNIT_TEST(the_loss_of_both_files_of_a_tier_is_reported_once),
+    UNIT_TEST(the_loss_of_both_files_of_a_tier_is_reported_at_each_start),
     UNIT_TEST(damage_to_the_last_group_of_the_journal_is_reported),
     UNIT_TEST(a_lost_list_of_blocks_is_reported),
     UNIT_TEST(a_cut_end_of_the_last_block_is_reported_after_some_minutes),

@@ -160,13 +160,24 @@ static void jobs_that_expire_in_an_outage_are_logged(void)
 
 #define SOURCE   "\"sources\":[{\"name\":\"S\"}]"
 #define FILTERED "\"sources\":[{\"name\":\"S\",\"filter_subject\":\"s.a\"}]"
+#define EXTERNAL "\"external\":{\"api\":\"ext\"}"
 #define MIRROR   "\"mirror\":{\"name\":\"S\"}"
 #define REFUSING ",\"max_msgs\":1,\"discard\":\"new\""
 #define DROPPED  "dropped them before this stream attached"
 
-static void begin_copy(unsigned servers, const char *retention, const char *copy)
+/* Starts servers on which the prefix of EXTERNAL leads to the account's own API. */
+static void begin_with_import(unsigned servers)
 {
     begin(servers);
+    rig.limits = "enabled, exports: [{service: \"$JS.API.>\"}], "
+                 "imports: [{service: {account: A, subject: \"$JS.API.>\"}, to: \"ext.>\"}]";
+    for (unsigned i = 0; i < servers; i++)
+        CU_ASSERT_FATAL(rig_reload(&rig, i));
+}
+
+static void begin_copy(unsigned servers, const char *retention, const char *copy)
+{
+    begin_with_import(servers);
     configure_origin("CREATE", retention);
     configure("CREATE", "G", copy);
     rig_run(&rig, 3 * RIG_SECOND);
@@ -174,18 +185,38 @@ static void begin_copy(unsigned servers, const char *retention, const char *copy
     request(API "STREAM.INFO.G", "", "\"messages\":1,");
 }
 
+/* An origin waits for the copies of its own account, but does not know the external ones. */
+static const struct {
+    const char *config;
+    bool is_external;
+} copies[] = {
+    {SOURCE, false},
+    {FILTERED, false},
+    {"\"sources\":[{\"name\":\"S\"," EXTERNAL "}]", true},
+    {"\"sources\":[{\"name\":\"S\",\"filter_subject\":\"s.a\"," EXTERNAL "}]", true},
+    {MIRROR, false},
+    {"\"mirror\":{\"name\":\"S\"," EXTERNAL "}", true},
+};
+enum { SOURCES = 4 };
+
+/* The copy has one earlier and one later message, and those of the gap unless the log reports them. */
+static void end_after_gap(unsigned gap, bool is_external)
+{
+    request(API "STREAM.INFO.G", "", text_of("\"messages\":%u,", is_external ? 2 : 2 + gap));
+    end(DROPPED, is_external && gap > 0);
+}
+
 static void what_a_new_origin_drops_is_logged(void)
 {
-    for (unsigned n = 0; n < 8; n++) {
+    for (unsigned n = 0; n < 4 * SOURCES; n++) {
         unsigned dropped = n / 2 % 2 * 3;
-        begin_copy(1 + n % 2 * 2, INTEREST, n < 4 ? SOURCE : FILTERED);
+        begin_copy(1 + n % 2 * 2, INTEREST, copies[n / 4].config);
         request(API "STREAM.DELETE.S", "", "success");
         configure_origin("CREATE", INTEREST);
         publish_some(dropped);
         rig_run(&rig, 20 * RIG_SECOND);
         publish_some(1);
-        request(API "STREAM.INFO.G", "", "\"messages\":2,");
-        end(DROPPED, dropped > 0);
+        end_after_gap(dropped, copies[n / 4].is_external);
     }
 }
 
@@ -208,11 +239,10 @@ static unsigned place_apart(const char *copy)
 
 static void what_a_new_retention_drops_is_logged(void)
 {
-    static const char *const copies[] = {SOURCE, FILTERED, MIRROR};
     for (unsigned n = 0; n < 2 * COUNT(copies); n++) {
         unsigned dropped = n % 2 * 3;
-        begin(3);
-        unsigned server = place_apart(copies[n / 2]);
+        begin_with_import(3);
+        unsigned server = place_apart(copies[n / 2].config);
         publish_some(1);
         request(API "STREAM.INFO.G", "", "\"messages\":1,");
         rig_stop(&rig, server);
@@ -222,8 +252,7 @@ static void what_a_new_retention_drops_is_logged(void)
         rig_start(&rig, server);
         rig_run(&rig, 20 * RIG_SECOND);
         publish_some(1);
-        request(API "STREAM.INFO.G", "", "\"messages\":2,");
-        end(DROPPED, dropped > 0);
+        end_after_gap(dropped, copies[n / 2].is_external);
     }
 }
 
