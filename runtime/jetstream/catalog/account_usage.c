@@ -191,7 +191,8 @@ bool account_usage_must_pause(const struct account_usage *u, unsigned tier, enum
                    began = bytes_of(&u->round_began_with[counted][kind]),
                    in_flight = bytes_of(&u->in_flight[kind]),
                    now = usage_sum(with_replicas(u, counted, kind), in_flight);
-    if (now <= began || now - began < limit / USAGE_PARTS)
+    /* The least shares of all servers add up to one part. */
+    if (now <= began || now - began < limit / USAGE_PARTS / (is_alone ? 1 : writers))
         return false;
     const uint64_t used = cluster_wide_usage(u, counted, kind), grown = now - began;
     /* The share is a part of what would be left without this server's growth. */

@@ -209,7 +209,8 @@ static void play_burst(uint64_t seed)
     rig_run(&rig, 10 * RIG_SECOND);
     CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.INFO", "", "\"storage\":"));
     const uint64_t used = number(rig.reply, "{", "\"storage\":") + number(rig.reply, "{", "\"memory\":");
-    CU_ASSERT(used > LIMIT - LIMIT / 50 && used < LIMIT + LIMIT / 50);
+    const uint64_t message = (sizeof body + STORED_MAX - BODY) * replicas; /* Each server may add one more. */
+    CU_ASSERT(used > LIMIT - LIMIT / 50 && used < LIMIT + LIMIT / 50 + SERVERS * message);
     rig_close(&rig);
 }
 

@@ -28,11 +28,16 @@ static bool is_raised[PROBLEMS], is_cleared[PROBLEMS];
 
 /* ---- the rig ---- */
 
-static void begin_with(unsigned servers, const char *jetstream)
+static void begin_seeded(uint64_t seed, unsigned servers, const char *jetstream)
 {
-    rig_open(&rig, 1, servers, jetstream);
+    rig_open(&rig, seed, servers, jetstream);
     log_file = open_memstream(&logged, &log_size);
     sim_server_log(rig.servers[0], log_file);
+}
+
+static void begin_with(unsigned servers, const char *jetstream)
+{
+    begin_seeded(1, servers, jetstream);
 }
 
 static void begin(unsigned servers)
@@ -1135,9 +1140,10 @@ static void a_consumer_that_is_created_again_and_again_is_no_problem(void)
 }
 
 /* The member that has kept its power has messages that the new leader lacks, and fetches the stream again. */
-static void a_power_cut_after_early_acks_fails_no_stream(void)
+/* Returns whether the former leader has set data aside. */
+static bool cut_power_after_early_acks(uint64_t seed)
 {
-    begin_with(3, "replica_ack: written");
+    begin_seeded(seed, 3, "replica_ack: written");
     NEED(create("\"num_replicas\":3") && rig_lead(&rig, 0) && rig_publish(&rig, 0, 1, 5, 1, 20));
     wait_seconds(2);
     for (unsigned i = 1; i < 3; i++)
@@ -1155,9 +1161,20 @@ static void a_power_cut_after_early_acks_fails_no_stream(void)
         CU_ASSERT(health_has(0, "", "status"));
         rig_run(&rig, RIG_SECOND / 200);
     }
-    CU_ASSERT(count_lines(" 1 Problem data_set_aside") > 0 && health_has(0, "", PASSES));
+    const bool has_set_aside = count_lines(" 1 Problem data_set_aside") > 0;
+    CU_ASSERT(health_has(0, "", PASSES));
     CU_ASSERT_EQUAL(count_lines("Problem stream_failed"), 0);
     end();
+    return has_set_aside;
+}
+
+/* With some seeds the power cut spares the entries that were not synced. */
+static void a_power_cut_after_early_acks_fails_no_stream(void)
+{
+    uint64_t seed = 1;
+    while (seed <= 12 && !cut_power_after_early_acks(seed))
+        seed++;
+    CU_ASSERT(seed <= 12);
 }
 
 /* With the default ping interval, the routes stay open for about 100 seconds. */
