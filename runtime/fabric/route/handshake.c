@@ -246,7 +246,7 @@ void route_on_connect(struct link *l, slice json)
 /* Updates the dial after its connection turned out to duplicate an existing route. */
 static void note_duplicate_route(struct known_server *s, slice id)
 {
-    if (s->extra)
+    if (s->extra && !pool_needs_other_address(&s->dial))
         s->dial.over = true;
     else
         /* Other addresses of the host name may lead to servers that are not known yet. */
@@ -317,6 +317,8 @@ static void on_first_info(struct route *r, const struct codec_info *info)
     link_authenticated(&r->link);
     route_begin_interest(r);
     route_apply_settings(r); /* A reload may have happened during the handshake. */
+    if (r->link.dial != NULL)
+        servers_dial_rest(r);
     if (announces_slot(r) && r->pooled)
         link_ping(&r->link); /* The PONG triggers the dial of the pool's next route. */
 }

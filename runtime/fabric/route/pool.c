@@ -79,6 +79,18 @@ unsigned pool_free_slot(const struct route_set *set, const struct route *r)
     return wanted.slot;
 }
 
+bool pool_needs_other_address(const struct dial *d)
+{
+    const struct fabric *f = d->owner;
+    const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
+    for (size_t i = 0; d->found > 1 && set != NULL && i < set->count; i++) {
+        const struct route *r = set->routes[i];
+        if (r->pooled && r->account[0] == '\0' && pool_free_slot(set, r) < r->slots)
+            return true;
+    }
+    return false;
+}
+
 /* ---- negotiation ---- */
 
 #define NOT_POSSIBLE "Not possible to have a dedicated route for account \"%.*s\" between those servers"

@@ -264,6 +264,9 @@ void servers_free(struct fabric *f);
 void servers_discovered(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip);
 /* [the route's loop] Dials another pool connection to the server of the dialled route `r`. */
 void servers_dial_next(struct route *r);
+/* [first loop] Starts another dial if r's has used a configured host name with many addresses. Servers that
+ * start together could otherwise form several clusters, each of which has only dialled its own members. */
+void servers_dial_rest(struct route *r);
 /* [first loop, for a dialled route] Dials the missing routes of pinned accounts to the same server, where
  * gossip will not announce them. */
 void servers_add_dedicated(struct route *r);
@@ -296,6 +299,9 @@ bool pool_serves(const struct route *r, const struct account_link *link);
 struct route *pool_find(const struct route_set *set, const struct route *r);
 /* Returns the lowest slot without a route to r's server, or r->slots if there is none. */
 unsigned pool_free_slot(const struct route_set *set, const struct route *r);
+/* [first loop] Returns whether the dial's host name has several addresses while the pool of some server lacks
+ * a connection. The dial must then go on after a duplicate, because another address may be that server's. */
+bool pool_needs_other_address(const struct dial *);
 /* [the route's loop] Negotiates pooling from the peer's first INFO. Returns false if it closed the link. */
 bool pool_negotiate(struct route *r, const struct codec_info *info);
 /* [the route's loop] At the first PONG of a dialled pool route, dials the next one and the pinned

@@ -7,12 +7,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* With fewer other addresses in a host name, one route from each server connects them all. */
+enum { SPLIT_ADDRESSES = 3 };
+
 /* Returns true if the dial is unnecessary, because a route to that server exists already. */
 static bool needless(struct dial *d)
 {
     struct known_server *s = server_of(d);
-    if (s->id[0] != '\0' && fabric_knows(d->owner, s->id, s->account))
+    if (s->id[0] != '\0' && fabric_knows(d->owner, s->id, s->account) &&
+        (s->account.len > 0 || !pool_needs_other_address(d))) {
+        d->over |= s->extra;
         return true;
+    }
     s->id[0] = '\0';
     return false;
 }
@@ -90,15 +96,14 @@ static bool is_wanted(const struct fabric *f, slice account)
     return account.len == 0 || (pool_size(f) > 0 && pool_is_dedicated(f, account));
 }
 
-static void add_explicit(struct fabric *f, const struct fabric_url *url, slice account)
+static bool dials_configured(const struct known_server *s, const struct fabric_url *url, slice account)
 {
-    struct known_server *s = f->servers;
-    while (s != NULL &&
-           (s->dial.over || !s->explicit || !same_url(url, &s->url) || !slice_eq(account, s->account)))
-        s = s->next;
-    if (s != NULL)
-        return;
-    s = new_server(f, url, account);
+    return !s->dial.over && s->explicit && same_url(url, &s->url) && slice_eq(account, s->account);
+}
+
+static void begin_explicit(struct fabric *f, const struct fabric_url *url, slice account)
+{
+    struct known_server *s = new_server(f, url, account);
     if (s == NULL) {
         log_err(f->options.params.log, "out of memory for a route");
         return;
@@ -106,6 +111,38 @@ static void add_explicit(struct fabric *f, const struct fabric_url *url, slice a
     s->explicit = true;
     s->dial.tries = 0;
     add_server(f, s);
+}
+
+static void add_explicit(struct fabric *f, const struct fabric_url *url, slice account)
+{
+    for (const struct known_server *s = f->servers; s != NULL; s = s->next) {
+        if (dials_configured(s, url, account))
+            return;
+    }
+    begin_explicit(f, url, account);
+}
+
+static bool has_route(const struct fabric *f, const struct known_server *s)
+{
+    const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        if (set->routes[i]->link.dial == &s->dial)
+            return true;
+    }
+    return false;
+}
+
+void servers_dial_rest(struct route *r)
+{
+    struct fabric *f = fabric_of(r);
+    const struct known_server *own = server_of(r->link.dial);
+    if (own->extra || !dials_configured(own, &own->url, own->account) || own->dial.found < SPLIT_ADDRESSES)
+        return;
+    for (const struct known_server *s = f->servers; s != NULL; s = s->next) {
+        if (!s->extra && dials_configured(s, &own->url, own->account) && !has_route(f, s))
+            return;
+    }
+    begin_explicit(f, &own->url, own->account);
 }
 
 /* Starts one dial to the URL for the pool and one for each pinned account, unless that dial exists

@@ -4,7 +4,7 @@
 
 #define SECOND INT64_C(1000000000)
 
-enum { SEEDS = 8, PODS = 5 };
+enum { SEEDS = 8, CLUSTER_SEEDS = 400, PODS = 5 };
 
 /* Returns whether a message that is published on one server reaches a subscriber on the other. */
 static bool reaches(struct sim_server *from, struct sim_server *to)
@@ -28,10 +28,11 @@ static void pod_config(char text[200], int n)
              n, n);
 }
 
-/* The one route of each server names all of them, itself included, as a headless service does. */
+/* The one route of each server names all of them, itself included, as a headless service does. With some
+ * seeds two servers dial each other for the same slot of their pool, and close both connections. */
 static void test_one_name_forms_one_cluster(void)
 {
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= CLUSTER_SEEDS; seed++) {
         struct sim_server *pods[PODS];
         char config[200], ip[24];
         for (int i = 0; i < PODS; i++) {
