@@ -178,8 +178,7 @@ static void a_source_copies_what_a_restored_site_stored_with_an_old_clock(void)
         run(3 * SECOND);
         CU_ASSERT(sim_server_reload(servers[1], config_of(1, STORE("domain: site") SITE(1))));
         run(120 * SECOND);
-        /* A limits stream still has the first ten, and they are copied again. */
-        CU_ASSERT_EQUAL(messages_in(0, "ALL"), is_queue ? 150 : 160);
+        CU_ASSERT_EQUAL(messages_in(0, "ALL"), 150);
         close_world();
     }
 }
