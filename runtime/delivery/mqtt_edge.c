@@ -96,16 +96,27 @@ bool mqtt_relay_hook_add(struct mqtt_relay_hook *hook, struct account *a, struct
                   SUB_REMOTE) != NULL;
 }
 
+static struct mqtt_relay_hook *find_hook(struct delivery *d, struct account *a, slice subject)
+{
+    const struct sublist_result *r = delivery_match(d, a, subject);
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        if (delivery_kind(r->plain[i]) == DELIVERY_SERVICE && slice_eq(sub_sid(r->plain[i]), RELAY_SID))
+            return (struct mqtt_relay_hook *)r->plain[i]->target;
+    }
+    return NULL;
+}
+
 char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
                        const struct message *m)
 {
     if (!slice_starts(m->subject, SLICE_LIT("$MQTT.msgs.")) || d->trace != NULL)
         return NULL;
-    const struct sublist_result *r = delivery_match(d, a, m->subject);
-    for (uint32_t i = 0; i < r->plain_count; i++) {
-        struct mqtt_relay_hook *hook = (struct mqtt_relay_hook *)r->plain[i]->target;
-        if (delivery_kind(r->plain[i]) == DELIVERY_SERVICE && slice_eq(sub_sid(r->plain[i]), RELAY_SID))
-            return hook->offer(hook, from, subject, m);
-    }
-    return NULL;
+    struct mqtt_relay_hook *hook = find_hook(d, a, m->subject);
+    return hook != NULL ? hook->offer(hook, from, subject, m) : NULL;
+}
+
+bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m)
+{
+    struct mqtt_relay_hook *hook = find_hook(d, a, m->subject);
+    return hook != NULL && hook->write(hook, m);
 }

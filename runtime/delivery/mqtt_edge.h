@@ -38,13 +38,15 @@ bool mqtt_is_want(const struct sub *sub);
 /* Ends and frees the wants that were last used before this time. */
 void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_reader *r, int64_t before);
 
-/* Takes over stored messages that arrive on leaf connections: mqtt/relay.h. */
+/* Takes over stored messages that arrive on leaf connections, or that a stream republishes: mqtt/relay.h. */
 struct mqtt_relay_hook {
     struct delivery_service service; /* first */
     /* [any loop] Returns NULL, or the message's new reply subject for the caller to free. `subject` is not
      * mapped. */
     char *(*offer)(struct mqtt_relay_hook *, const struct origin *from, slice subject,
                    const struct message *m);
+    /* [any loop] Returns whether it will write this message of its own domain. */
+    bool (*write)(struct mqtt_relay_hook *, const struct message *m);
 };
 
 /* Adds the hook for the lifetime of the account. Its subscription makes leaf nodes, and no other servers,
@@ -53,5 +55,7 @@ bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epo
 /* [loop] Calls `offer` if this is a stored message and the account has a hook. Otherwise returns NULL. */
 char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
                        const struct message *m);
+/* [loop] Calls `write` for a message on a stored subject. Returns false if the account has no hook. */
+bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m);
 
 #endif

@@ -22,7 +22,7 @@ static const struct mqtt_events events = {.session_ended = mqtt_reaper_inherit,
                                           .record_saved_elsewhere = mqtt_reaper_note_record,
                                           .value_arrived = mqtt_deliver_value,
                                           .wants_renewed = on_wants_renewed,
-                                          .serves_other_domains = mqtt_relay_start};
+                                          .needs_relay = mqtt_relay_start};
 
 struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_settings *settings)
 {

@@ -9,13 +9,16 @@
 
 #include "store/format/hash.h"
 
-/* Returns true if the consumer belongs to a shared subscription or to a session. A session names its
- * consumers by its hash, "_" and a token of 22 characters. */
+bool queues_is_session_consumer(slice consumer)
+{
+    return consumer.len == QUEUE_NAME + 23 && consumer.ptr[QUEUE_NAME] == '_' &&
+           queue_name_is_valid(slice_first(consumer, QUEUE_NAME));
+}
+
+/* Returns true if the consumer belongs to a shared subscription or to a session. */
 static bool is_mqtt_consumer(slice consumer)
 {
-    return slice_starts(consumer, SLICE_LIT(QUEUES_GROUPS)) ||
-           (consumer.len == QUEUE_NAME + 23 && consumer.ptr[QUEUE_NAME] == '_' &&
-            queue_name_is_valid(slice_first(consumer, QUEUE_NAME)));
+    return slice_starts(consumer, SLICE_LIT(QUEUES_GROUPS)) || queues_is_session_consumer(consumer);
 }
 
 /* Returns the name of a consumer's queue. It starts with "_", which no session's name does. */

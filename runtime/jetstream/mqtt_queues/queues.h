@@ -106,4 +106,7 @@ enum queues_verdict {
 enum queues_verdict queues_store_forwarded(struct queues *, const struct stream_message *,
                                            struct js_failure *why, int64_t now);
 
+/* Returns whether this is a name that a session gives its consumers: its hash, "_" and 22 characters. */
+bool queues_is_session_consumer(slice consumer);
+
 #endif

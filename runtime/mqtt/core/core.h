@@ -385,8 +385,9 @@ struct mqtt_events {
     /* [first loop] The list of the filters in use has been reset, so the sessions must register their filters
      * again. */
     void (*wants_renewed)(struct mqtt_account *);
-    /* [first loop] The account has its own streams, and exchanges messages with other domains. */
-    void (*serves_other_domains)(struct mqtt_account *, struct net_loop *);
+    /* [first loop] The account has its own streams, and they are in a cluster or exchange messages with other
+     * domains. */
+    void (*needs_relay)(struct mqtt_account *, struct net_loop *);
 };
 
 struct mqtt_host {
@@ -492,6 +493,8 @@ struct mqtt_ack {
     struct mqtt_session *session;
     /* The sequence of the stored QoS 2 message that is to be deleted as the last step, or 0. */
     uint64_t staged;
+    /* For PUBCOMP: not 0 while the message is stored for the sessions and also still staged. */
+    uint32_t release_mark;
     uint8_t type; /* enum codec_mqtt_type */
     uint16_t id;
     uint8_t reason;    /* The reason code of the acknowledgement, which only MQTT 5 sends. */

@@ -227,6 +227,18 @@ struct release {
     uint64_t id;
 };
 
+static uint64_t release_id(const struct mqtt_publication *p)
+{
+    return hash_bytes(slice_str(p->msg_id), 0) | 1;
+}
+
+/* Returns whether an earlier PUBREL has brought the message to all but its capturing stream. */
+static bool was_interrupted(const struct mqtt_publication *p, const struct mqtt_ack *a)
+{
+    return a != NULL && a->type == CODEC_MQTT_PUBCOMP &&
+           mqtt_interrupted_mark(a->session, a->id) == (uint32_t)release_id(p);
+}
+
 static void on_released(void *ctx, const struct mqtt_message *stored, const struct mqtt_js_response *answer)
 {
     struct release *r = ctx;
@@ -238,6 +250,8 @@ static void on_released(void *ctx, const struct mqtt_message *stored, const stru
     struct message m = {
         .subject = r->live->subject, .reply = r->live->payload, .hdr = r->live->hdr, .data = stored->payload};
     const struct mqtt_live_copy how = {r->id, .is_repeat = answer->duplicate && !a->staged_here};
+    if (answer->outcome == MQTT_DONE && a->staged != 0) /* A failure to retain the message has reset it. */
+        a->release_mark = (uint32_t)r->id;
     if (answer->outcome == MQTT_DONE && !mqtt_publish_awaited(&s, &m, a, how))
         mqtt_ack_fail(a, &MQTT_NO_MEMORY);
     mqtt_message_drop(r->live);
@@ -284,8 +298,7 @@ static bool release(const struct mqtt_publisher *s, const struct mqtt_publicatio
     struct release *r = malloc(sizeof *r);
     if (r == NULL)
         return false;
-    *r = (struct release){a, mqtt_message_new(live->subject, live->hdr, live->reply, 0),
-                          hash_bytes(slice_str(p->msg_id), 0) | 1};
+    *r = (struct release){a, mqtt_message_new(live->subject, live->hdr, live->reply, 0), release_id(p)};
     if (r->live != NULL && store(s, p, to, a, on_released, r))
         return true;
     mqtt_message_drop(r->live);
@@ -321,12 +334,11 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     p.subject = slice_make(to + 11, len - 11);
     p.marks_retain = p.retain && !mqtt_settings_now(s->account->host).no_v5;
     const struct sparkplug kind = sparkplug_of(p.subject);
-    if (kind.birth && !kind.certificate) {
-        if (!p.retain)
-            publish_birth_certificate(s, &p, p.subject, a);
-    } else if (p.retain) {
+    const bool is_birth = kind.birth && !kind.certificate, is_repeat = was_interrupted(&p, a);
+    if (!is_repeat && is_birth && !p.retain)
+        publish_birth_certificate(s, &p, p.subject, a);
+    if (!is_repeat && !is_birth && p.retain)
         retain(s, &p, p.subject, a);
-    }
     struct message m = {.subject = p.subject,
                         .reply = may_be_reply(s, p.reply) ? p.reply : SLICE_EMPTY,
                         .hdr = pub_header(s, &p, false, &hdr),
@@ -334,6 +346,8 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     bool ok = m.hdr.len > 0;
     if (ok && a == NULL)
         publish_unacknowledged(s, &p, slice_make(to, len), &m);
+    else if (ok && is_repeat)
+        ok = mqtt_publish_awaited(s, &m, a, (struct mqtt_live_copy){release_id(&p), .is_repeat = true});
     else if (ok && a->type == CODEC_MQTT_PUBCOMP)
         ok = release(s, &p, slice_make(to, len), &m, a);
     else if (ok)

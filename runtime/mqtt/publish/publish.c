@@ -99,6 +99,8 @@ void mqtt_ack_settle(struct mqtt_ack *a)
     if (--a->waits == 0) {
         mqtt_message_drop(a->staging);
         a->staging = NULL;
+        if (a->release_mark != 0)
+            mqtt_set_interrupted_mark(a->session, a->id, a->release_mark);
     }
     if (a->session != NULL)
         mqtt_session_settle(a->session);
@@ -379,6 +381,12 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     free(to);
 }
 
+static void complete_release(struct mqtt_ack *a)
+{
+    a->release_mark = 0;
+    mqtt_set_interrupted_mark(a->session, a->id, 0);
+}
+
 /* Another connection of the session may have deleted the staged message first. */
 static void on_deleted(void *ctx, const struct mqtt_reply *r)
 {
@@ -389,6 +397,8 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
         mqtt_ack_fail(a, &answer);
     else if (a->type == CODEC_MQTT_PUBREC)
         write_staged(a);
+    else
+        complete_release(a);
     free(answer.memory);
     mqtt_ack_settle(a);
 }
@@ -462,6 +472,8 @@ static void end_release(struct mqtt_ack *a, struct mqtt_js_response *answer)
         if (a->staged_here)
             client_log(a->client, LOG_WRN, "A QoS2 message has left $MQTT_qos2in before its release (pi=%u)",
                        a->id);
+    } else {
+        complete_release(a);
     }
 }
 

@@ -16,7 +16,8 @@ struct arrival {
     struct arrival *next;
     struct mqtt_relay *relay;
     struct mqtt_message *message;
-    struct queue_order order; /* The message's position in its publisher's order. */
+    struct queue_order order; /* The message's position in its publisher's order, unless it is local. */
+    bool is_local;
 };
 
 struct mqtt_relay {
@@ -39,9 +40,10 @@ static size_t size_of(const struct mqtt_message *m)
 static void warn(const struct mqtt_relay *r, const char *why)
 {
     const struct mqtt_account *a = r->session->account;
-    log_limited_key(a->host->clients->log, LOG_WRN, SLICE_LIT("mqtt relay"),
-                    "MQTT account \"%.*s\": sessions may miss messages of another domain: %s",
-                    LOG_SLICE(a->account->name), why);
+    log_limited_key(
+        a->host->clients->log, LOG_WRN, SLICE_LIT("mqtt relay"),
+        "MQTT account \"%.*s\": sessions may miss messages of another domain, or republished ones: %s",
+        LOG_SLICE(a->account->name), why);
 }
 
 static void end_arrival(struct arrival *a)
@@ -82,45 +84,66 @@ static void write_waiting(struct mqtt_relay *r)
     }
 }
 
-/* Queues an arrived message unless it is a repeat. A publisher's retries for its own domain arrive here
- * too. */
+/* Notes a message of another domain, and returns false if it is a repeat. A publisher's retries for its own
+ * domain arrive here too. */
+static bool note_foreign(struct mqtt_relay *r, const struct arrival *a, int64_t now)
+{
+    if (now >= r->sweep_at) {
+        r->sweep_at = now + QUEUE_NUMBERS_SWEEP;
+        queue_numbers_sweep(&r->numbers);
+    }
+    if (queue_numbers_check(&r->numbers, &a->order) == QUEUE_NUMBER_REPEATED)
+        return false;
+    if (mqtt_has_expired(a->message->hdr, mqtt_wall_ns(r->session->account->host) / 1000000))
+        warn(r, "a message has expired on its way; compare the clocks of the servers");
+    queue_numbers_note(&r->numbers, &a->order);
+    return true;
+}
+
 static void run_arrival(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
     struct mqtt_relay *r = a->relay;
-    if (l->now >= r->sweep_at) {
-        r->sweep_at = l->now + QUEUE_NUMBERS_SWEEP;
-        queue_numbers_sweep(&r->numbers);
-    }
-    if (queue_numbers_check(&r->numbers, &a->order) == QUEUE_NUMBER_REPEATED) {
+    if (!a->is_local && !note_foreign(r, a, l->now)) {
         end_arrival(a);
         return;
     }
-    if (mqtt_has_expired(a->message->hdr, mqtt_wall_ns(r->session->account->host) / 1000000))
-        warn(r, "a message has expired on its way; compare the clocks of the servers");
-    queue_numbers_note(&r->numbers, &a->order);
     QUEUE_APPEND(r, a, next);
     write_waiting(r);
 }
 
-/* [any loop] Posts a copy that stays in this domain. Returns false on allocation failure. */
-static bool post(struct mqtt_relay *r, slice subject, const struct message *m, struct queue_order order)
+/* [any loop] Posts a copy of the message. One with an `order` is from another domain, and its copy stays in
+ * this one. Returns false after a warning. */
+static bool post(struct mqtt_relay *r, slice subject, const struct message *m,
+                 const struct queue_order *order)
 {
     struct byte_buf hdr = {0};
-    buf_slice(&hdr, SLICE_LIT(MQTT_SYNCED_HEAD));
+    const bool has_room = r->bytes < BYTES_MAX;
+    buf_slice(&hdr, order != NULL ? SLICE_LIT(MQTT_SYNCED_HEAD) : SLICE_LIT("NATS/1.0\r\n"));
     buf_slice(&hdr, slice_from(m->hdr, sizeof "NATS/1.0\r\n" - 1));
-    struct arrival *a = hdr.failed ? NULL : malloc(sizeof *a);
+    struct arrival *a = hdr.failed || !has_room ? NULL : malloc(sizeof *a);
     struct mqtt_message *copy = a == NULL ? NULL : mqtt_message_new(subject, buf_view(&hdr), m->data, 0);
     buf_free(&hdr);
     if (copy == NULL) {
+        warn(r, has_room ? "out of memory" : "too many wait for the store");
         free(a);
         return false;
     }
-    *a = (struct arrival){.task = {.fn = run_arrival}, .relay = r, .message = copy, .order = order};
+    *a =
+        (struct arrival){.task = {.fn = run_arrival}, .relay = r, .message = copy, .is_local = order == NULL};
+    if (order != NULL)
+        a->order = *order;
     r->bytes += size_of(copy);
     r->pending++;
     net_post(r->session->loop, &a->task);
     return true;
+}
+
+static bool write_local(struct mqtt_relay_hook *hook, const struct message *m)
+{
+    struct mqtt_relay *r = CONTAINER_OF(hook, struct mqtt_relay, hook);
+    const struct mqtt_account *a = r->session->account;
+    return a->link.store != 0 && !a->host->ending && post(r, m->subject, m, NULL);
 }
 
 static char *offer(struct mqtt_relay_hook *hook, const struct origin *from, slice subject,
@@ -136,12 +159,12 @@ static char *offer(struct mqtt_relay_hook *hook, const struct origin *from, slic
     if (!mqtt_copy_is_announced(m->hdr) || !queue_order_read(m->reply, &order) || order.store == store ||
         queue_order_is_relayed(m->reply, store))
         return NULL;
-    bool has_room = r->bytes < BYTES_MAX;
     queue_order_mark_relayed(m->reply, store, &reply);
     buf_u8(&reply, '\0');
-    if (has_room && !reply.failed && post(r, subject, m, order))
+    if (reply.failed)
+        warn(r, "out of memory");
+    else if (post(r, subject, m, &order))
         return (char *)reply.ptr;
-    warn(r, has_room ? "out of memory" : "too many wait for the store");
     buf_free(&reply);
     return NULL;
 }
@@ -156,6 +179,7 @@ void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l)
     r->session->account = a;
     r->session->loop = l;
     r->hook.offer = offer;
+    r->hook.write = write_local;
     r->is_clustered = mqtt_settings_now(a->host).is_clustered;
     r->numbers.seed = a->host->seed;
     if (mqtt_relay_hook_add(&r->hook, a->account, &l->reader))

@@ -555,7 +555,7 @@ static bool listen_to_peers(struct mqtt_sync *y)
     char subject[MQTT_NAME];
     if (a->store_is_remote)
         return false;
-    a->host->events->serves_other_domains(a, y->loop);
+    a->host->events->needs_relay(a, y->loop);
     if (y->subs[0] == NULL) {
         snprintf(subject, sizeof subject, MQTT_SYNC "%s.>", a->host->node);
         y->subs[0] = mqtt_subscribe(a, &y->loop->reader, slice_str(subject), &y->service);

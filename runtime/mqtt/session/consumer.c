@@ -122,7 +122,7 @@ static void apply_consumer_info(struct mqtt_feed *f, const struct mqtt_js_respon
     if (f->listener != NULL)
         f->next_delivery = 1;
     if (!f->shared && !f->fresh && !f->suspended && (f->kind != MQTT_FEED_PUBREL || s->adopted))
-        mqtt_queue_set_backlog(f, info->num_pending + info->num_ack_pending > 0);
+        mqtt_queue_set_backlog(f, info->num_pending + info->num_ack_pending);
 }
 
 static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)

@@ -170,7 +170,7 @@ static void choose_conversion_step(struct mqtt_session *s)
 {
     enum mqtt_form form = mqtt_session_form(s);
     bool queue_is_gone = s->queued && s->reader->state == MQTT_FEED_FAILED;
-    bool has_pubrels = form == MQTT_FORM_CONSUMERS && s->pubrel != NULL && s->pubrel->backlog;
+    bool has_pubrels = form == MQTT_FORM_CONSUMERS && s->pubrel != NULL && s->pubrel->backlog > 0;
     if (can_return_to_queue(s)) {
         return_to_queue(s);
     } else if (s->abandoned || (!queue_is_gone && !is_ready(s))) {

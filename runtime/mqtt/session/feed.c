@@ -350,7 +350,8 @@ static void handle_arrival(struct mqtt_feed *f, const struct arrival *a)
         if (f->shared)
             use_credit(f, 1);
         else if (a->delivered == 1)
-            mqtt_queue_set_backlog(f, a->pending > 0 && (f->kind != MQTT_FEED_PUBREL || f->backlog));
+            mqtt_queue_advance_backlog(f, e->source.seq,
+                                       f->kind != MQTT_FEED_PUBREL || f->backlog > 0 ? a->pending : 0);
         if (a->withheld)
             skip_withheld_message(f, e, a->delivered);
         else

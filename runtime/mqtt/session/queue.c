@@ -52,15 +52,46 @@ HEAP_FUNCTIONS(mqtt_heap, is_older, HEAP_UNPLACED)
 
 static void update_lagging_count(struct mqtt_feed *f)
 {
-    bool behind = f->backlog && f->waiting == 0;
+    bool behind = f->backlog > 0 && f->waiting == 0;
     f->session->queue.behind += (uint32_t)behind - (uint32_t)f->behind;
     f->behind = behind;
 }
 
-void mqtt_queue_set_backlog(struct mqtt_feed *f, bool backlog)
+static void set_owed(struct mqtt_feed *f, uint64_t owed)
+{
+    f->session->queue.owed += owed - f->owed;
+    f->owed = owed;
+}
+
+void mqtt_queue_set_backlog(struct mqtt_feed *f, uint64_t backlog)
 {
     f->backlog = backlog;
+    if (f->owed > backlog)
+        set_owed(f, backlog);
     update_lagging_count(f);
+}
+
+static void hold_retained_until(struct mqtt_queue *q, uint64_t seq)
+{
+    q->retained_after = seq > q->retained_after ? seq : q->retained_after;
+}
+
+void mqtt_queue_advance_backlog(struct mqtt_feed *f, uint64_t seq, uint64_t backlog)
+{
+    if (f->owed > 0) {
+        set_owed(f, f->owed - 1);
+        hold_retained_until(&f->session->queue, seq);
+    }
+    mqtt_queue_set_backlog(f, backlog);
+}
+
+void mqtt_queue_await_backlog(struct mqtt_feed *f)
+{
+    if (f->filter == NULL || f->shared)
+        return;
+    set_owed(f, f->backlog);
+    if (f->waiting > 0)
+        hold_retained_until(&f->session->queue, f->accepted);
 }
 
 static struct mqtt_entries *list_of(struct mqtt_queue *q, const struct mqtt_entry *e)
@@ -584,7 +615,7 @@ void mqtt_queue_drop_waiting(struct mqtt_feed *f)
     struct mqtt_queue *q = &s->queue;
     size_t kept = 0;
     f->accepted = f->cursor;
-    mqtt_queue_set_backlog(f, false);
+    mqtt_queue_set_backlog(f, 0);
     if (f->waiting == 0)
         return;
     for (size_t i = 0; i < q->heap.count; i++) {

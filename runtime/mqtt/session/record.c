@@ -14,6 +14,7 @@
  * | delivery.retained | for each filter with retained messages left to send: where they go on |
  * | delivery.inherited | for filters with the backlog of removed ones: their subjects, and its own start |
  * | delivery.access, delivery.rules | MQTT_ACCESS_ flags for each filter, and the user's read rules |
+ * | interrupted | for each struct mqtt_interrupted: the packet id and the mark |
  * | queue | the name of the session's queue; "cons" and "pubrel" are then leftovers (convert.c) |
  * | queue_left | the name of a queue that is a leftover |
  * | will | until it is published or withdrawn (will.c); release 0.3.0 ignores it without `due` | */
@@ -212,10 +213,11 @@ static void write_inherited(struct mqtt_session *s, struct codec_json_writer *w)
         codec_json_array_end(w);
 }
 
-/* Between servers, large rules are left out, so that the filters and the will still fit into one message. */
+/* A leaf node leaves large rules out, so that the filters and the will still fit into max_payload. Unlike a
+ * route, its connection enforces that. */
 static void write_access(struct mqtt_session *s, struct codec_json_writer *w)
 {
-    const struct mqtt_host *h = s->account->host;
+    struct mqtt_host *h = s->account->host;
     if (!mqtt_reader_note_access(s))
         return;
     codec_json_key(w, SLICE_LIT("access"));
@@ -225,8 +227,8 @@ static void write_access(struct mqtt_session *s, struct codec_json_writer *w)
         codec_json_int(w, f->access);
     }
     codec_json_array_end(w);
-    if (s->rules != NULL &&
-        (h->alone || (int64_t)strlen(s->rules) <= client_settings(h->clients)->max_payload / 16))
+    if (s->rules != NULL && (mqtt_settings_now(h).hubs == 0 ||
+                             (int64_t)strlen(s->rules) <= client_settings(h->clients)->max_payload / 16))
         codec_json_put_string(w, "rules", slice_str(s->rules));
 }
 
@@ -260,6 +262,21 @@ static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
     codec_json_object_end(w);
 }
 
+static void write_interrupted(const struct mqtt_session *s, struct codec_json_writer *w)
+{
+    struct mqtt_interrupted r;
+    if (s->interrupted.len == 0)
+        return;
+    codec_json_key(w, SLICE_LIT("interrupted"));
+    codec_json_array(w);
+    for (size_t at = 0; at < s->interrupted.len; at += sizeof r) {
+        memcpy(&r, s->interrupted.ptr + at, sizeof r);
+        codec_json_uint(w, r.packet_id);
+        codec_json_uint(w, r.mark);
+    }
+    codec_json_array_end(w);
+}
+
 static void put_unless_zero(struct codec_json_writer *w, const char *key, int64_t value)
 {
     if (value != 0)
@@ -284,7 +301,7 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
     struct codec_json_writer w = codec_json_writer_on(out);
     bool delivers = s->feed_count > 0 || s->queue.by_id.count > 0;
     /* The PUBRELs that a Go server left must be in the queue before the record claims to list all. */
-    bool complete = !s->adopted || (s->active && (s->pubrel == NULL || !s->pubrel->backlog));
+    bool complete = !s->adopted || (s->active && (s->pubrel == NULL || s->pubrel->backlog == 0));
     codec_json_object(&w);
     codec_json_put_string(&w, "origin", slice_str(s->account->host->node));
     codec_json_put_string(&w, "id", slice_str(s->id));
@@ -304,6 +321,7 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
         codec_json_put_uint(&w, "reader", s->lifecycle.reader);
     }
     write_will(s, &w);
+    write_interrupted(s, &w);
     write_filters(s, &w);
     bool ok = write_consumers(s, &w);
     if (delivers && !s->lifecycle.clean && (complete || s->queue.by_id.count > 0))
@@ -323,6 +341,7 @@ struct record {
     slice origin, id, subs, cons, pubrel, options, queue, queue_left;
     struct stored_will will;
     bool has_will;
+    struct codec_json_ints interrupted;
     struct mqtt_lifecycle lifecycle;
     struct delivery_state {
         uint16_t last_id, id_offset;
@@ -382,6 +401,7 @@ static const struct codec_json_field record_fields[] = {
     ROW(struct record, cons, "cons", RAW),
     ROW(struct record, pubrel, "pubrel", RAW),
     ROW(struct record, options, "options", RAW),
+    ROW(struct record, interrupted, "interrupted", INTS),
     ROW(struct record, queue, "queue", STRING),
     ROW(struct record, queue_left, "queue_left", STRING),
     CODEC_JSON_FIELD_OBJECT(struct record, will, has_will, "will", 0, &will_table),
@@ -640,6 +660,9 @@ static bool apply(struct record *r, struct mqtt_session *s)
     s->queue_left = !s->queued && r->queue_left.len > 0;
     s->adopted = !r->has_delivery && !s->queued;
     s->uncertain = r->lifecycle.left == 0;
+    for (size_t i = 0; i + 1 < r->interrupted.count; i += 2)
+        mqtt_set_interrupted_mark(s, (uint16_t)r->interrupted.items[i],
+                                  (uint32_t)r->interrupted.items[i + 1]);
     r->session = s;
     r->filter_count = 0;
     /* Each member of "subs" takes more than four bytes. */

@@ -272,7 +272,7 @@ static void send_pubrels(struct mqtt_session *s)
 
 static void clear_backlog(struct mqtt_feed *f)
 {
-    mqtt_queue_set_backlog(f, false);
+    mqtt_queue_set_backlog(f, 0);
 }
 
 /* The backlogs of several feeds are merged by stream sequence, which needs the next message of each. */
@@ -365,19 +365,31 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e, struct byte_
     return !(mqtt_starts_with_wildcard(e->filter->subject) && m->subject.ptr[0] == '$');
 }
 
+static void clear_owed_backlog(struct mqtt_feed *f)
+{
+    if (f->owed > 0)
+        clear_backlog(f);
+}
+
 /* Returns true if stored messages must be sent before the retained ones. The backlog of a filter that is
  * subscribed again has older values than its retained messages. The rest of that backlog is awaited only
- * briefly, because the queue may have dropped it. */
+ * briefly, because it may have been dropped. A consumer delivers it only as the client acknowledges. */
 static bool backlog_goes_first(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;
-    int64_t due = (q->sent_at > s->saved_at ? q->sent_at : s->saved_at) + MERGE_TIMEOUT;
-    if (s->reader != NULL && q->heap.count > 0 && q->heap.items[0]->source.seq <= q->retained_after)
+    int64_t since = q->sent_at > s->saved_at ? q->sent_at : s->saved_at;
+    if (q->owed > 0 && q->acked_at > since)
+        since = q->acked_at;
+    if ((q->heap.count > 0 && q->heap.items[0]->source.seq <= q->retained_after) ||
+        (q->owed > 0 && mqtt_window_room(s, q->publishes.count) == 0))
         return true;
-    if (s->reader != NULL && s->reading.last < q->retained_after && s->loop->now < due) {
-        wake_at(s, due);
+    if ((s->reader != NULL ? s->reading.last < q->retained_after : q->owed > 0) &&
+        s->loop->now < since + MERGE_TIMEOUT) {
+        wake_at(s, since + MERGE_TIMEOUT);
         return true;
     }
+    if (q->owed > 0)
+        mqtt_each_feed(s, clear_owed_backlog);
     q->retained_after = 0;
     return false;
 }

@@ -51,6 +51,7 @@ void mqtt_session_unload(struct mqtt_session *s)
     s->will = NULL;
     free(s->rules);
     s->rules = NULL;
+    buf_free(&s->interrupted);
     s->seq = 0;
     s->present = s->adopted = s->uncertain = s->abandoned = false;
 }
@@ -396,6 +397,7 @@ void mqtt_session_empty(struct mqtt_session *s)
     mqtt_filters_clear(s, true);
     if (s->has_staged)
         purge_staged(s);
+    buf_free(&s->interrupted);
     s->has_staged = s->adopted = s->uncertain = false;
 }
 
@@ -454,4 +456,44 @@ void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out)
     codec_out_put(out, plain ? SLICE_LIT("$MQTT.qos2.in.") : SLICE_LIT("$MQTT.qos2.in.$hash."));
     codec_out_put(out, slice_str(plain ? s->id : s->hash));
     codec_out_byte(out, '.');
+}
+
+/* ---- interrupted releases ---- */
+
+/* Returns the offset of the release with this packet id, or the size of the array. */
+static size_t find_interrupted(const struct mqtt_session *s, uint16_t packet_id,
+                               struct mqtt_interrupted *found)
+{
+    size_t at = 0;
+    for (; at < s->interrupted.len; at += sizeof *found) {
+        memcpy(found, s->interrupted.ptr + at, sizeof *found);
+        if (found->packet_id == packet_id)
+            break;
+    }
+    return at;
+}
+
+uint32_t mqtt_interrupted_mark(const struct mqtt_session *s, uint16_t packet_id)
+{
+    struct mqtt_interrupted r = {.mark = 0};
+    return find_interrupted(s, packet_id, &r) < s->interrupted.len ? r.mark : 0;
+}
+
+/* One connection leaves at most a window of them, so the oldest beyond that give way. */
+void mqtt_set_interrupted_mark(struct mqtt_session *s, uint16_t packet_id, uint32_t mark)
+{
+    struct byte_buf *all = &s->interrupted;
+    struct mqtt_interrupted r = {.mark = 0};
+    size_t at = find_interrupted(s, packet_id, &r);
+    if (mark == (at < all->len ? r.mark : 0))
+        return;
+    if (at == all->len && all->len > MQTT_ACK_WINDOW * sizeof r)
+        at = 0;
+    if (at < all->len) {
+        all->len -= sizeof r;
+        memmove(all->ptr + at, all->ptr + at + sizeof r, all->len - at);
+    }
+    if (mark != 0)
+        buf_bytes(all, &(struct mqtt_interrupted){packet_id, mark}, sizeof r);
+    s->changes++;
 }

@@ -79,12 +79,13 @@ struct mqtt_feed {
     bool fresh;     /* A SUBSCRIBE waits for the creation of the feed's consumer. */
     bool suspended; /* the present user may not subscribe to it; its messages stay in the stream */
     bool gap;       /* a delivery is missing */
-    bool backlog;   /* the consumer has more messages than it has delivered */
-    /* `backlog` is set, and none of the feed's messages is waiting in the delivery queue. mqtt_queue.behind
+    /* `backlog` is not 0, and none of the feed's messages is waiting in the delivery queue. mqtt_queue.behind
      * counts such feeds. */
     bool behind;
     uint32_t waiting;       /* its entries in the queue that have no packet id yet */
     uint32_t credit;        /* shared: messages that the open pull request may still bring */
+    uint64_t backlog;       /* the messages that the consumer has yet to deliver */
+    uint64_t owed;          /* those of them that precede the waiting retained messages */
     uint64_t next_delivery; /* the consumer sequence that is expected */
     uint64_t accepted;      /* the last stream sequence that entered the queue */
     uint64_t cursor;        /* The last stream sequence that left the waiting part of the queue. */
@@ -453,8 +454,9 @@ struct mqtt_queue {
     int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
     /* The value of mqtt_session.changes when an entry that the record still lists was last completed. */
     uint64_t outdated;
-    /* The retained messages follow the reader's messages up to this sequence; 0: none. */
-    uint64_t retained_after;
+    /* The retained messages follow the stored ones up to this sequence, and those that consumers still owe.
+     */
+    uint64_t retained_after, owed;
     /* These belong to pace.c. */
     int64_t acked_at, sent_at; /* when the client last acknowledged a packet, and was last sent a message */
     uint32_t unchecked;        /* bytes that were sent since the socket was last found to have room */
@@ -482,8 +484,12 @@ void mqtt_queue_pump(struct mqtt_session *s);
 void mqtt_queue_puback(struct mqtt_session *s, uint16_t id);
 void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason);
 void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id);
-/* Sets whether the feed's consumer has more messages to deliver. */
-void mqtt_queue_set_backlog(struct mqtt_feed *f, bool backlog);
+/* Sets how many messages the feed's consumer has yet to deliver. */
+void mqtt_queue_set_backlog(struct mqtt_feed *f, uint64_t backlog);
+/* Like mqtt_queue_set_backlog, after the first delivery of the message with this sequence. */
+void mqtt_queue_advance_backlog(struct mqtt_feed *f, uint64_t seq, uint64_t backlog);
+/* Lets the retained messages follow the present backlog of a filter's own consumer. Ignores other feeds. */
+void mqtt_queue_await_backlog(struct mqtt_feed *f);
 /* Call this after f->suspended has changed. It parks or resumes the feed's unacknowledged entries. */
 void mqtt_queue_suspend(struct mqtt_feed *f);
 /* Like mqtt_queue_suspend, after a filter's `paused` has changed. */
@@ -621,7 +627,8 @@ struct mqtt_session {
     size_t filter_bytes; /* An estimate of the size of the filters and feeds in the record. */
     size_t feed_count;
     struct mqtt_feed *reader, *pubrel, *shared, *strays;
-    char *rules; /* The read rules of the last user if a filter is restricted, or NULL. */
+    char *rules;                 /* The read rules of the last user if a filter is restricted, or NULL. */
+    struct byte_buf interrupted; /* an array of struct mqtt_interrupted, the oldest first */
     struct mqtt_reading reading;
     struct mqtt_matcher matcher;
     struct mqtt_order order;
@@ -707,6 +714,17 @@ void mqtt_session_save(struct mqtt_session *s, bool required);
 slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[MQTT_RECORD_SUBJECT]);
 /* Appends the subject of the session's staged QoS 2 messages, up to the packet id. */
 void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
+
+/* A release of a QoS 2 message that has failed after the sessions and subscribers got the message. The record
+ * keeps it, because $MQTT_msgs may forget the message's ID before the client repeats its PUBREL. */
+struct mqtt_interrupted {
+    uint32_t packet_id;
+    uint32_t mark; /* a hash of the message's ID, and never 0 */
+};
+/* Returns the mark of the interrupted release with this packet id, or 0. */
+uint32_t mqtt_interrupted_mark(const struct mqtt_session *s, uint16_t packet_id);
+/* Replaces that mark, or removes it with 0. After an allocation failure only the ID shows the repeat. */
+void mqtt_set_interrupted_mark(struct mqtt_session *s, uint16_t packet_id, uint32_t mark);
 
 /* convert.c: gives a loaded session the feeds that its filters lack, before its record is saved. Returns
  * false on allocation failure. */

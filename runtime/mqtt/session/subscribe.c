@@ -214,6 +214,15 @@ static bool asks_for_retained(const struct mqtt_filter *f, const struct item *it
     return f->group.len == 0 && (item->retain_handling == 0 || (item->retain_handling == 1 && item->is_new));
 }
 
+/* After a crash, the first message of the backlog must also get the next packet id again. */
+static void put_retained_after_queue(struct mqtt_session *s, const struct item *item)
+{
+    if (!item->is_new || (s->uncertain && s->queue.sent_at == 0) || backlog_end(s) < s->batch->backlog_end)
+        s->queue.retained_after = backlog_end(s);
+    else if (s->queue.retained_after < s->batch->backlog_end)
+        s->queue.retained_after = s->batch->backlog_end;
+}
+
 static void send_suback_and_retained(struct mqtt_session *s, const struct packet *b)
 {
     send_reason_codes(s->client, b, CODEC_MQTT_SUBACK);
@@ -223,12 +232,8 @@ static void send_suback_and_retained(struct mqtt_session *s, const struct packet
         struct mqtt_filter *f = filter_of(s, item);
         if (f == NULL)
             continue;
-        /* After a crash, the first message of the backlog must also get the next packet id again. */
-        if (!item->is_new || (s->uncertain && s->queue.sent_at == 0) ||
-            backlog_end(s) < s->batch->backlog_end)
-            s->queue.retained_after = backlog_end(s);
-        else if (s->queue.retained_after < s->batch->backlog_end)
-            s->queue.retained_after = s->batch->backlog_end;
+        if (s->queued)
+            put_retained_after_queue(s, item);
         f->awaits_retained = false;
         if (asks_for_retained(f, item)) {
             mqtt_queue_retained(s, f, NULL);
@@ -244,6 +249,8 @@ static void send_suback_and_retained(struct mqtt_session *s, const struct packet
 static void answer_subscribe(struct mqtt_session *s)
 {
     if (mqtt_retained_is_current(s->account, s->loop, s->batch->ticket)) {
+        if (!s->queued)
+            mqtt_each_feed(s, mqtt_queue_await_backlog);
         for (const struct packet *p = s->batch->first; p != NULL && !s->closed; p = p->next)
             send_suback_and_retained(s, p);
         end_batch(s);

@@ -531,6 +531,29 @@ static void a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules(void)
     end();
 }
 
+/* The rules exceed a sixteenth of max_payload, which a route does not enforce. */
+static void a_restored_queue_of_a_cluster_keeps_to_long_permissions(void)
+{
+    char denied[400];
+    snprintf(denied, sizeof denied, "%0300d\",\"u", 0);
+    while (count < 2)
+        add_server("max_queued_messages: 2",
+                   JETSTREAM USER_DENIED
+                   "\nmax_payload: 4096\n"
+                   "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+                   denied, count + 1, 2 - count);
+    sim_server_run(servers[0], 15 * SECOND);
+    subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
+    NEED(api_says("$JS.API.STREAM.DELETE.$MQTT_msgs", "", "\"success\":true"));
+    crash();
+    sim_server_run(servers[0], 15 * SECOND);
+    struct sim_client *c = log_in(1, 'p', false);
+    sim_server_run(servers[0], 10 * SECOND);
+    publish_allowed_and_forbidden(c);
+    CU_ASSERT_TRUE(receives(log_in(1, 's', true), "12"));
+    end();
+}
+
 static void a_queue_gets_the_part_of_a_long_list_that_its_filters_need(void)
 {
     start_with_long_list("other.");
@@ -890,6 +913,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(new_permissions_that_cut_a_backlog_are_logged),
     UNIT_TEST(a_queue_that_is_made_without_its_client_keeps_to_the_permissions),
     UNIT_TEST(a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules),
+    UNIT_TEST(a_restored_queue_of_a_cluster_keeps_to_long_permissions),
     UNIT_TEST(a_queue_gets_the_part_of_a_long_list_that_its_filters_need),
     UNIT_TEST(a_new_store_is_not_searched_for_lost_queues),
     UNIT_TEST(a_start_after_a_kill_does_not_read_a_block_for_each_commit),

@@ -68,6 +68,33 @@ static void an_election_stores_each_message_once_and_in_order(void)
     end();
 }
 
+/* The route loses one message. Later ones reach the same leader over the next route, before the repeat. */
+static void a_message_that_a_route_has_lost_keeps_its_place(void)
+{
+    enum { SENT = 26 };
+    grow_to(3);
+    create(",\"num_replicas\":3");
+    struct sim_client *c = log_in(0, 'p', false);
+    move_leader("R", 2);
+    for (uint8_t n = 0; n < SENT; n++) {
+        cut(0, 2, n == 1);
+        sim_client_put(c,
+                       slice_make((const uint8_t[]){0x32, 8, 0, 1, 'r', 0, (uint8_t)(n + 1), 0, 0, n}, 10));
+        sim_server_run(servers[0], SECOND / 10);
+        if (n == 1)
+            sim_reset(sim_server_host(servers[0]), sim_server_host(servers[2]));
+    }
+    sim_server_run(servers[0], 15 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len, (size_t)SENT * 4);
+    for (int n = 0; n < SENT; n++) {
+        char body[32], wanted[32];
+        snprintf(body, sizeof body, "{\"seq\":%d}", n + 1);
+        snprintf(wanted, sizeof wanted, "\"data\":\"AAA%c\"", 'A' + n);
+        NEED(api_says("$JS.API.STREAM.MSG.GET.R", body, wanted));
+    }
+    end();
+}
+
 static void subscribers_see_the_response_topic_on_every_server(void)
 {
     struct sim_client *subscribers[4];
@@ -84,6 +111,18 @@ static void subscribers_see_the_response_topic_on_every_server(void)
         CU_ASSERT_EQUAL(occurrences(subscribers[i], "HMSG r 1 25 26\r\n"), 1);
     }
     CU_ASSERT(api_says(R_INFO, "", "\"messages\":2,"));
+    end();
+}
+
+static void a_response_topic_in_the_api_is_no_reply_subject_on_any_server(void)
+{
+    grow_to(2);
+    create("");
+    struct sim_client *near = subscribe_to_r(0), *far = subscribe_to_r(1);
+    publish(log_in_v5(0), TO("r", 1, .properties = SLICE_LIT("\x08\0\x0c$JS/API/INFO")), 'x', 1);
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT(occurrences(near, "HMSG r 1 ") == 1 && occurrences(near, "HMSG r 1 $") == 0);
+    CU_ASSERT(occurrences(far, "HMSG r 1 ") == 1 && occurrences(far, "HMSG r 1 $") == 0);
     end();
 }
 
@@ -180,14 +219,51 @@ static void a_repeated_pubrel_reaches_each_subscriber_once(void)
     }
 }
 
+/* $MQTT_msgs forgets the ID of the first release while the device is away. */
+static void a_pubrel_after_a_long_outage_reaches_only_the_capturing_stream(void)
+{
+    enum { RELEASES_KEPT = 16384 };
+    add_server("", JETSTREAM);
+    create(",\"max_msgs\":1,\"discard\":\"new\"");
+    subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1r\1"));
+    struct sim_client *c = log_in(0, 'p', false);
+    publish(c, TO("r", 1), '1', 1);
+    publish(c, TO("r", 2, .retain = true), '2', 1);
+    NEED(!exchange(c, PUBREL, PUBCOMP) && sim_client_is_closed(c));
+    c = log_in(0, 'p', true);
+    NEED(!exchange(c, PUBREL, PUBCOMP) && sim_client_is_closed(c));
+    crash();
+    sim_server_run(servers[0], 130 * SECOND);
+    struct sim_client *others = sim_client_new(servers[0], true);
+    for (int i = 0; i <= RELEASES_KEPT; i++)
+        sim_client_send(others, "HPUB $MQTT.msgs.o 36 36\r\nNATS/1.0\r\nNats-Msg-Id:q2-%05d-a\r\n\r\n\r\n",
+                        i);
+    sim_server_run(servers[0], 130 * SECOND);
+    sim_client_put(log_in(0, 'o', false), SLICE_LIT("\x31\4\0\1rn"));
+    NEED(api_says("$JS.API.STREAM.PURGE.R", "", "\"purged\""));
+    struct sim_client *live = subscribe_to_r(0);
+    c = log_in(0, 'p', true);
+    CU_ASSERT(exchange(c, PUBREL, PUBCOMP) && api_says(R_INFO, "", "\"last_seq\":2,"));
+    CU_ASSERT_EQUAL(occurrences(live, "HMSG r 1 "), 0);
+    struct sim_client *late = log_in(0, 'l', false);
+    CU_ASSERT(exchange(late, SLICE_LIT("\x82\6\0\1\0\1r\1"), SUBACK) && receives(late, "n"));
+    NEED(api_says("$JS.API.STREAM.PURGE.R", "", "\"purged\""));
+    publish(c, TO("r", 2), '3', 1); /* It has the same packet id. */
+    CU_ASSERT(exchange(c, PUBREL, PUBCOMP) && receives(log_in(0, 's', true), "123"));
+    end();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_election_stores_each_message_once_and_in_order),
+    UNIT_TEST(a_message_that_a_route_has_lost_keeps_its_place),
     UNIT_TEST(subscribers_see_the_response_topic_on_every_server),
+    UNIT_TEST(a_response_topic_in_the_api_is_no_reply_subject_on_any_server),
     UNIT_TEST(a_nats_client_passes_no_reply_subject_through_the_header),
     UNIT_TEST(a_server_without_jetstream_waits_too),
     UNIT_TEST(a_stream_that_is_away_ends_the_wait_when_it_returns_or_is_deleted),
     UNIT_TEST(the_id_does_not_make_a_message_too_large),
     UNIT_TEST(a_repeated_pubrel_reaches_each_subscriber_once),
+    UNIT_TEST(a_pubrel_after_a_long_outage_reaches_only_the_capturing_stream),
 };
 
 UNIT_MAIN("MQTT messages that a stream captures", tests)

@@ -66,13 +66,15 @@ static void a_new_leader_goes_on_forwarding_and_following(void)
     add_server("", SITE("one"));
     subscribe_and_leave(0, 's', SUBSCRIBE_T);
     subscribe_and_leave(3, 's', SUBSCRIBE_T);
-    struct sim_client *hub = log_in(1, 'p', false), *site = log_in(3, 'p', false);
+    struct sim_client *hub = log_in(1, 'p', false);
     run(5);
     for (unsigned i = 0; i < 3; i++) {
+        sim_server_end(servers[3], SIM_END_STOP);
         move_leader("$MQTT_msgs", i);
         send_as(hub, 1, (char)('a' + i));
-        run(5);
-        send_as(site, 1, (char)('1' + i));
+        sim_server_again(servers[3], config);
+        run(10);
+        send_as(log_in(3, 'p', i > 0), 1, (char)('1' + i));
         run(5);
     }
     CU_ASSERT(receives(log_in(0, 's', true), "a1b2c3") && receives(log_in(3, 's', true), "a1b2c3"));
@@ -158,6 +160,38 @@ static void an_import_keeps_the_qos(void)
     }
 }
 
+/* The cluster has no leaf nodes. */
+static void a_message_that_is_republished_during_an_election_reaches_offline_sessions(void)
+{
+    while (count < 3)
+        add_server("",
+                   JETSTREAM
+                   "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+                   count + 1, count == 0 ? 2u : 1u);
+    run(15);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    NEED(api_says("$JS.API.STREAM.CREATE.R",
+                  "{\"name\":\"R\",\"subjects\":[\"in\"],\"num_replicas\":3,"
+                  "\"republish\":{\"src\":\"in\",\"dest\":\"t\"}}",
+                  "\"created\""));
+    struct sim_client *c = log_in(0, 'p', false);
+    run(10);
+    move_leader("R", 1);
+    move_leader("$MQTT_sess", 0);
+    move_leader("$MQTT_msgs", 2);
+    publish(c, TO("in", 1), '1', 1);
+    run(1);
+    sim_server_end(servers[2], SIM_END_KILL);
+    sim_client_put(c, SLICE_LIT("\x32\7\0\2in\0\1"
+                                "2"
+                                "\x32\7\0\2in\0\2"
+                                "3"));
+    run(20);
+    CU_ASSERT(exchange(c, SLICE_EMPTY, SLICE_LIT("\x40\2\0\1\x40\2\0\2")));
+    CU_ASSERT(receives(log_in(0, 's', true), "123"));
+    end();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(messages_from_an_outage_arrive_once_and_in_order),
     UNIT_TEST(a_new_leader_goes_on_forwarding_and_following),
@@ -165,6 +199,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_mapping_beyond_a_leaf_link_keeps_the_qos),
     UNIT_TEST(a_republished_message_keeps_the_qos),
     UNIT_TEST(an_import_keeps_the_qos),
+    UNIT_TEST(a_message_that_is_republished_during_an_election_reaches_offline_sessions),
 };
 
 UNIT_MAIN("MQTT messages of other domains and accounts", tests)

@@ -194,7 +194,7 @@ static void a_restored_hub_gets_its_later_values_back(void)
     end();
 }
 
-/* Nobody has used the filter for so long that the edge server no longer follows its retained values. */
+/* No client has used the filter for so long that only the consumers ask for its retained values. */
 static void all_sleeping_sessions_with_consumers_get_a_value_from_an_outage(void)
 {
     add_server("", PLAIN_HUB);
@@ -207,26 +207,51 @@ static void all_sleeping_sessions_with_consumers_get_a_value_from_an_outage(void
     publish(publisher, RETAINED_T, '1', 1);
     sim_server_again(servers[1], config);
     run(20);
-    /* The first session also gets the value that the edge server fetches for its filter. */
-    CU_ASSERT_TRUE(receives(log_in(1, 'a', true), "11"));
+    CU_ASSERT_TRUE(receives(log_in(1, 'a', true), "1"));
     CU_ASSERT_TRUE(receives(log_in(1, 'b', true), "1"));
     end();
 }
 
 /* ---- the order in one session ---- */
 
+/* The client takes longer for each message than retained ones wait for a backlog that is late. */
 static void a_retained_value_of_a_new_filter_follows_the_backlog(void)
 {
-    add_server("max_ack_pending: 1", JETSTREAM);
+    static const char *const keys[] = {"max_ack_pending: 1", "max_ack_pending: 1\nsession_form: consumers",
+                                       "session_form: consumers"};
+    for (size_t i = 0; i < 3; i++) {
+        add_server(keys[i], JETSTREAM);
+        struct sim_client *publisher = log_in(0, 'p', false);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        for (char n = '1'; n < '4'; n++)
+            publish(publisher, TO("t", 1), n, 1);
+        sim_client_put(publisher, SLICE_LIT("\x31\4\0\1t4"));
+        run(1);
+        struct sim_client *c = sim_peer_new(servers[0], MQTT_PORT);
+        sim_client_put(c, SLICE_LIT("\x10\x0d\0\4MQTT\4\0\0\0\0\1s\x82\6\0\1\0\1+\1"));
+        run(3);
+        CU_ASSERT_TRUE(receives(c, "1234"));
+        end();
+    }
+}
+
+static void a_retained_value_waits_only_briefly_for_a_backlog_that_was_purged(void)
+{
+    add_server("max_ack_pending: 1\nsession_form: consumers", JETSTREAM);
     struct sim_client *publisher = log_in(0, 'p', false);
     subscribe_and_leave(0, 's', SUBSCRIBE_T);
     publish(publisher, TO("t", 1), '1', 1);
     publish(publisher, TO("t", 1), '2', 1);
-    sim_client_put(publisher, SLICE_LIT("\x31\4\0\1t3"));
+    publish(publisher, TO("u", 1, .retain = true), 'r', 1);
     struct sim_client *c = log_in(0, 's', true);
-    sim_client_put(c, SLICE_LIT("\x82\6\0\1\0\1+\1"));
-    run(1);
-    CU_ASSERT_TRUE(receives(c, "123"));
+    NEED(exchange(c, SLICE_EMPTY,
+                  SLICE_LIT("\x32\6\0\1t\0\1"
+                            "1")));
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1u\1"), SUBACK));
+    NEED(api_says("$JS.API.STREAM.PURGE.$MQTT_msgs", "", "\"purged\""));
+    sim_client_put(c, PUBACK);
+    run(2);
+    CU_ASSERT_TRUE(receives(c, "r"));
     end();
 }
 
@@ -248,22 +273,36 @@ static void live_messages_follow_the_retained_ones_of_a_waiting_subscribe(void)
     end();
 }
 
-/* The rounds send the second SUBSCRIBE at different steps of the pull. */
+/* The hub is so slow for the first filter that the second does not wait. Then it answers again, so the third
+ * waits while the value for the second arrives. */
 static void a_late_value_reaches_a_client_whose_next_subscribe_waits(void)
 {
-    for (int64_t delay = SECOND / 50000; delay < SECOND / 20; delay *= 2) {
-        struct sim_client *publishers[2];
-        open_hub_and_edge(publishers);
-        publish(publishers[0], RETAINED_T, 'x', 1);
-        struct sim_client *c = log_in(1, 's', false);
-        silence_last_server(true);
-        NEED(exchange(c, SUBSCRIBE_T, SUBACK));
-        silence_last_server(false);
-        sim_server_run(servers[0], delay);
-        sim_client_put(c, SLICE_LIT("\x82\6\0\1\0\1u\0"));
-        CU_ASSERT_TRUE(receives(c, "x"));
-        end();
-    }
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    publish(publishers[0], RETAINED_T, 'x', 1);
+    run(5);
+    struct sim_client *c = log_in(1, 's', false);
+    sim_delay(sim_server_host(servers[0]), sim_server_host(servers[1]), 3 * SECOND);
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1u\1"), SUBACK) && exchange(c, SUBSCRIBE_T, SUBACK));
+    sim_delay(sim_server_host(servers[0]), sim_server_host(servers[1]), 3 * SECOND / 2);
+    run(1);
+    sim_client_put(c, SLICE_LIT("\x82\6\0\1\0\1v\1"));
+    sim_server_run(servers[0], SECOND / 10);
+    NEED(sim_client_received(c).len == 0);
+    run(5);
+    CU_ASSERT_TRUE(receives(c, "x"));
+    end();
+}
+
+static void a_value_that_is_fetched_before_the_suback_comes_once(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    publish(publishers[0], RETAINED_T, 'x', 1);
+    run(5);
+    struct sim_client *c = log_in(1, 's', false);
+    CU_ASSERT_TRUE(exchange(c, SUBSCRIBE_T, SUBACK) && receives(c, "x"));
+    end();
 }
 
 static const struct unit_test tests[] = {
@@ -275,8 +314,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_restored_hub_gets_its_later_values_back),
     UNIT_TEST(all_sleeping_sessions_with_consumers_get_a_value_from_an_outage),
     UNIT_TEST(a_retained_value_of_a_new_filter_follows_the_backlog),
+    UNIT_TEST(a_retained_value_waits_only_briefly_for_a_backlog_that_was_purged),
     UNIT_TEST(live_messages_follow_the_retained_ones_of_a_waiting_subscribe),
     UNIT_TEST(a_late_value_reaches_a_client_whose_next_subscribe_waits),
+    UNIT_TEST(a_value_that_is_fetched_before_the_suback_comes_once),
 };
 
 UNIT_MAIN("MQTT, retained values", tests)

@@ -259,8 +259,10 @@ bool hosted_forward_republished(struct hosted_stream *h, const struct stream_mes
     put_kept_lines(m->hdr, FORWARD_DOMAIN, false, &hdr);
     buf_slice(&hdr, SLICE_LIT("\r\n"));
     const struct js_outgoing out = {.to = buf_view(&subject), .hdr = buf_view(&hdr), .data = m->data};
-    const bool is_taken =
-        !subject.failed && !hdr.failed && js_shard_send(h->shard, h->account, &out) == DELIVERY_YES;
+    const struct message copy = {.subject = out.to, .hdr = out.hdr, .data = out.data};
+    const bool is_taken = !subject.failed && !hdr.failed &&
+                          (mqtt_relay_write(h->shard->delivery, h->account, &copy) ||
+                           js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
     buf_free(&subject);
     buf_free(&hdr);
     return is_taken;

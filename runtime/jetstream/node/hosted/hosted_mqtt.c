@@ -269,8 +269,12 @@ static void renew_hub_interest(struct hosted_stream *h, int64_t now)
     if (now < q->renew_at && q->consumers == stream_consumer_count(h->engine))
         return;
     q->renew_at = now + NS_PER_SECOND;
-    for (q->consumers = 0; stream_consumer_from(h->engine, SLICE_EMPTY, q->consumers, &c); q->consumers++)
-        register_hub_interest(h, slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS)) ? c.filter : all);
+    for (q->consumers = 0; stream_consumer_from(h->engine, SLICE_EMPTY, q->consumers, &c); q->consumers++) {
+        if (queues_is_session_consumer(c.name) && slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS)))
+            register_filter_interest(h, c.filter);
+        else
+            register_hub_interest(h, slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS)) ? c.filter : all);
+    }
     if (!queues_report_filters(q->engine) || stream_config(h->engine)->retention != RETENTION_INTEREST)
         register_hub_interest(h, all);
     const size_t before = q->wants.count;
