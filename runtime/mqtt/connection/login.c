@@ -146,7 +146,8 @@ static void complete_login(struct mqtt_session *s)
     client_log(c, LOG_DBG, "Client connected");
     /* The previous connection's will may just have been stored. */
     mqtt_of(c)->stored_at = s->took_over ? s->loop->now : 0;
-    mqtt_of(c)->receiver = s->queued ? mqtt_session_ref(s) : NULL;
+    mqtt_of(c)->receiver = mqtt_session_ref(s);
+    mqtt_of(c)->merges_filters = s->queued;
     /* This authorizes the filters again, because a reload may have changed the permissions. */
     resume_filters(s);
     mqtt_reader_authorize(s);

@@ -518,8 +518,7 @@ struct mqtt {
     struct mqtt_host *host;
     struct mqtt_account *account;
     struct mqtt_session *session; /* NULL before authentication and after the close */
-    /* A reference to the session, for publishers on any loop. It is set before the first subscription, and
-     * stays NULL if the session has consumers. */
+    /* A reference to the session, for publishers on any loop. It is set before the first subscription. */
     struct mqtt_session *receiver;
     /* The state of the checks for retained values that were published concurrently with a SUBSCRIBE
      * (crossing.h). It is changed under the outbox's lock, and is NULL if no check is due. */
@@ -572,6 +571,8 @@ struct mqtt {
     bool hurried;
     /* The client has closed this connection and opened another, which waits until this one is read. */
     bool is_draining;
+    /* Overlapping filters share one copy, because the session has a queue. It is set with `receiver`. */
+    bool merges_filters;
     bool store_failed; /* a message could not be stored, so no later one may be */
     /* Reading is paused because more than MQTT_ACK_WINDOW acknowledgements are pending. */
     bool held_back;

@@ -322,7 +322,7 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     }
     if (mqtt_of(to)->crossing != NULL && sub_queue(sub).len == 0)
         mqtt_crossing_note_live(mqtt_of(to)->crossing, p.subject);
-    open = open && (s == NULL || retained ||
+    open = open && (s == NULL || retained || !mqtt_of(to)->merges_filters ||
                     sends_for_all_filters(s, sub, from->self == (const void *)sub->target,
                                           mqtt_copy_exists(from, m), &p));
     bool waits = open && s != NULL && atomic_load(&s->order.ahead) > 0;

@@ -454,8 +454,7 @@ struct mqtt_queue {
     int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
     /* The value of mqtt_session.changes when an entry that the record still lists was last completed. */
     uint64_t outdated;
-    /* The retained messages follow the stored ones up to this sequence, and those that consumers still owe.
-     */
+    /* The retained messages follow the stored ones up to this sequence, and those that are still owed. */
     uint64_t retained_after, owed;
     /* These belong to pace.c. */
     int64_t acked_at, sent_at; /* when the client last acknowledged a packet, and was last sent a message */

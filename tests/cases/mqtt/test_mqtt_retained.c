@@ -14,16 +14,23 @@ static void run(int64_t seconds)
     sim_server_run(servers[0], seconds * SECOND);
 }
 
-/* Starts a hub and an edge server, with a publisher on each. */
-static void open_hub_and_edge(struct sim_client *publishers[2])
+static const char *const forms[] = {"", "session_form: consumers"};
+
+/* Starts a hub and an edge server with these keys for MQTT, and a publisher on each. */
+static void open_hub_and_edge_with(const char *keys, struct sim_client *publishers[2])
 {
     for (unsigned i = 0; i < 2; i++) {
-        add_server("", "%s", i == 0 ? PLAIN_HUB : EDGE);
+        add_server(i == 0 ? "" : keys, "%s", i == 0 ? PLAIN_HUB : EDGE);
         memcpy(configs[i], config, sizeof config);
     }
     for (unsigned i = 0; i < 2; i++)
         publishers[i] = log_in(i, 'p', false);
     run(5);
+}
+
+static void open_hub_and_edge(struct sim_client *publishers[2])
+{
+    open_hub_and_edge_with("", publishers);
 }
 
 /* Holds back what the last server and the others send to each other. */
@@ -258,19 +265,21 @@ static void a_retained_value_waits_only_briefly_for_a_backlog_that_was_purged(vo
 /* The SUBSCRIBE waits for the silent hub while the messages are published. */
 static void live_messages_follow_the_retained_ones_of_a_waiting_subscribe(void)
 {
-    struct sim_client *publishers[2];
-    open_hub_and_edge(publishers);
-    publish(publishers[1], RETAINED_T, 'r', 1);
-    struct sim_client *c = log_in(1, 's', false);
-    silence_last_server(true);
-    sim_client_put(c, SLICE_LIT("\x82\6\0\1\0\1+\0"));
-    sim_server_run(servers[0], SECOND / 10);
-    sim_client_put(publishers[1], SLICE_LIT("\x30\4\0\1ta\x31\4\0\1ub\x31\4\0\1uc"));
-    sim_server_run(servers[0], SECOND / 10);
-    silence_last_server(false);
-    CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SLICE_LIT("\x90\3\0\1\0")));
-    CU_ASSERT_TRUE(receives(c, "rabc"));
-    end();
+    for (size_t i = 0; i < 2; i++) {
+        struct sim_client *publishers[2];
+        open_hub_and_edge_with(forms[i], publishers);
+        publish(publishers[1], RETAINED_T, 'r', 1);
+        struct sim_client *c = log_in(1, 's', false);
+        silence_last_server(true);
+        sim_client_put(c, SLICE_LIT("\x82\6\0\1\0\1+\0"));
+        sim_server_run(servers[0], SECOND / 10);
+        sim_client_put(publishers[1], SLICE_LIT("\x30\4\0\1ta\x31\4\0\1ub\x31\4\0\1uc"));
+        sim_server_run(servers[0], SECOND / 10);
+        silence_last_server(false);
+        CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SLICE_LIT("\x90\3\0\1\0")));
+        CU_ASSERT_TRUE(receives(c, "rabc"));
+        end();
+    }
 }
 
 /* The hub is so slow for the first filter that the second does not wait. Then it answers again, so the third
@@ -296,13 +305,15 @@ static void a_late_value_reaches_a_client_whose_next_subscribe_waits(void)
 
 static void a_value_that_is_fetched_before_the_suback_comes_once(void)
 {
-    struct sim_client *publishers[2];
-    open_hub_and_edge(publishers);
-    publish(publishers[0], RETAINED_T, 'x', 1);
-    run(5);
-    struct sim_client *c = log_in(1, 's', false);
-    CU_ASSERT_TRUE(exchange(c, SUBSCRIBE_T, SUBACK) && receives(c, "x"));
-    end();
+    for (size_t i = 0; i < 2; i++) {
+        struct sim_client *publishers[2];
+        open_hub_and_edge_with(forms[i], publishers);
+        publish(publishers[0], RETAINED_T, 'x', 1);
+        run(5);
+        struct sim_client *c = log_in(1, 's', false);
+        CU_ASSERT_TRUE(exchange(c, SUBSCRIBE_T, SUBACK) && receives(c, "x"));
+        end();
+    }
 }
 
 static const struct unit_test tests[] = {
