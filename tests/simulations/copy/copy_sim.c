@@ -139,6 +139,11 @@ static void copy_while_working(struct copy_world *w)
         unsigned i = copy_below(w, count);
         if (live_copy_next(&copies[i]) == NULL)
             continue;
+        /* The later a journal is read, the more of it the copied files lack. */
+        if (strstr(live_copy_next(&copies[i]), "midge.journal.") != NULL && copy_below(w, 2 * count) == 0) {
+            for (unsigned n = copy_below(w, 20); n > 0 && w->failure == NULL; n--)
+                copy_operate(w);
+        }
         if (w->site.log != NULL)
             fprintf(w->site.log, "s%u copies %s\n", i + 1, live_copy_next(&copies[i]));
         copy_set(&copies[i]);

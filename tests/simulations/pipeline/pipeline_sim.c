@@ -81,7 +81,7 @@ const char *pipeline_sim(uint64_t seed, FILE *log)
     return play(seed, log, take_steps);
 }
 
-const char *pipeline_sim_old_filter(FILE *log)
+const char *pipeline_sim_old_filter(uint64_t seed, FILE *log)
 {
-    return play(2, log, queue_lead_with_old_filter);
+    return play(2 * seed, log, queue_lead_with_old_filter);
 }

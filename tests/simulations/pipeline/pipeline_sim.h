@@ -29,6 +29,6 @@
  * valid until the next call, or NULL. `log` may be NULL. */
 const char *pipeline_sim(uint64_t seed, FILE *log);
 /* Plays one script: a server leads the queue before it has learned of a new filter. */
-const char *pipeline_sim_old_filter(FILE *log);
+const char *pipeline_sim_old_filter(uint64_t seed, FILE *log);
 
 #endif

@@ -65,7 +65,7 @@ struct consumer_policy __wrap_consumer_policy_of(const struct consumer_config *c
     return policy;
 }
 
-static bool filters_trusted; /* a replica takes its own filters for those that the consumer has used */
+static unsigned filters_trusted; /* a replica takes its own filters for those that the consumer has used */
 
 uint64_t __real_consumer_config_filter_digest(const struct consumer_config *c);
 uint64_t __wrap_consumer_config_filter_digest(const struct consumer_config *c);
@@ -101,10 +101,8 @@ static void the_model_finds_planted_faults(void)
 /* The filters reach a server through the meta group, and the consumer's position through its own group. */
 static void a_leader_with_an_old_filter_keeps_passed_jobs(void)
 {
-    CU_ASSERT_PTR_NULL(pipeline_sim_old_filter(NULL));
-    filters_trusted = true;
-    CU_ASSERT_PTR_NOT_NULL(pipeline_sim_old_filter(NULL));
-    filters_trusted = false;
+    /* The script needs a seed with which s1 leads the meta group. The bug's seed must pass without it. */
+    CU_ASSERT(sim_seeds_find_bug(&filters_trusted, 1, 20, pipeline_sim_old_filter));
 }
 
 /* With these seeds, a message reaches the interest stream F before its consumer is open again. */

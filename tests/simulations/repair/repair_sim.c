@@ -92,13 +92,16 @@ bool repair_damage(struct cluster_rig *rig, unsigned server, enum block_damage h
 
 /* ---- checks ---- */
 
-static const char *compare(const char *text, unsigned server, const bool *present, uint64_t last)
+/* Sets `ends_early` if the text is right as far as it goes. */
+static const char *compare(const char *text, unsigned server, const bool *present, uint64_t last,
+                           bool *ends_early)
 {
     for (uint64_t n = 1; n <= last + 1; n++) {
         if (n <= last && !present[n])
             continue;
         const char *at = strstr(text, "message-");
         uint64_t got = at == NULL ? last + 1 : strtoull(at + strlen("message-"), NULL, 10);
+        *ends_early = at == NULL && got != n;
         if (got != n)
             return fail(got > n ? "s%u lacks message %" PRIu64 : "s%u has the removed message %" PRIu64,
                         server + 1, got > n ? n : got);
@@ -107,8 +110,8 @@ static const char *compare(const char *text, unsigned server, const bool *presen
     return NULL;
 }
 
-const char *repair_check_messages(struct cluster_rig *rig, unsigned server, const bool *present,
-                                  uint64_t last)
+static const char *read_from(struct cluster_rig *rig, unsigned server, const bool *present, uint64_t last,
+                             bool *ends_early)
 {
     char create[64], body[256];
     if (!rig_lead(rig, server))
@@ -127,11 +130,23 @@ const char *repair_check_messages(struct cluster_rig *rig, unsigned server, cons
     if (!rig_await(rig, server, create, body, "num_pending"))
         return fail("s%u makes no consumer", server + 1);
     rig_run(rig, 3 * RIG_SECOND);
-    const char *wrong = compare(sim_client_sync(c), server, present, last);
+    const char *wrong = compare(sim_client_sync(c), server, present, last, ends_early);
     if (wrong != NULL && getenv("LOG") != NULL)
         puts(rig_request(rig, server, false, "$JS.API.STREAM.INFO.S", "{\"deleted_details\":true}",
                          RIG_SECOND));
     sim_client_close(c);
+    return wrong;
+}
+
+/* A leader steps down if the read finds damage. That deletes the direct consumer, so the read is repeated. */
+const char *repair_check_messages(struct cluster_rig *rig, unsigned server, const bool *present,
+                                  uint64_t last)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    bool ends_early = false;
+    const char *wrong = read_from(rig, server, present, last, &ends_early);
+    if (ends_early && rig_replicas(rig, server, order) > 0 && order[0] != server)
+        wrong = read_from(rig, server, present, last, &ends_early);
     return wrong;
 }
 
