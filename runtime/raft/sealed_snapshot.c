@@ -16,7 +16,8 @@ struct rewrite {
 
 static bool is_private(slice name)
 {
-    return slice_eq_str(name, "$midge") || slice_eq_str(name, "$midge.facts");
+    return slice_eq_str(name, "$midge") || slice_eq_str(name, "$midge.facts") ||
+           slice_eq_str(name, "$midge.tier");
 }
 
 /* Replaces a source, whose name and identity point into the state. A private name's length takes one byte. */

@@ -1,9 +1,9 @@
 /* sealed_snapshot.h: encrypts the parts of a stream's snapshot that only midge reads.
  *
- * The Go server reads the file of a snapshot without a key. midge's history and facts lie in it as the
- * identities of two pseudo-sources (jetstream/group_log/stream_group_state.c). In the file of an encrypted
- * log their names get the prefix "$sealed", and their identities are sealed. The members of a group may have
- * different keys, so a snapshot is sent without these seals.
+ * The Go server reads the file of a snapshot without a key. midge's history, facts and tier manifest lie in
+ * it as the identities of pseudo-sources (jetstream/group_log/stream_group_state.c). In the file of an
+ * encrypted log their names get the prefix "$sealed", and their identities are sealed. The members of a group
+ * may have different keys, so a snapshot is sent without these seals.
  *
  * Any other snapshot is left as it is. The functions keep nothing, and run on the keyring's thread. */
 #ifndef RAFT_SEALED_SNAPSHOT_H
