@@ -40,6 +40,9 @@ bool client_may_publish(struct client *c, slice subject);
 /* Returns whether the client may use the subjects that the message names (delivery/targets.h). If not, it
  * reports a violation. */
 bool client_may_use_targets(struct client *c, const struct message *m);
+/* Returns whether that check needs a verdict on the reply subject that a peer has yet to send
+ * (delivery/peer_streams.h). Asks the peer, and reports nothing. Call it again until it returns false. */
+bool client_awaits_peers(struct client *c, slice subject, slice reply);
 
 /* Like client_may_publish, but uses up no response: for a check ahead of the publish. */
 bool client_could_publish(struct client *c, slice subject);

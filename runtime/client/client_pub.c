@@ -268,6 +268,20 @@ bool client_may_use_targets(struct client *c, const struct message *m)
     return may_use_targets(c, m, NULL, NULL);
 }
 
+bool client_awaits_peers(struct client *c, slice subject, slice reply)
+{
+    struct targets_check check = {.delivery = client_delivery(c),
+                                  .principal = &c->principal,
+                                  .conn = &c->conn,
+                                  .hardening = &client_settings(c->host)->hardening,
+                                  .can_wait = true};
+    if (c->principal.perms == NULL || subject.len == 0 || reply.len == 0)
+        return false;
+    /* The check of the publish itself reports a refusal. */
+    (void)targets_allowed(&check, &(struct message){.subject = subject, .reply = reply});
+    return check.must_wait;
+}
+
 /* An ack with a reply subject can be a pull, which then needs GRANTS_HEADER from delivery_host.screen. */
 static inline bool may_be_granted_pull(const struct client *c, slice subject)
 {

@@ -255,7 +255,8 @@ static const char *taker_elsewhere(struct targets_check *c, slice pattern, bool 
     }
     const enum peer_verdict verdict = ask_peers(c, pattern, knows_cluster);
     c->must_wait |= verdict == PEER_PENDING && c->can_wait;
-    /* An MQTT client has no referral. Its publish cannot wait, and a refusal would lose it. */
+    /* An MQTT client has no referral. It has waited for the verdict when it sent the message, so only the
+     * second check of a will or of a released message meets a pending one. A refusal would lose those. */
     return verdict == PEER_STREAM || (verdict == PEER_PENDING && c->referral != NULL) ||
                    (by_jetstream && verdict != PEER_CLIENTS)
                ? "a stream on another server may capture it"

@@ -234,6 +234,10 @@ static void save_record(struct mqtt_session *s)
 {
     const struct mqtt *m = mqtt_of(s->client);
     int64_t now = mqtt_wall_ns(m->host);
+    if (m->will != NULL && mqtt_awaits_peers(s->client, m->will->subject, m->will->properties)) {
+        mqtt_session_after(s, MQTT_VERDICT_POLL, save_record);
+        return;
+    }
     s->arms_will = mqtt_will_belongs_in_record(s->client);
     s->lifecycle = (struct mqtt_lifecycle){
         .has_will = s->arms_will,
@@ -288,6 +292,8 @@ static void resume_or_discard_session(struct mqtt_session *s)
         s->will = NULL;
     }
     s->took_over |= s->will != NULL;
+    if (mqtt_will_is_of_other_site(s))
+        mqtt_will_request_check(s);
     mqtt_session_then(s, save_record);
 }
 

@@ -478,6 +478,8 @@ struct mqtt_will {
     uint32_t delay; /* the will delay in seconds */
     /* The login sets `configured`, `user` and `login`. */
     bool configured; /* The will's user is defined in the configuration. */
+    /* The reply to mqtt_will_request_check. It is not stored. */
+    enum mqtt_site_verdict { MQTT_SITE_SILENT, MQTT_SITE_ALLOWS, MQTT_SITE_REFUSES } site_verdict;
     char *user;
     slice login; /* The serialized login of the will's user (client/login_record.h). */
     slice subject, payload, properties;

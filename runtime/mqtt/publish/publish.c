@@ -625,6 +625,42 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
     free(reply.ptr);
 }
 
+static bool names_checked_reply(const struct client *c, slice properties)
+{
+    struct codec_mqtt_property topic;
+    return properties.len > 0 && c->principal.perms != NULL &&
+           mqtt_property_find(properties, CODEC_MQTT_RESPONSE_TOPIC, &topic);
+}
+
+bool mqtt_awaits_peers(struct client *c, slice subject, slice properties)
+{
+    struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    if (!names_checked_reply(c, properties))
+        return false;
+    mqtt_properties_read(properties, 0, &lines, &reply);
+    /* An allocation failure is waited out too. */
+    bool waits = !codec_out_ok(&reply) || client_awaits_peers(c, subject, codec_out_slice(&reply));
+    free(lines.ptr);
+    free(reply.ptr);
+    return waits;
+}
+
+bool mqtt_wait_for_peers(struct client *c, const struct codec_mqtt_publish *p)
+{
+    if (!names_checked_reply(c, p->properties))
+        return false;
+    slice topic = topic_of(c, p);
+    if (topic.len == 0)
+        return true; /* The connection is closed. */
+    uint8_t *text = malloc(MQTT_SUBJECT_ROOM(topic.len));
+    bool waits = text == NULL ||
+                 mqtt_awaits_peers(c, slice_make(text, mqtt_subject_of(topic, false, text)), p->properties);
+    free(text);
+    if (waits && !net_conn_pause(&c->conn, c->conn.loop->now + MQTT_VERDICT_POLL))
+        mqtt_fail(c, "out of memory");
+    return waits;
+}
+
 void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p)
 {
     uint8_t room[512], *out = room;

@@ -53,7 +53,13 @@ struct mqtt_live_copy {
 bool mqtt_publish_awaited(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
                           struct mqtt_live_copy how);
 
-/* publish.c: handles a complete PUBLISH packet. */
+/* publish.c: returns whether the check of the response topic among these properties has to wait for a peer
+ * (client_awaits_peers). Call it again after MQTT_VERDICT_POLL. */
+bool mqtt_awaits_peers(struct client *c, slice subject, slice properties);
+#define MQTT_VERDICT_POLL (NS_PER_SECOND / 1000)
+/* Pauses the connection for that check of a PUBLISH, and returns true if the packet must be parsed again. */
+bool mqtt_wait_for_peers(struct client *c, const struct codec_mqtt_publish *p);
+/* Handles a complete PUBLISH packet. */
 void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p);
 /* Counts a message and returns whether the client may publish it. Logs a refusal. */
 bool mqtt_admit(struct client *c, struct message *m);

@@ -22,6 +22,7 @@ struct mqtt_will *mqtt_will_new(const struct codec_mqtt_connect *p)
     if (w != NULL) {
         uint8_t *at = w->bytes;
         w->user = NULL;
+        w->site_verdict = MQTT_SITE_SILENT;
         w->login = SLICE_EMPTY;
         w->qos = p->will_qos;
         w->retain = p->will_retain;
@@ -136,30 +137,22 @@ static void drop_will(struct mqtt_session *s)
     s->will = NULL;
 }
 
-static struct login_record_check check_of(const struct mqtt_session *s, const struct mqtt_will *w)
-{
-    return (struct login_record_check){.host = s->account->host->clients,
-                                       .account = s->account->account,
-                                       .subject = w->subject,
-                                       .record = w->login,
-                                       .user = slice_str(w->user),
-                                       .configured = w->configured,
-                                       .is_leaf = mqtt_settings_now(s->account->host).hubs > 0};
-}
-
 bool mqtt_will_is_of_other_site(const struct mqtt_session *s)
 {
     if (s->will == NULL)
         return false;
-    struct login_record_check check = check_of(s, s->will);
+    struct login_record_check check = mqtt_will_check(s->account, s->will);
     return login_record_refusal(&check) == NULL && check.incomplete;
 }
 
 /* Checks the login of a will whose connection has ended, and logs a refusal or an incomplete check. */
 static bool is_still_allowed(const struct mqtt_session *s, const struct mqtt_will *w)
 {
-    struct login_record_check check = check_of(s, w);
+    struct login_record_check check = mqtt_will_check(s->account, w);
     const char *refusal = login_record_refusal(&check);
+    check.incomplete = check.incomplete && w->site_verdict == MQTT_SITE_SILENT;
+    if (refusal == NULL && w->site_verdict == MQTT_SITE_REFUSES)
+        refusal = "the site of its user has refused it";
     if (refusal == NULL && check.incomplete && client_settings(check.host)->hardening.discard_unchecked_wills)
         refusal = "this server cannot check its user (hardening.discard_unchecked_wills)";
     if (refusal != NULL)

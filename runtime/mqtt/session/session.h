@@ -861,6 +861,13 @@ void mqtt_batch_start(struct client *c, slice unread);
 
 /* Returns a deep copy of the will with this user, or NULL on allocation failure. */
 struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user);
+/* Returns the check of a will's login on this server, which points into the will. */
+struct login_record_check mqtt_will_check(const struct mqtt_account *a, const struct mqtt_will *w);
+/* Asks the server that has stored the session's will whether its user may still publish it. The next step
+ * waits for the will's `site_verdict`. */
+void mqtt_will_request_check(struct mqtt_session *s);
+/* [loop] Returns the reply to the body of such a request, as a static text. */
+slice mqtt_will_serve_check(const struct mqtt_account *a, slice request);
 /* Returns whether a record can hold the will. Without `h`, any size counts as fitting. */
 bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w);
 /* Frees a will. NULL is allowed. */

@@ -1,7 +1,16 @@
-/* The copy of a will that a session and its record keep. */
+/* The copy of a will that a session and its record keep, and the check of its user at another site.
+ *
+ * The request $MQTT.JSA.<node>.PR.will has a byte for `configured`, the user and the subject with their
+ * lengths as varints, and the login. The reply has `success`, or an error with the code 403. It is empty if
+ * the server cannot check the login either, or is of an earlier release. */
+#include "client/login_record.h"
 #include "codec/bytes.h"
+#include "mqtt/core/clock.h"
 #include "mqtt/session/session.h"
+#include "store/format/bytes.h"
 
+#include <midge/subject.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -49,4 +58,66 @@ void mqtt_will_free(struct mqtt_will *w)
     if (w != NULL)
         free(w->user);
     free(w);
+}
+
+/* ---- the check of its user ---- */
+
+struct login_record_check mqtt_will_check(const struct mqtt_account *a, const struct mqtt_will *w)
+{
+    return (struct login_record_check){.host = a->host->clients,
+                                       .account = a->account,
+                                       .subject = w->subject,
+                                       .record = w->login,
+                                       .user = slice_str(w->user),
+                                       .configured = w->configured,
+                                       .is_leaf = mqtt_settings_now(a->host).hubs > 0};
+}
+
+static void on_checked(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    enum { FORBIDDEN = 403 };
+    (void)ctx;
+    if (s->will != NULL && answer->has_error && answer->error.code == FORBIDDEN)
+        s->will->site_verdict = MQTT_SITE_REFUSES;
+    else if (s->will != NULL && answer->success)
+        s->will->site_verdict = MQTT_SITE_ALLOWS;
+}
+
+void mqtt_will_request_check(struct mqtt_session *s)
+{
+    char subject[MQTT_NAME];
+    struct byte_buf body = {0};
+    snprintf(subject, sizeof subject, "$MQTT.JSA.%s.PR.will", s->lifecycle.origin);
+    buf_u8(&body, s->will->configured);
+    buf_uv(&body, strlen(s->will->user));
+    buf_slice(&body, slice_str(s->will->user));
+    buf_uv(&body, s->will->subject.len);
+    buf_slice(&body, s->will->subject);
+    buf_slice(&body, s->will->login);
+    const struct mqtt_request q = {.kind = "HR",
+                                   .subject = slice_str(subject),
+                                   .body = buf_view(&body),
+                                   .timeout = 2 * MQTT_HANDOVER_TIMEOUT};
+    if (body.failed)
+        s->abandoned = true; /* The login fails, and the record keeps the will. */
+    else
+        mqtt_session_request(s, &q, on_checked, NULL);
+    buf_free(&body);
+}
+
+slice mqtt_will_serve_check(const struct mqtt_account *a, slice request)
+{
+    struct byte_reader r = byte_reader_of(request);
+    struct login_record_check check = {
+        .host = a->host->clients, .account = a->account, .is_leaf = mqtt_settings_now(a->host).hubs > 0};
+    check.configured = take_u8(&r) != 0;
+    check.user = take_bytes(&r, take_uv(&r));
+    check.subject = take_bytes(&r, take_uv(&r));
+    check.record = take_bytes(&r, reader_left(&r));
+    if (r.bad || !codec_subject_is_valid(check.subject) ||
+        login_record_awaits_account(check.host, check.record))
+        return SLICE_LIT("{}");
+    if (login_record_refusal(&check) != NULL)
+        return SLICE_LIT("{\"error\":{\"code\":403}}");
+    return check.incomplete ? SLICE_LIT("{}") : SLICE_LIT("{\"success\":true}");
 }

@@ -140,7 +140,7 @@ void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal, uint64_t s
 /* ---- requests between servers: $MQTT.JSA.<node>.HO.<hash>, .PR.alive and .PR.verify ----
  *
  * `midge mqtt rm` sends .PR.open.<hash>, whose reply has `success` if this server does not have the session
- * open. */
+ * open. stored_will.c describes .PR.will. */
 
 static void on_handover(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
@@ -172,16 +172,14 @@ slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME])
 struct peer_reply {
     struct mqtt_waiter waiter;
     struct mqtt_account *account;
-    /* The session was not open here, so the other server need not load the record again. */
-    bool was_not_open;
+    slice body; /* a static text */
     char subject[];
 };
 
 static void send_reply(void *ctx)
 {
     struct peer_reply *r = ctx;
-    mqtt_publish_internal(r->account, r->waiter.loop, slice_str(r->subject), SLICE_EMPTY,
-                          r->was_not_open ? SLICE_LIT("{\"success\":true}") : SLICE_LIT("{}"));
+    mqtt_publish_internal(r->account, r->waiter.loop, slice_str(r->subject), SLICE_EMPTY, r->body);
     free(r);
 }
 
@@ -206,13 +204,16 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
         return false;
     r->waiter = (struct mqtt_waiter){.loop = l, .fn = send_reply, .ctx = r};
     r->account = a;
+    r->body = slice_eq_str(request, "PR.will") ? mqtt_will_serve_check(a, m->data) : SLICE_LIT("{}");
     memcpy(r->subject, m->reply.ptr, m->reply.len);
     if (slice_eq_str(request, "PR.verify"))
         mqtt_signal_all(a, MQTT_SIGNAL_VERIFY, 0);
     if (!handover || !is_our_token(a, m->data) ||
         !mqtt_signal(a, slice_from(request, 3), MQTT_SIGNAL_REMOTE_TAKEOVER, 0, &r->waiter)) {
-        r->was_not_open = handover || (slice_starts(request, SLICE_LIT("PR.open.")) &&
-                                       !mqtt_signal(a, slice_from(request, 8), MQTT_SIGNAL_VERIFY, 0, NULL));
+        /* The session was not open here, so the other server need not load the record again. */
+        if (handover || (slice_starts(request, SLICE_LIT("PR.open.")) &&
+                         !mqtt_signal(a, slice_from(request, 8), MQTT_SIGNAL_VERIFY, 0, NULL)))
+            r->body = SLICE_LIT("{\"success\":true}");
         mqtt_wake(&r->waiter);
     }
     return true;

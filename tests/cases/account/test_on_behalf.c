@@ -4,6 +4,8 @@
 #include "sim/json_edit.h"
 #include "simulations/guard/guard_rig.h"
 
+#include <midge/mqtt.h>
+
 #define REFUSED "Permissions Violation for Publish"
 
 /* The levels of both keys, as bits of the set of levels that allow a row. */
@@ -406,6 +408,62 @@ static void test_a_server_asks_its_peers_which_subscribers_are_streams(void)
     }
 }
 
+static void send_mqtt(struct sim_client *c, struct codec_mqtt_event e)
+{
+    uint8_t bytes[512];
+    e.version = 5;
+    sim_client_put(c, slice_make(bytes, codec_mqtt_encode(&e, bytes, sizeof bytes)));
+}
+
+/* The response topic is that of a publish or of a will. Beyond the leaf connection, a stream or a client
+ * subscribes to it. */
+static void test_an_mqtt_client_waits_for_the_verdict_on_its_response_topic(void)
+{
+    const slice properties = SLICE_LIT("\x08\0\x07"
+                                       "app/u/r");
+    for (unsigned i = 0; i < 4; i++) {
+        const bool is_stream = i % 2 == 1, is_will = i >= 2;
+        start(SERVER(1) DOMAIN("own") DIALS(2) "mqtt { listen: \"10.0.0.1:1883\" }\n" OWN_USER);
+        struct sim_server *far = sim_server_beside(server, 1, SERVER(2) DOMAIN("far") LISTENS(2) OWN_USER);
+        sim_server_run(server, 5 * SECOND);
+        struct sim_client *responder = log_in("admin"),
+                          *other = connect_to(far, "\"user\":\"admin\",\"pass\":\"p\"");
+        if (is_stream)
+            add_stream(other, "KEPT", ",'subjects':['app.u.r']");
+        else
+            sim_client_send(other, "SUB app.u.r 7\r\n");
+        sim_client_send(responder, "SUB ask 7\r\n");
+        sim_server_run(server, SECOND);
+        struct sim_client *c = sim_peer_new(server, 1883);
+        send_mqtt(
+            c, (struct codec_mqtt_event){.type = CODEC_MQTT_CONNECT,
+                                         .connect = {.level = 5,
+                                                     .has_will = is_will,
+                                                     .has_user = true,
+                                                     .has_password = true,
+                                                     .client_id = SLICE_LIT("d"),
+                                                     .will_topic = is_will ? SLICE_LIT("ask") : SLICE_EMPTY,
+                                                     .will_properties = is_will ? properties : SLICE_EMPTY,
+                                                     .user_name = SLICE_LIT("u"),
+                                                     .password = SLICE_LIT("p")}});
+        sim_server_run(server, 2 * SECOND);
+        if (is_will) { /* The next process publishes the will that the login has stored. */
+            sim_server_end(server, SIM_END_KILL);
+            sim_server_again(server, SERVER(1) DOMAIN("own")
+                                         DIALS(2) "mqtt { listen: \"10.0.0.1:1883\" }\n" OWN_USER);
+            responder = log_in("admin");
+            sim_client_send(responder, "SUB ask 7\r\n");
+        } else {
+            send_mqtt(c, (struct codec_mqtt_event){
+                             .type = CODEC_MQTT_PUBLISH,
+                             .publish = {.topic = SLICE_LIT("ask"), .properties = properties}});
+        }
+        sim_server_run(server, 15 * SECOND);
+        CU_ASSERT_EQUAL(occurrences(sim_client_sync(responder), "MSG ask 7 app.u.r "), !is_stream);
+        end();
+    }
+}
+
 static void test_a_hub_passes_only_an_administrators_restore_to_an_import(void)
 {
     for (int administers = 0; administers < 2; administers++) {
@@ -722,6 +780,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_jetstream_replies_to_nothing_that_a_leaf_node_may_store),
     UNIT_TEST(test_a_hub_distinguishes_its_streams_from_its_subscribers),
     UNIT_TEST(test_a_server_asks_its_peers_which_subscribers_are_streams),
+    UNIT_TEST(test_an_mqtt_client_waits_for_the_verdict_on_its_response_topic),
     UNIT_TEST(test_a_hub_passes_only_an_administrators_restore_to_an_import),
     UNIT_TEST(test_a_reload_changes_no_level),
     UNIT_TEST(test_a_one_way_link_carries_requests_without_their_reply_subjects),

@@ -523,6 +523,49 @@ static void test_a_connected_site_checks_its_own_delayed_will(void)
     }
 }
 
+static struct sim_client *send_clean_start(void)
+{
+    struct sim_client *c = sim_peer_new(server, 1883);
+    const struct codec_mqtt_connect connect = {.level = 5,
+                                               .clean_start = true,
+                                               .has_user = true,
+                                               .has_password = true,
+                                               .client_id = SLICE_LIT("d"),
+                                               .user_name = SLICE_LIT("admin"),
+                                               .password = SLICE_LIT("p")};
+    send_packet(c, (struct codec_mqtt_event){.type = CODEC_MQTT_CONNECT, .connect = connect});
+    return c;
+}
+
+static void test_a_clean_start_on_the_hub_asks_the_site_about_a_will(void)
+{
+    enum { KEPT, REMOVED, LOST };
+    for (int user = KEPT; user <= LOST; user++) {
+        start(LISTEN LEAFS
+              "jetstream { store_dir: \"/data\", domain: hub }\nmqtt { listen: \"10.0.0.1:1883\" }\n" USERS(
+                  "", ""));
+        struct sim_server *hub = server;
+        join(1, GUEST_MQTT, "admin", NULL);
+        struct guest *watcher = join(2, GUEST_NATS, "admin", "gone");
+        server = sim_server_beside(hub, 1, SITE(USER("p") ", {user: other, password: p}"));
+        sim_server_run(server, 3 * SECOND);
+        sim_client_close(connect_device("u", "p"));
+        sim_server_run(server, SECOND);
+        if (user == REMOVED)
+            CU_ASSERT(sim_server_reload(server, SITE("{user: other, password: p}")));
+        if (user == LOST)
+            sim_server_end(server, SIM_END_KILL);
+        server = hub;
+        struct sim_client *c = send_clean_start();
+        sim_server_run(server, 3 * SECOND);
+        await_login(c);
+        CU_ASSERT_EQUAL(messages_of(watcher), user != REMOVED);
+        CU_ASSERT_EQUAL(in_log("the site of its user has refused it"), user == REMOVED);
+        CU_ASSERT_EQUAL(in_log("cannot check whether its user was revoked"), user == LOST);
+        end();
+    }
+}
+
 /* The members dial a hub that is away, which makes them a site. */
 static const char *member_config(unsigned n, const char *users)
 {
@@ -633,6 +676,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_will_ends_with_the_issuer_of_its_callout),
     UNIT_TEST(test_a_hub_keeps_the_will_of_a_user_of_its_leaf_node),
     UNIT_TEST(test_a_connected_site_checks_its_own_delayed_will),
+    UNIT_TEST(test_a_clean_start_on_the_hub_asks_the_site_about_a_will),
     UNIT_TEST(test_a_cluster_checks_the_wills_of_a_crashed_member),
 };
 UNIT_MAIN("revocations", tests)
