@@ -559,6 +559,12 @@ static bool has_stale_remote_segment(const struct tier *t)
     return s != NULL;
 }
 
+/* Returns whether tier_folded_subjects extrapolates from a sample. */
+static bool samples_subjects(const struct manifest *m)
+{
+    return m->folding.shift > 0 && m->folding.segments > 0 && m->remote_msgs > 0;
+}
+
 bool tier_is_recounting(struct tier *t)
 {
     enum { STALE_AWAITED = 16 }; /* More would take longer than a request's timeout. */
@@ -578,7 +584,7 @@ void tier_status(struct tier *t, struct tier_status *out)
                                 .prefix = m->prefix,
                                 .borrowed = m->borrowed > 0 && m->standing == TIER_WRITER,
                                 .read_only = !tier_is_writer(t) || t->leading.refused,
-                                .is_estimate = has_stale_remote_segment(t),
+                                .is_estimate = has_stale_remote_segment(t) || samples_subjects(m),
                                 .version = m->version,
                                 .recoveries = m->recoveries,
                                 .segments = m->count,

@@ -215,6 +215,7 @@ static void folded_segments_answer_for_their_subjects(void)
             NEED(rig_publish(r, 0, first, first + 2999, 3000, 20) && rig_await(r, 0, INFO, "", EVICTED));
         restart(0, SIM_END_STOP);
         NEED(rig_await(r, 0, INFO, "", i == 0 ? "\"num_subjects\":3000," : EVICTED));
+        CU_ASSERT_EQUAL(strstr(r->reply, "\"counts_estimated\":true") != NULL, i == 1);
         CU_ASSERT_TRUE(strtoul(strstr(r->reply, "manifest_bytes\":") + 16, NULL, 10) <
                        (i == 0 ? 125000 : 2000));
         CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "{\"subjects_filter\":\"*.77\"}", "{\"s.77\":3}"));

@@ -146,6 +146,32 @@ static void an_erase_takes_its_subject_out_of_older_checkpoints(void)
     rig_close(r);
 }
 
+/* The erase meets an outage, in which the tier is turned off, or a purge waits for newer messages. Its object
+ * goes after a crash too, and without the grace period. */
+static void a_late_erase_is_not_forgotten(void)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        const bool turns_off = i % 2 == 0;
+        open_with(1, "tier { url: \"file:///tier\" }", TIERED);
+        evict(1, 10, 2);
+        evict(11, 20, 2);
+        NEED(rig_expect(r, 0, GET, "{\"seq\":3}", "\"data\":"));
+        bucket->faults.down = true;
+        NEED(rig_publish(r, 0, 21, 30, 2, 1000));
+        NEED(turns_off ? rig_expect(r, 0, UPDATE, STREAM UNTIERED "}", "\"config\"")
+                       : rig_expect(r, 0, PURGE, "{\"filter\":\"s.0\",\"seq\":21}", SUCCESS));
+        NEED(rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":3}", SUCCESS));
+        if (i >= 2)
+            restart(0, SIM_END_POWER);
+        NEED(sim_bucket_contains(bucket, "message-3-"));
+        bucket->faults.down = false;
+        wait_for_objections();
+        wait_minutes(1);
+        CU_ASSERT_FALSE(sim_bucket_contains(bucket, "message-3-"));
+        rig_close(r);
+    }
+}
+
 static void step_clock(int64_t ns)
 {
     sim_env_skew(sim_server_env(r->servers[0]), ns);
@@ -325,6 +351,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_erase_and_a_reclaim_do_not_wait),
     UNIT_TEST(a_full_bucket_keeps_what_pending_messages_replace),
     UNIT_TEST(an_erase_takes_its_subject_out_of_older_checkpoints),
+    UNIT_TEST(a_late_erase_is_not_forgotten),
     UNIT_TEST(a_jump_of_the_clock_does_not_shorten_the_grace_period),
     UNIT_TEST(a_clock_that_is_set_back_does_not_keep_messages_on_the_disk),
     UNIT_TEST(removals_free_a_full_bucket),
