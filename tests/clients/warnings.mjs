@@ -32,7 +32,7 @@ export const TLS_PROBE = / - TLS handshake error: (EOF|.*connection reset by pee
 // What many tests provoke.
 export const LOGIN_REFUSED = / - (unable to connect: )?authentication error/;
 export const VIOLATION = / - ((Publish|Subscription) Violation|The (publish|subscribe) permissions refuse)/;
-export const PLAIN_ERASE = /is not encrypted, so (an erased message|the ID and subject of an erased message)/;
+export const PLAIN_ERASE = /is not encrypted, so an erased message/;
 
 const expected = new Map();
 let tolerated = OF_THE_MACHINE;

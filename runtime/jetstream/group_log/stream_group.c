@@ -97,6 +97,7 @@ void stream_group_free(struct stream_group *g)
     buf_free(&g->batch.id);
     buf_free(&g->batch.held);
     buf_free(&g->purge);
+    buf_free(&g->missed_erases);
     buf_free(&g->out);
     free(g);
 }

@@ -229,6 +229,9 @@ bool stream_group_defers(struct stream_group *, slice subject, slice body);
 
 /* Returns the log index of the last erase that this replica has applied or replayed, or 0. */
 uint64_t stream_group_last_erase(const struct stream_group *);
+/* [leader] Takes the erases up to this log index out of later snapshots, because every member has performed
+ * them. Returns false if it could not propose that. */
+bool stream_group_forget_erases(struct stream_group *, uint64_t through);
 /* Makes the next turn save a snapshot. If the last attempt has failed, it also ends the catch-ups from the
  * log.
  */

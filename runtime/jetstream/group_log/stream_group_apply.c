@@ -282,8 +282,9 @@ static void apply_remove(struct stream_group *g, const struct entry_remove *r, u
         return;
     if (stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
-    if (e.erase && (gone > 0 || group_is_replaying(g)))
-        g->last_erase = index;
+    /* The store also overwrites a message that was removed before. */
+    if (e.erase && r->seq > 0 && r->seq <= g->cursor && !group_note_erase(g, r->seq, index))
+        group_stop(g, STREAM_GROUP_BROKEN, "an erase could not be recorded");
     if (group_leads(g) && r->requester.client.len > 0)
         g->sink.removed(g->sink.ctx, r, gone > 0 ? NULL : &why);
 }
@@ -445,6 +446,8 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
     bool complete = group_state(g).last >= h.last;
     if (rc == STORE_OK && complete)
         rc = group_restore(g, state, h.last);
+    if (rc == STORE_OK && complete)
+        rc = group_list_missed_erases(g, index);
     if (rc != STORE_OK) {
         group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
         return false;
@@ -543,7 +546,8 @@ bool group_apply(struct stream_group *g, int64_t now)
 {
     size_t budget = STEP_SIZE;
     uint64_t deadline = turn_deadline();
-    while (g->log.first != NULL && budget > 0 && turn_spent() < deadline && !is_held(g)) {
+    while (group_repeat_erases(g) && g->log.first != NULL && budget > 0 && turn_spent() < deadline &&
+           !is_held(g)) {
         struct committed *c = g->log.first;
         if (!apply_index(g, c, now, &budget))
             break;
@@ -556,5 +560,7 @@ bool group_apply(struct stream_group *g, int64_t now)
         if (g->log.first == NULL)
             group_report(g); /* Raft may have held back further committed entries until this report. */
     }
+    if (g->missed_erases.len > 0)
+        return !g->stopped && stream_keeps_up(g->stream, 0);
     return g->log.first != NULL && !is_held(g) && !awaits_disk(g, g->log.first);
 }

@@ -73,6 +73,10 @@ struct stream_group {
     bool waits;             /* see stream_group_hold */
     uint64_t losses;        /* the last value of stream_losses that was handled */
 
+    /* The sequences, eight bytes each, that the snapshot at `missed_through` has yet to erase here. */
+    struct byte_buf missed_erases;
+    uint64_t missed_through;
+
     /* Leadership. */
     struct group_lead lead;
     bool new_leader;     /* see stream_group_new_leader */
@@ -151,6 +155,14 @@ enum store_rc group_restore(struct stream_group *, slice state, uint64_t last);
 slice group_manifest_of(slice state);
 /* Returns the stream's facts in a snapshot, or an empty slice. */
 slice group_facts_of(slice state);
+
+/* ---- stream_group_erases.c: erases that a replica has missed ---- */
+/* Records that the entry at `index` has erased a message. Returns false on allocation failure. */
+bool group_note_erase(struct stream_group *, uint64_t seq, uint64_t index);
+/* Queues the erases in the facts, which the snapshot at `index` has just replaced. */
+enum store_rc group_list_missed_erases(struct stream_group *, uint64_t index);
+/* Performs queued erases as far as the turn and the disk allow. Returns true if none is left. */
+bool group_repeat_erases(struct stream_group *);
 
 /* ---- stream_group_policy.c: limits and the time as log entries ---- */
 /* group_policy_write appends the current policy with its term and meta index. group_policy_read reads such a

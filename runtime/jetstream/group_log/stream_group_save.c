@@ -121,11 +121,6 @@ void group_save_when_due(struct stream_group *g, int64_t now)
     }
 }
 
-uint64_t stream_group_last_erase(const struct stream_group *g)
-{
-    return g->last_erase;
-}
-
 void stream_group_compact_now(struct stream_group *g)
 {
     g->save_soon = true;

@@ -32,6 +32,8 @@ enum fact_kind {
     FACT_WORKERS = 'W',
     /* Named by slot: a term of the stream's Raft group that began after `as_of` (epoch_facts.h). */
     FACT_EPOCH = 'E',
+    /* Named by sequence: the log index of an erase that a member may have missed (stream_group_erases.c). */
+    FACT_ERASED = 'X',
     FACT_LEASED = 'L', /* The leader postpones removals for a backup (stream_lease_take). */
     /* Named by a durable consumer with mem_storage: whether a restart has ended it, and its filters. */
     FACT_VOLATILE = 'v',

@@ -4,6 +4,7 @@
 #include "jetstream/stream/stream_private.h"
 #include "jetstream/stream/runs.h"
 #include "jetstream/stream/redriven_copies.h"
+#include "store/format/hash.h"
 #include "tier/tier.h"
 
 #include <inttypes.h>
@@ -185,6 +186,80 @@ static bool is_obsolete(void *stream, const struct fact *f)
     return schedule_fact_is_obsolete(stream, f) || copies_fact_is_obsolete(stream, f);
 }
 
+/* ---- erases ---- */
+
+#define DIGEST_PREFIX SLICE_LIT("erased:")
+enum { DIGEST_TEXT = sizeof "erased:" + 2 * sizeof(uint64_t) };
+
+/* The digest has no key, because each replica computes it and snapshots pass it on. */
+static slice digest_of_id(slice id, char text[DIGEST_TEXT])
+{
+    snprintf(text, DIGEST_TEXT, "erased:%016" PRIx64, hash64(&(struct hash_key){{0}}, slice_ptr(id), id.len));
+    return slice_str(text);
+}
+
+static bool is_digest(slice id)
+{
+    return id.len == DIGEST_TEXT - 1 && slice_starts(id, DIGEST_PREFIX);
+}
+
+bool history_is_last_id(slice last, slice id)
+{
+    char text[DIGEST_TEXT];
+    return slice_eq(last, id) || (is_digest(last) && slice_eq(last, digest_of_id(id, text)));
+}
+
+static void await_erase_durable(struct stream *s)
+{
+    struct store_progress p;
+    store_progress(s->store, &p);
+    s->history.erased_mark = p.written;
+}
+
+/* A mirror's last sequence may be a gap, and no publisher expects its last ID. */
+void history_erase(struct stream *s, uint64_t seq)
+{
+    char text[DIGEST_TEXT];
+    struct history_state *h = &s->history;
+    if (s->history.store == NULL)
+        return;
+    if ((seq == stream_last(s) || s->config.has_mirror) && s->last_id.len > 0 &&
+        !is_digest(codec_out_slice(&s->last_id)))
+        s->last_id_lost |= !out_set(&s->last_id, digest_of_id(codec_out_slice(&s->last_id), text));
+    const struct fact *known = facts_get(&s->facts, FACT_LAST_ID, SLICE_EMPTY);
+    if (known != NULL && known->as_of == seq) {
+        const slice id = seq == stream_last(s) ? codec_out_slice(&s->last_id) : SLICE_EMPTY;
+        /* After an allocation failure the fact stays until the next message with an ID. */
+        (void)history_set(s, &(struct fact){FACT_LAST_ID, SLICE_EMPTY, id, stream_last(s)});
+    }
+    h->erased_first = h->erased_first != 0 && h->erased_first < seq ? h->erased_first : seq;
+    h->erased_last = h->erased_last > seq ? h->erased_last : seq;
+    await_erase_durable(s);
+}
+
+/* The removals of a rollup are durable by now, so no recovery needs its subject. */
+static bool is_obsolete_after_erase(void *stream, const struct fact *f)
+{
+    const struct stream *s = stream;
+    return is_obsolete(stream, f) || (f->kind == FACT_ROLLUP && s->history.erased_first <= f->as_of &&
+                                      f->as_of <= s->history.erased_last &&
+                                      (s->tier == NULL || tier_has_saved_rollup(s->tier, f->as_of)));
+}
+
+/* Writes the history anew without the facts of erased messages, once their removal cannot be undone. */
+static void finish_erases(struct stream *s)
+{
+    if (stream_is_removing(s))
+        await_erase_durable(s);
+    if (stream_is_removing(s) || !stream_is_durable(s, s->history.erased_mark))
+        return;
+    facts_prune(&s->facts, is_obsolete_after_erase, s);
+    if (history_log_rewrite(s))
+        s->history.erased_first = s->history.erased_last = 0;
+}
+
+/* ---- turns ---- */
+
 void history_turn(struct stream *s)
 {
     if (!s->ready || s->rewound)
@@ -196,6 +271,8 @@ void history_turn(struct stream *s)
         facts_prune(&s->facts, is_obsolete, s);
         s->history.pruned_to = s->facts.index.count;
     }
+    if (s->history.erased_first != 0)
+        finish_erases(s);
     history_log_turn(s);
 }
 

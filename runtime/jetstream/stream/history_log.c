@@ -268,6 +268,22 @@ void history_log_turn(struct stream *s)
         store_notes_flush(s->history.store);
 }
 
+bool history_log_rewrite(struct stream *s)
+{
+    if (s->history.store == NULL || status_of(s).state == NOTES_NONE)
+        return true;
+    if (!history_log_is_used(s)) {
+        history_log_invalidate(s);
+        history_log_retire(s);
+        return true;
+    }
+    if (s->policy.suspended || !may_write_without_message(s) || !store_has_room(s->history.store, 1) ||
+        !write_checkpoint(s, true))
+        return false;
+    store_notes_flush(s->history.store);
+    return true;
+}
+
 void history_log_close(struct stream *s)
 {
     if (!is_open(s) || stream_last(s) == s->history.closed_at || !may_write_without_message(s))

@@ -173,6 +173,8 @@ enum store_rc remove_one(struct stream *s, uint64_t seq, bool erase, struct js_f
 {
     struct store_state st;
     enum store_rc rc = store_remove(s->store, seq, erase ? STORE_REMOVE_ERASE : STORE_REMOVE, removed);
+    if (rc == STORE_OK && erase && (*removed || is_replicated(s)))
+        history_erase(s, seq);
     if (rc == STORE_OK && *removed)
         return rc;
     *removed = false;

@@ -224,7 +224,8 @@ enum verdict rule_expected_last_id(struct incoming *d)
     bool from_log = d->admitted && is_replicated(s);
     slice want = header_value(&d->headers, HEADER_EXPECTED_LAST_ID);
     slice last = codec_out_slice(!from_log && s->inflight.msgs > 0 ? &s->proposed_id : &s->last_id);
-    if (want.len == 0 || slice_eq(want, last) || (from_log && (d->entry->decision.made || s->last_id_lost)))
+    if (want.len == 0 || history_is_last_id(last, want) ||
+        (from_log && (d->entry->decision.made || s->last_id_lost)))
         return VERDICT_PASS;
     js_fail_two(d->why, JS_ERR_STREAM_WRONG_LAST_MSG_ID, last, SLICE_EMPTY);
     d->reveals_state = true;

@@ -90,6 +90,9 @@ struct history_state {
     /* The sequence of the last message with notes in the newest file, or 0. `noted_ts` is its timestamp. */
     uint64_t noted_seq;
     int64_t noted_ts;
+    /* The sequences among which messages have been erased since the history was last written anew, or zeros.
+     * That is done again when the store is durable up to `erased_mark`. */
+    uint64_t erased_first, erased_last, erased_mark;
     bool has_snapshot_ids;
     bool gained_sources; /* see stream_gained_sources */
     bool has_noted_run;  /* The next message need not record the run (runs.h). */
@@ -603,6 +606,10 @@ void history_undo(struct stream *, uint64_t last);
 /* Settles and prunes the facts, and writes a checkpoint if one is due. Call it in each turn, before the
  * commit. */
 void history_turn(struct stream *);
+/* Takes the ID and the subject of a message that has just been erased out of the history. */
+void history_erase(struct stream *, uint64_t seq);
+/* Returns whether `id` is the last message ID `last`, of which an erase may have left only a digest. */
+bool history_is_last_id(slice last, slice id);
 struct batch_range {
     uint64_t first, last;
     int64_t ts;
@@ -643,6 +650,8 @@ void history_log_invalidate(struct stream *);
 void history_log_retire(struct stream *);
 /* Writes a checkpoint if one is due. */
 void history_log_turn(struct stream *);
+/* Replaces all files of the notes by a checkpoint. Returns false if it has to be called again later. */
+bool history_log_rewrite(struct stream *);
 void history_log_close(struct stream *);
 
 /* ---- absent_consumers.c ---- */

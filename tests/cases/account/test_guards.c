@@ -1115,7 +1115,7 @@ static void test_an_allocation_failure_is_no_wrong_login(void)
 
 struct search {
     struct disk *disk;
-    const char *dir;
+    const char *dir, *text;
     unsigned found;
 };
 
@@ -1125,19 +1125,24 @@ static int search_entry(void *ctx, const char *name, bool is_dir)
     struct byte_buf b = {0};
     char path[DISK_PATH_MAX];
     CU_ASSERT(files_path(path, s->dir, name));
-    struct search below = {s->disk, path, 0};
+    struct search below = {s->disk, path, s->text, 0};
     CU_ASSERT(is_dir ? disk_list(s->disk, path, search_entry, &below) == 0
                      : files_read(s->disk, path, 1 << 28, &b) == STORE_OK);
-    s->found += below.found + (b.len > 0 && memmem(b.ptr, b.len, "confidential", 12) != NULL);
+    s->found += below.found + (b.len > 0 && memmem(b.ptr, b.len, s->text, strlen(s->text)) != NULL);
     buf_free(&b);
     return 0;
 }
 
-static unsigned count_confidential_files(struct sim_server *of)
+static unsigned count_files_with(struct sim_server *of, const char *text)
 {
-    struct search s = {sim_disk_base(sim_server_disk(of)), "/data", 0};
+    struct search s = {sim_disk_base(sim_server_disk(of)), "/data", text, 0};
     CU_ASSERT_EQUAL(disk_list(s.disk, s.dir, search_entry, &s), 0);
     return s.found;
+}
+
+static unsigned count_confidential_files(struct sim_server *of)
+{
+    return count_files_with(of, "confidential");
 }
 
 /* Other messages arrive all the while. The disks are searched as soon as the reply is there. */
@@ -1184,6 +1189,133 @@ static void test_a_stopped_replica_does_not_prevent_an_erase(void)
     rig_close(&rig);
 }
 
+/* The erased message is the stream's first, or lies between others. Before the replica returns, the other
+ * servers keep running or are restarted. */
+static void test_a_replica_that_returns_overwrites_what_was_erased(void)
+{
+    static struct cluster_rig rig;
+    const unsigned leader = 0, stopped = 1;
+    for (unsigned i = 0; i < 4; i++) {
+        const unsigned erased = 1 + i % 2;
+        rig_open(&rig, 1, 3, "");
+        CU_ASSERT(rig_create(&rig, 0, "\"num_replicas\":3") && rig_lead(&rig, leader));
+        for (unsigned seq = 1; seq <= 3; seq++)
+            CU_ASSERT(rig_expect(&rig, 0, "s.a", seq == erased ? "confidential" : "public", "\"seq\":"));
+        rig_run(&rig, SECOND);
+        rig_kill(&rig, stopped);
+        CU_ASSERT(rig_expect(&rig, leader, "$JS.API.STREAM.MSG.DELETE.S",
+                             token_format("{\"seq\":%u}", erased), "\"success\":true"));
+        CU_ASSERT(rig_expect(&rig, leader, "s.a", "public", "\"seq\":4"));
+        for (unsigned k = 0; i >= 2 && k < 3; k += 2) {
+            rig_stop(&rig, k);
+            rig_start(&rig, k);
+        }
+        rig_run(&rig, 10 * SECOND);
+        CU_ASSERT(count_confidential_files(rig.servers[stopped]) > 0);
+        rig_start(&rig, stopped);
+        CU_ASSERT(rig_await_copy(&rig, stopped, 3));
+        rig_run(&rig, 5 * SECOND);
+        CU_ASSERT_EQUAL(count_confidential_files(rig.servers[stopped]), 0);
+        rig_close(&rig);
+    }
+}
+
+static unsigned snapshot_bytes;
+
+static int add_snapshot_size(void *dir, const char *name, bool is_dir)
+{
+    struct search below = *(struct search *)dir;
+    struct disk_stat st;
+    char path[DISK_PATH_MAX];
+    CU_ASSERT(files_path(path, below.dir, name) && disk_stat(below.disk, path, &st) == 0);
+    below.dir = path;
+    if (!is_dir && strstr(path, "/snapshots/") != NULL && strstr(path, "_meta_") == NULL)
+        snapshot_bytes += (unsigned)st.size;
+    return is_dir ? disk_list(below.disk, path, add_snapshot_size, &below) : 0;
+}
+
+static void test_snapshots_forget_the_erases_that_all_replicas_have(void)
+{
+    enum { ERASES = 100 };
+    static struct cluster_rig rig;
+    unsigned sizes[2];
+    for (unsigned erases = 0; erases < 2; erases++) {
+        rig_open(&rig, 1, 3, "");
+        CU_ASSERT(rig_create(&rig, 0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, ERASES, 1, 20));
+        for (unsigned seq = 1; seq <= ERASES; seq++)
+            CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.MSG.DELETE.S",
+                                 token_format("{\"seq\":%u,\"no_erase\":%s}", seq, erases ? "false" : "true"),
+                                 "\"success\":true"));
+        rig_run(&rig, SECOND);
+        rig_stop(&rig, 0);
+        snapshot_bytes = 0;
+        struct search root = {.disk = sim_disk_base(sim_server_disk(rig.servers[0])), .dir = "/data"};
+        CU_ASSERT_EQUAL(disk_list(root.disk, root.dir, add_snapshot_size, &root), 0);
+        sizes[erases] = snapshot_bytes;
+        rig_close(&rig);
+    }
+    CU_ASSERT(sizes[0] > 0 && sizes[1] < sizes[0] + ERASES);
+}
+
+/* The erased message is a rollup, and is the stream's last message or not. Its ID still counts. */
+static void test_an_erase_leaves_no_id_and_no_subject(void)
+{
+    static struct cluster_rig rig;
+    for (unsigned i = 0; i < 4; i++) {
+        const bool is_last = i % 2 == 0;
+        const unsigned count = i < 2 ? 1 : 3;
+        rig_open(&rig, 1, count, "");
+        CU_ASSERT(rig_create(&rig, 0, token_format("\"allow_rollup_hdrs\":true,\"num_replicas\":%u", count)));
+        server = rig.servers[0];
+        struct sim_client *c = rig_client(&rig, 0, false);
+        request(c, "s.confidential", "_INBOX.r", "", "old");
+        request(c, "s.confidential", "_INBOX.r", "Nats-Msg-Id: secret\r\nNats-Rollup: sub\r\n", "new");
+        if (!is_last)
+            request(c, "s.a", "_INBOX.r", "Nats-Msg-Id: other\r\n", "");
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":2}", "\"success\":true"));
+        for (unsigned k = 0; k < count; k++) {
+            CU_ASSERT_EQUAL(count_files_with(rig.servers[k], "secret"), 0);
+            /* The block still has the record of the replaced message, which nobody has erased. */
+            CU_ASSERT(count_confidential_files(rig.servers[k]) <= 1);
+        }
+        for (unsigned k = 0; k < count; k++) {
+            rig_kill(&rig, k);
+            rig_start(&rig, k);
+        }
+        CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"state\""));
+        rig_run(&rig, 10 * SECOND);
+        c = rig_client(&rig, 0, false);
+        CU_ASSERT_EQUAL(
+            occurrences(request(c, "s.a", "_INBOX.r", "Nats-Msg-Id: secret\r\n", ""), "duplicate"), 1);
+        CU_ASSERT_EQUAL(
+            occurrences(request(c, "s.a", "_INBOX.r", "Nats-Expected-Last-Msg-Id: wrong\r\n", ""), "10070"),
+            1);
+        CU_ASSERT_EQUAL(
+            occurrences(request(c, "s.a", "_INBOX.r", "Nats-Expected-Last-Msg-Id: secret\r\n", ""), "10070"),
+            !is_last);
+        server = NULL;
+        rig_close(&rig);
+    }
+}
+
+/* A stop writes the subject to index.db and sched.db. */
+static void test_an_erased_subject_leaves_the_indexes(void)
+{
+    static struct cluster_rig rig;
+    rig_open(&rig, 1, 1, "");
+    CU_ASSERT(rig_create(&rig, 0, "\"allow_msg_schedules\":true"));
+    server = rig.servers[0];
+    request(rig_client(&rig, 0, false), "s.confidential", "_INBOX.r",
+            "Nats-Schedule: @every 1h\r\nNats-Schedule-Target: s.due\r\n", "");
+    CU_ASSERT(rig_expect(&rig, 0, "s.a", "public", "\"seq\":2"));
+    rig_stop(&rig, 0);
+    rig_start(&rig, 0);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":1}", "\"success\":true"));
+    CU_ASSERT_EQUAL(count_confidential_files(rig.servers[0]), 0);
+    server = NULL;
+    rig_close(&rig);
+}
+
 /* Each server has its own key, and changes it between the first two restarts. */
 static void test_an_encrypted_replica_has_no_plain_message_id(void)
 {
@@ -1220,6 +1352,29 @@ static void test_an_encrypted_replica_has_no_plain_message_id(void)
         }
     }
     end();
+}
+
+/* After the restart only the snapshots have the manifest. */
+static void test_an_encrypted_replica_has_no_plain_manifest(void)
+{
+    static struct cluster_rig rig;
+    rig_open(&rig, 1, 3, "tier { url: \"file:///tier\" }, key: k");
+    CU_ASSERT(rig_create(&rig, 0,
+                         "\"num_replicas\":3,\"metadata\":{\"midge.tier.local_bytes\":\"0\","
+                         "\"midge.tier.upload_interval\":\"200ms\"}"));
+    CU_ASSERT(rig_expect(&rig, 0, "s.confidential", "body", "\"seq\":1") &&
+              rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"remote_messages\":1,"));
+    rig_run(&rig, 5 * SECOND);
+    for (unsigned i = 0; i < 3; i++) {
+        rig_stop(&rig, i);
+        CU_ASSERT_EQUAL(count_confidential_files(rig.servers[i]), 0);
+        CU_ASSERT_EQUAL(
+            disk_unlink(sim_disk_base(sim_server_disk(rig.servers[i])), RIG_STREAM_DIR "/tier.db"), 0);
+    }
+    for (unsigned i = 0; i < 3; i++)
+        rig_start(&rig, i);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":1}", "s.confidential"));
+    rig_close(&rig);
 }
 
 static void test_an_encrypted_stream_has_no_plain_index(void)
@@ -1303,7 +1458,12 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_an_allocation_failure_is_no_wrong_login),
     UNIT_TEST(test_an_erased_message_leaves_the_journal_and_the_raft_log),
     UNIT_TEST(test_a_stopped_replica_does_not_prevent_an_erase),
+    UNIT_TEST(test_a_replica_that_returns_overwrites_what_was_erased),
+    UNIT_TEST(test_snapshots_forget_the_erases_that_all_replicas_have),
+    UNIT_TEST(test_an_erase_leaves_no_id_and_no_subject),
+    UNIT_TEST(test_an_erased_subject_leaves_the_indexes),
     UNIT_TEST(test_an_encrypted_replica_has_no_plain_message_id),
+    UNIT_TEST(test_an_encrypted_replica_has_no_plain_manifest),
     UNIT_TEST(test_an_encrypted_stream_has_no_plain_index),
 };
 UNIT_MAIN("guards", tests)

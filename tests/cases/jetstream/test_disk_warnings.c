@@ -224,7 +224,7 @@ static void the_first_erase_without_a_key_warns(void)
         CU_ASSERT(create(tiered ? TIERED : "") && rig_await(r, 0, "s.1", "", "\"seq\":3}") &&
                   remove_message(1, false) && logged("erased message") == 0);
         CU_ASSERT(remove_message(2, true) && remove_message(3, true));
-        CU_ASSERT_EQUAL(logged("readable on the disk"), !encrypted);
+        CU_ASSERT_EQUAL(logged("readable on a replica that is stopped"), !encrypted);
         CU_ASSERT_EQUAL(logged("readable in its tier"), !encrypted && tiered);
         close_rig();
     }

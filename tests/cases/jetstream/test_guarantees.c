@@ -85,7 +85,9 @@ static const struct step {
      STREAM_INFO,
      "\"messages\":1,",
      {22, 37},
-     52}, /* The journal's segments are retired, which syncs all files and directories that they name. */
+     /* The journal's segments are retired, which syncs all files and directories that they name. After the
+      * reply, one more entry records that every replica has the erase. */
+     53},
     {"update a stream",
      API "STREAM.UPDATE.S",
      STREAM(",\"max_msgs\":77"),

@@ -28,8 +28,8 @@ void js_plain_note_erase(const struct hosted_stream *h)
         return;
     warn_once(
         h, OF_ERASE,
-        "is not encrypted, so the ID and subject of an erased message can stay readable on the disk, and so "
-        "can the message on a replica that is stopped");
+        "is not encrypted, so an erased message stays readable on a replica that is stopped, until that "
+        "has caught up");
     if (stream_tier(h->engine) != NULL)
         warn_once(
             h, OF_TIER,

@@ -30,6 +30,7 @@ struct erases {
 
 struct erasure {
     struct erases wanted, running, done;
+    uint64_t forgotten; /* The log index up to which this server has proposed to forget the erases. */
     enum step step;
     uint64_t goal; /* the log index that a snapshot must cover, or the ticket of storage_shed */
     int64_t began, next_snapshot;
@@ -62,13 +63,14 @@ static struct erasure *open_erasure(struct hosted_stream *h)
 
 /* ---- the other replicas ---- */
 
-static bool has_reported(const struct erasure *e, raft_id member, uint64_t index)
+/* Returns the log index of the last erase that the member has reported, or 0. */
+static uint64_t reported_by(const struct erasure *e, raft_id member)
 {
     for (size_t i = 0; i < READ_PEERS_MAX; i++) {
         if (e->reports[i].member == member)
-            return e->reports[i].index >= index;
+            return e->reports[i].index;
     }
-    return index == 0;
+    return 0;
 }
 
 /* Returns whether a running follower lacks the entry, or with `needs_report` has not reported its erase. */
@@ -81,7 +83,7 @@ static bool awaits_follower(const struct hosted_stream *h, uint64_t index, bool 
         const struct js_peer *server = js_node_peer(h->shard->node, p.id);
         if (!p.member || server == NULL || !server->online || h->shard->loop->now - p.last_heard > SILENCE_NS)
             continue;
-        if (needs_report ? server->reports_erases && !has_reported(h->erasure, p.id, index) : p.match < index)
+        if (needs_report ? server->reports_erases && reported_by(h->erasure, p.id) < index : p.match < index)
             return true;
     }
     return false;
@@ -91,6 +93,27 @@ static bool awaits_follower(const struct hosted_stream *h, uint64_t index, bool 
 static bool lacks_reports(const struct hosted_stream *h, uint64_t index)
 {
     return group_of(h) != NULL && (!replica_is_leader(h->replica) || awaits_follower(h, index, true));
+}
+
+/* Lets the group forget the erases that every peer has reported. A stopped peer counts, and so does one that
+ * is still being added. */
+static void forget_reported(struct hosted_stream *h)
+{
+    struct erasure *e = h->erasure;
+    struct raft_peer_status p;
+    if (group_of(h) == NULL || !replica_is_leader(h->replica) || e->forgotten >= e->done.index)
+        return;
+    const struct raft *raft = raft_node_raft(raft_group_node(group_of(h)));
+    uint64_t through = e->done.index;
+    for (size_t i = 0; raft_peer_at(raft, i, &p); i++) {
+        const struct js_peer *server = js_node_peer(h->shard->node, p.id);
+        const bool never_reports = server != NULL && server->online && !server->reports_erases;
+        if (!never_reports && reported_by(e, p.id) < through)
+            through = reported_by(e, p.id);
+    }
+    /* After a failure the facts stay until the next erase. */
+    if (through > e->forgotten && stream_group_forget_erases(h->replica->engine, through))
+        e->forgotten = through;
 }
 
 static void send_report(struct hosted_stream *h, uint64_t index)
@@ -119,6 +142,7 @@ void erasure_on_report(struct hosted_stream *h, slice report)
         i = e->next_report++ % READ_PEERS_MAX;
     e->reports[i].member = member;
     e->reports[i].index = get_u64(report.ptr + 8);
+    forget_reported(h);
 }
 
 /* ---- rounds ---- */
@@ -183,6 +207,7 @@ static bool advance(struct hosted_stream *h, int64_t now)
         e->step = STEP_IDLE;
         if (group_of(h) != NULL && !replica_is_leader(h->replica))
             send_report(h, e->done.index);
+        forget_reported(h);
         return true;
     }
     return false;
@@ -227,6 +252,10 @@ static void want_round(struct hosted_stream *h)
 {
     struct erasure *e = h->erasure;
     e->wanted = (struct erases){e->wanted.count + 1, last_erase_in_log(h)};
+    if (stream_config(h->engine)->allow_msg_schedules) { /* sched.db has the subjects of the schedules. */
+        h->checkpoint.due = 0;
+        hosted_stream_wake(h);
+    }
     js_shard_arm(h->shard, &e->timer, js_shard_now(h->shard), on_timer, h);
 }
 
