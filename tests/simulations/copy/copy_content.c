@@ -9,7 +9,13 @@
 
 #include <midge/base64.h>
 
-enum { ERR_NO_STREAM = 10059, ERR_NO_MESSAGE = 10037, ERR_NO_CONSUMER = 10014, NUMBER_LEN = 9 };
+enum {
+    ERR_NO_STREAM = 10059,
+    ERR_NO_MESSAGE = 10037,
+    ERR_CONSUMER_OFFLINE = 10195,
+    ERR_NO_CONSUMER = 10014,
+    NUMBER_LEN = 9
+};
 
 static void add_message(struct copy_content *c, uint64_t seq, slice subject, slice body)
 {
@@ -63,7 +69,9 @@ static void read_messages(struct copy_world *w, const char *stream, struct copy_
 static void read_consumer(struct copy_world *w, const char *stream, const char *name, struct copy_consumer *c)
 {
     struct json *info = copy_api(w, text_of("CONSUMER.INFO.%s.%s", stream, name), "");
-    c->exists = is_found(w, info, ERR_NO_CONSUMER, stream);
+    /* One pass can miss the files of a consumer that is created meanwhile. check_consumers judges that. */
+    bool is_offline = w->runs_on_one_pass && sim_error_of(info) == ERR_CONSUMER_OFFLINE;
+    c->exists = !is_offline && is_found(w, info, ERR_NO_CONSUMER, stream);
     snprintf(c->created, sizeof c->created, "%s", json_text_at(info, "created"));
     c->delivered = (uint64_t)json_int_at(info, "delivered.stream_seq");
     c->floor = (uint64_t)json_int_at(info, "ack_floor.stream_seq");

@@ -4,7 +4,8 @@
 #include "sim/volume_snapshot.h"
 #include "simulations/copy/copy_sim_private.h"
 
-enum { SERVERS_MAX = 3, HEALTH_SECONDS = 90 };
+enum { SERVERS_MAX = 3, HEALTH_SECONDS = 90, ERR_STREAM_OFFLINE = 10194 };
+#define ANY_VOLUME "confirm_change: \"empty-volume=any\""
 
 enum ending { TWO_PASSES, ONE_PASS, ONE_MEMBER };
 
@@ -38,6 +39,36 @@ static void accept_loss(struct copy_world *w, const char *health)
         json_assign(config, "metadata", text_of("{\"midge.accept_loss\":\"%s\"}", range));
         json_free(copy_api(w, text_of("STREAM.UPDATE.%s", stream), json_show(config)));
     }
+    json_free(info);
+}
+
+/* A stream with one replica stays offline if the other members know that its server has stored more than the
+ * copy has. Follows the advice in its info. */
+static void accept_older_copies(struct copy_world *w)
+{
+    bool asks = false;
+    for (enum copy_stream s = 0; s < COPY_STREAMS; s++) {
+        struct json *info = copy_api(w, text_of("STREAM.INFO.%s", copy_stream_names[s]), "");
+        asks |= sim_error_of(info) != 0 && strstr(json_show(info), "its newest copy is on another") != NULL;
+        json_free(info);
+    }
+    if (!asks)
+        return;
+    site_disconnect(&w->site);
+    w->rig.jetstream = w->is_encrypted ? ANY_VOLUME ", key: \"" COPY_KEY "\"" : ANY_VOLUME;
+    for (unsigned i = 0; i < w->rig.count; i++)
+        rig_stop(&w->rig, i);
+    for (unsigned i = 0; i < w->rig.count; i++)
+        rig_start(&w->rig, i);
+}
+
+/* The copy of a stream that was deleted or restored meanwhile can stay offline until an operator deletes it.
+ */
+static void delete_offline_renewal(struct copy_world *w)
+{
+    struct json *info = copy_api(w, "STREAM.INFO.RENEWED", "");
+    if (sim_error_of(info) == ERR_STREAM_OFFLINE)
+        json_free(copy_api(w, "STREAM.DELETE.RENEWED", ""));
     json_free(info);
 }
 
@@ -286,6 +317,13 @@ static void play(struct run *r)
     read_all(w, r->after);
     if (w->failure == NULL)
         start_on_copies(r);
+    w->runs_on_one_pass = r->ending == ONE_PASS;
+    if (w->failure == NULL && w->runs_on_one_pass) {
+        rig_run(&w->rig, 30 * RIG_SECOND);
+        if (w->has_mixed_stream)
+            delete_offline_renewal(w);
+        accept_older_copies(w);
+    }
     if (w->failure == NULL)
         await_health(w, "on its copy", r->ending == ONE_PASS);
     read_all(w, r->served);

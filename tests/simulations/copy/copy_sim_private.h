@@ -26,6 +26,7 @@ struct copy_world {
     unsigned published;    /* Each message has its own number. */
     unsigned renewals;     /* how often RENEWED was deleted */
     bool has_mixed_stream; /* That happened during the only pass, which may have files of two streams. */
+    bool runs_on_one_pass; /* The servers have started on copies that had no second pass. */
     const char *failure;   /* NULL, or the first violation */
     char failure_text[1024];
 };
