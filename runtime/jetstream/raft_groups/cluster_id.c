@@ -27,7 +27,8 @@
  *  10. A quorum has reached the term of every entry. So a server is also kept out if at its start a quorum
  *      has a leader in an earlier term: its store has run elsewhere, as a clone or in another installation.
  *      So is a clone of a running member. A follower that has lost its Raft state states the highest term, so
- *      that it does not count here.
+ *      that it does not count here. The quorum needs no leader if its clocks are earlier than the restart
+ * that this server has seen and it has not: its streams may have leaders already, in terms that would lose.
  *  11. A log without an ID may be any installation's. A server discards it before it joins, if a member with
  *      an ID has last seen that server on another volume.
  *  12. All members can found a group on empty volumes. So a member with an ID *recalls* a server that it has
@@ -64,7 +65,7 @@ enum {
     AT_MEMBER_COUNT = HELLO_SIZE, /* 0 unless the sender is a member of a founded group */
     AT_MEMBERS = AT_MEMBER_COUNT + 8,
     HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id) + JS_VOLUMES_SIZE(RAFT_PEERS_MAX) +
-                JS_GENERATIONS_SIZE(RAFT_PEERS_MAX)
+                JS_GENERATIONS_SIZE(RAFT_PEERS_MAX) + sizeof(uint64_t) /* the wall clock */
 };
 
 static struct js_wire *wire_of(const struct js_cluster *c)
@@ -123,6 +124,8 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
     size_t size = AT_MEMBERS + members * sizeof(raft_id);
     size += js_volumes_write(c, s.peers.ids, members, body + size);
     size += js_generations_write(c, s.peers.ids, members, body + size);
+    put_u64(body + size, (uint64_t)env_wall_ns(c->options.env));
+    size += sizeof(uint64_t);
     js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
                     slice_make(body, size));
 }
@@ -266,8 +269,7 @@ struct census {
     bool quorum_agrees;   /* a quorum has stated our ID */
     bool quorum_possible; /* a quorum is online and not foreign */
     bool all_agree;
-    /* The number of members whose hello names a leader in an earlier term than that of our last entry (rule
-     * 10). */
+    /* The number of members whose hello is from an earlier term than our last entry, as in rule 10. */
     uint32_t behind;
 };
 
@@ -479,6 +481,17 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
 
 /* ---- messages ---- */
 
+/* Returns whether the sender was restored to a time before the restart that began `term`, and its clock has
+ * not reached that restart again. A term is the time of its restart in milliseconds (raft/rollback.c). */
+static bool predates_restart(const struct js_hello *h, slice hello, uint64_t term)
+{
+    const size_t count = members_of(hello).len / sizeof(raft_id);
+    const slice wall = slice_from(hello, AT_MEMBERS + count * sizeof(raft_id) + JS_VOLUMES_SIZE(count) +
+                                             JS_GENERATIONS_SIZE(count));
+    return h->founded && term - h->term > RAFT_TERM_LEAP && wall.len >= sizeof(uint64_t) &&
+           (int64_t)get_u64(wall.ptr) / RAFT_MS < (int64_t)term;
+}
+
 bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
 {
     struct js_identity *d = &c->identity;
@@ -501,7 +514,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     h.recalls = h.id != 0 && js_volumes_own_differs(c, volumes, own_place) &&
                 follow_recall(c, h.server, members, m->came);
     const struct raft_status s = js_group_state(c->meta.group);
-    h.behind = h.leader != 0 && h.term < s.pterm;
+    h.behind = h.term < s.pterm && (h.leader != 0 || predates_restart(&h, m->data, s.pterm));
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
     h.logged = foreign && was_foreign && (before->logged || log_foreign(c, &h));

@@ -293,7 +293,7 @@ struct js_hello {
     bool moved;    /* The sender runs on another volume than the one that this server has recorded. */
     /* The sender has an ID, and has recorded another volume for this server; see rule 12 in cluster_id.c. */
     bool recalls;
-    bool behind; /* The sender has a leader, in a term before that of our last entry. */
+    bool behind; /* The sender counts for rule 10 in cluster_id.c: our last entry is beyond its term. */
 };
 struct js_identity {
     raft_id id; /* eight characters, like a server's; 0: none yet */

@@ -268,6 +268,34 @@ static void the_new_history_wins_under_an_earlier_clock(void)
         check_earlier_clock(seed);
 }
 
+/* The third server's snapshot has terms from a restart that the clocks have not reached again. */
+static void new_jobs_outlast_a_snapshot_from_a_later_run(void)
+{
+    for (unsigned seed = 1; seed <= 16; seed++) {
+        open_cluster(seed, ",\"retention\":\"workqueue\"");
+        add_consumer(0, 3);
+        publish("common", 2);
+        take_older_snapshots();
+        rig_run(rig, 300 * RIG_SECOND);
+        for (unsigned i = 0; i < 3; i++)
+            operator_end(&op, i, SIM_END_STOP);
+        start(0, 2);
+        publish("lost", 4);
+        CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.INFO.S.c0", "", "\"num_pending\":6"));
+        CU_ASSERT_EQUAL(drain(0, "lost"), 4);
+        roll_back();
+        for (unsigned i = 0; i < 2 + seed % 2; i++) /* Every other time, the third clock is right. */
+            sim_server_skew(rig->servers[i], -250 * RIG_SECOND);
+        start(0, 1);
+        publish("fresh", 6);
+        start(2, 2);
+        rig_run(rig, 40 * RIG_SECOND);
+        CU_ASSERT_EQUAL(drain(0, "fresh"), 6);
+        CU_ASSERT(strstr(rig_monitor(rig, 2, "HEALTHZ"), "the store belongs to another cluster") != NULL);
+        rig_close(rig);
+    }
+}
+
 /* The remaining server starts last, on a snapshot whose logs do not show that their ends are committed. */
 static void a_scale_down_keeps_the_last_ack(void)
 {
@@ -336,6 +364,7 @@ static void snapshots_around_a_move_lose_nothing(void)
     CU_ASSERT_EQUAL(sim_seeds_run(SNAPSHOT_SIM_SEEDS, snapshot_sim), 0);
     CU_ASSERT_PTR_NULL(
         snapshot_sim(1596, NULL)); /* An empty member opens before it learns of the move's end. */
+    CU_ASSERT_PTR_NULL(snapshot_sim(313, NULL));  /* Only the removed member has a log with its removal. */
     CU_ASSERT_PTR_NULL(snapshot_sim(2004, NULL)); /* No snapshot has the only copy, and the info says so. */
     CU_ASSERT_PTR_NULL(snapshot_sim(9080700, NULL)); /* The new member has only a snapshot of the lost log. */
     CU_ASSERT_PTR_NULL(snapshot_sim(9100331, NULL)); /* A consumer changes its group while a reply waits. */
@@ -419,6 +448,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(limits_follow_the_assignment),
     UNIT_TEST(a_delete_after_the_rollback_keeps_the_newer_copy),
     UNIT_TEST(the_new_history_wins_under_an_earlier_clock),
+    UNIT_TEST(new_jobs_outlast_a_snapshot_from_a_later_run),
     UNIT_TEST(snapshots_around_a_move_lose_nothing),
     UNIT_TEST(the_newest_replica_yields),
     UNIT_TEST(consumers_get_all_new_messages),

@@ -390,8 +390,13 @@ static void reassign(struct converging *g, const struct asset_group *group)
         if (group->peers.items[i].len == sizeof(raft_id))
             g->peers[g->peer_count++] = raft_id_of((const char *)group->peers.items[i].ptr);
     }
+    /* This server's log can have its removal from a lost history, while the others still wait for its vote.
+     */
+    if (group_lingers(group, slice_str(c->self)) && g->peer_count < PEER_SET_MAX)
+        g->peers[g->peer_count++] = raft_id_of(c->self);
     for (size_t i = 0; i < g->view.count && g->peer_count < PEER_SET_MAX; i++) {
-        if (g->view.peers[i].member && group_lingers(group, slice_str(g->view.peers[i].id)))
+        const slice id = slice_str(g->view.peers[i].id);
+        if (g->view.peers[i].member && group_lingers(group, id) && !slice_eq_str(id, c->self))
             g->peers[g->peer_count++] = raft_id_of(g->view.peers[i].id);
     }
     log_limited_key(c->node->options.log, LOG_WRN, group->name,
