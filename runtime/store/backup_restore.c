@@ -316,9 +316,8 @@ static enum store_rc take_message(void *ctx, const struct store_msg *e)
         return store_message(ctx, e);
     struct store_msg whole = *e;
     struct byte_buf hdr = {0};
-    bool ends_line = e->hdr.len >= 2 && slice_eq_str(slice_from(e->hdr, e->hdr.len - 2), "\r\n");
     buf_slice(&hdr, e->hdr);
-    buf_slice(&hdr, slice_str(ends_line ? "\r\n" : "\r\n\r\n"));
+    buf_slice(&hdr, record_headers_missing_end(e->hdr));
     whole.hdr = buf_view(&hdr);
     enum store_rc rc = hdr.failed ? STORE_NO_MEMORY : store_message(ctx, &whole);
     buf_free(&hdr);

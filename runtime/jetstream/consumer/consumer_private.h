@@ -202,7 +202,8 @@ struct consumer {
     int64_t pinned_at; /* STORE_TIME_NONE: no client is pinned */
 
     struct flow flow;
-    bool was_attached; /* consumer_reattach has run on this engine. */
+    uint64_t attached_epoch; /* The stream's newest epoch at the engine's creation or last attachment. */
+    bool was_attached;       /* consumer_reattach has run on this engine. */
     bool bound;
     bool blocked;              /* a delivery met backpressure, and consumer_resume has not been called */
     int64_t last_delivery;     /* STORE_TIME_NONE: none yet */

@@ -416,11 +416,12 @@ void reset_pace(struct consumer *c, int64_t now)
     c->rate_at = now;
 }
 
-/* Returns true if a midge source has not attached to its durable consumer since that was opened. The source
- * has to learn of the stream's new run before it copies from it (stream/runs.h). */
+/* Returns true if a midge source has not attached since its durable consumer was opened, or since the
+ * stream's last epoch. The source has to learn of the stream's new run before it copies from it
+ * (stream/runs.h). */
 static bool has_unverified_source(const struct consumer *c)
 {
-    return !c->was_attached && c->stream->config->num_replicas <= 1 &&
+    return ((!c->was_attached && !c->config.direct) || c->attached_epoch != c->stream->epochs.newest) &&
            js_metadata_get(&c->config.metadata, OWNER_KEY).len > 0 &&
            js_metadata_get(&c->config.metadata, "_nats.src.stream").len > 0;
 }
@@ -429,7 +430,7 @@ static bool has_unverified_source(const struct consumer *c)
  */
 bool push_force_reattach(struct consumer *c)
 {
-    if (!c->config.sourcing || !(c->config.direct ? keeps_interest(c) : has_unverified_source(c)))
+    if (!c->config.sourcing || !((c->config.direct && keeps_interest(c)) || has_unverified_source(c)))
         return false;
     answer(c, c->config.deliver_subject, "NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: %llu\r\n\r\n",
            (unsigned long long)next_delivery(c));

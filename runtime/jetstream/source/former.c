@@ -5,7 +5,7 @@
  * none is lost. */
 #include "jetstream/source/source_private.h"
 
-#define FORMER_MAX 16 /* The most former origins that are remembered for one source. */
+#define FORMER_MAX 256 /* The most former origins that are remembered for one source. */
 
 struct former {
     slice identity;

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "jetstream/source/source_private.h"
 #include "jetstream/stream/loops.h"
+#include "store/format/record.h"
 #include "store/msg_ttl.h"
 
 #include <inttypes.h>
@@ -70,6 +71,19 @@ static slice with_time(struct sourcing *s, slice hdr, int64_t time)
     return codec_out_slice(&s->hdr[0]);
 }
 
+/* Returns the headers with their final empty line if a file store would refuse them without it. `hdr` must be
+ * the result of without_origin_headers. */
+static slice completed(struct sourcing *s, slice hdr, slice data)
+{
+    struct codec_out *out = &s->hdr[1];
+    if (s->config->storage != STORE_FILE || hdr.len == 0 || !record_headers_end_elsewhere(hdr, data))
+        return hdr;
+    out->len = 0;
+    codec_out_put(out, hdr);
+    codec_out_put(out, record_headers_missing_end(hdr));
+    return codec_out_slice(out);
+}
+
 static slice transformed(struct upstream *in, slice subject)
 {
     struct codec_out *out = &in->all->subject;
@@ -127,7 +141,9 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     enum copy_kind kind = mirror ? COPY_MIRROR : COPY_SOURCE;
     slice hdr = without_origin_headers(s, kind, l->hdr);
     struct origin_times times = {0};
-    if (!mirror) {
+    if (mirror) {
+        hdr = completed(s, hdr, l->data);
+    } else {
         bool is_copy = msg_header(hdr, SLICE_LIT("Nats-Stream-Source")).len > 0;
         hdr = with_time(s, with_source(in, hdr, r->stream_seq, l->subject),
                         upstream_time_to_record(in, r->timestamp, now));

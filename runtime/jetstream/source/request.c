@@ -827,9 +827,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         clear(&in->offered);
         codec_out_put(&in->offered, identity);
         verify_ancestry(in, a.midge_restored_from);
-        clear(&in->runs);
-        codec_out_put(&in->runs, a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY);
-        runs_compare(in);
+        runs_take(in, a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY);
         in->unawaited = upstream_has_other_identity(in) && !in->check.from_backup;
         if (in->check.step == CHECK_PROBE)
             take_probe(in, &a, now);

@@ -4,6 +4,8 @@
  * histories are the same up to the end of the last run that both lists have. */
 #include "jetstream/source/source_private.h"
 
+#define FORGOTTEN_MAX 8192 /* Bytes of older runs that a source keeps, which are about 400. */
+
 /* Returns true if the list has the run. *end is then the sequence after which the next run began, or
  * UINT64_MAX if there is none. */
 static bool find_run(slice list, slice id, uint64_t *end)
@@ -20,23 +22,61 @@ static bool find_run(slice list, slice id, uint64_t *end)
     return false;
 }
 
-void runs_compare(struct upstream *in)
+static slice without_first_run(slice list)
 {
-    const struct fact *f =
-        facts_get(stream_facts(in->all->options.stream), FACT_RUNS, codec_out_slice(&in->name));
-    const slice offered = codec_out_ok(&in->runs) ? codec_out_slice(&in->runs) : SLICE_EMPTY;
-    in->check.runs = RUNS_UNKNOWN;
-    if (upstream_is_mirror(in) || f == NULL || offered.len == 0 ||
-        !slice_eq(codec_out_slice(&in->offered), codec_out_slice(&in->identity)))
-        return;
+    (void)source_take_word(&list);
+    (void)source_take_word(&list);
+    return list;
+}
+
+static bool has_last_run_of(slice list, slice other)
+{
+    uint64_t end;
+    while (without_first_run(other).len > 0)
+        other = without_first_run(other);
+    return find_run(list, source_take_word(&other), &end);
+}
+
+/* Returns the newest of the known runs that precede the offered ones, which the origin has forgotten. */
+static slice forgotten_runs(slice known, slice offered)
+{
+    const slice first = source_take_word(&offered);
+    slice rest = known;
+    for (slice run = rest; rest.len > 0 && !slice_eq(source_take_word(&run), first); run = rest)
+        rest = without_first_run(rest);
+    slice before = rest.len > 0 ? slice_first(known, known.len - rest.len) : SLICE_EMPTY;
+    while (before.len > FORGOTTEN_MAX)
+        before = without_first_run(before);
+    return before;
+}
+
+static void compare(struct upstream *in, slice known, slice offered)
+{
     in->check.runs = RUNS_FOREIGN;
-    for (slice rest = f->value; rest.len > 0; (void)source_take_word(&rest)) {
+    for (slice rest = known; rest.len > 0; (void)source_take_word(&rest)) {
         slice id = source_take_word(&rest);
         uint64_t here, there;
-        if (find_run(offered, id, &there) && find_run(f->value, id, &here)) {
+        if (find_run(offered, id, &there) && find_run(known, id, &here)) {
             in->check.common = here < there ? here : there;
             /* The origin is still in the known run, as after a snapshot of its whole machine. */
             in->check.runs = in->check.common == UINT64_MAX ? RUNS_UNKNOWN : RUNS_SHARED;
         }
     }
+}
+
+void runs_take(struct upstream *in, slice offered)
+{
+    const struct fact *f =
+        facts_get(stream_facts(in->all->options.stream), FACT_RUNS, codec_out_slice(&in->name));
+    const slice known = f != NULL && !upstream_is_mirror(in) ? f->value : SLICE_EMPTY;
+    in->check.runs = RUNS_UNKNOWN;
+    if (known.len > 0 && offered.len > 0 &&
+        slice_eq(codec_out_slice(&in->offered), codec_out_slice(&in->identity)))
+        compare(in, known, offered);
+    /* The probe was on the origin's leader. A durable consumer can be on a replica that lacks later runs. */
+    if (in->check.probed && codec_out_ok(&in->runs) && has_last_run_of(codec_out_slice(&in->runs), offered))
+        return;
+    in->runs.len = 0;
+    codec_out_put(&in->runs, forgotten_runs(known, offered));
+    codec_out_put(&in->runs, offered);
 }

@@ -165,7 +165,7 @@ struct upstream {
     int64_t began;             /* when the upstream was created */
     struct codec_out identity; /* The identity of the origin that was last accepted; may be empty. */
     struct codec_out offered;  /* The identity of the origin that replies now; may be empty. */
-    struct codec_out runs;     /* The runs that this origin has named (stream/runs.h); may be empty. */
+    struct codec_out runs;     /* The known runs of this origin (stream/runs.h); may be empty. */
     struct last_copied last;
     struct origin_check check;
     bool unrecorded; /* The stream's history may lack a change of the upstream's state. */
@@ -310,9 +310,9 @@ bool contents_agree(const struct upstream *);
 
 /* ---- runs.c ---- */
 
-/* Sets `runs` and `common` of the check, from the runs that the origin names now and those it named before.
- */
-void runs_compare(struct upstream *);
+/* Takes the runs that the origin names now. Sets `runs` and `common` of the check by comparing them with
+ * those that it named before. */
+void runs_take(struct upstream *, slice offered);
 
 /* ---- handover.c ---- */
 

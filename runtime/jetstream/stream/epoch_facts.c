@@ -18,7 +18,7 @@ void stream_epochs_reset(struct stream *s, slice group)
 void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
 {
     const struct stream_epochs *all = &s->view.epochs;
-    uint8_t oldest = 0, value[3 * UV_MAX_BYTES];
+    uint8_t oldest = 0, value[4 * UV_MAX_BYTES];
     for (uint8_t slot = 0; slot < (uint8_t)EPOCHS_KEPT; slot++) {
         /* An epoch from a later term means that all members have lost their terms, so it is erased. */
         if (all->slots[slot].term > term)
@@ -30,6 +30,8 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
     size_t n = put_uv(value, (uint64_t)all->group);
     n += put_uv(value + n, term);
     n += put_uv(value + n, index);
+    /* Under a wrong clock, two histories can reach the same term. This number tells their runs apart. */
+    n += put_uv(value + n, (uint32_t)hash_fold(s->facts.index.seed, FACT_EPOCH));
     (void)stream_record(s, FACT_EPOCH, slice_make(&oldest, 1), slice_make(value, n));
 }
 

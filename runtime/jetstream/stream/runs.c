@@ -1,6 +1,7 @@
 #include "jetstream/stream/runs.h"
 
 #include "jetstream/stream/stream_private.h"
+#include "store/format/hash.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -30,11 +31,46 @@ static slice with_present_run(const struct stream *s, const struct fact *f, char
     return slice_make(text, runs.len + (size_t)len);
 }
 
+/* Returns the fact of the group's first epoch after *term and advances *term to it, or returns NULL. */
+static const struct fact *next_epoch(const struct stream *s, uint64_t *term)
+{
+    const struct fact *next = NULL;
+    const uint64_t after = *term;
+    for (uint8_t slot = 0; slot < (uint8_t)EPOCHS_KEPT; slot++) {
+        const struct fact *f = facts_get(&s->facts, FACT_EPOCH, slice_make(&slot, 1));
+        struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
+        const uint64_t group = take_uv(&r), its = take_uv(&r);
+        if (!r.bad && group == (uint64_t)s->view.epochs.group && its > after &&
+            (next == NULL || its < *term)) {
+            next = f;
+            *term = its;
+        }
+    }
+    return next;
+}
+
+/* The group's first run has no epoch. It is left out once the epoch that ended it may have been replaced. */
+static slice runs_of_epochs(const struct stream *s, char text[RUNS_TEXT_MAX])
+{
+    _Static_assert((EPOCHS_KEPT + 1) * RUN_MAX <= RUNS_TEXT_MAX, "the runs of all epochs fit");
+    const size_t first =
+        (size_t)snprintf(text, RUN_MAX, "%08" PRIx32 " 0", (uint32_t)(s->view.epochs.group / 2));
+    size_t len = first, count = 0;
+    uint64_t term = 0;
+    for (const struct fact *f; (f = next_epoch(s, &term)) != NULL; count++)
+        len += (size_t)snprintf(text + len, RUN_MAX, " %08" PRIx32 " %" PRIu64,
+                                (uint32_t)hash_chained(0, f->value), f->as_of);
+    return slice_from(slice_make(text, len), count < EPOCHS_KEPT ? 0 : first + 1);
+}
+
 void stream_runs_write(struct stream *s, struct codec_json_writer *w)
 {
     char text[RUNS_TEXT_MAX];
-    if (is_replicated(s))
+    if (is_replicated(s)) {
+        if (s->view.epochs.group != 0)
+            codec_json_put_string(w, "midge_runs", runs_of_epochs(s, text));
         return;
+    }
     const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
     slice runs = with_present_run(s, f, text);
     if (f != NULL || stream_record(s, FACT_RUNS, SLICE_EMPTY, runs))

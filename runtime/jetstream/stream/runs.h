@@ -3,7 +3,7 @@
  * A *run* of a stream lasts from its opening to its close, and has a random ID. Once a source has read it, a
  * stream without replicas records each run with the first message of that run. The record is the text "ID
  * SEQUENCE ID SEQUENCE ...", with the stream's last sequence before each run. It keeps the newest runs that
- * fit into RUNS_TEXT_MAX bytes.
+ * fit into RUNS_TEXT_MAX bytes. The runs of a replicated stream begin with its epochs (consumer/epochs.h).
  *
  * Owner thread: the stream's. The stream must be open. */
 #ifndef JETSTREAM_STREAM_RUNS_H
@@ -16,7 +16,7 @@
 struct incoming;
 
 /* Writes the member midge_runs for a source's consumer, and begins the record if there is none. Writes
- * nothing if the stream has replicas, or cannot record now. */
+ * nothing if the stream cannot record now. */
 void stream_runs_write(struct stream *, struct codec_json_writer *);
 /* Returns true if the next message has to record the present run. */
 bool runs_note_is_due(struct stream *);

@@ -113,6 +113,12 @@ bool record_headers_end_elsewhere(slice hdr, slice data)
     return at < hdr.len + data.len;
 }
 
+slice record_headers_missing_end(slice hdr)
+{
+    bool ends_line = hdr.len >= 2 && slice_eq_str(slice_from(hdr, hdr.len - 2), "\r\n");
+    return slice_str(ends_line ? "\r\n" : "\r\n\r\n");
+}
+
 enum record_fault record_decode(uint8_t *p, size_t left, const struct hash_key *key, struct record *out)
 {
     enum record_fault fault = record_peek(p, left, out);

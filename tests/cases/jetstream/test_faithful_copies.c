@@ -276,6 +276,22 @@ ON_BOTH(a_source_does_not_repeat_what_a_restored_mirror_gets_again)
     buf_free(&archive);
 }
 
+/* ---- malformed messages ---- */
+
+/* Only a memory stream or a Go server takes such a message. */
+ON_BOTH(copies_pass_a_message_with_unfinished_headers)
+{
+    stream("CREATE", "S", ",'storage':'memory'");
+    mirror("M", "S", "");
+    stream("CREATE", "G", FROM_S);
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(c, "HPUB s.a _A.1 16 22\r\nNATS/1.0\r\nA: b\r\nx\r\n\r\ny\r\n");
+    sim_client_expect(c, "\"seq\":1");
+    publish("s.a", 1);
+    CU_ASSERT(settles_at("M", 2) && settles_at("G", 2));
+    CU_ASSERT(says(API "STREAM.MSG.GET.M", "{'seq':1}", "'data':'eA0KDQp5'"));
+}
+
 /* ---- circles ---- */
 
 static void push(const char *from, const char *to)
@@ -587,6 +603,124 @@ static void a_source_finds_the_end_of_an_image_without_a_clock(void)
     }
 }
 
+static void restart_hub_and_site(void)
+{
+    sim_server_end(sites[0], SIM_END_STOP);
+    sim_server_end(hub, SIM_END_STOP);
+    sim_server_again(hub, hub_config);
+    sim_server_again(sites[0], site_config(0));
+}
+
+/* The origin has forgotten the run of the image, and only the source still knows it. */
+static void a_source_finds_the_end_of_an_image_from_many_restarts_ago(void)
+{
+    enum { RESTARTS = 50 };
+    open_hub();
+    create_at(hub, "S", "'subjects':['s']");
+    copy_at(0, false);
+    publish_at_hub(2);
+    volume_snapshot_take(hub);
+    for (unsigned i = 0; i < RESTARTS; i++) {
+        restart_hub_and_site();
+        publish_at_hub(1);
+    }
+    NEED(site_settles_at(2 + RESTARTS));
+    sim_server_end(hub, SIM_END_STOP);
+    volume_snapshot_restore(hub);
+    sim_server_again(hub, hub_config);
+    publish_at_hub(1);
+    CU_ASSERT(site_settles_at(3 + RESTARTS));
+    sim_server_free(hub);
+}
+
+static struct sim_server *hubs[3];
+
+static const char *hub_member_config(unsigned n)
+{
+    return text_of(
+        "server_name: hub%u\nlisten: \"10.0.0.%u:4222\"\nleafnodes { listen: \"10.0.0.%u:7422\" }\n"
+        "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: hub }\n"
+        "cluster { name: hub, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+        n, n + 1, n + 1, n + 1, n == 0 ? 2u : 1u);
+}
+
+static void end_hubs(void)
+{
+    for (unsigned n = 0; n < 3; n++)
+        sim_server_end(hubs[n], SIM_END_STOP);
+}
+
+static void start_hubs(int64_t skew)
+{
+    for (unsigned n = 0; n < 3; n++) {
+        sim_server_skew(hubs[n], skew);
+        sim_server_again(hubs[n], hub_member_config(n));
+    }
+    sim_server_run(hub, 20 * RIG_SECOND);
+}
+
+static void open_replicated_origin(const char *more)
+{
+    hub = hubs[0] = sim_server_with_disk(1, 1, hub_member_config(0));
+    if (getenv("LOG") != NULL)
+        sim_server_log(hub, stdout);
+    for (unsigned n = 1; n < 3; n++)
+        hubs[n] = sim_server_beside(hub, 1, hub_member_config(n));
+    sites[0] = sim_server_beside(hub, 1, site_config(2));
+    create_at(hub, "S", text_of("'subjects':['s'],'num_replicas':3%s", more));
+    copy_at(0, false);
+}
+
+/* As above, with three replicas. From the fifth run on, the lost history has also begun under an early clock,
+ * so both histories have the same term. */
+static void a_source_finds_the_end_of_replicated_images_without_a_clock(void)
+{
+    for (unsigned n = 0; n < 8; n++) {
+        unsigned fresh = n & 1 ? 5 : 1;
+        open_replicated_origin(n & 2 ? QUEUE : "");
+        end_hubs();
+        start_hubs(0);
+        publish_at_hub(2);
+        end_hubs();
+        for (unsigned i = 0; i < 3; i++)
+            volume_snapshot_take(hubs[i]);
+        start_hubs(n & 4 ? -3600 * RIG_SECOND : 0);
+        for (unsigned i = 0; i < 3; i++)
+            sim_server_skew(hubs[i], 0);
+        sim_server_run(hub, 300 * RIG_SECOND);
+        publish_at_hub(3);
+        NEED(site_settles_at(5));
+        sim_server_end(sites[0], SIM_END_STOP);
+        end_hubs();
+        for (unsigned i = 0; i < 3; i++)
+            volume_snapshot_restore(hubs[i]);
+        start_hubs((n & 4 ? -3600 : -300) * RIG_SECOND);
+        publish_at_hub(fresh);
+        end_hubs();
+        start_hubs(0);
+        sim_server_again(sites[0], site_config(2));
+        CU_ASSERT(site_settles_at(5 + fresh));
+        sim_server_free(hub);
+    }
+}
+
+/* The origin keeps its messages for a worker, and has more restarts than it remembers. */
+static void restarts_of_a_replicated_origin_repeat_nothing(void)
+{
+    open_replicated_origin(INTEREST);
+    NEED(answers(hub, API "CONSUMER.CREATE.S.W",
+                 "{'stream_name':'S','config':{'durable_name':'W','ack_policy':'explicit'}}", "num_pending"));
+    for (unsigned n = 1; n <= 12; n++) {
+        end_hubs();
+        start_hubs(0);
+        publish_at_hub(1);
+        sim_server_end(sites[0], SIM_END_STOP);
+        sim_server_again(sites[0], site_config(2));
+        CU_ASSERT(site_settles_at(n));
+    }
+    sim_server_free(hub);
+}
+
 /* The mirror stands in for its origin with earlier values of a key, but not with a message that was deleted.
  */
 static void a_mirror_remembers_removals_while_its_origin_is_away(void)
@@ -619,6 +753,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_new_origin_does_not_wait_for_a_stopped_mirror_or_a_deleted_source),
     UNIT_TEST(a_copy_does_not_pass_a_removal_that_fails),
     UNIT_TEST(a_source_does_not_repeat_what_a_restored_mirror_gets_again),
+    UNIT_TEST(copies_pass_a_message_with_unfinished_headers),
     UNIT_TEST(a_circle_of_push_consumers_ends),
     UNIT_TEST(a_mirror_serves_nothing_that_its_origin_has_removed),
     UNIT_TEST(a_second_live_site_never_takes_the_consumer),
@@ -627,6 +762,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_circle_of_sources_ends),
     UNIT_TEST(a_change_to_interest_keeps_what_a_full_copy_has_refused),
     UNIT_TEST(a_source_finds_the_end_of_an_image_without_a_clock),
+    UNIT_TEST(a_source_finds_the_end_of_an_image_from_many_restarts_ago),
+    UNIT_TEST(a_source_finds_the_end_of_replicated_images_without_a_clock),
+    UNIT_TEST(restarts_of_a_replicated_origin_repeat_nothing),
     UNIT_TEST(a_mirror_remembers_removals_while_its_origin_is_away),
 };
 UNIT_MAIN("faithful copies", tests)

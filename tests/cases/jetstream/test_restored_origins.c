@@ -188,6 +188,23 @@ static void an_older_stream_brings_its_backlog_back(void)
     end();
 }
 
+static void a_backup_from_many_origins_ago_is_not_copied_again(void)
+{
+    begin(1);
+    configure("CREATE", "S", "\"subjects\":[\"s.>\"]");
+    configure("CREATE", "G", SOURCE);
+    for (unsigned n = 0; n < 20; n++) {
+        publish_one();
+        expect("G", w.copied |= w.origin);
+        if (n == 0)
+            back_up(w.backups, true);
+        recreate();
+    }
+    restore(w.backups);
+    expect("G", w.copied);
+    end();
+}
+
 static void create_consumer(unsigned n)
 {
     request(
@@ -299,6 +316,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_restored_consumer_is_back_whatever_its_start),
     UNIT_TEST(a_source_copies_each_message_once),
     UNIT_TEST(an_older_stream_brings_its_backlog_back),
+    UNIT_TEST(a_backup_from_many_origins_ago_is_not_copied_again),
     UNIT_TEST(an_interest_stream_waits_for_its_consumers),
 };
 UNIT_MAIN("Restored origins", tests)
