@@ -170,6 +170,7 @@ await runAll({
         assert.deepEqual([last.url, last.headers['x-aws-ec2-metadata-token']], ['/latest/meta-data/iam/security-credentials/role', 'pass']);
         assert.match((await list([], {})).text, /no credentials/);
         assert.match((await list([], on, { AWS_EC2_METADATA_DISABLED: 'true' })).text, /DISABLED is set/);
+        assert.match((await list([RESET, RESET, RESET], on)).text, /needs an HttpPutResponseHopLimit of 2/);
         assert.match((await list([[200, 'pass'], [200, 'role'], json('A\r\nB')], on)).text, /malformed/);
     },
 

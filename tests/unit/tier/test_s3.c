@@ -143,6 +143,18 @@ static void addresses_follow_partitions_and_variables(void)
     }
 }
 
+static void china_has_no_fips_address(void)
+{
+    static const char *const fips[] = {FIPS, NULL};
+    struct s3_config c = {
+        .url = SLICE_LIT("s3://bucket"), .region = SLICE_LIT("cn-north-1"), .variable = listed_variable};
+    variables = fips;
+    const char *wrong = s3_config_check(&c);
+    CU_ASSERT_TRUE(wrong != NULL && strstr(wrong, "no FIPS address") != NULL);
+    c.region = SLICE_LIT("us-east-1");
+    CU_ASSERT_PTR_NULL(s3_config_check(&c));
+}
+
 static void the_instance_is_found_by_its_mode(void)
 {
     static const char *const rows[][2] = {
@@ -157,6 +169,7 @@ static void the_instance_is_found_by_its_mode(void)
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(addresses_follow_partitions_and_variables),
+                                         UNIT_TEST(china_has_no_fips_address),
                                          UNIT_TEST(the_instance_is_found_by_its_mode),
                                          UNIT_TEST(google_is_known_by_its_domain),
                                          UNIT_TEST(both_address_styles_are_formed),
