@@ -65,7 +65,8 @@ static void a_backlog_gets_its_share_beside_an_upload(void)
     read_beside_upload(30, 2);
     int64_t copied = messages_in(AT_HUB, "ALL"), chunks = last_chunk();
     printf("%lld readings beside %lld chunks\n", (long long)copied, (long long)chunks);
-    CU_ASSERT(copied > 5000 && chunks > 15);
+    /* A window that only half a second of queueing allows gives 4,517, and the next larger one 4,957. */
+    CU_ASSERT(copied > 4750 && chunks > 15);
     close_world();
 }
 
