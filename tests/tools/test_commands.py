@@ -739,6 +739,28 @@ def test_an_account_backup_fails_if_its_lease_has_lapsed(p):
     p.run("account", "backup", "b", "--no-lease")
 
 
+def test_an_account_backup_renews_its_leases_and_saves_a_tight_queue_first(p):
+    p.program = MIDGE
+    port = p.serve("jetstream { store_dir: js }")[1]
+    p.run("stream", "add", "A", "--retention", "work")
+    p.run("stream", "add", "B", "--retention", "work", "--max-msgs", 10)
+    renewals = []
+    proxy = pausing_proxy(port, b"PUB $JS.SNAPSHOT.ACK.lease.", lambda: renewals.append(1))
+    said = p.run("account", "backup", "b", "-s", f"127.0.0.1:{proxy}")
+    assert renewals and re.search(r"\bB\b.*\bA\b", said, re.S), said
+
+
+def test_a_restore_names_an_offline_stream_in_its_way(p):
+    p.program = MIDGE
+    p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "A")
+    p.run("account", "backup", "b")
+    p.serve("jetstream { store_dir: other }\nmappings { '$JS.API.STREAM.INFO.A': offline }")
+    p.run("stream", "add", "A")
+    p.start("reply", "offline", '{"error":{"code":500,"err_code":10194,"description":"stream is offline: why"}}')
+    assert "stream is offline: why" in p.run("account", "restore", "b", code=REFUSED)
+
+
 def test_a_backup_replaces_no_other_account(p):
     p.serve("jetstream { store_dir: js }\naccounts { %s }" % ", ".join(
         f"{name} {{ jetstream: on, users: [{{user: {name}, password: p}}] }}" for name in ("PROD", "TEST", "NEW")))

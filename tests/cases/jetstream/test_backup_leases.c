@@ -2,7 +2,10 @@
 #include "sim/cluster_rig.h"
 #include "sim/events.h"
 #include "sim/rig_consumers.h"
+#include "sim/sim_disk.h"
 #include "unit.h"
+
+#include <errno.h>
 
 #define API      "$JS.API."
 #define SNAPSHOT API "STREAM.SNAPSHOT.S"
@@ -111,6 +114,22 @@ static void a_lease_lapses_with_its_leader(void)
     end();
 }
 
+/* The recorded consumers may refer to messages that the failed write has taken. */
+static void a_lease_lapses_with_a_failed_write(void)
+{
+    struct byte_buf archive = {0};
+    begin(1, "\"retention\":\"workqueue\"");
+    struct sim_disk *disk = sim_server_disk(rig.servers[0]);
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE) | SIM_OP(SIM_SYNC), .error = -EROFS});
+    CU_ASSERT(rig_expect(&rig, 0, "s.0", "lost", "10077"));
+    sim_disk_heal(disk);
+    CU_ASSERT(rig_await(&rig, 0, "s.0", "stored", "\"seq\":11"));
+    json_free(back_up(&archive));
+    buf_free(&archive);
+    CU_ASSERT(rig_expect(&rig, 0, SNAPSHOT, RELEASE, "lapsed"));
+    end();
+}
+
 static void bad_and_surplus_leases_are_refused(void)
 {
     begin(1, "\"retention\":\"workqueue\"");
@@ -128,6 +147,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_lease_lapses_without_renewals),
     UNIT_TEST(a_lease_lapses_before_it_endangers_other_jobs),
     UNIT_TEST(a_lease_lapses_with_its_leader),
+    UNIT_TEST(a_lease_lapses_with_a_failed_write),
     UNIT_TEST(bad_and_surplus_leases_are_refused),
 };
 UNIT_MAIN("leases of backups", tests)

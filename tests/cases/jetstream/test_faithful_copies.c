@@ -1,4 +1,5 @@
 /* Mirrors and sources miss nothing, repeat nothing and serve nothing that their origin has removed. */
+#include "raft/raft.h"
 #include "sim/cluster_rig.h"
 #include "sim/events.h"
 #include "sim/sim_conn.h"
@@ -704,21 +705,36 @@ static void a_source_finds_the_end_of_replicated_images_without_a_clock(void)
     }
 }
 
-/* The origin keeps its messages for a worker, and has more restarts than it remembers. */
+/* The origin keeps its messages for a worker, and has more restarts than it remembers. Its first epoch comes
+ * from many elections, which do not interrupt the source's consumer. */
 static void restarts_of_a_replicated_origin_repeat_nothing(void)
 {
+    char *lines = NULL;
+    size_t size = 0;
+    FILE *log = open_memstream(&lines, &size);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(log);
     open_replicated_origin(INTEREST);
+    sim_server_log(hub, log);
     NEED(answers(hub, API "CONSUMER.CREATE.S.W",
                  "{'stream_name':'S','config':{'durable_name':'W','ack_policy':'explicit'}}", "num_pending"));
     for (unsigned n = 1; n <= 12; n++) {
-        end_hubs();
-        start_hubs(0);
+        if (n > 1) {
+            end_hubs();
+            start_hubs(0);
+        }
+        for (unsigned i = 0; n == 1 && i <= RAFT_TERM_LEAP; i++) {
+            NEED(answers(hub, API "STREAM.LEADER.STEPDOWN.S", "", "success"));
+            sim_server_run(hub, RIG_SECOND);
+        }
         publish_at_hub(1);
         sim_server_end(sites[0], SIM_END_STOP);
         sim_server_again(sites[0], site_config(2));
         CU_ASSERT(site_settles_at(n));
     }
     sim_server_free(hub);
+    fclose(log);
+    CU_ASSERT(strstr(lines, "was recreated") == NULL && strstr(lines, "was rolled back") == NULL);
+    free(lines);
 }
 
 /* The mirror stands in for its origin with earlier values of a key, but not with a message that was deleted.

@@ -104,6 +104,21 @@ static void a_purge_is_not_repeated_on_a_copy_that_is_put_back(void)
     }
 }
 
+/* After a crash the stream has no index.db, and this purge removes no block either. */
+static void a_purge_without_a_removed_file_is_not_repeated(void)
+{
+    open_rig(1);
+    rig_stop(r, 0);
+    CU_ASSERT_EQUAL(disk_unlink(volume_disk(r->servers[0]), RIG_STREAM_DIR "/msgs/index.db"), 0);
+    rig_start(r, 0);
+    CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.PURGE.S", "{\"filter\":\"s.0\",\"seq\":5}", "\"success\""));
+    rig_kill(r, 0);
+    volume_copy(r->servers[0], "/saved/jetstream/A/streams/S", RIG_STREAM_DIR);
+    rig_start(r, 0);
+    CU_ASSERT(has_messages(20) && logged("put back after messages were removed"));
+    close_rig();
+}
+
 static void a_consumer_that_is_put_back_is_set_aside(void)
 {
     open_rig(1);
@@ -255,6 +270,7 @@ static void a_real_directory_differs_from_its_successor(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_stream_that_is_put_back_is_set_aside),
     UNIT_TEST(a_purge_is_not_repeated_on_a_copy_that_is_put_back),
+    UNIT_TEST(a_purge_without_a_removed_file_is_not_repeated),
     UNIT_TEST(a_consumer_that_is_put_back_is_set_aside),
     UNIT_TEST(without_room_for_an_item_it_is_renamed),
     UNIT_TEST(a_power_cut_while_it_is_set_aside_loses_nothing),

@@ -115,6 +115,46 @@ static void a_member_from_before_a_restore_keeps_its_stream_offline(void)
     rig_close(&rig);
 }
 
+/* Under the early clock, the restore seems to have begun after the server's start. */
+static void a_restored_memory_stream_runs_after_a_restart(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    rig_open(&rig, 1, 3, "");
+    rig_site(&rig, &site, NULL);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, API "STREAM.CREATE.S",
+                              "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"memory\"}",
+                              "\"created\""));
+    back_up_and_restore();
+    CU_ASSERT_FATAL(rig_replicas(&rig, 0, order) == 1);
+    rig_stop(&rig, order[0]);
+    sim_server_skew(rig.servers[order[0]], -8 * RIG_SECOND);
+    rig_start(&rig, order[0]);
+    CU_ASSERT(rig_await(&rig, order[1], "s.0", "new", "\"seq\":1"));
+    rig_close(&rig);
+}
+
+/* The receiver has started without a meta log, and is cut off until the others have compacted theirs. */
+static void a_restore_that_arrives_in_a_snapshot_stays_offline(void)
+{
+    rig_open(&rig, 1, 3, "");
+    rig.tag = "receiver";
+    CU_ASSERT_FATAL(rig_reload(&rig, 2) && rig_lead_meta(&rig, 0));
+    rig.tag = NULL;
+    rig_run(&rig, 5 * RIG_SECOND);
+    rig_isolate(&rig, 2, true);
+    (void)rig_request(&rig, 0, false, API "STREAM.RESTORE.S",
+                      "{\"config\":{\"name\":\"S\",\"placement\":{\"tags\":[\"receiver\"]}},\"state\":{}}",
+                      RIG_SECOND);
+    for (unsigned i = 0; i < 2; i++) {
+        rig_stop(&rig, i);
+        rig_start(&rig, i);
+    }
+    rig_run(&rig, 30 * RIG_SECOND);
+    rig_isolate(&rig, 2, false);
+    CU_ASSERT(rig_await(&rig, 0, API "STREAM.INFO.S", "", "restore was not completed"));
+    rig_close(&rig);
+}
+
 /* The key expires between the backup and the restore. */
 static void a_restore_writes_overdue_delete_markers(void)
 {
@@ -335,6 +375,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_message_above_max_payload_is_restored),
     UNIT_TEST(a_member_from_before_a_restore_does_not_undo_it),
     UNIT_TEST(a_member_from_before_a_restore_keeps_its_stream_offline),
+    UNIT_TEST(a_restored_memory_stream_runs_after_a_restart),
+    UNIT_TEST(a_restore_that_arrives_in_a_snapshot_stays_offline),
     UNIT_TEST(a_restore_writes_overdue_delete_markers),
     UNIT_TEST(a_message_with_unfinished_headers_is_restored),
     UNIT_TEST(a_reset_beyond_the_end_is_restored),
