@@ -5,10 +5,12 @@
  * none is lost. */
 #include "jetstream/source/source_private.h"
 
-#define FORMER_MAX 256 /* The most former origins that are remembered for one source. */
+#include "jetstream/stream/runs.h"
+
+#define FORMER_BYTES_MAX 8192 /* of the records of one source, which are about 300 origins */
 
 struct former {
-    slice identity;
+    slice identity; /* After the origin's first rollback, a space and its runs follow, or a question mark. */
     struct copied_range copied;
 };
 
@@ -45,8 +47,9 @@ static bool find_former(const struct upstream *in, slice identity, struct former
     return false;
 }
 
-/* An origin that is rolled back keeps its identity. Only the first record of an identity is kept, because its
- * time excludes the messages that have reused its sequences. */
+/* An origin that is rolled back keeps its identity. The time of its first record excludes the messages that
+ * have reused its sequences. That of a later record would include lost messages that were never copied, so
+ * such a record holds only as far as a backup has the same runs. */
 void former_record(const struct upstream *in, slice identity)
 {
     const struct sourcing *s = in->all;
@@ -54,12 +57,25 @@ void former_record(const struct upstream *in, slice identity)
     struct former f;
     struct byte_buf value = {0};
     if (upstream_is_mirror(in) || identity.len != HASH_LEN || in->seq <= in->start ||
-        in->last.seq != in->seq || in->last.latest == STORE_TIME_NONE || find_former(in, identity, &f))
+        in->last.seq != in->seq || in->last.latest == STORE_TIME_NONE)
         return;
-    put_former(&value, &(struct former){identity, {in->start, in->seq, in->last.latest}});
-    struct byte_reader r = records_of(s, name);
-    for (unsigned n = 1; n < FORMER_MAX && take_former(&r, &f); n++)
-        put_former(&value, &f);
+    char text[HASH_LEN + 1 + RUNS_TEXT_MAX], mark[] = "IDENTITY ?";
+    const slice doubt = slice_make(memcpy(mark, identity.ptr, HASH_LEN), sizeof mark - 1);
+    const bool is_later = find_former(in, identity, &f);
+    const slice runs = is_later ? runs_newest_known(in) : SLICE_EMPTY;
+    if (is_later && (runs.len == 0 || find_former(in, doubt, &f)))
+        return;
+    memcpy(text, mark, HASH_LEN + 1);
+    memcpy(text + HASH_LEN + 1, slice_ptr(runs), runs.len);
+    const slice key = slice_make(text, is_later ? HASH_LEN + 1 + runs.len : HASH_LEN);
+    put_former(&value, &(struct former){key, {in->start, in->seq, in->last.latest}});
+    /* After a rollback within one run, as of a whole machine, the runs do not tell the histories apart. */
+    if (in->check.runs == RUNS_UNKNOWN && slice_eq(identity, codec_out_slice(&in->offered)))
+        put_former(&value, &(struct former){.identity = doubt});
+    for (struct byte_reader r = records_of(s, name); value.len < FORMER_BYTES_MAX && take_former(&r, &f);) {
+        if (!slice_eq(f.identity, key))
+            put_former(&value, &f);
+    }
     if (value.failed || !stream_record(s->options.stream, FACT_FORMER, name, buf_view(&value)))
         source_log(s, 2, "Stream '%.*s' may copy messages again if its source '%.*s' is restored",
                    (int)s->config->name.len, (const char *)s->config->name.ptr, (int)in->config->name.len,
@@ -73,18 +89,29 @@ bool former_erase(const struct sourcing *s, slice name)
            stream_record(s->options.stream, FACT_FORMER, name, SLICE_EMPTY);
 }
 
-void former_note_backup(struct upstream *in, slice identity, uint64_t last)
+void former_note_backup(struct upstream *in, slice identity, uint64_t last, slice runs)
 {
     struct former f;
-    if (!find_former(in, identity, &f))
-        return;
-    f.copied.seq = last < f.copied.seq ? last : f.copied.seq;
-    if (f.copied.seq > in->check.restored.seq)
-        in->check.restored = f.copied;
+    for (struct byte_reader r = records_of(in->all, codec_out_slice(&in->name)); take_former(&r, &f);) {
+        slice known = f.identity;
+        uint64_t common = last;
+        if (!slice_eq(source_take_word(&known), identity) ||
+            (known.len > 0 && !runs_find_common(known, runs, &common)))
+            continue;
+        common = last < common ? last : common;
+        f.copied.seq = common < f.copied.seq ? common : f.copied.seq;
+        struct copied_range *best = known.len > 0 ? &in->check.restored_runs : &in->check.restored;
+        if (f.copied.seq > best->seq)
+            *best = f.copied;
+    }
+}
+
+static bool is_in(const struct copied_range *c, const struct codec_ack_reply *r)
+{
+    return r->stream_seq > c->start && r->stream_seq <= c->seq && r->timestamp <= c->latest;
 }
 
 bool former_has_copied(const struct upstream *in, const struct codec_ack_reply *r)
 {
-    const struct copied_range *c = &in->check.restored;
-    return r->stream_seq > c->start && r->stream_seq <= c->seq && r->timestamp <= c->latest;
+    return is_in(&in->check.restored, r) || is_in(&in->check.restored_runs, r);
 }

@@ -826,8 +826,9 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         codec_headers_get(l->hdr, SLICE_LIT("Nats-Stream-Identity"), &identity);
         clear(&in->offered);
         codec_out_put(&in->offered, identity);
-        verify_ancestry(in, a.midge_restored_from);
-        runs_take(in, a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY);
+        const slice runs = a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY;
+        verify_ancestry(in, a.midge_restored_from, runs);
+        runs_take(in, runs);
         in->unawaited = upstream_has_other_identity(in) && !in->check.from_backup;
         if (in->check.step == CHECK_PROBE)
             take_probe(in, &a, now);

@@ -4,6 +4,8 @@
  * histories are the same up to the end of the last run that both lists have. */
 #include "jetstream/source/source_private.h"
 
+#include "jetstream/stream/runs.h"
+
 #define FORGOTTEN_MAX 8192 /* Bytes of older runs that a source keeps, which are about 400. */
 
 /* Returns true if the list has the run. *end is then the sequence after which the next run began, or
@@ -50,25 +52,46 @@ static slice forgotten_runs(slice known, slice offered)
     return before;
 }
 
-static void compare(struct upstream *in, slice known, slice offered)
+bool runs_find_common(slice known, slice offered, uint64_t *common)
 {
-    in->check.runs = RUNS_FOREIGN;
+    bool found = false;
     for (slice rest = known; rest.len > 0; (void)source_take_word(&rest)) {
         slice id = source_take_word(&rest);
         uint64_t here, there;
         if (find_run(offered, id, &there) && find_run(known, id, &here)) {
-            in->check.common = here < there ? here : there;
-            /* The origin is still in the known run, as after a snapshot of its whole machine. */
-            in->check.runs = in->check.common == UINT64_MAX ? RUNS_UNKNOWN : RUNS_SHARED;
+            *common = here < there ? here : there;
+            found = true;
         }
     }
+    return found;
+}
+
+static slice known_runs(const struct upstream *in)
+{
+    const struct fact *f =
+        facts_get(stream_facts(in->all->options.stream), FACT_RUNS, codec_out_slice(&in->name));
+    return f != NULL && !upstream_is_mirror(in) ? f->value : SLICE_EMPTY;
+}
+
+slice runs_newest_known(const struct upstream *in)
+{
+    slice runs = known_runs(in);
+    while (runs.len > RUNS_TEXT_MAX)
+        runs = without_first_run(runs);
+    return runs;
+}
+
+static void compare(struct upstream *in, slice known, slice offered)
+{
+    if (!runs_find_common(known, offered, &in->check.common))
+        in->check.runs = RUNS_FOREIGN;
+    else /* The origin can still be in the known run, as after a snapshot of its whole machine. */
+        in->check.runs = in->check.common == UINT64_MAX ? RUNS_UNKNOWN : RUNS_SHARED;
 }
 
 void runs_take(struct upstream *in, slice offered)
 {
-    const struct fact *f =
-        facts_get(stream_facts(in->all->options.stream), FACT_RUNS, codec_out_slice(&in->name));
-    const slice known = f != NULL && !upstream_is_mirror(in) ? f->value : SLICE_EMPTY;
+    const slice known = known_runs(in);
     in->check.runs = RUNS_UNKNOWN;
     if (known.len > 0 && offered.len > 0 &&
         slice_eq(codec_out_slice(&in->offered), codec_out_slice(&in->identity)))

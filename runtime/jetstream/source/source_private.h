@@ -71,6 +71,7 @@ struct origin_check {
     uint64_t common;
     /* The copied messages of a former origin that a restore has brought back. */
     struct copied_range restored;
+    struct copied_range restored_runs; /* Likewise, those from after a rollback of that origin. */
 };
 
 /* A search backward from the stream's end. It finds the last copied message of each upstream whose position
@@ -313,6 +314,10 @@ bool contents_agree(const struct upstream *);
 /* Takes the runs that the origin names now. Sets `runs` and `common` of the check by comparing them with
  * those that it named before. */
 void runs_take(struct upstream *, slice offered);
+/* Returns whether the lists share a run. Their histories are then the same through sequence *common. */
+bool runs_find_common(slice known, slice offered, uint64_t *common);
+/* Returns the last runs that the source has recorded, as many as an origin names. */
+slice runs_newest_known(const struct upstream *);
 
 /* ---- handover.c ---- */
 
@@ -394,7 +399,7 @@ bool upstream_takes_any_origin(const struct upstream *);
 /* Treats the origin as the known one if it was restored from a backup of the known origin that has all copied
  * messages. `ancestors` has the words IDENTITY LAST_SEQUENCE for each backup that the origin was restored
  * from. */
-void verify_ancestry(struct upstream *, slice ancestors);
+void verify_ancestry(struct upstream *, slice ancestors, slice runs);
 bool upstream_has_other_identity(const struct upstream *);
 /* Returns true if the upstream is a mirror that has stopped. */
 bool upstream_has_stopped(const struct upstream *);
@@ -410,8 +415,9 @@ void upstream_diverged(struct upstream *, const char *why, int64_t now);
 void former_record(const struct upstream *, slice identity);
 /* Erases the source's records of former origins. The result is that of stream_record. */
 bool former_erase(const struct sourcing *, slice name);
-/* Notes that the origin was restored from a backup of `identity` that ended at `last`. */
-void former_note_backup(struct upstream *, slice identity, uint64_t last);
+/* Notes that the origin was restored from a backup of `identity` that ended at `last`. It names these runs.
+ */
+void former_note_backup(struct upstream *, slice identity, uint64_t last, slice runs);
 /* Returns true if the source has copied this message from a former origin. */
 bool former_has_copied(const struct upstream *, const struct codec_ack_reply *);
 

@@ -2,6 +2,7 @@
  * and without consumers. Each seed draws the steps, and one server or three replicas. */
 #include "sim/cluster_rig.h"
 #include "sim/events.h"
+#include "sim/volume_snapshot.h"
 #include "unit.h"
 
 #define API      "$JS.API."
@@ -205,6 +206,46 @@ static void a_backup_from_many_origins_ago_is_not_copied_again(void)
     end();
 }
 
+static void copy_directory_while_stopped(const char *from, const char *to)
+{
+    site_disconnect(&w.site);
+    rig_stop(&w.rig, 0);
+    volume_copy(w.rig.servers[0], from, to);
+    rig_start(&w.rig, 0);
+}
+
+/* The first backup has a message of the lost history that was never copied, under a sequence that is reused.
+ */
+static void a_backup_from_after_a_rollback_is_not_copied_again(void)
+{
+    begin(1);
+    configure("CREATE", "S", "\"subjects\":[\"s.>\"]");
+    configure("CREATE", "G", SOURCE);
+    publish_one();
+    expect("G", w.copied = w.origin);
+    copy_directory_while_stopped(RIG_STREAM_DIR, "/image");
+    publish_one();
+    expect("G", w.copied = w.origin);
+    configure("UPDATE", "G", SOURCE ",\"max_msg_size\":1");
+    publish_one();
+    back_up(&w.backups[0], true);
+    copy_directory_while_stopped("/image", RIG_STREAM_DIR);
+    w.origin = 1;
+    configure("UPDATE", "G", SOURCE);
+    for (unsigned n = 0; n < 3; n++)
+        publish_one();
+    expect("G", w.copied |= w.origin);
+    back_up(&w.backups[1], true);
+    for (unsigned i = BACKUPS; i-- > 0;) {
+        recreate();
+        publish_one();
+        expect("G", w.copied |= w.origin);
+        restore(&w.backups[i]);
+        expect("G", w.copied |= w.origin);
+    }
+    end();
+}
+
 static void create_consumer(unsigned n)
 {
     request(
@@ -317,6 +358,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_source_copies_each_message_once),
     UNIT_TEST(an_older_stream_brings_its_backlog_back),
     UNIT_TEST(a_backup_from_many_origins_ago_is_not_copied_again),
+    UNIT_TEST(a_backup_from_after_a_rollback_is_not_copied_again),
     UNIT_TEST(an_interest_stream_waits_for_its_consumers),
 };
 UNIT_MAIN("Restored origins", tests)
