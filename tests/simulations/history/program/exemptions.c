@@ -149,6 +149,9 @@ static const struct exemption exemptions[] = {
     /* A backup holds messages, and not the IDs of removed ones. */
     {"restore-forgets-removed-ids", ALLOWED, "^." DIFFERS, "^publish <F> .*Msg-Id",
      {"\\[<S> removed (an ID|a new)(.|\n)*event <S> restore"}},
+    /* A disk that goes back to before a restore lacks the only copy, so the stream stays offline. */
+    {"rollback-precedes-a-restore", ALLOWED, "^. unhealthy: .*restore was not completed", "^event . roll_back",
+     {"^event . snapshot_disk(.|\n)*event . restore"}},
     /* A stream gets the default duplicate window when it loses its last source. As in the Go server, that window
      * covers the earlier messages only after their IDs are read again. */
     {"new-window-covers-earlier-ids", ALLOWED, "^G" DIFFERS, "^publish G .*Msg-Id",
