@@ -697,7 +697,8 @@ def test_redrive_during_an_account_backup(p):
         time.sleep(0.05)
 
     def back_up(meanwhile, code):
-        proxy = pausing_proxy(port, b"STREAM.SNAPSHOT.DEAD", lambda: p.run(*meanwhile.split()), after=b"deliver_subject")
+        proxy = pausing_proxy(port, b"STREAM.SNAPSHOT.DEAD", lambda: p.run(*meanwhile.split()),
+                              after=b"deliver_subject")
         return p.run("account", "backup", "b", "-f", "-s", f"127.0.0.1:{proxy}", code=code)
     back_up("stream rmm DEAD 1 -f", 0)
     earlier = p.run("account", "verify", "b")
