@@ -19,6 +19,17 @@ bool raft_entry_follows_start(const struct raft *r, uint64_t term, uint64_t inde
            (term == r->first_live.term && index >= r->first_live.index);
 }
 
+bool raft_find_leap(const struct raft *r, uint64_t *before, uint64_t *term)
+{
+    for (size_t i = r->log.run_count; i-- > 0;) {
+        *before = i > 0 ? r->log.runs[i - 1].term : r->log.base_term;
+        *term = r->log.runs[i].term;
+        if (*before > 0 && *term > *before + RAFT_TERM_LEAP)
+            return true;
+    }
+    return false;
+}
+
 uint64_t raft_next_term(const struct raft *r)
 {
     bool begins_again = r->cfg.managed && !r->cfg.volatile_log && (r->forgot_log || !r->preferred);

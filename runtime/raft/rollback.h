@@ -1,5 +1,5 @@
-/* rollback.h: a check of log entries that holds even if the member's disk was restored from a snapshot. Runs
- * on the group's loop. */
+/* rollback.h: checks of log entries that hold even if the member's disk was restored from a snapshot. They
+ * run on the group's loop. */
 #ifndef RAFT_ROLLBACK_H
 #define RAFT_ROLLBACK_H
 
@@ -8,5 +8,8 @@
 /* Returns true only if a leader has made the entry after this member started. Unlike raft_entry_is_new, it
  * does not trust the stored log. */
 bool raft_entry_follows_start(const struct raft *r, uint64_t term, uint64_t index);
+/* Finds the last leap of the term between two entries of the log, and sets the terms
+ * on its two sides. Returns false if there is none. */
+bool raft_find_leap(const struct raft *r, uint64_t *before, uint64_t *term);
 
 #endif

@@ -27,14 +27,17 @@
  *  10. A quorum has reached the term of every entry. So a server is also kept out if at its start a quorum
  *      has a leader in an earlier term: its store has run elsewhere, as a clone or in another installation.
  *      So is a clone of a running member. A follower that has lost its Raft state states the highest term, so
- *      that it does not count here. The quorum needs no leader if its clocks are earlier than the restart
- * that this server has seen and it has not: its streams may have leaders already, in terms that would lose.
+ *      that it does not count here. The quorum needs no leader if it has started with clocks before a
+ *      restart that only this server has seen: its streams may have had leaders, in terms that would lose.
  *  11. A log without an ID may be any installation's. A server discards it before it joins, if a member with
  *      an ID has last seen that server on another volume.
  *  12. All members can found a group on empty volumes. So a member with an ID *recalls* a server that it has
  *      last seen on another volume. A server that is blank when a recall begins yields as in 9; an empty
  *      replacement has no log yet at that time. Blank members are rivals of a recalled server, and of a
  *      member with streams that recalls them.
+ *  13. A member has *branched* if its history contradicts ours, in terms that could lose (restarts.c). Either
+ *      may be the one that clients have used since a rollback. So a server that has had no leader is kept out
+ *      while such a member has a leader, or while there is no quorum without such members.
  *
  * A leader that has a rival derives the ID from the current time. Otherwise the ID is a hash of the oldest
  * stream's creation time. So blank groups that were founded apart can still merge, and a cluster that has
@@ -65,7 +68,8 @@ enum {
     AT_MEMBER_COUNT = HELLO_SIZE, /* 0 unless the sender is a member of a founded group */
     AT_MEMBERS = AT_MEMBER_COUNT + 8,
     HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id) + JS_VOLUMES_SIZE(RAFT_PEERS_MAX) +
-                JS_GENERATIONS_SIZE(RAFT_PEERS_MAX) + sizeof(uint64_t) /* the wall clock */
+                JS_GENERATIONS_SIZE(RAFT_PEERS_MAX) + sizeof(uint64_t) /* the wall clock */ + 1 +
+                JS_RESTARTS_MAX
 };
 
 static struct js_wire *wire_of(const struct js_cluster *c)
@@ -124,8 +128,11 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
     size_t size = AT_MEMBERS + members * sizeof(raft_id);
     size += js_volumes_write(c, s.peers.ids, members, body + size);
     size += js_generations_write(c, s.peers.ids, members, body + size);
-    put_u64(body + size, (uint64_t)env_wall_ns(c->options.env));
+    js_restarts_record(c, &s);
+    const uint64_t unled = c->restarts.unled * RAFT_MS, wall = (uint64_t)env_wall_ns(c->options.env);
+    put_u64(body + size, unled != 0 && unled < wall ? unled : wall);
     size += sizeof(uint64_t);
+    size += js_restarts_write(c, body + size);
     js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
                     slice_make(body, size));
 }
@@ -271,6 +278,7 @@ struct census {
     bool all_agree;
     /* The number of members whose hello is from an earlier term than our last entry, as in rule 10. */
     uint32_t behind;
+    bool branched, branch_leads; /* A member has branched, as in rule 13; and such a member has a leader. */
 };
 
 static struct census take_census(const struct js_cluster *c, const struct raft_status *s)
@@ -278,6 +286,7 @@ static struct census take_census(const struct js_cluster *c, const struct raft_s
     const struct js_hello *foreign = NULL;
     int64_t now = c->api_loop->now;
     uint32_t agree = 0, possible = 0, behind = 0;
+    bool branched = false, branch_leads = false;
     for (size_t i = 0; i < c->identity.count; i++) {
         const struct js_hello *h = &c->identity.hellos[i];
         if (h->until > now && is_foreign(c, h) && (foreign == NULL || h->leader != 0))
@@ -288,10 +297,12 @@ static struct census take_census(const struct js_cluster *c, const struct raft_s
         const struct js_peer *p = js_peers_find(js_cluster_peers(c), s->peers.ids[i]);
         agree += s->peers.ids[i] == c->self || (h != NULL && h->id == c->identity.id);
         behind += h != NULL && h->behind && !h->blank && !is_foreign(c, h);
-        possible += h != NULL ? !is_foreign(c, h) : p != NULL && p->online;
+        branched |= h != NULL && h->branched;
+        branch_leads |= h != NULL && h->branched && h->leader != 0;
+        possible += h != NULL ? !is_foreign(c, h) && !h->branched : p != NULL && p->online;
     }
     return (struct census){foreign, agree >= s->quorum, possible >= s->quorum, agree == s->peers.count,
-                           behind};
+                           behind,  branched,           branch_leads};
 }
 
 /* ---- agreeing on the ID ---- */
@@ -383,7 +394,7 @@ static bool follow_recall(struct js_cluster *c, raft_id sender, slice members, i
 
 /* ---- keeping out ---- */
 
-static void log_kept_out(const struct js_cluster *c, const struct js_hello *foreign)
+static void log_kept_out(const struct js_cluster *c, const struct js_hello *foreign, bool branched)
 {
     const struct store_root root = root_of(c);
     struct codec_out command = js_out();
@@ -397,6 +408,7 @@ static void log_kept_out(const struct js_cluster *c, const struct js_hello *fore
                              "its streams to this cluster on purpose %.*s",
             foreign != NULL       ? ids
             : c->volumes.is_clone ? "it is a clone of a running server's volume"
+            : branched            ? "it has seen a restart that other members have lost in a restore"
                                   : "it has run elsewhere, as a clone does",
             ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : SLICE_EMPTY));
     free(command.ptr);
@@ -417,7 +429,7 @@ static bool log_foreign(const struct js_cluster *c, const struct js_hello *h)
     return p != NULL;
 }
 
-/* Applies rules 5 and 10. */
+/* Applies rules 5, 10 and 13. */
 static struct census update_kept_out(struct js_cluster *c)
 {
     struct js_identity *d = &c->identity;
@@ -427,12 +439,13 @@ static struct census update_kept_out(struct js_cluster *c)
                (d->kept_out || seen.foreign->leader != 0);
     d->ran_elsewhere |= !atomic_load(&c->online) && seen.behind >= s.quorum;
     out |= d->ran_elsewhere || c->volumes.is_clone;
+    out |= seen.branched && !s.had_leader && (seen.branch_leads || !seen.quorum_possible);
     if (out == d->kept_out)
         return seen;
     d->kept_out = out;
     js_identity_report(c);
     if (out)
-        log_kept_out(c, seen.foreign);
+        log_kept_out(c, seen.foreign, seen.branched);
     else
         log_inf(c->options.log, "JetStream is no longer kept out by servers with another cluster ID");
     if (c->options.meta != NULL && c->options.meta->kept_out_changed != NULL)
@@ -463,7 +476,8 @@ static bool discard_unknown_log(struct js_cluster *c)
  * members, because the one that has not replied yet may have the real volume. */
 static bool is_agreed(const struct js_identity *d, struct census seen)
 {
-    return (d->id != 0 ? seen.quorum_agrees : seen.all_agree) && seen.behind == 0 && !d->kept_out;
+    return (d->id != 0 ? seen.quorum_agrees : seen.all_agree) && seen.behind == 0 && !seen.branched &&
+           !d->kept_out;
 }
 
 bool js_identity_may_join(struct js_cluster *c, bool connected)
@@ -481,13 +495,19 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
 
 /* ---- messages ---- */
 
-/* Returns whether the sender was restored to a time before the restart that began `term`, and its clock has
- * not reached that restart again. A term is the time of its restart in milliseconds (raft/rollback.c). */
-static bool predates_restart(const struct js_hello *h, slice hello, uint64_t term)
+/* Returns the part of a hello that begins with the sender's clock, or nothing. */
+static slice from_clock(slice hello)
 {
     const size_t count = members_of(hello).len / sizeof(raft_id);
-    const slice wall = slice_from(hello, AT_MEMBERS + count * sizeof(raft_id) + JS_VOLUMES_SIZE(count) +
-                                             JS_GENERATIONS_SIZE(count));
+    return slice_from(hello, AT_MEMBERS + count * sizeof(raft_id) + JS_VOLUMES_SIZE(count) +
+                                 JS_GENERATIONS_SIZE(count));
+}
+
+/* Returns whether the sender was restored to a time before the restart that began `term`, and has started
+ * with a clock before that restart. A term is the time of its restart in milliseconds (raft/rollback.c). */
+static bool predates_restart(const struct js_hello *h, slice hello, uint64_t term)
+{
+    const slice wall = from_clock(hello);
     return h->founded && term - h->term > RAFT_TERM_LEAP && wall.len >= sizeof(uint64_t) &&
            (int64_t)get_u64(wall.ptr) / RAFT_MS < (int64_t)term;
 }
@@ -515,12 +535,18 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
                 follow_recall(c, h.server, members, m->came);
     const struct raft_status s = js_group_state(c->meta.group);
     h.behind = h.term < s.pterm && (h.leader != 0 || predates_restart(&h, m->data, s.pterm));
+    const slice restarts = slice_from(from_clock(m->data), sizeof(uint64_t));
+    h.branched = h.id == d->id && h.founded && !h.blank && is_member(c, h.server) && !is_blank(c) &&
+                 js_restarts_outrank(c, restarts);
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
     h.logged = foreign && was_foreign && (before->logged || log_foreign(c, &h));
     keep_hello(d, &h);
     if (foreign || was_foreign)
         js_peers_linked(c->peers, h.server, !foreign);
+    if (!foreign && !d->kept_out && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
+        s.current)
+        js_restarts_follow(c, restarts);
     if (d->id == 0 && s.leading)
         choose_cluster_id(c, &s);
     else if (d->id == 0 && h.id != 0 && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
@@ -534,7 +560,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
         send_hello(c, false);
     if (claims_us(c, &h))
         yield_if_all_blank(c, &s, members);
-    if (c->volumes.is_clone)
+    if (c->volumes.is_clone || h.branched)
         (void)update_kept_out(c);
     return d->id != 0 && s.leader == 0 && is_agreed(d, update_kept_out(c));
 }
@@ -655,6 +681,8 @@ int js_identity_open(struct js_cluster *c)
     int error = files_trouble(rc) ? files_errno(rc) : js_volumes_open(c);
     if (error == 0)
         error = js_generations_open(c);
+    if (error == 0)
+        error = js_restarts_open(c);
     if (error != 0)
         return error;
     js_member_names_open(c);

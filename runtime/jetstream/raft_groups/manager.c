@@ -167,6 +167,8 @@ static void try_to_come_online(void *ctx)
     if (!connected)
         log_limited(o->log, LOG_WRN, "Waiting for routing to be established...");
     if (js_identity_may_join(c, connected)) {
+        if (c->meta.group != NULL)
+            js_restarts_note_start(c);
         atomic_store(&c->online, true);
         if (net_gather(o->loops, bring_loop_online, NULL, c) == 0)
             return;

@@ -293,7 +293,8 @@ struct js_hello {
     bool moved;    /* The sender runs on another volume than the one that this server has recorded. */
     /* The sender has an ID, and has recorded another volume for this server; see rule 12 in cluster_id.c. */
     bool recalls;
-    bool behind; /* The sender counts for rule 10 in cluster_id.c: our last entry is beyond its term. */
+    bool behind;   /* The sender counts for rule 10 in cluster_id.c: our last entry is beyond its term. */
+    bool branched; /* The sender is a member that counts for rule 13 in cluster_id.c. */
 };
 struct js_identity {
     raft_id id; /* eight characters, like a server's; 0: none yet */
@@ -395,6 +396,35 @@ bool js_generations_read(struct js_cluster *, raft_id sender, slice members, sli
 /* Has an outdated volume reviewed, and lets the generation grow if that is due. Call it once a second. */
 void js_generations_tick(struct js_cluster *);
 
+/* ---- restarts.c: the restarts of the whole cluster; all on the API loop ---- */
+
+enum { JS_RESTART_SIZE = 32, JS_RESTARTS_MAX = 16 * JS_RESTART_SIZE };
+
+struct js_restarts {
+    uint64_t started; /* The wall clock at this server's start, in ms like a term. */
+    uint64_t unled;   /* The lowest `started` since this server last had a meta leader, or 0. */
+    /* The last leap that this server's log had while it was the leader of term `seen_in`. */
+    struct js_leap {
+        uint64_t before, term, seen_in;
+    } leap;
+    size_t len;
+    uint8_t list[JS_RESTARTS_MAX]; /* The oldest restart comes first. */
+};
+/* Reads the file. Returns 0 or -errno. */
+int js_restarts_open(struct js_cluster *);
+/* Records this start until the server has a meta leader. Call it before the groups may vote. */
+void js_restarts_note_start(struct js_cluster *);
+/* Empties the list, because the meta log is discarded. */
+void js_restarts_forget(struct js_cluster *);
+/* Makes a leader record the last restart in its log, once that is committed. */
+void js_restarts_record(struct js_cluster *, const struct raft_status *);
+/* Writes the last part of a hello, which has at most 1 + JS_RESTARTS_MAX bytes, and returns its size. */
+size_t js_restarts_write(const struct js_cluster *, uint8_t *out);
+/* Takes over that part of the leader's hello, which may be empty. This server must be current. */
+void js_restarts_follow(struct js_cluster *, slice part);
+/* Returns whether that part shows another history, whose terms could lose against ours. */
+bool js_restarts_outrank(const struct js_cluster *, slice part);
+
 /* ---- manager.c ---- */
 
 struct js_cluster {
@@ -411,6 +441,7 @@ struct js_cluster {
     struct js_identity identity;
     struct js_volumes volumes;
     struct js_generations generations;
+    struct js_restarts restarts;
     struct js_member_names names;
     struct js_clocks clocks;
     struct js_fitness fitness;

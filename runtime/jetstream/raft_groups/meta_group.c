@@ -100,6 +100,8 @@ static void report_leader(struct js_cluster *c)
         return;
     }
     log_inf(c->options.log, "Self is new JetStream cluster metadata leader");
+    if (c->restarts.unled != 0) /* The hello records this restart, and tells the followers of it. */
+        js_identity_send_hello(c);
     advise_elected(c);
     js_meta_request_statsz(c);
     check_size(c);
@@ -146,6 +148,7 @@ bool js_meta_discard(struct js_cluster *c, const struct raft_peers *members)
     if (user != NULL && user->begin_again != NULL && !user->begin_again(c->options.meta_ctx))
         return false;
     raft_node_discard(raft_group_node(c->meta.group), members);
+    js_restarts_forget(c);
     return true;
 }
 

@@ -296,6 +296,77 @@ static void new_jobs_outlast_a_snapshot_from_a_later_run(void)
     }
 }
 
+enum { JOINS_LAST, JOINS_AT_ONCE, MEETS_ONE, JOININGS };
+
+/* As above, but the quorum is restarted with the right time before the third server joins. If `awaits_meta`
+ * is false, that can be before the quorum has elected a meta leader. */
+static void check_corrected_clocks(uint64_t seed, unsigned joining, bool awaits_meta)
+{
+    open_cluster(seed, ",\"retention\":\"workqueue\"");
+    add_consumer(0, 3);
+    publish("common", 2);
+    take_older_snapshots();
+    rig_run(rig, 300 * RIG_SECOND);
+    for (unsigned i = 0; i < 3; i++)
+        operator_end(&op, i, SIM_END_STOP);
+    start(0, 2);
+    publish("lost", 4);
+    CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.INFO.S.c0", "", "\"num_pending\":6"));
+    CU_ASSERT_EQUAL(drain(0, "lost"), 4);
+    CU_ASSERT(operator_await_health(&op, 2));
+    roll_back();
+    for (unsigned i = 0; i < 2; i++)
+        sim_server_skew(rig->servers[i], -250 * RIG_SECOND);
+    start(0, 1);
+    publish("fresh", 6);
+    if (awaits_meta)
+        rig_run(rig, 20 * RIG_SECOND);
+    for (unsigned i = 0; i < 2; i++) {
+        operator_end(&op, i, SIM_END_STOP);
+        sim_server_skew(rig->servers[i], 0);
+    }
+    start(0, joining == MEETS_ONE ? 0 : 1);
+    if (joining == JOINS_LAST)
+        rig_run(rig, 20 * RIG_SECOND);
+    start(2, 2);
+    rig_run(rig, 40 * RIG_SECOND);
+    if (joining == MEETS_ONE) {
+        start(1, 1);
+        rig_run(rig, 40 * RIG_SECOND);
+    }
+    CU_ASSERT_EQUAL(drain(0, "fresh"), 6);
+    CU_ASSERT(strstr(rig_monitor(rig, 2, "HEALTHZ"), "the store belongs to another cluster") != NULL);
+    rig_close(rig);
+}
+
+static void new_jobs_outlast_a_correction_of_the_clocks(void)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        check_corrected_clocks(seed, seed % JOININGS, true);
+        check_corrected_clocks(seed, seed % 2 == 0 ? JOINS_LAST : JOINS_AT_ONCE, false);
+    }
+}
+
+/* Each member misses restarts, and later forms the quorum with one other. */
+static void missed_restarts_keep_no_member_out(void)
+{
+    open_cluster(1, "");
+    for (unsigned n = 0; n < 9; n++) {
+        const unsigned first = n % 3, second = (n + 1) % 3;
+        for (unsigned i = 0; i < 3; i++) {
+            if (n == 0 || i != second)
+                operator_end(&op, i, n % 2 == 0 ? SIM_END_KILL : SIM_END_STOP);
+            sim_server_skew(rig->servers[i], n % 4 == 3 ? -3600 * RIG_SECOND : 0);
+        }
+        start(first, first);
+        start(second, second);
+        CU_ASSERT(operator_await_health(&op, first) && operator_await_health(&op, second));
+        rig_run(rig, 3 * RIG_SECOND);
+    }
+    start(1, 1);
+    close_cluster();
+}
+
 /* The remaining server starts last, on a snapshot whose logs do not show that their ends are committed. */
 static void a_scale_down_keeps_the_last_ack(void)
 {
@@ -449,6 +520,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_delete_after_the_rollback_keeps_the_newer_copy),
     UNIT_TEST(the_new_history_wins_under_an_earlier_clock),
     UNIT_TEST(new_jobs_outlast_a_snapshot_from_a_later_run),
+    UNIT_TEST(new_jobs_outlast_a_correction_of_the_clocks),
+    UNIT_TEST(missed_restarts_keep_no_member_out),
     UNIT_TEST(snapshots_around_a_move_lose_nothing),
     UNIT_TEST(the_newest_replica_yields),
     UNIT_TEST(consumers_get_all_new_messages),

@@ -1,0 +1,174 @@
+/* Notices a member whose history has branched from ours, in terms that do not outrank ours.
+ *
+ * The term leaps when a quorum restarts (raft/rollback.c). The meta leader records each committed leap as a
+ * *restart*, with the terms before and after it. Hellos (cluster_id.c) carry the list, and a follower takes
+ * its leader's. A leader has every committed entry, so the restarts of one history never overlap. Two that do
+ * prove a rollback, and the history whose terms begin higher would win elections, whichever clients have
+ * used.
+ *
+ * Streams can have leaders before the meta group does. So a server also remembers its lowest clock at the
+ * starts that have not led to a meta leader, and a restart includes that. A lost or damaged file only hides
+ * a branch. */
+#include "jetstream/raft_groups/manager_private.h"
+
+#include "base/crc32c.h"
+#include "jetstream/directory/root.h"
+#include "raft/rollback.h"
+#include "store/storage_edit.h"
+
+/* The fields of a restart, 8 bytes each. MARK is random, or 0 if a later leader has recorded the restart. */
+enum { BEFORE = 0, TERM = 8, LOWEST = 16, MARK = 24 };
+/* The file has a CRC-32C of the rest, `unled`, and the list. */
+enum { UNLED_AT = 4, LIST_AT = 12, FILE_MAX = LIST_AT + JS_RESTARTS_MAX };
+
+static bool path_of(const struct js_cluster *c, char path[DISK_PATH_MAX])
+{
+    return root_path(&(struct store_root){.dir = c->options.dir}, path, "%.*s/_js_/_meta_/restarts",
+                     ROOT_TEXT(c->wires[c->api_loop->index].account->name));
+}
+
+static void save(const struct js_cluster *c)
+{
+    const struct js_restarts *r = &c->restarts;
+    char path[DISK_PATH_MAX];
+    uint8_t file[FILE_MAX];
+    const slice bytes = slice_make(file, LIST_AT + r->len);
+    put_u64(file + UNLED_AT, r->unled);
+    memcpy(file + LIST_AT, r->list, r->len);
+    put_u32(file, crc32c(slice_from(bytes, UNLED_AT)));
+    int rc = path_of(c, path) ? storage_put_later(c->options.ports[c->api_loop->index], path, bytes)
+                              : -ENAMETOOLONG;
+    if (rc != 0)
+        log_limited(c->options.log, LOG_WRN, "JetStream could not record the cluster's restarts: %s",
+                    store_rc_text(files_rc(rc)));
+}
+
+int js_restarts_open(struct js_cluster *c)
+{
+    struct js_restarts *r = &c->restarts;
+    char path[DISK_PATH_MAX];
+    struct byte_buf file = {0};
+    enum store_rc rc =
+        path_of(c, path) ? files_read(c->options.env->disk, path, FILE_MAX, &file) : STORE_NOT_FOUND;
+    if (rc == STORE_OK && file.len >= LIST_AT && (file.len - LIST_AT) % JS_RESTART_SIZE == 0 &&
+        get_u32(file.ptr) == crc32c(slice_from(buf_view(&file), UNLED_AT))) {
+        r->unled = get_u64(file.ptr + UNLED_AT);
+        r->len = file.len - LIST_AT;
+        memcpy(r->list, file.ptr + LIST_AT, r->len);
+    }
+    const int64_t wall = env_wall_ns(c->options.env);
+    r->started = wall >= RAFT_MS ? (uint64_t)(wall / RAFT_MS) : 1;
+    buf_free(&file);
+    return files_trouble(rc) ? files_errno(rc) : 0;
+}
+
+void js_restarts_note_start(struct js_cluster *c)
+{
+    struct js_restarts *r = &c->restarts;
+    const struct raft_status s = js_group_state(c->meta.group);
+    if (s.had_leader || s.pindex == 0 || (r->unled != 0 && r->unled <= r->started))
+        return;
+    r->unled = r->started;
+    save(c);
+}
+
+void js_restarts_forget(struct js_cluster *c)
+{
+    if (c->restarts.len == 0)
+        return;
+    c->restarts.len = 0;
+    save(c);
+}
+
+static uint64_t newest_term(const struct js_restarts *r)
+{
+    return r->len > 0 ? get_u64(r->list + r->len - JS_RESTART_SIZE + TERM) : 0;
+}
+
+static void append_leap(struct js_cluster *c)
+{
+    struct js_restarts *r = &c->restarts;
+    if (r->len == JS_RESTARTS_MAX) {
+        r->len -= JS_RESTART_SIZE;
+        memmove(r->list, r->list + JS_RESTART_SIZE, r->len);
+    }
+    uint8_t *at = memset(r->list + r->len, 0, JS_RESTART_SIZE);
+    put_u64(at + BEFORE, r->leap.before);
+    put_u64(at + TERM, r->leap.term);
+    put_u64(at + LOWEST, r->unled != 0 && r->unled < r->leap.term ? r->unled : r->leap.term);
+    if (r->leap.term == r->leap.seen_in)
+        env_random(c->options.env, at + MARK, sizeof(uint64_t));
+    r->len += JS_RESTART_SIZE;
+}
+
+/* A leader compacts its log when it begins to lead, so it looks for the leap before that is committed. */
+void js_restarts_record(struct js_cluster *c, const struct raft_status *s)
+{
+    struct js_restarts *r = &c->restarts;
+    const struct raft *raft = raft_node_raft(raft_group_node(c->meta.group));
+    uint64_t before, term;
+    if (s->role == RAFT_LEADER && raft_find_leap(raft, &before, &term))
+        r->leap = (struct js_leap){before, term, s->term};
+    if (!s->leading || raft_term_at(raft, s->commit) != s->term)
+        return;
+    const bool is_new = r->leap.seen_in == s->term && r->leap.term > newest_term(r);
+    if (!is_new && r->unled == 0)
+        return;
+    if (is_new)
+        append_leap(c);
+    r->unled = 0;
+    save(c);
+}
+
+size_t js_restarts_write(const struct js_cluster *c, uint8_t *out)
+{
+    out[0] = (uint8_t)(c->restarts.len / JS_RESTART_SIZE);
+    memcpy(out + 1, c->restarts.list, c->restarts.len);
+    return 1 + c->restarts.len;
+}
+
+/* Returns false if that part of a hello has no list. */
+static bool read_list(slice part, slice *list)
+{
+    const size_t len = part.len > 0 ? (size_t)part.ptr[0] * JS_RESTART_SIZE : 0;
+    *list = len < part.len && len <= JS_RESTARTS_MAX ? slice_make(part.ptr + 1, len) : SLICE_EMPTY;
+    return part.len > 0 && list->len == len;
+}
+
+void js_restarts_follow(struct js_cluster *c, slice part)
+{
+    struct js_restarts *r = &c->restarts;
+    slice list;
+    if (!read_list(part, &list))
+        list = slice_make(r->list, r->len);
+    if (r->unled == 0 && slice_eq(list, slice_make(r->list, r->len)))
+        return;
+    memmove(r->list, slice_ptr(list), list.len);
+    r->len = list.len;
+    r->unled = 0;
+    save(c);
+}
+
+/* A snapshot's term can be too low by up to RAFT_TERM_LEAP, so only a larger overlap counts. */
+static bool contradict(const uint8_t *a, const uint8_t *b)
+{
+    if (get_u64(a + TERM) == get_u64(b + TERM))
+        return get_u64(a + MARK) != get_u64(b + MARK) && get_u64(a + MARK) != 0 && get_u64(b + MARK) != 0;
+    return get_u64(a + TERM) > get_u64(b + BEFORE) + RAFT_TERM_LEAP &&
+           get_u64(b + TERM) > get_u64(a + BEFORE) + RAFT_TERM_LEAP;
+}
+
+bool js_restarts_outrank(const struct js_cluster *c, slice part)
+{
+    const struct js_restarts *r = &c->restarts;
+    slice list;
+    bool outrank = false;
+    (void)read_list(part, &list);
+    for (size_t i = 0; i < list.len && !outrank; i += JS_RESTART_SIZE) {
+        const uint8_t *theirs = list.ptr + i;
+        for (size_t k = 0; k < r->len && !outrank; k += JS_RESTART_SIZE)
+            outrank = contradict(r->list + k, theirs) &&
+                      get_u64(theirs + LOWEST) <= get_u64(r->list + k + TERM) + RAFT_TERM_LEAP;
+    }
+    return outrank;
+}
