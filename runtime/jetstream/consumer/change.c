@@ -298,6 +298,6 @@ bool consumer_reattach(struct consumer *c, int64_t now, struct js_failure *f)
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "%s",
                             store_rc_text(rc == STORE_AGAIN ? STORE_UNAVAILABLE : rc));
     c->was_attached = true;
-    c->attached_epoch = c->stream->epochs.newest;
+    c->attached_epoch = source_epoch(c);
     return reset_at(c, seq > 0 && may_restart_at(c, seq) ? seq : 0, now, &seq, f);
 }

@@ -420,7 +420,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->config = o->config;
     c->created = o->created;
     c->stamp_offset = o->stream->wall_offset;
-    c->attached_epoch = o->stream->epochs.newest;
+    c->attached_epoch = source_epoch(c);
     c->name_len = o->name.len;
     memcpy(c->name, slice_ptr(o->name), o->name.len);
     c->wake_requested = RUNNING;

@@ -202,7 +202,7 @@ struct consumer {
     int64_t pinned_at; /* STORE_TIME_NONE: no client is pinned */
 
     struct flow flow;
-    uint64_t attached_epoch; /* The stream's newest epoch at the engine's creation or last attachment. */
+    uint64_t attached_epoch; /* The source_epoch at the engine's creation or last attachment. */
     bool was_attached;       /* consumer_reattach has run on this engine. */
     bool bound;
     bool blocked;              /* a delivery met backpressure, and consumer_resume has not been called */
@@ -674,6 +674,8 @@ void push_heartbeat(struct consumer *, int64_t now);
 /* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update
  * has given the stream interest retention. The consumer then keeps the messages for its successor. */
 bool push_force_reattach(struct consumer *);
+/* Returns a number that changes with the stream's Raft group, and with each epoch. */
+uint64_t source_epoch(const struct consumer *);
 /* Call it when there is nothing to deliver. Sends a mirror the heartbeat that steady deliveries postpone,
  * because that describes the stream. */
 void push_report(struct consumer *, int64_t now);

@@ -416,12 +416,17 @@ void reset_pace(struct consumer *c, int64_t now)
     c->rate_at = now;
 }
 
+uint64_t source_epoch(const struct consumer *c)
+{
+    return c->stream->epochs.newest + (uint64_t)c->stream->epochs.group;
+}
+
 /* Returns true if a midge source has not attached since its durable consumer was opened, or since the
  * stream's last epoch. The source has to learn of the stream's new run before it copies from it
  * (stream/runs.h). */
 static bool has_unverified_source(const struct consumer *c)
 {
-    return ((!c->was_attached && !c->config.direct) || c->attached_epoch != c->stream->epochs.newest) &&
+    return ((!c->was_attached && !c->config.direct) || c->attached_epoch != source_epoch(c)) &&
            js_metadata_get(&c->config.metadata, OWNER_KEY).len > 0 &&
            js_metadata_get(&c->config.metadata, "_nats.src.stream").len > 0;
 }

@@ -1,5 +1,6 @@
 #include "jetstream/stream/epoch_facts.h"
 
+#include "jetstream/stream/runs.h"
 #include "jetstream/stream/stream_private.h"
 #include "raft/raft.h"
 #include "store/format/hash.h"
@@ -25,8 +26,9 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
             (void)stream_record(s, FACT_EPOCH, slice_make(&slot, 1), SLICE_EMPTY);
         oldest = all->slots[slot].term < all->slots[oldest].term ? slot : oldest;
     }
-    if (all->group == 0 || term <= all->newest + RAFT_TERM_LEAP)
+    if (all->group == 0 || (term <= all->newest + RAFT_TERM_LEAP && !runs_need_epoch(s)))
         return;
+    runs_keep_epochs(s);
     size_t n = put_uv(value, (uint64_t)all->group);
     n += put_uv(value + n, term);
     n += put_uv(value + n, index);

@@ -14,67 +14,120 @@ static slice after_word(slice text)
     return end == NULL ? SLICE_EMPTY : slice_from(text, (size_t)(end - text.ptr) + 1);
 }
 
-/* Returns the recorded runs with the present one, which begins now unless it is among them. */
-static slice with_present_run(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
+static bool has_run(slice runs, uint32_t id)
 {
-    char id[RUN_MAX];
-    slice runs = f != NULL ? f->value : SLICE_EMPTY;
-    int id_len =
-        snprintf(id, sizeof id, "%08" PRIx32 " ", (uint32_t)hash_fold(s->facts.index.seed, FACT_RUNS));
-    if (runs.len > 0 && runs.len < RUNS_TEXT_MAX && memmem(runs.ptr, runs.len, id, (size_t)id_len) != NULL)
-        return slice_make(memcpy(text, runs.ptr, runs.len), runs.len);
+    char word[RUN_MAX];
+    snprintf(word, sizeof word, "%08" PRIx32 " ", id);
+    while (runs.len > 0 && !slice_starts(runs, slice_str(word)))
+        runs = after_word(after_word(runs));
+    return runs.len > 0;
+}
+
+/* Returns the sequence after which the last run began, or 0. */
+static uint64_t last_start(slice runs)
+{
+    uint64_t start = 0;
+    for (size_t i = 0; i < runs.len; i++)
+        start = runs.ptr[i] == ' ' ? 0 : start * 10 + (uint64_t)(runs.ptr[i] - '0');
+    return start;
+}
+
+/* Returns the runs with one that begins after `start`, unless they have it. `runs` may lie in `text`. */
+static slice with_run(slice runs, uint32_t id, uint64_t start, char text[RUNS_TEXT_MAX])
+{
+    if (has_run(runs, id))
+        return runs;
     while (runs.len > RUNS_TEXT_MAX - RUN_MAX)
         runs = after_word(after_word(runs));
-    memcpy(text, slice_ptr(runs), runs.len);
+    memmove(text, slice_ptr(runs), runs.len);
     int len =
-        snprintf(text + runs.len, RUN_MAX, "%s%.9s%" PRIu64, runs.len > 0 ? " " : "", id, stream_last(s));
+        snprintf(text + runs.len, RUN_MAX, "%s%08" PRIx32 " %" PRIu64, runs.len > 0 ? " " : "", id, start);
     return slice_make(text, runs.len + (size_t)len);
 }
 
-/* Returns the fact of the group's first epoch after *term and advances *term to it, or returns NULL. */
-static const struct fact *next_epoch(const struct stream *s, uint64_t *term)
+struct epoch_run {
+    uint64_t start, term;
+    uint32_t id;
+};
+
+/* Fills `runs` with the stream's epochs in their order, and returns their number. Those of an earlier Raft
+ * group count too. */
+static size_t list_epochs(const struct stream *s, struct epoch_run runs[EPOCHS_KEPT])
 {
-    const struct fact *next = NULL;
-    const uint64_t after = *term;
+    size_t count = 0;
     for (uint8_t slot = 0; slot < (uint8_t)EPOCHS_KEPT; slot++) {
         const struct fact *f = facts_get(&s->facts, FACT_EPOCH, slice_make(&slot, 1));
-        struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
-        const uint64_t group = take_uv(&r), its = take_uv(&r);
-        if (!r.bad && group == (uint64_t)s->view.epochs.group && its > after &&
-            (next == NULL || its < *term)) {
-            next = f;
-            *term = its;
-        }
+        if (f == NULL)
+            continue;
+        struct byte_reader r = byte_reader_of(f->value);
+        (void)take_uv(&r);
+        const struct epoch_run e = {f->as_of, take_uv(&r), (uint32_t)hash_chained(0, f->value)};
+        size_t at = count++;
+        for (; at > 0 && (runs[at - 1].start > e.start ||
+                          (runs[at - 1].start == e.start && runs[at - 1].term > e.term));
+             at--)
+            runs[at] = runs[at - 1];
+        runs[at] = e;
     }
-    return next;
+    return count;
 }
 
-/* The group's first run has no epoch. It is left out once the epoch that ended it may have been replaced. */
-static slice runs_of_epochs(const struct stream *s, char text[RUNS_TEXT_MAX])
+/* Names the run of a Raft group before its first epoch. */
+static uint32_t id_of_group(const struct stream *s)
 {
-    _Static_assert((EPOCHS_KEPT + 1) * RUN_MAX <= RUNS_TEXT_MAX, "the runs of all epochs fit");
-    const size_t first =
-        (size_t)snprintf(text, RUN_MAX, "%08" PRIx32 " 0", (uint32_t)(s->view.epochs.group / 2));
-    size_t len = first, count = 0;
-    uint64_t term = 0;
-    for (const struct fact *f; (f = next_epoch(s, &term)) != NULL; count++)
-        len += (size_t)snprintf(text + len, RUN_MAX, " %08" PRIx32 " %" PRIu64,
-                                (uint32_t)hash_chained(0, f->value), f->as_of);
-    return slice_from(slice_make(text, len), count < EPOCHS_KEPT ? 0 : first + 1);
+    return (uint32_t)(s->view.epochs.group / 2);
+}
+
+/* Returns the recorded runs, and the epochs that have begun since. Without a record, a replicated stream's
+ * list begins with its group, unless the epoch that ended that run may have been replaced. */
+static slice past_runs(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
+{
+    _Static_assert((EPOCHS_KEPT + 2) * RUN_MAX <= RUNS_TEXT_MAX, "the runs of all epochs fit");
+    struct epoch_run epochs[EPOCHS_KEPT];
+    const size_t count = list_epochs(s, epochs);
+    const slice recorded = f != NULL && f->value.len < RUNS_TEXT_MAX ? f->value : SLICE_EMPTY;
+    slice runs = slice_make(memcpy(text, slice_ptr(recorded), recorded.len), recorded.len);
+    if (f == NULL && is_replicated(s) && count < EPOCHS_KEPT)
+        runs = with_run(runs, id_of_group(s), 0, text);
+    for (size_t i = 0; i < count; i++) {
+        if (epochs[i].start >= last_start(runs))
+            runs = with_run(runs, epochs[i].id, epochs[i].start, text);
+    }
+    return runs;
+}
+
+/* Returns the runs of a stream without replicas. The present one begins now, unless it is among them. */
+static slice with_present_run(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
+{
+    return with_run(past_runs(s, f, text), (uint32_t)hash_fold(s->facts.index.seed, FACT_RUNS),
+                    stream_last(s), text);
 }
 
 void stream_runs_write(struct stream *s, struct codec_json_writer *w)
 {
     char text[RUNS_TEXT_MAX];
-    if (is_replicated(s)) {
-        if (s->view.epochs.group != 0)
-            codec_json_put_string(w, "midge_runs", runs_of_epochs(s, text));
-        return;
-    }
     const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
-    slice runs = with_present_run(s, f, text);
-    if (f != NULL || stream_record(s, FACT_RUNS, SLICE_EMPTY, runs))
+    if (is_replicated(s) && s->view.epochs.group == 0)
+        return;
+    slice runs = is_replicated(s) ? past_runs(s, f, text) : with_present_run(s, f, text);
+    /* A replica needs no record yet, because it has its epochs. */
+    if (f != NULL || stream_record(s, FACT_RUNS, SLICE_EMPTY, runs) || is_replicated(s))
         codec_json_put_string(w, "midge_runs", runs);
+}
+
+bool runs_need_epoch(const struct stream *s)
+{
+    const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
+    return f != NULL && s->view.epochs.newest == 0 && !has_run(f->value, id_of_group(s));
+}
+
+void runs_keep_epochs(struct stream *s)
+{
+    char text[RUNS_TEXT_MAX];
+    const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
+    const slice runs = past_runs(s, f, text);
+    if (f != NULL && !slice_eq(runs, f->value))
+        (void)stream_record(s, FACT_RUNS, SLICE_EMPTY, runs); /* The epoch that follows then fails too. */
 }
 
 bool runs_note_is_due(struct stream *s)

@@ -4,6 +4,7 @@
  * stream without replicas records each run with the first message of that run. The record is the text "ID
  * SEQUENCE ID SEQUENCE ...", with the stream's last sequence before each run. It keeps the newest runs that
  * fit into RUNS_TEXT_MAX bytes. The runs of a replicated stream begin with its epochs (consumer/epochs.h).
+ * The record takes those over, so that it outlasts a restore and a change of the number of replicas.
  *
  * Owner thread: the stream's. The stream must be open. */
 #ifndef JETSTREAM_STREAM_RUNS_H
@@ -18,6 +19,10 @@ struct incoming;
 /* Writes the member midge_runs for a source's consumer, and begins the record if there is none. Writes
  * nothing if the stream cannot record now. */
 void stream_runs_write(struct stream *, struct codec_json_writer *);
+/* Returns true if the stream has come to its Raft group with runs, and no epoch has ended the last one. */
+bool runs_need_epoch(const struct stream *);
+/* [leader] Adds the epochs to the record, if there is one. Call it before an epoch replaces another. */
+void runs_keep_epochs(struct stream *);
 /* Returns true if the next message has to record the present run. */
 bool runs_note_is_due(struct stream *);
 /* Records the present run if it is due, for history_begin. Returns false on allocation failure. */

@@ -705,6 +705,44 @@ static void a_source_finds_the_end_of_replicated_images_without_a_clock(void)
     }
 }
 
+static void scale_origin(unsigned replicas)
+{
+    NEED(answers(hub, API "STREAM.UPDATE.S",
+                 text_of("{'name':'S','subjects':['s'],'num_replicas':%u}", replicas), "'state'"));
+    sim_server_run(hub, 20 * RIG_SECOND);
+}
+
+/* The origin changes between one replica and three, up to three times after the images were taken. */
+static void a_source_finds_the_end_of_images_from_before_a_scaling(void)
+{
+    for (unsigned n = 0; n < 6; n++) {
+        unsigned replicas = n & 1 ? 3 : 1, count = 2;
+        open_replicated_origin("");
+        scale_origin(replicas);
+        publish_at_hub(count);
+        NEED(site_settles_at(count));
+        end_hubs();
+        for (unsigned i = 0; i < 3; i++)
+            volume_snapshot_take(hubs[i]);
+        start_hubs(0);
+        for (unsigned i = 0; i <= n / 2; i++) {
+            scale_origin(replicas = 4 - replicas);
+            publish_at_hub(1);
+            NEED(site_settles_at(++count));
+            sim_server_end(sites[0], SIM_END_STOP);
+            sim_server_again(sites[0], site_config(2));
+            NEED(site_settles_at(count));
+        }
+        end_hubs();
+        for (unsigned i = 0; i < 3; i++)
+            volume_snapshot_restore(hubs[i]);
+        start_hubs(0);
+        publish_at_hub(1);
+        CU_ASSERT(site_settles_at(count + 1));
+        sim_server_free(hub);
+    }
+}
+
 /* The origin keeps its messages for a worker, and has more restarts than it remembers. Its first epoch comes
  * from many elections, which do not interrupt the source's consumer. */
 static void restarts_of_a_replicated_origin_repeat_nothing(void)
@@ -780,6 +818,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_source_finds_the_end_of_an_image_without_a_clock),
     UNIT_TEST(a_source_finds_the_end_of_an_image_from_many_restarts_ago),
     UNIT_TEST(a_source_finds_the_end_of_replicated_images_without_a_clock),
+    UNIT_TEST(a_source_finds_the_end_of_images_from_before_a_scaling),
     UNIT_TEST(restarts_of_a_replicated_origin_repeat_nothing),
     UNIT_TEST(a_mirror_remembers_removals_while_its_origin_is_away),
 };

@@ -206,30 +206,44 @@ static void a_backup_from_many_origins_ago_is_not_copied_again(void)
     end();
 }
 
-static void copy_directory_while_stopped(const char *from, const char *to)
+/* Copies the origin's directories to images or back, while all servers are stopped. */
+static void copy_origin(bool back)
 {
+    char dirs[2][128] = {RIG_STREAM_DIR}, group[32] = "";
+    request(API "STREAM.INFO.S", "", "\"state\"");
+    if (w.rig.count > 1)
+        CU_ASSERT_FATAL(sscanf(strstr(w.rig.reply, "S-R3F-"), "%31[^\"]", group) == 1);
+    snprintf(dirs[1], sizeof dirs[1], "/data/jetstream/SYS/_js_/%s", group);
     site_disconnect(&w.site);
-    rig_stop(&w.rig, 0);
-    volume_copy(w.rig.servers[0], from, to);
-    rig_start(&w.rig, 0);
+    for (unsigned i = 0; i < w.rig.count; i++)
+        rig_stop(&w.rig, i);
+    for (unsigned i = 0; i < w.rig.count; i++) {
+        for (unsigned n = 0; n < (w.rig.count > 1 ? 2u : 1u); n++) {
+            const char *image = n == 0 ? "/image" : "/log";
+            volume_copy(w.rig.servers[i], back ? image : dirs[n], back ? dirs[n] : image);
+        }
+        rig_start(&w.rig, i);
+    }
+    request(API "STREAM.INFO.S", "", "\"state\"");
+    rig_run(&w.rig, 15 * RIG_SECOND);
 }
 
 /* The first backup has a message of the lost history that was never copied, under a sequence that is reused.
  */
-static void a_backup_from_after_a_rollback_is_not_copied_again(void)
+static void check_backup_from_after_a_rollback(unsigned seed)
 {
-    begin(1);
+    begin(seed);
     configure("CREATE", "S", "\"subjects\":[\"s.>\"]");
     configure("CREATE", "G", SOURCE);
     publish_one();
     expect("G", w.copied = w.origin);
-    copy_directory_while_stopped(RIG_STREAM_DIR, "/image");
+    copy_origin(false);
     publish_one();
     expect("G", w.copied = w.origin);
     configure("UPDATE", "G", SOURCE ",\"max_msg_size\":1");
     publish_one();
     back_up(&w.backups[0], true);
-    copy_directory_while_stopped("/image", RIG_STREAM_DIR);
+    copy_origin(true);
     w.origin = 1;
     configure("UPDATE", "G", SOURCE);
     for (unsigned n = 0; n < 3; n++)
@@ -244,6 +258,12 @@ static void a_backup_from_after_a_rollback_is_not_copied_again(void)
         expect("G", w.copied |= w.origin);
     }
     end();
+}
+
+static void a_backup_from_after_a_rollback_is_not_copied_again(void)
+{
+    check_backup_from_after_a_rollback(1);
+    check_backup_from_after_a_rollback(3);
 }
 
 static void create_consumer(unsigned n)
