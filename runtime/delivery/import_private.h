@@ -93,7 +93,6 @@ struct crossing {
     const struct share *share;           /* The target account's share, for its mappings. */
     const struct service_import *import; /* NULL: the message is a response */
     slice before;                        /* the subject before the import */
-    slice hdr_before;
 };
 /* Applies the target account's mappings and publishes there. Returns the number of
  * receivers. */

@@ -1,5 +1,7 @@
 /* Forwards requests through service imports. */
 #include "delivery/import_private.h"
+#include "delivery/import_stored.h"
+#include "delivery/api_guard.h"
 #include "account/permissions.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_forward.h"
@@ -86,9 +88,11 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
     if (is_stored && is_followed)
         return 0;
     const bool follows =
-        has_copy && ((is_followed && !mqtt_copy_is_request(way->hdr_before)) ||
-                     (mqtt_copy_follows_service(way->import->importer, way->share, way->before, unmapped) &&
-                      mqtt_copy_follows_mapping(way->share, unmapped, m->subject)));
+        way->import == NULL
+            ? mqtt_copy_exists(from, m) && mqtt_relay_live(d, way->to, m, SLICE_EMPTY, false)
+            : has_copy && (is_followed || (mqtt_copy_follows_service(way->import->importer, way->share,
+                                                                     way->before, unmapped) &&
+                                           mqtt_copy_follows_mapping(way->share, unmapped, m->subject)));
     from->mqtt_copy = follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
     uint32_t n = d->trace == NULL ? import_enter(d, from, way->to, m) : import_enter_traced(d, from, way, m);
     from->mqtt_copy = copy;
@@ -122,6 +126,30 @@ static bool add_pending_response(struct delivery *d, const struct service_import
     return *answer != NULL;
 }
 
+/* The checks are those of an MQTT publisher's server, which a NATS client's header has not passed. */
+slice import_way_back(struct delivery *d, const struct service_import *im, slice topic, bool is_imported,
+                      char text[IMPORT_WAY_BACK_MAX])
+{
+    _Static_assert((int)IMPORT_WAY_BACK_MAX >= (int)REPLY_MEASURED_LEN, "room for a reply subject");
+    const struct answer_request r = {.owner = im->exporter->account,
+                                     .requestor = im->importer->account,
+                                     .reply = topic,
+                                     .export = im->export,
+                                     .generation = im->importer->generation,
+                                     .grant = {im->importer->account, im->exporter->account, im->subject},
+                                     .response = im->export->response,
+                                     .threshold = im->export->threshold};
+    const bool is_own = is_imported && slice_starts(topic, SLICE_LIT("_R_."));
+    slice reply = SLICE_EMPTY;
+    if (!codec_subject_is_literal(topic) || slice_starts(topic, SLICE_LIT("$JS.")) ||
+        (!is_own && (permissions_reserved_reply(topic) || api_guard_reaches_api(d, r.requestor, topic))))
+        return SLICE_EMPTY;
+    struct answer *answer = import_expect_response(d, &r, text, &reply);
+    if (answer != NULL)
+        import_request_sent(d, r.owner, answer, true);
+    return reply;
+}
+
 static enum delivery_verdict forward_request(struct delivery *d, struct origin *from,
                                              const struct service_import *im, const struct message *m)
 {
@@ -147,7 +175,7 @@ static enum delivery_verdict forward_request(struct delivery *d, struct origin *
                             .number = m->number};
     struct import_step step = {im, im->export, d->steps};
     d->steps = &step; /* cppcheck-suppress autoVariables; until the end of this call */
-    const struct crossing way = {im->exporter->account, im->exporter, im, m->subject, m->hdr};
+    const struct crossing way = {im->exporter->account, im->exporter, im, m->subject};
     uint32_t n = import_cross(d, from, &way, &there);
     d->steps = step.before;
     if (answer != NULL && n > 0 && d->trace != NULL && d->trace->start.only)

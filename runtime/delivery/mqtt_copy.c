@@ -2,7 +2,6 @@
 
 #include "account/share.h"
 
-#include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -21,12 +20,6 @@ static bool matches_stored(slice pattern, slice subject)
             return false;
     }
     return pattern.len > 0 && codec_subject_matches(pattern, subject);
-}
-
-bool mqtt_copy_is_request(slice hdr)
-{
-    slice topic;
-    return codec_headers_get(hdr, SLICE_LIT("Nmqtt-Reply"), &topic);
 }
 
 bool mqtt_copy_follows_stream(const struct share *importer, const struct account *exporter, slice before,

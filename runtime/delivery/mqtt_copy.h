@@ -32,9 +32,6 @@ static inline bool mqtt_copy_is_confirmed(slice reply)
     return reply.len > 0 && slice_starts(reply_prefix_strip(reply), SLICE_LIT("$MQTT.JSA."));
 }
 
-/* Returns whether the message has a Response Topic. */
-bool mqtt_copy_is_request(slice hdr);
-
 static inline bool mqtt_copy_exists(const struct origin *from, const struct message *m)
 {
     return mqtt_copy_is_announced(m->hdr) &&

@@ -87,12 +87,15 @@ void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_read
     table_sweep(wants, keep_used, &(struct expiry){a, r, before});
 }
 
-#define RELAY_SID SLICE_LIT("mqtt relay")
+#define RELAY_SID  SLICE_LIT("mqtt relay")
+#define LONE_RELAY SLICE_LIT("$MQTT.relay") /* the subject of a hook without `offer` */
 
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *hook, struct account *a, struct epoch_reader *r)
 {
     hook->service.take = ignore;
-    return insert(a, r, sub_new(SLICE_LIT("$MQTT.msgs.>"), SLICE_EMPTY, RELAY_SID, (struct sub_target *)hook),
+    return insert(a, r,
+                  sub_new(hook->offer != NULL ? SLICE_LIT("$MQTT.msgs.>") : LONE_RELAY, SLICE_EMPTY,
+                          RELAY_SID, (struct sub_target *)hook),
                   SUB_REMOTE) != NULL;
 }
 
@@ -115,8 +118,24 @@ char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct acc
     return hook != NULL ? hook->offer(hook, from, subject, m) : NULL;
 }
 
+static struct mqtt_relay_hook *find_any_hook(struct delivery *d, struct account *a)
+{
+    if (d->depth + 1 >= DELIVERY_DEPTH_MAX)
+        return NULL;
+    d->depth++; /* The match of a message may be in use. */
+    struct mqtt_relay_hook *hook = find_hook(d, a, SLICE_LIT("$MQTT.msgs._"));
+    hook = hook != NULL ? hook : find_hook(d, a, LONE_RELAY);
+    d->depth--;
+    return hook;
+}
+
+bool mqtt_relay_exists(struct delivery *d, struct account *a)
+{
+    return find_any_hook(d, a) != NULL;
+}
+
 bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m)
 {
-    struct mqtt_relay_hook *hook = find_hook(d, a, m->subject);
+    struct mqtt_relay_hook *hook = find_any_hook(d, a);
     return hook != NULL && hook->write(hook, m);
 }

@@ -45,13 +45,17 @@ struct mqtt_relay_hook {
      * mapped. */
     char *(*offer)(struct mqtt_relay_hook *, const struct origin *from, slice subject,
                    const struct message *m);
-    /* [any loop] Returns whether it will write this message of its own domain. */
+    /* [any loop] Returns whether it will write this message of its own domain. A reply subject then gets a
+     * PubAck. */
     bool (*write)(struct mqtt_relay_hook *, const struct message *m);
 };
 
 /* Adds the hook for the lifetime of the account. Its subscription makes leaf nodes, and no other servers,
- * send the stored messages, even while their stream has no leader. Returns false on allocation failure. */
+ * send the stored messages, even while their stream has no leader. A hook without `offer` sees none. Returns
+ * false on allocation failure. */
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epoch_reader *r);
+/* [loop] Returns whether the account has a hook. */
+bool mqtt_relay_exists(struct delivery *d, struct account *a);
 /* [loop] Calls `offer` if this is a stored message and the account has a hook. Otherwise returns NULL. */
 char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
                        const struct message *m);

@@ -1,6 +1,11 @@
 #include "delivery/mqtt_forward.h"
 
+#include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_edge.h"
+#include "delivery/msg_trace.h"
 #include "store/format/hash.h"
+
+#include <midge/headers.h>
 
 /* The reply subject of a write ends with ".MS.", the 33 letters of its order, and a last token. */
 enum { ORDER_FROM_END = 33 + 23, STORE_AT = 24, STORE_LETTERS = 8 };
@@ -47,4 +52,76 @@ bool mqtt_is_followed(struct delivery *d, struct account *from, const struct acc
     char hash[MQTT_NAME_HASH];
     hash_name8(to->name, hash);
     return mqtt_has_marker(d, from, MQTT_TARGET_ACCOUNT, hash, SLICE_EMPTY);
+}
+
+void mqtt_site_hash(slice server, char out[MQTT_NAME_HASH])
+{
+    char name[1 + MQTT_NAME_HASH] = {' '}; /* No domain has a space. */
+    hash_name8(server, name + 1);
+    hash_name8(slice_make(name, sizeof name), out);
+}
+
+/* ---- further copies ---- */
+
+static bool is_kept(slice name, unsigned keeps)
+{
+    static const char *const replaced[] = {"Nmqtt-Pub", "Nmqtt-Synced", "Nmqtt-From", "Nmqtt-Via",
+                                           MQTT_IMPORTED};
+    for (size_t i = 0; i < sizeof replaced / sizeof replaced[0]; i++) {
+        if (slice_eq_str(name, replaced[i]))
+            return false;
+    }
+    if (slice_starts(name, SLICE_LIT("Nats-")))
+        return (keeps & MQTT_KEEPS_ID) && slice_eq_str(name, "Nats-Msg-Id");
+    return (keeps & MQTT_KEEPS_REPLY) || !slice_eq_str(name, "Nmqtt-Reply");
+}
+
+void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out)
+{
+    slice value;
+    const bool is_qos2 =
+        codec_headers_get(hdr, SLICE_LIT("Nmqtt-Pub"), &value) && slice_starts(value, SLICE_LIT("2"));
+    buf_slice(out, MQTT_COPY_HEAD);
+    buf_slice(out, is_qos2 ? SLICE_LIT("2\r\n") : SLICE_LIT("1\r\n"));
+    for (const uint8_t *end; hdr.len > 0 && (end = memchr(hdr.ptr, '\n', hdr.len)) != NULL;) {
+        const slice line = slice_first(hdr, (size_t)(end - hdr.ptr) + 1);
+        const uint8_t *colon = memchr(line.ptr, ':', line.len);
+        if (colon != NULL && is_kept(slice_first(line, (size_t)(colon - line.ptr)), keeps))
+            buf_slice(out, line);
+        hdr = slice_from(hdr, line.len);
+    }
+}
+
+static void publish_copy(struct delivery *d, struct account *a, struct message copy)
+{
+    struct message_sizes sizes;
+    message_sizes(&copy, &sizes);
+    delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, a, &copy);
+}
+
+bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
+                     bool tries_once)
+{
+    struct byte_buf subject = {0}, hdr = {0};
+    if (m->shown.len > 0 || m->subject.ptr[0] == '$' || (d->trace != NULL && d->trace->start.only) ||
+        !(tries_once || mqtt_relay_exists(d, a)))
+        return false;
+    buf_slice(&subject, SLICE_LIT("$MQTT.msgs."));
+    buf_slice(&subject, m->subject);
+    mqtt_put_copy_lines(m->hdr, 0, &hdr);
+    if (m->reply.len > 0 && !mqtt_copy_is_confirmed(m->reply)) {
+        buf_slice(&hdr, SLICE_LIT("Nmqtt-Reply:"));
+        buf_slice(&hdr, reply_prefix_strip(m->reply));
+        buf_slice(&hdr, SLICE_LIT("\r\n"));
+    }
+    buf_slice(&hdr, line);
+    buf_slice(&hdr, SLICE_LIT("\r\n"));
+    const struct message copy = {.subject = buf_view(&subject), .hdr = buf_view(&hdr), .data = m->data};
+    const bool is_whole = !subject.failed && !hdr.failed,
+               is_taken = is_whole && mqtt_relay_write(d, a, &copy);
+    if (is_whole && !is_taken && tries_once)
+        publish_copy(d, a, copy);
+    buf_free(&subject);
+    buf_free(&hdr);
+    return is_taken;
 }

@@ -10,6 +10,9 @@
  * A target is a letter of enum mqtt_target and the hash of a name. For a domain, <writer> is the store in the
  * reply subject of a publisher's write (struct queue_order). Otherwise, and without such a reply, it is "_".
  *
+ * A *site* is a single, named leaf node that has MQTT's streams but no domain. A hash of its server name
+ * stands in for that of a domain, and it tells its peers so in the handshake.
+ *
  * The functions run on the publisher's loop, online, and keep nothing.
  *
  * Tests: test_mqtt_forwarding */
@@ -17,6 +20,7 @@
 #define DELIVERY_MQTT_FORWARD_H
 
 #include "delivery/delivery.h"
+#include "store/format/bytes.h"
 
 #define MQTT_FORWARDED "$MQTT.forwarded."
 /* The leader of $MQTT_msgs announces itself on MQTT_HELLO, with the hash and the name of its domain. A leaf
@@ -33,6 +37,23 @@ enum mqtt_target {
     MQTT_TARGET_KNOWN = 'k',
 };
 enum { MQTT_NAME_HASH = 8, MQTT_TARGET = 1 + MQTT_NAME_HASH, MQTT_MARKER_MAX = 40 /* bytes */ };
+
+/* Marks a stored message whose Nmqtt-Reply the account's own publisher may not have chosen. */
+#define MQTT_UNVOUCHED      "Nmqtt-Unvouched"
+#define MQTT_UNVOUCHED_LINE MQTT_UNVOUCHED ":1\r\n"
+#define MQTT_IMPORTED       "Nmqtt-Imported"
+
+/* Writes the hash of a site, which differs from that of a domain with the same name. */
+void mqtt_site_hash(slice server, char out[MQTT_NAME_HASH]);
+
+enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
+/* Appends the headers that a further stored copy takes over from a message, without the final empty line. */
+void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out);
+/* Has the account's relay (mqtt_edge.h) store a copy of a live message, with this further header line. The
+ * reply subject becomes its Response Topic. Returns whether the relay has taken it. Otherwise `tries_once`
+ * publishes the copy directly. */
+bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
+                     bool tries_once);
 
 /* Writes the subject of a marker, and returns it. `reply` is that of a write, and may be empty. */
 slice mqtt_marker(enum mqtt_target, const char hash[MQTT_NAME_HASH], slice reply, char out[MQTT_MARKER_MAX]);

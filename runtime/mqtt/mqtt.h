@@ -29,7 +29,8 @@ struct mqtt_captor {
 
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
-    bool no_v5; /* refuse MQTT 5 ("version: 3") */
+    bool is_site; /* delivery/mqtt_forward.h */
+    bool no_v5;   /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     /* A publisher is not disconnected when a stream that captures its message is full or away. */
     bool ack_when_stream_full;

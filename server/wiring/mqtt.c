@@ -6,6 +6,7 @@
 #include "jetstream/raft_groups/peer_clocks.h"
 #include "net/addr.h"
 #include "net/listener.h"
+#include "server/wiring/jetstream.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -85,6 +86,13 @@ bool mqtt_is_edge(const struct options *o)
            o->cluster.port == 0 && o->gateway.name.len == 0;
 }
 
+bool mqtt_is_site(const struct options *o)
+{
+    return o->mqtt.l.port != 0 && o->jetstream.enabled && o->jetstream.domain.len == 0 &&
+           o->mqtt.js_domain.len == 0 && o->default_domains.count == 0 && o->leafnodes.remote_count > 0 &&
+           o->server_name.len > 0 && o->cluster.name.len == 0 && !jetstream_is_clustered(o);
+}
+
 static struct mqtt_settings settings_of(const struct mqtt_server *s, const struct options *o)
 {
     const struct opt_mqtt *m = &o->mqtt;
@@ -104,6 +112,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .alone = alone,
         .is_clustered = o->cluster.port != 0,
         .is_edge = mqtt_is_edge(o),
+        .is_site = mqtt_is_site(o),
         .hubs = o->leafnodes.remote_count,
         .is_hub = o->leafnodes.port != 0,
         .replicas = m->stream_replicas > 0 ? m->stream_replicas

@@ -455,10 +455,9 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     if (traced_begin(&t, l, d, f->principal.account, &m.message)) {
         slice before = m.message.subject;
         delivery_map(d, f->principal.account, &m.message);
-        if (mqtt_copy_exists(&from, &m.message) &&
-            !mqtt_copy_follows_mapping(m.message.share, before, m.message.subject) &&
-            !leaf_mqtt_is_followed(f, d))
-            from.mqtt_copy = MQTT_COPY_NONE;
+        const bool lacks_copy = mqtt_copy_exists(&from, &m.message) &&
+                                !mqtt_copy_follows_mapping(m.message.share, before, m.message.subject) &&
+                                !leaf_mqtt_is_followed(f, d);
         if (from.capture != NULL && !slice_eq(before, m.message.subject))
             end_capture(d, f, &from, &m.message);
         from.choice = leaf_choice_of(f, &from, before);
@@ -466,8 +465,11 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
                       !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
-        if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message))
+        if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message)) {
+            if (lacks_copy && (refers_targets(&from) || !leaf_mqtt_copy_mapped(f, d, &from, &m.message)))
+                from.mqtt_copy = MQTT_COPY_NONE;
             (refers_targets(&from) ? publish_referred : publish)(f, d, &from, before, &m.message);
+        }
     }
     traced_end(&t, d);
     frame_read_free(&m, &from);

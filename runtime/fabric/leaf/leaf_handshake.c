@@ -76,8 +76,10 @@ static void send_info(struct leaf *f, bool answer)
         info.compression = link_compression(&f->link);
     }
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
-    if (answer && f->link.header_allowance > 0)
+    if (answer && f->link.header_allowance > 0) {
         leaf_put_max_payload(f, &out);
+        leaf_mqtt_put_site(f, &out);
+    }
     free(urls);
     link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
 }
@@ -128,8 +130,10 @@ static void send_connect(struct leaf *f)
                                    .remote_account = f->principal.account->name,
                                    .protocol = LINK_TRACES};
     codec_leaf_connect_write(&out, &c);
-    if (f->peer_is_midge)
+    if (f->peer_is_midge) {
         leaf_put_max_payload(f, &out);
+        leaf_mqtt_put_site(f, &out);
+    }
     link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
     f->sent_connect = true;
     leaf_arm_hub_timeout(f, CONNECT_REPLY_TIMEOUT_NS);
@@ -290,6 +294,7 @@ void leaf_on_connect(struct link *l, slice json)
         leaf_readvertise(f);
     } else if (!l->received_connect) {
         leaf_take_max_payload(f, json);
+        leaf_mqtt_take_site(f, json);
         leaf_authenticate(f, check);
         return;
     }
@@ -471,8 +476,10 @@ void leaf_on_info(struct link *l, slice json)
     struct codec_arena arena = codec_arena_on(strings, strings == NULL ? 0 : room);
     struct codec_info info = {0};
     struct codec_json_error error;
-    if (leaf_of(l)->peer_is_midge && leaf_of(l)->at == NULL)
+    if (leaf_of(l)->peer_is_midge && leaf_of(l)->at == NULL) {
         leaf_take_max_payload(leaf_of(l), json);
+        leaf_mqtt_take_site(leaf_of(l), json);
+    }
     if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
         link_close(l, "Protocol Violation");
     else

@@ -7,8 +7,14 @@
 #include "fabric/leaf/leaf_private.h"
 #include "store/format/hash.h"
 
+#include <ctype.h>
+#include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdio.h>
+
+#define SITE_KEY ",\"midge_mqtt_site\":\""
+/* The header of a mapped copy, with the hash of the side that has published the original. */
+#define MAPPED_FROM "Nmqtt-Mapped-From"
 
 /* The subjects of an edge server's streams, and of the PubAcks that show a takeover. */
 static const char *const wide_subjects[] = {"$MQTT.msgs.>", "$MQTT.rmsgs.>", "$MQTT.qos2.in.>", "$MQTT.out.>",
@@ -31,16 +37,115 @@ static bool is_imported(const struct leaf *f, slice subject)
     return false;
 }
 
+/* ---- sites ---- */
+
+static void get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    if (o->mqtt_site)
+        mqtt_site_hash(o->info.server_name, hash);
+    else
+        hash_name8(o->info.domain, hash);
+}
+
+void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
+{
+    char hash[MQTT_NAME_HASH];
+    if (!leaf_nodes_of(f)->options.mqtt_site || !codec_out_ok(out))
+        return;
+    get_own_hash(f, hash);
+    out->len -= sizeof "}\r\n" - 1;
+    codec_out_put(out, SLICE_LIT(SITE_KEY));
+    codec_out_put(out, slice_make(hash, sizeof hash));
+    codec_out_put(out, SLICE_LIT("\"}\r\n"));
+}
+
+void leaf_mqtt_take_site(struct leaf *f, slice json)
+{
+    const uint8_t *at = memmem(json.ptr, json.len, SITE_KEY, sizeof SITE_KEY - 1);
+    const slice rest =
+        at != NULL ? slice_from(json, (size_t)(at - json.ptr) + sizeof SITE_KEY - 1) : SLICE_EMPTY;
+    size_t n = 0;
+    while (n < rest.len && isalnum(rest.ptr[n]))
+        n++;
+    if (n == MQTT_NAME_HASH)
+        f->mqtt_site = get_u64(rest.ptr);
+}
+
+static bool has_site(const struct leaf *f)
+{
+    return f->mqtt_site != 0 || leaf_nodes_of(f)->options.mqtt_site;
+}
+
+static bool shares_domain(const struct leaf *f)
+{
+    return leaf_rules_same_domain(leaf_rules_of(f)) && !has_site(f);
+}
+
+/* Returns whether the message is a session record, a staged message or a PubAck of a store without a domain.
+ * Another such store would take it for its own. */
+static bool is_state_without_domain(const struct message *m)
+{
+    char none[MQTT_NAME_HASH];
+    slice domain;
+    if (!slice_starts(m->subject, SLICE_LIT("$MQTT.")))
+        return false;
+    if (slice_starts(m->subject, SLICE_LIT("$MQTT.qos2.in."))) {
+        hash_name8(SLICE_EMPTY, none);
+        return !codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Domain"), &domain) ||
+               slice_eq(domain, slice_make(none, sizeof none));
+    }
+    if (codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.SP.>"), m->subject) ||
+        codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.MS.>"), m->subject))
+        return slice_starts(m->data, SLICE_LIT("{\"stream\"")) &&
+               memmem(m->data.ptr, m->data.len, "\"domain\"", sizeof "\"domain\"" - 1) == NULL;
+    return codec_subject_matches(SLICE_LIT("$MQTT.sess.*"), m->subject) ||
+           slice_starts(m->subject, SLICE_LIT("$MQTT.sess.$share."));
+}
+
+/* ---- mappings ---- */
+
+static slice hash_of_side(const struct leaf *f, char hash[MQTT_NAME_HASH])
+{
+    hash_name8(slice_str(f->cluster[0] != '\0' ? f->cluster : f->name), hash);
+    return slice_make(hash, MQTT_NAME_HASH);
+}
+
+/* Every server of a leaf cluster gets the live message, and the one that the hub has chosen makes the copy
+ * (leaf_choice.c). */
+bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struct origin *from,
+                           const struct message *m)
+{
+    char hash[MQTT_NAME_HASH], line[sizeof MAPPED_FROM + MQTT_NAME_HASH + 3];
+    if (from->choice == HUB_CHOSE_OTHER)
+        return mqtt_relay_exists(d, f->principal.account);
+    if (!from->mapped || (f->choice_group[0] != '\0' && from->choice != HUB_CHOSE_THIS))
+        return false;
+    snprintf(line, sizeof line, MAPPED_FROM ":%.*s\r\n", LOG_SLICE(hash_of_side(f, hash)));
+    return mqtt_relay_live(d, f->principal.account, m, slice_str(line), from->choice == HUB_CHOSE_THIS);
+}
+
+/* Like the live message, its copy does not go back. */
+static bool was_mapped_from_peer(const struct leaf *f, slice hdr)
+{
+    char hash[MQTT_NAME_HASH];
+    slice side;
+    return codec_headers_get(hdr, SLICE_LIT(MAPPED_FROM), &side) && slice_eq(side, hash_of_side(f, hash));
+}
+
 /* ---- forwarding queues ---- */
 
-/* Leaf nodes without a domain would share one queue. */
+/* Other leaf nodes without a domain would share one queue. */
 void leaf_mqtt_set_domain(struct leaf *f, slice domain)
 {
-    const slice own = leaf_nodes_of(f)->options.info.domain;
-    char hash[MQTT_NAME_HASH];
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    char own[MQTT_NAME_HASH], hash[MQTT_NAME_HASH];
+    get_own_hash(f, own);
     hash_name8(domain, hash);
-    const bool is_neighbour = !slice_eq(own, domain) && (f->link.dial != NULL ? own : domain).len > 0;
-    f->mqtt_neighbour = is_neighbour ? get_u64((const uint8_t *)hash) : 0;
+    const uint64_t peer = f->mqtt_site != 0 ? f->mqtt_site : get_u64((const uint8_t *)hash);
+    const bool dialler_has_name =
+        f->link.dial != NULL ? o->mqtt_site || o->info.domain.len > 0 : f->mqtt_site != 0 || domain.len > 0;
+    f->mqtt_neighbour = dialler_has_name && peer != get_u64((const uint8_t *)own) ? peer : 0;
 }
 
 /* Writes the hash of the peer's domain. Returns false if it is no neighbour. */
@@ -59,7 +164,7 @@ static slice greeting_subject(const char hash[MQTT_NAME_HASH], char out[MQTT_MAR
 static bool is_own_domain(const struct leaf *f, slice hash)
 {
     char own[MQTT_NAME_HASH];
-    hash_name8(leaf_nodes_of(f)->options.info.domain, own);
+    get_own_hash(f, own);
     return slice_eq(hash, slice_make(own, sizeof own));
 }
 
@@ -109,8 +214,8 @@ static bool take_hello(struct leaf *f, struct delivery *d, const struct message 
     char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
     struct message_sizes sizes;
     if (!get_neighbour(f, hash) || !slice_eq(m->data, slice_make(hash, sizeof hash)))
-        return !leaf_rules_same_domain(leaf_rules_of(f));
-    hash_name8(leaf_nodes_of(f)->options.info.domain, hash);
+        return !shares_domain(f);
+    get_own_hash(f, hash);
     struct message greeting = {.subject = greeting_subject(hash, room), .data = m->data};
     message_sizes(&greeting, &sizes);
     delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, f->principal.account, &greeting);
@@ -122,15 +227,14 @@ static bool take_hello(struct leaf *f, struct delivery *d, const struct message 
 bool leaf_mqtt_hides(const struct leaf *f, slice subject)
 {
     if (slice_starts(subject, SLICE_LIT(MQTT_FORWARDED)))
-        return !leaf_rules_same_domain(leaf_rules_of(f)) ||
-               !slice_starts(subject, SLICE_LIT(MQTT_FORWARDED "a"));
+        return !shares_domain(f) || !slice_starts(subject, SLICE_LIT(MQTT_FORWARDED "a"));
     if (slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)))
         return !is_own_domain(f, slice_from(subject, sizeof MQTT_DOMAINS - 1));
     /* A leaf node that sees this subscription of the hub waits for sync replies. So it is hidden if the
      * permissions would withhold them. */
     if (slice_eq_str(subject, MQTT_SYNC "hub"))
         return !leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY);
-    if (!leaf_nodes_of(f)->options.mqtt_edge || f->serves_mqtt || leaf_rules_same_domain(leaf_rules_of(f)))
+    if (!leaf_nodes_of(f)->options.mqtt_edge || f->serves_mqtt || shares_domain(f))
         return false;
     for (size_t i = 0; i < sizeof wide_subjects / sizeof wide_subjects[0]; i++) {
         if (slice_eq_str(subject, wide_subjects[i]))
@@ -164,7 +268,10 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
     char node[8];
     if (slice_eq_str(m->subject, MQTT_HELLO))
         return stops_hello(f, d, m->data);
-    if (mqtt_stored_topic(m->subject).len > 0 && is_forwarded(f, d, m->reply))
+    if (mqtt_stored_topic(m->subject).len > 0)
+        return is_forwarded(f, d, m->reply) || was_mapped_from_peer(f, m->hdr) ||
+               (slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) && !shares_domain(f));
+    if (has_site(f) && is_state_without_domain(m) && !leaf_shares_jetstream(d, &f->link.peer))
         return true;
     if (slice_starts(reply_prefix_strip(m->subject), SLICE_LIT(MQTT_SYNC))) {
         hash_name8(slice_str(f->name), node);
@@ -172,9 +279,7 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
                !slice_starts(slice_from(m->subject, sizeof MQTT_SYNC - 1), slice_make(node, sizeof node));
     }
     return slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) &&
-           (slice_starts(m->subject, SLICE_LIT("$MQTT.rmsgs.")) ||
-            slice_starts(m->subject, SLICE_LIT("$MQTT.msgs."))) &&
-           !leaf_rules_same_domain(leaf_rules_of(f));
+           slice_starts(m->subject, SLICE_LIT("$MQTT.rmsgs.")) && !shares_domain(f);
 }
 
 const struct message *leaf_mqtt_unwrap(const struct message *m, struct message *room)
@@ -213,7 +318,7 @@ void leaf_mqtt_warn_of_loss(struct leaf *f)
     if (f->at == NULL || f->link.conn.loop->stopping ||
         is_forwarded(f, delivery_on(f->link.params->delivery, f->link.conn.loop), SLICE_EMPTY) ||
         f->principal.account->streams == 0 ||
-        (leaf_rules_same_domain(leaf_rules_of(f)) && leaf_nodes_of(f)->options.info.domain.len > 0))
+        (shares_domain(f) && leaf_nodes_of(f)->options.info.domain.len > 0))
         return;
     for (const struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
         if (slice_starts(sub_subject(sub), SLICE_LIT("$MQTT.msgs."))) {

@@ -101,6 +101,7 @@ struct leaf_options {
      * JetStream, and nothing indicates that its cluster has. */
     bool no_extension;
     bool mqtt_edge; /* This is an MQTT edge server (delivery/mqtt_edge.h). */
+    bool mqtt_site; /* This is an MQTT site (delivery/mqtt_forward.h). */
     /* [any loop] Called when the system account has connected to a hub. Returns whether this server
      * extends the hub's JetStream. If NULL, `same_domain` decides. */
     bool (*joins)(void *ctx, bool same_domain);

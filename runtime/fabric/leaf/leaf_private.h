@@ -90,11 +90,12 @@ struct leaf {
     /* The hash of the peer's domain, or 0 if the two sides cannot have forwarding queues for each other
      * (delivery/mqtt_forward.h). */
     _Atomic uint64_t mqtt_neighbour;
-    atomic_bool peer_follows; /* The peer has shown on this connection that it can follow such a queue. */
-    bool peer_is_midge;       /* The `go` field of the peer's INFO identifies it as midge. */
-    bool headers;             /* the peer supports headers */
-    bool isolated;            /* The peer receives no interest of other leaf nodes. */
-    atomic_bool hides_api;    /* neither this server nor the account has JetStream */
+    _Atomic uint64_t mqtt_site; /* The hash that the peer has named as a site, or 0. */
+    atomic_bool peer_follows;   /* The peer has shown on this connection that it can follow such a queue. */
+    bool peer_is_midge;         /* The `go` field of the peer's INFO identifies it as midge. */
+    bool headers;               /* the peer supports headers */
+    bool isolated;              /* The peer receives no interest of other leaf nodes. */
+    atomic_bool hides_api;      /* neither this server nor the account has JetStream */
     bool warned_of_replies;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
@@ -372,6 +373,14 @@ bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, str
 /* Warns if sessions beyond the closing connection will miss stored messages. Call it before its interest is
  * dropped. */
 void leaf_mqtt_warn_of_loss(struct leaf *f);
+/* Adds this server's hash to the INFO or CONNECT line in `out`, if it is a site, or takes that of the peer.
+ */
+void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out);
+void leaf_mqtt_take_site(struct leaf *f, slice json);
+/* Provides a stored copy for the peer's live message, which a mapping has taken to another subject than its
+ * own stored copy. Returns whether there will be one. */
+bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struct origin *from,
+                           const struct message *m);
 /* Notes the domain that the peer has named. */
 void leaf_mqtt_set_domain(struct leaf *f, slice domain);
 /* Returns whether this side's $MQTT_msgs follows that of the peer's domain. */

@@ -483,8 +483,8 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
 
 /* ---- lifetime ---- */
 
-struct queues *queues_new(struct stream *s, slice domain, uint32_t store, uint64_t seed,
-                          const struct queues_sink *sink)
+struct queues *queues_new(struct stream *s, slice domain, const char address_hash[8], uint32_t store,
+                          uint64_t seed, const struct queues_sink *sink)
 {
     struct queues *t = malloc(sizeof *t);
     if (t == NULL)
@@ -498,7 +498,7 @@ struct queues *queues_new(struct stream *s, slice domain, uint32_t store, uint64
         .seed = seed,
         .last_id = hash_bytes(SLICE_LIT("tickets"), seed) >> 16,
         .address = QUEUES_ADDRESS};
-    hash_name8(domain, t->address + sizeof QUEUES_ADDRESS - 1);
+    memcpy(t->address + sizeof QUEUES_ADDRESS - 1, address_hash, QUEUE_NAME);
     end_term(t);
     stream_set_holder(s, &t->holder);
     return t;

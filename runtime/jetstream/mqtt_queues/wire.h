@@ -35,7 +35,7 @@
 #include "store/format/bytes.h"
 
 #define QUEUES_STREAM  "$MQTT_msgs"
-#define QUEUES_ADDRESS "$MQTT.queues." /* The hash of the domain follows this prefix. */
+#define QUEUES_ADDRESS "$MQTT.queues." /* The hash of the domain or site follows. */
 #define QUEUES_INBOX   "$MQTT.sub."    /* A token follows this prefix. */
 #define QUEUES_TOPICS  "$MQTT.msgs."   /* The subject of a topic follows this prefix. */
 #define QUEUES_ENTRIES "$MQTT.queue."  /* A queue's name follows this prefix. */

@@ -9,6 +9,7 @@
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/stream/loops.h"
+#include "jetstream/stream/republish_awaited.h"
 #include "jetstream/stream/replacement.h"
 #include "jetstream/stream/republished.h"
 
@@ -48,7 +49,7 @@ void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
     uint8_t digits[20];
     if (is_replicated(s) && !duplicate && fast_applied(d, seq))
         return;
-    if (!s->leads || d->entry->message.reply.len == 0)
+    if (!s->leads || d->entry->message.reply.len == 0 || (duplicate && republish_repeat(d, seq)))
         return;
     out->len = 0;
     codec_out_put(out, codec_out_slice(&s->ack_head));
@@ -278,9 +279,12 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
     }
     /* True within an unfinished batch of an unreplicated stream. */
     bool is_revocable = d->entry->more && d->entry->as_stored;
-    if (copied && !loop_ends_republish(s, &d->entry->message, now))
-        republish(s, copy_to, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, last,
-                  is_revocable ? REPLY_MARK_OPEN : reply_mark(s));
+    if (copied && !loop_ends_republish(s, &d->entry->message, now)) {
+        const struct store_msg m = {*seq, d->ts, d->subject, d->hdr, d->data};
+        if (republish_awaited(d, copy_to, &m, last))
+            return STREAM_APPLIED;
+        republish(s, copy_to, &m, last, is_revocable ? REPLY_MARK_OPEN : reply_mark(s));
+    }
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;
 }

@@ -141,7 +141,8 @@ struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FA
                                    .data = codec_out_slice(&out)};
 }
 
-/* Reports an error in place of a queued reply whose write has failed. A republished message is dropped. */
+/* Reports an error in place of a queued reply whose write has failed. A republished message is dropped, but
+ * its publisher may wait for it (republish_awaited.h). */
 static void emit_write_failure(struct stream *s, const struct reply_item *it)
 {
     struct js_failure f = {0};
@@ -153,12 +154,13 @@ static void emit_write_failure(struct stream *s, const struct reply_item *it)
             s->options.sink.ctx,
             &(struct stream_message){.subject = it->message.subject,
                                      .hdr = SLICE_LIT("NATS/1.0 500 Write Failed\r\n\r\n")});
-    } else if (it->kind == REPLY_PUBACK) {
+    } else if (it->kind == REPLY_PUBACK || it->message.reply.len > 0) {
+        const slice to = it->kind == REPLY_PUBACK ? it->message.subject : it->message.reply;
         uint8_t text[STREAM_FAILURE_MAX];
         struct codec_out out = codec_out_on(text, sizeof(text));
         reply_write_failure(s->config.name, &f, &out);
-        s->options.sink.answer(s->options.sink.ctx, &(struct stream_message){.subject = it->message.subject,
-                                                                             .data = codec_out_slice(&out)});
+        s->options.sink.answer(s->options.sink.ctx,
+                               &(struct stream_message){.subject = to, .data = codec_out_slice(&out)});
     }
 }
 

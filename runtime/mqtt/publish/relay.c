@@ -7,6 +7,7 @@
 #include "jetstream/mqtt_queues/numbers.h"
 #include "mqtt/session/session.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define BYTES_MAX ((size_t)32 << 20)
@@ -18,6 +19,7 @@ struct arrival {
     struct mqtt_message *message;
     struct queue_order order; /* The message's position in its publisher's order, unless it is local. */
     bool is_local;
+    char reply[]; /* The subject on which a local message is confirmed. It may be empty. */
 };
 
 struct mqtt_relay {
@@ -56,6 +58,18 @@ static void end_arrival(struct arrival *a)
 
 static void write_waiting(struct mqtt_relay *r);
 
+/* A publisher repeats a message that is not confirmed, which is of no use after a permanent refusal. */
+static void confirm(const struct arrival *a, const struct mqtt_js_response *answer)
+{
+    struct mqtt_session *s = a->relay->session;
+    char ack[MQTT_NAME];
+    if (a->reply[0] == '\0' || answer->outcome == MQTT_TRANSIENT || answer->outcome == MQTT_FULL)
+        return;
+    snprintf(ack, sizeof ack, "{\"stream\":\"" QUEUES_STREAM "\",\"seq\":%llu}",
+             (unsigned long long)answer->seq);
+    mqtt_publish_internal(s->account, s->loop, slice_str(a->reply), SLICE_EMPTY, slice_str(ack));
+}
+
 static void on_written(void *ctx, const struct mqtt_message *m, const struct mqtt_js_response *answer)
 {
     struct mqtt_relay *r = ((struct arrival *)ctx)->relay;
@@ -63,6 +77,7 @@ static void on_written(void *ctx, const struct mqtt_message *m, const struct mqt
     (void)m;
     if (answer->has_error)
         warn(r, mqtt_error_text(&answer->error, why));
+    confirm(ctx, answer);
     r->writing--;
     end_arrival(ctx);
     write_waiting(r);
@@ -121,7 +136,8 @@ static bool post(struct mqtt_relay *r, slice subject, const struct message *m,
     const bool has_room = r->bytes < BYTES_MAX;
     buf_slice(&hdr, order != NULL ? SLICE_LIT(MQTT_SYNCED_HEAD) : SLICE_LIT("NATS/1.0\r\n"));
     buf_slice(&hdr, slice_from(m->hdr, sizeof "NATS/1.0\r\n" - 1));
-    struct arrival *a = hdr.failed || !has_room ? NULL : malloc(sizeof *a);
+    const slice reply = order == NULL ? m->reply : SLICE_EMPTY;
+    struct arrival *a = hdr.failed || !has_room ? NULL : malloc(sizeof *a + reply.len + 1);
     struct mqtt_message *copy = a == NULL ? NULL : mqtt_message_new(subject, buf_view(&hdr), m->data, 0);
     buf_free(&hdr);
     if (copy == NULL) {
@@ -131,6 +147,8 @@ static bool post(struct mqtt_relay *r, slice subject, const struct message *m,
     }
     *a =
         (struct arrival){.task = {.fn = run_arrival}, .relay = r, .message = copy, .is_local = order == NULL};
+    memcpy(a->reply, slice_ptr(reply), reply.len);
+    a->reply[reply.len] = '\0';
     if (order != NULL)
         a->order = *order;
     r->bytes += size_of(copy);
@@ -178,7 +196,7 @@ void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l)
     }
     r->session->account = a;
     r->session->loop = l;
-    r->hook.offer = offer;
+    r->hook.offer = a->host->alone ? NULL : offer;
     r->hook.write = write_local;
     r->is_clustered = mqtt_settings_now(a->host).is_clustered;
     r->numbers.seed = a->host->seed;

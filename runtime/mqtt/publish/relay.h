@@ -4,8 +4,8 @@
  * connection writes it like a message of its own clients (writer.c), and the stream ignores the original. A
  * clustered leaf node does not relay for its hub, which sends to the stream's leader directly.
  *
- * The relay also writes the copies of messages that this server's streams republish, which nobody else
- * repeats.
+ * The relay also writes the copies that this server makes: of a message that one of its streams republishes,
+ * that it maps beyond a link without a forwarding queue, or that responds through a service import.
  *
  * Owner thread: the first loop. Limits: at most 32 MiB wait in memory, and a message is retried for two
  * minutes after it has reached the head of the queue. Further messages are not relayed, and get only the

@@ -3,6 +3,8 @@
  * its hub. */
 #include "mqtt/retained/sync_private.h"
 
+#include "delivery/mqtt_forward.h"
+
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,10 +66,22 @@ slice mqtt_sync_rival_of(const struct mqtt_sync *y, slice hdr)
     return domain.len > 0 && slice_eq_str(domain, y->domain) ? SLICE_EMPTY : domain;
 }
 
+bool mqtt_sync_is_fetched(slice hdr)
+{
+    return slice_starts(hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_FETCHED));
+}
+
+/* A site has stamped its values with the empty domain under earlier releases. */
+static bool is_former_stamp(const struct mqtt_sync *y, slice domain, slice hdr)
+{
+    return slice_eq_str(domain, y->former_domain) && mqtt_retained_is_from_here(y->account->host, hdr);
+}
+
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr)
 {
     slice domain = y != NULL ? mqtt_stamp_of(hdr).domain : SLICE_EMPTY;
-    return y != NULL && domain.len > 0 && !slice_eq_str(domain, y->domain);
+    return y != NULL && domain.len > 0 && !slice_eq_str(domain, y->domain) &&
+           !is_former_stamp(y, domain, hdr);
 }
 
 bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message *b)
@@ -122,7 +136,7 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
         return;
     y->has_news = y->is_hub;
     bool is_queued = slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_QUEUED));
-    bool is_fetched = slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_FETCHED));
+    bool is_fetched = mqtt_sync_is_fetched(stored->hdr);
     /* A pull can return a value that this domain has published but could not store. Local subscribers get
      * that from the publisher. */
     if (slice_eq_str(mqtt_stamp_of(stored->hdr).domain, y->domain) && !is_queued &&
@@ -733,6 +747,10 @@ bool mqtt_sync_new(struct mqtt_account *a)
     y->wants.seed = y->peers.seed = h->seed;
     pthread_mutex_init(&y->lock, NULL);
     mqtt_hash(a->has_domain ? slice_str(a->domain) : client_settings(h->clients)->info.domain, y->domain);
+    if (s->is_site) {
+        memcpy(y->former_domain, y->domain, sizeof y->domain);
+        mqtt_site_hash(client_settings(h->clients)->info.server_name, y->domain);
+    }
     return true;
 }
 

@@ -53,6 +53,8 @@ void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct mqtt_stamp clien
                      struct codec_out *hdr);
 /* [any] Returns whether the headers have the stamp of another domain. */
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr);
+/* [any] Returns whether the headers are those of a value that was pulled for a new filter. */
+bool mqtt_sync_is_fetched(slice hdr);
 /* [any] Returns whether the two values or removals are of different domains, and the first is the later one.
  */
 bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message *b);

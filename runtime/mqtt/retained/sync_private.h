@@ -84,7 +84,8 @@ struct mqtt_sync {
     struct net_loop *loop;
     bool is_edge, is_hub, has_hub, has_one_hub;
     char domain[MQTT_HASH + 1];
-    pthread_mutex_t lock; /* Guards `wants` and `serial`. */
+    char former_domain[MQTT_HASH + 1]; /* On a site, the hash of the empty domain. Otherwise it is empty. */
+    pthread_mutex_t lock;              /* Guards `wants` and `serial`. */
     struct table wants;
     uint64_t serial;
     atomic_bool has_own_wants; /* every value that was published here has a want */

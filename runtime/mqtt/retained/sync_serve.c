@@ -77,7 +77,7 @@ static bool is_offered(const struct sync_peer *p, const struct mqtt_message *m, 
     if (since > 0 && (m->seq <= since || slice_eq(domain, asker)))
         return false;
     return !p->is_hub || y->is_hub ||
-           (domain.len > 0 ? slice_eq_str(domain, y->domain)
+           (domain.len > 0 ? !mqtt_sync_is_foreign(y, m->hdr)
                            : mqtt_retained_is_from_here(y->account->host, m->hdr));
 }
 

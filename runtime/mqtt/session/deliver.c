@@ -295,7 +295,7 @@ static bool sends_for_all_filters(struct mqtt_session *s, const struct sub *sub,
 }
 
 /* Sends a message to the client with QoS 0, from the publisher's loop. A retained message is sent for each
- * subscription, and any other as sends_for_all_filters says. */
+ * subscription, by the session if that has a higher QoS, and any other as sends_for_all_filters says. */
 static enum delivery_verdict send_direct(struct delivery *d, const struct origin *from, struct sub *sub,
                                          struct message *m, bool retained)
 {
@@ -325,7 +325,8 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     open = open && (s == NULL || retained || !mqtt_of(to)->merges_filters ||
                     sends_for_all_filters(s, sub, from->self == (const void *)sub->target,
                                           mqtt_copy_exists(from, m), &p));
-    bool waits = open && s != NULL && atomic_load(&s->order.ahead) > 0;
+    bool waits = open && s != NULL &&
+                 (atomic_load(&s->order.ahead) > 0 || (retained && (sub->flags & MQTT_SUB_STORED)));
     bool sent = waits || (open && mqtt_put_publish(to, &p, shared, d));
     if (sent) {
         o->last = d->loop->now;

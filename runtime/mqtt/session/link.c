@@ -97,7 +97,8 @@ void mqtt_link_tick(struct mqtt_account *a, struct net_loop *l)
 {
     char subject[MQTT_NAME];
     const struct mqtt_request ping = mqtt_link_ping(a, subject);
-    if (a->link.store != 0 && !a->store_is_remote && mqtt_settings_now(a->host).is_clustered)
+    if (a->link.store != 0 && !a->store_is_remote &&
+        (a->host->alone || mqtt_settings_now(a->host).is_clustered))
         a->host->events->needs_relay(a, l);
     bool may_lack_queues = !a->host->alone || a->link.restored == 0;
     if (a->link.readers > 0 || (mqtt_link_is_known(a) && may_lack_queues))

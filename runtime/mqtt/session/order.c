@@ -110,21 +110,21 @@ void mqtt_order_omit_held(const struct mqtt_session *s, const struct mqtt_filter
     free(omits);
 }
 
-/* Returns whether the message is a fetched value that its filter is about to find in the index. */
-static bool is_in_next_lookup(const struct mqtt_session *s, const struct mqtt_live *m)
+/* Returns the filter for which the message is a fetched value, or NULL. */
+static struct mqtt_filter *filter_of_fetched(const struct mqtt_session *s, const struct mqtt_live *m)
 {
     const slice parent = SLICE_LIT(" fwc");
     struct byte_buf key = {0};
     if (m->fetched_for.len == 0 || s->closed)
-        return false;
+        return NULL;
     bool is_parent = m->fetched_for.len > parent.len &&
                      slice_eq(slice_from(m->fetched_for, m->fetched_for.len - parent.len), parent);
-    buf_slice(&key, slice_first(m->fetched_for, m->fetched_for.len - (is_parent ? parent.len : 0)));
+    buf_bytes(&key, slice_ptr(m->fetched_for), m->fetched_for.len - (is_parent ? parent.len : 0));
     if (is_parent)
         buf_slice(&key, SLICE_LIT(".>"));
-    const struct mqtt_filter *f = key.failed ? NULL : table_get(&s->filters, buf_view(&key));
+    struct mqtt_filter *f = key.failed ? NULL : table_get(&s->filters, buf_view(&key));
     buf_free(&key);
-    return f != NULL && f->awaits_retained;
+    return f;
 }
 
 /* Appends a posted live message to the session's held messages, and sends those that need not wait any
@@ -136,7 +136,10 @@ static void run_live(struct net_task *task, struct net_loop *l)
     (void)l;
     m->after = s->reader != NULL ? s->reading.newest : 0;
     m->follows_retained = s->queue.retained.first != NULL || s->order.subscribes;
-    if (is_in_next_lookup(s, m)) {
+    struct mqtt_filter *f = filter_of_fetched(s, m);
+    if (f != NULL && (f->awaits_retained || f->qos > 0)) {
+        if (!f->awaits_retained) /* Otherwise the filter is about to find the value in the index. */
+            mqtt_queue_fetched(s, f, m->out.subject);
         free(m);
     } else {
         s->order.bytes += m->size;

@@ -171,9 +171,12 @@ static void put_resume_point(const struct mqtt_filter *f, slice from, uint64_t s
     codec_json_object_end(w);
 }
 
+/* The resume point of a filter that awaits only fetched values. It is the last character of Unicode. */
+#define AFTER_ALL_SUBJECTS SLICE_LIT("\xf4\x8f\xbf\xbf")
+
+/* A filter has one resume point, although late values follow the sorted ones of its SUBSCRIBE. */
 static void write_retained(struct mqtt_session *s, struct codec_json_writer *w)
 {
-    const struct mqtt_filter *last = NULL;
     codec_json_key(w, SLICE_LIT("topics"));
     codec_json_array(w);
     for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
@@ -183,14 +186,20 @@ static void write_retained(struct mqtt_session *s, struct codec_json_writer *w)
     codec_json_array_end(w);
     codec_json_key(w, SLICE_LIT("retained"));
     codec_json_array(w);
-    for (const struct mqtt_entry *e = s->queue.retained.first; e != NULL; last = e->filter, e = e->next) {
-        if (e->filter != last && e->filter->qos > 0)
-            put_resume_point(e->filter, e->message->subject, e->filter->retained_seq, w);
+    for (const struct mqtt_entry *e = s->queue.retained.first; e != NULL; e = e->next) {
+        slice *least = &e->filter->retained_least;
+        if (least->len == 0 || slice_cmp(e->message->subject, *least) < 0)
+            *least = e->message->subject;
     }
     MQTT_EACH_FILTER(s, f)
     {
         if (f->retained_from != NULL)
             put_resume_point(f, slice_str(f->retained_from), f->retained_seq, w);
+        else if (f->qos > 0 && f->retained_least.len > 0)
+            put_resume_point(f, f->retained_least, f->retained_seq, w);
+        else if (f->qos > 0 && f->takes_fetched)
+            put_resume_point(f, AFTER_ALL_SUBJECTS, f->retained_seq, w);
+        f->retained_least = SLICE_EMPTY;
     }
     codec_json_array_end(w);
 }

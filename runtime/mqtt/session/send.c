@@ -3,6 +3,7 @@
 #include "mqtt/session/queue_private.h"
 
 #include "mqtt/retained/retained.h"
+#include "mqtt/retained/sync.h"
 #include <midge/headers.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -66,6 +67,31 @@ static bool is_retained_for(struct mqtt_session *s, const struct mqtt_filter *f,
     return false;
 }
 
+static bool is_fetched_after(const struct mqtt_message *m, uint64_t seq)
+{
+    return m->seq > seq && mqtt_sync_is_fetched(m->hdr);
+}
+
+/* Queues a retained message. A fetched one comes through no feed, so it must not count as superseded. */
+static bool add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
+{
+    if (is_fetched_after(m, f->retained_seq))
+        f->retained_seq = m->seq;
+    return mqtt_queue_add_retained(s, f, m);
+}
+
+void mqtt_queue_fetched(struct mqtt_session *s, struct mqtt_filter *f, slice subject)
+{
+    struct mqtt_message *m = mqtt_retained_find(s->account->retained, subject);
+    const bool is_due = m != NULL && is_fetched_after(m, f->retained_seq) && is_retained_for(s, f, m);
+    if (is_due && !add_retained(s, f, m))
+        mqtt_fail(s->client, "out of memory");
+    mqtt_message_drop(m);
+    s->changes += is_due;
+    mqtt_order_update(s);
+    mqtt_session_wake(s);
+}
+
 void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const char *from)
 {
     struct mqtt_matches found;
@@ -75,16 +101,18 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
     bool ok = !found.failed && s->queue.retained.count + found.count <= found.total + RETAINED_EXTRA;
     if (from == NULL)
         f->retained_seq = found.last_seq;
+    const uint64_t seen = f->retained_seq;
+    f->takes_fetched = f->qos > 0 && mqtt_settings_now(s->account->host).is_edge;
     for (size_t i = 0; i < found.count; i++) {
         struct mqtt_message *m = found.items[i];
-        bool done =
-            from != NULL && (slice_cmp(m->subject, slice_str(from)) < 0 || is_superseded(m, f->retained_seq));
+        bool done = from != NULL && !is_fetched_after(m, seen) &&
+                    (slice_cmp(m->subject, slice_str(from)) < 0 || is_superseded(m, seen));
         if (ok && !done && is_retained_for(s, f, m))
-            ok = mqtt_queue_add_retained(s, f, m);
+            ok = add_retained(s, f, m);
         mqtt_message_drop(m);
     }
     free(found.items);
-    s->changes += f->qos > 0 && found.count > 0;
+    s->changes += f->qos > 0 && (found.count > 0 || (from == NULL && f->takes_fetched));
     if (!ok)
         mqtt_fail_for(s->client, MQTT_QUOTA, "too many retained messages are waiting for the session");
     mqtt_order_update(s);

@@ -141,7 +141,10 @@ struct mqtt_filter {
     uint32_t options;
     uint32_t retained_waiting; /* its entries in the queue's list of retained messages */
     uint32_t index;            /* The filter's position in "subs", valid while the record is written. */
-    uint64_t retained_seq;     /* The last sequence of the retained stream at the last SUBSCRIBE. */
+    /* The last sequence of the retained stream at the last SUBSCRIBE, or that of a later fetched value. */
+    uint64_t retained_seq;
+    slice retained_least; /* The least subject of its waiting entries, valid while the record is written. */
+    bool takes_fetched;   /* It gets the values that an edge server fetches while the client is away. */
     uint64_t crossed_after,
         /* The retained index's last sequence at the SUBSCRIBE (`crossed_after`), and at the first check after
          * it. Retained values in between may have been missed, and crossing.c sends them. */
@@ -351,7 +354,7 @@ bool mqtt_put_publish(struct client *to, const struct mqtt_out *p, struct body *
 
 /* [within a delivery] Delivers a retained value from another JetStream domain to a subscription
  * (mqtt_events.value_arrived). If the subscription has requested the value (`is_fetched`), it goes out as a
- * retained message of QoS 0, although the SUBACK has been sent. */
+ * retained message, although the SUBACK has been sent. */
 void mqtt_deliver_value(struct delivery *d, struct origin *from, struct sub *sub, struct message *m,
                         bool is_fetched);
 
@@ -471,6 +474,9 @@ void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
 void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const char *from);
 /* Queues one retained message, and takes a reference of its own. Returns false on allocation failure. */
 bool mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m);
+/* Queues the value on this subject that has come from the hub after the filter's SUBACK, unless it has been
+ * replaced. Closes the connection on allocation failure. */
+void mqtt_queue_fetched(struct mqtt_session *s, struct mqtt_filter *f, slice subject);
 /* Drops the filter's retained messages that are still waiting. */
 void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f);
 /* Adds a copy of an entry from the record; `subject` is that of a retained one. Returns false if its packet

@@ -4,9 +4,10 @@
 /* ---- edge servers ---- */
 
 #define EDGE "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: site }\n" LINK
-/* A leaf node without a domain has no forwarding queues. */
-#define PLAIN_LEAF "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" LINK
-#define PLAIN_HUB  "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" HUB
+/* A leaf node without a domain has no forwarding queues if it names a cluster. */
+#define PLAIN_LEAF \
+    "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\ncluster { name: site }\n" LINK
+#define PLAIN_HUB "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" HUB
 
 static void an_edge_server_gets_only_what_it_has_asked_for(void)
 {
@@ -155,7 +156,7 @@ static void values_that_are_fetched_after_the_suback_arrive_as_retained(void)
                     6); /* Only the first SUBACK waits for a silent hub. */
     sim_server_run(servers[0], 2 * SECOND);
     silence_link(false);
-    CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SLICE_LIT("\x31\4\0\1tx")) && receives(c, ""));
+    CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SLICE_LIT("\x33\6\0\1t\0\1x")) && receives(c, ""));
     CU_ASSERT_TRUE(receives(declining, ""));
     end();
 }

@@ -192,7 +192,261 @@ static void a_message_that_is_republished_during_an_election_reaches_offline_ses
     end();
 }
 
+/* The sessions of all three servers have the same ID. */
+static void leaf_nodes_without_a_domain_have_forwarding_queues(void)
+{
+    for (unsigned kind = 0; kind < 6; kind++) {
+        const unsigned from = kind % 3;
+        const uint8_t qos = 1 + kind % 2;
+        add_server("", kind < 3 ? JETSTREAM HUB : STORE("max_file: 1G") HUB);
+        add_server("", STORE("max_file: 1G") LINK);
+        add_server("", STORE("max_file: 1G") LINK);
+        for (unsigned i = 0; i < 3; i++)
+            subscribe_and_leave(i, 's', SUBSCRIBE_T);
+        struct sim_client *c = log_in(from, 'p', false);
+        run(15);
+        send_as(c, qos, '1');
+        run(1);
+        silence_link(2, true);
+        send_as(c, qos, '2');
+        publish(c, TO("t", 1, .retain = true), '3', 1);
+        run(1);
+        crash();
+        replace_link(2);
+        send_as(from == 2 ? log_in(2, 'p', true) : c, qos, '4');
+        for (unsigned i = 0; i < 3; i++) {
+            CU_ASSERT(receives(log_in(i, 's', true), "1234"));
+            struct sim_client *fresh = log_in(i, 'f', false);
+            CU_ASSERT(exchange(fresh, SUBSCRIBE_T, SUBACK) && receives(fresh, "3"));
+        }
+        end();
+    }
+}
+
+/* The first leaf node keeps its sessions at the hub, and the second may not call the hub's API. */
+static void a_mapping_keeps_the_qos_without_a_forwarding_queue(void)
+{
+    for (unsigned kind = 0; kind < 2; kind++) {
+        add_server("",
+                   JETSTREAM HUB "no_auth_user: a\naccounts { A { jetstream: on, mappings { old: t }\n"
+                                 "users: [{user: a, password: p}, {user: site, password: p%s}] } }",
+                   kind == 0 ? "" : ", permissions: {publish: [old, t], subscribe: [old, t]}");
+        add_server(kind == 0 ? "js_domain: hub" : "", kind == 0 ? LINK : SITE("one"));
+        run(3);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        subscribe_and_leave(1, 'l', SLICE_LIT("\x82\x08\0\1\0\3old\1"));
+        struct sim_client *c = log_in(1, 'p', false), *awake = log_in(0, 'a', false),
+                          *home = log_in(1, 'h', false);
+        NEED(exchange(awake, SUBSCRIBE_T, SUBACK) && exchange(home, SUBSCRIBE_T, SUBACK));
+        run(5);
+        publish(c, TO("old", 1), 'm', 1);
+        CU_ASSERT(receives(awake, "m") && receives(log_in(0, 's', true), "m"));
+        CU_ASSERT(receives(log_in(1, 'l', true), "m") && receives(home, kind == 0 ? "m" : ""));
+        end();
+    }
+}
+
+/* The hub sends the live message to each server of the cluster, which has no domain and so no queue. */
+static void a_leaf_cluster_makes_one_copy_of_a_mapped_message(void)
+{
+    add_server("", JETSTREAM HUB);
+    while (count < 4)
+        add_server("",
+                   STORE("max_file: 1G") LINK
+                   "mappings { old: t }\n"
+                   "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+                   count + 1, count == 1 ? 3u : 2u);
+    run(15);
+    subscribe_and_leave(1, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false), *awake[4];
+    for (unsigned i = 0; i < 4; i++) {
+        awake[i] = log_in(i, (char)('a' + i), false);
+        NEED(exchange(awake[i], SUBSCRIBE_T, SUBACK));
+    }
+    run(5);
+    for (char byte = '1'; byte <= '4'; byte++) {
+        publish(c, TO("old", 1), byte, 1);
+        run(1);
+    }
+    for (unsigned i = 0; i < 4; i++)
+        CU_ASSERT(receives(awake[i], i == 0 ? "" : "1234"));
+    CU_ASSERT(receives(log_in(1, 's', true), "1234"));
+    end();
+}
+
+static void create_republishing_stream(unsigned replicas)
+{
+    char body[160];
+    snprintf(body, sizeof body,
+             "{\"name\":\"R\",\"subjects\":[\"in\"],\"num_replicas\":%u,"
+             "\"republish\":{\"src\":\"in\",\"dest\":\"t\"}}",
+             replicas);
+    NEED(api_says("$JS.API.STREAM.CREATE.R", body, "\"created\""));
+}
+
+static void remove_mqtt_block(void)
+{
+    char *block = strstr(config, "mqtt {");
+    memset(block, ' ', (size_t)(strstr(config, "jetstream") - block));
+    crash();
+    run(15);
+}
+
+/* Nothing that the last server sends reaches the leader of $MQTT_msgs. Then it crashes, unless it has no
+ * MQTT.
+ */
+static void a_republished_copy_survives_its_server(void)
+{
+    for (unsigned kind = 0; kind < 4; kind++) {
+        const uint8_t qos = 1 + kind % 2;
+        grow_to(3);
+        if (kind >= 2)
+            remove_mqtt_block();
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        create_republishing_stream(3);
+        struct sim_client *c = log_in(0, 'p', false);
+        run(10);
+        move_leader("R", 2);
+        move_leader("$MQTT_sess", 0);
+        move_leader("$MQTT_qos2in", 0);
+        move_leader("$MQTT_msgs", 1);
+        sim_cut(sim_server_host(servers[2]), sim_server_host(servers[1]), true);
+        if (qos == 2)
+            publish(c, TO("in", 2), 'm', 1);
+        sim_client_put(c, qos == 2 ? PUBREL : SLICE_LIT("\x32\7\0\2in\0\1m"));
+        run(1);
+        if (kind < 2)
+            sim_server_end(servers[2], SIM_END_KILL);
+        sim_reset(sim_server_host(servers[2]), sim_server_host(servers[1]));
+        sim_cut(sim_server_host(servers[2]), sim_server_host(servers[1]), false);
+        run(20);
+        CU_ASSERT(exchange(c, SLICE_EMPTY, qos == 2 ? PUBCOMP : PUBACK));
+        CU_ASSERT(receives(log_in(0, 's', true), "m"));
+        CU_ASSERT(api_says("$JS.API.STREAM.INFO.R", "", "\"messages\":1,"));
+        end();
+    }
+}
+
+/* No MQTT publisher waits for this message. */
+static void a_single_server_retries_a_republished_copy(void)
+{
+    add_server("", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    create_republishing_stream(1);
+    struct sim_client *c = log_in(0, 'p', false), *nats = sim_client_new(servers[0], true);
+    NEED(api_says("$JS.API.STREAM.UPDATE.$MQTT_msgs",
+                  "{\"name\":\"$MQTT_msgs\",\"subjects\":[\"$MQTT.msgs.>\"],\"retention\":\"interest\","
+                  "\"discard\":\"new\",\"max_msgs\":1}",
+                  "\"created\""));
+    publish(c, TO("t", 1), '1', 1);
+    run(5);
+    sim_client_send(nats, "HPUB in 25 26\r\nNATS/1.0\r\nNmqtt-Pub:1\r\n\r\n2\r\n");
+    run(5);
+    struct sim_client *s = log_in(0, 's', true);
+    NEED(exchange(s, SLICE_EMPTY,
+                  SLICE_LIT("\x32\6\0\1t\0\1"
+                            "1")));
+    sim_client_put(s, PUBACK);
+    run(5);
+    CU_ASSERT(receives(s, "2"));
+    end();
+}
+
+#define SERVICE_ACCOUNTS                                                                        \
+    JETSTREAM "no_auth_user: a\naccounts {\n"                                                   \
+              "A { jetstream: on, users: [{user: a, password: p}], exports: [{service: t}] }\n" \
+              "B { jetstream: on, users: [{user: b, password: p}]\n"                            \
+              "imports: [{service: {account: A, subject: t}, to: u}\n"                          \
+              "{stream: {account: C, subject: \"$MQTT.msgs.u\"}}] }\n"                          \
+              "C { users: [{user: c, password: p}], exports: [{stream: \"$MQTT.msgs.u\"}] } }"
+
+/* Opens a persistent session of MQTT 5 as the user "a" or "b". */
+static struct sim_client *log_in_v5_as(char user)
+{
+    char connect[] = "\x10\x19\0\4MQTT\5\xc0\0\0\5\x11\0\1\0\0\0\1v\0\1?\0\1p";
+    *(char *)memchr(connect, '?', sizeof connect) = user;
+    struct sim_client *c = sim_peer_new(servers[0], MQTT_PORT);
+    NEED(exchange(c, slice_make(connect, sizeof connect - 1), SLICE_LIT("\x20")));
+    sim_client_consume(c, 1u + sim_client_received(c).ptr[0]);
+    return c;
+}
+
+/* Takes a PUBLISH of QoS 1 on a topic of one letter, and copies its Response Topic, which may be empty. */
+static void take_request(struct sim_client *c, char topic[32])
+{
+    run(1);
+    const slice in = sim_client_received(c);
+    NEED(in.len > 8 && in.ptr[0] == 0x32);
+    const bool has_topic = in.ptr[7] > 0 && in.ptr[8] == CODEC_MQTT_RESPONSE_TOPIC;
+    snprintf(topic, 32, "%.*s", has_topic ? in.ptr[10] : 0, has_topic ? (const char *)in.ptr + 11 : "");
+    sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, in.ptr[5], in.ptr[6]}, 4));
+    sim_client_consume(c, 2u + in.ptr[1]);
+}
+
+#define SUBSCRIBE_V5(topic) SLICE_LIT("\x82\7\0\1\0\0\1" topic "\1")
+#define SUBACK_V5           SLICE_LIT("\x90\4\0\1\0\1")
+
+static void an_imported_request_waits_for_its_responder_and_gets_its_response(void)
+{
+    char topic[32];
+    add_server("", SERVICE_ACCOUNTS);
+    struct sim_client *responder = log_in_v5_as('a'), *requester = log_in_v5_as('b');
+    NEED(exchange(responder, SUBSCRIBE_V5("t"), SUBACK_V5) &&
+         exchange(requester, SUBSCRIBE_V5("r"), SUBACK_V5));
+    for (int is_offline = 1; is_offline >= 0; is_offline--) {
+        if (is_offline)
+            sim_client_close(responder);
+        run(5);
+        NEED(exchange(requester, SLICE_LIT("\x32\x0b\0\1u\0\1\4\x08\0\1rq"), PUBACK));
+        run(5);
+        responder = is_offline ? log_in_v5_as('a') : responder;
+        take_request(responder, topic);
+        NEED(strncmp(topic, "_R_/", 4) == 0);
+        publish(
+            responder,
+            (struct codec_mqtt_publish){.topic = slice_str(topic), .qos = 1, .properties = SLICE_LIT("\1\1")},
+            'a', 1);
+        take_request(requester, topic);
+        CU_ASSERT(receives(requester, "") && receives(responder, ""));
+    }
+    end();
+}
+
+/* A NATS client writes the header itself: in the requester's account, or in one that it imports from. */
+static void a_forged_response_topic_gets_no_way_back(void)
+{
+    static const char *const cases[][3] = {{"b", "$JS.API.STREAM.DELETE.R", ""},
+                                           {"b", "$JS.API.STREAM.DELETE.R", "$MQTT.JSA.x"},
+                                           {"c", "r", ""},
+                                           {"c", "r", "$MQTT.JSA.x"}};
+    char topic[32], hdr[96], text[256];
+    add_server("", SERVICE_ACCOUNTS);
+    struct sim_client *responder = log_in_v5_as('a');
+    NEED(exchange(responder, SUBSCRIBE_V5("t"), SUBACK_V5));
+    log_in_v5_as('b');
+    run(5);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const int size =
+            snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNmqtt-Pub:1\r\nNmqtt-Reply:%s\r\n\r\n", cases[i][1]);
+        snprintf(text, sizeof text,
+                 "CONNECT {\"headers\":true,\"user\":\"%s\",\"pass\":\"p\"}\r\n"
+                 "HPUB $MQTT.msgs.u %s %d %d\r\n%sq\r\n",
+                 cases[i][0], cases[i][2], size, size + 1, hdr);
+        sim_client_put(sim_peer_new(servers[0], 4222), slice_str(text));
+        take_request(responder, topic);
+        CU_ASSERT_STRING_EQUAL(topic, "");
+    }
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(leaf_nodes_without_a_domain_have_forwarding_queues),
+    UNIT_TEST(a_mapping_keeps_the_qos_without_a_forwarding_queue),
+    UNIT_TEST(a_leaf_cluster_makes_one_copy_of_a_mapped_message),
+    UNIT_TEST(a_republished_copy_survives_its_server),
+    UNIT_TEST(a_single_server_retries_a_republished_copy),
+    UNIT_TEST(an_imported_request_waits_for_its_responder_and_gets_its_response),
+    UNIT_TEST(a_forged_response_topic_gets_no_way_back),
     UNIT_TEST(messages_from_an_outage_arrive_once_and_in_order),
     UNIT_TEST(a_new_leader_goes_on_forwarding_and_following),
     UNIT_TEST(a_queue_for_an_absent_domain_gives_way_to_the_site),

@@ -303,6 +303,70 @@ static void a_late_value_reaches_a_client_whose_next_subscribe_waits(void)
     end();
 }
 
+/* The client stays, or leaves before the value arrives. */
+static void a_late_value_has_the_qos_of_its_subscription(void)
+{
+    for (size_t i = 0; i < 4; i++) {
+        struct sim_client *publishers[2];
+        open_hub_and_edge_with(forms[i % 2], publishers);
+        publish(publishers[0], RETAINED_T, 'x', 1);
+        run(5);
+        struct sim_client *c = log_in(1, 's', false);
+        silence_last_server(true);
+        NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+        if (i >= 2)
+            sim_client_close(c);
+        run(1);
+        silence_last_server(false);
+        run(10);
+        c = i >= 2 ? log_in(1, 's', true) : c;
+        CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SLICE_LIT("\x33\6\0\1t\0\1x")));
+        sim_client_close(c);
+        run(1);
+        c = log_in(1, 's', true);
+        CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SLICE_LIT("\x3b\6\0\1t\0\1x")));
+        sim_client_put(c, PUBACK);
+        CU_ASSERT_TRUE(receives(c, ""));
+        sim_client_close(c);
+        run(1);
+        CU_ASSERT_TRUE(receives(log_in(1, 's', true), ""));
+        end();
+    }
+}
+
+/* The values of the two filters alternate, and the window admits only the first. */
+static void late_values_of_several_filters_outlast_a_disconnect(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge_with("max_ack_pending: 1", publishers);
+    publish(publishers[0], TO("a/x", 1, .retain = true), '1', 1);
+    publish(publishers[0], TO("b/x", 1, .retain = true), '2', 1);
+    publish(publishers[0], TO("c/y", 1, .retain = true), '3', 1);
+    publish(publishers[0], TO("d/x", 1, .retain = true), '4', 1);
+    run(5);
+    struct sim_client *c = log_in(1, 's', false);
+    silence_last_server(true);
+    NEED(exchange(c, SLICE_LIT("\x82\x0e\0\1\0\3+/x\1\0\3+/y\1"), SLICE_LIT("\x90\4\0\1\1\1")));
+    silence_last_server(false);
+    run(10);
+    NEED(exchange(c, SLICE_EMPTY,
+                  SLICE_LIT("\x33\x08\0\3"
+                            "a/x\0\1"
+                            "1")));
+    sim_client_close(c);
+    run(1);
+    c = log_in(1, 's', true);
+    unsigned seen[4] = {0};
+    for (run(1); sim_client_received(c).len >= 10; run(1)) {
+        const slice in = sim_client_received(c);
+        seen[(in.ptr[9] - '1') & 3]++;
+        sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, in.ptr[7], in.ptr[8]}, 4));
+        sim_client_consume(c, 10);
+    }
+    CU_ASSERT_TRUE(seen[0] == 1 && seen[1] == 1 && seen[2] == 1 && seen[3] == 1);
+    end();
+}
+
 static void a_value_that_is_fetched_before_the_suback_comes_once(void)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -328,6 +392,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_retained_value_waits_only_briefly_for_a_backlog_that_was_purged),
     UNIT_TEST(live_messages_follow_the_retained_ones_of_a_waiting_subscribe),
     UNIT_TEST(a_late_value_reaches_a_client_whose_next_subscribe_waits),
+    UNIT_TEST(a_late_value_has_the_qos_of_its_subscription),
+    UNIT_TEST(late_values_of_several_filters_outlast_a_disconnect),
     UNIT_TEST(a_value_that_is_fetched_before_the_suback_comes_once),
 };
 

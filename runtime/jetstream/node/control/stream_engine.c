@@ -23,10 +23,11 @@ static void send_republished(void *ctx, const struct stream_message *m)
     struct pacing *pacing = &h->shard->delivery->pacing;
     pacing->pause = 0;
     const bool has_copy = mqtt_copy_is_announced(m->hdr) && hosted_forward_republished(h, m);
+    if (m->reply.len > 0 && m->subject.ptr[0] == '$')
+        return; /* This was only the copy for MQTT's sessions. */
     js_shard_send(
         h->shard, h->account,
-        &(struct js_outgoing){
-            .to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data, .has_mqtt_copy = has_copy});
+        &(struct js_outgoing){.to = m->subject, .hdr = m->hdr, .data = m->data, .has_mqtt_copy = has_copy});
     js_ingest_note_republish(h, pacing->pause);
     if (h->shard->delivery->kept_from_api != withheld)
         h->withheld_at = js_shard_now(h->shard);

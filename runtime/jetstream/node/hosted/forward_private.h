@@ -16,12 +16,19 @@ void forward_write_filters(const struct hosted_stream *, const struct account *f
 enum forward_way { FORWARD_DOMAIN, FORWARD_STREAM_IMPORT, FORWARD_SERVICE_IMPORT };
 
 /* Appends the copies that this stream is to store of a message on the stored subject `subject`. Each is a
- * byte of enum forward_way, and its stored subject after a varint length. */
+ * byte of enum forward_way, its stored subject, and the Response Topic that a service import gives it, which
+ * may be empty. Both follow a varint length. */
 void forward_list_copies(struct hosted_stream *, const struct account *from, slice subject, slice hdr,
                          struct byte_buf *out);
 
 /* Appends the headers of a copy that comes from this target (delivery/mqtt_forward.h). Only the first copy of
  * a message keeps its ID. Returns false if the message has made too many hops. */
-bool forward_write_headers(slice hdr, slice from, enum forward_way, bool keeps_id, struct byte_buf *out);
+bool forward_write_headers(slice hdr, slice from, enum forward_way, bool keeps_id, slice reply,
+                           struct byte_buf *out);
+
+/* Returns whether the server's streams are those of a site (delivery/mqtt_forward.h). */
+bool forward_is_site(const struct js_node_options *);
+/* Writes the hash of the server's domain, or of its site. */
+void forward_own_hash(const struct js_node_options *, char out[MQTT_NAME_HASH]);
 
 #endif

@@ -1,15 +1,16 @@
 /* Takes a stored MQTT message along the way that its live copy takes: through imports and mappings. */
 #include "account/share.h"
+#include "delivery/import_stored.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
 #include "interest/transform.h"
+#include "jetstream/catalog/captures.h"
 #include "jetstream/mqtt_queues/wire.h"
 #include "jetstream/node/hosted/forward_private.h"
+#include "store/format/hash.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>
-
-#define IMPORTED "Nmqtt-Imported"
 
 /* ---- filters ---- */
 
@@ -91,6 +92,10 @@ struct copies {
     struct delivery *delivery;
     const struct share *share; /* of the account that gets them */
     struct byte_buf *out;
+    /* For a request that crosses a service import: that import, and the Response Topic before it. */
+    const struct service_import *import;
+    slice response_topic;
+    bool is_imported;
 };
 
 /* Adds a copy on this live subject, unless it has one. */
@@ -102,11 +107,18 @@ static void add_copy(const struct copies *c, enum forward_way way, slice topic)
         take_u8(&r);
         if (slice_eq(mqtt_stored_topic(take_bytes(&r, take_uv(&r))), topic))
             return;
+        take_bytes(&r, take_uv(&r));
     }
     buf_u8(c->out, (uint8_t)way);
     buf_uv(c->out, sizeof QUEUES_TOPICS - 1 + topic.len);
     buf_slice(c->out, SLICE_LIT(QUEUES_TOPICS));
     buf_slice(c->out, topic);
+    char text[IMPORT_WAY_BACK_MAX];
+    const slice reply = c->response_topic.len > 0
+                            ? import_way_back(c->delivery, c->import, c->response_topic, c->is_imported, text)
+                            : SLICE_EMPTY;
+    buf_uv(c->out, reply.len);
+    buf_slice(c->out, reply);
 }
 
 static slice mapped(const struct copies *c, slice subject)
@@ -155,13 +167,17 @@ static void add_imported(const struct copies *c, const struct import *im, slice 
 }
 
 /* As for live messages, only a service import takes what an import has brought, and only if that was a
- * service import too. A request's live copy is the one whose response finds its way back. */
+ * service import too. */
 static void add_imports_of(const struct copies *c, const struct account *from, slice stored, slice hdr)
 {
     const struct share *own = c->share, *other = account_share(from);
     const slice topic = mqtt_stored_topic(stored);
-    slice came = SLICE_EMPTY;
-    codec_headers_get(hdr, SLICE_LIT(IMPORTED), &came);
+    struct copies request = *c;
+    slice came = SLICE_EMPTY, unused;
+    codec_headers_get(hdr, SLICE_LIT(MQTT_IMPORTED), &came);
+    request.is_imported = came.len > 0;
+    if (!codec_headers_get(hdr, SLICE_LIT(MQTT_UNVOUCHED), &unused))
+        codec_headers_get(hdr, SLICE_LIT("Nmqtt-Reply"), &request.response_topic);
     for (size_t i = 0; own != NULL && came.len == 0 && i < own->stream_count; i++) {
         const struct stream_import *s = own->streams[i].import;
         const struct import im = {FORWARD_STREAM_IMPORT, s->subject, s->local, s->transform, s->same};
@@ -176,16 +192,16 @@ static void add_imports_of(const struct copies *c, const struct account *from, s
         const struct import im = {FORWARD_SERVICE_IMPORT, s->local, s->subject, s->transform, s->same};
         if (s->exporter->account != own->account)
             continue;
-        if (!mqtt_copy_is_request(hdr))
-            add_imported(c, &im, topic);
-        add_imported(c, &im, stored);
+        request.import = s;
+        add_imported(&request, &im, topic);
+        add_imported(&request, &im, stored);
     }
 }
 
 void forward_list_copies(struct hosted_stream *h, const struct account *from, slice subject, slice hdr,
                          struct byte_buf *out)
 {
-    const struct copies c = {h->shard->delivery, account_share(h->account), out};
+    const struct copies c = {.delivery = h->shard->delivery, .share = account_share(h->account), .out = out};
     if (!codec_subject_is_literal(mqtt_stored_topic(subject)))
         return;
     if (from == NULL)
@@ -196,52 +212,31 @@ void forward_list_copies(struct hosted_stream *h, const struct account *from, sl
 
 /* ---- headers ---- */
 
-static bool is_kept(slice name, enum forward_way way, bool keeps_id)
-{
-    static const char *const replaced[] = {"Nmqtt-Pub", "Nmqtt-Synced", "Nmqtt-From", QUEUES_VIA, IMPORTED};
-    for (size_t i = 0; i < sizeof replaced / sizeof replaced[0]; i++) {
-        if (slice_eq_str(name, replaced[i]))
-            return false;
-    }
-    if (slice_starts(name, SLICE_LIT("Nats-")))
-        return keeps_id && slice_eq_str(name, "Nats-Msg-Id");
-    return way != FORWARD_SERVICE_IMPORT || !slice_eq_str(name, "Nmqtt-Reply");
-}
-
-static void put_kept_lines(slice hdr, enum forward_way way, bool keeps_id, struct byte_buf *out)
-{
-    slice value;
-    const bool is_qos2 =
-        codec_headers_get(hdr, SLICE_LIT("Nmqtt-Pub"), &value) && slice_starts(value, SLICE_LIT("2"));
-    buf_slice(out, MQTT_COPY_HEAD);
-    buf_slice(out, is_qos2 ? SLICE_LIT("2\r\n") : SLICE_LIT("1\r\n"));
-    for (const uint8_t *end; hdr.len > 0 && (end = memchr(hdr.ptr, '\n', hdr.len)) != NULL;) {
-        const slice line = slice_first(hdr, (size_t)(end - hdr.ptr) + 1);
-        const uint8_t *colon = memchr(line.ptr, ':', line.len);
-        if (colon != NULL && is_kept(slice_first(line, (size_t)(colon - line.ptr)), way, keeps_id))
-            buf_slice(out, line);
-        hdr = slice_from(hdr, line.len);
-    }
-}
-
 /* The names of accounts hold only within a domain, and a message that has changed its account is new to every
  * domain. So a hop drops the places of the other kind. */
-bool forward_write_headers(slice hdr, slice from, enum forward_way way, bool keeps_id, struct byte_buf *out)
+bool forward_write_headers(slice hdr, slice from, enum forward_way way, bool keeps_id, slice reply,
+                           struct byte_buf *out)
 {
     slice via = SLICE_EMPTY;
     codec_headers_get(hdr, SLICE_LIT(QUEUES_VIA), &via);
     const uint8_t hops = via.len > 0 && via.ptr[0] > '0' ? via.ptr[0] : '0';
     if (hops >= '9')
         return false;
-    put_kept_lines(hdr, way, keeps_id, out);
+    mqtt_put_copy_lines(
+        hdr, (keeps_id ? MQTT_KEEPS_ID : 0u) | (way != FORWARD_SERVICE_IMPORT ? MQTT_KEEPS_REPLY : 0u), out);
+    if (reply.len > 0) {
+        buf_slice(out, SLICE_LIT("Nmqtt-Reply:"));
+        buf_slice(out, reply);
+        buf_slice(out, SLICE_LIT("\r\n"));
+    }
     buf_slice(out, SLICE_LIT(QUEUES_VIA ":"));
     buf_u8(out, (uint8_t)(hops + 1));
     if (via.len > 2 && via.ptr[2] == from.ptr[0])
         buf_slice(out, slice_from(via, 1));
     buf_u8(out, ' ');
     buf_slice(out, from);
-    buf_slice(out, way == FORWARD_STREAM_IMPORT    ? SLICE_LIT("\r\n" IMPORTED ":stream")
-                   : way == FORWARD_SERVICE_IMPORT ? SLICE_LIT("\r\n" IMPORTED ":service")
+    buf_slice(out, way == FORWARD_STREAM_IMPORT    ? SLICE_LIT("\r\n" MQTT_IMPORTED ":stream")
+                   : way == FORWARD_SERVICE_IMPORT ? SLICE_LIT("\r\n" MQTT_IMPORTED ":service")
                                                    : SLICE_EMPTY);
     buf_slice(out, SLICE_LIT("\r\n\r\n"));
     return true;
@@ -249,21 +244,82 @@ bool forward_write_headers(slice hdr, slice from, enum forward_way way, bool kee
 
 /* ---- republishing ---- */
 
-bool hosted_forward_republished(struct hosted_stream *h, const struct stream_message *m)
+/* Writes the copy of a republished message. Its live copy has no reply subject, so its Response Topic is
+ * unvouched. Returns whether something has taken it. */
+static bool write_republished(struct hosted_stream *h, const struct stream_message *m, unsigned keeps)
 {
-    struct byte_buf subject = {0}, hdr = {0};
-    if (h->name[0] == '$' || m->subject.ptr[0] == '$')
-        return false;
-    buf_slice(&subject, SLICE_LIT(QUEUES_TOPICS));
-    buf_slice(&subject, m->subject);
-    put_kept_lines(m->hdr, FORWARD_DOMAIN, false, &hdr);
+    struct byte_buf hdr = {0};
+    mqtt_put_copy_lines(m->hdr, keeps | MQTT_KEEPS_REPLY, &hdr);
+    if (!hdr.failed && memmem(hdr.ptr, hdr.len, "Nmqtt-Reply", sizeof "Nmqtt-Reply" - 1) != NULL)
+        buf_slice(&hdr, SLICE_LIT(MQTT_UNVOUCHED_LINE));
     buf_slice(&hdr, SLICE_LIT("\r\n"));
-    const struct js_outgoing out = {.to = buf_view(&subject), .hdr = buf_view(&hdr), .data = m->data};
-    const struct message copy = {.subject = out.to, .hdr = out.hdr, .data = out.data};
-    const bool is_taken = !subject.failed && !hdr.failed &&
-                          (mqtt_relay_write(h->shard->delivery, h->account, &copy) ||
-                           js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
-    buf_free(&subject);
+    const struct js_outgoing out = {
+        .to = m->subject, .reply = m->reply, .hdr = buf_view(&hdr), .data = m->data};
+    const struct message copy = {.subject = out.to, .reply = out.reply, .hdr = out.hdr, .data = out.data};
+    const bool is_taken = !hdr.failed && (mqtt_relay_write(h->shard->delivery, h->account, &copy) ||
+                                          js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
     buf_free(&hdr);
     return is_taken;
+}
+
+static bool domain_has_messages_stream(const struct hosted_stream *h)
+{
+    bool unused;
+    return meta_find_captor(h->shard->node->meta, h->account->name, SLICE_LIT(QUEUES_TOPICS "_"), &unused) !=
+           0;
+}
+
+/* A publisher does not wait for another domain. The order in its reply subject is that of the republishing
+ * stream, which $MQTT_msgs must not see. Only the last token identifies the request. */
+static void write_awaited(struct hosted_stream *h, struct stream_message m)
+{
+    struct byte_buf reply = {0};
+    if (!domain_has_messages_stream(h)) {
+        js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = m.reply});
+        return;
+    }
+    const uint8_t *order = memmem(m.reply.ptr, m.reply.len, ".MS.", 4);
+    buf_slice(&reply, m.reply);
+    if (order != NULL && !reply.failed)
+        reply.ptr[order - m.reply.ptr + 2] = 'R';
+    m.reply = buf_view(&reply);
+    if (!reply.failed) /* After any failure the publisher repeats its message. */
+        write_republished(h, &m, MQTT_KEEPS_ID);
+    buf_free(&reply);
+}
+
+/* jetstream/stream/republish_awaited.h describes the messages with a reply subject. */
+bool hosted_forward_republished(struct hosted_stream *h, const struct stream_message *m)
+{
+    struct byte_buf subject = {0};
+    if (m->reply.len > 0 && mqtt_stored_topic(m->subject).len > 0)
+        write_awaited(h, *m);
+    if (h->name[0] == '$' || m->subject.ptr[0] == '$')
+        return false;
+    if (m->reply.len > 0 && domain_has_messages_stream(h))
+        return true;
+    buf_slice(&subject, SLICE_LIT(QUEUES_TOPICS));
+    buf_slice(&subject, m->subject);
+    const bool is_taken =
+        !subject.failed &&
+        write_republished(
+            h, &(struct stream_message){.subject = buf_view(&subject), .hdr = m->hdr, .data = m->data}, 0);
+    buf_free(&subject);
+    return is_taken;
+}
+
+/* ---- sites ---- */
+
+/* Only a single leaf node has its server name as the name of its cluster. */
+bool forward_is_site(const struct js_node_options *o)
+{
+    return o->domain.len == 0 && !o->clustering.on && slice_eq(o->clustering.name, o->server);
+}
+
+void forward_own_hash(const struct js_node_options *o, char out[MQTT_NAME_HASH])
+{
+    if (forward_is_site(o))
+        mqtt_site_hash(o->server, out);
+    else
+        hash_name8(o->domain, out);
 }

@@ -92,11 +92,15 @@ static void warn(const struct hosted_forwarder *f, const char *what, const char 
 static slice write_label(const struct hosted_forwarder *f, const struct source *s, char out[QUEUE_LABEL_MAX],
                          char name[QUEUE_NAME])
 {
-    const bool is_domain = s->account == NULL;
-    const slice own = is_domain ? f->stream->shard->node->options.domain : f->stream->account->name;
+    const struct js_node_options *o = &f->stream->shard->node->options;
+    const bool is_domain = s->account == NULL, is_site = is_domain && forward_is_site(o);
+    const slice own = is_site ? o->server : is_domain ? o->domain : f->stream->account->name;
     char hash[MQTT_NAME_HASH];
     hash_name8(own, hash);
-    snprintf(out, QUEUE_LABEL_MAX, "%c%.8s %s %.*s", s->target[0], hash, is_domain ? "domain" : "account",
+    snprintf(out, QUEUE_LABEL_MAX, "%c%.8s %s %.*s", s->target[0], is_domain ? f->domain : hash,
+             is_site     ? "server"
+             : is_domain ? "domain"
+                         : "account",
              LOG_SLICE(own));
     hash_name8(slice_str(out), name);
     return slice_str(out);
@@ -213,7 +217,7 @@ static void add_domain(struct hosted_forwarder *f, slice hash)
     char target[MQTT_TARGET] = {MQTT_TARGET_DOMAIN};
     if (!queue_name_is_valid(hash) || slice_eq(hash, slice_make(f->domain, sizeof f->domain)))
         return;
-    memcpy(target + 1, hash.ptr, MQTT_NAME_HASH);
+    memcpy(target + 1, slice_ptr(hash), hash.len);
     add_source(f, slice_make(target, sizeof target), NULL);
 }
 
@@ -375,12 +379,15 @@ static void pass_on(struct hosted_stream *h, const struct stream_message *m)
     h->ingest.ignores_own = false;
 }
 
+/* The reply subject of `m` is the Response Topic that the copy gets, if it crosses a service import. */
 static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct source *s,
                                       enum forward_way way, struct stream_message m, int64_t now)
 {
     struct byte_buf hdr = {0};
     struct js_failure why = {.text = "it has passed too many domains and accounts"};
-    const bool may_go_on = forward_write_headers(m.hdr, s->item.key, way, s->copies_taken == 0, &hdr);
+    const bool may_go_on =
+        forward_write_headers(m.hdr, s->item.key, way, s->copies_taken == 0, m.reply, &hdr);
+    m.reply = SLICE_EMPTY;
     m.hdr = buf_view(&hdr);
     const enum queues_verdict v = hdr.failed  ? QUEUES_NO_ROOM
                                   : may_go_on ? queues_store_forwarded(f->queues, &m, &why, now)
@@ -405,8 +412,8 @@ static enum queues_verdict store_copies(struct hosted_forwarder *f, struct sourc
     struct byte_reader r = byte_reader_of(buf_view(&list));
     for (uint32_t i = 0; v == QUEUES_STORED && reader_left(&r) > 0; i++) {
         const enum forward_way way = (enum forward_way)take_u8(&r);
-        const struct stream_message m = {
-            .subject = take_bytes(&r, take_uv(&r)), .hdr = l->hdr, .data = l->data};
+        const slice subject = take_bytes(&r, take_uv(&r)), reply = take_bytes(&r, take_uv(&r));
+        const struct stream_message m = {subject, reply, l->hdr, l->data};
         if (i < s->copies_taken)
             continue;
         v = store_copy(f, s, way, m, now);
@@ -585,7 +592,7 @@ struct hosted_forwarder *hosted_forward_new(struct hosted_stream *h, struct queu
                                    .sources = {.seed = seed},
                                    .tickets = {.seed = seed},
                                    .markers = {.seed = seed}};
-    hash_name8(h->shard->node->options.domain, f->domain);
+    forward_own_hash(&h->shard->node->options, f->domain);
     new_inbox(f, f->inbox);
     return f;
 }

@@ -5,7 +5,7 @@
 #include "jetstream/config/stream_store.h"
 #include "jetstream/mqtt_queues/queues.h"
 #include "jetstream/mqtt_queues/wire.h"
-#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/forward_private.h"
 #include "jetstream/raft_groups/manager.h"
 #include "jetstream/stream/holder.h"
 #include "store/format/hash.h"
@@ -306,12 +306,14 @@ bool hosted_queues_open(struct hosted_stream *h)
                                      warn,
                                      captures};
     uint64_t seed;
+    char hash[MQTT_NAME_HASH];
+    forward_own_hash(&h->shard->node->options, hash);
     if (!stream_has_queues(stream_config(h->engine)))
         return true;
     env_random(h->shard->loop->env, &seed, sizeof seed);
     struct hosted_queues *q = calloc(1, sizeof *q);
-    if (q == NULL || (q->engine = queues_new(h->engine, h->shard->node->options.domain, queue_store_id(h),
-                                             seed, &sink)) == NULL) {
+    if (q == NULL || (q->engine = queues_new(h->engine, h->shard->node->options.domain, hash,
+                                             queue_store_id(h), seed, &sink)) == NULL) {
         free(q);
         return false;
     }

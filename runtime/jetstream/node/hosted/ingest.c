@@ -1,6 +1,7 @@
 #include "base/memory_budget.h"
 #include "base/time_text.h"
-#include "delivery/mqtt_capture.h"
+#include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_forward.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -150,6 +151,39 @@ static bool accepts(struct hosted_stream *h, slice hdr)
            !(h->name[0] == '$' && hosted_is_staged_elsewhere(h, hdr));
 }
 
+/* Returns whether a message for $MQTT_msgs has a Response Topic that no MQTT publisher of this account has
+ * chosen. */
+static bool is_unvouched(const struct hosted_stream *h, const struct delivery *d, const struct origin *from,
+                         const struct message *m)
+{
+    return h->name[0] == '$' && m->hdr.len > 0 &&
+           (from->imported || d->account != h->account || !mqtt_copy_is_confirmed(m->reply)) &&
+           strcmp(h->name, "$MQTT_msgs") == 0 &&
+           memmem(m->hdr.ptr, m->hdr.len, "Nmqtt-Reply", sizeof "Nmqtt-Reply" - 1) != NULL;
+}
+
+/* The mark follows the first two lines, which others read by their position. */
+static bool post_unvouched(struct hosted_stream *h, struct delivery *d, struct origin *from,
+                           const struct message *m)
+{
+    struct message marked = *m;
+    struct message_sizes sizes;
+    struct byte_buf hdr = {0};
+    size_t at = 0;
+    for (unsigned lines = 0; at < m->hdr.len && lines < 2; at++)
+        lines += m->hdr.ptr[at] == '\n' && at > 0 && m->hdr.ptr[at - 1] == '\r';
+    buf_slice(&hdr, slice_first(m->hdr, at));
+    buf_slice(&hdr, SLICE_LIT(MQTT_UNVOUCHED_LINE));
+    buf_slice(&hdr, slice_from(m->hdr, at));
+    marked.hdr = buf_view(&hdr);
+    marked.body = NULL; /* The shared body still has the old headers. */
+    message_sizes(&marked, &sizes);
+    const bool taken = !hdr.failed && post(h, d, from, &marked);
+    body_drop(marked.body);
+    buf_free(&hdr);
+    return taken;
+}
+
 static enum delivery_verdict take(struct delivery_service *ingress, struct delivery *d, struct origin *from,
                                   struct message *m)
 {
@@ -162,12 +196,14 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
         m->reply = from->capture->reply;
         from->capture->was_taken = true;
     }
-    size_t size = size_of(m), msgs = atomic_load_explicit(&h->ingest.waiting, memory_order_relaxed),
+    const bool marks = is_unvouched(h, d, from, m);
+    size_t size = size_of(m) + (marks ? sizeof MQTT_UNVOUCHED_LINE - 1 : 0),
+           msgs = atomic_load_explicit(&h->ingest.waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->ingest.waiting_bytes, memory_order_relaxed);
     bool too_many = msgs >= o->max_buffered_msgs;
     bool too_much = bytes + size > o->max_buffered_size || pressure_on(h, bytes) == MEMORY_EXHAUSTED;
     count(h, d, 1, size);
-    if (too_many || too_much || !post(h, d, from, m)) {
+    if (too_many || too_much || !(marks ? post_unvouched(h, d, from, m) : post(h, d, from, m))) {
         subtract_from_queue_size(h, size);
         refuse(h, d, m, too_many);
     }
