@@ -169,8 +169,9 @@ static void add_basis(struct journal *j, const char *path, uint64_t number)
 bool basis_removes_messages(const struct journal_entry *e)
 {
     const slice name = path_name(e->path);
-    return e->kind == JOURNAL_REMOVE && (slice_eq_str(name, "index.db") || path_number(name, ".blk") != 0) &&
-           !path_is_in_group(e->path) && storage_parent(storage_parent(e->path)).len > 0;
+    return e->kind == JOURNAL_REMOVE && name.ptr != NULL &&
+           (slice_eq_str(name, "index.db") || path_number(name, ".blk") != 0) && !path_is_in_group(e->path) &&
+           storage_parent(storage_parent(e->path)).len > 0;
 }
 
 void basis_add(struct journal *j, struct disk *d, const struct journal_entry *e)

@@ -1,6 +1,5 @@
 /* Changes a consumer: update, pause and reset (semantics 13.12 to 13.14). */
 #include "jetstream/consumer/consumer_private.h"
-#include "jetstream/config/metadata.h"
 
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/probe.h"

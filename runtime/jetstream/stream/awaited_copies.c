@@ -17,7 +17,7 @@ static bool has_name(const struct byte_buf *names, slice name)
 static void put_name(struct byte_buf *names, slice name)
 {
     buf_uv(names, name.len);
-    buf_slice(names, name);
+    buf_bytes(names, slice_ptr(name), name.len);
 }
 
 bool copies_are_absent(const struct stream *s)

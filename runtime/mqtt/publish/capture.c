@@ -108,7 +108,7 @@ static bool send_attempt(struct capture *x, enum mqtt_attempt attempt, struct or
     char room[MQTT_REPLY_MAX], subject[MQTT_NAME];
     struct codec_out middle = codec_out_on(text, sizeof text);
     for (unsigned i = 0; i < (x->id != 0 ? MQTT_CAPTURE_ID : 1); i++)
-        codec_out_byte(&middle, x->id != 0 ? "0123456789abcdef"[x->id >> 4 * i & 15] : '_');
+        codec_out_byte(&middle, (char)(x->id != 0 ? "0123456789abcdef"[x->id >> 4 * i & 15] : '_'));
     codec_out_put(&middle, SLICE_LIT(".MS."));
     codec_out_put(&middle, queue_order_write(&order, token));
     const char kind[] = {'C', (char)attempt, '\0'};

@@ -210,8 +210,8 @@ const char *copy_explain(struct copy_verdict v, slice server, char text[COPY_TEX
 {
     static const char *const texts[] = {
         [COPY_AS_ASSIGNED] = "it is as the cluster has assigned it",
-        [COPY_UNRESTORED] = "its restore was not completed, or this server runs on an earlier snapshot of "
-                            "its volume. Mount the newest one, or delete the stream and restore it again",
+        [COPY_UNRESTORED] = ("its restore was not completed, or this server runs on an earlier snapshot of "
+                             "its volume. Mount the newest one, or delete the stream and restore it again"),
         [COPY_AWAITS_ACCOUNT] = "it waits until the streams of its account have closed",
         [COPY_AWAITS_RESTORE] = "it waits for the end of a restore",
         [COPY_AWAITS_DISK] = "it waits until its meta.inf can be read",
