@@ -86,7 +86,7 @@ macro(midge_codec_library)
     list(FILTER server_gen INCLUDE REGEX "${SERVER_GRAMMARS}")
     add_library(midge-codec STATIC ${base_sources} ${server_gen} $<TARGET_OBJECTS:midge-codec-objects>)
     target_include_directories(midge-codec PUBLIC runtime/include runtime)
-    target_link_libraries(midge-codec PUBLIC Threads::Threads m)
+    target_link_libraries(midge-codec PUBLIC Threads::Threads m PRIVATE PkgConfig::OPENSSL)
     midge_precompile(midge-codec)
 endmacro()
 

@@ -458,7 +458,8 @@ static slice read_file(struct parser *p, const char *path)
     if (rc == 0)
         rc = text_file_decode(text, sh->arena, &text);
     if (rc < 0) {
-        fail(p, "%s %s: %s", opened ? "read" : "open", path, errtext(rc, why));
+        fail(p, "%s %s: %s", opened ? "read" : "open", path,
+             opened && rc == -EILSEQ ? TEXT_FILE_INVALID : errtext(rc, why));
         return SLICE_EMPTY;
     }
     sh->bytes_left -= size;

@@ -9,9 +9,12 @@
 
 struct arena;
 
+/* What to tell the user after -EILSEQ. */
+#define TEXT_FILE_INVALID "not valid UTF-16: it is truncated, or has an unpaired surrogate or a NUL character"
+
 /* Sets *out to the NUL-terminated text, which is a part of `raw` or is allocated in the arena. `raw` must be
- * NUL-terminated. Returns 0, -ENOMEM, or -EILSEQ for UTF-16 that is truncated or has an unpaired
- * surrogate. */
+ * NUL-terminated. Returns 0, -ENOMEM, or -EILSEQ for UTF-16 that is truncated, or has an unpaired
+ * surrogate or a NUL character. */
 int text_file_decode(slice raw, struct arena *arena, slice *out);
 
 #endif

@@ -7,6 +7,7 @@
 #include "server/cli/json.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <unistd.h>
 
 enum { NESTING_MAX = 32 };
@@ -25,8 +26,10 @@ static struct file *files;
 static slice text_of(const char *path, const char *shown)
 {
     slice text;
-    if (text_file_decode(cli_copy(cli_read_file(path, CFG_BYTES_MAX)), arena, &text) != 0)
-        cli_fail(CLI_USAGE, "%s is not valid UTF-16", shown);
+    int rc = text_file_decode(cli_copy(cli_read_file(path, CFG_BYTES_MAX)), arena, &text);
+    if (rc != 0)
+        cli_fail(CLI_USAGE, "%s is %s", shown,
+                 rc == -EILSEQ ? TEXT_FILE_INVALID : "too large for the memory");
     struct file *f = cli_alloc(sizeof *f);
     size_t count = 1;
     for (size_t i = 0; i < text.len; i++)

@@ -140,6 +140,10 @@ static void test_text_file(void)
         {BYTES("\xfe\xff"
                "\0a\0\xe9\x20\xac\xd8\x3d\xde\x00"),
          "a\u00e9\u20ac\U0001f600"},
+        {BYTES("\xfe\xff\x20\xac"), "\u20ac"},
+        {BYTES("\xfe\xff\xff\xff\xdb\xff\xdf\xff"), "\xef\xbf\xbf\xf4\x8f\xbf\xbf"},
+        {BYTES("\xfe\xff\xdc\x00\xdc\x00"), NULL},
+        {BYTES("\xff\xfe\0\0p\0\0\0"), NULL}, /* UTF-32 */
         {BYTES("\xff\xfe"
                "a"),
          NULL},

@@ -207,6 +207,12 @@ static void test_saved_by_windows(void)
     CU_ASSERT_PTR_NOT_NULL_FATAL(l.o);
     CU_ASSERT_EQUAL(l.o->port, 4333);
     done(&l);
+    config_folder_write("c.conf", include, sizeof include - 1);
+    l = load_args("-c c.conf");
+    CU_ASSERT_FATAL(l.o == NULL && l.report.errors.count == 1);
+    slice error = l.report.errors.first->text;
+    CU_ASSERT_PTR_NOT_NULL(memmem(error.ptr, error.len, "c.conf: not valid UTF-16", 24));
+    done(&l);
 }
 
 /* What the Go server says of the same.
