@@ -152,7 +152,7 @@ cmd_check() {
 }
 
 prepare_peers() {
-    tools/deps.sh build generate check test
+    tools/deps.sh build generate check test abi
     if ! tests/prepare.sh gate; then
         [ -z "${MIDGE_REQUIRE_PEERS:-}" ] || die "a peer is missing, and MIDGE_REQUIRE_PEERS is set"
         [ -z "${NATS_SERVER:-}" ] || tests/prepare.sh go || die "NATS_SERVER names no usable Go server: $NATS_SERVER"

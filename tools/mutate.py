@@ -29,7 +29,7 @@ INERT = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|^#(?:\\\n|[
 CONDITION = re.compile(r"\bif \(")
 CALL = re.compile(r"(?:[;{}):]|else)\s*\n +(?!assert|static_assert|va_)([a-z]\w*)\(")
 # The test of the sources, and those that compile their own copy, cannot notice a mutation.
-BLIND_TESTS = "^(layers|recipes|gate|setup|library|old_source|fuzz_targets)$"
+BLIND_TESTS = "^(layers|recipes|gate|setup|library|codec_promises|fuzz_targets)$"
 
 
 class Mutation(NamedTuple):

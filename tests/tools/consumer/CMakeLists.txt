@@ -6,7 +6,7 @@ if(MIDGE_URL)
     FetchContent_Declare(midge GIT_REPOSITORY ${MIDGE_URL} GIT_TAG main)
     FetchContent_MakeAvailable(midge)
 else()
-    find_package(midge-codec 0.1 REQUIRED) # as projects that were written for the first releases ask for it
+    find_package(midge-codec 0.6 REQUIRED)
 endif()
 
 add_executable(subjects ../../../examples/subjects.c)
