@@ -37,7 +37,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_SERVER_OFFLINE] =
         {
             .name = "server_offline",
-            .kind = "offline",
+            .state = "offline",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_PEER,
             .delay = 10,
@@ -55,7 +55,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_SERVER_SILENT] =
         {
             .name = "server_silent",
-            .kind = "no_reply",
+            .state = "no_reply",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_SERVER,
             .one = "does not reply",
@@ -70,7 +70,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_SERVER_UNHEALTHY] =
         {
             .name = "server_unhealthy",
-            .kind = "unhealthy",
+            .state = "unhealthy",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_SERVER,
             .one = "is not healthy",
@@ -205,7 +205,6 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STORAGE_NEAR_LIMIT] =
         {
             .name = "storage_near_limit",
-            .kind = "storage",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_SERVER,
             .one = "is at or near its limit for file storage",
@@ -219,7 +218,6 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_MEMORY_NEAR_LIMIT] =
         {
             .name = "memory_near_limit",
-            .kind = "memory",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_SERVER,
             .one = "is at or near its limit for memory storage",
@@ -233,7 +231,6 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_DISK_ALMOST_FULL] =
         {
             .name = "disk_almost_full",
-            .kind = "disk",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_SERVER,
             .one = "has an almost full disk",
@@ -275,7 +272,6 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_CONNECTIONS_NEAR_LIMIT] =
         {
             .name = "connections_near_limit",
-            .kind = "connections",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_SERVER,
             .one = "is at or near its limit for connections",
@@ -311,7 +307,6 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_CERTIFICATE_EXPIRED] =
         {
             .name = "certificate_expired",
-            .kind = "certificate",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_SERVER,
             .one = "has a certificate that has expired",
@@ -323,7 +318,6 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_CERTIFICATE_EXPIRING] =
         {
             .name = "certificate_expiring",
-            .kind = "certificate",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_SERVER,
             .one = "has a certificate that expires soon",
@@ -351,7 +345,6 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_DATA_SET_ASIDE] =
         {
             .name = "data_set_aside",
-            .kind = "set_aside",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_SERVER,
             .one = "has set data aside",
@@ -434,7 +427,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_ACCOUNT_NEAR_LIMIT] =
         {
             .name = "account_near_limit",
-            .kind = "full",
+            .state = "full",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_ACCOUNT,
             .one = "is at or near its limit",
@@ -478,7 +471,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_OFFLINE] =
         {
             .name = "stream_offline",
-            .kind = "offline",
+            .state = "offline",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_STREAM,
             .probe = PROBE_FAILS_NAMED,
@@ -496,7 +489,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_AWAITS_VOLUME] =
         {
             .name = "stream_awaits_volume",
-            .kind = "offline",
+            .state = "offline",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_STREAM,
             .probe = PROBE_FAILS_NAMED,
@@ -513,7 +506,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_NO_LEADER] =
         {
             .name = "stream_no_leader",
-            .kind = "no_leader",
+            .state = "no_leader",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_STREAM,
             .probe = PROBE_FAILS,
@@ -529,7 +522,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_FAILED] =
         {
             .name = "stream_failed",
-            .kind = "unhealthy",
+            .state = "unhealthy",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_STREAM,
             .probe = PROBE_FAILS,
@@ -546,7 +539,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_JETSTREAM_DISABLED] =
         {
             .name = "jetstream_disabled",
-            .kind = "unhealthy",
+            .state = "unhealthy",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_STREAM,
             .probe = PROBE_FAILS,
@@ -561,7 +554,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_NOT_READY] =
         {
             .name = "stream_not_ready",
-            .kind = "unhealthy",
+            .state = "unhealthy",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_STREAM,
             .probe = PROBE_FAILS,
@@ -577,7 +570,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_STUCK] =
         {
             .name = "stream_stuck",
-            .kind = "unhealthy",
+            .state = "unhealthy",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_STREAM,
             .delay = 20,
@@ -633,7 +626,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_MQTT_REFUSED] =
         {
             .name = "mqtt_refused",
-            .kind = "full",
+            .state = "full",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_STREAM,
             .lasts = 60,
@@ -648,7 +641,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_DAMAGED] =
         {
             .name = "stream_damaged",
-            .kind = "damaged",
+            .state = "damaged",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_STREAM,
             .probe = PROBE_FAILS,
@@ -663,7 +656,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_DEGRADED] =
         {
             .name = "stream_degraded",
-            .kind = "degraded",
+            .state = "degraded",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_STREAM,
             .probe = PROBE_FAILS,
@@ -693,7 +686,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_COPY_STOPPED] =
         {
             .name = "copy_stopped",
-            .kind = "not_copying",
+            .state = "not_copying",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_STREAM,
             .delay = 10,
@@ -709,7 +702,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_COPY_LAGGING] =
         {
             .name = "copy_lagging",
-            .kind = "lagging",
+            .state = "lagging",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_STREAM,
             .delay = 120,
@@ -724,7 +717,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_FULL] =
         {
             .name = "stream_full",
-            .kind = "full",
+            .state = "full",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_STREAM,
             .one = "is at or near its limit",
@@ -739,7 +732,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_STREAM_REFUSING] =
         {
             .name = "stream_refusing",
-            .kind = "full",
+            .state = "full",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_STREAM,
             .delay = 15,
@@ -786,7 +779,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_CONSUMER_OFFLINE] =
         {
             .name = "consumer_offline",
-            .kind = "offline",
+            .state = "offline",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_CONSUMER,
             .delay = 20,
@@ -803,7 +796,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_CONSUMER_NO_LEADER] =
         {
             .name = "consumer_no_leader",
-            .kind = "no_leader",
+            .state = "no_leader",
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_CONSUMER,
             .probe = PROBE_FAILS,
@@ -819,7 +812,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_CONSUMER_DEGRADED] =
         {
             .name = "consumer_degraded",
-            .kind = "degraded",
+            .state = "degraded",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_CONSUMER,
             .probe = PROBE_FAILS,
@@ -876,7 +869,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_CONSUMER_STALLED] =
         {
             .name = "consumer_stalled",
-            .kind = "stalled",
+            .state = "stalled",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_CONSUMER,
             .delay = 30,
@@ -920,7 +913,7 @@ const struct problem_row problem_table[PROBLEMS] = {
     [PROBLEM_CONSUMER_UNREAD] =
         {
             .name = "consumer_unread",
-            .kind = "unread",
+            .state = "unread",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_CONSUMER,
             .one = "has messages that no client reads",

@@ -123,9 +123,8 @@ enum problem_probe {
 
 struct problem_row {
     const char *name;
-    /* The problem's released name in /clusterz, which is also shown as the state of the affected items. NULL
-     * means `name`. */
-    const char *kind;
+    /* The state that /clusterz shows for the affected items. NULL means `name`. */
+    const char *state;
     enum problem_severity severity;
     enum problem_scope scope;
     enum problem_probe probe;

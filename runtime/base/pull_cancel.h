@@ -2,8 +2,8 @@
  *
  * Other servers see only a wildcard subscription for an import's responses, so a consumer there cannot tell
  * that one requestor has left. The importing server therefore publishes PULL_CANCEL and the request's `_R_.`
- * reply subject as a body on the request's subject. The message has no reply subject, so the Go server and
- * midge 0.2.0 ignore it. Any thread may call these functions. */
+ * reply subject as a body on the request's subject. The message has no reply subject, so the Go server
+ * ignores it. Any thread may call these functions. */
 #ifndef BASE_PULL_CANCEL_H
 #define BASE_PULL_CANCEL_H
 

@@ -198,7 +198,7 @@ static void request_server_departure(slice subject, slice body, const char *waiv
                  CLI_S(json_get_text(reply, "error.description")), advice, waiver);
     if (api_error(reply) == API_INVALID_JSON && !flag_on(waiver))
         cli_fail(CLI_FAILED,
-                 "the meta leader, a Go server or midge 0.2.0, cannot check the streams of %s. Nothing was "
+                 "the meta leader is a Go server, which cannot check the streams of %s. Nothing was "
                  "changed: check them yourself, and go on with --%s",
                  operand(0), waiver);
     api_check(reply, cli_format("server %s", operand(0)));

@@ -244,8 +244,6 @@ static void print_info(slice info)
     print_members("Ordering", json_get(info, "midge_ordering"));
     print_members("Dead letters", json_get(info, "midge_dead_letter"));
     print_members("Stuck message", json_get(info, "midge_stuck"));
-    if (json_get(info, "midge_problems").len == 0) /* A server of release 0.5.0 sends only `midge_problem`. */
-        output_field("Problem", json_get_text(info, "midge_problem"));
     for (struct json_walk w = json_walk_of(json_get(info, "midge_problems")); json_next(&w);)
         output_field("Problem",
                      cli_format("%.*s: It %.*s (%.*s). %.*s", CLI_S(json_get_text(w.value, "name")),

@@ -465,8 +465,7 @@ static void command(const char *name, const char *path, int64_t number,
                     bool (*is_done)(const char *name, int64_t), int64_t timeout)
 {
     bool done;
-    slice value = number > 0 ? cli_format("\"%lld\"", (long long)number) : SLICE_LIT("\"true\""),
-          problem = SLICE_EMPTY;
+    slice value = cli_format("\"%lld\"", (long long)number), problem = SLICE_EMPTY;
     update(name, json_set(json_get(info_of(name), "config"), path, value));
     for (int64_t began = cli_now();
          !(done = is_done(name, number)) && cli_now() - began < (problem.len > 0 ? WAIT / 4 : timeout);) {
@@ -498,7 +497,6 @@ static void await_checkpoint(const char *name)
     }
 }
 
-/* A server of release 0.3.0 reports no recoveries, and knows only the value "true". */
 static void run_take_over(void)
 {
     const char *name = operand_name(0, "stream");
@@ -508,9 +506,7 @@ static void run_take_over(void)
     slice config = json_get(info_of(name), "config");
     if (metadata_of(config, TIER_RECOVER_KEY).len > 0) /* `recover` was interrupted. */
         end_recovery(name, config);
-    command(name, TAKE_OVER_PATH,
-            json_get(tier, "recoveries").len > 0 ? json_get_int(tier, "recoveries") + 1 : 0, has_taken_over,
-            WAIT);
+    command(name, TAKE_OVER_PATH, json_get_int(tier, "recoveries") + 1, has_taken_over, WAIT);
     await_checkpoint(name);
     output_line("Stream %s owns its objects in the tier. `midge tier prune` deletes those of other histories",
                 name);

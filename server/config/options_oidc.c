@@ -205,8 +205,7 @@ static bool set_scopes(struct opt_reader *r, void *into, const struct cfg_entry 
 
 static bool set_resource(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    if (!e->value->used) /* Earlier releases accept a variable of this name. */
-        ((struct oidc_issuer *)into)->console_resource = read_text(r, e->key, e->value, false);
+    ((struct oidc_issuer *)into)->console_resource = read_text(r, e->key, e->value, false);
     return true;
 }
 
@@ -431,8 +430,7 @@ static bool set_issuers(struct opt_reader *r, void *into, const struct cfg_entry
 
 static bool set_keys_dir(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    /* Earlier releases accept a variable of this name. */
-    return e->value->used || opt_path(r, e->value, &((struct oidc_config *)into)->keys_dir);
+    return opt_path(r, e->value, &((struct oidc_config *)into)->keys_dir);
 }
 
 static const struct opt_key keys[] = {
@@ -452,7 +450,7 @@ bool opt_read_oidc(struct opt_reader *r, void *into, const struct cfg_entry *e)
     for (const struct cfg_entry *m = v->type == CFG_MAP ? v->map->first : NULL; m != NULL; m = m->next)
         has_issuers |= opt_key_index(&opt_oidc_block, m->key) == 0;
     if (!has_issuers) {
-        if (!v->used) /* Earlier releases accept a variable of this name. */
+        if (!v->used) /* The Go server accepts a variable of this name. */
             opt_error(r, v, "oidc must be a block with a list `issuers`");
         return true;
     }

@@ -191,7 +191,7 @@ static bool set_responses(struct opt_reader *r, void *into, const struct cfg_ent
 
 /* ---- grants ---- */
 
-/* Earlier releases accept a variable under any of the names in this section. */
+/* The Go server accepts a variable under any of the names in this section. */
 static bool set_reply_subjects(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     return e->value->used ||

@@ -21,7 +21,7 @@ static const char usage[] =
     "  -p, --protocol NAME     client (or nats), route, gateway, leaf, mqtt, http, ws, proxy; or auto\n"
     "                          (default): guess it\n"
     "  -f, --format NAME       text (default), json, msgpack: of what is printed\n"
-    "  -a, --addresses         also record both ends of each connection; midge 0.5 cannot read such a file\n"
+    "  -a, --addresses         has no effect: both ends of each connection are always recorded\n"
     "  -q, --quiet             print nothing\n"
     "  -n, --connections N     exit after N connections\n"
     "  -h, --help              this text\n\n"
@@ -39,7 +39,7 @@ struct settings {
     struct relay_address to, listen;
     enum codec_protocol protocol;
     enum format format;
-    bool quiet, addresses;
+    bool quiet;
     uint64_t connections;
     const char *path;
 };
@@ -49,7 +49,6 @@ struct recorder {
     uint64_t started, begun;   /* wall clock and monotonic, ns */
     struct sessions *sessions; /* NULL: nothing is printed */
     struct printer *printer;
-    bool addresses; /* they are recorded */
     uint8_t room[RELAY_BUFFER + 64];
 };
 
@@ -103,7 +102,7 @@ static bool opened(void *context, uint64_t connection, const struct ends *ends)
     const struct codec_value record = {.type = CODEC_VALUE_OBJECT, .object = {members, 4}};
     const struct chunk chunk = {
         .connection = connection, .has_time = true, .time = r->started + time, .ends = ends};
-    return (!r->addresses || (pack_value(&out, &record) && save(r, &out))) && show(r, &chunk);
+    return pack_value(&out, &record) && save(r, &out) && show(r, &chunk);
 }
 
 static const struct relay_observer observer = {opened, observe};
@@ -130,10 +129,8 @@ static FILE *create_private(const char *path)
 
 static bool begin(struct recorder *r, const struct settings *o, struct printer *printer)
 {
-    *r = (struct recorder){.started = clock_ns(CLOCK_REALTIME),
-                           .begun = clock_ns(CLOCK_MONOTONIC),
-                           .printer = printer,
-                           .addresses = o->addresses};
+    *r = (struct recorder){
+        .started = clock_ns(CLOCK_REALTIME), .begun = clock_ns(CLOCK_MONOTONIC), .printer = printer};
     if (!o->quiet && (r->sessions = sessions_new(printer, o->protocol, false, -1)) == NULL)
         return false;
     if (o->path == NULL)
@@ -194,7 +191,6 @@ static int read_options(int argc, char **argv, struct settings *o)
                 return complain("not a format (text, json, msgpack):", optarg);
             break;
         case 'a':
-            o->addresses = true;
             break;
         case 'q':
             o->quiet = true;

@@ -158,16 +158,16 @@ static int by_problem(const void *x, const void *y)
 
 /* ---- the states of items ---- */
 
-static const char *kind_of(enum problem problem)
+static const char *state_name_of(enum problem problem)
 {
     const struct problem_row *row = &problem_table[problem];
-    return row->kind != NULL ? row->kind : row->name;
+    return row->state != NULL ? row->state : row->name;
 }
 
 enum survey_state survey_state_of(enum problem problem)
 {
     for (int state = SURVEY_OK; state < SURVEY_STATES; state++) {
-        if (strcmp(survey_state_name((enum survey_state)state), kind_of(problem)) == 0)
+        if (strcmp(survey_state_name((enum survey_state)state), state_name_of(problem)) == 0)
             return (enum survey_state)state;
     }
     return SURVEY_OK;
@@ -224,12 +224,12 @@ struct writer {
     size_t count;
 };
 
-static void begin_entry(struct codec_json_writer *w, enum problem_severity severity, const char *kind,
+static void begin_entry(struct codec_json_writer *w, enum problem_severity severity, const char *name,
                         slice text, slice server)
 {
     codec_json_object(w);
     codec_json_put_string(w, "severity", slice_str(problem_severity_name(severity)));
-    codec_json_put_string(w, "kind", slice_str(kind));
+    codec_json_put_string(w, "name", slice_str(name));
     codec_json_put_string(w, "text", text);
     put_string_if(w, "server", server);
 }
@@ -269,12 +269,11 @@ static void put_group(struct writer *out, const struct survey *s, const struct p
     char text[PROBLEM_TEXT_MAX];
     if (++out->count > SURVEY_PROBLEMS_MAX)
         return;
-    begin_entry(out->w, row->severity, kind_of(f->problem), problem_text_brief(g, server, text), server);
+    begin_entry(out->w, row->severity, row->name, problem_text_brief(g, server, text), server);
     if (lists[row->scope] != NULL && survey_state_of(f->problem) != SURVEY_OK) {
         codec_json_put_string(out->w, "list", slice_str(lists[row->scope]));
-        codec_json_put_string(out->w, "state", slice_str(kind_of(f->problem)));
+        codec_json_put_string(out->w, "state", slice_str(state_name_of(f->problem)));
     }
-    codec_json_put_string(out->w, "name", slice_str(row->name));
     put_string_if(out->w, "detail", lists[row->scope] != NULL ? f->detail : SLICE_EMPTY);
     codec_json_put_string(out->w, "advice", slice_str(row->advice));
     if (lists[row->scope] != NULL) {
@@ -306,7 +305,7 @@ static void put_problems(struct writer *out, const struct survey *s, enum proble
 }
 
 __attribute__((format(printf, 5, 6))) static void put_note(struct writer *out, enum problem_severity severity,
-                                                           const char *kind, slice server, const char *fmt,
+                                                           const char *name, slice server, const char *fmt,
                                                            ...)
 {
     char text[1024];
@@ -316,7 +315,7 @@ __attribute__((format(printf, 5, 6))) static void put_note(struct writer *out, e
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    begin_entry(out->w, severity, kind, slice_str(text), server);
+    begin_entry(out->w, severity, name, slice_str(text), server);
     codec_json_object_end(out->w);
 }
 

@@ -2,7 +2,7 @@
  *
  * Each server names its own problems in its reply to the health check. The survey adds only what no server
  * can report: a server that is offline or does not reply, the streams and consumers that lack that server,
- * and what the replies of a Go server or an earlier midge show. All of them are rows of base/problem.h.
+ * and what the replies of a Go server show. All of them are rows of base/problem.h.
  *
  * [job] The job that merges a survey adds problems. Afterwards any thread may write them. */
 #ifndef SERVER_MONITOR_SURVEY_PROBLEMS_H
@@ -24,8 +24,8 @@ void survey_add_reported(struct survey *, const struct survey_server *, const st
  * consumer according to its problems. */
 void survey_finish_problems(struct survey *);
 
-/* Writes an array of objects, errors before warnings before notes. Each has "severity", "kind" and "text",
- * and a row of the table also its "name" and "advice". One about a server names it in "server"; one about
+/* Writes an array of objects, errors before warnings before notes. Each has "severity", "name" and "text",
+ * and a row of the table also its "advice". One about a server names it in "server"; one about
  * streams, consumers or accounts has the "list" and the "state" that select them in /clusterz, and the first
  * "detail". */
 void survey_write_problems(struct codec_json_writer *w, const struct survey *s);

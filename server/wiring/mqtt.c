@@ -41,7 +41,7 @@ static unsigned cluster_size(const void *ctx, slice domain, bool for_queues)
     for (const struct js_peer *p = all->list; p < all->list + all->count; p++) {
         if (!p->jetstream || !slice_eq(p->cluster, all->list[0].cluster) || (for_queues && !p->online))
             continue;
-        if (for_queues && !p->mqtt_queues)
+        if (for_queues && !p->is_midge)
             return 0;
         size++;
     }

@@ -450,7 +450,7 @@ if (!process.env.NATS_SERVER)
 
 expectWarnings({
     'backups move between this server and the Go server': [PLAIN_ERASE],
-    'a backup goes into a cluster, to one server and to three': [/is a Go server or an earlier midge/, PLAIN_ERASE],
+    'a backup goes into a cluster, to one server and to three': [/is a Go server/, PLAIN_ERASE],
     'a stream in files comes back whole': [PLAIN_ERASE],
     'what is restored is there after a restart': [PLAIN_ERASE],
     'a receiver that stalls or goes away ends a snapshot': [PLAIN_ERASE, /Snapshot for stream '\$G > ORDERS' failed/],

@@ -169,7 +169,7 @@ async function showNoProblem(peers) {
     for (const peer of peers) {
         const z = await peer.get('/clusterz');
         assert.equal(z.servers.length, peers.length);
-        assert.deepEqual(z.problems.filter((p) => isLong || !p.kind.startsWith('disk')), []);
+        assert.deepEqual(z.problems.filter((p) => isLong || !p.name.startsWith('disk')), []);
         for (const target of [['-s', `127.0.0.1:${peer.port}`], [peer.url]]) {
             const { stdout, stderr } = await promisify(execFile)(MIDGE, ['health', '--no-context', '--timeout', '30s', ...target]);
             const lines = `${stdout}${stderr}`.trim().split('\n');

@@ -189,7 +189,7 @@ async function aMoveBackLosesNothing() {
 
 expectWarnings({
     '*': [PLAINTEXT],
-    'beside the Go server': [/is a Go server or an earlier midge/],
+    'beside the Go server': [/is a Go server/],
     'a move back loses nothing': [/has a setting that cannot work/],
     'every way into one server': [/has a setting that cannot work/,
         /Restore for stream 'A > SAVED' failed/],

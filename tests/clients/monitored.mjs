@@ -83,7 +83,7 @@ export async function addExamples(nc, headers) {
 export const eventually = (what, check) => until(what, async () => (await check(), true));
 
 // The disk of the machine that runs the tests may really be full.
-export const problemsOf = (z) => z.problems.filter((p) => p.kind !== 'disk');
+export const problemsOf = (z) => z.problems.filter((p) => p.name !== 'disk_almost_full');
 
 // Closes the servers that still run, and returns the first for runAll.
 export async function closeCluster(peers) {

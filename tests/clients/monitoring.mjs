@@ -137,8 +137,8 @@ const tests = {
             const z = await peers[0].get('/clusterz', { list: 'streams' });
             assert.deepEqual(states(z.servers), { s0: 'ok', s1: 'ok', s2: 'offline' });
             assert.deepEqual(z.rows.slice(0, 2).map((s) => [s.name, s.state]), [['SOLO', 'offline'], ['ORDERS', 'degraded']]);
-            assert.deepEqual(problemsOf(z).map((p) => `${p.kind} ${p.server ?? p.list}`),
-                ['offline s2', 'offline streams', 'offline consumers', 'degraded streams', 'degraded consumers']);
+            assert.deepEqual(problemsOf(z).map((p) => `${p.name} ${p.server ?? p.list}`),
+                ['server_offline s2', 'stream_offline streams', 'consumer_offline consumers', 'stream_degraded streams', 'consumer_degraded consumers']);
         });
         await eventually('its alerts', () => assertResults(peers,
             [firing('MidgeServerDown', 'instance="s2"'), firing('MidgeClusterMemberOffline', 'replica="s2"'), `absent(${firing('MidgeQuorumLost')})`]));
@@ -147,7 +147,7 @@ const tests = {
         await eventually('no quorum', async () => {
             const z = await peers[0].get('/clusterz', { list: 'streams' });
             assert.deepEqual(z.meta, { size: 3, quorum: 2, online: 1 });
-            assert.equal(z.problems[0].kind, 'no_quorum');
+            assert.equal(z.problems[0].name, 'no_quorum');
             assert.deepEqual(states(z.rows), { ORDERS: 'no_leader', SOLO: 'offline', COPY: 'not_copying', [HOSTILE]: 'not_copying' });
             assert.match(await peers[0].get('/metrics'), /^jetstream_server_leaderless_streams\{.*\} 1$/m);
         });
@@ -342,7 +342,7 @@ const only = process.argv[2] ?? '';
 
 expectWarnings({
     '*': [PLAINTEXT, /^Problem /, /^Healthcheck failed/],
-    'Go servers in operator mode are shown, also one that hangs': [/is a Go server or an earlier midge/],
+    'Go servers in operator mode are shown, also one that hangs': [/is a Go server/],
     'the password guards everything but the probes, and a reload changes it': [
         /Monitoring refused a request with a wrong user or password/, /Healthcheck failed/],
 });

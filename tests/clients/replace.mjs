@@ -47,7 +47,7 @@ async function replace(peers, i, program, jsm) {
     assert.equal(await isMidge(peers[i].port), program !== go);
     await until(`s${i} has everything again`, isWhole(jsm));
     if (program === midge && others.some((peer) => peer.program === go))
-        await peers[i].logs(/is a Go server or an earlier midge/);
+        await peers[i].logs(/is a Go server/);
     console.log(`  s${i} is ${program === go ? 'a Go server' : program} now; ${await stop()} messages went between the others`);
 }
 
@@ -64,7 +64,7 @@ const moves = (first, ...later) => () =>
 const { SERVER_UNDER_TEST: midge, EARLIER_RELEASE: earlier } = process.env;
 
 expectWarnings({
-    '*': [/is a Go server or an earlier midge/],
+    '*': [/is a Go server/],
 });
 
 await runAll({

@@ -132,7 +132,7 @@ const go = process.env.NATS_SERVER;
 
 expectWarnings({
     '*': [LOGIN_REFUSED],
-    besideTheGoServer: [/is a Go server or an earlier midge/],
+    besideTheGoServer: [/is a Go server/],
 });
 
 await runAll({

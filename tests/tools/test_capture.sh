@@ -69,7 +69,7 @@ session midge "$midge"
 
 check 'a capture names the server' grep -q "\"acceptor\":\"127.0.0.1:$midge\"" <(decode -f json "$work/midge-far.cap")
 
-# ---- without --addresses, a capture has only the records that earlier releases read ----
+# ---- a capture has the addresses without --addresses, too ----
 
 "$build/midge-capture" -q -n 1 -t "127.0.0.1:$midge" "$work/plain.cap" 2>"$work/plain.err" &
 pids+=($!)
@@ -78,7 +78,7 @@ check 'plain: session' heard 5 '^INFO'
 exec 5>&-
 wait "${pids[-1]}"
 unset 'pids[-1]'
-check 'plain: no addresses' test "$(grep -c dialer "$work/plain.cap")" = 0
+check 'plain: addresses' grep -q "\"acceptor\":\"127.0.0.1:$midge\"" <(decode -f json "$work/plain.cap")
 
 # ---- output at once in a pipe ----
 

@@ -229,7 +229,7 @@ bool leaf_may_send(struct leaf *f, const struct message *m)
         return drop(f, v == LEAF_BAD_TOPIC ? MQTT_TOPIC : BY_REMOTE, subject, topic);
     if (principal_may_respond(&f->principal, &l->conn.out, subject, l->conn.loop->now, true))
         return true;
-    /* A correct peer can send these too, after a reconnect or if it is midge 0.2.0. So the message is
+    /* A correct peer can send these too, after a reconnect. So the message is
      * dropped, but the connection stays open. */
     if (prefixed || is_import_reply(subject) || is_ack(subject) || slice_starts(subject, SLICE_LIT("$LDS.")))
         return drop(f, REPLY, subject, topic);

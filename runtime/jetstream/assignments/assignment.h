@@ -29,7 +29,7 @@ enum meta_op {
 };
 
 /* The limits of an entry's JSON before its compression, in bytes. The lower limit applies while a member
- * lacks JS_PEER_LARGE_ENTRIES. */
+ * is a Go server. */
 #define META_ENTRY_MAX       ((size_t)256 << 20)
 #define META_ENTRY_OLDER_MAX ((size_t)64 << 20)
 

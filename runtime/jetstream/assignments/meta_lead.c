@@ -51,7 +51,7 @@ bool meta_entry_fits(size_t size, size_t json, bool has_older_member, struct js_
 static bool has_older_member(const struct placement_state *s)
 {
     for (size_t i = 0; i < s->count; i++) {
-        if (s->members[i].peer == NULL || !s->members[i].peer->large_entries)
+        if (s->members[i].peer == NULL || !s->members[i].peer->is_midge)
             return true;
     }
     return false;
@@ -71,9 +71,8 @@ static bool propose(struct meta_lead *l, struct codec_out *entry, size_t json, s
     return ok;
 }
 
-/* A replica on a Go server or on midge 0.2.0 drops an interest stream's messages while their consumers have
- * not reached it, or have left it. A retention in the origin makes it apply limits retention until the
- * reconfiguration ends. */
+/* A replica on a Go server drops an interest stream's messages while their consumers have not reached it, or
+ * have left it. A retention in the origin makes it apply limits retention until the reconfiguration ends. */
 static void hold_interest(struct stream_assignment *a)
 {
     struct group_desired *d = &a->group.desired;

@@ -43,7 +43,7 @@ static bool move(struct meta_lead *l, const struct stream_assignment *s, struct 
         asset_group_has(&a.group, d.peers.ids[0]))
         return true;
     const struct placement_member *m = placement_member(&l->placement_view, d.peers.ids[0]);
-    if (m == NULL || !js_peer_can_serve(m->peer, lead_stream_key(s)) || !m->peer->consumer_settings)
+    if (m == NULL || !js_peer_can_serve(m->peer, lead_stream_key(s)) || !m->peer->is_midge)
         return true;
     a.group = *regroup_done(&d);
     a.state = state;

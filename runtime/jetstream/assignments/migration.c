@@ -125,12 +125,12 @@ static bool may_have_committed_apart(const struct converge_view *v, const struct
     return others > members.count / 2;
 }
 
-/* A Go server deletes its replica when it is removed. It and midge 0.3.0 report nothing, so their silence
- * while they are online has to count. */
+/* A Go server deletes its replica when it is removed. It reports nothing, so its silence
+ * while it is online has to count. */
 static bool may_have_replica(const struct migration *m, const struct js_peers *servers, raft_id id)
 {
     const struct js_peer *p = js_peers_find(servers, id);
-    return !is_absent(m, id) && (p == NULL || !p->online || p->reports_absence);
+    return !is_absent(m, id) && (p == NULL || !p->online || p->is_midge);
 }
 
 uint32_t migration_evictions(struct migration *m, const struct converge_view *v, const struct asset_group *g,

@@ -86,7 +86,7 @@ void placement_prefer_able(const struct placement_state *s, struct peer_set *set
 bool placement_knows_settings(const struct placement_state *s, slice id)
 {
     const struct placement_member *m = placement_member(s, id);
-    return m != NULL && m->peer != NULL && m->peer->consumer_settings;
+    return m != NULL && m->peer != NULL && m->peer->is_midge;
 }
 
 void placement_keep_midge(const struct placement_state *s, struct peer_set *ids)
@@ -240,7 +240,7 @@ static bool is_eligible(const struct placement_state *s, const struct placement_
         why->exclude_tag = true;
         return false;
     }
-    if (w->needs_midge && !p->consumer_settings) {
+    if (w->needs_midge && !p->is_midge) {
         why->not_midge = true;
         return false;
     }

@@ -29,7 +29,7 @@ enum {
      * with its encoded store state instead of messages. This is needed because damage can also destroy
      * tombstones, which brings deleted messages back. */
     REQUEST_DELETIONS = 2,
-    REQUEST_MISSING = 4, /* The requester understands REPLY_MISSING. Releases up to 0.3.0 ignore this. */
+    REQUEST_MISSING = 4, /* The requester wants REPLY_MISSING. Release 0.6.0 sends that only on request. */
 };
 enum {
     REPLY_VERIFIED = 1, /* the peer has no reason to doubt its store */
@@ -37,8 +37,6 @@ enum {
     /* The peer leads and has applied the requested index, but its last sequence is below the end of the
      * ranges. */
     REPLY_UNASSIGNED = 4,
-    /* The peer has a message in the ranges that it could not read yet. The flag is sent for release 0.3.0. */
-    REPLY_READING = 8,
     /* The reply ends with the ranges in which a message that the peer lacks may be lost rather than
      * deleted. */
     REPLY_MISSING = 16,

@@ -145,8 +145,6 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
         through = put_deletions(r, &out) ? q.ranges[0].last : 0;
     else if (able)
         through = put_messages(r, &q, &out);
-    bool reading = able && (q.flags & REQUEST_DELETIONS) == 0 && out.len == REPLY_HEAD &&
-                   through < q.ranges[q.count - 1].last;
     bool intact = !store_repair_overlaps(r->store, q.ranges, q.count);
     bool lists = able && !(intact && is_verified(r)) &&
                  (q.flags & (REQUEST_MISSING | REQUEST_DELETIONS)) == REQUEST_MISSING;
@@ -155,9 +153,8 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
     if (!out.failed) {
         out.ptr[0] = REPAIR_VERSION;
         out.ptr[1] =
-            (uint8_t)((is_verified(r) ? REPLY_VERIFIED : 0) | (reading ? REPLY_READING : 0) |
-                      (lists ? REPLY_MISSING : 0) | (v->leads && applied && !able ? REPLY_UNASSIGNED : 0) |
-                      (intact ? REPLY_INTACT : 0));
+            (uint8_t)((is_verified(r) ? REPLY_VERIFIED : 0) | (lists ? REPLY_MISSING : 0) |
+                      (v->leads && applied && !able ? REPLY_UNASSIGNED : 0) | (intact ? REPLY_INTACT : 0));
         put_u64(out.ptr + 2, through);
         (void)r->sink.send(r->sink.ctx, reply, SLICE_EMPTY, buf_view(&out));
     }

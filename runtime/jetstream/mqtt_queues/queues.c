@@ -283,10 +283,10 @@ static void warn_of_older_servers(struct queues *t)
              "$MQTT_msgs or serves their clients. Stop it, and set mqtt.session_form to consumers first: see "
              "docs/go-servers.md",
              (int)name.len, (const char *)slice_ptr(name));
-    t->sink.warn(t->sink.ctx,
-                 name.len > 0 ? line
-                              : "a server of the cluster is not known to support session queues; set "
-                                "mqtt.session_form to consumers before Go servers or earlier releases join");
+    t->sink.warn(t->sink.ctx, name.len > 0
+                                  ? line
+                                  : "a server of the cluster is not known to support session queues; set "
+                                    "mqtt.session_form to consumers before Go servers join");
 }
 
 static void tick(struct queues *t)

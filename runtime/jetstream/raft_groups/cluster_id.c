@@ -52,7 +52,7 @@
 #include <stdio.h>
 
 #define HELLO_TTL (5 * RAFT_S)
-/* How long a server waits for the replies to its hello. The Go server and midge 0.2.0 send none. */
+/* How long a server waits for the replies to its hello. The Go server sends none. */
 #define GRACE RAFT_S
 
 /* The offsets in a hello. Later releases may append fields. */

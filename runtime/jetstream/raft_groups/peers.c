@@ -145,9 +145,25 @@ static bool same_domain(const struct peer_table *b, slice domain)
     return domain.len == 0 || ours.len == 0 || slice_eq(domain, ours);
 }
 
-static bool is_older_server(const struct js_peer *p)
+static bool lacks_features(const struct js_peer *p)
 {
-    return p->selectable && !p->reports_absence;
+    return p->selectable && !p->is_midge;
+}
+
+static void warn_of_peer(const struct peer_table *b, slice name, uint64_t flags)
+{
+    if ((flags & (JS_PEER_FEATURES | JS_PEER_JETSTREAM_FEATURES)) != 0)
+        log_err(b->cluster->options.log,
+                "JetStream peer \"%.*s\" runs a midge before 0.6.0, which is not supported in one cluster "
+                "with this release. "
+                "Stop it, and upgrade it: see docs/upgrading.md",
+                LOG_SLICE(name));
+    else
+        log_wrn(b->cluster->options.log,
+                "JetStream peer \"%.*s\" is a Go server. Until it is replaced, do not "
+                "scale or move streams, remove servers, change volumes or add clusters: see "
+                "docs/go-servers.md",
+                LOG_SLICE(name));
 }
 
 static void on_stats(struct peer_table *b, const struct internal_msg *l)
@@ -170,7 +186,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
         peer_event_free(told);
         return;
     }
-    /* The Go server and release 0.3.0 announce lame duck mode only by their event. */
+    /* The Go server announces lame duck mode only by its event. */
     peer.lame_duck |= k != NULL && k->peer.lame_duck && slice_eq(k->peer.server_id, peer.server_id);
     peer.evacuated = k != NULL && k->peer.evacuated && slice_eq(k->peer.server_id, peer.server_id);
     peer.report = k != NULL ? k->peer.report : NULL;
@@ -190,12 +206,8 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
         peer_event_free(told);
         return;
     }
-    if (is_older_server(&peer) && !is_older_server(&before.peer))
-        log_wrn(b->cluster->options.log,
-                "JetStream peer \"%.*s\" is a Go server or an earlier midge. Until it is upgraded, do not "
-                "scale or move streams, remove servers, change volumes or add clusters: see "
-                "docs/go-servers.md",
-                LOG_SLICE(peer.name));
+    if (lacks_features(&peer) && !lacks_features(&before.peer))
+        warn_of_peer(b, peer.name, told->doc.server.flags);
     if (before.told != NULL)
         epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_retired_event);
     if (other_traffic)
@@ -328,9 +340,7 @@ static bool add_self(struct peer_table *b)
                                .online = true,
                                .jetstream = true,
                                .account_nrg = true,
-                               .mqtt_queues = true,
-                               .large_entries = true,
-                               .consumer_settings = true};
+                               .is_midge = true};
     k->heard = env_mono_ns(o->env);
     return true;
 }

@@ -20,19 +20,18 @@
 raft_id js_peer_id(slice server_name);
 
 /* Bits of the `flags` that a clustered server announces, far above the Go server's. */
-#define JS_PEER_CONSUMER_SETTINGS (UINT64_C(1) << 30)
-#define JS_PEER_MQTT_QUEUES       (UINT64_C(1) << 24)
+#define JS_PEER_MIDGE (UINT64_C(1) << 25)
+/* Release 0.6.0 takes each of these bits for one feature of midge, so they are still sent. Only a midge
+ * before 0.6.0 sends any of them without JS_PEER_MIDGE. */
+#define JS_PEER_FEATURES           (UINT64_C(1) << 24 | UINT64_C(1) << 28 | UINT64_C(1) << 29)
+#define JS_PEER_JETSTREAM_FEATURES (UINT64_C(1) << 30)
 /* The server's replicas report their erases (node/replica/erasure.h). */
 #define JS_PEER_REPORTS_ERASES (UINT64_C(1) << 17)
 /* The server's monitoring port has a password. */
 #define JS_PEER_HTTP_PASSWORD (UINT64_C(1) << 20)
-/* The server reads meta entries of up to META_ENTRY_MAX. */
-#define JS_PEER_LARGE_ENTRIES   (UINT64_C(1) << 25)
-#define JS_PEER_TIER            (UINT64_C(1) << 26)
-#define JS_PEER_LAME_DUCK       (UINT64_C(1) << 27)
-#define JS_PEER_REPORTS_ABSENCE (UINT64_C(1) << 28) /* see migration_note_absent */
-#define JS_PEER_PENDING         (UINT64_C(1) << 29)
-/* A server with JS_PEER_PENDING serves $SYS.REQ.SERVER.<id>.PENDING. The body is the `_R_` reply subject of a
+#define JS_PEER_TIER          (UINT64_C(1) << 26)
+#define JS_PEER_LAME_DUCK     (UINT64_C(1) << 27)
+/* A midge server serves $SYS.REQ.SERVER.<id>.PENDING. The body is the `_R_` reply subject of a
  * request that it has imported into the system account. It replies "true" while the client waits, and "false"
  * after the request was answered or when the client has been gone for a while. */
 #define JS_PEER_PENDING_REQUEST "PENDING"
@@ -51,14 +50,12 @@ struct js_peer {
     bool jetstream;  /* The server runs JetStream. */
     bool selectable; /* The server has reported its JetStream limits, so streams may be placed on it. */
     bool binary_snapshots, account_nrg;
-    bool consumer_settings; /* it supports ordering by key and dead letters */
-    bool pending_requests;  /* it announces JS_PEER_PENDING */
-    bool reports_absence;   /* it announces JS_PEER_REPORTS_ABSENCE */
-    bool mqtt_queues;       /* it supports the queues of MQTT sessions */
-    bool reports_erases;    /* it announces JS_PEER_REPORTS_ERASES */
-    bool large_entries;     /* it announces JS_PEER_LARGE_ENTRIES */
-    bool has_tier;          /* its configuration has a tier */
-    bool has_open_port;     /* It has reported since this process began, and without JS_PEER_HTTP_PASSWORD. */
+    /* The server runs midge 0.6.0 or later. Any other is treated as a Go server, which lacks ordering by key,
+     * dead letters, the queues of MQTT sessions, handovers and meta entries above META_ENTRY_OLDER_MAX. */
+    bool is_midge;
+    bool reports_erases; /* it announces JS_PEER_REPORTS_ERASES */
+    bool has_tier;       /* its configuration has a tier */
+    bool has_open_port;  /* It has reported since this process began, and without JS_PEER_HTTP_PASSWORD. */
     bool has_clock;
     int64_t clock;     /* The peer's wall clock minus this server's monotonic clock, in ns. */
     int64_t own_clock; /* This server's wall clock minus its monotonic clock, in ns, when `clock` arrived. */
@@ -80,11 +77,10 @@ static inline bool js_peer_is_available(const struct js_peer *p)
     return p != NULL && p->online && !p->lame_duck;
 }
 
-/* Returns whether the server is available and knows the handover, which came in the release of
- * JS_PEER_REPORTS_ABSENCE. */
+/* Returns whether the server is available and knows the handover. */
 static inline bool js_peer_takes_handovers(const struct js_peer *p)
 {
-    return js_peer_is_available(p) && p->reports_absence;
+    return js_peer_is_available(p) && p->is_midge;
 }
 
 /* One version of the table. This server is the first entry. */

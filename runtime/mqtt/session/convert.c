@@ -157,7 +157,7 @@ static void return_to_queue(struct mqtt_session *s)
 {
     client_log(s->client, LOG_WRN,
                "The session keeps its queue, because its consumers could not be created. Check "
-               "max_consumers: a Go server or release 0.2.0 would lose its messages");
+               "max_consumers: a Go server would lose its messages");
     s->keeps_queue = true;
     s->queue_left = false;
     s->abandoned |= !switch_to_queue(s);

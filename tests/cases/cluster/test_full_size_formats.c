@@ -183,8 +183,8 @@ static void open_meta_group(struct meta_cluster *c, bool upgraded)
 {
     cluster_open(c, 2, 1);
     cluster_create(c, "{\"name\":\"S\",\"num_replicas\":2}", false);
-    c->peers[0].large_entries = true;
-    c->peers[1].large_entries = upgraded;
+    c->peers[0].is_midge = true;
+    c->peers[1].is_midge = upgraded;
 }
 
 static void check_meta_entry(bool upgraded, size_t bound, const char *refusal)

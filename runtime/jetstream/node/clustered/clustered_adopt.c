@@ -296,7 +296,7 @@ static bool offers_are_due(struct js_clustered *c, const struct raft_status *s)
 static void replace_go_leader(struct js_clustered *c, const struct raft_status *s)
 {
     const struct js_peer *leader = js_node_peer(c->node, s->leader);
-    if (leader == NULL || leader->consumer_settings || s->leading || s->observer)
+    if (leader == NULL || leader->is_midge || s->leading || s->observer)
         return;
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);

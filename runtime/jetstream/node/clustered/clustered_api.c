@@ -71,7 +71,7 @@ bool js_clustered_on_midge(const struct js_clustered *c, slice account, slice st
     bool all = s != NULL && s->now != NULL;
     for (size_t i = 0; all && i < s->now->group.peers.count; i++) {
         const struct js_peer *p = js_clustered_peer(c, s->now->group.peers.items[i]);
-        all = p != NULL && p->consumer_settings;
+        all = p != NULL && p->is_midge;
     }
     return all;
 }

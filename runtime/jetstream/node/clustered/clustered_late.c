@@ -223,7 +223,7 @@ bool js_clustered_hold_late(struct js_clustered *c, slice account, slice origin,
     if (slice_eq(origin, c->node->options.server))
         return m->came < since && !import_is_pending(c->node->api_shard->delivery, c->system, reply);
     const struct js_peer *p = js_node_peer(c->node, js_peer_id(origin));
-    if (p == NULL || !p->pending_requests)
+    if (p == NULL || !p->is_midge)
         return false;
     struct late_origin *o = origin_of(c, p->id);
     bool fresh = o != NULL && was_sent_after_election(o, m, since);

@@ -7,7 +7,7 @@
  * were sent after the election, and do not wait.
  *
  * Limits: a request is dropped if its origin is silent for four seconds, or 64 MiB of requests wait. Requests
- * from a server that lacks JS_PEER_PENDING are not checked. assignments/served.h checks the system account's.
+ * from a Go server are not checked. assignments/served.h checks the system account's.
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_LATE_H

@@ -219,7 +219,7 @@ static bool has_older_member(const struct js_clustered *c)
     const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
     for (uint32_t i = 0; i < s.peers.count; i++) {
         const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster), s.peers.ids[i]);
-        if (p == NULL || !p->large_entries)
+        if (p == NULL || !p->is_midge)
             return true;
     }
     return false;

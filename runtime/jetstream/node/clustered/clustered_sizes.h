@@ -4,7 +4,7 @@
  * A stream is *large* from a hundredth of the smallest storage limit in the cluster, or of its account. Its
  * leader reports it on $SYS.JSC.STREAM.SIZES when it has changed by 3%, and otherwise every 30 seconds. A
  * report has the js_stream_key and the bytes of each stream, as two u64. A size that is not repeated is
- * forgotten after a minute. The Go server and midge 0.5.0 neither send nor read these reports.
+ * forgotten after a minute. The Go server neither sends nor reads these reports.
  *
  * No function fails. After an allocation failure a size is unknown until the next report.
  *

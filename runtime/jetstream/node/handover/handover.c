@@ -1,6 +1,5 @@
 /* The messages and the timer of a handover. A message has the consumer's name, its kind, the sender and the
- * term. A request's tag, subject, reply subject, headers and payload follow, and its number, which release
- * 0.4.0 neither sends nor reads. */
+ * term. A request's tag, subject, reply subject, headers and payload follow, and its number. */
 #include "jetstream/node/handover/handover.h"
 
 #include "jetstream/node/handover/handover_private.h"

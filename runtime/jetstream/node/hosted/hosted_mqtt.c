@@ -163,7 +163,7 @@ static const struct js_peer *find_older(const struct js_cluster *c)
 {
     const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
     for (size_t i = 0; peers != NULL && i < peers->count; i++) {
-        if (peers->list[i].online && !peers->list[i].mqtt_queues)
+        if (peers->list[i].online && !peers->list[i].is_midge)
             return &peers->list[i];
     }
     return NULL;
@@ -189,7 +189,7 @@ static bool is_supported(void *ctx)
         js_group_status(g, &status);
     for (size_t i = 0; i < status.peers.count; i++) {
         const struct js_peer *p = js_peers_find(peers, status.peers.ids[i]);
-        if (p == NULL || !p->mqtt_queues)
+        if (p == NULL || !p->is_midge)
             return false;
     }
     return find_older(c) == NULL;

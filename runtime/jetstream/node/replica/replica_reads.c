@@ -120,7 +120,7 @@ static struct read_view make_read_view(const struct replica_reads *r, struct raf
     const struct store_state st = hosted_store_state(r->stream);
     const struct js_peer *leader = js_node_peer(r->stream->shard->node, s->leader);
     return (struct read_view){.leader = s->leader,
-                              .go_leads = leader != NULL && !leader->consumer_settings,
+                              .go_leads = leader != NULL && !leader->is_midge,
                               .forgot = s->forgot,
                               .term = s->term,
                               .quorum = s->quorum,

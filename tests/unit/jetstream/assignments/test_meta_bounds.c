@@ -24,11 +24,11 @@ static void test_a_large_state_waits_for_the_last_upgrade(void)
     struct meta_cluster c;
     cluster_open(&c, 2, 1);
     cluster_create(&c, "{\"name\":\"S\",\"num_replicas\":2}", false);
-    c.peers[0].large_entries = true;
+    c.peers[0].is_midge = true;
     CU_ASSERT_FALSE(adopt(&c, "c", len, &f));
     CU_ASSERT_PTR_NOT_NULL(strstr(f.text, "the limit is 67108864 until all servers are upgraded"));
     CU_ASSERT_EQUAL(c.proposed, 1);
-    c.peers[1].large_entries = true;
+    c.peers[1].is_midge = true;
     f = (struct js_failure){0};
     CU_ASSERT_FATAL(adopt(&c, "c", len, &f));
     CU_ASSERT_EQUAL(c.proposed, 2);
