@@ -13,7 +13,7 @@ def load(prefix: Path) -> tuple[Any, Any]:
     ffi = FFI()
     ffi.cdef(subprocess.check_output(["cc", "-E", "-P", "-DCODEC_DECLARATIONS_ONLY", f"-I{prefix}/include",
                                       f"{prefix}/include/midge/all.h"], text=True))
-    return ffi, ffi.dlopen(str(next(prefix.glob("lib*/**/libmidge-codec.so.1"))))
+    return ffi, ffi.dlopen(str(next(prefix.glob("lib*/**/libmidge-codec.so"))))
 
 
 def main() -> None:

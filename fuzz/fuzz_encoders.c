@@ -107,7 +107,6 @@ static void draw_client(struct codec_client_event *e)
     case CODEC_CLIENT_HPUB:
         DRAW(e->kind, flag() ? CODEC_CLIENT_HPUB : CODEC_CLIENT_PUB);
         DRAW_MESSAGE(&e->pub);
-        DRAW(e->pub.has_reply, flag());
         break;
     case CODEC_CLIENT_HMSG:
         DRAW(e->pub.line, text());
@@ -181,7 +180,6 @@ static void draw_fabric(struct codec_fabric_event *e)
         DRAW(e->msg.account, text());
         DRAW(e->msg.queues, text());
         DRAW(e->msg.queue_count, pick(3));
-        DRAW(e->msg.has_reply, flag());
         DRAW_MESSAGE(&e->msg);
     } else if (e->kind == CODEC_FABRIC_SUB || e->kind == CODEC_FABRIC_UNSUB) {
         DRAW(e->interest.origin, text());
@@ -238,7 +236,6 @@ static struct codec_mqtt_property property(void)
 static struct codec_mqtt_filter filter(void)
 {
     struct codec_mqtt_filter f = {.filter = text()};
-    f.options = flag() ? (uint8_t)pick(256) : 0;
     f.qos = (uint8_t)pick(5);
     f.no_local = flag();
     f.retain_as_published = flag();
@@ -277,10 +274,9 @@ static slice filters(bool with_options)
             continue;
         CHECK(codec_mqtt_filter_next(&in, with_options, &back) && in.len == 0 &&
               slice_eq(back.filter, f.filter));
-        CHECK(!with_options || (f.options != 0 ? back.options == f.options
-                                               : back.qos == f.qos && back.no_local == f.no_local &&
-                                                     back.retain_handling == f.retain_handling &&
-                                                     back.retain_as_published == f.retain_as_published));
+        CHECK(!with_options || (back.qos == f.qos && back.no_local == f.no_local &&
+                                back.retain_handling == f.retain_handling &&
+                                back.retain_as_published == f.retain_as_published));
     }
     return pick(8) == 7 ? text() : slice_from(codec_out_slice(&list), start);
 }

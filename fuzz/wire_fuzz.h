@@ -1,7 +1,8 @@
 /* wire_fuzz.h: what must hold for any bytes of any stream protocol:
  *
  *  - any way of cutting the stream into reads gives the same events and the same error at the same offset;
- *  - what the events encode to is read back as the same events;
+ *  - what the events encode to is read back as the same events, unless the encoder refuses one
+ * (is_only_readable);
  *  - every event becomes JSON and MessagePack, and comes back from both as an event that encodes to the same
  * bytes;
  *  - a byte makes at most one event, and a few more at the end.
@@ -12,6 +13,7 @@
 #define FUZZ_WIRE_FUZZ_H
 
 #include "fuzz.h"
+#include <midge/refusal.h>
 #include <midge/event_data.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,6 +52,7 @@ struct transcript {
     struct bytes encoded;
     size_t events;
     struct codec_error error;
+    bool lacks_event; /* The encoder has refused an event, so `encoded` is not the whole stream. */
 };
 
 static inline void transcript_free(struct transcript *t)
@@ -141,6 +144,24 @@ static inline bool may_be_empty(const struct codec_event *e)
     }
 }
 
+/* The MQTT parser accepts any reason code, a session in a failed CONNACK, and an empty response topic. The
+ * encoder refuses them. */
+static inline bool is_only_readable(const struct codec_event *e)
+{
+    enum codec_refusal why = e->protocol == CODEC_MQTT ? codec_mqtt_check(&e->mqtt) : CODEC_ACCEPTED;
+    if (why == CODEC_REFUSED_TOPIC) {
+        struct codec_mqtt_property p;
+        slice list =
+            e->mqtt.type == CODEC_MQTT_CONNECT ? e->mqtt.connect.will_properties : e->mqtt.publish.properties;
+        while (codec_mqtt_property_next(&list, &p)) {
+            if (p.id == CODEC_MQTT_RESPONSE_TOPIC)
+                return p.text.len == 0;
+        }
+    }
+    return why == CODEC_REFUSED_REASON_CODE ||
+           (why == CODEC_REFUSED_FLAGS && e->mqtt.type == CODEC_MQTT_CONNACK);
+}
+
 static inline void note(struct transcript *t, const struct codec_event *event, bool *chunked)
 {
     struct codec_event e = *event;
@@ -159,7 +180,8 @@ static inline void note(struct transcript *t, const struct codec_event *event, b
     } else {
         n = codec_event_encode(&e, fuzz_out, sizeof(fuzz_out));
     }
-    fuzz_check(n <= sizeof(fuzz_out) && (n > 0 || may_be_empty(&e)));
+    fuzz_check(n <= sizeof(fuzz_out) && (n > 0 || may_be_empty(&e) || is_only_readable(&e)));
+    t->lacks_event |= n == 0 && !may_be_empty(&e);
     bytes_add(&t->encoded, slice_make(fuzz_out, n));
     if (is_piece(&e, &piece)) {
         bytes_add(&t->text, piece);
@@ -236,8 +258,10 @@ static inline void wire_fuzz(struct codec_wire wire, slice stream, uint8_t cuts)
     transcribe(&again, wire,
                slice_make(first.encoded.ptr == NULL ? (uint8_t *)"" : first.encoded.ptr, first.encoded.len),
                0);
-    fuzz_check(again.error.kind == 0);
-    check_same(&first, &again);
+    if (!first.lacks_event) {
+        fuzz_check(again.error.kind == 0);
+        check_same(&first, &again);
+    }
     transcript_free(&whole);
     transcript_free(&cut);
     transcript_free(&first);

@@ -83,7 +83,6 @@ enum codec_rc codec_client_next(struct codec_client *parser, slice *in, struct c
 line_ends:
     if (!MESSAGE_IS_WHOLE(m, in, parser->max_control_line))
         return codec_client_next_general(parser, in, ev);
-    m->has_reply = m->reply.len > 0;
     MESSAGE_END(m, in, &parser->line);
     return CODEC_EVENT;
 }

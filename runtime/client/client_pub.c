@@ -387,7 +387,7 @@ publish_admitted(struct client *c, const struct share *share, const struct codec
         delivery_has_interest(client_delivery(c), &c->origin, c->principal.account, share, subject)
             ? give(c, pub, subject, payload, body)
             : 0;
-    if (copies == 0 && pub->has_reply && c->no_responders)
+    if (copies == 0 && pub->reply.len > 0 && c->no_responders)
         send_no_responders(c, subject, pub->reply);
 }
 
@@ -447,8 +447,7 @@ static __attribute__((noinline)) void delay_publish(struct client *c, const stru
     uint8_t *at = w->bytes;
     w->until = c->conn.loop->now + WAIT_MAX_NS;
     w->subject = bytes_keep(&at, subject);
-    w->pub =
-        (struct codec_client_pub){.has_reply = pub->has_reply, .hdr_size = pub->hdr_size, .size = pub->size};
+    w->pub = (struct codec_client_pub){.hdr_size = pub->hdr_size, .size = pub->size};
     w->pub.reply = bytes_keep(&at, pub->reply);
     w->pub.hdr_text = bytes_keep(&at, pub->hdr_text);
     w->pub.size_text = bytes_keep(&at, pub->size_text);
@@ -468,11 +467,9 @@ static __attribute__((noinline)) bool publish_with_targets(struct client *c, con
     bool must_wait = false;
     struct targets_referral referral;
     referral.count = referral.len = 0;
-    if (has_useless_inbox(c, pub.reply)) {
-        pub.has_reply = false;
+    if (has_useless_inbox(c, pub.reply))
         pub.reply = SLICE_EMPTY;
-    }
-    if (pub.has_reply && is_forbidden_reply(c, pub.reply)) {
+    if (pub.reply.len > 0 && is_forbidden_reply(c, pub.reply)) {
         refuse_reply(c, pub.reply);
         return true;
     }
@@ -497,7 +494,7 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
     if (!admit(c, share, &subject))
         return;
     const bool has_targets =
-        (pub->has_reply && !has_plain_reply(c, share, subject, pub->reply)) ||
+        (pub->reply.len > 0 && !has_plain_reply(c, share, subject, pub->reply)) ||
         (c->principal.perms != NULL &&
          ((pub->hdr_size > 0 && targets_are_in_headers(slice_first(payload, pub->hdr_size))) ||
           may_be_call(c, share, subject)));
@@ -541,7 +538,7 @@ static inline __attribute__((always_inline)) bool next_is_plain(const struct cli
     return codec_client_next(parser, in, ev) == CODEC_EVENT &&
            (ev->kind == CODEC_CLIENT_PUB || ev->kind == CODEC_CLIENT_HPUB) && pub->payload_complete &&
            client_pub_line_is_plain(c, pub) &&
-           (!pub->has_reply || has_plain_reply(c, share, pub->subject, pub->reply)) &&
+           (pub->reply.len == 0 || has_plain_reply(c, share, pub->subject, pub->reply)) &&
            (pub->hdr_size == 0 || has_plain_headers(c, pub));
 }
 

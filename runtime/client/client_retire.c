@@ -94,7 +94,7 @@ static void watch_reply(struct client *c, slice reply)
  * message. */
 static bool is_request(const struct codec_client_pub *pub)
 {
-    return pub->has_reply && codec_subject_is_literal(pub->reply) &&
+    return pub->reply.len > 0 && codec_subject_is_literal(pub->reply) &&
            !permissions_reserved_reply(pub->reply) &&
            memmem(slice_ptr(pub->subject), pub->subject.len, ".MSG.NEXT.", sizeof ".MSG.NEXT." - 1) == NULL;
 }

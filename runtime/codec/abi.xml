@@ -1,4 +1,4 @@
-<abi-corpus version='2.1' architecture='elf-amd-x86_64' soname='libmidge-codec.so.1'>
+<abi-corpus version='2.1' architecture='elf-amd-x86_64' soname='libmidge-codec.so.2'>
   <elf-function-symbols>
     <elf-symbol name='codec_ack_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ack_delay' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -626,21 +626,6 @@
     <array-type-def dimensions='1' type-id='e3c66b1e' size-in-bits='1024' id='2435b570'>
       <subrange length='8' type-id='f0981eeb' id='56e0c0b1'/>
     </array-type-def>
-    <enum-decl name='codec_client_error' id='664de761'>
-      <underlying-type type-id='9cac1fee'/>
-      <enumerator name='CODEC_CLIENT_NO_ERROR' value='0'/>
-      <enumerator name='CODEC_CLIENT_UNKNOWN_OP' value='1'/>
-      <enumerator name='CODEC_CLIENT_MAX_CONTROL_LINE' value='2'/>
-      <enumerator name='CODEC_CLIENT_HEADERS_NOT_SUPPORTED' value='3'/>
-      <enumerator name='CODEC_CLIENT_PUB_ARGS' value='4'/>
-      <enumerator name='CODEC_CLIENT_PUB_SIZE' value='5'/>
-      <enumerator name='CODEC_CLIENT_HPUB_ARGS' value='6'/>
-      <enumerator name='CODEC_CLIENT_HPUB_HDR_SIZE' value='7'/>
-      <enumerator name='CODEC_CLIENT_HPUB_TOTAL_SIZE' value='8'/>
-      <enumerator name='CODEC_CLIENT_HPUB_HDR_GT_TOTAL' value='9'/>
-      <enumerator name='CODEC_CLIENT_SUB_ARGS' value='10'/>
-      <enumerator name='CODEC_CLIENT_UNSUB_ARGS' value='11'/>
-    </enum-decl>
     <enum-decl name='codec_phase' id='f6b07fe2'>
       <underlying-type type-id='9cac1fee'/>
       <enumerator name='CODEC_IN_LINE' value='0'/>
@@ -677,9 +662,6 @@
       <data-member access='public' layout-offset-in-bits='64'>
         <var-decl name='odd' type-id='c894953d' visibility='default'/>
       </data-member>
-      <data-member access='public' layout-offset-in-bits='96'>
-        <var-decl name='number' type-id='8f92235e' visibility='default'/>
-      </data-member>
       <data-member access='public' layout-offset-in-bits='128'>
         <var-decl name='argc' type-id='b59d7dce' visibility='default'/>
       </data-member>
@@ -710,7 +692,7 @@
       <return type-id='48b5725f'/>
     </function-decl>
     <function-decl name='codec_client_error_text' mangled-name='codec_client_error_text' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_client_error_text'>
-      <parameter type-id='664de761'/>
+      <parameter type-id='95e97e5f'/>
       <return type-id='80f4b756'/>
     </function-decl>
     <function-decl name='codec_client_payload_taken' mangled-name='codec_client_payload_taken' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_client_payload_taken'>
@@ -794,9 +776,6 @@
         <var-decl name='hdr_size' type-id='8f92235e' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='704'>
-        <var-decl name='has_reply' type-id='c894953d' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='712'>
         <var-decl name='payload_complete' type-id='c894953d' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='768'>
@@ -1700,9 +1679,6 @@
         <var-decl name='hdr_size' type-id='8f92235e' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='1152'>
-        <var-decl name='has_reply' type-id='c894953d' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='1160'>
         <var-decl name='payload_complete' type-id='c894953d' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='1216'>
@@ -2685,14 +2661,6 @@
     </function-decl>
   </abi-instr>
   <abi-instr address-size='64' path='headers.c' language='LANG_C11'>
-    <enum-decl name='codec_headers_error' id='c933cbce'>
-      <underlying-type type-id='9cac1fee'/>
-      <enumerator name='CODEC_HEADERS_NO_ERROR' value='0'/>
-      <enumerator name='CODEC_HEADERS_VERSION' value='1'/>
-      <enumerator name='CODEC_HEADERS_CODE' value='2'/>
-      <enumerator name='CODEC_HEADERS_NAME' value='3'/>
-      <enumerator name='CODEC_HEADERS_EOL' value='4'/>
-    </enum-decl>
     <enum-decl name='codec_headers_kind' id='923ad49a'>
       <underlying-type type-id='9cac1fee'/>
       <enumerator name='CODEC_HEADERS_STATUS' value='1'/>
@@ -2751,7 +2719,7 @@
     <pointer-type-def type-id='d5fc17dc' size-in-bits='64' id='a4476fba'/>
     <pointer-type-def type-id='391719b3' size-in-bits='64' id='c8a8df13'/>
     <function-decl name='codec_headers_error_text' mangled-name='codec_headers_error_text' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_error_text'>
-      <parameter type-id='c933cbce'/>
+      <parameter type-id='95e97e5f'/>
       <return type-id='80f4b756'/>
     </function-decl>
     <function-decl name='codec_headers_next' mangled-name='codec_headers_next' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_next'>
@@ -3473,18 +3441,15 @@
         <var-decl name='filter' type-id='a410b97b' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='128'>
-        <var-decl name='options' type-id='b96825af' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='136'>
         <var-decl name='qos' type-id='b96825af' visibility='default'/>
       </data-member>
-      <data-member access='public' layout-offset-in-bits='144'>
+      <data-member access='public' layout-offset-in-bits='136'>
         <var-decl name='no_local' type-id='c894953d' visibility='default'/>
       </data-member>
-      <data-member access='public' layout-offset-in-bits='152'>
+      <data-member access='public' layout-offset-in-bits='144'>
         <var-decl name='retain_as_published' type-id='c894953d' visibility='default'/>
       </data-member>
-      <data-member access='public' layout-offset-in-bits='160'>
+      <data-member access='public' layout-offset-in-bits='152'>
         <var-decl name='retain_handling' type-id='b96825af' visibility='default'/>
       </data-member>
     </class-decl>
@@ -4084,25 +4049,13 @@
     </function-decl>
   </abi-instr>
   <abi-instr address-size='64' path='server.c' language='LANG_C11'>
-    <enum-decl name='codec_server_error' id='e64b645d'>
-      <underlying-type type-id='9cac1fee'/>
-      <enumerator name='CODEC_SERVER_NO_ERROR' value='0'/>
-      <enumerator name='CODEC_SERVER_UNKNOWN_OP' value='1'/>
-      <enumerator name='CODEC_SERVER_LINE_TOO_LONG' value='2'/>
-      <enumerator name='CODEC_SERVER_MSG_ARGS' value='3'/>
-      <enumerator name='CODEC_SERVER_MSG_SIZE' value='4'/>
-      <enumerator name='CODEC_SERVER_HMSG_ARGS' value='5'/>
-      <enumerator name='CODEC_SERVER_HMSG_HDR_SIZE' value='6'/>
-      <enumerator name='CODEC_SERVER_HMSG_TOTAL_SIZE' value='7'/>
-      <enumerator name='CODEC_SERVER_HMSG_HDR_GT_TOTAL' value='8'/>
-    </enum-decl>
     <pointer-type-def type-id='23da8521' size-in-bits='64' id='241fb569'/>
     <function-decl name='codec_server_init' mangled-name='codec_server_init' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_server_init'>
       <parameter type-id='241fb569'/>
       <return type-id='48b5725f'/>
     </function-decl>
     <function-decl name='codec_server_error_text' mangled-name='codec_server_error_text' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_server_error_text'>
-      <parameter type-id='e64b645d'/>
+      <parameter type-id='95e97e5f'/>
       <return type-id='80f4b756'/>
     </function-decl>
     <function-decl name='codec_server_payload_taken' mangled-name='codec_server_payload_taken' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_server_payload_taken'>

@@ -7,9 +7,9 @@ void codec_client_init(struct codec_client *p)
     p->max_control_line = CODEC_MAX_CONTROL_LINE;
 }
 
-const char *codec_client_error_text(enum codec_client_error kind)
+const char *codec_client_error_text(int kind)
 {
-    switch (kind) {
+    switch ((enum codec_client_error)kind) {
     case CODEC_CLIENT_NO_ERROR:
         return "no error";
     case CODEC_CLIENT_UNKNOWN_OP:
@@ -156,8 +156,7 @@ static enum codec_rc take_pub(struct codec_client *p, slice *in, slice text, str
         return refuse(p, CODEC_CLIENT_PUB_ARGS, text, ev);
     pub->line = text;
     pub->subject = codec_line_arg(ln, *in, 0);
-    pub->has_reply = ln->argc == 3;
-    pub->reply = pub->has_reply ? codec_line_arg(ln, *in, 1) : SLICE_EMPTY;
+    pub->reply = ln->argc == 3 ? codec_line_arg(ln, *in, 1) : SLICE_EMPTY;
     pub->hdr_text = SLICE_EMPTY;
     pub->hdr_size = 0;
     pub->size_text = codec_line_arg(ln, *in, ln->argc - 1);
@@ -178,8 +177,7 @@ static enum codec_rc take_hpub(struct codec_client *p, slice *in, slice text, st
     struct codec_client_pub *pub = &ev->pub;
     pub->line = text;
     pub->subject = codec_line_arg(ln, *in, 0);
-    pub->has_reply = ln->argc == 4;
-    pub->reply = pub->has_reply ? codec_line_arg(ln, *in, 1) : SLICE_EMPTY;
+    pub->reply = ln->argc == 4 ? codec_line_arg(ln, *in, 1) : SLICE_EMPTY;
     pub->hdr_text = codec_line_arg(ln, *in, ln->argc - 2);
     pub->size_text = codec_line_arg(ln, *in, ln->argc - 1);
     if (!codec_line_number(pub->hdr_text, &pub->hdr_size))

@@ -526,7 +526,8 @@ static bool filter_from(const struct codec_value *v, bool with_options, struct c
         !codec_number_from(v, "retain_handling", 2, &handling) || !bool_from(v, "no_local", &f->no_local) ||
         !bool_from(v, "retain_as_published", &f->retain_as_published))
         return false;
-    f->options = (uint8_t)(qos | (f->no_local ? 4u : 0) | (f->retain_as_published ? 8u : 0) | handling << 4);
+    f->qos = (uint8_t)qos;
+    f->retain_handling = (uint8_t)handling;
     return true;
 }
 

@@ -64,13 +64,13 @@ static const struct field client_json[] = {PART(FIELD_JSON, "json", client.text)
 static const struct field client_error[] = {TEXT_ALWAYS("error", client.text)};
 static const struct field client_pub[] = {
     TEXT_ALWAYS("subject", client.pub.subject),
-    TEXT_IF("reply", client.pub.reply, client.pub.has_reply),
+    TEXT("reply", client.pub.reply),
     NUMBER_ALWAYS("size", client.pub.size),
     BODY(client.pub.payload, client.pub.payload_complete, 0, client.pub.size),
 };
 static const struct field client_hpub[] = {
     TEXT_ALWAYS("subject", client.pub.subject),
-    TEXT_IF("reply", client.pub.reply, client.pub.has_reply),
+    TEXT("reply", client.pub.reply),
     NUMBER_ALWAYS("size", client.pub.size),
     BODY(client.pub.payload, client.pub.payload_complete, AT(client.pub.hdr_size), client.pub.size),
 };
@@ -157,7 +157,7 @@ static const struct field fabric_msg[] = {
     TEXT("origin", fabric.msg.origin),
     TEXT("account", fabric.msg.account),
     TEXT_ALWAYS("subject", fabric.msg.subject),
-    TEXT_IF("reply", fabric.msg.reply, fabric.msg.has_reply),
+    TEXT("reply", fabric.msg.reply),
     {.key = "queues", .type = FIELD_QUEUES, .at = AT(fabric.msg.queues), .extra = AT(fabric.msg.queue_count)},
     NUMBER_ALWAYS("size", fabric.msg.size),
     BODY(fabric.msg.payload, fabric.msg.payload_complete, AT(fabric.msg.hdr_size), fabric.msg.size),

@@ -230,24 +230,20 @@ static enum codec_fabric_error read_sizes(struct codec_fabric_msg *m, slice in, 
 static enum codec_fabric_error read_reply(const struct codec_line *ln, slice in, size_t first, size_t count,
                                           struct codec_fabric_msg *m)
 {
-    m->has_reply = false;
     m->reply = m->queues = SLICE_EMPTY;
     m->queue_count = 0;
     if (count == 0)
         return CODEC_FABRIC_NO_ERROR;
     slice reply = codec_line_arg(ln, in, first);
     if (count == 1) { /* even when it reads + or | */
-        m->has_reply = true;
         m->reply = reply;
         return CODEC_FABRIC_NO_ERROR;
     }
     if (reply.len != 1 || (reply.ptr[0] != '+' && reply.ptr[0] != '|'))
         return CODEC_FABRIC_REPLY_INDICATOR;
     size_t at = first + 1;
-    if (reply.ptr[0] == '+') {
-        m->has_reply = true;
+    if (reply.ptr[0] == '+')
         m->reply = codec_line_arg(ln, in, at++);
-    }
     m->queue_count = first + count - at;
     if (m->queue_count > 0) {
         const uint8_t *size = m->hdr_text.len > 0 ? m->hdr_text.ptr : m->size_text.ptr;

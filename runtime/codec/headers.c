@@ -1,9 +1,9 @@
 #include "codec/bytes.h"
 #include "codec/headers_line.h"
 
-const char *codec_headers_error_text(enum codec_headers_error kind)
+const char *codec_headers_error_text(int kind)
 {
-    switch (kind) {
+    switch ((enum codec_headers_error)kind) {
     case CODEC_HEADERS_NO_ERROR:
         return "no error";
     case CODEC_HEADERS_VERSION:

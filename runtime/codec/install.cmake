@@ -7,7 +7,7 @@ include(GNUInstallDirs)
 
 # The number in the SONAME. Raise it with every change that breaks programs that were linked before; tools/abi.sh finds
 # such changes. Additions keep it. It does not follow the project's version.
-set(codec_soversion 1)
+set(codec_soversion 2)
 
 file(STRINGS runtime/include/midge/version.h codec_version REGEX "^#define CODEC_VERSION_(MAJOR|MINOR|PATCH) ")
 list(TRANSFORM codec_version REPLACE ".* " "")
@@ -48,7 +48,7 @@ file(RELATIVE_PATH codec_up /p/${CMAKE_INSTALL_LIBDIR}/pkgconfig /p)
 configure_file(cmake/midge-codec.pc.in ${PROJECT_BINARY_DIR}/lib/midge-codec.pc @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/lib/midge-codec.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT codec)
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/midge-codec)
-# Source keeps compiling from release to release, so a project that asks for 0.1 accepts 0.2.
+# The programs of the guide keep compiling, so a project that asks for an earlier version accepts this one.
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/lib/midge-codec-config-version.cmake
     VERSION ${PROJECT_VERSION} COMPATIBILITY AnyNewerVersion)
 install(FILES cmake/midge-codec-config.cmake ${PROJECT_BINARY_DIR}/lib/midge-codec-config-version.cmake

@@ -297,7 +297,7 @@ static enum codec_mqtt_error judge_filters(const struct codec_mqtt_event *e, str
         if (!f.no_local || !slice_starts(f.filter, SLICE_LIT("$share/")))
             continue;
         *fault = (struct codec_mqtt_fault){
-            .type = e->type, .field = CODEC_MQTT_OPTIONS, .value = f.options, .text = f.filter};
+            .type = e->type, .field = CODEC_MQTT_OPTIONS, .value = mqtt_options_of(&f), .text = f.filter};
         return CODEC_MQTT_BAD_OPTIONS;
     }
     return CODEC_MQTT_OK;
@@ -422,7 +422,6 @@ bool codec_mqtt_filter_next(slice *filters, bool with_options, struct codec_mqtt
     uint8_t options = with_options ? filters->ptr[total - 1] : 0;
     *f = (struct codec_mqtt_filter){
         .filter = slice_make(filters->ptr + 2, n),
-        .options = options,
         .qos = options & 3,
         .no_local = options & 4,
         .retain_as_published = options & 8,

@@ -48,8 +48,6 @@ static inline bool mqtt_options_valid(uint8_t options, uint8_t version)
 /* Returns the options that an encoder writes for a filter. */
 static inline uint8_t mqtt_options_of(const struct codec_mqtt_filter *f)
 {
-    if (f->options != 0)
-        return f->options;
     return (uint8_t)(f->qos | f->no_local << 2 | f->retain_as_published << 3 | f->retain_handling << 4);
 }
 

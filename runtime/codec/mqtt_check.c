@@ -1,6 +1,8 @@
-/* mqtt_check.c: which MQTT events can be encoded. It applies the parser's own checks to an event's fields. */
+/* mqtt_check.c: which MQTT events can be encoded. It applies the parser's own checks to an event's fields,
+ * and the rules on reason codes and response topics that the parser leaves to its caller. */
 #include "codec/mqtt_encode.h"
 #include "codec/payload_rules.h"
+#include <midge/mqtt_reason.h>
 
 enum codec_refusal codec_mqtt_refusal_of(enum codec_mqtt_error error)
 {
@@ -42,7 +44,20 @@ static enum codec_refusal check_properties(uint8_t version, unsigned type, slice
     if (error == CODEC_MQTT_OK)
         error =
             codec_mqtt_properties_error(CODEC_MQTT_FROM_ANY, (enum codec_mqtt_type)type, properties, &fault);
+    for (struct codec_mqtt_property p; error == CODEC_MQTT_OK && codec_mqtt_property_next(&properties, &p);)
+        error = mqtt_is_empty_response_topic(&p) ? CODEC_MQTT_EMPTY_TOPIC : CODEC_MQTT_OK;
     return codec_mqtt_refusal_of(error);
+}
+
+/* Version 4 omits most codes, which must not turn a failure into a success. */
+static enum codec_refusal check_code(const struct codec_mqtt_event *e, uint8_t code)
+{
+    enum { GO_REFUSES_WILL_QOS = 0x10 };
+    bool omitted = e->version == 4 && e->type != CODEC_MQTT_CONNACK && e->type != CODEC_MQTT_SUBACK;
+    bool ok = omitted ? code < CODEC_MQTT_RC_UNSPECIFIED_ERROR
+                      : codec_mqtt_reason_is_valid(e->version, e->type, code) ||
+                            (e->version == 4 && e->type == CODEC_MQTT_CONNACK && code == GO_REFUSES_WILL_QOS);
+    return ok ? CODEC_ACCEPTED : CODEC_REFUSED_REASON_CODE;
 }
 
 static enum codec_refusal check_will(const struct codec_mqtt_connect *c)
@@ -58,8 +73,18 @@ static enum codec_refusal check_will(const struct codec_mqtt_connect *c)
     return why != CODEC_ACCEPTED ? why : check_properties(c->level, 0, c->will_properties);
 }
 
+/* Returns whether the caller has cleared a has_ flag of a parsed CONNECT, whose field would still be sent. */
+static bool sends_cleared_field(const struct codec_mqtt_connect *c)
+{
+    return ((c->flags & 0x04) != 0 && !c->has_will && mqtt_has_will(c)) ||
+           ((c->flags & 0x40) != 0 && !c->has_password && mqtt_has_password(c)) ||
+           ((c->flags & 0x80) != 0 && !c->has_user && mqtt_has_user(c));
+}
+
 static enum codec_refusal check_connect(const struct codec_mqtt_connect *c)
 {
+    if (sends_cleared_field(c))
+        return CODEC_REFUSED_PARTIAL_EDIT;
     if (c->will_payload.len > UINT16_MAX || c->password.len > UINT16_MAX)
         return CODEC_REFUSED_TOO_LONG;
     if (c->level == 4 && mqtt_has_password(c) && !mqtt_has_user(c))
@@ -84,12 +109,10 @@ static enum codec_refusal check_publish(const struct codec_mqtt_publish *p, uint
 
 enum codec_refusal codec_mqtt_filter_check(const struct codec_mqtt_filter *f, bool with_options)
 {
-    uint8_t options = with_options ? mqtt_options_of(f) : 0;
-    bool from_members = with_options && f->options == 0;
-    if ((options & 3) == 3 || (from_members && f->qos > 2))
+    if (with_options && f->qos > 2)
         return CODEC_REFUSED_QOS;
-    if (f->filter.len == 0 || !mqtt_options_valid(options, 5) || (from_members && f->retain_handling > 2) ||
-        ((options & 4) != 0 && slice_starts(f->filter, SLICE_LIT("$share/"))))
+    if (f->filter.len == 0 || (with_options && f->retain_handling > 2) ||
+        (with_options && f->no_local && slice_starts(f->filter, SLICE_LIT("$share/"))))
         return CODEC_REFUSED_FILTER;
     return check_string(f->filter, false);
 }
@@ -101,9 +124,13 @@ static enum codec_refusal check_filters(const struct codec_mqtt_event *e)
     slice rest = e->filters.filters;
     enum codec_refusal why = rest.len == 0 ? CODEC_REFUSED_EMPTY_LIST : CODEC_ACCEPTED;
     while (why == CODEC_ACCEPTED && rest.len > 0) {
-        if (!codec_mqtt_filter_next(&rest, with_options, &f) || (e->version == 4 && f.options > 3))
+        if (!codec_mqtt_filter_next(&rest, with_options, &f))
             return CODEC_REFUSED_FILTER;
         why = codec_mqtt_filter_check(&f, with_options);
+        /* The byte of options follows the filter. It can have reserved bits, for which `f` has no member. */
+        if (why == CODEC_ACCEPTED && with_options &&
+            !mqtt_options_valid(f.filter.ptr[f.filter.len], e->version))
+            return CODEC_REFUSED_FILTER;
     }
     return why;
 }
@@ -126,6 +153,8 @@ enum codec_refusal codec_mqtt_check_fields(const struct codec_mqtt_event *e)
         properties = e->connect.properties;
         break;
     case CODEC_MQTT_CONNACK:
+        why = e->connack.session_present && e->connack.reason != 0 ? CODEC_REFUSED_FLAGS
+                                                                   : check_code(e, e->connack.reason);
         properties = e->connack.properties;
         break;
     case CODEC_MQTT_PUBLISH:
@@ -141,17 +170,21 @@ enum codec_refusal codec_mqtt_check_fields(const struct codec_mqtt_event *e)
         break;
     case CODEC_MQTT_SUBACK:
     case CODEC_MQTT_UNSUBACK:
+        for (size_t i = 0; why == CODEC_ACCEPTED && i < e->codes.codes.len; i++)
+            why = check_code(e, e->codes.codes.ptr[i]);
         properties = e->codes.properties;
         lacks_id = e->codes.packet_id == 0;
         break;
     case CODEC_MQTT_DISCONNECT:
     case CODEC_MQTT_AUTH:
+        why = check_code(e, e->reason.reason);
         properties = e->reason.properties;
         break;
     case CODEC_MQTT_PINGREQ:
     case CODEC_MQTT_PINGRESP:
         break;
     default: /* PUBACK, PUBREC, PUBREL, PUBCOMP */
+        why = check_code(e, e->ack.reason);
         properties = e->ack.properties;
         lacks_id = e->ack.packet_id == 0;
         break;

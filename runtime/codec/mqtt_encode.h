@@ -33,6 +33,11 @@ static inline uint8_t mqtt_publish_byte(const struct codec_mqtt_publish *p)
     return (uint8_t)(CODEC_MQTT_PUBLISH << 4 | p->dup << 3 | p->qos << 1 | p->retain);
 }
 
+static inline bool mqtt_is_empty_response_topic(const struct codec_mqtt_property *p)
+{
+    return p->id == CODEC_MQTT_RESPONSE_TOPIC && p->text.len == 0;
+}
+
 /* A field that is not empty counts even if the caller has forgotten its flag. */
 static inline bool mqtt_has_will(const struct codec_mqtt_connect *c)
 {

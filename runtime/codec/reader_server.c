@@ -26,13 +26,8 @@ static void payload_taken(struct codec_reader *r, size_t n)
     codec_server_payload_taken(&r->parser.server, n);
 }
 
-static const char *error_text(int kind)
-{
-    return codec_server_error_text((enum codec_server_error)kind);
-}
-
-static const struct codec_reader_protocol server_protocol = {step, rewind_parser, payload_taken, error_text,
-                                                             2};
+static const struct codec_reader_protocol server_protocol = {step, rewind_parser, payload_taken,
+                                                             codec_server_error_text, 2};
 
 void codec_reader_for_server(struct codec_reader *r, void *buffer, size_t size)
 {

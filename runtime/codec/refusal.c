@@ -66,8 +66,7 @@ const char *codec_refusal_text(enum codec_refusal refusal)
     case CODEC_REFUSED_REASON_CODE:
         return "the packet cannot have this reason code in this version of MQTT";
     case CODEC_REFUSED_PARTIAL_EDIT:
-        return "members disagree: set an edited filter's options to 0, and empty the field of a cleared has_ "
-               "flag";
+        return "members disagree: empty the field of a cleared has_ flag";
     }
     return "unknown error";
 }

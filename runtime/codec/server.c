@@ -8,9 +8,9 @@ void codec_server_init(struct codec_server *p)
     p->max_line = CODEC_SERVER_LINE_LIMIT;
 }
 
-const char *codec_server_error_text(enum codec_server_error kind)
+const char *codec_server_error_text(int kind)
 {
-    switch (kind) {
+    switch ((enum codec_server_error)kind) {
     case CODEC_SERVER_NO_ERROR:
         return "no error";
     case CODEC_SERVER_UNKNOWN_OP:

@@ -336,8 +336,8 @@ const char *codec_event_error_text(const struct codec_event *e)
     int kind = e->error.kind;
     switch (e->protocol) {
     case CODEC_NATS:
-        return e->direction == CODEC_FROM_DIALER ? codec_client_error_text((enum codec_client_error)kind)
-                                                 : codec_server_error_text((enum codec_server_error)kind);
+        return e->direction == CODEC_FROM_DIALER ? codec_client_error_text(kind)
+                                                 : codec_server_error_text(kind);
     case CODEC_NATS_ROUTE:
     case CODEC_NATS_GATEWAY:
     case CODEC_NATS_LEAF:

@@ -2,91 +2,11 @@
 #include "codec/mqtt_encode.h"
 #include "codec/payload_rules.h"
 #include "codec/writer_private.h"
-#include <midge/mqtt_reason.h>
 #include <midge/topic.h>
-
-/* ---- what the writers refuse although the encoder accepts it ---- */
-
-/* Version 4 omits most codes, which must not turn a failure into a success. */
-static enum codec_refusal check_code(const struct codec_mqtt_event *e, uint8_t code)
-{
-    bool omitted = e->version == 4 && e->type != CODEC_MQTT_CONNACK && e->type != CODEC_MQTT_SUBACK;
-    bool ok = omitted ? code < CODEC_MQTT_RC_UNSPECIFIED_ERROR
-                      : codec_mqtt_reason_is_valid(e->version, e->type, code);
-    return ok ? CODEC_ACCEPTED : CODEC_REFUSED_REASON_CODE;
-}
-
-static enum codec_refusal check_codes(const struct codec_mqtt_event *e)
-{
-    enum codec_refusal why = CODEC_ACCEPTED;
-    for (size_t i = 0; why == CODEC_ACCEPTED && i < e->codes.codes.len; i++)
-        why = check_code(e, e->codes.codes.ptr[i]);
-    return why;
-}
-
-static bool is_empty_response_topic(const struct codec_mqtt_property *p)
-{
-    return p->id == CODEC_MQTT_RESPONSE_TOPIC && p->text.len == 0;
-}
-
-static enum codec_refusal check_response_topic(uint8_t version, slice properties)
-{
-    struct codec_mqtt_property p;
-    while (version == 5 && codec_mqtt_property_next(&properties, &p)) {
-        if (is_empty_response_topic(&p))
-            return CODEC_REFUSED_TOPIC;
-    }
-    return CODEC_ACCEPTED;
-}
-
-/* Returns whether the caller has cleared a has_ flag of a parsed CONNECT, whose field would still be sent. */
-static bool sends_cleared_field(const struct codec_mqtt_connect *c)
-{
-    return ((c->flags & 0x04) != 0 && !c->has_will && mqtt_has_will(c)) ||
-           ((c->flags & 0x40) != 0 && !c->has_password && mqtt_has_password(c)) ||
-           ((c->flags & 0x80) != 0 && !c->has_user && mqtt_has_user(c));
-}
-
-static bool options_disagree(const struct codec_mqtt_filter *f)
-{
-    struct codec_mqtt_filter members = *f;
-    members.options = 0;
-    return mqtt_options_of(&members) != mqtt_options_of(f);
-}
 
 static bool lacks_payload(const struct codec_mqtt_publish *p)
 {
     return payload_is_missing(p->payload_complete, p->payload, p->size);
-}
-
-/* The event has passed codec_mqtt_check. */
-static enum codec_refusal check_for_writer(const struct codec_mqtt_event *e)
-{
-    switch (e->type) {
-    case CODEC_MQTT_CONNECT:
-        return sends_cleared_field(&e->connect)
-                   ? CODEC_REFUSED_PARTIAL_EDIT
-                   : check_response_topic(e->connect.level, e->connect.will_properties);
-    case CODEC_MQTT_CONNACK:
-        return e->connack.session_present && e->connack.reason != 0 ? CODEC_REFUSED_FLAGS
-                                                                    : check_code(e, e->connack.reason);
-    case CODEC_MQTT_PUBLISH:
-        return lacks_payload(&e->publish) ? CODEC_REFUSED_NO_PAYLOAD
-                                          : check_response_topic(e->version, e->publish.properties);
-    case CODEC_MQTT_PUBACK:
-    case CODEC_MQTT_PUBREC:
-    case CODEC_MQTT_PUBREL:
-    case CODEC_MQTT_PUBCOMP:
-        return check_code(e, e->ack.reason);
-    case CODEC_MQTT_SUBACK:
-    case CODEC_MQTT_UNSUBACK:
-        return check_codes(e);
-    case CODEC_MQTT_DISCONNECT:
-    case CODEC_MQTT_AUTH:
-        return check_code(e, e->reason.reason);
-    default:
-        return CODEC_ACCEPTED;
-    }
 }
 
 /* ---- events ---- */
@@ -96,9 +16,10 @@ enum codec_refusal codec_write_mqtt(struct codec_out *out, const struct codec_mq
     if (event->type == CODEC_MQTT_PAYLOAD)
         return CODEC_REFUSED_KIND;
     size_t start = out->len, size = codec_mqtt_encode(event, NULL, 0);
-    enum codec_refusal why = size == 0 ? codec_mqtt_check(event) : check_for_writer(event);
-    if (why != CODEC_ACCEPTED)
-        return why;
+    if (size == 0)
+        return codec_mqtt_check(event);
+    if (event->type == CODEC_MQTT_PUBLISH && lacks_payload(&event->publish))
+        return CODEC_REFUSED_NO_PAYLOAD;
     uint8_t *at = codec_out_room(out, size);
     if (at != NULL)
         codec_mqtt_encode(event, at, size);
@@ -186,7 +107,7 @@ static enum codec_refusal write_with_properties(struct codec_out *out, const str
         size_t size = codec_mqtt_property_encode(&properties[i], NULL, 0);
         if (size == 0)
             return codec_mqtt_property_check(&properties[i]);
-        if (is_empty_response_topic(&properties[i]))
+        if (mqtt_is_empty_response_topic(&properties[i]))
             return CODEC_REFUSED_TOPIC;
         list += size;
     }
@@ -222,8 +143,6 @@ enum codec_refusal codec_write_mqtt_publish(struct codec_out *out, uint8_t versi
     if (publish->topic.len == 0) /* read_back checks that an alias stands for it */
         event.publish.topic = SLICE_LIT("alias");
     enum codec_refusal why = codec_mqtt_check(&event);
-    if (why == CODEC_ACCEPTED)
-        why = check_for_writer(&event);
     return why != CODEC_ACCEPTED ? why : write_with_properties(out, publish, properties, count);
 }
 
@@ -245,8 +164,6 @@ static enum codec_refusal write_filters(struct codec_out *out, enum codec_mqtt_t
         if (!codec_topic_filter_is_valid(f->filter) ||
             (with_options && !mqtt_options_valid(mqtt_options_of(f), version)))
             return CODEC_REFUSED_FILTER;
-        if (with_options && options_disagree(f))
-            return CODEC_REFUSED_PARTIAL_EDIT;
         length += size;
         if (length > CODEC_MQTT_LENGTH_MAX)
             return CODEC_REFUSED_TOO_LONG;

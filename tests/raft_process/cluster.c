@@ -235,7 +235,6 @@ void client_send(struct cluster *c, unsigned client, const char *subject, const 
                                    .msg = {.account = SLICE_LIT("SYS"),
                                            .subject = slice_str(subject),
                                            .reply = slice_str(reply),
-                                           .has_reply = reply != NULL,
                                            .size = (uint32_t)body.len,
                                            .payload_complete = true,
                                            .payload = body}};

@@ -85,7 +85,6 @@ static struct codec_fabric_event message_of(slice subject, slice reply, slice bo
                                        .msg = {.account = ACCOUNT,
                                                .subject = subject,
                                                .reply = reply,
-                                               .has_reply = reply.len > 0,
                                                .size = (uint32_t)body.len,
                                                .payload_complete = true,
                                                .payload = body}};

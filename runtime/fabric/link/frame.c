@@ -80,7 +80,6 @@ bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const s
     e->kind = CODEC_FABRIC_MSG;
     e->msg.subject = m->subject;
     e->msg.reply = reply;
-    e->msg.has_reply = reply.len > 0;
     e->msg.queues = slice_make(texts->queues, len);
     e->msg.queue_count = count;
     e->msg.size = (uint32_t)message_size(m);

@@ -789,7 +789,6 @@ size_t link_send_run(struct link *l, struct delivery *d, struct account *a, slic
         e.verb = item->hdr_size > 0 ? CODEC_VERB_HMSG : plain;
         e.msg.subject = item->subject;
         e.msg.reply = item->reply;
-        e.msg.has_reply = item->reply.len > 0;
         e.msg.size = (uint32_t)item->payload.len;
         e.msg.hdr_size = (uint32_t)item->hdr_size;
         m.data = item->payload; /* It is too small to get a shared body. */

@@ -172,7 +172,7 @@ static void charge_peer_paces(struct link *l, struct delivery *d, const struct c
 void link_charge_pace(struct link *l, struct delivery *d, const struct codec_fabric_msg *m)
 {
     size_t backlog = l->conn.out.pending < BACKLOG_FULL ? l->conn.out.pending : BACKLOG_FULL;
-    if (backlog > BACKLOG_FROM && m->has_reply && m->size >= LINK_LARGE_REQUEST) {
+    if (backlog > BACKLOG_FROM && m->reply.len > 0 && m->size >= LINK_LARGE_REQUEST) {
         int64_t per_kib =
             SLOW_PEER_PER_KIB * (int64_t)(backlog - BACKLOG_FROM) / (int64_t)(BACKLOG_FULL - BACKLOG_FROM);
         pacing_charge(&d->pacing, (struct pace){0, per_kib}, SLICE_EMPTY, 1, m->size);

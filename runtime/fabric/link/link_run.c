@@ -14,7 +14,7 @@ static bool next_is_plain(const struct link *l, struct codec_fabric *parser, sli
     const struct codec_fabric_msg *m = &e->msg;
     return codec_fabric_next(parser, in, e) == CODEC_EVENT && e->kind == CODEC_FABRIC_MSG &&
            m->payload_complete && m->queue_count == 0 && m->origin.len == 0 && !link_is_too_large(l, m) &&
-           !is_mapped_reply(m->subject) && !(m->has_reply && permissions_reserved_reply(m->reply));
+           !is_mapped_reply(m->subject) && !(m->reply.len > 0 && permissions_reserved_reply(m->reply));
 }
 
 static bool is_admitted(struct link *l, struct account *a, const struct codec_fabric_msg *m,

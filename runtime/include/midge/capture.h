@@ -10,8 +10,8 @@
  * the connection, 1 for the other. `bytes` are what was read at once; no bytes: this direction was closed.
  * Records come in the order of time.
  *
- * With --addresses, `midge capture` writes a map before the records of each connection: {"time": ns,
- * "connection": n, "dialer": "ADDRESS:PORT", "acceptor": "ADDRESS:PORT"}. codec_capture_next skips it.
+ * `midge capture` writes a map before the records of each connection: {"time": ns, "connection": n, "dialer":
+ * "ADDRESS:PORT", "acceptor": "ADDRESS:PORT"}. codec_capture_next skips it.
  *
  * The reader is bounded: it believes no length before the bytes are there, and takes records of at most
  * CODEC_CAPTURE_BYTES_MAX bytes (writers cut longer ones). Nothing is allocated. */

@@ -72,12 +72,11 @@ enum codec_client_error {
 struct codec_client_pub {
     codec_slice line; /* the whole argument text, as a trace or an error line shows it */
     codec_slice subject;
-    codec_slice reply;     /* empty when has_reply is false */
+    codec_slice reply;     /* empty: none */
     codec_slice size_text; /* the digits of `size` as written */
     codec_slice hdr_text;  /* the digits of the header size, empty for PUB */
     uint32_t size;         /* bytes of header and body together, without CRLF */
     uint32_t hdr_size;     /* bytes of the header block, 0 for PUB; not more than size */
-    bool has_reply;
     bool payload_complete; /* payload is all there and its CRLF was checked */
     codec_slice payload;   /* header block and body, `size` bytes; empty when not complete */
 };
@@ -119,7 +118,7 @@ struct codec_client_event {
 };
 
 /* A sentence for people, static. */
-CODEC_API const char *codec_client_error_text(enum codec_client_error kind);
+CODEC_API const char *codec_client_error_text(int kind);
 
 /* ------------------------------------------------------------------ client to server: the parser */
 
@@ -160,7 +159,7 @@ CODEC_INLINE bool codec_client_at_verb(const struct codec_client *p);
  *  - A payload that is not empty is always written. `size` must be its length, or 0, which stands for that.
  *  - With an empty payload and without payload_complete, only the line is written. The caller then sends
  *    `size` bytes and a PAYLOAD event, which is any remaining bytes and CRLF.
- *  - A message has a reply exactly if `reply` is not empty; has_reply is ignored.
+ *  - A message has a reply exactly if `reply` is not empty.
  *  - An UNSUB has a maximum if has_max is set or `max` is not 0.
  *  - Numbers win over their texts. size_text, hdr_text and max_text are written only if they say the same.
  *  - A PUB has no hdr_size: make it an HPUB. `line` is ignored, except in the odd HMSG. */
@@ -234,7 +233,7 @@ CODEC_API enum codec_rc codec_server_next(struct codec_server *p, codec_slice *i
 CODEC_INLINE size_t codec_server_payload_left(const struct codec_server *p);
 CODEC_API void codec_server_payload_taken(struct codec_server *p, size_t n);
 
-CODEC_API const char *codec_server_error_text(enum codec_server_error kind);
+CODEC_API const char *codec_server_error_text(int kind);
 
 /* As codec_client_encode, with codec_server_check. -ERR is written with its text between single quotes. */
 CODEC_API size_t codec_server_encode(const struct codec_server_event *event, uint8_t *out, size_t cap);
@@ -268,17 +267,6 @@ CODEC_INLINE size_t codec_server_payload_left(const struct codec_server *p)
 #endif
 
 #ifdef __cplusplus
-}
-
-/* C++ does not convert the `int` of an error to an enum by itself. */
-static inline const char *codec_client_error_text(int kind)
-{
-    return codec_client_error_text(static_cast<enum codec_client_error>(kind));
-}
-
-static inline const char *codec_server_error_text(int kind)
-{
-    return codec_server_error_text(static_cast<enum codec_server_error>(kind));
 }
 #endif
 

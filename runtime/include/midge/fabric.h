@@ -114,7 +114,6 @@ struct codec_fabric_msg {
     codec_slice hdr_text;  /* of the header size; empty for a form without */
     uint32_t size;         /* bytes of header and body together, without CRLF */
     uint32_t hdr_size;     /* bytes of the header block; 0: none */
-    bool has_reply;
     bool payload_complete; /* payload is all there and its CRLF was checked */
     codec_slice payload;   /* header block and body, `size` bytes; empty when not complete */
 };
@@ -177,10 +176,9 @@ CODEC_INLINE size_t codec_fabric_msg_room(const struct codec_fabric_msg *m);
 
 /* Returns the number of bytes of the event in the dialect, and writes them unless that is more than cap.
  * Returns 0 if codec_fabric_check (refusal.h) refuses the event. Payloads follow the rules of
- * codec_client_encode. The encoder ignores line, size_text, hdr_text, weight_text, has_reply and queue_count,
- * and the weight unless a queue gains interest. On a route, the caller gives an account exactly if the peer
- * expects one. INFO gets no blank before its CRLF: add it to the text where a route or leaf node wants one.
- */
+ * codec_client_encode. The encoder ignores line, size_text, hdr_text, weight_text and queue_count, and the
+ * weight unless a queue gains interest. On a route, the caller gives an account exactly if the peer expects
+ * one. INFO gets no blank before its CRLF: add it to the text where a route or leaf node wants one. */
 CODEC_API size_t codec_fabric_encode(enum codec_fabric_dialect dialect,
                                      const struct codec_fabric_event *event, uint8_t *out, size_t cap);
 

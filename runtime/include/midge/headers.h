@@ -58,7 +58,7 @@ struct codec_headers {
 CODEC_API enum codec_rc codec_headers_next(struct codec_headers *h, codec_slice *in,
                                            struct codec_headers_event *event);
 
-CODEC_API const char *codec_headers_error_text(enum codec_headers_error kind);
+CODEC_API const char *codec_headers_error_text(int kind);
 
 /* ---------------------------------------------------------------------------------------- lookup */
 
@@ -109,12 +109,6 @@ CODEC_API void codec_headers_set_unchecked(struct codec_out *out, codec_slice bl
                                            codec_slice value);
 
 #ifdef __cplusplus
-}
-
-/* C++ does not convert the `int` of an error to an enum by itself. */
-static inline const char *codec_headers_error_text(int kind)
-{
-    return codec_headers_error_text(static_cast<enum codec_headers_error>(kind));
 }
 #endif
 

@@ -33,7 +33,6 @@ struct codec_line {
     int cs;                                   /* the machine's state */
     int verb;                                 /* the protocol's verb, 0 while it is not complete */
     bool odd;                                 /* a CR stands elsewhere than before the LF */
-    uint32_t number;                          /* unused; it keeps the layout of earlier releases */
     size_t argc;                              /* arguments begun so far; of raw text: 1 */
     size_t pos;                               /* first byte that was not looked at yet */
     uint64_t offset;                          /* stream offset of the message's first byte */

@@ -262,7 +262,6 @@ struct codec_mqtt_event {
  * none. */
 struct codec_mqtt_filter {
     codec_slice filter;
-    uint8_t options; /* as on the wire; 3.1.1: the QoS */
     uint8_t qos;
     bool no_local, retain_as_published; /* 5.0 */
     uint8_t retain_handling;            /* 5.0 */
@@ -270,8 +269,8 @@ struct codec_mqtt_filter {
 CODEC_API bool codec_mqtt_filter_next(codec_slice *filters, bool with_options,
                                       struct codec_mqtt_filter *filter);
 
-/* One entry of such a list. Writes `options`, or if that is 0, the byte that qos, no_local,
- * retain_as_published and retain_handling make. Returns 0 if codec_mqtt_filter_check refuses the entry. */
+/* Returns the number of bytes of one entry of such a list, and writes them unless that is more than cap.
+ * Returns 0 if codec_mqtt_filter_check refuses the entry. */
 CODEC_API size_t codec_mqtt_filter_encode(const struct codec_mqtt_filter *filter, bool with_options,
                                           uint8_t *out, size_t cap);
 
@@ -319,8 +318,12 @@ CODEC_API void codec_mqtt_payload_taken(struct codec_mqtt *p, size_t n);
  *  - A payload that is not empty is always written. `size` must be its length, or 0, which stands for that.
  *  - With an empty payload and without payload_complete, a PUBLISH is only its head. The caller then sends
  *    `size` bytes, which is also what a PAYLOAD event writes.
- *  - A user name, password or will that is not empty is written even if its has_ flag is false.
- *  - Version 4 omits properties, and reason codes outside CONNACK and SUBACK. QoS 0 omits the packet id.
+ *  - A user name, password or will is written if it is not empty, or if its has_ flag is set. To remove one
+ *    from a parsed CONNECT, clear the flag and empty the field. Clearing only the flag is refused.
+ *  - A reason code must pass codec_mqtt_reason_is_valid (mqtt_reason.h). A CONNACK that reports a failure has
+ *    no session, and a response topic is not empty. The parser accepts packets that break these rules.
+ *  - Version 4 omits properties, and reason codes outside CONNACK and SUBACK. Such a code may be any that is
+ *    no failure. QoS 0 omits the packet id.
  *  - The encoder ignores a CONNECT's `flags` and a list's `count`. It does not know which side you are. */
 CODEC_API size_t codec_mqtt_encode(const struct codec_mqtt_event *event, uint8_t *out, size_t cap);
 

@@ -1,7 +1,8 @@
 /* mqtt_reason.h: the reason codes of MQTT 5 and the return codes of MQTT 3.1.1, with their texts.
  *
- * The two versions give the same numbers different meanings. codec_write_mqtt refuses a code that the packet
- * cannot have in its version. The parser and codec_mqtt_encode pass any code. The functions are pure. */
+ * The two versions give the same numbers different meanings. The encoder and the writers refuse a code that
+ * the packet cannot have in its version, except 0x10 in a CONNACK of version 4, with which the Go server
+ * refuses the QoS of a will. The parser passes any code. The functions are pure. */
 #ifndef MIDGE_MQTT_REASON_H
 #define MIDGE_MQTT_REASON_H
 

@@ -44,12 +44,11 @@ enum codec_refusal {
     CODEC_REFUSED_QOS,
     CODEC_REFUSED_PACKET_ID,
     CODEC_REFUSED_PROPERTY,
-    CODEC_REFUSED_EMPTY_LIST, /* MQTT: no filters, or no reason codes */
-    CODEC_REFUSED_NO_TOPIC,   /* topic.h: no topic leads to this subject */
-    /* Only writers return the following. */
-    CODEC_REFUSED_NO_PAYLOAD,   /* the event is only a head, such as one that a reader has skipped */
+    CODEC_REFUSED_EMPTY_LIST,   /* MQTT: no filters, or no reason codes */
+    CODEC_REFUSED_NO_TOPIC,     /* topic.h: no topic leads to this subject */
+    CODEC_REFUSED_NO_PAYLOAD,   /* writers only: the event is a head whose payload is missing */
     CODEC_REFUSED_REASON_CODE,  /* MQTT: the packet cannot have this code in this version */
-    CODEC_REFUSED_PARTIAL_EDIT, /* MQTT: a member was edited, and another still has the old value */
+    CODEC_REFUSED_PARTIAL_EDIT, /* MQTT: a has_ flag was cleared, but its field is not empty */
 };
 
 /* Returns a static sentence for people. */

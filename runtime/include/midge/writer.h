@@ -94,12 +94,7 @@ CODEC_API enum codec_refusal codec_write_json_member(struct codec_out *out, code
 /* ---------------------------------------------------------------------------------------------------- MQTT
  */
 
-/* Writes any packet by the rules of codec_mqtt_encode. It also refuses:
- *
- *  - a code that fails codec_mqtt_reason_is_valid, unless version 4 omits it and it is no failure;
- *  - a CONNACK that reports both a failure and a session;
- *  - an empty response topic;
- *  - a parsed CONNECT in which a has_ flag was cleared, but its field is not empty.
+/* Writes any whole packet by the rules of codec_mqtt_encode.
  *
  * In the functions below, `version` is 4 (for 3.1.1) or 5. */
 CODEC_API enum codec_refusal codec_write_mqtt(struct codec_out *out, const struct codec_mqtt_event *event);
@@ -119,8 +114,7 @@ CODEC_API enum codec_refusal codec_write_mqtt_publish(struct codec_out *out, uin
                                                       size_t count);
 
 /* Each writes a packet with `count` filters, which must pass codec_topic_filter_is_valid. `packet_id` is not
- * 0. A filter needs only `filter`, and for a SUBSCRIBE `qos`. `options` must be 0 or agree with the other
- * members, so set it to 0 when you edit a parsed filter. */
+ * 0. A filter needs only `filter`, and for a SUBSCRIBE `qos`. */
 CODEC_API enum codec_refusal codec_write_mqtt_subscribe(struct codec_out *out, uint8_t version,
                                                         uint16_t packet_id,
                                                         const struct codec_mqtt_filter *filters,

@@ -142,9 +142,10 @@ static void send_reason_codes(struct client *c, const struct packet *b, enum cod
     }
     for (size_t i = 0; i < b->count; i++)
         codes[i] = b->items[i].code > 2 && !mqtt_is_v5(c) ? MQTT_UNSPECIFIED : b->items[i].code;
+    size_t count = mqtt_is_v5(c) || type == CODEC_MQTT_SUBACK ? b->count : 0;
     const struct codec_mqtt_event ev = {.type = type,
                                         .version = mqtt_is_v5(c) ? 5 : 4,
-                                        .codes = {.packet_id = b->id, .codes = slice_make(codes, b->count)}};
+                                        .codes = {.packet_id = b->id, .codes = slice_make(codes, count)}};
     if (client_tracing(c))
         mqtt_trace_out(c, &ev);
     mqtt_send(c, codes + b->count, codec_mqtt_encode(&ev, codes + b->count, room));

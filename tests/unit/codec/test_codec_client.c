@@ -59,7 +59,7 @@ static void put_event(struct text *t, const struct codec_client_event *e)
     case CODEC_CLIENT_HMSG:
         put_line(t, e->pub.line);
         put_slice(t, "subject", e->pub.subject);
-        if (e->pub.has_reply)
+        if (e->pub.reply.len > 0)
             put_slice(t, "reply", e->pub.reply);
         if (e->kind == CODEC_CLIENT_HPUB) {
             put_slice(t, "hdr", e->pub.hdr_text);
@@ -556,7 +556,7 @@ static void test_encode_refuses(void)
         {.subject = S("a b")},
         {.subject = S("a\tb")},
         {.subject = S("a\nb")},
-        {.subject = S("a"), .has_reply = true, .reply = S("\n")},
+        {.subject = S("a"), .reply = S("\n")},
         {.subject = S("a"), .size = 1000000000},
         {.subject = S("a"), .size = 1, .hdr_size = 2},
         {.subject = S("a"), .size = 1, .payload_complete = true, .payload = S("ab")},
@@ -591,7 +591,6 @@ static void test_encode(void)
 {
     encode_gives((struct codec_client_event){.kind = CODEC_CLIENT_PUB,
                                              .pub = {.subject = S("foo"),
-                                                     .has_reply = true,
                                                      .reply = S("r"),
                                                      .size = 5,
                                                      .payload_complete = true,
@@ -603,14 +602,11 @@ static void test_encode(void)
     encode_gives((struct codec_client_event){.kind = CODEC_CLIENT_UNSUB,
                                              .unsub = {.sid = S("7"), .has_max = true, .max = 30}},
                  "UNSUB 7 30\r\n");
-    encode_gives((struct codec_client_event){.kind = CODEC_CLIENT_HPUB,
-                                             .pub = {.subject = S("a"),
-                                                     .has_reply = true,
-                                                     .size = 1,
-                                                     .size_text = S("x"),
-                                                     .hdr_size = 1,
-                                                     .hdr_text = S("0")}},
-                 "HPUB a 1 1\r\n");
+    encode_gives(
+        (struct codec_client_event){
+            .kind = CODEC_CLIENT_HPUB,
+            .pub = {.subject = S("a"), .size = 1, .size_text = S("x"), .hdr_size = 1, .hdr_text = S("0")}},
+        "HPUB a 1 1\r\n");
     encode_gives((struct codec_client_event){.kind = CODEC_CLIENT_PAYLOAD, .payload = S("xyz")}, "xyz\r\n");
 }
 

@@ -54,7 +54,6 @@ static void put_event(struct text *t, const struct codec_fabric_event *e)
         put_slice(t, "a", e->msg.account);
         put_slice(t, "s", e->msg.subject);
         put_slice(t, "r", e->msg.reply);
-        CU_ASSERT_EQUAL(e->msg.has_reply, e->msg.reply.len > 0);
         queues = e->msg.queues;
         size_t count = 0;
         while (codec_fabric_queue_next(&queues, &queue)) {

@@ -59,8 +59,7 @@ static void test_what_a_client_sends(void)
         enum codec_rc rc = codec_client_next(&p, &in, &a);
         CU_ASSERT_FATAL(rc == codec_client_next_general(&q, &general, &b) && same_place(in, general));
         CU_ASSERT_FATAL(p.phase == q.phase && p.line.offset == q.line.offset);
-        CU_ASSERT_FATAL(rc != CODEC_EVENT || (a.kind == b.kind && a.pub.has_reply == b.pub.has_reply &&
-                                              SAME_MESSAGE(a.pub, b.pub)));
+        CU_ASSERT_FATAL(rc != CODEC_EVENT || (a.kind == b.kind && SAME_MESSAGE(a.pub, b.pub)));
     }
 }
 

@@ -282,7 +282,7 @@ static void test_connect_4(void)
 
 static void test_session_4(void)
 {
-    same(4, "20 02 00 00 20 02 01 05", "CONNACK sp=0 rc=0\nCONNACK sp=1 rc=5\n");
+    same(4, "20 02 01 00 20 02 00 05", "CONNACK sp=1 rc=0\nCONNACK sp=0 rc=5\n");
     same(4, "82 1a 000a 0005'foo/a' 00 0005'foo/b' 01 0005'foo/#' 02",
          "SUBSCRIBE pi=10 [foo/a]:00 [foo/b]:10 [foo/#]:20\n");
     same(4, "90 05 000a 00 01 80", "SUBACK pi=10 codes[\\00\\01\\80]\n");
@@ -646,7 +646,7 @@ static void test_encode(void)
     CU_ASSERT_EQUAL(codec_mqtt_encode(&e, NULL, 0), 3);
     struct codec_mqtt_filter f = {.filter = slice_make(big, 65536)};
     CU_ASSERT_EQUAL(codec_mqtt_filter_encode(&f, true, out, sizeof(out)), 0);
-    f = (struct codec_mqtt_filter){.filter = SLICE_LIT("a/b"), .options = 1};
+    f = (struct codec_mqtt_filter){.filter = SLICE_LIT("a/b"), .qos = 1};
     CU_ASSERT_EQUAL(codec_mqtt_filter_encode(&f, true, out, 5), 6);
     CU_ASSERT_EQUAL(codec_mqtt_filter_encode(&f, true, out, 6), 6);
     CU_ASSERT(slice_eq(slice_make(out, 6), SLICE_LIT("\0\3a/b\1")));

@@ -198,15 +198,15 @@ static void test_a_message_without_its_payload_is_refused(void)
     REFUSES(codec_write_mqtt(fresh(), &(struct codec_mqtt_event){.type = CODEC_MQTT_PAYLOAD}), KIND);
 }
 
-static void test_partial_edits_are_refused(void)
+static void test_no_edit_is_ignored(void)
 {
     struct codec_mqtt_filter f;
     slice list = S("\0\1t\2");
     CU_ASSERT_FATAL(codec_mqtt_filter_next(&list, true, &f));
     WRITES(codec_write_mqtt_subscribe(fresh(), 4, 1, &f, 1), "\x82\6\0\1\0\1t\2");
     f.qos = 0;
-    REFUSES(codec_write_mqtt_subscribe(fresh(), 4, 1, &f, 1), PARTIAL_EDIT);
-    f.options = 0;
+    uint8_t entry[4];
+    CU_ASSERT(codec_mqtt_filter_encode(&f, true, entry, sizeof entry) == 4 && entry[3] == 0);
     WRITES(codec_write_mqtt_subscribe(fresh(), 4, 1, &f, 1), "\x82\6\0\1\0\1t\0");
 
     struct codec_mqtt_event e = read_packet(S("\x10\x19\0\4MQTT\4\xc6\0\0\0\1i\0\1w\0\1m\0\1u\0\1p"), 64);
@@ -214,6 +214,7 @@ static void test_partial_edits_are_refused(void)
     for (size_t i = 0; i < 3; i++) {
         *flags[i] = false;
         REFUSES(codec_write_mqtt(fresh(), &e), PARTIAL_EDIT);
+        CU_ASSERT_EQUAL(codec_mqtt_encode(&e, NULL, 0), 0);
         *flags[i] = true;
     }
     e.connect.has_password = false;
@@ -230,6 +231,8 @@ static void test_an_empty_response_topic_is_refused(void)
     p.properties = S("\x08\0\0");
     REFUSES(codec_write_mqtt_publish(fresh(), 5, &p, NULL, 0), TOPIC);
     REFUSES(codec_write_mqtt_publish(fresh(), 5, &p, &type, 1), TOPIC);
+    const struct codec_mqtt_event e = {.type = CODEC_MQTT_PUBLISH, .version = 5, .publish = p};
+    CU_ASSERT_EQUAL(codec_mqtt_encode(&e, NULL, 0), 0);
     WRITES(codec_write_mqtt_publish(fresh(), 4, &p, NULL, 0), "\x30\3\0\1t");
 }
 
@@ -240,7 +243,9 @@ static void test_reason_codes(void)
     WRITES(codec_write_mqtt(fresh(), &e), "\x20\3\0\x87\0");
     e.version = 4;
     REFUSES(codec_write_mqtt(fresh(), &e), REASON_CODE);
-    CU_ASSERT_EQUAL(codec_mqtt_encode(&e, NULL, 0), 4); /* released programs can send any code */
+    CU_ASSERT_EQUAL(codec_mqtt_encode(&e, NULL, 0), 0);
+    e.connack.reason = 0x10; /* The Go server sends this code. */
+    WRITES(codec_write_mqtt(fresh(), &e), "\x20\2\0\x10");
     e.connack.reason = CODEC_MQTT_V4_NOT_AUTHORIZED;
     WRITES(codec_write_mqtt(fresh(), &e), "\x20\2\0\5");
     e.version = 5;
@@ -361,7 +366,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_header_writers),
     UNIT_TEST(test_mqtt_writers),
     UNIT_TEST(test_a_message_without_its_payload_is_refused),
-    UNIT_TEST(test_partial_edits_are_refused),
+    UNIT_TEST(test_no_edit_is_ignored),
     UNIT_TEST(test_an_empty_response_topic_is_refused),
     UNIT_TEST(test_reason_codes),
     UNIT_TEST(test_user_properties_as_headers),

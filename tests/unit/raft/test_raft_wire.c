@@ -58,7 +58,7 @@ static void check_message(const struct codec_fabric_msg *msg, struct raft_wire_e
     CU_ASSERT_FATAL(raft_wire_decode(to, msg->payload, v, &m));
     char subject[RAFT_SUBJECT_MAX];
     CU_ASSERT(slice_eq(slice_make(subject, raft_wire_subject(to, group, subject)), msg->subject));
-    if (msg->has_reply) {
+    if (msg->reply.len > 0) {
         struct raft_addr back = raft_wire_address(msg->reply, group);
         CU_ASSERT(back.place == RAFT_TO_REPLY || back.place == RAFT_TO_CATCHUP ||
                   back.place == RAFT_TO_PROGRESS);
@@ -81,7 +81,8 @@ static void check_message(const struct codec_fabric_msg *msg, struct raft_wire_e
     }
     free(out);
     n->of[kind_of(&m, to)]++;
-    n->catchup_requests += m.type == RAFT_MSG_APPEND_RESPONSE && !m.append_response.success && msg->has_reply;
+    n->catchup_requests +=
+        m.type == RAFT_MSG_APPEND_RESPONSE && !m.append_response.success && msg->reply.len > 0;
 }
 
 static void every_recorded_message_comes_back(void)
