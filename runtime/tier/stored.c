@@ -167,6 +167,9 @@ enum store_rc tier_witness_create(struct disk *disk, const char *dir)
     enum store_rc rc = tier_file_find(disk, dir, TIER_WITNESS);
     if (rc == STORE_NOT_FOUND && files_path(path, dir, TIER_WITNESS))
         rc = files_rc(storage_write_at(disk, path, DISK_CREATE, 0, SLICE_EMPTY));
+    if (rc == STORE_OK && tier_file_find(disk, dir, TIER_CONSENT) == STORE_OK &&
+        files_path(path, dir, TIER_CONSENT))
+        rc = files_rc(disk_unlink(disk, path));
     return rc;
 }
 

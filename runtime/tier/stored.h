@@ -15,6 +15,8 @@
 #define TIER_FILE "tier.db"
 /* This empty file lies among the blocks, and shows that they may be only the end of their stream. */
 #define TIER_WITNESS "msgs/tiered"
+/* An operator creates this file to let a stream go on without its lost manifest. */
+#define TIER_CONSENT "tier.lost"
 #define CHECKPOINT_MAX \
     ((size_t)256 << 20) /* Release 0.3.0 could exceed MANIFEST_SIZE_MAX by three segments. */
 /* `midge tier recover` looks for these reasons in the problem of a stream. */
@@ -34,7 +36,8 @@ enum store_rc tier_file_find(struct disk *, const char *dir, const char *name);
  * one. tier.db is written before tier.place (place.h), so tier.place alone gives STORE_CORRUPT. */
 enum store_rc tier_file_read(struct disk *, const struct store_keys *, const char *dir, struct manifest *,
                              bool *outdated);
-/* Creates TIER_WITNESS without an fsync, unless it exists. tier.db must be durable. */
+/* Creates TIER_WITNESS without an fsync, unless it exists, and removes TIER_CONSENT. tier.db must be durable.
+ */
 enum store_rc tier_witness_create(struct disk *, const char *dir);
 
 struct checkpoint {

@@ -1,5 +1,6 @@
 /* The lifecycle of a tier, its turns and jobs, and the changes that it reports to its owner. */
 #include "store/files.h"
+#include "store/save_meta.h"
 #include "tier/tier_private.h"
 
 #include <stdarg.h>
@@ -302,7 +303,8 @@ static bool has_unencrypted_segment(const struct manifest *m)
 }
 
 /* Creates the witness file (TIER_WITNESS) if a manifest was loaded. Returns STORE_CORRUPT if only the
- * witness is left. A replica goes on, because it gets its manifest back from its Raft snapshot and log. */
+ * witness or the mark of meta.inf is left. A replica goes on, because it gets its manifest back from its Raft
+ * snapshot and log. */
 static enum store_rc check_witness_file(const struct tier *t)
 {
     struct disk *disk = t->service->env->disk;
@@ -311,15 +313,31 @@ static enum store_rc check_witness_file(const struct tier *t)
     if (rc != STORE_OK)
         tier_log(t, 2, "cannot update \"%s/" TIER_WITNESS "\": %s", dir, store_rc_text(rc));
     if (t->manifest.version > 0 || t->options.replicated ||
-        tier_file_find(disk, dir, TIER_WITNESS) != STORE_OK ||
-        tier_file_find(disk, dir, TIER_FILE) != STORE_NOT_FOUND)
+        tier_file_find(disk, dir, TIER_FILE) != STORE_NOT_FOUND ||
+        tier_file_find(disk, dir, TIER_CONSENT) == STORE_OK)
         return STORE_OK;
+    bool had_manifest = tier_file_find(disk, dir, TIER_WITNESS) == STORE_OK;
+    rc = had_manifest || local_state(t).first <= 1 ? STORE_OK : store_meta_is_marked(t->local, &had_manifest);
+    if (!had_manifest)
+        return rc;
     tier_log(t, 3,
              "has lost " TIER_FILE " and " TIER_PLACE_FILE
-             ". Run `midge tier recover --replace`, or delete \"%s/" TIER_WITNESS
+             ". Run `midge tier recover --replace`, or create the file \"%s/" TIER_CONSENT
              "\" to go on without its messages before sequence %llu",
              dir, (unsigned long long)local_state(t).first);
     return STORE_CORRUPT;
+}
+
+/* Marks the meta.inf of an only copy once tier.db is durable, because no stream opens without that file. */
+static void mark_meta(struct tier *t)
+{
+    if (t->saving.has_marked || t->view.replicated || t->view.busy || t->saving.saved_version == 0)
+        return;
+    t->saving.has_marked = true;
+    enum store_rc rc = store_mark_meta(t->local);
+    if (rc != STORE_OK)
+        tier_log(t, 2, "cannot mark \"%s/meta.inf\" before its next start or update: %s", t->options.host.dir,
+                 store_rc_text(rc));
 }
 
 enum store_rc tier_open(const struct tier_options *o, struct tier **out)
@@ -397,6 +415,7 @@ void tier_configure(struct tier *t, const struct tier_settings *settings)
     if (settings->seize != t->settings.seize)
         t->troubles[TIER_CLAIMING].backoff.retry_at = t->leading.seizing_since = t->leading.audit_at = 0;
     t->settings = *settings;
+    t->saving.has_marked = false;
     t->recall_waits = false;
     t->leading.skipped = 0;
     t->leading.collect_at = 0;
@@ -490,6 +509,7 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     tier_members_turn(t);
     tier_fetch_turn(t);
     tier_save_turn(t);
+    mark_meta(t);
     if (t->queued != NULL)
         submit_queued(t);
     return t->due;

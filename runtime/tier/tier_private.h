@@ -79,6 +79,7 @@ struct tier_saving {
     /* The sizes of tier.db and of its first frame. 0 means that the file must be written whole. */
     size_t size, base_size;
     bool rolled_back;
+    bool has_marked;      /* mark_meta has run since the stream was opened or updated. */
     pthread_mutex_t lock; /* Protects the writes to the file, and the members below. */
     uint64_t generation;  /* A batch of an earlier generation writes nothing. */
     bool has_directory;   /* the name of the stream's directory is durable */

@@ -3,6 +3,7 @@
 
 #include "store/file/write/notes.h"
 #include "store/meta_file.h"
+#include "store/save_meta.h"
 #include "store/storage_hold.h"
 
 #include <errno.h>
@@ -49,6 +50,40 @@ enum store_rc store_write_meta_later(struct store *s, slice meta)
         return STORE_CLOSED;
     fs_add_meta(fs, &edits, meta);
     return files_rc(storage_edit_later(fs->host.port, fs->dir, &edits));
+}
+
+/* Reads meta.inf. The caller frees *m in any case. */
+static enum store_rc read_mark(struct file_store *fs, struct meta_file *m, bool *is_marked)
+{
+    enum meta_fault fault = meta_read(fs->host.disk, fs->dir, &fs->hash, true, &fs->keys, fs_name(fs), m);
+    *is_marked = fault == META_GOOD && m->json.len > 0 && m->json.ptr[m->json.len - 1] == ' ';
+    return fault == META_GOOD ? STORE_OK : m->fault_rc != STORE_OK ? m->fault_rc : STORE_CORRUPT;
+}
+
+enum store_rc store_meta_is_marked(struct store *s, bool *is_marked)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    struct meta_file m;
+    enum store_rc rc = read_mark(fs_of(s), &m, is_marked);
+    meta_free(&m);
+    return rc;
+}
+
+enum store_rc store_mark_meta(struct store *s)
+{
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    struct file_store *fs = fs_of(s);
+    struct meta_file m;
+    bool is_marked;
+    if (fs->closed)
+        return STORE_CLOSED;
+    enum store_rc rc = read_mark(fs, &m, &is_marked);
+    if (rc == STORE_OK && !is_marked) {
+        buf_u8(&m.json, ' ');
+        rc = m.json.failed ? STORE_NO_MEMORY : fs_write_meta(fs, buf_view(&m.json));
+    }
+    meta_free(&m);
+    return rc;
 }
 
 static enum store_rc write_meta_plain(struct file_store *fs, slice meta)

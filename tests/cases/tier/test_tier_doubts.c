@@ -2,6 +2,7 @@
 #include "cases.h"
 #include "sim/volume_snapshot.h"
 #include "store/files.h"
+#include "store/storage_edit.h"
 
 #define COPY_ONLY "\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}"
 #define BLOCK     RIG_STREAM_DIR "/msgs/1.blk"
@@ -165,10 +166,12 @@ static void a_part_of_a_missing_object_does_not_replace_it(void)
     }
 }
 
-static void an_only_copy_stays_offline_without_its_manifest(void)
+static void check_only_copy_without_manifest(bool is_updated)
 {
     open_with(1, TIER, TIERED);
     evict(1, 5, 1);
+    if (is_updated)
+        NEED(rig_expect(r, 0, UPDATE, STREAM "\"description\":\"d\"," TIERED "}", "\"config\""));
     rig_stop(r, 0);
     NEED(disk_unlink(disk_of(0), RIG_STREAM_DIR "/tier.db") == 0 &&
          disk_unlink(disk_of(0), RIG_STREAM_DIR "/tier.place") == 0);
@@ -179,8 +182,21 @@ static void an_only_copy_stays_offline_without_its_manifest(void)
     }
     NEED(disk_unlink(disk_of(0), RIG_STREAM_DIR "/msgs/tiered") == 0);
     rig_start(r, 0);
+    CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "10194"));
+    rig_stop(r, 0);
+    NEED(storage_write_at(disk_of(0), RIG_STREAM_DIR "/tier.lost", DISK_CREATE, 0, SLICE_EMPTY) == 0);
+    rig_start(r, 0);
     CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"messages\":0,"));
+    evict(6, 10, 1);
+    rig_stop(r, 0);
+    CU_ASSERT_EQUAL(disk_unlink(disk_of(0), RIG_STREAM_DIR "/tier.lost"), -ENOENT);
     rig_close(r);
+}
+
+static void an_only_copy_stays_offline_without_its_manifest(void)
+{
+    check_only_copy_without_manifest(false);
+    check_only_copy_without_manifest(true);
 }
 
 /* The replay of the purge leaves the segment's count an upper bound. */
