@@ -15,12 +15,13 @@ static slice subject_of(const struct queue *q, uint8_t out[SUBJECT])
 
 static void encode(const struct queue *q, struct byte_buf *b)
 {
-    queue_spec_write(b, &(struct queue_spec){.name = q->item.key,
-                                             .label = q->label,
-                                             .session = q->session,
-                                             .fence = q->fence,
-                                             .dropped = q->dropped,
-                                             .rules = q->rules});
+    const struct queue_spec spec = {.name = q->item.key,
+                                    .label = q->label,
+                                    .session = q->session,
+                                    .fence = q->fence,
+                                    .dropped = q->dropped,
+                                    .rules = q->rules};
+    queue_spec_write(b, &spec);
     for (size_t i = 0; i < q->filter_count; i++) {
         const struct queue_filter *f = &q->filters[i];
         queue_filter_write(
@@ -31,6 +32,7 @@ static void encode(const struct queue *q, struct byte_buf *b)
                                            .has_position = true,
                                            .position = f->position});
     }
+    queue_spec_end(b, &spec);
 }
 
 static void set_entry_size(struct queues *t, struct queue *q, size_t body)
@@ -100,13 +102,15 @@ void queues_remove_obsolete(struct queues *t)
 static void load_entry(struct queues *t, slice name, uint64_t seq, slice data)
 {
     struct queue_spec spec;
+    struct byte_buf rules = {0};
     struct queue *q = queue_slot(t, name);
     if (q == NULL) {
         t->state = QUEUES_STALE;
         return;
     }
     queue_clear(t, q);
-    if (data.len > 0 && !queue_spec_read(data, &spec)) {
+    if (data.len > 0 && !(queue_spec_read(data, &spec) && queue_spec_take_long_rules(&spec, &rules)) &&
+        !rules.failed) {
         char line[100];
         snprintf(line, sizeof line, "the queue entry at sequence %llu cannot be read",
                  (unsigned long long)seq);
@@ -118,6 +122,9 @@ static void load_entry(struct queues *t, slice name, uint64_t seq, slice data)
         q->dropped = q->logged = spec.dropped;
         t->term.dropped += spec.dropped;
     }
+    if (rules.failed)
+        t->state = QUEUES_STALE;
+    buf_free(&rules);
     set_entry_size(t, q, data.len);
     q->written = seq;
     queue_entry_stored(t, q, seq);

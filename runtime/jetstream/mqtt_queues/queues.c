@@ -82,6 +82,7 @@ static void end_term(struct queues *t)
     table_free_items(&t->term.publishers);
     table_free_items(&t->term.queues);
     table_free_items(&t->term.links);
+    table_free_items(&t->term.uploads);
     filter_index_free(t->term.filters);
     queues_free_replies(&t->term.replies);
     queues_free_replies(&t->term.flushes);
@@ -301,6 +302,7 @@ static void tick(struct queues *t)
         tick_queue(t, q, &lines);
     }
     queues_expire_links(t);
+    queues_expire_uploads(t);
     queues_find_groups(t);
     queues_log_evictions(t);
     queues_forget_publishers(t);

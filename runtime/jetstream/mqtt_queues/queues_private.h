@@ -179,6 +179,8 @@ enum queues_state {
  * state becomes stale. */
 struct queues_term {
     struct table queues, links, publishers;
+    struct table uploads; /* The requests that arrive in parts, and their memory. */
+    size_t upload_bytes;
     struct filter_index *filters;
     /* The numbers of session queues and of group queues, without deleted ones. */
     size_t count, groups;
@@ -448,6 +450,8 @@ void queues_send_replies(struct queues *, struct queue_replies *, uint64_t throu
 void queues_free_replies(struct queue_replies *);
 /* Forgets the servers that have been silent for too long, and their readers. */
 void queues_expire_links(struct queues *);
+/* Forgets the requests whose remaining parts are overdue. */
+void queues_expire_uploads(struct queues *);
 /* Notifies the linked servers that this server no longer leads, so that they look for the next leader at
  * once. */
 void queues_notify_links(struct queues *);

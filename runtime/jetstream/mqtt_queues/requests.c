@@ -277,8 +277,11 @@ static void open_queue(struct queues *t, const struct queue_spec *spec, slice to
 static void on_open(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
-    if (m->data.len == 0 || !queue_spec_read(m->data, &spec)) {
-        refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
+    struct byte_buf rules = {0};
+    if (m->data.len == 0 || !queue_spec_read(m->data, &spec) || !queue_spec_take_long_rules(&spec, &rules)) {
+        refuse(t, m->reply, rules.failed ? QUEUE_UNAVAILABLE : QUEUE_BAD_REQUEST,
+               rules.failed ? "out of memory" : "bad request", 0);
+        buf_free(&rules);
         return;
     }
     const struct queue *q = queue_find(t, spec.name);
@@ -291,6 +294,77 @@ static void on_open(struct queues *t, const struct stream_message *m)
         refuse(t, m->reply, QUEUE_MISSING, "queue not found", 0);
     else
         open_queue(t, &spec, m->reply, creates);
+    buf_free(&rules);
+}
+
+/* An `open` whose parts are arriving. */
+struct queue_upload {
+    struct table_item item; /* Must be the first member. The table's key is `request`. */
+    uint64_t request;
+    int64_t heard_at;
+    size_t received, total;
+    uint8_t bytes[];
+};
+
+static struct queue_upload *begin_upload(struct queues *t, const struct queue_part *p)
+{
+    enum { UPLOADS_MAX = 64 << 20 }; /* bytes */
+    const bool fits = p->total <= UPLOADS_MAX &&
+                      t->term.upload_bytes + sizeof(struct queue_upload) + p->total <= UPLOADS_MAX;
+    struct queue_upload *u = fits ? malloc(sizeof *u + (size_t)p->total) : NULL;
+    if (u == NULL)
+        return NULL;
+    *u = (struct queue_upload){.request = p->request, .heard_at = t->now, .total = (size_t)p->total};
+    t->term.uploads.seed = t->seed;
+    t->term.upload_bytes += sizeof *u + u->total;
+    table_put(&t->term.uploads, &u->item, slice_make(&u->request, sizeof u->request));
+    return u;
+}
+
+static void free_upload(struct queues *t, struct queue_upload *u)
+{
+    t->term.upload_bytes -= sizeof *u + u->total;
+    free(u);
+}
+
+static bool keep_upload_unless_expired(void *queues, struct table_link *item)
+{
+    struct queues *t = queues;
+    struct queue_upload *u = CONTAINER_OF(item, struct queue_upload, item.link);
+    if (t->now - u->heard_at < LINK_TIMEOUT)
+        return true;
+    free_upload(t, u);
+    return false;
+}
+
+void queues_expire_uploads(struct queues *t)
+{
+    table_sweep(&t->term.uploads, keep_upload_unless_expired, t);
+}
+
+/* Only the last part has a reply subject. After a refusal the session sends all parts again. */
+static void on_part(struct queues *t, const struct stream_message *m)
+{
+    struct queue_part p;
+    if (m->data.len == 0 || !queue_part_read(m->data, &p)) {
+        refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
+        return;
+    }
+    struct queue_upload *u = table_get(&t->term.uploads, slice_make(&p.request, sizeof p.request));
+    if (u == NULL && p.offset == 0)
+        u = begin_upload(t, &p);
+    if (u == NULL || u->received != p.offset || u->total != p.total) {
+        refuse(t, m->reply, QUEUE_UNAVAILABLE, "a part of the request is missing", 0);
+        return;
+    }
+    memcpy(u->bytes + u->received, p.bytes.ptr, p.bytes.len);
+    u->received += p.bytes.len;
+    u->heard_at = t->now;
+    if (u->received < u->total)
+        return;
+    table_drop(&t->term.uploads, &u->item);
+    on_open(t, &(struct stream_message){.reply = m->reply, .data = slice_make(u->bytes, u->total)});
+    free_upload(t, u);
 }
 
 /* A Go server or an earlier release that leads this stream would serve no follower. */
@@ -425,6 +499,16 @@ static void on_uncaptured(struct queues *t, const struct stream_message *m)
         send_reply(t, &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
+static void on_id(struct queues *t, const struct stream_message *m)
+{
+    struct byte_buf b = {0};
+    put_number(&b, "{\"seq\":", stream_aging_ids_end(t->stream));
+    put_number(&b, ",\"newest\":", stream_visible(t->stream));
+    if (m->data.len > 0 && stream_knows_id(t->stream, m->data))
+        buf_slice(&b, SLICE_LIT(",\"duplicate\":true"));
+    reply_now(t, m->reply, &b);
+}
+
 bool queues_request(struct queues *t, const struct stream_message *m, int64_t now)
 {
     static const struct {
@@ -439,7 +523,9 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
                  {"whole", on_restore_complete},
                  {"sweep", on_sweep},
                  {"uncaptured", on_uncaptured},
-                 {"follow", on_follow}};
+                 {"follow", on_follow},
+                 {"id", on_id},
+                 {"part", on_part}};
     if (t->state != QUEUES_SERVING)
         return false;
     t->now = now;

@@ -11,8 +11,12 @@ enum {
     FLAG_POSITION = 4,
     FLAG_RESUMES = 8,
     FLAG_RESTRICTED = 16,
-    FLAG_INHERITS = 32
+    FLAG_INHERITS = 32,
+    FLAG_RULES =
+        64 /* The subject is RULES_PREFIX and a piece of long rules, with two letters for each byte. */
 };
+
+#define RULES_PREFIX "$MQTT.rules."
 
 static void put_text(struct byte_buf *b, slice text)
 {
@@ -48,7 +52,8 @@ bool queue_inbox_is_valid(slice inbox)
 
 void queue_spec_write(struct byte_buf *b, const struct queue_spec *s)
 {
-    buf_u8(b, s->rules.len > 0 ? VERSION_RULES : VERSION_PLAIN);
+    const bool has_rules = s->rules.len > 0 && s->rules.len <= QUEUE_SHORT_RULES_MAX;
+    buf_u8(b, has_rules ? VERSION_RULES : VERSION_PLAIN);
     buf_slice(b, s->name);
     put_text(b, slice_first(s->label, QUEUE_LABEL_MAX));
     buf_uv(b, s->session);
@@ -58,7 +63,7 @@ void queue_spec_write(struct byte_buf *b, const struct queue_spec *s)
     put_text(b, s->inbox);
     buf_uv(b, s->credit.messages);
     buf_uv(b, s->credit.bytes);
-    if (s->rules.len > 0)
+    if (has_rules)
         put_text(b, s->rules);
 }
 
@@ -109,9 +114,69 @@ bool queue_spec_read(slice bytes, struct queue_spec *s)
         if (!codec_subject_is_subscription(f.subject) || f.position > STORE_SEQUENCE_MAX)
             return false;
     }
-    return !r.bad && s->rules.len <= QUEUE_RULES_MAX && read_rules_are_valid(s->rules) &&
+    return !r.bad && s->rules.len <= QUEUE_SHORT_RULES_MAX && read_rules_are_valid(s->rules) &&
            is_alphanumeric(s->name) && s->label.len <= QUEUE_LABEL_MAX && s->fence <= STORE_SEQUENCE_MAX &&
            (s->inbox.len == 0 || queue_inbox_is_valid(s->inbox));
+}
+
+/* Each piece begins with its offset, so that no two subjects are equal. */
+void queue_spec_end(struct byte_buf *b, const struct queue_spec *s)
+{
+    enum { PIECE = 512 };
+    for (size_t at = 0; s->rules.len > QUEUE_SHORT_RULES_MAX && at < s->rules.len; at += PIECE) {
+        const slice text = slice_first(slice_from(s->rules, at), PIECE);
+        uint8_t piece[sizeof(uint64_t) + PIECE];
+        const size_t size = sizeof(uint64_t) + text.len;
+        put_u64(piece, at);
+        memcpy(piece + sizeof(uint64_t), text.ptr, text.len);
+        buf_u8(b, FLAG_RULES);
+        buf_uv(b, 0);
+        buf_uv(b, sizeof RULES_PREFIX - 1 + 2 * size);
+        buf_slice(b, SLICE_LIT(RULES_PREFIX));
+        for (size_t i = 0; i < size; i++) {
+            buf_u8(b, (uint8_t)('a' + (piece[i] >> 4)));
+            buf_u8(b, (uint8_t)('a' + (piece[i] & 15)));
+        }
+    }
+}
+
+bool queue_spec_take_long_rules(struct queue_spec *s, struct byte_buf *room)
+{
+    struct byte_reader r = byte_reader_of(s->filters);
+    struct queue_filter_spec f;
+    size_t filters = 0;
+    while (reader_left(&r) > 0 && !(r.p[0] & FLAG_RULES) && queue_filter_next(&r, &f))
+        filters++;
+    if (reader_left(&r) == 0)
+        return true;
+    s->filters = slice_first(s->filters, s->filters.len - reader_left(&r));
+    s->filter_count = filters;
+    while (queue_filter_next(&r, &f)) {
+        const uint8_t *letters = f.subject.ptr;
+        for (size_t i = sizeof RULES_PREFIX - 1 + 2 * sizeof(uint64_t); i + 1 < f.subject.len; i += 2)
+            buf_u8(room,
+                   (uint8_t)((letters[i] - (unsigned)'a') << 4 | ((letters[i + 1] - (unsigned)'a') & 15)));
+    }
+    s->rules = room->failed ? SLICE_EMPTY : buf_view(room);
+    return !room->failed && s->rules.len <= QUEUE_RULES_MAX && read_rules_are_valid(s->rules);
+}
+
+void queue_part_write(struct byte_buf *b, const struct queue_part *p)
+{
+    buf_u64(b, p->request);
+    buf_uv(b, p->offset);
+    buf_uv(b, p->total);
+    buf_slice(b, p->bytes);
+}
+
+bool queue_part_read(slice bytes, struct queue_part *p)
+{
+    struct byte_reader r = byte_reader_of(bytes);
+    p->request = take_u64(&r);
+    p->offset = take_uv(&r);
+    p->total = take_uv(&r);
+    p->bytes = take_bytes(&r, reader_left(&r));
+    return !r.bad && p->bytes.len > 0 && p->offset < p->total && p->bytes.len <= p->total - p->offset;
 }
 
 void queue_ack_write(struct byte_buf *b, const struct queue_ack *a)

@@ -17,6 +17,9 @@
  *   whole   uv link, inbox     success; reports that every record has its queue again (mqtt/restore.c)
  *   flush   nothing            success, after the messages that were published before it have been sent
  *   uncaptured  subject        success, but no reply at all if a stream captures the subject and replies
+ *   id      [a message ID]     duplicate, if the stream has stored it; newest, the stream's end; and seq, up
+ * to which the IDs are on their way out (mqtt/upkeep/releases.c) part    struct queue_part  as open, after
+ * the last part of an `open` that exceeds max_payload
  *
  * Errors have the form of the JetStream API. A delivery goes to the inbox like that of a push consumer, with
  * the reply subject $JS.ACK.<stream>.<name>.<ticket>.<sequence>.<number>.0.<the queue's newest sequence>.
@@ -48,7 +51,11 @@
 
 enum {
     QUEUE_FOLLOWER = 1,
-    QUEUE_RULES_MAX = 65536, /* bytes */
+    /* Bytes of rules. Each message is matched against them, and each write of the entry has them. */
+    QUEUE_RULES_MAX = 4 << 20,
+    /* Release 0.6.0 cannot read more in a spec's own field. Longer rules follow the filters, in a form that
+     * it takes for filters which match nothing. */
+    QUEUE_SHORT_RULES_MAX = 65536,
     /* The length of a queue's name, which is the hash of the client ID in letters and digits. */
     QUEUE_NAME = 8,
     QUEUE_LABEL_MAX = 200, /* bytes of the client id that the log shows */
@@ -95,6 +102,12 @@ struct queue_spec {
     size_t filter_count;
 };
 
+struct queue_part {
+    uint64_t request; /* A random ID that all parts of the request have. */
+    uint64_t offset, total;
+    slice bytes;
+};
+
 struct queue_ack {
     slice name;
     /* The ticket from the reply to `open`, which identifies the run of deliveries that is acknowledged. */
@@ -131,13 +144,20 @@ bool queue_order_read(slice reply, struct queue_order *);
 void queue_order_mark_relayed(slice reply, uint32_t store, struct byte_buf *out);
 bool queue_order_is_relayed(slice reply, uint32_t store);
 
-/* To write a spec, call queue_spec_write once, and then queue_filter_write for each filter. */
+/* To write a spec, call queue_spec_write once, then queue_filter_write for each filter, and last
+ * queue_spec_end. */
 void queue_spec_write(struct byte_buf *, const struct queue_spec *);
 void queue_filter_write(struct byte_buf *, const struct queue_filter_spec *);
+void queue_spec_end(struct byte_buf *, const struct queue_spec *);
+void queue_part_write(struct byte_buf *, const struct queue_part *);
 void queue_ack_write(struct byte_buf *, const struct queue_ack *);
 
 /* These return false if the bytes are malformed. The results point into the bytes. */
 bool queue_spec_read(slice bytes, struct queue_spec *);
+/* Moves long rules from the filters of a spec that was read to `room`, which the caller frees. It also
+ * returns false if room->failed is set. */
+bool queue_spec_take_long_rules(struct queue_spec *, struct byte_buf *room);
+bool queue_part_read(slice bytes, struct queue_part *);
 bool queue_ack_read(slice bytes, struct queue_ack *);
 /* Takes the next of `filters`. Returns false at their end. */
 bool queue_filter_next(struct byte_reader *, struct queue_filter_spec *);

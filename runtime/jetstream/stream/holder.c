@@ -39,6 +39,18 @@ bool stream_removal_may_fail(const struct stream *s)
     return s->consumer_registry.holder->removal_mark != 0;
 }
 
+bool stream_knows_id(const struct stream *s, slice id)
+{
+    const uint64_t seq = s->rewound ? 0 : msg_ids_find(&s->ids, id, stream_last_time(s), INT64_MAX);
+    return seq != 0 && seq <= stream_visible(s);
+}
+
+uint64_t stream_aging_ids_end(const struct stream *s)
+{
+    const size_t newer = lasting_ids(s) / 2;
+    return s->ids.count > newer ? msg_ids_seq_at(&s->ids, s->ids.count - newer - 1) : 0;
+}
+
 bool stream_store_own(struct stream *s, slice subject, slice data, int64_t now)
 {
     const struct stream_entry e = {.kind = STREAM_STORE,

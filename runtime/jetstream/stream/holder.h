@@ -45,6 +45,11 @@ void stream_check_interest_from(struct stream *, uint64_t seq);
 bool stream_is_releasing(const struct stream *);
 /* Returns whether a purge or delete is not durable yet, so that a failure of the disk would undo it. */
 bool stream_removal_may_fail(const struct stream *);
+/* Returns whether a message with this Nats-Msg-Id is durable, and its ID is still known. */
+bool stream_knows_id(const struct stream *, slice id);
+/* Returns the sequence up to which the IDs are on their way out, because half of the lasting ones are newer,
+ * or 0. */
+uint64_t stream_aging_ids_end(const struct stream *);
 /* Stores or proposes a message of the holder, whatever the quotas say. Returns false if that failed. */
 bool stream_store_own(struct stream *, slice subject, slice data, int64_t now);
 /* Removes a message, or proposes that. Returns false if that failed. */

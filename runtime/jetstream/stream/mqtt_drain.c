@@ -20,6 +20,14 @@ static bool stored_size_is_at_least(struct stream *s, uint64_t seq, uint64_t siz
            message_size(s->config.storage, m.subject, m.hdr, m.data) >= size;
 }
 
+static bool admits_growth(struct stream *s, uint64_t size)
+{
+    uint64_t bytes = bytes_with_proposals(s);
+    if (s->drain_ceiling == 0)
+        s->drain_ceiling = bytes + STREAM_OVERDRAFT;
+    return bytes + size <= s->drain_ceiling;
+}
+
 static bool admits_replacement(const struct incoming *d, uint64_t size)
 {
     struct stream *s = d->s;
@@ -27,10 +35,16 @@ static bool admits_replacement(const struct incoming *d, uint64_t size)
     if (s->config.max_msgs_per_subject != 1 || store_subject_state(s->store, d->subject, &old) != STORE_OK ||
         old.msgs == 0)
         return false;
-    uint64_t bytes = bytes_with_proposals(s);
-    if (s->drain_ceiling == 0)
-        s->drain_ceiling = bytes + STREAM_OVERDRAFT;
-    return bytes + size <= s->drain_ceiling || stored_size_is_at_least(s, old.last, size);
+    return admits_growth(s, size) || stored_size_is_at_least(s, old.last, size);
+}
+
+/* Returns whether the subject is that of an unacknowledged message's copy (mqtt/session/copies.c). */
+static bool is_sent_copy(slice subject)
+{
+    size_t last = subject.len;
+    while (last > 0 && subject.ptr[last - 1] != '.')
+        last--;
+    return slice_starts(slice_from(subject, last), SLICE_LIT("sent-"));
 }
 
 bool mqtt_drain_admits(const struct incoming *d)
@@ -43,6 +57,8 @@ bool mqtt_drain_admits(const struct incoming *d)
     uint64_t size = message_size(c->storage, d->subject, d->hdr, d->data);
     if (slice_eq_str(c->name, "$MQTT_out"))
         return bytes_with_proposals(d->s) + size <= PUBRELS_MAX;
+    if (slice_eq_str(c->name, "$MQTT_qos2in"))
+        return is_sent_copy(d->subject) && admits_growth(d->s, size);
     bool is_removal = slice_eq_str(c->name, "$MQTT_rmsgs") && d->data.len == 0;
     return (is_removal || slice_eq_str(c->name, "$MQTT_sess")) && admits_replacement(d, size);
 }

@@ -4,6 +4,7 @@
  * | write | bound |
  * | a session record that replaces one; the removal of a retained value | They do not enlarge their stream by
  *   more than STREAM_OVERDRAFT, counted from the first one that this replica has let pass a limit. |
+ * | the copy of an unacknowledged message whose consumer is to be deleted | The same. |
  * | a PUBREL of a session with consumers | $MQTT_out stays within 1 MiB. |
  *
  * New session records have an overdraft instead (node/hosted/quota.c). Threads: the stream's. */

@@ -279,6 +279,16 @@ uint64_t msg_ids_oldest(const struct msg_ids *t)
     return used(t) > 0 ? nth_entry(t, 0)->seq : 0;
 }
 
+uint64_t msg_ids_seq_at(const struct msg_ids *t, size_t nth)
+{
+    return nth_entry(t, nth)->seq;
+}
+
+int64_t msg_ids_time_at(const struct msg_ids *t, size_t nth)
+{
+    return nth_entry(t, nth)->ts;
+}
+
 void msg_ids_free(struct msg_ids *t)
 {
     free_ring(&t->ring);

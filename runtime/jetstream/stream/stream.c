@@ -449,6 +449,20 @@ static int64_t time_for_ids(struct stream *s, int64_t wall)
     return s->clock_confirmed || stream_last_time(s) > wall ? wall : stream_last_time(s);
 }
 
+/* Returns how many of the oldest ids may go, in a stream with lasting ones. Each stays for a duplicate window
+ * after the later ones have displaced it, and after a restart. In that time MQTT marks the releases that
+ * still need theirs (mqtt/upkeep/releases.c). */
+static size_t count_displaced_ids(struct stream *s, size_t most, int64_t time)
+{
+    if (s->keeps_ids_since == 0 || s->keeps_ids_since > time)
+        s->keeps_ids_since = time;
+    if (time - s->keeps_ids_since < id_window(s))
+        return 0;
+    while (most > 0 && time - msg_ids_time_at(&s->ids, lasting_ids(s) + most - 1) < id_window(s))
+        most /= 2;
+    return most;
+}
+
 static void expire_msg_ids(struct stream *s, int64_t wall)
 {
     int64_t time = s->ids.count > 0 ? time_for_ids(s, wall) : wall;
@@ -457,8 +471,13 @@ static void expire_msg_ids(struct stream *s, int64_t wall)
         s->forget_at = STORE_TIME_NONE;
     if (excess == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > wall))
         return;
-    msg_ids_expire(&s->ids, time, id_window(s),
-                   lasting > 0 && excess < ID_EXPIRY_STEP ? excess : ID_EXPIRY_STEP, &s->forget_at);
+    size_t most = ID_EXPIRY_STEP;
+    if (lasting > 0)
+        most = count_displaced_ids(s, excess < most ? excess : most, time);
+    if (most > 0)
+        msg_ids_expire(&s->ids, time, id_window(s), most, &s->forget_at);
+    else
+        s->forget_at = wall + ID_EXPIRY_INTERVAL_NS;
     /* Ids that are still overdue go in the next turn, so that expiry keeps up with any rate of publishes. */
     if (s->forget_at > time && s->forget_at < wall + ID_EXPIRY_INTERVAL_NS)
         s->forget_at = wall + ID_EXPIRY_INTERVAL_NS;

@@ -180,6 +180,7 @@ struct stream {
     int64_t expire_at;
     struct byte_buf expired; /* expired messages that may need delete markers */
     int64_t forget_at;       /* when message ids expire next */
+    int64_t keeps_ids_since; /* When the lasting ids were first too many since the stream was opened, or 0. */
     /* The earliest time at which the leader may step down again for lack of disk space. */
     int64_t may_step_down_at;
     bool replicas_full; /* backpressure.h */

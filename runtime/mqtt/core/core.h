@@ -285,6 +285,9 @@ struct mqtt_link {
     _Atomic uint32_t store;
     _Atomic uint64_t restored; /* The value of `id` for which all lost queues have been restored, or 0. */
     atomic_bool restoring;
+    /* Until this monotonic time the leader counts as one of release 0.6.0, which takes no request in parts.
+     */
+    _Atomic int64_t refuses_parts_until;
     atomic_bool has_captors; /* The leader has reported streams that may capture topics. */
     char inbox[MQTT_NAME];
 };
@@ -336,6 +339,13 @@ struct mqtt_account {
         int64_t next_at, pause; /* `next_at` is INT64_MAX during an attempt. */
     } raising;
     bool sweeping; /* [first loop] The sweep of orphans.c is running. */
+    /* [first loop] The sweeps of upkeep/releases.c: the sequence of $MQTT_msgs up to which they have covered
+     * the message IDs, and the time of the next one, which is INT64_MAX while one is running. */
+    struct {
+        uint64_t covered;
+        int64_t next_at;
+    } marking;
+    atomic_bool stages; /* A client of this server has published with QoS 2. */
     /* What replies have shown of the account's streams: the hash of their domain (0: not known), and
      * whether they are reached over a leaf link. */
     _Atomic uint64_t store_domain;
@@ -504,6 +514,7 @@ struct mqtt_ack {
     bool dropped;      /* the connection has closed, so the last reply frees it */
     bool is_loaded;    /* for PUBCOMP: `loaded` has the response */
     bool staged_here;  /* for PUBCOMP: this connection has sent the PUBREC */
+    bool is_marked;    /* for PUBCOMP: a mark shows that an earlier PUBREL has stored the message */
     uint8_t conflicts; /* for PUBREC: how often its packet id was found in use */
     /* For PUBREC: the message to stage, kept for a retry in case the packet ID is in use. */
     struct mqtt_message *staging;

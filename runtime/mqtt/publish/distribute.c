@@ -346,7 +346,7 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     bool ok = m.hdr.len > 0;
     if (ok && a == NULL)
         publish_unacknowledged(s, &p, slice_make(to, len), &m);
-    else if (ok && is_repeat)
+    else if (ok && (is_repeat || a->is_marked))
         ok = mqtt_publish_awaited(s, &m, a, (struct mqtt_live_copy){release_id(&p), .is_repeat = true});
     else if (ok && a->type == CODEC_MQTT_PUBCOMP)
         ok = release(s, &p, slice_make(to, len), &m, a);

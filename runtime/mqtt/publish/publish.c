@@ -297,16 +297,6 @@ static void put_line(struct codec_out *out, const char *name, slice value)
     codec_out_put(out, SLICE_LIT("\r\n"));
 }
 
-/* Adds the hash of the store's domain. The subject also reaches the streams of other domains, where the
- * message would never be deleted. */
-static void put_domain(struct codec_out *out, const struct mqtt_account *a)
-{
-    uint8_t hash[MQTT_HASH];
-    put_u64(hash, atomic_load(&a->store_domain));
-    if (hash[0] != 0)
-        put_line(out, "Nmqtt-Domain:", slice_make(hash, sizeof hash));
-}
-
 /* Notes whether this connection has staged a packet id, and returns what was noted before. */
 static bool swap_staged(struct mqtt *m, uint16_t id, bool staged)
 {
@@ -358,6 +348,8 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
         return;
     }
     mqtt_of(c)->session->has_staged = true;
+    if (!mqtt_of(c)->account->stages)
+        mqtt_of(c)->account->stages = true;
     slice where = stage_subject(c, p->packet_id, &to);
     struct mqtt_ack *a = where.len == 0 ? NULL : add_ack(c, CODEC_MQTT_PUBREC, p->packet_id);
     struct codec_out hdr = {.grow = delivery_text_grow};
@@ -368,7 +360,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
     put_line(&hdr, "Nmqtt-Subject:", subject);
     if (said.ptr != subject.ptr)
         put_line(&hdr, "Nmqtt-Mapped:", said);
-    put_domain(&hdr, mqtt_of(c)->account);
+    mqtt_put_stage_domain(mqtt_of(c)->account, &hdr);
     codec_out_put(&hdr, lines);
     codec_out_put(&hdr, SLICE_LIT("\r\n"));
     if (where.len == 0 || !codec_out_ok(&hdr)) {
@@ -421,6 +413,26 @@ static unsigned hex_digit(uint8_t c)
     return c <= '9' ? n - '0' : n - 'a' + 10;
 }
 
+/* The ID includes the domain and a hash of the timestamp, because other domains and a recreated stream use
+ * the same sequences. $MQTT_msgs recognizes this form, and remembers it beyond its duplicate window
+ * (jetstream/stream/rules.c). */
+slice mqtt_release_id(const struct mqtt_account *a, const struct mqtt_js_message *staged,
+                      char out[MQTT_RECORD_SUBJECT])
+{
+    snprintf(out, MQTT_RECORD_SUBJECT, "q2-%s%llu-%x", a->token, (unsigned long long)staged->seq,
+             (unsigned)hash_bytes(staged->time, 0));
+    return slice_str(out);
+}
+
+slice mqtt_mark_subject(const struct mqtt_js_message *staged, struct codec_out *out)
+{
+    char suffix[24];
+    snprintf(suffix, sizeof suffix, "-%llu", (unsigned long long)staged->seq);
+    codec_out_put(out, staged->subject);
+    codec_out_put(out, slice_str(suffix));
+    return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
+}
+
 /* Publishes a staged message after its PUBREL. */
 static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
 {
@@ -434,11 +446,7 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
         return;
     }
     unsigned nibble = flags.len < 2 ? 0 : hex_digit(flags.ptr[1]);
-    /* The ID includes the domain and a hash of the timestamp, because other domains and a recreated stream
-     * use the same sequences. $MQTT_msgs recognizes this form, and remembers it beyond its duplicate window
-     * (jetstream/stream/rules.c). */
-    snprintf(msg_id, sizeof msg_id, "q2-%s%llu-%x", mqtt_of(a->client)->account->token,
-             (unsigned long long)staged->seq, (unsigned)hash_bytes(staged->time, 0));
+    mqtt_release_id(mqtt_of(a->client)->account, staged, msg_id);
     struct codec_out lines = {.grow = delivery_text_grow};
     slice reply = SLICE_EMPTY;
     mqtt_properties_lines(staged->hdrs, &lines);
@@ -478,12 +486,10 @@ static void end_release(struct mqtt_ack *a, struct mqtt_js_response *answer)
 }
 
 /* Retries can reorder the replies, so each release waits for the earlier ones. */
-static void on_loaded(void *ctx, const struct mqtt_reply *r)
+static void end_loading(struct mqtt_ack *a)
 {
-    struct mqtt_ack *a = ctx;
     struct client *c = a->client;
     struct mqtt *m = mqtt_of(c);
-    mqtt_parse_response(r, a->loaded);
     a->is_loaded = true;
     net_conn_hold(&c->conn);
     while ((a = m->releases.first) != NULL && a->is_loaded) {
@@ -494,6 +500,33 @@ static void on_loaded(void *ctx, const struct mqtt_reply *r)
         mqtt_ack_settle(a);
     }
     net_conn_unhold(&c->conn);
+}
+
+static void on_mark_loaded(void *ctx, const struct mqtt_reply *r)
+{
+    struct mqtt_ack *a = ctx;
+    struct mqtt_js_response answer;
+    char id[MQTT_RECORD_SUBJECT];
+    if (mqtt_parse_response(r, &answer))
+        a->is_marked = slice_eq(answer.message.data,
+                                mqtt_release_id(mqtt_of(a->client)->account, &a->loaded->message, id));
+    else if (answer.outcome != MQTT_ABSENT)
+        mqtt_ack_fail(a, &answer);
+    free(answer.memory);
+    mqtt_ack_settle(a); /* The wait for the staged message is still open, so `a` lives on.
+                         * NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
+    end_loading(a);
+}
+
+/* An earlier connection may have begun the release of a message that it has staged. */
+static void on_loaded(void *ctx, const struct mqtt_reply *r)
+{
+    struct mqtt_ack *a = ctx;
+    struct codec_out subject = {.grow = delivery_text_grow};
+    const bool may_have_mark = mqtt_parse_response(r, a->loaded) && a->loaded->has_message && !a->staged_here;
+    if (!may_have_mark || !load_staged(a, mqtt_mark_subject(&a->loaded->message, &subject), on_mark_loaded))
+        end_loading(a);
+    free(subject.ptr);
 }
 
 void mqtt_on_pubrel(struct client *c, uint16_t id)

@@ -200,6 +200,10 @@ static void continue_conversion(struct mqtt_session *s)
         s->converted(s);
         return;
     }
+    if (mqtt_rules_load(s)) {
+        mqtt_session_then(s, continue_conversion);
+        return;
+    }
     mqtt_each_feed(s, sync_unless_shared);
     mqtt_session_then(s, choose_conversion_step);
 }

@@ -163,8 +163,8 @@ void mqtt_feed_close(struct mqtt_feed *f)
 void mqtt_feed_delete(struct mqtt_feed *f)
 {
     f->session->deletions++;
-    detach(f);
     f->state = MQTT_FEED_DELETE;
+    detach(f);
     mqtt_feed_sync(f);
     drop(f);
 }
@@ -187,10 +187,10 @@ static void start_requests(struct mqtt_session *s)
         struct mqtt_feed *f = s->requests;
         s->requests = f->next_request;
         s->open_requests++;
-        if (needs_request(f))
-            (f->kind == MQTT_FEED_QUEUE ? mqtt_reader_request : mqtt_consumer_request)(f);
-        else
+        if (!needs_request(f))
             mqtt_feed_request_ended(f, true);
+        else if (f->state != MQTT_FEED_DELETE || !mqtt_copy_round(f))
+            (f->kind == MQTT_FEED_QUEUE ? mqtt_reader_request : mqtt_consumer_request)(f);
     }
     s->starting_requests = false;
 }

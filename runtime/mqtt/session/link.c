@@ -49,6 +49,56 @@ void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queu
     buf_free(&body);
 }
 
+/* ---- requests in parts ---- */
+
+/* Unlike a route, a leaf connection enforces max_payload. */
+static size_t request_limit(const struct mqtt_account *a)
+{
+    enum { LEAST = 64 }; /* A part needs room for its numbers. */
+    const int64_t limit = client_settings(a->host->clients)->max_payload;
+    return a->store_is_remote && limit >= LEAST ? (size_t)limit : SIZE_MAX;
+}
+
+/* The hub's max_payload may be lower than this server's, so long rules always travel in small parts. */
+static bool prefers_parts(const struct mqtt_account *a, size_t size)
+{
+    return size > request_limit(a) || (a->store_is_remote && size > (size_t)2 * QUEUE_SHORT_RULES_MAX);
+}
+
+bool mqtt_link_takes(const struct mqtt_account *a, const struct net_loop *l, size_t size)
+{
+    return !prefers_parts(a, size) || l->now >= a->link.refuses_parts_until;
+}
+
+void mqtt_link_note_refusal(struct mqtt_account *a, const struct net_loop *l,
+                            const struct mqtt_js_response *answer)
+{
+    if (answer->error.err_code == QUEUE_BAD_REQUEST)
+        a->link.refuses_parts_until = l->now + 6 * LOOKUP_INTERVAL;
+}
+
+const char *mqtt_link_split(struct mqtt_account *a, struct net_loop *l, struct byte_buf *body)
+{
+    enum { PART_MAX = 2048 };
+    const size_t half = request_limit(a) / 2, size = half < PART_MAX ? half : PART_MAX;
+    struct queue_part part = {.total = body->len};
+    struct byte_buf piece = {0};
+    char subject[MQTT_NAME];
+    if (body->failed || !prefers_parts(a, body->len) || !mqtt_link_takes(a, l, body->len))
+        return "open";
+    env_random(l->env, &part.request, sizeof part.request);
+    for (; part.offset < part.total && !piece.failed; part.offset += size) {
+        if (piece.len > 0)
+            mqtt_publish_internal(a, l, mqtt_link_subject(a, "part", subject), SLICE_EMPTY, buf_view(&piece));
+        part.bytes = slice_first(slice_from(buf_view(body), (size_t)part.offset), size);
+        piece.len = 0;
+        queue_part_write(&piece, &part);
+    }
+    buf_free(body);
+    *body = piece;
+    return "part";
+}
+
 /* ---- pings ---- */
 
 void mqtt_link_opened(struct mqtt_account *a, uint64_t id)

@@ -321,6 +321,7 @@ void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e)
     }
     remove_from_list_or_heap(&s->queue, e);
     acknowledge(s, e);
+    mqtt_copy_discard(s, e);
     destroy(s, e);
     mqtt_session_wake(s);
 }
@@ -331,6 +332,7 @@ static void release(struct mqtt_session *s, struct mqtt_entry *e)
 {
     move(s, e, MQTT_ENTRY_RELEASED);
     acknowledge(s, e);
+    mqtt_copy_discard(s, e);
     clear_source(&s->queue, e);
     mqtt_entry_set_message(&s->queue, e, NULL);
     if (s->queue.loading == e)
@@ -696,17 +698,23 @@ void mqtt_entry_pin(struct mqtt_session *s, struct mqtt_entry *e)
 }
 
 /* Detaches an entry from its feed and filter. An exchange that has begun is still completed after an
- * UNSUBSCRIBE. A consumer cannot keep its message, so the session drops one of QoS 1 for MQTT 3.1.1: such a
- * client neither keeps state for it nor counts it. */
+ * UNSUBSCRIBE, if need be over a later connection. Otherwise the session drops a message of QoS 1 for
+ * MQTT 3.1.1: such a client neither keeps state for it nor counts it. */
 static void detach_entry(struct mqtt_session *s, struct mqtt_entry *e)
 {
     bool shared = mqtt_entry_is_shared(e);
+    const bool lasts =
+        !s->lifecycle.clean && !shared && e->source.feed != NULL && e->source.feed != s->reader;
     if (e->state == MQTT_ENTRY_PARKED ||
-        (!shared && e->qos == 1 && s->client != NULL && !mqtt_is_v5(s->client))) {
+        (!shared && e->qos == 1 && s->client != NULL && !mqtt_is_v5(s->client) &&
+         !(lasts && (e->sent_at != 0 || e->restored)))) {
         remove_from_list_or_heap(&s->queue, e);
+        mqtt_copy_discard(s, e);
         destroy(s, e);
         return;
     }
+    if (lasts && !e->has_copy && e->source.feed->state == MQTT_FEED_DELETE)
+        e->copy_before = e->source.feed;
     /* Otherwise the consumer would redeliver the message to another member as soon as this one has left. */
     if (shared)
         nak_with_delay(s, e, (uint64_t)e->source.feed->consumer->ack_wait);
@@ -720,6 +728,11 @@ static void detach_entry(struct mqtt_session *s, struct mqtt_entry *e)
 
 void mqtt_queue_forget_feed(struct mqtt_feed *f)
 {
+    const bool ends_pins = f->kind == MQTT_FEED_QUEUE && f->state == MQTT_FEED_DELETE;
+    for (struct mqtt_entry *e = f->session->queue.publishes.first; ends_pins && e != NULL; e = e->next) {
+        if (mqtt_entry_is_pinned(e) && !e->has_copy)
+            e->copy_before = f;
+    }
     mqtt_queue_drop_waiting(f);
     each_entry_of_feed(&f->session->queue.publishes, f, detach_entry);
     each_entry_of_feed(&f->session->queue.parked, f, detach_entry);

@@ -37,6 +37,16 @@ void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_se
 /* Returns the message of the response for the caller to drop, or NULL on allocation failure. */
 struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struct mqtt_js_message *m);
 
+/* Likewise for this sequence of $MQTT_msgs. */
+void mqtt_stored_load(struct mqtt_session *s, uint64_t seq, mqtt_session_reply_fn *fn, void *ctx);
+
+/* copies.c: requests the copy of the entry's message, like mqtt_session_request. */
+void mqtt_copy_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn);
+/* Returns the message in such a copy for the caller to drop. NULL: it is malformed, or memory has run out. */
+struct mqtt_message *mqtt_copy_read(slice body);
+/* Deletes the entry's copy, if it has one. */
+void mqtt_copy_discard(struct mqtt_session *s, struct mqtt_entry *e);
+
 /* pace.c: returns whether the next stored message has to wait for the socket. */
 bool mqtt_socket_is_full(struct mqtt_session *s);
 /* These note a message that was sent, and an entry that the client is acknowledging. */

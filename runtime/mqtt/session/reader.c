@@ -234,12 +234,12 @@ static bool concerns_restricted_filter(const void *session, slice pattern)
     return false;
 }
 
-/* Returns a copy of the rules, or of the wanted ones if all are too many for a queue. Returns NULL if those
- * are too many as well, and on allocation failure. */
+/* Returns a copy of the rules, or of the wanted ones if they are long. Returns NULL if those are too many for
+ * a queue, and on allocation failure. */
 static char *copy_rules(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx)
 {
     struct codec_out few = {.grow = delivery_text_grow};
-    if (rules.len > QUEUE_RULES_MAX) {
+    if (rules.len > QUEUE_SHORT_RULES_MAX) {
         read_rules_select(rules, is_wanted, ctx, &few);
         rules = codec_out_ok(&few) && few.len <= QUEUE_RULES_MAX ? codec_out_slice(&few) : SLICE_EMPTY;
     }
@@ -387,6 +387,7 @@ static void set_ticket(struct mqtt_session *s, const struct mqtt_js_response *an
 static void on_refused(struct mqtt_session *s, const struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
+    mqtt_link_note_refusal(s->account, s->loop, answer);
     if (answer->outcome == MQTT_TRANSIENT)
         s->account->link.in_doubt = true;
     if (s->closed)
@@ -439,12 +440,8 @@ static uint64_t floor_below(const struct mqtt_session *s, const struct mqtt_entr
 /* While the session still has the consumers that its queue replaces, the queue starts where they stood. A
  * queue that was lost resumes before the packets in flight, except for first filters that a SUBSCRIBE is
  * adding. */
-void mqtt_reader_write_spec(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
+static void write_spec(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
 {
-    spec.name = slice_str(s->hash);
-    spec.label = slice_str(s->id);
-    spec.session = (uint64_t)s->lifecycle.created;
-    spec.rules = mqtt_reader_note_access(s) && s->rules != NULL ? slice_str(s->rules) : SLICE_EMPTY;
     uint64_t floor = floor_below(s, &s->queue.publishes, floor_below(s, &s->queue.parked, UINT64_MAX));
     queue_spec_write(body, &spec);
     MQTT_EACH_FILTER(s, f)
@@ -465,6 +462,22 @@ void mqtt_reader_write_spec(struct mqtt_session *s, struct queue_spec spec, stru
         }
     }
     write_pins(s, body);
+    queue_spec_end(body, &spec);
+}
+
+const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
+{
+    spec.name = slice_str(s->hash);
+    spec.label = slice_str(s->id);
+    spec.session = (uint64_t)s->lifecycle.created;
+    spec.rules = mqtt_reader_note_access(s) && s->rules != NULL ? slice_str(s->rules) : SLICE_EMPTY;
+    write_spec(s, spec, body);
+    if (!mqtt_link_takes(s->account, s->loop, body->len)) {
+        buf_free(body);
+        spec.rules = SLICE_EMPTY;
+        write_spec(s, spec, body);
+    }
+    return mqtt_link_split(s->account, s->loop, body);
 }
 
 static void open_queue(struct mqtt_session *s)
@@ -476,10 +489,11 @@ static void open_queue(struct mqtt_session *s)
         spec.inbox = slice_str(s->account->link.inbox);
         spec.credit = s->reading.granted = credit_of(s);
     }
-    mqtt_reader_write_spec(s, spec, &body);
+    const char *verb = mqtt_reader_prepare_open(s, spec, &body);
+    mqtt_rules_save(s);
     s->reading.rules = rules_hash(s);
     s->reading.outdated = false;
-    send_queue_request(s->reader, "open", &body, on_opened);
+    send_queue_request(s->reader, verb, &body, on_opened);
     buf_free(&body);
 }
 
@@ -505,8 +519,8 @@ void mqtt_reader_end_lowered(struct mqtt_session *s)
     if (!any || s->lifecycle.clean || s->abandoned)
         return;
     mqtt_reader_leave(s);
-    mqtt_reader_write_spec(s, (struct queue_spec){.fence = fence_of(s)}, &body);
-    send_queue_request(s->reader, "open", &body, on_qos0_filters_removed);
+    const char *verb = mqtt_reader_prepare_open(s, (struct queue_spec){.fence = fence_of(s)}, &body);
+    send_queue_request(s->reader, verb, &body, on_qos0_filters_removed);
     buf_free(&body);
 }
 

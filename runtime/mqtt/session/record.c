@@ -14,10 +14,11 @@
  * | delivery.retained | for each filter with retained messages left to send: where they go on |
  * | delivery.inherited | for filters with the backlog of removed ones: their subjects, and its own start |
  * | delivery.access, delivery.rules | MQTT_ACCESS_ flags for each filter, and the user's read rules |
- * | interrupted | for each struct mqtt_interrupted: the packet id and the mark |
- * | queue | the name of the session's queue; "cons" and "pubrel" are then leftovers (convert.c) |
- * | queue_left | the name of a queue that is a leftover |
- * | will | until it is published or withdrawn (will.c); release 0.3.0 ignores it without `due` | */
+ * | delivery.rules_digest, delivery.rules_parts | those of rules that are stored beside the record (rules.c)
+ * | | interrupted | for each struct mqtt_interrupted: the packet id and the mark | | queue | the name of the
+ * session's queue; "cons" and "pubrel" are then leftovers (convert.c) | | queue_left | the name of a queue
+ * that is a leftover | | will | until it is published or withdrawn (will.c); release 0.3.0 ignores it without
+ * `due` | */
 #include "account/read_rules.h"
 #include "client/login_record.h"
 #include "mqtt/session/queue_private.h"
@@ -34,6 +35,7 @@ enum {
     FLIGHT_FEED = 16,   /* The message comes from the filter's feed. */
     FLIGHT_PARENT = 32, /* The message comes from the feed of the filter's parent topic. */
     FLIGHT_OVERLAPS = 64,
+    FLIGHT_COPY = 128, /* The message has a copy (copies.c). */
     FLIGHT_NUMBERS = 4,
     FULL_CONFIGS_MAX = 64, /* with more consumers the record has only their names */
 };
@@ -153,7 +155,8 @@ static void write_packets_in_flight(const struct mqtt_entries *list, struct code
         codec_json_int(w, e->id);
         codec_json_int(w, e->qos | (e->state == MQTT_ENTRY_RELEASED ? FLIGHT_RELEASED : 0) |
                               (e->retained ? FLIGHT_RETAINED : 0) | (feed != NULL ? FLIGHT_FEED : 0) |
-                              (e->parent ? FLIGHT_PARENT : 0) | (e->overlaps ? FLIGHT_OVERLAPS : 0));
+                              (e->parent ? FLIGHT_PARENT : 0) | (e->overlaps ? FLIGHT_OVERLAPS : 0) |
+                              (e->has_copy ? FLIGHT_COPY : 0));
         codec_json_uint(w, e->source.seq);
         codec_json_int(w, e->filter == NULL ? 0 : e->filter->index + 1);
     }
@@ -222,11 +225,8 @@ static void write_inherited(struct mqtt_session *s, struct codec_json_writer *w)
         codec_json_array_end(w);
 }
 
-/* A leaf node leaves large rules out, so that the filters and the will still fit into max_payload. Unlike a
- * route, its connection enforces that. */
 static void write_access(struct mqtt_session *s, struct codec_json_writer *w)
 {
-    struct mqtt_host *h = s->account->host;
     if (!mqtt_reader_note_access(s))
         return;
     codec_json_key(w, SLICE_LIT("access"));
@@ -236,9 +236,12 @@ static void write_access(struct mqtt_session *s, struct codec_json_writer *w)
         codec_json_int(w, f->access);
     }
     codec_json_array_end(w);
-    if (s->rules != NULL && (mqtt_settings_now(h).hubs == 0 ||
-                             (int64_t)strlen(s->rules) <= client_settings(h->clients)->max_payload / 16))
+    if (s->rules != NULL && mqtt_rules_fit_record(s)) {
         codec_json_put_string(w, "rules", slice_str(s->rules));
+    } else if (s->rule_parts.count > 0) {
+        codec_json_put_uint(w, "rules_digest", s->rule_parts.digest);
+        codec_json_put_uint(w, "rules_parts", s->rule_parts.count);
+    }
 }
 
 static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
@@ -356,6 +359,7 @@ struct record {
         uint16_t last_id, id_offset;
         struct codec_json_ints cursors, flight, access;
         slice rules;
+        uint64_t rules_digest, rules_parts;
         struct codec_json_strings topics;
         /* Arrays of struct rest, which says where a filter's retained or inherited messages resume. */
         struct codec_json_array retained, inherited;
@@ -388,6 +392,8 @@ static const struct codec_json_field delivery_fields[] = {
     ROW(struct delivery_state, flight, "flight", INTS),
     ROW(struct delivery_state, access, "access", INTS),
     ROW(struct delivery_state, rules, "rules", STRING),
+    ROW(struct delivery_state, rules_digest, "rules_digest", UINT),
+    ROW(struct delivery_state, rules_parts, "rules_parts", UINT),
     ROW(struct delivery_state, topics, "topics", STRINGS),
     CODEC_JSON_FIELD_OBJECTS(struct delivery_state, inherited, "inherited", 0, &rest_table),
     CODEC_JSON_FIELD_OBJECTS(struct delivery_state, retained, "retained", 0, &rest_table),
@@ -588,6 +594,7 @@ static bool read_packet_in_flight(struct record *r, size_t at, size_t *topics)
                                  .retained = retained,
                                  .parent = flags & FLIGHT_PARENT,
                                  .overlaps = !retained && (flags & FLIGHT_OVERLAPS),
+                                 .has_copy = !retained && (flags & FLIGHT_COPY),
                                  .source = {.feed = feed, .seq = (uint64_t)n[2]},
                                  .filter = f,
                                  .options = f == NULL ? 0 : f->options};
@@ -613,6 +620,7 @@ static bool read_access(const struct record *r)
     const struct delivery_state *d = &r->delivery;
     for (size_t i = 0; i < d->access.count && i < r->filter_count; i++)
         r->filters[i]->access = d->access.items[i] & MQTT_ACCESS_ALL;
+    r->session->rule_parts = (struct mqtt_rule_parts){.digest = d->rules_digest, .count = d->rules_parts};
     if (d->rules.len == 0 || d->rules.len > QUEUE_RULES_MAX || !read_rules_are_valid(d->rules))
         return true;
     r->session->rules = strndup((const char *)d->rules.ptr, d->rules.len);

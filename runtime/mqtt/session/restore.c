@@ -103,6 +103,7 @@ static void on_opened(void *ctx, const struct mqtt_reply *reply)
     char room[MQTT_RECORD_GET];
     const struct mqtt_request q = mqtt_record_get(p->account, c->hash, room);
     bool ok = mqtt_parse_response(reply, &answer) || answer.outcome == MQTT_CONFLICT;
+    mqtt_link_note_refusal(p->account, p->loop, &answer);
     free(answer.memory);
     if (!answer.did_create)
         end_queue_check(c, ok);
@@ -118,8 +119,8 @@ static bool start_queue_check(struct pass *p, struct mqtt_session *s)
         return false;
     *c = (struct check){.pass = p, .session = s->lifecycle.created};
     memcpy(c->hash, s->hash, sizeof c->hash);
-    mqtt_reader_write_spec(s, (struct queue_spec){.may_create = true}, &body);
-    if (!send_leader_request(p, "open", &body, on_opened, c)) {
+    const char *verb = mqtt_reader_prepare_open(s, (struct queue_spec){.may_create = true}, &body);
+    if (!send_leader_request(p, verb, &body, on_opened, c)) {
         free(c);
         return false;
     }
@@ -180,8 +181,31 @@ static bool rewind_session(struct pass *p, struct mqtt_session *s, uint64_t seq)
     s->seq = seq;
     s->waiter.ctx = p;
     p->checks++;
+    (void)mqtt_rules_load(s);
     mqtt_session_request(s, &q, on_queue_info, NULL);
     mqtt_session_then(s, end_rewind);
+    return true;
+}
+
+static void check_with_loaded_rules(struct mqtt_session *s)
+{
+    struct pass *p = s->waiter.ctx;
+    p->failed |= s->abandoned || !start_queue_check(p, s);
+    mqtt_session_finish(s);
+    p->checks--;
+    advance_restore_pass(p);
+}
+
+/* Returns true if it has taken ownership of `s`, whose rules have to be loaded first. */
+static bool check_queue(struct pass *p, struct mqtt_session *s)
+{
+    if (!mqtt_rules_load(s)) {
+        p->failed |= !start_queue_check(p, s);
+        return false;
+    }
+    s->waiter.ctx = p;
+    p->checks++;
+    mqtt_session_then(s, check_with_loaded_rules);
     return true;
 }
 
@@ -197,9 +221,8 @@ static void restore_queue_of_record(struct pass *p, struct mqtt_js_response *ans
         return;
     }
     bool is_read = mqtt_record_read(s, answer->message.data) == NULL;
-    if (is_read && !has_position_past_end(s, p->stream_end))
-        p->failed |= !start_queue_check(p, s);
-    else if (is_read && rewind_session(p, s, answer->message.seq))
+    if (is_read && (has_position_past_end(s, p->stream_end) ? rewind_session(p, s, answer->message.seq)
+                                                            : check_queue(p, s)))
         return;
     mqtt_session_finish(s);
 }

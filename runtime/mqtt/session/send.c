@@ -143,22 +143,42 @@ static void find_retained(struct mqtt_session *s, struct mqtt_entry *e)
 
 struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struct mqtt_js_message *m)
 {
+    if (e->has_copy && !slice_starts(m->subject, SLICE_LIT(QUEUES_TOPICS)))
+        return mqtt_copy_read(m->data);
     if (e->retained)
         return mqtt_message_of_retained(e->message->subject, m->hdrs, m->data);
     return mqtt_message_new(slice_from(m->subject, sizeof "$MQTT.msgs." - 1), m->hdrs, m->data,
                             mqtt_stored_qos(m->hdrs));
 }
 
-void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn)
+static void load_by_sequence(struct mqtt_session *s, slice api, uint64_t seq, mqtt_session_reply_fn *fn,
+                             void *ctx)
 {
     char body[MQTT_NAME];
-    snprintf(body, sizeof body, "{\"seq\":%llu}",
-             (unsigned long long)(e->retained ? e->message->seq : e->source.seq));
-    const struct mqtt_request q = {.kind = "ML",
-                                   .subject = slice_str(e->retained ? "$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"
-                                                                    : "$JS.API.STREAM.MSG.GET.$MQTT_msgs"),
-                                   .body = slice_str(body)};
-    mqtt_session_request(s, &q, fn, NULL);
+    snprintf(body, sizeof body, "{\"seq\":%llu}", (unsigned long long)seq);
+    const struct mqtt_request q = {.kind = "ML", .subject = api, .body = slice_str(body)};
+    mqtt_session_request(s, &q, fn, ctx);
+}
+
+void mqtt_stored_load(struct mqtt_session *s, uint64_t seq, mqtt_session_reply_fn *fn, void *ctx)
+{
+    load_by_sequence(s, SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_msgs"), seq, fn, ctx);
+}
+
+void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn)
+{
+    if (e->retained)
+        load_by_sequence(s, SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"), e->message->seq, fn, NULL);
+    else if (e->has_copy)
+        mqtt_copy_load(s, e, fn);
+    else
+        mqtt_stored_load(s, e->source.seq, fn, NULL);
+}
+
+/* A crash can come between the deletion of a consumer and the save that names the copies. */
+static bool may_have_unlisted_copy(const struct mqtt_session *s, const struct mqtt_entry *e)
+{
+    return e->restored && !e->has_copy && !e->retained && s->reader == NULL;
 }
 
 static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -176,6 +196,8 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
             mqtt_entry_set_message(&s->queue, e, m);
         else
             mqtt_fail(s->client, "out of memory");
+    } else if (answer->outcome == MQTT_ABSENT && may_have_unlisted_copy(s, e)) {
+        e->has_copy = true;
     } else if (answer->outcome == MQTT_ABSENT) {
         e->is_gone = true;
     } else {

@@ -51,6 +51,7 @@ void mqtt_session_unload(struct mqtt_session *s)
     s->will = NULL;
     free(s->rules);
     s->rules = NULL;
+    s->rule_parts = (struct mqtt_rule_parts){.count = 0};
     buf_free(&s->interrupted);
     s->seq = 0;
     s->present = s->adopted = s->uncertain = s->abandoned = false;
@@ -359,6 +360,7 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
     }
     mqtt_session_request(s, &q, on_saved, required ? s : NULL);
     free(body.ptr);
+    mqtt_rules_save(s);
 }
 
 /* ---- the end ---- */
@@ -398,6 +400,7 @@ void mqtt_session_empty(struct mqtt_session *s)
     if (s->has_staged)
         purge_staged(s);
     buf_free(&s->interrupted);
+    s->rule_parts = (struct mqtt_rule_parts){.count = 0};
     s->has_staged = s->adopted = s->uncertain = false;
 }
 
@@ -456,6 +459,17 @@ void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out)
     codec_out_put(out, plain ? SLICE_LIT("$MQTT.qos2.in.") : SLICE_LIT("$MQTT.qos2.in.$hash."));
     codec_out_put(out, slice_str(plain ? s->id : s->hash));
     codec_out_byte(out, '.');
+}
+
+void mqtt_put_stage_domain(const struct mqtt_account *a, struct codec_out *out)
+{
+    uint8_t hash[MQTT_HASH];
+    put_u64(hash, atomic_load(&a->store_domain));
+    if (hash[0] == 0)
+        return;
+    codec_out_put(out, SLICE_LIT("Nmqtt-Domain:"));
+    codec_out_put(out, slice_make(hash, sizeof hash));
+    codec_out_put(out, SLICE_LIT("\r\n"));
 }
 
 /* ---- interrupted releases ---- */

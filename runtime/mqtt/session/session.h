@@ -73,6 +73,7 @@ struct mqtt_feed {
     bool shared;
     /* For a shared feed: how often it has found that another member is deleting the consumer. */
     uint8_t polls;
+    uint8_t copying; /* the messages that copies.c is copying before the feed's deletion */
     /* The consumer was lost and is being created again, so `cursor` may refer to an earlier stream. */
     bool was_lost;
     bool requested; /* a request for it is queued or under way */
@@ -126,6 +127,9 @@ void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_
 /* consumer.c: sends the request that the feed's state needs, and calls mqtt_feed_request_ended with its
  * outcome. */
 void mqtt_consumer_request(struct mqtt_feed *f);
+/* copies.c: starts to copy some of the unacknowledged messages of a feed that is to be deleted, and calls
+ * mqtt_feed_request_ended after that. Returns false, and does nothing, if none is left. */
+bool mqtt_copy_round(struct mqtt_feed *f);
 /* Ends the feed's request, and starts the next one or a retry. This may free the feed. */
 void mqtt_feed_request_ended(struct mqtt_feed *f, bool ok);
 
@@ -314,8 +318,9 @@ bool mqtt_reader_note_access(struct mqtt_session *s);
 bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject);
 /* Stops the reader and opens the queue again. */
 void mqtt_reader_reopen(struct mqtt_session *s);
-/* Writes the body of `open`: the spec with the session's identity and filters. */
-void mqtt_reader_write_spec(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body);
+/* Writes the body of `open`: the spec with the session's identity and filters. Returns the verb to send it
+ * with, as mqtt_link_split does. */
+const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body);
 void mqtt_reader_on_delivery(struct mqtt_session *s, const struct mqtt_delivery *d);
 /* Reports progress and new credit to the queue, if either has changed enough. */
 void mqtt_reader_acknowledge(struct mqtt_session *s);
@@ -412,6 +417,8 @@ struct mqtt_entry {
         uint64_t seq;
     } source;
     struct mqtt_filter *filter; /* NULL if the filter has been removed. */
+    /* The feed whose deletion waits for a copy of the message (copies.c), or NULL. It is only compared. */
+    const struct mqtt_feed *copy_before;
     /* A reference, or NULL if the message must be loaded. Only a retained entry keeps it after it is sent. */
     struct mqtt_message *message;
     char *ack; /* JetStream's reply subject; NULL: not known yet */
@@ -429,7 +436,8 @@ struct mqtt_entry {
     bool restored;   /* the client may have got it over an earlier connection */
     /* The client has acknowledged a later packet. `sent_at` is then no earlier than that acknowledgement. */
     bool skipped;
-    bool is_gone; /* the stream does not have its message any more */
+    bool is_gone;  /* the stream does not have its message any more */
+    bool has_copy; /* Its message is to be loaded from a copy (copies.c). */
 };
 
 struct mqtt_entries {
@@ -632,7 +640,12 @@ struct mqtt_session {
     size_t filter_bytes; /* An estimate of the size of the filters and feeds in the record. */
     size_t feed_count;
     struct mqtt_feed *reader, *pubrel, *shared, *strays;
-    char *rules;                 /* The read rules of the last user if a filter is restricted, or NULL. */
+    char *rules; /* The read rules of the last user if a filter is restricted, or NULL. */
+    struct mqtt_rule_parts {
+        uint64_t digest, count; /* of the rules that are stored as side messages (rules.c); 0: none are */
+        uint64_t attempted;     /* the digest of the rules that this connection has last begun to store */
+        bool is_busy;
+    } rule_parts;
     struct byte_buf interrupted; /* an array of struct mqtt_interrupted, the oldest first */
     struct mqtt_reading reading;
     struct mqtt_matcher matcher;
@@ -719,6 +732,26 @@ void mqtt_session_save(struct mqtt_session *s, bool required);
 slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[MQTT_RECORD_SUBJECT]);
 /* Appends the subject of the session's staged QoS 2 messages, up to the packet id. */
 void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
+
+/* Appends the header line that keeps a staged message out of the streams of other domains, which its subject
+ * reaches too. It would never be deleted there. */
+void mqtt_put_stage_domain(const struct mqtt_account *a, struct codec_out *out);
+
+/* aside.c: a *side message* holds what does not fit into the record. It lies among the session's staged
+ * messages, under a name that is no packet id, and so is purged with them when the session ends. These are
+ * like mqtt_session_request. A write is a conflict if the name is taken. */
+void mqtt_aside_write(struct mqtt_session *s, const char *name, slice body, mqtt_session_reply_fn *fn,
+                      void *ctx);
+void mqtt_aside_load(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
+void mqtt_aside_delete(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
+
+/* rules.c: returns whether the record has room for s->rules. */
+bool mqtt_rules_fit_record(const struct mqtt_session *s);
+/* Starts to store the rules of a connected session as side messages, if they need that. */
+void mqtt_rules_save(struct mqtt_session *s);
+/* Starts to load them into a session without a client. Returns whether the next step waits for that. It must
+ * check `abandoned`. */
+bool mqtt_rules_load(struct mqtt_session *s);
 
 /* A release of a QoS 2 message that has failed after the sessions and subscribers got the message. The record
  * keeps it, because $MQTT_msgs may forget the message's ID before the client repeats its PUBREL. */
@@ -817,6 +850,14 @@ bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r);
 bool mqtt_link_learn(struct mqtt_account *a, const struct mqtt_js_response *info);
 /* Writes the subject of a request and returns it. It is empty if no address is known. */
 slice mqtt_link_subject(const struct mqtt_account *a, const char *verb, char out[MQTT_NAME]);
+/* [loop] Returns whether `open` can have a body of this size. */
+bool mqtt_link_takes(const struct mqtt_account *a, const struct net_loop *l, size_t size);
+/* [loop] Returns the verb for this body of `open`. If a leaf connection would drop it, this sends all its
+ * parts but the last, which replaces the body. */
+const char *mqtt_link_split(struct mqtt_account *a, struct net_loop *l, struct byte_buf *body);
+/* [loop] Learns from the response to such a request whether the leader takes parts. */
+void mqtt_link_note_refusal(struct mqtt_account *a, const struct net_loop *l,
+                            const struct mqtt_js_response *answer);
 /* [loop] Sends an ack, which may be lost. */
 void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queue_ack *ack);
 /* Notes the link id under which a session has opened its queue. */

@@ -403,7 +403,7 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
         mqtt_settings_now(s->account->host).limits_queues) {
         client_log(s->client, LOG_ERR,
                    "Subscription refused: with limited queues, a filter of QoS 1 or 2 may overlap "
-                   "at most 64 KiB of the subscribe lists");
+                   "at most 4 MiB of the subscribe lists");
         return MQTT_QUOTA;
     }
     bool lowered = was_stored && item->qos == 0 && s->queued && f->group.len == 0;

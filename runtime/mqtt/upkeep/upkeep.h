@@ -39,6 +39,11 @@ void mqtt_replicas_raise(struct mqtt_account *a);
  */
 void mqtt_sweep_orphans(struct mqtt_account *a, struct net_loop *l);
 
+/* ---- releases.c ---- */
+
+/* [first loop] Starts to mark the interrupted releases of QoS 2 messages, if that is due. */
+void mqtt_mark_releases(struct mqtt_account *a, struct net_loop *l);
+
 /* ---- data of old Go servers: migrate.c ---- */
 
 /* [loop] Moves the records of per-session streams into $MQTT_sess. Calls `done` after one pass, perhaps

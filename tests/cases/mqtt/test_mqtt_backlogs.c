@@ -508,27 +508,62 @@ static void a_queue_that_is_made_without_its_client_keeps_to_the_permissions(voi
     }
 }
 
-/* Adds 80 KB of subjects with this prefix to the deny list. */
-static void start_with_long_list(const char *prefix)
+/* Adds subjects of 200 bytes after this prefix to the deny list of the last server. */
+static void lengthen_deny_list(const char *prefix, int entries)
 {
     struct byte_buf text = {0};
     char entry[256];
-    add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "u");
     const char *denied = strstr(config, "u\"]");
     buf_bytes(&text, config, (size_t)(denied - config));
-    for (int i = 0; i < 400; i++)
+    for (int i = 0; i < entries; i++)
         buf_bytes(&text, entry, (size_t)snprintf(entry, sizeof entry, "%s%0200d\",\"", prefix, i));
     buf_bytes(&text, denied, strlen(denied) + 1);
-    NEED(sim_server_reload(servers[0], (const char *)text.ptr));
+    NEED(sim_server_reload(servers[count - 1], (const char *)text.ptr));
     buf_free(&text);
 }
 
 static void a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules(void)
 {
-    start_with_long_list("");
+    add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "u");
+    lengthen_deny_list("", 21000);
     CU_ASSERT_TRUE(exchange(log_in(0, 's', false), SLICE_LIT("\x82\x0a\0\1\0\1+\1\0\1t\1"),
                             SLICE_LIT("\x90\4\0\1\x80\1")));
     end();
+}
+
+/* The rules come from the login, from the entry after a restart, or from the record of a lost queue. A leaf
+ * node has to send them in parts. */
+static void a_queue_keeps_to_rules_that_exceed_a_request(void)
+{
+    enum { STAYS, RESTARTS, IS_RESTORED, KINDS };
+    for (int variant = 0; variant < 3 * KINDS; variant++) {
+        const unsigned at = variant >= KINDS;
+        const bool has_equal_limits = variant / KINDS == 1;
+        char first[sizeof config];
+        if (at == 0)
+            add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "u");
+        else
+            add_server("max_queued_messages: 2", JETSTREAM HUB "max_payload: %d",
+                       has_equal_limits ? 4096 : 32768);
+        memcpy(first, config, sizeof first);
+        if (at == 1)
+            add_server("js_domain: hub", "%s" LINK USER_DENIED, has_equal_limits ? "max_payload: 4096\n" : "",
+                       "u");
+        lengthen_deny_list("", 400);
+        sim_server_run(servers[0], 5 * SECOND);
+        subscribe_and_leave(at, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
+        if (variant % KINDS == IS_RESTORED)
+            NEED(api_says("$JS.API.STREAM.DELETE.$MQTT_msgs", "", "\"success\":true"));
+        if (variant % KINDS != STAYS) {
+            sim_server_end(servers[0], SIM_END_KILL);
+            sim_server_again(servers[0], first);
+        }
+        struct sim_client *c = log_in(0, 'p', false);
+        sim_server_run(servers[0], 20 * SECOND);
+        publish_allowed_and_forbidden(c);
+        CU_ASSERT_TRUE(receives(log_in(at, 's', true), "12"));
+        end();
+    }
 }
 
 /* The rules exceed a sixteenth of max_payload, which a route does not enforce. */
@@ -556,7 +591,8 @@ static void a_restored_queue_of_a_cluster_keeps_to_long_permissions(void)
 
 static void a_queue_gets_the_part_of_a_long_list_that_its_filters_need(void)
 {
-    start_with_long_list("other.");
+    add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "u");
+    lengthen_deny_list("other.", 400);
     subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
     publish_allowed_and_forbidden(log_in(0, 'p', false));
     CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12"));
@@ -914,6 +950,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_queue_that_is_made_without_its_client_keeps_to_the_permissions),
     UNIT_TEST(a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules),
     UNIT_TEST(a_restored_queue_of_a_cluster_keeps_to_long_permissions),
+    UNIT_TEST(a_queue_keeps_to_rules_that_exceed_a_request),
     UNIT_TEST(a_queue_gets_the_part_of_a_long_list_that_its_filters_need),
     UNIT_TEST(a_new_store_is_not_searched_for_lost_queues),
     UNIT_TEST(a_start_after_a_kill_does_not_read_a_block_for_each_commit),

@@ -253,6 +253,42 @@ static void a_pubrel_after_a_long_outage_reaches_only_the_capturing_stream(void)
     end();
 }
 
+static void store_other_ids(unsigned first)
+{
+    struct sim_client *others = sim_client_new(servers[0], true);
+    for (unsigned i = first; i < first + 17000; i++)
+        sim_client_send(others, "HPUB $MQTT.msgs.o 36 36\r\nNATS/1.0\r\nNats-Msg-Id:q2-%05u-a\r\n\r\n\r\n",
+                        i);
+    sim_server_run(servers[0], 130 * SECOND);
+}
+
+/* The server is killed while it tries to delete the staged copy, so the record has no note. Another device
+ * has not sent its PUBREL yet. The other IDs come at once after the restart. */
+static void a_pubrel_that_a_crash_has_interrupted_is_recognized_at_any_time(void)
+{
+#define STAGED "$JS.API.STREAM.INFO.$MQTT_qos2in"
+    add_server("", JETSTREAM "mappings { \"$JS.API.STREAM.MSG.DELETE.$MQTT_qos2in\": lost }");
+    subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1r\1"));
+    struct sim_client *c = log_in(0, 'p', false);
+    publish(log_in(0, 'q', false), TO("r", 2), '2', 1);
+    publish(c, TO("r", 2), '1', 1);
+    sim_client_put(c, PUBREL);
+    sim_server_run(servers[0], SECOND);
+    NEED(sim_client_received(c).len == 0 && !sim_client_is_closed(c));
+    *strstr(config, "mappings") = '#';
+    crash();
+    sim_server_run(servers[0], 130 * SECOND);
+    store_other_ids(0);
+    struct sim_client *live = subscribe_to_r(0);
+    CU_ASSERT(exchange(log_in(0, 'p', true), PUBREL, PUBCOMP));
+    CU_ASSERT(exchange(log_in(0, 'q', true), PUBREL, PUBCOMP));
+    CU_ASSERT(receives(log_in(0, 's', true), "12"));
+    CU_ASSERT_EQUAL(occurrences(live, "HMSG r 1 "), 1);
+    store_other_ids(20000);
+    CU_ASSERT(api_says(STAGED, "", "\"messages\":0,"));
+    end();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_election_stores_each_message_once_and_in_order),
     UNIT_TEST(a_message_that_a_route_has_lost_keeps_its_place),
@@ -264,6 +300,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_id_does_not_make_a_message_too_large),
     UNIT_TEST(a_repeated_pubrel_reaches_each_subscriber_once),
     UNIT_TEST(a_pubrel_after_a_long_outage_reaches_only_the_capturing_stream),
+    UNIT_TEST(a_pubrel_that_a_crash_has_interrupted_is_recognized_at_any_time),
 };
 
 UNIT_MAIN("MQTT messages that a stream captures", tests)

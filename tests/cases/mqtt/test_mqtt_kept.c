@@ -151,6 +151,81 @@ static void a_message_that_was_sent_outlasts_its_filter(void)
     }
 }
 
+#define STAGED        "$JS.API.STREAM.INFO.$MQTT_qos2in"
+#define UNSUBSCRIBE_T SLICE_LIT("\xa2\5\0\2\0\1t")
+#define UNSUBACK      SLICE_LIT("\xb0\2\0\2")
+
+static void a_message_that_was_sent_outlasts_its_consumer(void)
+{
+    enum { UNSUBSCRIBES, LOWERS, CRASHES, HAS_QOS2, IS_CONVERTED, STARTS_CLEAN, KINDS };
+    for (int kind = 0; kind < KINDS; kind++) {
+        const uint8_t qos = kind == HAS_QOS2 ? 2 : 1;
+        uint8_t sent[] = {(uint8_t)(0x30 | qos << 1), 6, 0, 1, 't', 0, 1, 'm'};
+        add_server(kind == IS_CONVERTED ? "session_form: queues   " : "session_form: consumers", JETSTREAM);
+        struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+        NEED(exchange(c, slice_make((const uint8_t[]){0x82, 6, 0, 1, 0, 1, 't', qos}, 8),
+                      slice_make((const uint8_t[]){0x90, 3, 0, 1, qos}, 5)));
+        publish(publisher, TO("t", 2), 'm', 1);
+        NEED(exchange(publisher, PUBREL, PUBCOMP) && exchange(c, SLICE_EMPTY, slice_make(sent, sizeof sent)));
+        NEED(kind == LOWERS ? exchange(c, SLICE_LIT("\x82\6\0\2\0\1t\0"), SLICE_LIT("\x90\3\0\2\0"))
+                            : exchange(c, UNSUBSCRIBE_T, UNSUBACK));
+        if (kind == IS_CONVERTED)
+            memcpy(strstr(config, "queues   "), "consumers",
+                   9); // NOLINT(bugprone-not-null-terminated-result)
+        if (kind == CRASHES || kind == IS_CONVERTED)
+            crash();
+        else
+            sim_client_close(c);
+        sim_server_run(servers[0], 10 * SECOND);
+        CU_ASSERT(api_says(MESSAGES, "", "\"messages\":0,") && api_says(STAGED, "", "\"messages\":1,"));
+        sent[0] |= 8;
+        if (kind == STARTS_CLEAN) {
+            NEED(exchange(sim_peer_new(servers[0], MQTT_PORT), SLICE_LIT("\x10\x0d\0\4MQTT\4\2\0\0\0\1s"),
+                          SLICE_LIT("\x20\2\0\0")));
+        } else {
+            c = log_in(0, 's', true);
+            CU_ASSERT(exchange(c, SLICE_EMPTY, slice_make(sent, sizeof sent)));
+            CU_ASSERT(exchange(c, qos == 1 ? PUBACK : PUBREC, qos == 1 ? SLICE_EMPTY : PUBREL));
+        }
+        CU_ASSERT(api_says(STAGED, "", "\"messages\":0,"));
+        end();
+    }
+}
+
+static void a_consumer_ends_in_a_full_store_without_its_window(void)
+{
+    static const uint8_t packet[10003] = {0x32, 0x90, 0x4e, 0, 1, 't', 0, 1};
+    add_server("session_form: consumers", SMALL_STORE);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    unsigned acked = 0;
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    for (; acked < 200 && exchange(publisher, slice_make(packet, sizeof packet), PUBACK); acked++) {
+        sim_server_run(servers[0], SECOND / 10);
+        sim_client_consume(c, sim_client_received(c).len);
+    }
+    NEED(acked > 90 && acked < 200 && exchange(c, UNSUBSCRIBE_T, UNSUBACK));
+    sim_client_close(c);
+    CU_ASSERT_EQUAL(drain(log_in(0, 's', true), sizeof packet), acked);
+    CU_ASSERT(api_says(STAGED, "", "\"messages\":0,"));
+    end();
+}
+
+static void a_consumer_stays_if_its_message_cannot_be_copied(void)
+{
+    add_server("session_form: consumers", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    NEED(api_says("$JS.API.STREAM.UPDATE.$MQTT_qos2in",
+                  "{\"name\":\"$MQTT_qos2in\",\"subjects\":[\"$MQTT.qos2.in.>\"],\"max_msg_size\":1}",
+                  "\"state\""));
+    publish(log_in(0, 'p', false), TO("t", 1), 'm', 1);
+    NEED(exchange(c, SLICE_EMPTY, SLICE_LIT("\x32\6\0\1t\0\1m")));
+    CU_ASSERT(!exchange(c, UNSUBSCRIBE_T, UNSUBACK) && has_logged("Unable to copy an unacknowledged"));
+    c = log_in(0, 's', true);
+    CU_ASSERT(receives(c, "m") && exchange(c, UNSUBSCRIBE_T, UNSUBACK));
+    end();
+}
+
 /* The client reads on while the removal waits for a disk that then fails. */
 static void a_removal_that_fails_costs_a_connected_session_nothing(void)
 {
@@ -192,6 +267,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_skipped_message_keeps_no_later_one),
     UNIT_TEST(a_message_that_was_sent_outlasts_its_filter),
     UNIT_TEST(a_removal_that_fails_costs_a_connected_session_nothing),
+    UNIT_TEST(a_message_that_was_sent_outlasts_its_consumer),
+    UNIT_TEST(a_consumer_ends_in_a_full_store_without_its_window),
+    UNIT_TEST(a_consumer_stays_if_its_message_cannot_be_copied),
 };
 
 UNIT_MAIN("MQTT messages that a session keeps", tests)

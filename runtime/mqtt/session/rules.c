@@ -1,0 +1,170 @@
+/* Stores the read rules that do not fit into a record beyond a leaf link, for a queue that is made without
+ * its client. They become the side messages "rules-0", "rules-1" and so on, and then the record gets their
+ * number and digest. Parts that do not have that digest are ignored. */
+#include "mqtt/session/session.h"
+
+#include "account/read_rules.h"
+#include "store/format/hash.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { PART_MAX = 16000 }; /* Bytes. The hub's max_payload may be lower than this server's. */
+
+/* The rules while their parts are written or read, one after the other. */
+struct transfer {
+    struct byte_buf text;
+    size_t part_size;
+    uint64_t part;
+    bool has_deleted; /* The former contents of this part have been deleted. */
+};
+
+static size_t max_payload_of(const struct mqtt_session *s)
+{
+    const int64_t limit = client_settings(s->account->host->clients)->max_payload;
+    return limit > 1 ? (size_t)limit : SIZE_MAX;
+}
+
+/* The filters and the will need the rest of max_payload, which only a leaf connection enforces. */
+bool mqtt_rules_fit_record(const struct mqtt_session *s)
+{
+    return !s->account->store_is_remote || strlen(s->rules) <= max_payload_of(s) / 16;
+}
+
+static uint64_t digest_of(slice rules)
+{
+    const struct hash_key key = hash_key_of(SLICE_LIT("rules"));
+    uint8_t sum[sizeof(uint64_t)];
+    hash_sum(&key, rules, sum);
+    return get_u64(sum) | 1;
+}
+
+static const char *name_of(const struct transfer *t, char out[MQTT_NAME])
+{
+    snprintf(out, MQTT_NAME, "rules-%llu", (unsigned long long)t->part);
+    return out;
+}
+
+static void free_transfer(struct transfer *t)
+{
+    if (t != NULL)
+        buf_free(&t->text);
+    free(t);
+}
+
+/* ---- writing ---- */
+
+static void write_part(struct mqtt_session *s, struct transfer *t);
+
+static void give_up(struct mqtt_session *s, struct transfer *t, const struct mqtt_js_response *answer)
+{
+    char why[MQTT_ERROR_MAX];
+    if (!s->loop->stopping)
+        log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt rules"),
+                        "Unable to store the subscribe lists of an MQTT session until its next login: %s",
+                        mqtt_error_text(&answer->error, why));
+    s->rule_parts.is_busy = false;
+    free_transfer(t);
+}
+
+static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    if (answer->has_error)
+        give_up(s, ctx, answer);
+    else
+        write_part(s, ctx);
+}
+
+/* A conflict after the deletion is one with an earlier attempt of the same write. */
+static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    struct transfer *t = ctx;
+    char name[MQTT_NAME];
+    if (answer->outcome == MQTT_CONFLICT && !t->has_deleted) {
+        t->has_deleted = true;
+        mqtt_aside_delete(s, name_of(t, name), on_deleted, t);
+    } else if (answer->outcome == MQTT_CONFLICT || mqtt_response_has(answer, answer->seq > 0)) {
+        t->has_deleted = false;
+        t->part++;
+        write_part(s, t);
+    } else {
+        give_up(s, t, answer);
+    }
+}
+
+/* A connection that waits for the session stores its own rules. */
+static void write_part(struct mqtt_session *s, struct transfer *t)
+{
+    const slice rest = slice_from(buf_view(&t->text), (size_t)t->part * t->part_size);
+    char name[MQTT_NAME];
+    if (rest.len > 0 && !s->abandoned && !s->is_wanted) {
+        mqtt_aside_write(s, name_of(t, name), slice_first(rest, t->part_size), on_written, t);
+        return;
+    }
+    s->rule_parts.is_busy = false;
+    if (rest.len == 0) {
+        s->rule_parts.digest = s->rule_parts.attempted;
+        s->rule_parts.count = t->part;
+        s->changes++;
+        mqtt_session_save(s, false);
+    }
+    free_transfer(t);
+}
+
+void mqtt_rules_save(struct mqtt_session *s)
+{
+    struct mqtt_rule_parts *parts = &s->rule_parts;
+    if (s->rules == NULL || s->client == NULL || s->closed || !s->bound || s->abandoned ||
+        s->lifecycle.clean || parts->is_busy || mqtt_rules_fit_record(s))
+        return;
+    const uint64_t digest = digest_of(slice_str(s->rules));
+    if (digest == parts->digest || digest == parts->attempted)
+        return;
+    struct transfer *t = calloc(1, sizeof *t);
+    *parts = (struct mqtt_rule_parts){.attempted = digest, .is_busy = true};
+    if (t != NULL) {
+        t->part_size = max_payload_of(s) / 2 < PART_MAX ? max_payload_of(s) / 2 : PART_MAX;
+        buf_slice(&t->text, slice_str(s->rules));
+    }
+    if (t == NULL || t->text.failed)
+        give_up(s, t, &MQTT_NO_MEMORY);
+    else
+        write_part(s, t);
+}
+
+/* ---- reading ---- */
+
+static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    struct transfer *t = ctx;
+    char name[MQTT_NAME];
+    const bool found = mqtt_response_has(answer, answer->has_message);
+    buf_slice(&t->text, answer->message.data);
+    const slice text = t->text.failed ? SLICE_EMPTY : buf_view(&t->text);
+    if (found && text.len <= QUEUE_RULES_MAX && ++t->part < s->rule_parts.count) {
+        mqtt_aside_load(s, name_of(t, name), on_loaded, t);
+        return;
+    }
+    if (t->text.failed || (!found && answer->outcome == MQTT_TRANSIENT)) {
+        s->abandoned = true;
+    } else if (text.len <= QUEUE_RULES_MAX && digest_of(text) == s->rule_parts.digest &&
+               read_rules_are_valid(text)) {
+        s->rules = strndup((const char *)slice_ptr(text), text.len);
+        s->abandoned |= s->rules == NULL;
+    } else {
+        s->rule_parts = (struct mqtt_rule_parts){.count = 0}; /* The next login stores them again. */
+    }
+    free_transfer(t);
+}
+
+bool mqtt_rules_load(struct mqtt_session *s)
+{
+    char name[MQTT_NAME];
+    if (s->client != NULL || s->rules != NULL || s->rule_parts.count == 0)
+        return false;
+    struct transfer *t = calloc(1, sizeof *t);
+    if (t == NULL)
+        s->abandoned = true;
+    else
+        mqtt_aside_load(s, name_of(t, name), on_loaded, t);
+    return true;
+}

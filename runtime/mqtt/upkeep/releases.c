@@ -1,0 +1,178 @@
+/* Marks the QoS 2 messages that are stored for the sessions and also still staged, before $MQTT_msgs forgets
+ * their IDs. A crash or an outage has interrupted their release, and the client may repeat its PUBREL at any
+ * time.
+ *
+ * A *mark* is a message in $MQTT_qos2in whose subject is that of the staged message, "-" and its sequence.
+ * Its body is the ID. The staged message stays, because a capturing stream may still lack it.
+ *
+ * A sweep reads $MQTT_qos2in, asks the leader of $MQTT_msgs about each staged message, and deletes the marks
+ * whose message has gone. It runs only when IDs that no sweep has covered are on their way out, which takes
+ * thousands of new ones. Any failure ends it, and the next one starts from the beginning. Owner thread: the
+ * first loop. */
+#include "mqtt/publish/publish.h"
+#include "mqtt/upkeep/upkeep.h"
+
+#include <midge/headers.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define POLL (10 * NS_PER_SECOND)
+
+struct sweep {
+    struct mqtt_account *account;
+    struct net_loop *loop;
+    /* Handles the next response, and returns whether it has sent another request. */
+    bool (*step)(struct sweep *, struct mqtt_js_response *);
+    uint64_t ids_end, staged_end;    /* The last sequences of $MQTT_msgs and $MQTT_qos2in at the beginning. */
+    struct mqtt_js_response current; /* The message of $MQTT_qos2in that is being checked. */
+};
+
+static void end_sweep(struct sweep *s)
+{
+    s->account->marking.next_at = s->loop->now + POLL;
+    free(s->current.memory);
+    free(s);
+}
+
+static void on_reply(void *ctx, const struct mqtt_reply *reply)
+{
+    struct sweep *s = ctx;
+    struct mqtt_js_response answer;
+    mqtt_parse_response(reply, &answer);
+    if (!s->step(s, &answer))
+        end_sweep(s);
+    free(answer.memory);
+}
+
+static bool send_step(struct sweep *s, struct mqtt_request q,
+                      bool (*step)(struct sweep *, struct mqtt_js_response *))
+{
+    s->step = step;
+    q.retry_timeout = MQTT_SHORT_RETRY_TIMEOUT;
+    return q.subject.len > 0 && mqtt_send_request(s->account, s->loop, &q, on_reply, s);
+}
+
+static bool ask_leader(struct sweep *s, slice id, bool (*step)(struct sweep *, struct mqtt_js_response *))
+{
+    char subject[MQTT_NAME];
+    const struct mqtt_request q = {
+        .kind = "QR", .subject = mqtt_link_subject(s->account, "id", subject), .body = id};
+    return send_step(s, q, step);
+}
+
+static bool load(struct sweep *s, const char *body, bool (*step)(struct sweep *, struct mqtt_js_response *))
+{
+    const struct mqtt_request q = {
+        .kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in"), .body = slice_str(body)};
+    return send_step(s, q, step);
+}
+
+static bool on_message(struct sweep *s, struct mqtt_js_response *answer);
+
+/* Goes on after a step, unless that has failed. */
+static bool next_message(struct sweep *s, struct mqtt_js_response *answer)
+{
+    char body[2 * MQTT_NAME];
+    snprintf(body, sizeof body, "{\"seq\":%llu,\"next_by_subj\":\">\"}",
+             (unsigned long long)s->current.message.seq + 1);
+    return (!answer->has_error || answer->outcome == MQTT_CONFLICT || answer->outcome == MQTT_ABSENT) &&
+           load(s, body, on_message);
+}
+
+static bool on_id(struct sweep *s, struct mqtt_js_response *answer)
+{
+    const struct mqtt_js_message *staged = &s->current.message;
+    char id[MQTT_RECORD_SUBJECT], hdr[MQTT_NAME] = "";
+    struct codec_out subject = {.grow = delivery_text_grow};
+    slice domain;
+    if (!answer->duplicate)
+        return next_message(s, answer);
+    if (codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Domain"), &domain) && domain.len == MQTT_HASH)
+        snprintf(hdr, sizeof hdr, "NATS/1.0\r\nNmqtt-Domain:%.*s\r\n\r\n", LOG_SLICE(domain));
+    const struct mqtt_request q = {.kind = "MS",
+                                   .subject = mqtt_mark_subject(staged, &subject),
+                                   .hdr = slice_str(hdr),
+                                   .body = mqtt_release_id(s->account, staged, id)};
+    const bool sent = send_step(s, q, next_message);
+    free(subject.ptr);
+    return sent;
+}
+
+static bool on_marked_message(struct sweep *s, struct mqtt_js_response *answer)
+{
+    char body[MQTT_NAME];
+    const struct mqtt_request q = {.kind = "MD",
+                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.DELETE.$MQTT_qos2in"),
+                                   .body = mqtt_delete_body(s->current.message.seq, body)};
+    return answer->outcome == MQTT_ABSENT ? send_step(s, q, next_message) : next_message(s, answer);
+}
+
+/* Removes the digits at the end of the text, and returns them. */
+static slice take_last_number(slice *text)
+{
+    size_t at = text->len;
+    while (at > 0 && text->ptr[at - 1] >= '0' && text->ptr[at - 1] <= '9')
+        at--;
+    const slice digits = slice_from(*text, at);
+    *text = slice_first(*text, at);
+    return digits;
+}
+
+static bool take_last_byte(slice *text, char byte)
+{
+    const bool has = text->len > 0 && text->ptr[text->len - 1] == (uint8_t)byte;
+    *text = slice_first(*text, text->len - has);
+    return has;
+}
+
+static bool on_message(struct sweep *s, struct mqtt_js_response *answer)
+{
+    enum { DIGITS_MAX = 19 };
+    char text[MQTT_RECORD_SUBJECT];
+    if (answer->outcome == MQTT_ABSENT || answer->message.seq > s->staged_end) {
+        s->account->marking.covered = s->ids_end;
+        return false;
+    }
+    if (answer->message.seq <= s->current.message.seq)
+        return false;
+    free(s->current.memory);
+    s->current = *answer;
+    answer->memory = NULL;
+    slice rest = answer->message.subject;
+    const slice number = take_last_number(&rest);
+    if (take_last_byte(&rest, '.'))
+        return ask_leader(s, mqtt_release_id(s->account, &answer->message, text), on_id);
+    const bool is_mark = number.len > 0 && number.len <= DIGITS_MAX && number.ptr[0] != '0' &&
+                         take_last_byte(&rest, '-') && take_last_number(&rest).len > 0 &&
+                         take_last_byte(&rest, '.');
+    snprintf(text, sizeof text, "{\"seq\":%.*s}", LOG_SLICE(slice_first(number, DIGITS_MAX)));
+    return is_mark ? load(s, text, on_marked_message) : next_message(s, answer);
+}
+
+static bool on_staged_info(struct sweep *s, struct mqtt_js_response *answer)
+{
+    s->staged_end = answer->state.last_seq;
+    return answer->has_state && next_message(s, answer);
+}
+
+/* A stream that ends before the covered sequence has been replaced. */
+static bool on_ids(struct sweep *s, struct mqtt_js_response *answer)
+{
+    const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_qos2in")};
+    s->ids_end = answer->newest;
+    if (!answer->has_error && answer->newest < s->account->marking.covered)
+        s->account->marking.covered = 0;
+    return !answer->has_error && answer->seq > s->account->marking.covered && send_step(s, q, on_staged_info);
+}
+
+void mqtt_mark_releases(struct mqtt_account *a, struct net_loop *l)
+{
+    const bool is_due = l->now >= a->marking.next_at && (!a->host->alone || a->had_staged || a->stages);
+    struct sweep *s = is_due && mqtt_link_is_known(a) ? malloc(sizeof *s) : NULL;
+    if (s == NULL)
+        return;
+    *s = (struct sweep){.account = a, .loop = l};
+    a->marking.next_at = INT64_MAX;
+    if (!ask_leader(s, SLICE_EMPTY, on_ids))
+        end_sweep(s);
+}
