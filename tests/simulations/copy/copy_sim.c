@@ -89,7 +89,11 @@ static void await_health(struct copy_world *w, const char *when, bool may_lack_b
         rig_run(&w->rig, RIG_SECOND);
         for (healthy = 0; healthy < w->rig.count && is_healthy(w, healthy);)
             healthy++;
-        if (may_lack_blocks)
+        /* Only one member's copy may show a restore as unfinished, and then only its health check says so. */
+        if (may_lack_blocks && w->has_mixed_stream &&
+            strstr(w->rig.reply, "RENEWED' is not current: stream not found: its restore was not") != NULL)
+            json_free(copy_api(w, "STREAM.DELETE.RENEWED", ""));
+        else if (may_lack_blocks)
             accept_loss(w, w->rig.reply);
     }
     if (healthy < w->rig.count)
@@ -216,6 +220,10 @@ static bool is_explained(const struct run *r, enum copy_stream s, const struct c
         later += served->messages[i].seq > m->seq && (s == RING || served->messages[i].key == m->key);
     if (s == BUCKET)
         return later > 0;
+    /* Replicas follow their log past the messages that no copy has, and make the original's removals. */
+    if (s == RING && r->world.replicas[s] > 1 && !copy_has(&r->after[s], m) &&
+        m->seq + (uint64_t)r->before[s].max_msgs <= served->last)
+        return true;
     return s == RING ? later >= (size_t)r->before[s].max_msgs : !copy_has(&r->after[s], m);
 }
 
