@@ -92,19 +92,38 @@ void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out)
     }
 }
 
-static void publish_copy(struct delivery *d, struct account *a, struct message copy)
+/* Returns whether $MQTT_msgs has a leader on this side of the leaf links. */
+static bool store_listens(struct delivery *d, struct account *a)
+{
+    bool found = false;
+    if (d->depth + 1 >= DELIVERY_DEPTH_MAX)
+        return false;
+    d->depth++; /* The match of the message itself is still in use. */
+    const struct sublist_result *r = delivery_match(d, a, SLICE_LIT("$MQTT.msgs._"));
+    for (uint32_t i = 0; !found && i < r->plain_count; i++) {
+        const struct sub *s = r->plain[i];
+        found = delivery_kind(s) >= DELIVERY_SERVICE && slice_eq_str(sub_subject(s), "$MQTT.msgs.>") &&
+                !delivery_is_beyond_leaf(s);
+    }
+    d->depth--;
+    return found;
+}
+
+static bool publish_copy(struct delivery *d, struct account *a, struct message copy)
 {
     struct message_sizes sizes;
     message_sizes(&copy, &sizes);
-    delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, a, &copy);
+    return delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, a, &copy) > 0;
 }
 
 bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
                      bool tries_once)
 {
     struct byte_buf subject = {0}, hdr = {0};
-    if (m->shown.len > 0 || m->subject.ptr[0] == '$' || (d->trace != NULL && d->trace->start.only) ||
-        !(tries_once || mqtt_relay_exists(d, a)))
+    if (m->shown.len > 0 || m->subject.ptr[0] == '$' || (d->trace != NULL && d->trace->start.only))
+        return false;
+    const bool has_relay = mqtt_relay_exists(d, a), is_direct = !has_relay && store_listens(d, a);
+    if (!has_relay && !is_direct && !tries_once)
         return false;
     buf_slice(&subject, SLICE_LIT("$MQTT.msgs."));
     buf_slice(&subject, m->subject);
@@ -117,10 +136,10 @@ bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message
     buf_slice(&hdr, line);
     buf_slice(&hdr, SLICE_LIT("\r\n"));
     const struct message copy = {.subject = buf_view(&subject), .hdr = buf_view(&hdr), .data = m->data};
-    const bool is_whole = !subject.failed && !hdr.failed,
-               is_taken = is_whole && mqtt_relay_write(d, a, &copy);
-    if (is_whole && !is_taken && tries_once)
-        publish_copy(d, a, copy);
+    const bool is_whole = !subject.failed && !hdr.failed;
+    bool is_taken = is_whole && mqtt_relay_write(d, a, &copy);
+    if (is_whole && !is_taken && (is_direct || tries_once))
+        is_taken = publish_copy(d, a, copy) && is_direct;
     buf_free(&subject);
     buf_free(&hdr);
     return is_taken;

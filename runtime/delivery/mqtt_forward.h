@@ -50,8 +50,8 @@ enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
 /* Appends the headers that a further stored copy takes over from a message, without the final empty line. */
 void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out);
 /* Has the account's relay (mqtt_edge.h) store a copy of a live message, with this further header line. The
- * reply subject becomes its Response Topic. Returns whether the relay has taken it. Otherwise `tries_once`
- * publishes the copy directly. */
+ * reply subject becomes its Response Topic. A server without a relay sends the copy once to the leader of
+ * $MQTT_msgs. Returns whether either has taken it. Otherwise `tries_once` publishes it all the same. */
 bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
                      bool tries_once);
 

@@ -207,6 +207,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .domain = js->domain,
         .has_leaf_links = o->leafnodes.port != 0 || o->leafnodes.remote_count > 0 || o->cluster.port != 0,
         .mqtt_edge = mqtt_is_edge(o),
+        .mqtt_site = mqtt_is_site(o),
         .system_account = o->system_account.len > 0 ? o->system_account : SLICE_LIT(ACCOUNT_SYSTEM),
         .confirm_change = js->confirm_change,
         .lenient = !js->strict,

@@ -113,8 +113,8 @@ static bool take_default_tls(struct ocsp *ocsp, struct leaf_options *lo, char er
     return (lo->tls_default = settings_tls(ocsp, TLS_OF_HUBS, &any, err)) != NULL;
 }
 
-/* Lists the accounts for which default_js_domain has an empty domain. */
-static void list_domainless_accounts(const struct options *o, struct leaf_options *lo)
+/* Lists the accounts in default_js_domain, beginning with those for which it has an empty domain. */
+static void list_redirected_accounts(const struct options *o, struct leaf_options *lo)
 {
     const struct opt_pairs *d = &o->default_domains;
     slice *names = arena_array(o->arena, d->count + 1, sizeof *names);
@@ -122,7 +122,12 @@ static void list_domainless_accounts(const struct options *o, struct leaf_option
         if (d->items[i].value.len == 0)
             names[lo->open_account_count++] = d->items[i].key;
     }
-    lo->open_accounts = names;
+    lo->redirected_account_count = lo->open_account_count;
+    for (size_t i = 0; names != NULL && i < d->count; i++) {
+        if (d->items[i].value.len > 0)
+            names[lo->redirected_account_count++] = d->items[i].key;
+    }
+    lo->open_accounts = lo->redirected_accounts = names;
 }
 
 static bool joins(void *js, bool same_domain)
@@ -168,7 +173,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
                  .domain = o->jetstream.domain,
                  .api_lvl = settings->info.api_lvl},
     };
-    list_domainless_accounts(o, &lo);
+    list_redirected_accounts(o, &lo);
     lo.mqtt_edge = mqtt_is_edge(o);
     lo.mqtt_site = mqtt_is_site(o);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&

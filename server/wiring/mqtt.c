@@ -89,8 +89,8 @@ bool mqtt_is_edge(const struct options *o)
 bool mqtt_is_site(const struct options *o)
 {
     return o->mqtt.l.port != 0 && o->jetstream.enabled && o->jetstream.domain.len == 0 &&
-           o->mqtt.js_domain.len == 0 && o->default_domains.count == 0 && o->leafnodes.remote_count > 0 &&
-           o->server_name.len > 0 && o->cluster.name.len == 0 && !jetstream_is_clustered(o);
+           o->mqtt.js_domain.len == 0 && o->leafnodes.remote_count > 0 && o->server_name.len > 0 &&
+           !jetstream_is_clustered(o);
 }
 
 static struct mqtt_settings settings_of(const struct mqtt_server *s, const struct options *o)

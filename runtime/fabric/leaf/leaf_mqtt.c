@@ -39,10 +39,20 @@ static bool is_imported(const struct leaf *f, slice subject)
 
 /* ---- sites ---- */
 
+static bool is_site(const struct leaf *f)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    for (size_t i = 0; o->mqtt_site && i < o->redirected_account_count; i++) {
+        if (slice_eq(o->redirected_accounts[i], f->principal.account->name))
+            return false;
+    }
+    return o->mqtt_site;
+}
+
 static void get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
-    if (o->mqtt_site)
+    if (is_site(f))
         mqtt_site_hash(o->info.server_name, hash);
     else
         hash_name8(o->info.domain, hash);
@@ -51,7 +61,7 @@ static void get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
 {
     char hash[MQTT_NAME_HASH];
-    if (!leaf_nodes_of(f)->options.mqtt_site || !codec_out_ok(out))
+    if (!is_site(f) || !codec_out_ok(out))
         return;
     get_own_hash(f, hash);
     out->len -= sizeof "}\r\n" - 1;
@@ -74,7 +84,7 @@ void leaf_mqtt_take_site(struct leaf *f, slice json)
 
 static bool has_site(const struct leaf *f)
 {
-    return f->mqtt_site != 0 || leaf_nodes_of(f)->options.mqtt_site;
+    return f->mqtt_site != 0 || is_site(f);
 }
 
 static bool shares_domain(const struct leaf *f)
@@ -144,7 +154,7 @@ void leaf_mqtt_set_domain(struct leaf *f, slice domain)
     hash_name8(domain, hash);
     const uint64_t peer = f->mqtt_site != 0 ? f->mqtt_site : get_u64((const uint8_t *)hash);
     const bool dialler_has_name =
-        f->link.dial != NULL ? o->mqtt_site || o->info.domain.len > 0 : f->mqtt_site != 0 || domain.len > 0;
+        f->link.dial != NULL ? is_site(f) || o->info.domain.len > 0 : f->mqtt_site != 0 || domain.len > 0;
     f->mqtt_neighbour = dialler_has_name && peer != get_u64((const uint8_t *)own) ? peer : 0;
 }
 

@@ -102,6 +102,9 @@ struct leaf_options {
     bool no_extension;
     bool mqtt_edge; /* This is an MQTT edge server (delivery/mqtt_edge.h). */
     bool mqtt_site; /* This is an MQTT site (delivery/mqtt_forward.h). */
+    /* The accounts in default_js_domain. They use another server's streams, so this is no site for them. */
+    const slice *redirected_accounts;
+    size_t redirected_account_count;
     /* [any loop] Called when the system account has connected to a hub. Returns whether this server
      * extends the hub's JetStream. If NULL, `same_domain` decides. */
     bool (*joins)(void *ctx, bool same_domain);

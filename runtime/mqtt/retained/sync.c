@@ -747,7 +747,7 @@ bool mqtt_sync_new(struct mqtt_account *a)
     y->wants.seed = y->peers.seed = h->seed;
     pthread_mutex_init(&y->lock, NULL);
     mqtt_hash(a->has_domain ? slice_str(a->domain) : client_settings(h->clients)->info.domain, y->domain);
-    if (s->is_site) {
+    if (s->is_site && !a->has_domain) {
         memcpy(y->former_domain, y->domain, sizeof y->domain);
         mqtt_site_hash(client_settings(h->clients)->info.server_name, y->domain);
     }

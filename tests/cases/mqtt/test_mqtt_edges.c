@@ -4,10 +4,9 @@
 /* ---- edge servers ---- */
 
 #define EDGE "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: site }\n" LINK
-/* A leaf node without a domain has no forwarding queues if it names a cluster. */
-#define PLAIN_LEAF \
-    "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\ncluster { name: site }\n" LINK
-#define PLAIN_HUB "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" HUB
+/* A leaf node without a domain has no forwarding queues if it has no name. */
+#define PLAIN_LEAF "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\nserver_name: \"\"\n" LINK
+#define PLAIN_HUB  "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" HUB
 
 static void an_edge_server_gets_only_what_it_has_asked_for(void)
 {

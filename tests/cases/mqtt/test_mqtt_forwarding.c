@@ -200,7 +200,7 @@ static void leaf_nodes_without_a_domain_have_forwarding_queues(void)
         const uint8_t qos = 1 + kind % 2;
         add_server("", kind < 3 ? JETSTREAM HUB : STORE("max_file: 1G") HUB);
         add_server("", STORE("max_file: 1G") LINK);
-        add_server("", STORE("max_file: 1G") LINK);
+        add_server("", STORE("max_file: 1G") LINK "%s", kind % 2 == 0 ? "cluster { name: site }" : "");
         for (unsigned i = 0; i < 3; i++)
             subscribe_and_leave(i, 's', SUBSCRIBE_T);
         struct sim_client *c = log_in(from, 'p', false);
@@ -439,7 +439,98 @@ static void a_forged_response_topic_gets_no_way_back(void)
     end();
 }
 
+/* The account A has its own sessions on the leaf node, and B keeps them at the hub. */
+static void a_default_domain_leaves_other_accounts_their_forwarding_queues(void)
+{
+#define TWO_ACCOUNTS(b)                                                                  \
+    "no_auth_user: a\naccounts { A { jetstream: on, users: [{user: a, password: p}] }\n" \
+    "B { " b "users: [{user: b, password: p}] } }\n"
+    for (unsigned kind = 0; kind < 4; kind++) {
+        const unsigned from = kind % 2;
+        add_server("", "%s" HUB TWO_ACCOUNTS("jetstream: on, "),
+                   kind < 2 ? JETSTREAM : STORE("max_file: 1G") "default_js_domain { B: \"\" }\n");
+        add_server("",
+                   STORE("max_file: 1G") TWO_ACCOUNTS(
+                       "") "default_js_domain { B: \"%s\" }\n"
+                           "leafnodes { remotes: [{url: \"nats://a:p@10.0.0.1:7422\", account: A}\n"
+                           "{url: \"nats://b:p@10.0.0.1:7422\", account: B}] }",
+                   kind < 2 ? "hub" : "");
+        run(3);
+        subscribe_and_leave(1 - from, 's', SUBSCRIBE_T);
+        struct sim_client *c = log_in(from, 'p', false);
+        run(15);
+        silence_link(1, true);
+        send_as(c, 1, '1');
+        replace_link(1);
+        CU_ASSERT(receives(log_in(1 - from, 's', true), "1"));
+        c = sim_peer_new(servers[1], MQTT_PORT);
+        NEED(exchange(c, SLICE_LIT("\x10\x13\0\4MQTT\4\xc0\0\0\0\1s\0\1b\0\1p"), SLICE_LIT("\x20\2\0\0")) &&
+             exchange(c, SUBSCRIBE_T, SUBACK));
+        publish(log_in_to_b(), TO("t", 1), '2', 1);
+        CU_ASSERT(receives(c, "2"));
+        end();
+    }
+}
+
+/* The leaf node keeps its sessions at the hub, and is connected to the member without MQTT. */
+static void a_server_without_mqtt_keeps_the_qos_of_a_mapped_message(void)
+{
+    while (count < 3)
+        add_server("",
+                   JETSTREAM
+                   "mappings { old: t }\nleafnodes { listen: \"10.0.0.%u:7422\", no_advertise: true }\n"
+                   "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+                   count + 1, count + 1, count == 0 ? 2u : 1u);
+    remove_mqtt_block();
+    add_server("js_domain: hub", "leafnodes { remotes: [{url: \"nats://10.0.0.3:7422\"}] }");
+    run(3);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(3, 'p', false), *awake = log_in(0, 'a', false);
+    NEED(exchange(awake, SUBSCRIBE_T, SUBACK));
+    run(5);
+    for (unsigned i = 0; i < 3; i++) {
+        move_leader("$MQTT_msgs", i);
+        run(5);
+        publish(c, TO("old", 1), (char)('1' + i), 1);
+        run(1);
+    }
+    CU_ASSERT(receives(awake, "123"));
+    CU_ASSERT(receives(log_in(0, 's', true), "123"));
+    end();
+}
+
+/* The responder is a client of another server, but the way back is on the server of the NATS requester. */
+static void a_server_without_mqtt_keeps_the_qos_of_an_imported_response(void)
+{
+    char topic[32];
+    while (count < 3)
+        add_server("",
+                   SERVICE_ACCOUNTS
+                   "\ncluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+                   count + 1, count == 0 ? 2u : 1u);
+    remove_mqtt_block();
+    struct sim_client *responder = log_in_v5_as('a'), *reader = log_in_v5_as('b');
+    NEED(exchange(responder, SUBSCRIBE_V5("t"), SUBACK_V5) && exchange(reader, SUBSCRIBE_V5("r"), SUBACK_V5));
+    run(5);
+    sim_client_put(sim_peer_new(servers[2], 4222),
+                   SLICE_LIT("CONNECT {\"user\":\"b\",\"pass\":\"p\"}\r\nPUB u r 1\r\nq\r\n"));
+    run(1);
+    const slice in = sim_client_received(responder);
+    NEED(in.len > 9 && in.ptr[0] == 0x30 && in.ptr[6] == CODEC_MQTT_RESPONSE_TOPIC);
+    snprintf(topic, sizeof topic, "%.*s", in.ptr[8], (const char *)in.ptr + 9);
+    sim_client_consume(responder, in.len);
+    publish(responder,
+            (struct codec_mqtt_publish){.topic = slice_str(topic), .qos = 1, .properties = SLICE_LIT("\1\1")},
+            'a', 1);
+    take_request(reader, topic);
+    CU_ASSERT(receives(reader, ""));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_default_domain_leaves_other_accounts_their_forwarding_queues),
+    UNIT_TEST(a_server_without_mqtt_keeps_the_qos_of_a_mapped_message),
+    UNIT_TEST(a_server_without_mqtt_keeps_the_qos_of_an_imported_response),
     UNIT_TEST(leaf_nodes_without_a_domain_have_forwarding_queues),
     UNIT_TEST(a_mapping_keeps_the_qos_without_a_forwarding_queue),
     UNIT_TEST(a_leaf_cluster_makes_one_copy_of_a_mapped_message),

@@ -26,8 +26,6 @@ void forward_list_copies(struct hosted_stream *, const struct account *from, sli
 bool forward_write_headers(slice hdr, slice from, enum forward_way, bool keeps_id, slice reply,
                            struct byte_buf *out);
 
-/* Returns whether the server's streams are those of a site (delivery/mqtt_forward.h). */
-bool forward_is_site(const struct js_node_options *);
 /* Writes the hash of the server's domain, or of its site. */
 void forward_own_hash(const struct js_node_options *, char out[MQTT_NAME_HASH]);
 

@@ -310,15 +310,9 @@ bool hosted_forward_republished(struct hosted_stream *h, const struct stream_mes
 
 /* ---- sites ---- */
 
-/* Only a single leaf node has its server name as the name of its cluster. */
-bool forward_is_site(const struct js_node_options *o)
-{
-    return o->domain.len == 0 && !o->clustering.on && slice_eq(o->clustering.name, o->server);
-}
-
 void forward_own_hash(const struct js_node_options *o, char out[MQTT_NAME_HASH])
 {
-    if (forward_is_site(o))
+    if (o->mqtt_site)
         mqtt_site_hash(o->server, out);
     else
         hash_name8(o->domain, out);

@@ -93,7 +93,7 @@ static slice write_label(const struct hosted_forwarder *f, const struct source *
                          char name[QUEUE_NAME])
 {
     const struct js_node_options *o = &f->stream->shard->node->options;
-    const bool is_domain = s->account == NULL, is_site = is_domain && forward_is_site(o);
+    const bool is_domain = s->account == NULL, is_site = is_domain && o->mqtt_site;
     const slice own = is_site ? o->server : is_domain ? o->domain : f->stream->account->name;
     char hash[MQTT_NAME_HASH];
     hash_name8(own, hash);
