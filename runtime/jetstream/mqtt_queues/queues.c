@@ -492,7 +492,7 @@ struct queues *queues_new(struct stream *s, slice domain, const char address_has
     if (t == NULL)
         return NULL;
     *t = (struct queues){
-        .holder = {is_message_needed, overrules, on_stored, on_removed, on_interrupted, write_state},
+        .holder = {is_message_needed, overrules, on_stored, on_removed, on_interrupted, write_state, 0},
         .stream = s,
         .sink = *sink,
         .domain = domain,
