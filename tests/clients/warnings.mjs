@@ -16,7 +16,7 @@ const OF_THE_MACHINE = [
 ];
 
 // The Go server's lines at the start after a kill. Whether they come depends on when the index was last written.
-const AFTER_A_KILL = /^Filestore \[.*\] (Stream state outdated|Recovering stream state from index errored|TTL state is outdated)/;
+export const AFTER_A_KILL = /^Filestore \[.*\] (Stream state outdated|Recovering stream state from index errored|TTL state is outdated)/;
 
 // The Go server's own lines about a peer that has not started yet, or is away. Every test allows them.
 const PEER_AWAY = [
