@@ -2,7 +2,9 @@
 //
 // covers: JS-203 JS-204 JS-205 JS-207 JS-209 JS-210 JS-211 JS-212 JS-213 JS-214 JS-215 JS-217 JS-219 JA-99 JA-150 JA-221
 import assert from 'node:assert/strict';
-import { load, Peer, runAll, sleep } from './peer.mjs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { isMidge, load, Peer, runAll, sleep } from './peer.mjs';
 import { expectWarnings, PLAINTEXT, PLAIN_ERASE } from './warnings.mjs';
 
 const { headers } = load('@nats-io/transport-node');
@@ -234,6 +236,44 @@ const tests = {
         await nc.close();
         return peer;
     },
+
+    // Releases up to 0.3.0 kept the origin's identity in that file, and had no notes. The identity decides if the origin has
+    // no message in common with the mirror, and does not continue at its next sequence.
+    async 'a mirror follows only the origin that origin.db names'() {
+        const { peer, nc, js, jsm } = await start();
+        if (!(await isMidge(peer.port)))
+            return nc.close().then(() => peer);
+        const mirrors = ['KNOWS_FORMER', 'KNOWS_PRESENT'];
+        await jsm.streams.add({ name: 'O', subjects: ['o'] });
+        await jsm.streams.add({ name: 'S', sources: [{ name: 'O' }] });
+        for (const name of mirrors)
+            await jsm.streams.add({ name, mirror: { name: 'O' } });
+        await publish(js, 'o', 1);
+        for (const name of ['S', ...mirrors])
+            await has(jsm, name, { messages: 1 });
+        await jsm.streams.delete('O');
+        await jsm.streams.add({ name: 'O', subjects: ['o'], first_seq: 10 });
+        await publish(js, 'o', 1, 1);
+        await has(jsm, 'S', { messages: 2 });
+        const copies = await Promise.all([1, 2].map((seq) => jsm.streams.getMessage('S', { seq })));
+        await nc.close();
+        await peer.stop();
+        for (const [i, name] of mirrors.entries()) {
+            const folder = join(peer.folder, 'jetstream/$G/streams', name);
+            readdirSync(folder).filter((file) => file.startsWith('notes.')).forEach((file) => rmSync(join(folder, file)));
+            writeFileSync(join(folder, 'origin.db'), copies[i].header.get('Nats-Stream-Source').split(' ')[5]);
+        }
+        await peer.restart();
+        const again = await open(peer);
+        await has(again.jsm, 'KNOWS_PRESENT', { messages: 2, last_seq: 10 });
+        await until(async () => {
+            const { mirror } = await again.jsm.streams.info('KNOWS_FORMER');
+            return mirror.error?.err_code === 10225 || mirror;
+        }, 'the mirror of the former origin stops');
+        await has(again.jsm, 'KNOWS_FORMER', { messages: 1 });
+        await again.nc.close();
+        return peer;
+    },
 };
 
 expectWarnings({
@@ -241,6 +281,8 @@ expectWarnings({
     'a mirror is its origin, with its sequences, times and gaps': [PLAIN_ERASE],
     'an origin that comes later, and one that is made anew': [/cannot create a consumer for its source 'O'/,
         /was recreated, resetting source state/, /^Problem copy_stopped:/],
+    'a mirror follows only the origin that origin.db names': [/stream identity does not match/, /source 'O' skipped sequences 2 to 9/,
+        /cannot create a consumer for its (source|mirror) 'O'/, /was recreated, resetting source state/, /^Problem copy_stopped:/],
     'a stream that is full takes the rest when there is room': [/^Problem (copy_stopped|stream_full):/],
 });
 
