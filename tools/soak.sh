@@ -4,6 +4,7 @@
 #   part          what it runs                                                                     its time
 #   tests         the tests with the label "soak", in the release, asan and tsan builds; cppcheck  outside of MINUTES
 #   platforms     the static binaries under qemu, musl, the image, an installation                 outside of MINUTES
+#   upgrade       builds 0.6.0 from the git history, and upgrades its stores and a loaded cluster  outside of MINUTES
 #   matrix        the whole topology matrix, on midge and on the Go server                         counts, runs to its end
 #   jitter        the tests of real processes, with random delays                                  counts, runs to its end
 #   power         power cuts on ext4 and XFS images; needs root and loop devices                   counts, runs to its end
@@ -15,9 +16,10 @@
 # appended to tests/simulations/failed_seeds.txt. The logs are in build/soak. The last line is "N passed, N failed", in campaigns.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-all_parts="tests platforms matrix jitter power simulations faults fuzzers"
+all_parts="tests platforms upgrade matrix jitter power simulations faults fuzzers"
 minutes=${1:-60} parts=" ${SOAK_PARTS:-$all_parts} "
 first_seed=${SOAK_SEED:-$((1000000 + (RANDOM << 15 | RANDOM)))}
+earlier_commit=f66b2f1d # 0.6.0, the release from which a rolling upgrade is promised
 build=build/release out=build/soak passed=0 failed=0
 [[ $minutes =~ ^[1-9][0-9]*$ ]] || { echo "usage: ./build.sh soak [MINUTES]" >&2 && exit 2; }
 for part in $parts; do
@@ -42,6 +44,14 @@ matrix() {
     "$build/tests/scenario" --server "$1" --loops 2 --certs "$build/certs" --topologies all tests/scenarios
 }
 
+# build_earlier DIRECTORY: the second run finds everything built.
+build_earlier() {
+    if [ ! -d "$1" ]; then
+        mkdir -p "$1.new" && git archive "$earlier_commit" | tar -x -C "$1.new" && mv "$1.new" "$1" || return
+    fi
+    env -u CCACHE_BASEDIR "$1/build.sh" build release programs && "$1/build/release/midge" --version
+}
+
 # simulate NAME SECONDS: runs one fresh seed after the other, and stops at the first that fails.
 simulate() {
     local seed=$first_seed end=$((SECONDS + $2))
@@ -63,6 +73,13 @@ if [[ $parts == *" platforms "* ]]; then
     campaign musl tools/portable.sh musl
     campaign image tests/image/test_image.sh "$(DIST_DIR=$out tools/static/image.sh 2>"$out/image-build.log")"
     campaign install tests/tools/test_install.sh all
+fi
+if [[ $parts == *" upgrade "* ]]; then
+    [ -n "${EARLIER_RELEASE:-}" ] || campaign earlier-release build_earlier "build/midge-$earlier_commit"
+    earlier=${EARLIER_RELEASE:-build/midge-$earlier_commit/build/release/midge}
+    for test in release_stores replace; do
+        campaign "upgrade-$test" env EARLIER_RELEASE="$earlier" SERVER_UNDER_TEST="$build/midge" LOOPS=2 node "tests/clients/$test.mjs"
+    done
 fi
 SECONDS=0
 if [[ $parts == *" matrix "* ]]; then
