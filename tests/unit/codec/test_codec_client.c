@@ -613,12 +613,12 @@ static void test_encode(void)
 static void test_error_texts(void)
 {
     for (int kind = CODEC_CLIENT_NO_ERROR; kind <= CODEC_CLIENT_UNSUB_ARGS; kind++) {
-        const char *text = codec_client_error_text((enum codec_client_error)kind);
+        const char *text = codec_client_error_text(kind);
         CU_ASSERT_STRING_NOT_EQUAL(text, "unknown error");
         for (int other = 0; other < kind; other++)
-            CU_ASSERT_STRING_NOT_EQUAL(text, codec_client_error_text((enum codec_client_error)other));
+            CU_ASSERT_STRING_NOT_EQUAL(text, codec_client_error_text(other));
     }
-    CU_ASSERT_STRING_EQUAL(codec_client_error_text((enum codec_client_error)999), "unknown error");
+    CU_ASSERT_STRING_EQUAL(codec_client_error_text(999), "unknown error");
 }
 
 static const struct unit_test tests[] = {

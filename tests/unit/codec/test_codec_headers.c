@@ -108,8 +108,8 @@ static void test_parser_refuses(void)
     EXPECT("NATS/1.0\r\nA: x\rB\r\n", "0 [] ERROR 4 at 15");
     EXPECT("NATS/1.0\r\n\rX", "0 [] ERROR 4 at 11");
     for (int kind = CODEC_HEADERS_NO_ERROR; kind <= CODEC_HEADERS_EOL; kind++)
-        CU_ASSERT_STRING_NOT_EQUAL(codec_headers_error_text((enum codec_headers_error)kind), "unknown error");
-    CU_ASSERT_STRING_EQUAL(codec_headers_error_text((enum codec_headers_error)99), "unknown error");
+        CU_ASSERT_STRING_NOT_EQUAL(codec_headers_error_text(kind), "unknown error");
+    CU_ASSERT_STRING_EQUAL(codec_headers_error_text(99), "unknown error");
 }
 
 static bool finds(const char *block, const char *name, const char *want)

@@ -171,8 +171,8 @@ static void test_refused(void)
                  10);
     expect_limit(SLICE_LIT("PINGxxxxxxxxxxxxxxx\r\nINFO      0123456789"), "PING\n", 10);
     for (int kind = CODEC_SERVER_NO_ERROR; kind <= CODEC_SERVER_HMSG_HDR_GT_TOTAL; kind++)
-        CU_ASSERT_STRING_NOT_EQUAL(codec_server_error_text((enum codec_server_error)kind), "unknown error");
-    CU_ASSERT_STRING_EQUAL(codec_server_error_text((enum codec_server_error)99), "unknown error");
+        CU_ASSERT_STRING_NOT_EQUAL(codec_server_error_text(kind), "unknown error");
+    CU_ASSERT_STRING_EQUAL(codec_server_error_text(99), "unknown error");
 }
 
 static void test_payload_taken(void)
