@@ -1,9 +1,9 @@
 # midge: a NATS server in C.
 # Each folder is a module that is picked up whole: a new .c, grammar or test needs no line here.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(midge VERSION 0.6.0 LANGUAGES C)
 
-set(CMAKE_C_STANDARD 17)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -18,6 +18,11 @@ option(MIDGE_CODEC_ONLY "build only the codec library, which needs no other libr
 if(MIDGE_CODEC_ONLY)
     include(cmake/codec_only.cmake)
     return()
+endif()
+if((CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 16) OR
+   (CMAKE_C_COMPILER_ID STREQUAL "Clang" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 22))
+    message(FATAL_ERROR "midge needs gcc 16 or clang 22, but ${CMAKE_C_COMPILER} has version ${CMAKE_C_COMPILER_VERSION}. "
+        "Set CC to a newer compiler, and delete this build directory.")
 endif()
 
 include(cmake/grammar.cmake)

@@ -6,6 +6,6 @@ set(CMAKE_SYSTEM_PROCESSOR arm)
 set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
 set(CMAKE_BUILD_TYPE MinSizeRel CACHE STRING "")
 set(MIDGE_CPU cortex-m4 CACHE STRING "the value of -mcpu")
-find_program(CMAKE_C_COMPILER NAMES arm-none-eabi-gcc clang clang-14 REQUIRED)
+find_program(CMAKE_C_COMPILER NAMES arm-none-eabi-gcc clang-22 clang REQUIRED)
 set(CMAKE_C_COMPILER_TARGET arm-none-eabi) # only clang reads it
 add_compile_options(-mcpu=${MIDGE_CPU} -mthumb)

@@ -3,7 +3,7 @@
 # The commit is looked up at every build and linked into the program alone, so that a new commit does not link all tests
 # again. A source tarball has it in commit.txt, which `git archive` fills in.
 if(CMAKE_SCRIPT_MODE_FILE) # cmake -DSOURCE=DIR -DOUT=FILE -P version.cmake
-    cmake_minimum_required(VERSION 3.22)
+    cmake_minimum_required(VERSION 4.4)
     file(STRINGS ${SOURCE}/cmake/commit.txt commit REGEX "^[0-9a-f]+$")
     if(NOT commit AND EXISTS ${SOURCE}/.git)
         execute_process(COMMAND git describe --always --dirty --abbrev=8 --exclude=* WORKING_DIRECTORY ${SOURCE}

@@ -1,5 +1,5 @@
 # The same with CMake: cmake -S . -B build -DCMAKE_PREFIX_PATH=/where/it/is/installed
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(midge-examples LANGUAGES C)
 find_package(midge-codec 0.2 REQUIRED)
 foreach(program subjects publish js_publish mqtt_print mqtt_subscribe firewall rewrite)

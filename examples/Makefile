@@ -7,7 +7,7 @@ programs = subjects publish js_publish mqtt_print mqtt_subscribe firewall rewrit
 all: $(programs)
 
 %: %.c dial.h
-	$(CC) -std=c17 -D_DEFAULT_SOURCE $(CFLAGS) -o $@ $< $(LDFLAGS) `$(PKG_CONFIG) --cflags --libs midge-codec` \
+	$(CC) -std=c23 -D_DEFAULT_SOURCE $(CFLAGS) -o $@ $< $(LDFLAGS) `$(PKG_CONFIG) --cflags --libs midge-codec` \
 	    -Wl,-rpath,`$(PKG_CONFIG) --variable=libdir midge-codec`
 
 clean:

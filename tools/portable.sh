@@ -22,7 +22,7 @@ if ! command -v "${compiler[0]}" >/dev/null || [ ! -f "$headers/stdio.h" ]; then
     exit 77
 fi
 read -ra warnings < <(sed -n '/^set(MIDGE_WARNINGS/,/)/p' cmake/modules.cmake | grep -o -- '-W[a-z-]*' | xargs)
-if "${compiler[@]}" -fsyntax-only -std=c17 -D_GNU_SOURCE -DMIDGE_VERSION='"0"' "${warnings[@]}" -Werror -I. -Iruntime \
+if "${compiler[@]}" -fsyntax-only -std=c23 -D_GNU_SOURCE -DMIDGE_VERSION='"0"' "${warnings[@]}" -Werror -I. -Iruntime \
     -include cmake/system_headers.h -Iruntime/include -Iserver/embed/include -idirafter /usr/include \
     -idirafter "/usr/include/$(gcc -print-multiarch)" "${files[@]}"; then
     echo '1 passed, 0 failed'

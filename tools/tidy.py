@@ -16,7 +16,7 @@ import shlex
 import subprocess
 import sys
 
-TIDY = "clang-tidy-14"
+TIDY = "clang-tidy-22"
 PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "midge/tidy")
 # Nearly all the time goes into the analyzer's paths. With this bound instead of its 225,000 it takes a third of it.
 ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=50000"]
@@ -53,7 +53,7 @@ def rules(folder: str) -> bytes:
 
 def key(file: str, flags: list[str]) -> str:
     """Names all that a verdict depends on; comments count, they may hold NOLINT."""
-    text = subprocess.run(["clang-14", "-E", "-C", *flags, file], check=True, stdout=subprocess.PIPE).stdout
+    text = subprocess.run(["clang-22", "-E", "-C", *flags, file], check=True, stdout=subprocess.PIPE).stdout
     return hashlib.sha256(b"\0".join([rules(os.path.dirname(file)), " ".join(flags).encode(), text])).hexdigest()
 
 
@@ -78,7 +78,7 @@ def main() -> int:
     flags = flags_by_file(folder)
     commands = clang_commands(folder)
     # Flags for the files that this configuration does not compile.
-    other = ["-std=c17", "-D_GNU_SOURCE", "-I.", "-Iruntime", "-Iruntime/include", "-Iserver/embed/include",
+    other = ["-std=c23", "-D_GNU_SOURCE", "-I.", "-Iruntime", "-Iruntime/include", "-Iserver/embed/include",
              "-Itests", "-Itests/support"]
     bad = 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:

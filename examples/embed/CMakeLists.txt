@@ -1,5 +1,5 @@
 # Builds the examples against an installed libmidge: cmake -S . -B build -DCMAKE_PREFIX_PATH=PREFIX
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(midge-embed-examples LANGUAGES C CXX)
 find_package(midge REQUIRED)
 add_executable(notes notes.c)

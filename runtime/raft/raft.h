@@ -135,7 +135,7 @@ enum raft_place {
 
 struct raft_addr {
     enum raft_place place;
-    char inbox[RAFT_INBOX_LEN]; /* REPLY, CATCHUP, PROGRESS */
+    [[gnu::nonstring]] char inbox[RAFT_INBOX_LEN]; /* REPLY, CATCHUP, PROGRESS */
 };
 
 enum raft_entry_type {

@@ -12,7 +12,7 @@ git init -q --bare "$work/midge.git"
 git -C "$work/midge.git" fetch -q --depth 1 --update-shallow "file://$PWD" HEAD:refs/heads/main
 mkdir "$work/project" "$work/pkgconfig"
 {
-    printf 'cmake_minimum_required(VERSION 3.22)\nproject(user NONE)\n'
+    printf 'cmake_minimum_required(VERSION 4.4)\nproject(user NONE)\n'
     sed -n '/^```cmake/,/^```$/{/^```/!p}' docs/install.md |
         sed "s|file:///srv/git/midge|file://$work/midge.git|; s|/opt/midge|$work/prefix|"
     echo 'ExternalProject_Add_StepTargets(midge configure)'

@@ -90,8 +90,8 @@ struct stream_group_sink {
 struct stream_group_options {
     struct stream_group_sink sink;
     struct catchup_link link;
-    char self[CATCHUP_NAME]; /* this server's id */
-    slice sync;              /* the assignment's catch-up subject, $JSC.SYNC.<8>; copied */
+    [[gnu::nonstring]] char self[CATCHUP_NAME]; /* this server's id */
+    slice sync;                                 /* the assignment's catch-up subject, $JSC.SYNC.<8>; copied */
     /* As leader, this replica writes its decisions into the log. false: it leads as a Go server does, which
      * lets tests mix both kinds. */
     bool decides;

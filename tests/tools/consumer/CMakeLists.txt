@@ -1,5 +1,5 @@
 # Another project that uses the codec library from C and C++: an installed one, or with -DMIDGE_URL one from a repository.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES C CXX)
 if(MIDGE_URL)
     include(FetchContent)

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-static const uint8_t seed[16] = "0123456789abcdef";
+[[gnu::nonstring]] static const uint8_t seed[16] = "0123456789abcdef";
 
 static bool matches(const char *subject, const char *filter)
 {
