@@ -114,7 +114,9 @@ static void a_held_publish_is_stored_once_beside_a_subscriber(void)
     rig_run(&rig, 100 * RIG_MS);
     rig_stall(&rig, 1, 2, true);
     ask(c, "$JS.API.STREAM.LEADER.STEPDOWN.S", "{\"placement\":{\"preferred\":\"s3\"}}");
-    rig_run(&rig, 5 * RIG_MS); /* The publisher's server numbers the publishes from now on. */
+    for (unsigned ms = 0; ms < 1000 && sim_client_count(c, "success") == 0; ms++)
+        rig_run(&rig, RIG_MS);
+    rig_run(&rig, 3 * RIG_MS); /* The publisher's server numbers the publishes from now on. */
     for (unsigned i = 0; i < 50; i++) {
         rig_run(&rig, RIG_MS);
         sim_client_send(c, "PUB s.a _A.p%u 0\r\n\r\n", i);

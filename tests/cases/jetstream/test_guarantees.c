@@ -84,7 +84,7 @@ static const struct step {
      "success",
      STREAM_INFO,
      "\"messages\":1,",
-     {22, 37},
+     {22, 43}, /* The rounds of the replicas overlap by chance: 16 seeds give 23 to 43. */
      /* The journal's segments are retired, which syncs all files and directories that they name. After the
       * reply, one more entry records that every replica has the erase. */
      53},
