@@ -397,6 +397,7 @@ const tests = {
             token({ nbf: now() + 20 }), token({ exp: 1e300 }), keys[3].token(claims(), { kid: undefined }), other()])
             assert.equal(await login(peer.port, { auth_token: text }), 'PONG');
         const unsigned = (header) => `${encode(header)}.${encode(claims())}`;
+        const signed = (input) => `${input}.${encode(key.signature(input))}`;
         const hmac = (input) => `${input}.${createHmac('sha256', rsa.publicKey.export({ type: 'spki', format: 'pem' })).update(input).digest('base64url')}`;
         const cases = [
             [`${unsigned({ alg: 'none' })}.`, /algorithm "none"/],
@@ -416,6 +417,8 @@ const tests = {
             [key.token(claims(), { crit: ['b64'], b64: true }), /crit/],
             [key.token(`${JSON.stringify(claims()).slice(0, -1)},"iss":"third"}`), /its issuer is "third"/],
             [key.token(`${JSON.stringify(claims())}x`), /no JSON object/],
+            [key.token(Buffer.from(JSON.stringify(claims({ name: 'Zoë' })), 'latin1')), /claims are not UTF-8/],
+            [signed(`${encode(Buffer.from(JSON.stringify({ alg: key.alg, kid: key.kid, x: 'ë' }), 'latin1'))}.${encode(claims())}`), /header is not UTF-8/],
             [token({ aud: 'account' }), /audience is "account"/],
             [token({ aud: undefined }), /no audience/],
             [token({ exp: undefined }), /no expiry/],

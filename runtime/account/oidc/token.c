@@ -1,6 +1,7 @@
 #include "account/oidc/token.h"
 
 #include "base/duration.h"
+#include "codec/utf8.h"
 
 #include <inttypes.h>
 #include <midge/base64.h>
@@ -200,6 +201,10 @@ void oidc_token_verify(struct oidc_token *t)
     } else if (s.input.len == t->text.len || !oidc_decode(header, t->arena, &header) ||
                !oidc_decode(payload, t->arena, &payload) || !oidc_decode(rest, t->arena, &s.bytes)) {
         oidc_token_refuse(t, "it is not three parts of base64url, without a prefix or a line end");
+    } else if (!utf8_valid(header)) {
+        oidc_token_refuse(t, "its header is not UTF-8");
+    } else if (!utf8_valid(payload)) {
+        oidc_token_refuse(t, "its claims are not UTF-8");
     } else if (read_header(t, header, &s) && check_signature(t, &s)) {
         t->claims = oidc_document_read(payload, t->arena);
         if (t->claims == NULL)
