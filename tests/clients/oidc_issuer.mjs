@@ -1,15 +1,13 @@
 // oidc_issuer.mjs: OpenID Connect issuers on loopback for the tests: npm's oidc-provider, and keys with which a test signs
 // and publishes whatever it likes.
 import assert from 'node:assert/strict';
-import { constants, createPrivateKey, createPublicKey, generateKeyPairSync, sign } from 'node:crypto';
+import { constants, generateKeyPairSync, sign } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
-import { createRequire } from 'node:module';
 import { createConnection } from 'node:net';
-import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { join } from 'node:path';
 import { certs, freePort, load, within } from './peer.mjs';
 
 export const ALGORITHMS = ['RS256', 'PS256', 'ES256', 'EdDSA'];
@@ -25,14 +23,13 @@ export class Key {
     constructor(alg, kid, bits = 2048) {
         const namedCurve = { ES256: 'P-256', ES384: 'P-384', ES512: 'P-521' }[alg];
         const [type, options] = namedCurve ? ['ec', { namedCurve }] : alg === 'EdDSA' ? ['ed25519', {}] : ['rsa', { modulusLength: bits }];
-        // Node.js 20 can deadlock while it exports a key object that generateKeyPairSync has returned.
-        const pair = generateKeyPairSync(type, { ...options, publicKeyEncoding: { format: 'jwk' }, privateKeyEncoding: { format: 'jwk' } });
+        const { publicKey, privateKey } = generateKeyPairSync(type, options);
         this.alg = alg;
         this.kid = kid;
-        this.publicKey = createPublicKey({ key: pair.publicKey, format: 'jwk' });
-        this.privateKey = createPrivateKey({ key: pair.privateKey, format: 'jwk' });
-        this.jwk = { ...pair.publicKey, alg, kid, use: 'sig' };
-        this.privateJwk = { ...pair.privateKey, ...this.jwk };
+        this.publicKey = publicKey;
+        this.privateKey = privateKey;
+        this.jwk = { ...publicKey.export({ format: 'jwk' }), alg, kid, use: 'sig' };
+        this.privateJwk = { ...privateKey.export({ format: 'jwk' }), ...this.jwk };
     }
 
     signature(input, alg = this.alg, options = {}) {
@@ -82,10 +79,9 @@ export class Site {
 // oidc-provider. Its client "service" gets access tokens for the audience "nats", with the claim `team: "blue"`.
 export class Provider extends Site {
     static async start({ key = new Key('RS256', 'first'), clients = [], configuration = {}, secure = false } = {}) {
-        load('jose'); // The test is skipped without the packages.
+        const Engine = load('oidc-provider').default;
         const provider = await super.start(undefined, secure);
-        const path = createRequire(resolve('build/npm/package.json')).resolve('oidc-provider');
-        Object.assign(provider, { clients, configuration, lifetime: 600, Engine: (await import(pathToFileURL(path))).default });
+        Object.assign(provider, { clients, configuration, lifetime: 600, Engine });
         provider.useKeys(key);
         return provider;
     }

@@ -5,7 +5,7 @@
 // A test also fails on a warning in midge's log that it does not expect (warnings.mjs).
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { randomInt, webcrypto } from 'node:crypto';
+import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { accessSync, constants, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,11 +13,10 @@ import { createRequire } from 'node:module';
 import { createConnection, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { takeUnexpected, watchLog } from './warnings.mjs';
 
-// The object store's client needs this global, which Node.js 18 of Debian 12 lacks.
-globalThis.crypto ??= webcrypto;
-
+export { sleep };
 export const WAIT_MS = 10000;
 const TEST_MS = 120000;
 const SKIPPED = 77;
@@ -67,10 +66,6 @@ export async function freePort() {
         }
     }
     throw new Error('no free port');
-}
-
-export function sleep(ms) {
-    return new Promise((done) => setTimeout(done, ms));
 }
 
 async function accepts(port) {

@@ -1,6 +1,7 @@
 // decoders.mjs: the console's decoders beside independent encoders, and on truncated, deep and expanding input. Also
 // its queries, and its walk over a stream. None needs a browser. SEED chooses the values.
 import assert from 'node:assert/strict';
+import { buffer } from 'node:stream/consumers';
 import { fromCbor } from '../../../server/console/page/decode/cbor.js';
 import { BoundError, DECODED_MAX, DecodeError, DEPTH_MAX } from '../../../server/console/page/decode/input.js';
 import { fromMessagePack } from '../../../server/console/page/decode/msgpack.js';
@@ -86,7 +87,7 @@ await runAll({
         for (const value of [[1, [2]], { a: 1 }, 'a text in chunks']) {
             const encoder = new cbor.Encoder();
             cbor.Encoder.encodeIndefinite(encoder, value, { chunkSize: 3 });
-            const bytes = encoder.read();
+            const bytes = await buffer(encoder.end());
             assert.deepEqual(JSON.parse(fromCbor(bytes)), value);
             assert.throws(() => fromCbor(bytes.subarray(0, -1)), DecodeError);
         }

@@ -15,7 +15,10 @@ const redirectUri = () => location.origin + location.pathname;
 /** @type {(issuer: Issuer) => string} */
 const scopeOf = ({ scopes }) => scopes.join(' ') || 'openid';
 
-/** @type {(issuer: Issuer) => Record<string, string>} the resource indicator of RFC 8707 */
+/**
+ * @param {Issuer} issuer
+ * @returns {Record<string, string>} the resource indicator of RFC 8707
+ */
 const resourceOf = ({ resource }) => (resource ? { resource } : {});
 
 /** The pauses before a refresh is repeated after an outage of the issuer. */

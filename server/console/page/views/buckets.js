@@ -124,7 +124,7 @@ function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
                         return `${key} was saved as revision ${seq}`;
                     } catch (error) {
                         if (!hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight)) throw error;
-                        if (revision === undefined) throw new Error(`The key ${key} exists already.`);
+                        if (revision === undefined) throw new Error(`The key ${key} exists already.`, { cause: error });
                         const theirs = await js.message(info, { last_by_subj: subject });
                         revision = theirs?.seq ?? 0n;
                         conflict.replaceChildren(
@@ -140,6 +140,7 @@ function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
                         throw new Error(
                             'Another client has changed this key meanwhile, so nothing was saved. ' +
                                 'Save again to replace its value with yours.',
+                            { cause: error },
                         );
                     }
                 },
