@@ -8,7 +8,7 @@
 #                            NATS_SERVER names another program, of version 2.15 or later.
 #   build/peer/promtool      the checker of metrics, unpacked from the package prometheus, which would start a server
 #   build/peer/s3            MinIO and Garage from conda-forge, for the tests of tiered storage; they need micromamba
-#   build/npm/node_modules   the JavaScript clients of tests/clients/package-lock.json
+#   build/npm/node_modules   the JavaScript clients of tests/clients/package-lock.json; they need Node.js 26
 #   build/encoders           the encoders against which the console's decoders are tested
 #
 # `./build.sh test all` runs this script, which does nothing when all are present. If a peer cannot be fetched, the script
@@ -172,7 +172,6 @@ prepare_s3() {
 # prepare_npm FROM TO: installs the packages of the lock file in FROM.
 prepare_npm() {
     ! cmp -s "$1/package-lock.json" "$2/installed.json" || return 0
-    command -v npm >/dev/null || return 1
     say "installing the packages of $1"
     mkdir -p "$2" && cp "$1"/package{,-lock}.json "$2" &&
         npm ci --silent --no-audit --no-fund --prefix "$2" >&2 &&
@@ -193,6 +192,10 @@ else
     prepare_promtool || missing "promtool is missing: get it from https://prometheus.io/download and put it on the PATH"
     prepare_s3 "$minio" "$garage" || missing "MinIO and Garage are missing: install micromamba, or put both programs into $peer/s3/bin"
 fi
-prepare_npm tests/clients "$npm_dir" && prepare_npm tests/clients/console/encoders build/encoders ||
-    missing "the JavaScript clients are missing: install Node.js and npm, and run tests/prepare.sh with a network"
+if why=$(tools/node.sh); then
+    prepare_npm tests/clients "$npm_dir" && prepare_npm tests/clients/console/encoders build/encoders ||
+        missing "the JavaScript clients are missing: run tests/prepare.sh with a network"
+else
+    missing "the JavaScript clients cannot run: $why"
+fi
 exit $rc

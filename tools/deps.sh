@@ -31,6 +31,20 @@ is_present() {
     esac
 }
 
+is_optional() { [ -z "${MIDGE_REQUIRE_PEERS:-}" ] && grep -qxF "[$1] optional" "$list"; }
+
+# Runs the probes that are scripts, and prints what they miss. Returns 1 unless all of that is optional.
+check_scripts() {
+    local part probe why status=0
+    for part in "${parts[@]}"; do
+        while read -r _ probe _; do
+            [[ $probe == script:* ]] && ! why=$("${probe#*:}") || continue
+            if is_optional "$part"; then say "optional for $part: $why"; else say "required for $part: $why" && status=1; fi
+        done < <(rows_of "$part")
+    done
+    return $status
+}
+
 # Sets `required` and `optional` to the Debian names of the missing packages, and `rows` to the rest of their rows.
 find_missing() {
     local part package probe names
@@ -40,9 +54,9 @@ find_missing() {
         [ "$part" != generate ] || [ -e .git ] || [ ! -s gen/client.c ] || continue
         [ "$part" != clone ] || [ -e .git ] || continue
         while read -r package probe names; do
-            ! is_present "$package" "$probe" || continue
+            [[ $probe != script:* ]] && ! is_present "$package" "$probe" || continue
             rows[$package]=${names:-$package $package $package}
-            if [ -z "${MIDGE_REQUIRE_PEERS:-}" ] && grep -qxF "[$part] optional" "$list"; then
+            if is_optional "$part"; then
                 [[ " ${required[*]} ${optional[*]} " == *" $package "* ]] || optional+=("$package")
             else
                 [[ " ${required[*]} " == *" $package "* ]] || required+=("$package")
@@ -96,8 +110,12 @@ report() {
 parts=("$@")
 [ $# -gt 0 ] || mapfile -t parts < <(sed -n 's/^\[\(.*\)\].*/\1/p' "$list")
 find_missing
-[ $((${#required[@]} + ${#optional[@]})) -gt 0 ] || exit 0
-install_missing
-find_missing
+if [ $((${#required[@]} + ${#optional[@]})) -gt 0 ]; then
+    install_missing
+    find_missing
+fi
+status=0
+check_scripts || status=1
 [ ${#optional[@]} -eq 0 ] || report "optional packages are missing" "${optional[@]}"
-[ ${#required[@]} -eq 0 ] || { report "required packages are missing" "${required[@]}" && exit 1; }
+[ ${#required[@]} -eq 0 ] || { report "required packages are missing" "${required[@]}" && status=1; }
+exit $status

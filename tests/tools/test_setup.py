@@ -15,6 +15,10 @@ gone run:gone
 extra run:extra
 [clone] optional
 git run:git
+[js] optional
+- script:tools/node.sh
+[lint]
+- script:tools/node.sh
 """
 # This release has no package "gone". Installing a package creates a program of its name.
 APT_INSTALL = """[ "$1" = install ] || exit 0
@@ -38,7 +42,8 @@ def run(command, mocks, directories=(), **env):
         for name in "bin", "cmake", "tools", "tests", *directories:
             (top / name).mkdir()
         (top / "cmake/packages.txt").write_text(PACKAGES)
-        shutil.copy(TOP / command[0], top / command[0])
+        for name in command[0], "tools/node.sh":
+            shutil.copy(TOP / name, top / name)
         for name in REAL_TOOLS:
             if name not in mocks and shutil.which(name):
                 (top / "bin" / name).symlink_to(shutil.which(name))
@@ -78,6 +83,18 @@ expect("Arch", deps(ROOT | {"pacman": ""}), 1, "pacman -S gone extra\n", "get li
 expect("another system", deps(ROOT), 1, "dnf install one-devel", "apk add one-dev")
 expect("a clone gets git", run(["tools/deps.sh", "clone"], ROOT | APT, [".git"]), 0, "installing git")
 expect("a tarball does not", run(["tools/deps.sh", "clone"], ROOT | APT), 0, without="git")
+OLD_NODE = {"node": "echo v18.20.4", "npm": "echo npm ran", "dpkg-query": "printf installed"}
+NEW_NODE = OLD_NODE | {"node": "echo v26.0.0"}
+TOO_OLD = "Node.js 26 or later is needed", "is v18.20.4", "https://nodejs.org"
+LINT = ["tools/deps.sh", "lint"]
+expect("Debian's Node.js is too old", run(LINT, ROOT | APT | OLD_NODE), 1, *TOO_OLD, without="install")
+expect("a missing Node.js is not installed", run(LINT, ROOT | APT), 1, "none is on the PATH", without="install")
+expect("Node.js needs npm", run(LINT, ROOT | APT | {"node": "echo v26.0.0"}), 1, "npm is not on the PATH")
+expect("Node.js 26 suffices", run(LINT, ROOT | APT | NEW_NODE), 0, without="Node.js")
+expect("Node.js can be optional", run(["tools/deps.sh", "js"], ROOT | APT | OLD_NODE), 0, "optional", *TOO_OLD)
+expect("an old Node.js gets no clients", run(["tests/prepare.sh", "gate"], OLD_NODE), 1, *TOO_OLD, without="installing")
+expect("an old Node.js skips a test", run(["tests/needs.sh", "node"], OLD_NODE), 77, "SKIP", *TOO_OLD)
+expect("a recent Node.js runs it", run(["tests/needs.sh", "node"], NEW_NODE), 0, "v26.0.0", without="SKIP")
 if shutil.which("dpkg"):
     expect("the pinned Go server comes first", go_server("2.16.0-1", "2.15.1-2"), 0, "is v2.15.1", without="no longer")
     expect("then the nearest later one", go_server("2.16.0-1", "2.15.10-1", "2.15.3-1", "2.15.0-1"), 0,

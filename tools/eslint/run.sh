@@ -7,6 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=build/eslint status=0 scripts=()
 
+tools/node.sh >&2
 if ! cmp -s tools/eslint/package-lock.json $dir/installed.json; then
     mkdir -p $dir
     cp tools/eslint/package{,-lock}.json $dir
