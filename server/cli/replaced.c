@@ -32,7 +32,7 @@ static const char *directory_in(const char *parent, int64_t bytes)
 {
     struct statvfs disk;
     if (parent == NULL || statvfs(parent, &disk) != 0 ||
-        (double)disk.f_bavail * (double)disk.f_frsize < (double)bytes + SPARE_BYTES)
+        (double)disk.f_bavail * (double)disk.f_frsize < (double)bytes + (double)SPARE_BYTES)
         return NULL;
     char *real = realpath(parent, NULL);
     const char *path =

@@ -401,7 +401,7 @@ static void merge_source_report(struct survey *s, struct survey_item *item, cons
         add_problem(s, item, PROBLEM_COPY_STOPPED,
                     arena_printf(s->arena, "nothing is copied from %.*s: %.*s", LOG_SLICE(o->name),
                                  LOG_SLICE(trouble)));
-    else if (judges && o->lag >= PROBLEM_COPY_LAG)
+    else if (judges && o->lag >= (double)PROBLEM_COPY_LAG)
         add_problem(s, item, PROBLEM_COPY_LAGGING, SLICE_EMPTY);
 }
 
@@ -463,7 +463,8 @@ static void add_stream(struct merger *m, const struct evidence *e)
  * time of the last ack, so until it sees one, the age of the last delivery and the redeliveries decide. */
 static bool has_stopped_acking(const struct consumer_row *c, double ack_wait_ns)
 {
-    double timeout = ack_wait_ns / 1e9 > PROBLEM_STALL_SECONDS ? ack_wait_ns / 1e9 : PROBLEM_STALL_SECONDS;
+    double least = PROBLEM_STALL_SECONDS;
+    double timeout = ack_wait_ns / 1e9 > least ? ack_wait_ns / 1e9 : least;
     if (!isnan(c->floor.age))
         return c->floor.age >= timeout &&
                (c->delivered.age >= timeout || isnan(c->delivered.age) || c->redelivered > 0);

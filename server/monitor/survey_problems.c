@@ -111,7 +111,7 @@ static void infer_server_problems(struct survey *s, const struct survey_server *
                            SLICE_LIT("`midge store set-aside` lists the items"));
     if (n[SURVEY_CERT_SECONDS] <= 0)
         add_server_problem(s, v, PROBLEM_CERTIFICATE_EXPIRED, SLICE_EMPTY);
-    else if (n[SURVEY_CERT_SECONDS] < PROBLEM_CERTIFICATE_DAYS * DAY)
+    else if (n[SURVEY_CERT_SECONDS] < (double)PROBLEM_CERTIFICATE_DAYS * DAY)
         add_server_problem(s, v, PROBLEM_CERTIFICATE_EXPIRING,
                            arena_printf(s->arena, "%.1f days are left", n[SURVEY_CERT_SECONDS] / DAY));
 }

@@ -180,7 +180,7 @@ static bool take_mqtt(struct client_settings *s, const struct options *o, const 
     if (l->tls != NULL && tls == NULL)
         return false;
     bool ok = take_listener(&s->mqtt, l, ctx->mqtt_port);
-    if (l->auth_timeout_s == 0 && !o->auth_timeout_given && o->auth_timeout_s < OPT_DEVICE_TIMEOUT_S)
+    if (l->auth_timeout_s == 0 && !o->auth_timeout_given && o->auth_timeout_s < (double)OPT_DEVICE_TIMEOUT_S)
         s->mqtt.auth_timeout = duration_of_seconds(OPT_DEVICE_TIMEOUT_S);
     s->mqtt.tls_context = tls;
     s->mqtt.tls_optional = o->allow_non_tls;
