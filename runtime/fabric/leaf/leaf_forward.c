@@ -28,7 +28,8 @@ static bool is_ordinary(slice subject)
 
 /* ---- to the peer ---- */
 
-/* Returns whether the peer has subscribed to exactly this subject, as the owner of a consumer does. */
+/* Returns whether the peer has subscribed to exactly this subject, as the owner of a consumer does, or is the
+ * bridge to that owner. */
 static bool has_literal_subscription(struct delivery *d, struct leaf *f, struct account *a, slice subject)
 {
     bool found = false;
@@ -37,7 +38,9 @@ static bool has_literal_subscription(struct delivery *d, struct leaf *f, struct 
     d->depth++; /* the match of the message itself is still in use */
     const struct sublist_result *r = delivery_match(d, a, subject);
     for (uint32_t i = 0; !found && i < r->plain_count; i++)
-        found = leaf_of_sub(r->plain[i]) == f && slice_eq(sub_subject(r->plain[i]), subject);
+        found = leaf_of_sub(r->plain[i]) == f &&
+                (slice_eq(sub_subject(r->plain[i]), subject) ||
+                 mqtt_bridge_of(sub_subject(r->plain[i]), MQTT_BRIDGE_IN).len > 0);
     d->depth--;
     return found;
 }
@@ -331,6 +334,8 @@ static void publish_screened(struct leaf *f, struct delivery *d, struct origin *
                                          leaf_hardening(f)->ignore_targets};
     uint32_t takers;
     slice reply = m->reply;
+    if (leaf_bridge_take(f, d, m))
+        return;
     char *relayed = mqtt_relay_offer(d, from, f->principal.account, sent, m);
     if (relayed != NULL)
         m->reply = slice_str(relayed);

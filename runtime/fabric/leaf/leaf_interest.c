@@ -407,6 +407,10 @@ static void advertise_difference(struct leaf_account *a, struct leaf *f, struct 
     uint64_t now = local;
     if (local == 0 || queue.len > 0)
         now += tally != NULL ? tallied_for(tally, f) : count_for(a, f, subject, queue);
+    if (now == 0 && queue.len == 0)
+        now = leaf_bridge_advertises(f, subject);
+    if (now > 0 && leaf_bridge_hides(subject))
+        now = 0;
     if (now > 0 && !leaf_rules_may_advertise(leaf_rules_of(f), subject, queue) &&
         (f->link.peer.spoke || !is_api(a, f, subject, queue, local) ||
          leaf_rules_peer_refuses(leaf_rules_of(f), subject, queue)))
@@ -538,6 +542,14 @@ static void advertise_replayed_subject(void *ctx, struct epoch_reader *caller, s
 void leaf_advertise(struct leaf *f, slice subject)
 {
     advertise_replayed_subject(f, NULL, subject, SLICE_EMPTY, 0, 1);
+}
+
+void leaf_advertise_own(struct leaf *f, slice subject)
+{
+    struct leaf_account *a = f->at->leafs;
+    pthread_mutex_lock(&a->lock);
+    advertise_difference(a, f, &f->link.conn.loop->touched, subject, SLICE_EMPTY, 1, NULL);
+    pthread_mutex_unlock(&a->lock);
 }
 
 static void advertise_catalog_entry(void *ctx, const struct adverts_key *key, uint64_t value)
@@ -764,7 +776,7 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
     else if (ok && gained && (known != NULL ? in->queue.len > 0 : leaf_has_room_for_sub(f)))
         ok = add_interest(f, in, key, known);
     interest_key_free(&made);
-    if (!ok)
+    if (!ok || (in->queue.len == 0 && !leaf_bridge_note_interest(f, in->subject, gained)))
         link_no_memory_here(l);
 }
 
@@ -786,6 +798,7 @@ void leaf_drop_interest(struct leaf *f)
         pthread_mutex_unlock(&a->lock);
     }
     size_t at = 0;
+    leaf_bridge_withdraw(f);
     shadows_clear(&f->shadows, SIZE_MAX, r);
     for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;)
         sublist_remove(f->principal.account->sublist, r, sub);

@@ -49,7 +49,7 @@ static bool is_site(const struct leaf *f)
     return o->mqtt_site;
 }
 
-static void get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
+void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     if (is_site(f))
@@ -63,7 +63,7 @@ void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
     char hash[MQTT_NAME_HASH];
     if (!is_site(f) || !codec_out_ok(out))
         return;
-    get_own_hash(f, hash);
+    leaf_mqtt_get_own_hash(f, hash);
     out->len -= sizeof "}\r\n" - 1;
     codec_out_put(out, SLICE_LIT(SITE_KEY));
     codec_out_put(out, slice_make(hash, sizeof hash));
@@ -150,7 +150,7 @@ void leaf_mqtt_set_domain(struct leaf *f, slice domain)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     char own[MQTT_NAME_HASH], hash[MQTT_NAME_HASH];
-    get_own_hash(f, own);
+    leaf_mqtt_get_own_hash(f, own);
     hash_name8(domain, hash);
     const uint64_t peer = f->mqtt_site != 0 ? f->mqtt_site : get_u64((const uint8_t *)hash);
     const bool dialler_has_name =
@@ -158,8 +158,7 @@ void leaf_mqtt_set_domain(struct leaf *f, slice domain)
     f->mqtt_neighbour = dialler_has_name && peer != get_u64((const uint8_t *)own) ? peer : 0;
 }
 
-/* Writes the hash of the peer's domain. Returns false if it is no neighbour. */
-static bool get_neighbour(const struct leaf *f, char hash[MQTT_NAME_HASH])
+bool leaf_mqtt_get_neighbour(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     put_u64((uint8_t *)hash, f->mqtt_neighbour);
     return hash[0] != '\0';
@@ -174,7 +173,7 @@ static slice greeting_subject(const char hash[MQTT_NAME_HASH], char out[MQTT_MAR
 static bool is_own_domain(const struct leaf *f, slice hash)
 {
     char own[MQTT_NAME_HASH];
-    get_own_hash(f, own);
+    leaf_mqtt_get_own_hash(f, own);
     return slice_eq(hash, slice_make(own, sizeof own));
 }
 
@@ -199,7 +198,7 @@ static bool peer_can_follow(struct leaf *f, struct delivery *d, const char hash[
 static bool is_forwarded(struct leaf *f, struct delivery *d, slice reply)
 {
     char hash[MQTT_NAME_HASH];
-    return get_neighbour(f, hash) &&
+    return leaf_mqtt_get_neighbour(f, hash) &&
            mqtt_has_marker(d, f->principal.account, MQTT_TARGET_DOMAIN, hash, reply) &&
            peer_can_follow(f, d, hash);
 }
@@ -207,7 +206,7 @@ static bool is_forwarded(struct leaf *f, struct delivery *d, slice reply)
 bool leaf_mqtt_is_followed(const struct leaf *f, struct delivery *d)
 {
     char hash[MQTT_NAME_HASH];
-    return get_neighbour(f, hash) &&
+    return leaf_mqtt_get_neighbour(f, hash) &&
            mqtt_has_marker(d, f->principal.account, MQTT_TARGET_FOLLOWED, hash, SLICE_EMPTY);
 }
 
@@ -216,16 +215,17 @@ static bool stops_hello(struct leaf *f, struct delivery *d, slice from_domain)
 {
     char hash[MQTT_NAME_HASH];
     return !is_own_domain(f, from_domain) ||
-           (get_neighbour(f, hash) ? !peer_can_follow(f, d, hash) : !leaf_shares_jetstream(d, &f->link.peer));
+           (leaf_mqtt_get_neighbour(f, hash) ? !peer_can_follow(f, d, hash)
+                                             : !leaf_shares_jetstream(d, &f->link.peer));
 }
 
 static bool take_hello(struct leaf *f, struct delivery *d, const struct message *m)
 {
     char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
     struct message_sizes sizes;
-    if (!get_neighbour(f, hash) || !slice_eq(m->data, slice_make(hash, sizeof hash)))
+    if (!leaf_mqtt_get_neighbour(f, hash) || !slice_eq(m->data, slice_make(hash, sizeof hash)))
         return !shares_domain(f);
-    get_own_hash(f, hash);
+    leaf_mqtt_get_own_hash(f, hash);
     struct message greeting = {.subject = greeting_subject(hash, room), .data = m->data};
     message_sizes(&greeting, &sizes);
     delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, f->principal.account, &greeting);

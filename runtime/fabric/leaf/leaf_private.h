@@ -18,6 +18,7 @@
  *     leaf_forward.c      messages
  *     leaf_alias.c        the hub's account name in Nats-Request-Info
  *     leaf_mqtt.c         the MQTT messages that an edge receives
+ *     leaf_bridge.c       MQTT's forwarding queues for a leader on another server of the cluster
  *     leaf_rules.c        decides which messages and interest may cross
  *     leaf_grants.c       the reply subjects that crossing messages have opened
  *     leaf_guard.c        authorizes each message by the rules and the grants
@@ -32,6 +33,7 @@
 #include "base/container_of.h"
 #include "base/duration.h"
 #include "delivery/import_stream.h"
+#include "delivery/mqtt_bridge.h"
 #include "fabric/leaf/leaf_auth_private.h"
 #include "fabric/leaf/leaf_grants_private.h"
 #include "fabric/leaf/leaf_hooks.h"
@@ -41,6 +43,16 @@
 #include <midge/nkeys.h>
 
 #define LEAF_DUPLICATE "Duplicate Remote LeafNode Connection"
+
+/* A connection as a bridge (leaf_bridge.c). Other loops may read the names once `state` is not NONE. */
+enum leaf_bridge_state { LEAF_BRIDGE_NONE, LEAF_BRIDGE_OPEN, LEAF_BRIDGE_USED };
+struct leaf_bridge {
+    struct delivery_service service;
+    struct sub *subs[2]; /* The offer and the `_out` subjects, while the bridge is offered. */
+    _Atomic enum leaf_bridge_state state;
+    char name[MQTT_BRIDGE_NAME];
+    char own[MQTT_NAME_HASH]; /* The hash by which the hub knows this side. */
+};
 
 struct leaf {
     struct link link; /* first; its owner is the leaf_nodes */
@@ -116,7 +128,8 @@ struct leaf {
     char *jwt, *issuer;
     char *tags;                 /* The user's tags for monitoring, as a JSON array, or NULL. */
     char proxy[PROXY_KEY_TEXT]; /* the proxy through which it connected; empty: none */
-    uint64_t interests;         /* in the table of its account, under that lock */
+    struct leaf_bridge bridge;
+    uint64_t interests; /* in the table of its account, under that lock */
 };
 
 /* A subscription that belongs to another server or to an import, not to a local client. Those with
@@ -385,12 +398,31 @@ bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struc
 void leaf_mqtt_set_domain(struct leaf *f, slice domain);
 /* Returns whether this side's $MQTT_msgs follows that of the peer's domain. */
 bool leaf_mqtt_is_followed(const struct leaf *f, struct delivery *d);
+/* [any] Writes the hash by which the peer knows this side's domain or site. */
+void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH]);
+/* [any] Writes the hash of the peer's domain or site. Returns false if the peer is no neighbour. */
+bool leaf_mqtt_get_neighbour(const struct leaf *f, char hash[MQTT_NAME_HASH]);
 /* Advertises plain interest of this server to the peer. */
 void leaf_advertise(struct leaf *f, slice subject);
+/* Advertises plain interest that only this connection has. */
+void leaf_advertise_own(struct leaf *f, slice subject);
 /* [any, online] Lets the peer reply to a message that is about to be sent to it. */
 void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now);
 /* Lets this server's hub get the replies to an authorized request of its own. */
 void leaf_note_received(struct leaf *f, const struct message *m);
+
+/* ---- leaf_bridge.c ---- */
+
+/* Offers or withdraws the bridge, if this plain interest of the peer is that of a leader which can follow.
+ * Returns false on allocation failure. */
+bool leaf_bridge_note_interest(struct leaf *f, slice subject, bool gained);
+void leaf_bridge_withdraw(struct leaf *f);
+/* Publishes the peer's message for the cluster's leader. Returns false if it is not for the bridge. */
+bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *m);
+/* [any] Returns whether the bridge has advertised the subject, which then needs no subscription. */
+bool leaf_bridge_advertises(const struct leaf *f, slice subject);
+/* [any] Returns whether interest in the subject is that of a bridge, which no leaf connection gets. */
+bool leaf_bridge_hides(slice subject);
 
 /* ---- leaf_interest.c ---- */
 

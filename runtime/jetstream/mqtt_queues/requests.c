@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "codec/bytes.h"
 #include "codec/sink.h"
+#include "delivery/mqtt_bridge.h"
 #include <midge/subject.h>
 
 #define LINK_TIMEOUT (20 * QUEUES_TICK)
@@ -371,8 +372,13 @@ static void on_part(struct queues *t, const struct stream_message *m)
 static void on_follow(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
-    const bool is_valid = m->data.len > 0 && queue_spec_read(m->data, &spec) && spec.inbox.len > 0 &&
-                          queue_label_is_followers(spec.label, spec.name);
+    char inbox[MQTT_BRIDGE_SUBJECT_MAX];
+    const slice bridge = mqtt_bridge_of(m->reply, MQTT_BRIDGE_OUT);
+    bool is_valid =
+        m->data.len > 0 && queue_spec_read(m->data, &spec) && queue_label_is_followers(spec.label, spec.name);
+    if (is_valid && bridge.len > 0)
+        spec.inbox = mqtt_bridge_wrap(spec.inbox, MQTT_BRIDGE_OUT, (const char *)bridge.ptr, inbox);
+    is_valid = is_valid && spec.inbox.len > 0 && spec.inbox.len <= QUEUE_INBOX_MAX;
     const struct queue *q = is_valid ? queue_find(t, spec.name) : NULL;
     if (!is_valid || (q != NULL ? !queue_forwards(q) : !t->sink.is_supported(t->sink.ctx))) {
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
@@ -383,11 +389,19 @@ static void on_follow(struct queues *t, const struct stream_message *m)
     open_queue(t, &spec, m->reply, q == NULL);
 }
 
+/* A follower whose ack has come by another way than its `follow` may not get the deliveries any more. */
+static bool has_changed_bridge(const struct queue_reader *r, slice reply)
+{
+    return reply.len > 0 && !slice_eq(mqtt_bridge_of(reply, MQTT_BRIDGE_OUT),
+                                      mqtt_bridge_of(r->link->item.key, MQTT_BRIDGE_OUT));
+}
+
 static void on_ack(struct queues *t, const struct stream_message *m)
 {
     struct queue_ack ack = {.ticket = 0};
     struct queue *q = queue_ack_read(m->data, &ack) ? queue_find(t, ack.name) : NULL;
-    if (q == NULL || q->reader.link == NULL || q->reader.ticket != ack.ticket) {
+    if (q == NULL || q->reader.link == NULL || q->reader.ticket != ack.ticket ||
+        has_changed_bridge(&q->reader, m->reply)) {
         if (m->reply.len > 0)
             refuse(t, m->reply, QUEUE_MISSING, "unknown ticket", ack.ticket);
         return;

@@ -1,5 +1,7 @@
 #include "jetstream/mqtt_queues/wire.h"
 
+#include "delivery/mqtt_bridge.h"
+
 #include "account/read_rules.h"
 #include "store/store.h"
 #include <midge/subject.h>
@@ -46,8 +48,11 @@ bool queue_name_is_valid(slice name)
 
 bool queue_inbox_is_valid(slice inbox)
 {
-    return inbox.len <= QUEUE_INBOX_MAX && slice_starts(inbox, SLICE_LIT(QUEUES_INBOX)) &&
-           is_alphanumeric(slice_from(inbox, sizeof QUEUES_INBOX - 1));
+    char room[MQTT_BRIDGE_SUBJECT_MAX];
+    const slice bridge = mqtt_bridge_of(inbox, MQTT_BRIDGE_IN),
+                plain = is_alphanumeric(bridge) ? mqtt_bridge_unwrap(inbox, MQTT_BRIDGE_IN, room) : inbox;
+    return inbox.len <= QUEUE_INBOX_MAX && slice_starts(plain, SLICE_LIT(QUEUES_INBOX)) &&
+           is_alphanumeric(slice_from(plain, sizeof QUEUES_INBOX - 1));
 }
 
 void queue_spec_write(struct byte_buf *b, const struct queue_spec *s)

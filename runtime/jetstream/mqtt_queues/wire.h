@@ -29,7 +29,8 @@
  * A *forwarding queue* serves a *follower*, which is the stream of another domain or account. Its session is
  * QUEUE_FOLLOWER, its label begins with the follower's target (delivery/mqtt_forward.h), and its name is the
  * hash of that label. A forwarded message has the header QUEUES_VIA: a digit that counts its hops, and then
- * the targets that it comes from.
+ * the targets that it comes from. If the reply subject of `follow` leads over a bridge
+ * (delivery/mqtt_bridge.h), the deliveries take that bridge too.
  *
  * The reply subject of a write to the stream may carry a struct queue_order, in its last token but one. */
 #ifndef JETSTREAM_QUEUES_WIRE_H

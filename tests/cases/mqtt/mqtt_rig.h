@@ -19,7 +19,7 @@
 #define GIVE_WAY  "queues_give_way_to_all: true"
 #define JETSTREAM "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: hub }\n"
 
-enum { SERVERS_MAX = 4, MQTT_PORT = 1883 };
+enum { SERVERS_MAX = 7, MQTT_PORT = 1883 };
 
 static struct sim_server *servers[SERVERS_MAX];
 static unsigned count;

@@ -6,10 +6,13 @@
  * store the last window of messages again, and only those of QoS 2 have an ID that prevents it.
  *
  * A follower polls with its last ack, which the source refuses if it no longer knows the ticket. Following
- * again repairs every fault. Domains find each other by MQTT_HELLO, and by each other's queues. */
+ * again repairs every fault. Domains find each other by MQTT_HELLO, and by each other's queues. The
+ * leader of a leaf cluster finds its hubs by their bridges (delivery/mqtt_bridge.h), and reaches them through
+ * those. */
 #include "account/accounts.h"
 #include "account/share.h"
 #include "base/list.h"
+#include "delivery/mqtt_bridge.h"
 #include "delivery/mqtt_edge.h"
 #include "delivery/withheld.h"
 #include "jetstream/mqtt_queues/queues.h"
@@ -51,8 +54,9 @@ struct source {
     uint64_t taken;          /* The messages up to this sequence of the source are stored or proposed here. */
     uint32_t copies_taken;   /* of the next message */
     struct progress read, settling, settled;
-    uint64_t settles_at; /* the sequence of this stream that makes `settling` durable */
-    uint64_t filters;    /* the hash of those that were last requested */
+    uint64_t settles_at;       /* the sequence of this stream that makes `settling` durable */
+    uint64_t filters;          /* the hash of those that were last requested */
+    struct mqtt_bridge bridge; /* The way to a hub of this cluster. Other sources have none. */
     bool is_busy, is_imported;
     char target[MQTT_TARGET], inbox[INBOX + 1];
 };
@@ -106,17 +110,28 @@ static slice write_label(const struct hosted_forwarder *f, const struct source *
     return slice_str(out);
 }
 
+/* Returns the inbox as the source has to address it. */
+static slice inbox_for(const struct source *s, char room[MQTT_BRIDGE_SUBJECT_MAX])
+{
+    return s->bridge.name[0] != '\0' && !s->bridge.is_local
+               ? mqtt_bridge_wrap(slice_str(s->inbox), MQTT_BRIDGE_IN, s->bridge.name, room)
+               : slice_str(s->inbox);
+}
+
 static void request(const struct hosted_forwarder *f, const struct source *s, const char *verb,
                     struct byte_buf *body)
 {
-    char subject[QUEUE_INBOX_MAX], reply[QUEUE_INBOX_MAX];
+    char subject[QUEUE_INBOX_MAX], reply[MQTT_BRIDGE_SUBJECT_MAX], room[MQTT_BRIDGE_SUBJECT_MAX];
+    const slice inbox = inbox_for(s, room);
     snprintf(subject, sizeof subject, QUEUES_ADDRESS "%.8s.%s",
              s->account != NULL ? f->domain : s->target + 1, verb);
-    snprintf(reply, sizeof reply, "%s.%.*s", s->inbox, MQTT_TARGET, s->target);
+    snprintf(reply, sizeof reply, "%.*s.%.*s", LOG_SLICE(inbox), MQTT_TARGET, s->target);
+    const slice to = s->bridge.name[0] != '\0'
+                         ? mqtt_bridge_wrap(slice_str(subject), MQTT_BRIDGE_OUT, s->bridge.name, room)
+                         : slice_str(subject);
     if (!body->failed) /* The next poll repeats the request. */
         js_shard_send(f->stream->shard, account_of(f, s),
-                      &(struct js_outgoing){
-                          .to = slice_str(subject), .reply = slice_str(reply), .data = buf_view(body)});
+                      &(struct js_outgoing){.to = to, .reply = slice_str(reply), .data = buf_view(body)});
     buf_free(body);
 }
 
@@ -141,7 +156,7 @@ static void set_ticket(struct hosted_forwarder *f, struct source *s, uint64_t ti
 /* Opens the queue, unless it is open with the same filters. */
 static void follow(struct hosted_forwarder *f, struct source *s)
 {
-    char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
+    char label[QUEUE_LABEL_MAX], name[QUEUE_NAME], inbox[MQTT_BRIDGE_SUBJECT_MAX];
     struct byte_buf body = {0}, filters = {0};
     forward_write_filters(f->stream, s->account, f->wants, &filters);
     const uint64_t hash = hash_bytes(buf_view(&filters), 0);
@@ -150,7 +165,7 @@ static void follow(struct hosted_forwarder *f, struct source *s)
         s->filters = hash;
         queue_spec_write(&body, &(struct queue_spec){.name = slice_make(name, sizeof name),
                                                      .label = write_label(f, s, label, name),
-                                                     .inbox = slice_str(s->inbox),
+                                                     .inbox = inbox_for(s, inbox),
                                                      .credit = credit_after(f, s->read.received)});
         buf_slice(&body, buf_view(&filters));
         body.failed |= filters.failed;
@@ -169,6 +184,36 @@ static void acknowledge(const struct hosted_forwarder *f, const struct source *s
                                                .floor = s->settled.seq,
                                                .credit = credit_after(f, s->settled.received)});
     request(f, s, "ack", &body);
+}
+
+/* ---- bridges ---- */
+
+static struct mqtt_bridge bridge_to(const struct hosted_forwarder *f, const char hub[MQTT_NAME_HASH])
+{
+    const struct hosted_stream *h = f->stream;
+    return mqtt_bridge_to(h->shard->delivery, h->account, f->domain, hub);
+}
+
+/* The source's deliveries take the bridge of the last `follow`, so another bridge needs another one. */
+static void choose_bridge(struct hosted_forwarder *f, struct source *s)
+{
+    if (s->account != NULL || !f->stream->shard->node->options.clustering.on)
+        return;
+    const struct mqtt_bridge chosen = bridge_to(f, s->target + 1);
+    if (memcmp(chosen.name, s->bridge.name, sizeof chosen.name) != 0)
+        set_ticket(f, s, 0);
+    s->bridge = chosen;
+}
+
+/* Returns whether a request has come over a bridge that is not the chosen one. The hub sends it over each
+ * bridge that has ever been used. */
+static bool is_from_spare_bridge(const struct hosted_forwarder *f, slice reply)
+{
+    const slice name = mqtt_bridge_of(reply, MQTT_BRIDGE_OUT);
+    if (name.len == 0)
+        return false;
+    const struct mqtt_bridge chosen = bridge_to(f, (const char *)name.ptr);
+    return !slice_eq(name, slice_make(chosen.name, sizeof chosen.name));
 }
 
 /* ---- the sources ---- */
@@ -208,6 +253,7 @@ static struct source *add_source(struct hosted_forwarder *f, slice target, struc
         new_inbox(f, s->inbox);
         listen_in(f, a, s->inbox, s->subs);
     }
+    choose_bridge(f, s);
     follow(f, s);
     return s;
 }
@@ -219,6 +265,14 @@ static void add_domain(struct hosted_forwarder *f, slice hash)
         return;
     memcpy(target + 1, slice_ptr(hash), hash.len);
     add_source(f, slice_make(target, sizeof target), NULL);
+}
+
+static void add_hubs(struct hosted_forwarder *f, const char own[MQTT_NAME_HASH])
+{
+    const struct hosted_stream *h = f->stream;
+    char hub[MQTT_NAME_HASH] = {0};
+    while (mqtt_bridge_next_hub(h->shard->delivery, h->account, own, hub))
+        add_domain(f, slice_make(hub, sizeof hub));
 }
 
 static void add_account(struct hosted_forwarder *f, struct account *a)
@@ -468,8 +522,10 @@ bool hosted_forward_take(struct hosted_forwarder *f, const struct internal_msg *
 {
     struct codec_ack_reply ack;
     *taken = true;
-    if (!is_for_forwarder(l->subject) || f->term == 0 || f->term != queues_term(f->queues))
-        return is_for_forwarder(l->subject);
+    if (!is_for_forwarder(l->subject))
+        return is_from_spare_bridge(f, l->reply);
+    if (f->term == 0 || f->term != queues_term(f->queues))
+        return true;
     const slice inbox = slice_first(l->subject, INBOX);
     if (slice_starts(l->subject, SLICE_LIT(MQTT_DOMAINS))) {
         add_domain(f, slice_first(l->data, MQTT_NAME_HASH));
@@ -522,11 +578,13 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
     {
         if (s->account != NULL)
             listen_in(f, s->account, s->inbox, s->subs);
+        choose_bridge(f, s);
         if (s->ticket != 0)
             acknowledge(f, s);
         else
             follow(f, s);
     }
+    add_hubs(f, f->domain);
     if (now < f->hello_at)
         return;
     f->hello_at = now + (f->domains > 0 ? HELLO_APART : POLL);

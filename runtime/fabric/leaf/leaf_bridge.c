@@ -1,0 +1,161 @@
+/* Offers a cluster member's connection to its hub as a bridge for MQTT's forwarding queues
+ * (delivery/mqtt_bridge.h).
+ *
+ * The hub learns of the leader's interest only over the leader's own connection. So a bridge advertises its
+ * `_in` subjects, and once the leader has used those, the requests of the hub's follower too. A cluster whose
+ * leader always has a connection therefore gets each request once. */
+#include "fabric/leaf/leaf_private.h"
+#include "store/format/hash.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { OFFER, OUTGOING };
+static const char *const verbs[] = {"follow", "ack"};
+
+static slice inbox_filter(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
+{
+    return mqtt_bridge_wrap(SLICE_LIT(LEAF_MQTT_DELIVERY ">"), MQTT_BRIDGE_IN, f->bridge.name, out);
+}
+
+static slice request_subject(const struct leaf *f, const char *verb, char out[MQTT_BRIDGE_SUBJECT_MAX])
+{
+    snprintf(out, MQTT_BRIDGE_SUBJECT_MAX, "$MQTT.queues.%.8s.%s", f->bridge.own, verb);
+    return slice_str(out);
+}
+
+bool leaf_bridge_advertises(const struct leaf *f, slice subject)
+{
+    char room[MQTT_BRIDGE_SUBJECT_MAX];
+    const enum leaf_bridge_state state = f->bridge.state;
+    if (state == LEAF_BRIDGE_NONE || !slice_starts(subject, SLICE_LIT("$MQTT.")))
+        return false;
+    for (size_t i = 0; state == LEAF_BRIDGE_USED && i < sizeof verbs / sizeof verbs[0]; i++) {
+        if (slice_eq(subject, request_subject(f, verbs[i], room)))
+            return true;
+    }
+    return slice_eq(subject, inbox_filter(f, room));
+}
+
+bool leaf_bridge_hides(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT(MQTT_BRIDGES)) || mqtt_bridge_of(subject, MQTT_BRIDGE_OUT).len > 0;
+}
+
+/* ---- to the hub ---- */
+
+/* [any loop] Only the messages of forwarding queues pass, and the connection's permissions apply to them. */
+static enum delivery_verdict send_to_hub(struct delivery_service *s, struct delivery *d, struct origin *from,
+                                         struct message *m)
+{
+    struct leaf *f = CONTAINER_OF(s, struct leaf, bridge.service);
+    char room[MQTT_BRIDGE_SUBJECT_MAX];
+    struct message out = *m;
+    out.subject = mqtt_bridge_unwrap(m->subject, MQTT_BRIDGE_OUT, room);
+    out.mapped_reply = SLICE_EMPTY;
+    const bool is_from_server =
+        from->from == FROM_INTERNAL || from->from == FROM_ROUTE || from->from == FROM_GATEWAY;
+    if (!is_from_server || from->imported ||
+        !(slice_starts(out.subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) ||
+          mqtt_followed_domain(out.subject, out.reply).len > 0))
+        return DELIVERY_NO;
+    struct origin bridge = {.from = FROM_INTERNAL, .self = s, .unrequested = from->unrequested};
+    return delivery_send(d, &bridge, f->principal.account, &f->link.peer, &out) ? DELIVERY_YES : DELIVERY_NO;
+}
+
+/* ---- from the hub ---- */
+
+static void advertise_requests(struct leaf *f)
+{
+    char room[MQTT_BRIDGE_SUBJECT_MAX];
+    f->bridge.state = LEAF_BRIDGE_USED;
+    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++)
+        leaf_advertise_own(f, request_subject(f, verbs[i], room));
+}
+
+bool leaf_bridge_take(struct leaf *f, struct delivery *d, const struct message *m)
+{
+    char room[MQTT_BRIDGE_SUBJECT_MAX];
+    if (f->bridge.state == LEAF_BRIDGE_NONE || !slice_starts(m->subject, SLICE_LIT("$MQTT.")))
+        return false;
+    struct message in = *m;
+    in.mapped_reply = SLICE_EMPTY;
+    if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
+        slice_eq(mqtt_bridge_of(m->subject, MQTT_BRIDGE_IN), slice_make(f->bridge.name, MQTT_BRIDGE_NAME))) {
+        in.subject = mqtt_bridge_unwrap(m->subject, MQTT_BRIDGE_IN, room);
+        if (f->bridge.state != LEAF_BRIDGE_USED)
+            advertise_requests(f);
+    } else if (f->bridge.state == LEAF_BRIDGE_USED && slice_eq(mqtt_followed_domain(m->subject, m->reply),
+                                                               slice_make(f->bridge.own, MQTT_NAME_HASH))) {
+        in.reply = mqtt_bridge_wrap(m->reply, MQTT_BRIDGE_OUT, f->bridge.name, room);
+    } else {
+        return false;
+    }
+    delivery_publish(d, &(struct origin){.from = FROM_INTERNAL, .self = &f->link.peer}, f->principal.account,
+                     &in);
+    return true;
+}
+
+/* ---- the offer ---- */
+
+/* Names the bridge, and lets the hub send to it. Both last as long as the connection. */
+static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
+{
+    char room[MQTT_BRIDGE_SUBJECT_MAX];
+    snprintf(room, sizeof room, "%" PRIu64 " %.*s", f->link.peer.number,
+             LOG_SLICE(leaf_nodes_of(f)->options.info.server_id));
+    memcpy(f->bridge.name, hub, MQTT_NAME_HASH);
+    hash_name8(slice_str(room), f->bridge.name + MQTT_NAME_HASH);
+    leaf_mqtt_get_own_hash(f, f->bridge.own);
+    f->bridge.service.take = send_to_hub;
+    f->bridge.state = LEAF_BRIDGE_OPEN;
+    leaf_advertise_own(f, inbox_filter(f, room));
+}
+
+/* Returns false on allocation failure. */
+static bool subscribe(struct leaf *f, size_t which, slice subject, slice queue)
+{
+    if (f->bridge.subs[which] != NULL)
+        return true;
+    struct sub *sub = sub_new(subject, queue, SLICE_EMPTY, (struct sub_target *)&f->bridge.service);
+    if (sub == NULL)
+        return false;
+    delivery_set_kind(sub, DELIVERY_SERVICE);
+    if (sublist_insert(f->principal.account->sublist, &f->link.conn.loop->reader, sub) < 0) {
+        sub_free(sub);
+        return false;
+    }
+    f->bridge.subs[which] = sub;
+    return true;
+}
+
+void leaf_bridge_withdraw(struct leaf *f)
+{
+    for (size_t i = 0; i < sizeof f->bridge.subs / sizeof f->bridge.subs[0]; i++) {
+        if (f->bridge.subs[i] != NULL)
+            sublist_remove(f->principal.account->sublist, &f->link.conn.loop->reader, f->bridge.subs[i]);
+        f->bridge.subs[i] = NULL;
+    }
+}
+
+/* The hub's $MQTT_msgs subscribes to the greetings of its neighbours while it has a leader. */
+bool leaf_bridge_note_interest(struct leaf *f, slice subject, bool gained)
+{
+    char hub[MQTT_NAME_HASH], room[MQTT_BRIDGE_SUBJECT_MAX];
+    if (f->choice_group[0] == '\0' || !slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)) ||
+        !leaf_mqtt_get_neighbour(f, hub) ||
+        !slice_eq(slice_from(subject, sizeof MQTT_DOMAINS - 1), slice_make(hub, sizeof hub)))
+        return true;
+    if (!gained) {
+        leaf_bridge_withdraw(f);
+        return true;
+    }
+    if (f->bridge.state == LEAF_BRIDGE_NONE)
+        open_bridge(f, hub);
+    if (!subscribe(f, OUTGOING,
+                   mqtt_bridge_wrap(SLICE_LIT("$MQTT.*.>"), MQTT_BRIDGE_OUT, f->bridge.name, room),
+                   SLICE_EMPTY))
+        return false;
+    snprintf(room, sizeof room, MQTT_BRIDGES "%.8s", f->bridge.own);
+    return subscribe(f, OFFER, slice_str(room), slice_make(f->bridge.name, MQTT_BRIDGE_NAME));
+}

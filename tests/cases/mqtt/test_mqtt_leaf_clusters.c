@@ -1,0 +1,273 @@
+/* Forwarding queues between clusters in which only some servers have the leaf connection. */
+#include "mqtt_rig.h"
+
+#define STORE(more) "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, " more " }\n"
+#define SITE        STORE("domain: site")
+#define CLUSTER     "cluster { name: %s, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }\n"
+#define TO_HUB      "leafnodes { remotes: [{url: \"nats://10.0.0.4:7422\"}] }\n"
+#define AS_HUB      "leafnodes { listen: \"10.0.0.4:7422\", no_advertise: true }\n"
+
+/* The first three servers form the cluster whose leader the tests move. The fourth is at the other end. */
+enum { OTHER = 3 };
+
+static char configs[SERVERS_MAX][sizeof config];
+
+static void run(int seconds)
+{
+    sim_server_run(servers[0], seconds * SECOND);
+}
+
+/* Adds three servers. `links` has a bit for each one that gets the block `leafnodes`. */
+static void add_cluster(const char *name, const char *store, unsigned links, const char *leafnodes)
+{
+    for (unsigned i = 0, first = count + 1; i < 3; i++) {
+        add_server("", "%s%s" CLUSTER, store, (links >> i & 1) ? leafnodes : "", name, count + 1,
+                   first + (i == 0));
+        memcpy(configs[count - 1], config, sizeof config);
+    }
+}
+
+static void subscribe_on_both_sides(void)
+{
+    run(15);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    subscribe_and_leave(OTHER, 'o', SUBSCRIBE_T);
+    run(15);
+}
+
+/* Publishes with a clean session. */
+static void send_from(unsigned server, uint8_t qos, char byte)
+{
+    struct sim_client *c = sim_peer_new(servers[server], MQTT_PORT);
+    NEED(exchange(c, SLICE_LIT("\x10\x0c\0\4MQTT\4\2\0\0\0\0"), SLICE_LIT("\x20\2\0\0")));
+    publish(c, TO("t", qos), byte, 1);
+    if (qos == 2)
+        NEED(exchange(c, PUBREL, PUBCOMP));
+    sim_client_close(c);
+    run(1);
+}
+
+static bool session_gets(unsigned server, char id, const char *wanted)
+{
+    struct sim_client *c = log_in(server, id, true);
+    const bool is_right = receives(c, wanted);
+    sim_client_close(c);
+    run(1);
+    return is_right;
+}
+
+static bool both_sides_get(const char *wanted)
+{
+    const bool is_right = session_gets(0, 's', wanted);
+    return session_gets(OTHER, 'o', wanted) && is_right;
+}
+
+static void forward_under_each_leader(void)
+{
+    for (unsigned i = 0; i < 6; i++) {
+        move_leader("$MQTT_msgs", i % 3);
+        run(5);
+        for (unsigned from = 0; from <= OTHER; from++)
+            send_from(from, i < 3 ? 1 : 2, (char)('1' + from));
+        CU_ASSERT(both_sides_get("1234"));
+    }
+    CU_ASSERT_FALSE(has_logged("without retries"));
+}
+
+static void a_leaf_cluster_forwards_whichever_member_leads(void)
+{
+    static const unsigned links[] = {1, 3, 7};
+    for (size_t i = 0; i < sizeof links / sizeof links[0]; i++) {
+        add_cluster("c", SITE, links[i], TO_HUB);
+        add_server("", JETSTREAM AS_HUB);
+        subscribe_on_both_sides();
+        forward_under_each_leader();
+        end();
+    }
+}
+
+static void a_hub_cluster_forwards_whichever_member_leads(void)
+{
+    add_cluster("c", JETSTREAM, 1, "leafnodes { listen: \"10.0.0.1:7422\", no_advertise: true }\n");
+    add_server("", SITE LINK);
+    subscribe_on_both_sides();
+    forward_under_each_leader();
+    end();
+}
+
+/* Only the hub's first server accepts leaf nodes, and another one leads. */
+static void two_clusters_forward_over_one_link(void)
+{
+    add_cluster("c", SITE, 1, TO_HUB);
+    add_cluster("h", JETSTREAM, 1, AS_HUB);
+    subscribe_on_both_sides();
+    struct sim_client *c = sim_client_new(servers[OTHER], true);
+    sim_client_send(c, "SUB _A.* 1\r\n");
+    NEED(sim_client_ask(c, "$JS.API.STREAM.LEADER.STEPDOWN.$MQTT_msgs",
+                        "{\"placement\":{\"preferred\":\"s6\"}}", "stepdown_response", 5, SECOND) >= 0);
+    NEED(sim_client_ask(c, MESSAGES, "", "\"leader\":\"s6\"", 5, SECOND) >= 0);
+    forward_under_each_leader();
+    end();
+}
+
+/* The cluster that dials has the role of the hub, so the member that accepts does not pass messages on. */
+static void a_cluster_that_its_hub_dials_forwards_whichever_member_leads(void)
+{
+    add_cluster("c", SITE, 1, "leafnodes { listen: \"10.0.0.1:7422\", no_advertise: true }\n");
+    add_server("", JETSTREAM "leafnodes { remotes: [{url: \"nats://10.0.0.1:7422\", hub: true}] }");
+    subscribe_on_both_sides();
+    forward_under_each_leader();
+    end();
+}
+
+static void the_first_contact_needs_no_remote_at_the_leader(void)
+{
+    add_cluster("c", SITE, 1, TO_HUB);
+    run(15);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    run(10);
+    move_leader("$MQTT_msgs", 2);
+    add_server("", JETSTREAM AS_HUB);
+    subscribe_and_leave(OTHER, 'o', SUBSCRIBE_T);
+    run(10);
+    send_from(1, 1, '1');
+    send_from(OTHER, 1, '2');
+    CU_ASSERT(both_sides_get("12"));
+    end();
+}
+
+static void wait_for_the_only_remote(const char *store)
+{
+    for (unsigned leader = 1; leader < 3; leader++) {
+        add_cluster("c", store, 4, TO_HUB);
+        add_server("", JETSTREAM AS_HUB);
+        subscribe_on_both_sides();
+        move_leader("$MQTT_msgs", leader);
+        run(5);
+        sim_server_end(servers[2], SIM_END_KILL);
+        run(60);
+        send_from(0, 1, '1');
+        send_from(OTHER, 2, 'a');
+        send_from(1, 2, '2');
+        send_from(OTHER, 1, 'b');
+        run(180);
+        CU_ASSERT(session_gets(0, 's', "12") && session_gets(OTHER, 'o', "ab"));
+        sim_server_again(servers[2], configs[2]);
+        run(15);
+        CU_ASSERT(session_gets(0, 's', "ab") && session_gets(OTHER, 'o', "12"));
+        end();
+    }
+}
+
+static void messages_wait_while_the_only_member_with_a_remote_is_down(void)
+{
+    wait_for_the_only_remote(SITE);
+}
+
+static void cut_off_from_hub(unsigned member, bool is_cut)
+{
+    struct sim_host *a = sim_server_host(servers[member]), *b = sim_server_host(servers[OTHER]);
+    sim_reset(a, b);
+    sim_cut(a, b, is_cut);
+    sim_cut(b, a, is_cut);
+}
+
+/* The leader stays, and each step leaves another set of links: its own goes first, and comes back last. */
+static void forwarding_takes_a_link_that_is_up(void)
+{
+    static const struct {
+        unsigned member;
+        bool is_cut;
+    } steps[] = {{0, true}, {1, true}, {1, false}, {2, true}, {2, false}, {0, false}};
+    add_cluster("c", SITE, 7, TO_HUB);
+    add_server("", JETSTREAM AS_HUB);
+    subscribe_on_both_sides();
+    move_leader("$MQTT_msgs", 0);
+    run(5);
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        cut_off_from_hub(steps[i].member, steps[i].is_cut);
+        send_from(2, 1, '1');
+        run(10);
+        send_from(OTHER, 1, '2');
+        CU_ASSERT(both_sides_get("12"));
+    }
+    end();
+}
+
+/* The last two servers have a gateway to the cluster that stores the messages, and only they have a remote.
+ */
+static void a_leader_forwards_through_another_cluster_of_its_domain(void)
+{
+#define GATEWAY                                                   \
+    "gateway { name: %s, listen: \"10.0.0.%u:7222\", gateways: [" \
+    "{name: c, url: \"nats://10.0.0.1:7222\"}, {name: d, url: \"nats://10.0.0.5:7222\"}] }\n"
+    while (count < 3)
+        add_server("", SITE CLUSTER GATEWAY, "c", count + 1, count == 0 ? 2u : 1u, "c", count + 1);
+    add_server("", JETSTREAM AS_HUB);
+    while (count < 6)
+        add_server("", SITE TO_HUB CLUSTER GATEWAY, "d", count + 1, count == 4 ? 6u : 5u, "d", count + 1);
+    subscribe_on_both_sides();
+    NEED(api_says(MESSAGES, "", "\"cluster\":{\"name\":\"c\""));
+    send_from(4, 1, '0');
+    CU_ASSERT(both_sides_get("0"));
+    forward_under_each_leader();
+    end();
+}
+
+/* The leader has no remote, so the placeholders take the same way as the messages. */
+static void a_withheld_topic_does_not_stop_the_others(void)
+{
+    add_cluster(
+        "c", SITE, 1,
+        "leafnodes { remotes: [{url: \"nats://10.0.0.4:7422\", deny_imports: u, deny_exports: u}] }\n");
+    add_server("", JETSTREAM AS_HUB);
+    run(15);
+    subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
+    subscribe_and_leave(OTHER, 'o', SLICE_LIT("\x82\6\0\1\0\1+\1"));
+    run(15);
+    move_leader("$MQTT_msgs", 2);
+    run(5);
+    publish(log_in(1, 'p', false), TO("u", 1), 'x', 1);
+    publish(log_in(OTHER, 'q', false), TO("u", 1), 'y', 1);
+    send_from(1, 1, '1');
+    send_from(OTHER, 1, '2');
+    CU_ASSERT(session_gets(0, 's', "x12") && session_gets(OTHER, 'o', "y12"));
+    end();
+}
+
+/* The backlog of each side exceeds the window of its follower. */
+static void a_backlog_passes_a_member_that_does_not_lead(void)
+{
+    add_cluster("c", SITE, 1, TO_HUB);
+    add_server("", JETSTREAM AS_HUB);
+    subscribe_on_both_sides();
+    move_leader("$MQTT_msgs", 2);
+    run(5);
+    cut_off_from_hub(0, true);
+    struct sim_client *here = log_in(1, 'p', false), *there = log_in(OTHER, 'q', false);
+    for (int i = 0; i < 50; i++) {
+        publish(here, TO("t", 1), 'x', 100000);
+        publish(there, TO("t", 1), 'y', 100000);
+    }
+    cut_off_from_hub(0, false);
+    run(15);
+    /* Each stream also has the entries of a session and of a forwarding queue. */
+    CU_ASSERT(api_says(MESSAGES, "", "\"messages\":102,"));
+    CU_ASSERT(api_says("$JS.hub.API.STREAM.INFO.$MQTT_msgs", "", "\"messages\":102,"));
+    end();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_leaf_cluster_forwards_whichever_member_leads),
+    UNIT_TEST(a_hub_cluster_forwards_whichever_member_leads),
+    UNIT_TEST(two_clusters_forward_over_one_link),
+    UNIT_TEST(a_cluster_that_its_hub_dials_forwards_whichever_member_leads),
+    UNIT_TEST(the_first_contact_needs_no_remote_at_the_leader),
+    UNIT_TEST(messages_wait_while_the_only_member_with_a_remote_is_down),
+    UNIT_TEST(forwarding_takes_a_link_that_is_up),
+    UNIT_TEST(a_leader_forwards_through_another_cluster_of_its_domain),
+    UNIT_TEST(a_withheld_topic_does_not_stop_the_others),
+    UNIT_TEST(a_backlog_passes_a_member_that_does_not_lead),
+};
+
+UNIT_MAIN("MQTT forwarding in leaf clusters", tests)
