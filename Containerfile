@@ -4,7 +4,9 @@
 FROM --platform=$BUILDPLATFORM docker.io/library/debian:13 AS build
 ARG TARGETARCH
 WORKDIR /src
-RUN apt-get update && apt-get install -y --no-install-recommends git
+# Debian 13 has CMake 4.4 among its backports. Its gcc is too old, so build.sh installs clang 22 and compiles with that.
+RUN sed -i '/^Suites:/s/trixie-updates/& trixie-backports/' /etc/apt/sources.list.d/debian.sources && apt-get update && \
+    apt-get install -y --no-install-recommends git cmake/trixie-backports cmake-data/trixie-backports
 COPY . .
 RUN arch=$(echo "$TARGETARCH" | sed 's/^arm$/armv7/') && ./build.sh dist static "$arch" && \
     tools/static/rootfs.sh "$(ls dist/midge-*-linux-"$arch")" "build/static/sysroot-$arch" /files

@@ -57,7 +57,8 @@ Without apt-get or root, it names what is missing, and goes on if that is option
 
 TYPE is release (the default), optimized, debug, asan or tsan. An optimized build compiles twice, and measures the
 server in between. The packages and this machine's static binary are built that way, unless MIDGE_OPTIMIZE=OFF.
-CC chooses the compiler of a new build directory, and CLANG the one for sanitizers, fuzzers and coverage.
+CC chooses the compiler of a new build directory: gcc 16 or clang 22. CLANG chooses the one for sanitizers, fuzzers,
+coverage, and the static binaries that this machine's gcc cannot build.
 MIDGE_DECODE=OFF leaves out `midge decode` and `midge capture`, and so needs no libpcap.
 MIDGE_WERROR=ON makes compiler warnings errors. MIDGE_REQUIRE_PEERS=1 makes a missing peer or tool an error instead
 of a reason to skip tests. CI sets both.

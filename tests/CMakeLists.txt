@@ -6,8 +6,8 @@ add_custom_target(short-tests)
 add_custom_target(gate-tests)
 midge_test_libraries(PkgConfig::CUNIT)
 
-# A change to the server links all test programs again. gcc knows mold since 12.1.
-if(MIDGE_MOLD AND NOT MIDGE_SANITIZE AND NOT CMAKE_CROSSCOMPILING AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
+# A change to the server links all test programs again.
+if(MIDGE_MOLD AND NOT MIDGE_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
     target_link_options(midge-unit-main INTERFACE -fuse-ld=mold)
     target_link_options(midge-sim INTERFACE -fuse-ld=mold)
 endif()

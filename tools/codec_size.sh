@@ -7,11 +7,11 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 cpu=${1:-cortex-m4}
 build=build/$cpu
-linker=$(command -v arm-none-eabi-ld || command -v ld.lld) || {
+linker=$(command -v arm-none-eabi-ld || tools/llvm.sh ld.lld || command -v ld.lld) || {
     echo 'codec_size: needs arm-none-eabi-ld or ld.lld' >&2
     exit 1
 }
-cmake -S . -B "$build" -G Ninja --no-warn-unused-cli --toolchain cmake/cortex-m.cmake -DMIDGE_CODEC_ONLY=ON -DMIDGE_CPU="$cpu" >/dev/null
+cmake -S . -B "$build" -G Ninja -Wno-unused-cli --toolchain cmake/cortex-m.cmake -DMIDGE_CODEC_ONLY=ON -DMIDGE_CPU="$cpu" >/dev/null
 cmake --build "$build" >/dev/null
 
 # part NAME FUNCTION...

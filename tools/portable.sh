@@ -10,7 +10,11 @@ shift
 [ $# -eq 0 ] || files=("$@")
 musl_headers=/usr/include/$(uname -m)-linux-musl
 case $target in
-armv7) compiler=(arm-linux-gnueabihf-gcc -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64) headers=/usr/arm-linux-gnueabihf/include ;;
+armv7)
+    headers=/usr/arm-linux-gnueabihf/include
+    compiler=("$(tools/llvm.sh clang || true)" --target=armv7-linux-gnueabihf -nostdlibinc -idirafter "$headers"
+        -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64)
+    ;;
 musl) # Debian's musl has no crypt.h, and libxcrypt's uses these macros of glibc.
     compiler=(gcc -nostdinc -isystem "$musl_headers" -isystem "$(gcc -print-file-name=include)"
         -D_SYS_CDEFS_H -D__BEGIN_DECLS= -D__END_DECLS= -D__THROW= '-D__nonnull(x)=') headers=$musl_headers
@@ -18,7 +22,7 @@ musl) # Debian's musl has no crypt.h, and libxcrypt's uses these macros of glibc
 *) compiler=("$target") headers=/usr/include ;;
 esac
 if ! command -v "${compiler[0]}" >/dev/null || [ ! -f "$headers/stdio.h" ]; then
-    printf 'SKIP no compiler or headers for %s: run ./build.sh deps static-armv7 cross\n0 passed, 0 failed, 1 skipped\n' "$target"
+    printf 'SKIP no compiler or headers for %s: run ./build.sh deps cross\n0 passed, 0 failed, 1 skipped\n' "$target"
     exit 77
 fi
 read -ra warnings < <(sed -n '/^set(MIDGE_WARNINGS/,/)/p' cmake/modules.cmake | grep -o -- '-W[a-z-]*' | xargs)

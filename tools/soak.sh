@@ -26,7 +26,7 @@ for part in $parts; do
     [[ " $all_parts " == *" $part "* ]] || { echo "soak: SOAK_PARTS has '$part'; the parts are: $all_parts" >&2 && exit 2; }
 done
 
-./build.sh deps test soak abi package static-armv7 cross image && tests/prepare.sh && ./build.sh build release && tests/certs.sh "$build/certs" || exit
+./build.sh deps test soak abi package cross image && tests/prepare.sh && ./build.sh build release && tests/certs.sh "$build/certs" || exit
 export NATS_SERVER=${NATS_SERVER:-$PWD/build/peer/nats-server} NODE_PATH=$PWD/build/npm/node_modules
 mkdir -p "$out"
 

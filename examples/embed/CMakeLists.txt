@@ -1,6 +1,9 @@
 # Builds the examples against an installed libmidge: cmake -S . -B build -DCMAKE_PREFIX_PATH=PREFIX
 cmake_minimum_required(VERSION 4.4)
 project(midge-embed-examples LANGUAGES C CXX)
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 find_package(midge REQUIRED)
 add_executable(notes notes.c)
 add_executable(fixture fixture.cpp)

@@ -1,8 +1,8 @@
 // A server as a C++ test fixture: each object has a real NATS server on a free port, for any client library.
 #include <midge.h>
 
-#include <iostream>
 #include <memory>
+#include <print>
 #include <stdexcept>
 #include <string>
 
@@ -51,8 +51,8 @@ int main()
     NatsServer first("server_name: one"), second("server_name: two");
     if (first.url() == second.url())
         return 1;
-    if (first.info().find("\"one\"") != std::string::npos)
-        std::cout << "server 1 answers\n";
-    if (second.info().find("\"two\"") != std::string::npos)
-        std::cout << "server 2 answers\n";
+    if (first.info().contains("\"one\""))
+        std::println("server 1 answers");
+    if (second.info().contains("\"two\""))
+        std::println("server 2 answers");
 }

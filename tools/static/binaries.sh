@@ -50,7 +50,7 @@ functions_to_keep() {
 mkdir -p "$out"
 for arch; do
     configure_target "$arch"
-    if [ "$triple" = "$(gcc -dumpmachine)" ]; then # Only this machine's binary can play the loads.
+    if has_native_gcc; then # Only this machine's binary can play the loads, and the optimized build is written for gcc.
         tools/optimize.sh "build/static/$arch" midge-static "build/static/$arch/static/midge"
     fi
     build_target "$arch" midge-static

@@ -6,6 +6,7 @@ cd "$(dirname "$0")/../.."
 . tools/static/targets.sh
 [ $# = 3 ] || die "usage: curl.sh ARCH DSC SYSROOT"
 select_target "$1"
+select_compiler
 dsc=$2 sysroot=$3 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -19,8 +20,8 @@ options=(-D{HTTP_ONLY,BUILD_STATIC_LIBS,CURL_USE_OPENSSL,CMAKE_POSITION_INDEPEND
 say "compiling libcurl for $1"
 dpkg-source --no-check -x "$dsc" "$work/source" >/dev/null # apt has verified the files
 # curl looks for functions by linking programs, which the toolchain otherwise avoids.
-cmake -S "$work/source" -B "$work/build" -G Ninja --no-warn-unused-cli --toolchain "$PWD/tools/static/toolchain.cmake" \
-    "-DTRIPLE=$triple" "-DSYSROOT=$sysroot" -DCMAKE_TRY_COMPILE_TARGET_TYPE=EXECUTABLE \
+cmake -S "$work/source" -B "$work/build" -G Ninja -Wno-unused-cli --toolchain "$PWD/tools/static/toolchain.cmake" \
+    "-DCOMPILER=$compiler" "-DTRIPLE=$triple" "-DSYSROOT=$sysroot" -DCMAKE_TRY_COMPILE_TARGET_TYPE=EXECUTABLE \
     -DCMAKE_INSTALL_PREFIX=/usr -DCMAKE_BUILD_TYPE=MinSizeRel \
     "-DCMAKE_C_FLAGS_MINSIZEREL=-Os -w -DNDEBUG -ffunction-sections -ffile-prefix-map=$work=." "${options[@]}" >/dev/null
 ninja -C "$work/build" --quiet >&2

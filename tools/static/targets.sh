@@ -9,7 +9,7 @@ die() {
     exit 1
 }
 
-# select_target ARCH: sets the names that Debian, gcc, qemu and OCI have for ARCH.
+# select_target ARCH: sets the names that Debian, the compilers, qemu and OCI have for ARCH.
 select_target() {
     case $1 in
     amd64) debian_arch=amd64 triple=x86_64-linux-gnu qemu=qemu-x86_64 platform=linux/amd64 ;;
@@ -19,16 +19,34 @@ select_target() {
     esac
 }
 
+# Succeeds if this machine's gcc is recent enough and compiles for the selected target.
+has_native_gcc() {
+    local release
+    release=$(gcc -dumpversion 2>/dev/null) && [ "${release%%.*}" -ge 16 ] && [ "$(gcc -print-multiarch)" = "$triple" ]
+}
+
+# Sets `compiler` for the selected target. The cross compilers of Debian 12 and 13 are too old, so clang stands in for them.
+select_compiler() {
+    if has_native_gcc; then
+        compiler=$(command -v gcc)
+    else
+        tools/deps.sh static-clang
+        compiler=$(tools/llvm.sh clang) || die "a static build for $triple needs clang 22"
+    fi
+}
+
 # configure_target ARCH: configures an ordinary build in build/static/ARCH.
 configure_target() {
     local arch=$1 dir=build/static/$1 sysroot=$PWD/build/static/sysroot-$1
     select_target "$arch"
     tools/deps.sh build memory generate clone static "static-$arch"
+    select_compiler
     tools/static/sysroot.sh "$arch" "$sysroot"
     [ "$dir/build.ninja" -nt "$sysroot/wanted" ] || rm -rf "$dir" # unpacked files are older than the objects
-    say "building for $arch"
-    cmake -S . -B "$dir" -G Ninja --no-warn-unused-cli --toolchain "$PWD/tools/static/toolchain.cmake" \
-        "-DTRIPLE=$triple" "-DSYSROOT=$sysroot" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-O2 \
+    grep -qsx "COMPILER:[A-Z]*=$compiler" "$dir/CMakeCache.txt" || rm -rf "$dir"
+    say "building for $arch with $compiler"
+    cmake -S . -B "$dir" -G Ninja -Wno-unused-cli --toolchain "$PWD/tools/static/toolchain.cmake" \
+        "-DCOMPILER=$compiler" "-DTRIPLE=$triple" "-DSYSROOT=$sysroot" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-O2 \
         -DMIDGE_TESTS=OFF -DMIDGE_DECODE=ON -DMIDGE_PROFILE= "-DMIDGE_WERROR=${MIDGE_WERROR:-OFF}" >/dev/null
 }
 
