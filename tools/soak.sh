@@ -44,12 +44,12 @@ matrix() {
     "$build/tests/scenario" --server "$1" --loops 2 --certs "$build/certs" --topologies all tests/scenarios
 }
 
-# build_earlier DIRECTORY: the second run finds everything built.
+# build_earlier DIRECTORY: the second run finds everything built. That release was written for gcc 12, so a warning is no error.
 build_earlier() {
     if [ ! -d "$1" ]; then
         mkdir -p "$1.new" && git archive "$earlier_commit" | tar -x -C "$1.new" && mv "$1.new" "$1" || return
     fi
-    env -u CCACHE_BASEDIR "$1/build.sh" build release programs && "$1/build/release/midge" --version
+    env -u CCACHE_BASEDIR MIDGE_WERROR=OFF "$1/build.sh" build release programs && "$1/build/release/midge" --version
 }
 
 # simulate NAME SECONDS: runs one fresh seed after the other, and stops at the first that fails.

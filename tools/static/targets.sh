@@ -56,7 +56,8 @@ build_target() {
     shift
     # glibc warns of every function that could load a module; server/static/any_linux.c keeps it from doing so.
     cmake --build "$dir" -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" --target "$@" |
-        sed -u '/ld: .*: in function .*:$/d; /in statically linked applications requires at runtime/d' >&2
+        sed -u -e '/ld: .*: in function .*:$/d; /in statically linked applications requires at runtime/d' \
+            -e '/note: the message above does not take linker garbage collection into account/d' >&2
 }
 
 # write_checksums DIR: lists the binaries and the image of this version in DIR/SHA256SUMS.

@@ -469,7 +469,7 @@ static void test_only_a_clear_saving_is_compressed(void)
     for (size_t len = 0; len < 200; len++)
         CU_ASSERT(shrunk_size(data, len) > 0 || len < 9);
     for (uint64_t seed = 1; seed <= 600; seed++) {
-        size_t len = seed % 20 == 0 ? LEN - seed : seed;
+        size_t len = (size_t)(seed % 20 == 0 ? LEN - seed : seed);
         make_up(data, len, seed);
         (void)shrunk_size(data, len);
     }
