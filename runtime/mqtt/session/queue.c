@@ -758,8 +758,9 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
             const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* It has overlapped. */
             if ((e->filter != f && !is_adrift) || (e->source.feed != NULL && e->source.feed != s->reader))
                 continue;
-            const bool is_begun =
-                !parked && s->reader != NULL && !e->retained && (e->sent_at != 0 || e->restored);
+            /* A retained message needs no pin, and only a later connection gets it again. */
+            const bool is_begun = !parked && (e->retained ? !s->lifecycle.clean : s->reader != NULL) &&
+                                  (e->sent_at != 0 || e->restored);
             if (is_begun && e->source.feed != NULL)
                 mqtt_entry_pin(s, e);
             if (is_begun || (e->overlaps && !parked)) /* Other matching filters still need the entry. */

@@ -192,6 +192,32 @@ static void a_message_that_was_sent_outlasts_its_consumer(void)
     }
 }
 
+static void a_retained_message_that_was_sent_outlasts_its_filter(void)
+{
+    for (int kind = 0; kind < 8; kind++) {
+        add_server(kind < 4 ? "" : "session_form: consumers", JETSTREAM);
+        struct sim_client *c = log_in(0, 's', false);
+        publish(log_in(0, 'p', false), TO("t", 1, .retain = true), 'm', 1);
+        NEED(exchange(c, SUBSCRIBE_T, SUBACK) && exchange(c, SLICE_EMPTY, SLICE_LIT("\x33\6\0\1t\0\1m")));
+        /* A second SUBSCRIBE gets the value once more, with QoS 0. */
+        NEED(kind % 2 == 0
+                 ? exchange(c, UNSUBSCRIBE_T, UNSUBACK)
+                 : exchange(c, SLICE_LIT("\x82\6\0\2\0\1t\0"), SLICE_LIT("\x90\3\0\2\0\x31\4\0\1tm")));
+        if (kind % 4 < 2)
+            sim_client_close(c);
+        else
+            crash();
+        sim_server_run(servers[0], SECOND);
+        c = log_in(0, 's', true);
+        CU_ASSERT(exchange(c, SLICE_EMPTY, SLICE_LIT("\x3b\6\0\1t\0\1m")));
+        sim_client_put(c, PUBACK);
+        CU_ASSERT(receives(c, ""));
+        sim_client_close(c);
+        CU_ASSERT(receives(log_in(0, 's', true), ""));
+        end();
+    }
+}
+
 static void a_consumer_ends_in_a_full_store_without_its_window(void)
 {
     static const uint8_t packet[10003] = {0x32, 0x90, 0x4e, 0, 1, 't', 0, 1};
@@ -268,6 +294,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_message_that_was_sent_outlasts_its_filter),
     UNIT_TEST(a_removal_that_fails_costs_a_connected_session_nothing),
     UNIT_TEST(a_message_that_was_sent_outlasts_its_consumer),
+    UNIT_TEST(a_retained_message_that_was_sent_outlasts_its_filter),
     UNIT_TEST(a_consumer_ends_in_a_full_store_without_its_window),
     UNIT_TEST(a_consumer_stays_if_its_message_cannot_be_copied),
 };
