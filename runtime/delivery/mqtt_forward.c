@@ -54,10 +54,10 @@ bool mqtt_is_followed(struct delivery *d, struct account *from, const struct acc
     return mqtt_has_marker(d, from, MQTT_TARGET_ACCOUNT, hash, SLICE_EMPTY);
 }
 
-void mqtt_site_hash(slice server, char out[MQTT_NAME_HASH])
+void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH])
 {
     char name[1 + MQTT_NAME_HASH] = {' '}; /* No domain has a space. */
-    hash_name8(server, name + 1);
+    hash_name8(site, name + 1);
     hash_name8(slice_make(name, sizeof name), out);
 }
 

@@ -10,8 +10,9 @@
  * A target is a letter of enum mqtt_target and the hash of a name. For a domain, <writer> is the store in the
  * reply subject of a publisher's write (struct queue_order). Otherwise, and without such a reply, it is "_".
  *
- * A *site* is a single, named leaf node that has MQTT's streams but no domain. A hash of its server name
- * stands in for that of a domain, and it tells its peers so in the handshake.
+ * A *site* is a named leaf node or leaf cluster that has MQTT's streams but no domain. A hash of its name
+ * stands in for that of a domain, and it tells its peers so in the handshake. A cluster is a site only for
+ * its hubs.
  *
  * The functions run on the publisher's loop, online, and keep nothing.
  *
@@ -44,7 +45,7 @@ enum { MQTT_NAME_HASH = 8, MQTT_TARGET = 1 + MQTT_NAME_HASH, MQTT_MARKER_MAX = 4
 #define MQTT_IMPORTED       "Nmqtt-Imported"
 
 /* Writes the hash of a site, which differs from that of a domain with the same name. */
-void mqtt_site_hash(slice server, char out[MQTT_NAME_HASH]);
+void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH]);
 
 enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
 /* Appends the headers that a further stored copy takes over from a message, without the final empty line. */

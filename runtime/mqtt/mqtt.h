@@ -29,8 +29,8 @@ struct mqtt_captor {
 
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
-    bool is_site; /* delivery/mqtt_forward.h */
-    bool no_v5;   /* refuse MQTT 5 ("version: 3") */
+    slice site; /* The name of the site (delivery/mqtt_forward.h) that stamps retained values, or empty. */
+    bool no_v5; /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     /* A publisher is not disconnected when a stream that captures its message is full or away. */
     bool ack_when_stream_full;

@@ -176,6 +176,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     list_redirected_accounts(o, &lo);
     lo.mqtt_edge = mqtt_is_edge(o);
     lo.mqtt_site = mqtt_is_site(o);
+    lo.mqtt_cluster_site = mqtt_is_cluster_site(o);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
                       !slice_eq_str(o->jetstream.extension_hint, "will_extend");
     lo.joins = js == NULL ? NULL : joins;

@@ -93,6 +93,22 @@ bool mqtt_is_site(const struct options *o)
            !jetstream_is_clustered(o);
 }
 
+/* A member counts if it has only one of MQTT and JetStream, because the others may have the second. */
+bool mqtt_is_cluster_site(const struct options *o)
+{
+    return (o->mqtt.l.port != 0 || o->jetstream.enabled) && o->jetstream.domain.len == 0 &&
+           o->mqtt.js_domain.len == 0 && o->leafnodes.remote_count > 0 && o->cluster.port != 0 &&
+           o->cluster.name.len > 0 && o->gateway.port == 0 && !jetstream_has_hub(o);
+}
+
+/* A cluster's own leaf nodes know it by the empty domain, also in the stamps of retained values. */
+static slice site_of(const struct options *o)
+{
+    if (mqtt_is_site(o))
+        return o->server_name;
+    return mqtt_is_cluster_site(o) && o->leafnodes.port == 0 ? o->cluster.name : SLICE_EMPTY;
+}
+
 static struct mqtt_settings settings_of(const struct mqtt_server *s, const struct options *o)
 {
     const struct opt_mqtt *m = &o->mqtt;
@@ -112,7 +128,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .alone = alone,
         .is_clustered = o->cluster.port != 0,
         .is_edge = mqtt_is_edge(o),
-        .is_site = mqtt_is_site(o),
+        .site = site_of(o),
         .hubs = o->leafnodes.remote_count,
         .is_hub = o->leafnodes.port != 0,
         .replicas = m->stream_replicas > 0 ? m->stream_replicas

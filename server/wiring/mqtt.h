@@ -13,6 +13,8 @@ struct mqtt_server;
 bool mqtt_is_edge(const struct options *o);
 /* Returns whether these options make the server a site (delivery/mqtt_forward.h). */
 bool mqtt_is_site(const struct options *o);
+/* Returns whether they make its cluster a site for the hubs that this server dials. */
+bool mqtt_is_cluster_site(const struct options *o);
 /* Creates the host from the mqtt block, without listening yet. `jetstream` points to the server's JetStream
  * node pointer, which may be set later. Returns NULL on allocation failure. */
 struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o,

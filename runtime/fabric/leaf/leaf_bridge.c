@@ -24,6 +24,14 @@ static slice request_subject(const struct leaf *f, const char *verb, char out[MQ
     return slice_str(out);
 }
 
+/* This interest tells the hub that the cluster can follow it. The hub would otherwise send stored messages
+ * directly too, which this server's own leaf nodes would then get twice. */
+static slice greeting_subject(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
+{
+    snprintf(out, MQTT_BRIDGE_SUBJECT_MAX, MQTT_DOMAINS "%.8s", f->bridge.own);
+    return slice_str(out);
+}
+
 bool leaf_bridge_advertises(const struct leaf *f, slice subject)
 {
     char room[MQTT_BRIDGE_SUBJECT_MAX];
@@ -34,7 +42,7 @@ bool leaf_bridge_advertises(const struct leaf *f, slice subject)
         if (slice_eq(subject, request_subject(f, verbs[i], room)))
             return true;
     }
-    return slice_eq(subject, inbox_filter(f, room));
+    return slice_eq(subject, inbox_filter(f, room)) || slice_eq(subject, greeting_subject(f, room));
 }
 
 bool leaf_bridge_hides(slice subject)
@@ -110,6 +118,7 @@ static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
     f->bridge.service.take = send_to_hub;
     f->bridge.state = LEAF_BRIDGE_OPEN;
     leaf_advertise_own(f, inbox_filter(f, room));
+    leaf_advertise_own(f, greeting_subject(f, room));
 }
 
 /* Returns false on allocation failure. */

@@ -42,18 +42,19 @@ static bool is_imported(const struct leaf *f, slice subject)
 static bool is_site(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
-    for (size_t i = 0; o->mqtt_site && i < o->redirected_account_count; i++) {
+    const bool may_be = o->mqtt_site || (o->mqtt_cluster_site && f->link.dial != NULL && f->link.peer.spoke);
+    for (size_t i = 0; may_be && i < o->redirected_account_count; i++) {
         if (slice_eq(o->redirected_accounts[i], f->principal.account->name))
             return false;
     }
-    return o->mqtt_site;
+    return may_be;
 }
 
 void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     if (is_site(f))
-        mqtt_site_hash(o->info.server_name, hash);
+        mqtt_site_hash(o->mqtt_site ? o->info.server_name : o->info.cluster, hash);
     else
         hash_name8(o->info.domain, hash);
 }
@@ -92,19 +93,21 @@ static bool shares_domain(const struct leaf *f)
     return leaf_rules_same_domain(leaf_rules_of(f)) && !has_site(f);
 }
 
-/* Returns whether the message is a session record, a staged message or a PubAck of a store without a domain.
- * Another such store would take it for its own. */
+/* Returns whether the message is a session record, a session's request to its queue, a staged message or a
+ * PubAck of a store without a domain. Another such store would take it for its own. */
 static bool is_state_without_domain(const struct message *m)
 {
     char none[MQTT_NAME_HASH];
     slice domain;
     if (!slice_starts(m->subject, SLICE_LIT("$MQTT.")))
         return false;
-    if (slice_starts(m->subject, SLICE_LIT("$MQTT.qos2.in."))) {
-        hash_name8(SLICE_EMPTY, none);
+    hash_name8(SLICE_EMPTY, none);
+    if (slice_starts(m->subject, SLICE_LIT("$MQTT.queues.")))
+        return slice_starts(slice_from(m->subject, sizeof "$MQTT.queues." - 1),
+                            slice_make(none, sizeof none));
+    if (slice_starts(m->subject, SLICE_LIT("$MQTT.qos2.in.")))
         return !codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Domain"), &domain) ||
                slice_eq(domain, slice_make(none, sizeof none));
-    }
     if (codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.SP.>"), m->subject) ||
         codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.MS.>"), m->subject))
         return slice_starts(m->data, SLICE_LIT("{\"stream\"")) &&
@@ -219,6 +222,17 @@ static bool stops_hello(struct leaf *f, struct delivery *d, slice from_domain)
                                              : !leaf_shares_jetstream(d, &f->link.peer));
 }
 
+/* Several stores may have the address of the empty domain, so a follower's request goes only to the neighbour
+ * that it names. The leader of a cluster gives the name of its site only in those that take a bridge. */
+static bool stops_follower(struct leaf *f, struct delivery *d, const struct origin *from, slice domain)
+{
+    char hash[MQTT_NAME_HASH];
+    if (!leaf_mqtt_get_neighbour(f, hash))
+        return !leaf_shares_jetstream(d, &f->link.peer);
+    return !slice_eq(domain, slice_make(hash, sizeof hash)) ||
+           (is_site(f) && leaf_nodes_of(f)->options.mqtt_cluster_site && from->self != &f->bridge.service);
+}
+
 static bool take_hello(struct leaf *f, struct delivery *d, const struct message *m)
 {
     char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
@@ -278,6 +292,8 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
     char node[8];
     if (slice_eq_str(m->subject, MQTT_HELLO))
         return stops_hello(f, d, m->data);
+    if (mqtt_followed_domain(m->subject, m->reply).len > 0)
+        return stops_follower(f, d, from, mqtt_followed_domain(m->subject, m->reply));
     if (mqtt_stored_topic(m->subject).len > 0)
         return is_forwarded(f, d, m->reply) || was_mapped_from_peer(f, m->hdr) ||
                (slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) && !shares_domain(f));

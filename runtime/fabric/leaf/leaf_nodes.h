@@ -100,8 +100,9 @@ struct leaf_options {
     /* Keeps the system account from extending the peer's JetStream. It is set if this server has no
      * JetStream, and nothing indicates that its cluster has. */
     bool no_extension;
-    bool mqtt_edge; /* This is an MQTT edge server (delivery/mqtt_edge.h). */
-    bool mqtt_site; /* This is an MQTT site (delivery/mqtt_forward.h). */
+    bool mqtt_edge;         /* This is an MQTT edge server (delivery/mqtt_edge.h). */
+    bool mqtt_site;         /* This is an MQTT site (delivery/mqtt_forward.h). */
+    bool mqtt_cluster_site; /* This server's cluster is such a site for the hubs that it dials. */
     /* The accounts in default_js_domain. They use another server's streams, so this is no site for them. */
     const slice *redirected_accounts;
     size_t redirected_account_count;

@@ -747,9 +747,9 @@ bool mqtt_sync_new(struct mqtt_account *a)
     y->wants.seed = y->peers.seed = h->seed;
     pthread_mutex_init(&y->lock, NULL);
     mqtt_hash(a->has_domain ? slice_str(a->domain) : client_settings(h->clients)->info.domain, y->domain);
-    if (s->is_site && !a->has_domain) {
+    if (s->site.len > 0 && !a->has_domain) {
         memcpy(y->former_domain, y->domain, sizeof y->domain);
-        mqtt_site_hash(client_settings(h->clients)->info.server_name, y->domain);
+        mqtt_site_hash(s->site, y->domain);
     }
     return true;
 }

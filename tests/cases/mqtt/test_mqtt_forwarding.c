@@ -246,16 +246,17 @@ static void a_mapping_keeps_the_qos_without_a_forwarding_queue(void)
     }
 }
 
-/* The hub sends the live message to each server of the cluster, which has no domain and so no queue. */
-static void a_leaf_cluster_makes_one_copy_of_a_mapped_message(void)
+/* The hub sends the live message to each server of the cluster. */
+static void map_in_a_leaf_cluster(bool has_queue)
 {
     add_server("", JETSTREAM HUB);
     while (count < 4)
         add_server("",
-                   STORE("max_file: 1G") LINK
-                   "mappings { old: t }\n"
-                   "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
-                   count + 1, count == 1 ? 3u : 2u);
+                   STORE("max_file: 1G") "leafnodes { remotes: [{url: \"nats://10.0.0.1:7422\"%s}] }\n"
+                                         "mappings { old: t }\n"
+                                         "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: "
+                                         "[\"nats://10.0.0.%u:6222\"] }",
+                   has_queue ? "" : ", deny_exports: \"$MQTT.queues.>\"", count + 1, count == 1 ? 3u : 2u);
     run(15);
     subscribe_and_leave(1, 's', SUBSCRIBE_T);
     struct sim_client *c = log_in(0, 'p', false), *awake[4];
@@ -272,6 +273,12 @@ static void a_leaf_cluster_makes_one_copy_of_a_mapped_message(void)
         CU_ASSERT(receives(awake[i], i == 0 ? "" : "1234"));
     CU_ASSERT(receives(log_in(1, 's', true), "1234"));
     end();
+}
+
+static void a_leaf_cluster_makes_one_copy_of_a_mapped_message(void)
+{
+    map_in_a_leaf_cluster(false);
+    map_in_a_leaf_cluster(true);
 }
 
 static void create_republishing_stream(unsigned replicas)

@@ -3,6 +3,7 @@
 
 #define STORE(more) "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, " more " }\n"
 #define SITE        STORE("domain: site")
+#define NO_DOMAIN   STORE("")
 #define CLUSTER     "cluster { name: %s, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }\n"
 #define TO_HUB      "leafnodes { remotes: [{url: \"nats://10.0.0.4:7422\"}] }\n"
 #define AS_HUB      "leafnodes { listen: \"10.0.0.4:7422\", no_advertise: true }\n"
@@ -257,6 +258,132 @@ static void a_backlog_passes_a_member_that_does_not_lead(void)
     end();
 }
 
+/* ---- without a domain ---- */
+
+static void a_cluster_without_a_domain_forwards_whichever_member_leads(void)
+{
+    for (unsigned kind = 0; kind < 4; kind++) {
+        add_cluster("c", NO_DOMAIN, kind % 2 == 0 ? 1 : 7, TO_HUB);
+        add_server("", "%s" AS_HUB, kind < 2 ? JETSTREAM : NO_DOMAIN);
+        subscribe_on_both_sides();
+        forward_under_each_leader();
+        end();
+    }
+}
+
+static void a_cluster_without_a_domain_waits_for_its_only_remote(void)
+{
+    wait_for_the_only_remote(NO_DOMAIN);
+}
+
+static bool a_new_subscriber_gets(unsigned server, char id, const char *wanted)
+{
+    struct sim_client *c = log_in(server, id, false);
+    return exchange(c, SUBSCRIBE_T, SUBACK) && receives(c, wanted);
+}
+
+/* The sessions of both sides have the same ID. */
+static void a_cluster_without_a_domain_gets_the_messages_of_an_outage_once(void)
+{
+    for (unsigned kind = 0; kind < 8; kind++) {
+        const unsigned from = kind % 2 == 0 ? 0 : OTHER;
+        add_cluster("c", NO_DOMAIN, kind % 4 < 2 ? 1 : 7, TO_HUB);
+        add_server("", "%s" AS_HUB, kind < 4 ? JETSTREAM : NO_DOMAIN);
+        run(15);
+        subscribe_and_leave(1, 's', SUBSCRIBE_T);
+        subscribe_and_leave(OTHER, 's', SUBSCRIBE_T);
+        run(15);
+        move_leader("$MQTT_msgs", 2);
+        run(5);
+        for (unsigned i = 0; i < 3; i++)
+            cut_off_from_hub(i, true);
+        send_from(from, 2, '1');
+        publish(log_in(from, 'p', false), TO("t", 1, .retain = true), '2', 1);
+        run(5);
+        for (unsigned i = 0; i < 3; i++)
+            cut_off_from_hub(i, false);
+        run(15);
+        send_from(from, 1, '3');
+        CU_ASSERT(session_gets(1, 's', "123") && session_gets(OTHER, 's', "123"));
+        CU_ASSERT(a_new_subscriber_gets(1, 'f', "2") && a_new_subscriber_gets(OTHER, 'f', "2"));
+        end();
+    }
+}
+
+/* All three stores have the same address for their sessions, and those have the same ID. */
+static void two_clusters_and_a_hub_without_a_domain_keep_their_queues_apart(void)
+{
+    static const unsigned sides[] = {1, OTHER, 5};
+    for (unsigned links = 1; links <= 7; links += 6) {
+        add_cluster("c", NO_DOMAIN, links, TO_HUB);
+        add_server("", NO_DOMAIN AS_HUB);
+        add_cluster("d", NO_DOMAIN, 7, TO_HUB);
+        run(15);
+        for (size_t i = 0; i < 3; i++)
+            subscribe_and_leave(sides[i], 's', SUBSCRIBE_T);
+        run(15);
+        for (size_t i = 0; i < 3; i++)
+            send_from(sides[i], i == 0 ? 2 : 1, (char)('1' + i));
+        for (size_t i = 0; i < 3; i++)
+            CU_ASSERT(session_gets(sides[i], 's', "123"));
+        run(5);
+        CU_ASSERT(api_says(MESSAGES, "", "\"messages\":2,")); /* The entries of the session and the hub. */
+        end();
+    }
+}
+
+/* The last server is a leaf node of the cluster, and knows that by its domain, even an empty one. */
+static void a_cluster_forwards_between_its_hub_and_its_leaf_node(void)
+{
+    for (unsigned kind = 0; kind < 3; kind++) {
+        add_cluster("c", kind < 2 ? NO_DOMAIN : STORE("domain: middle"), 1,
+                    "leafnodes { listen: \"10.0.0.1:7422\", remotes: [{url: \"nats://10.0.0.4:7422\"}] }\n");
+        add_server("", "%s" AS_HUB, kind == 0 ? JETSTREAM : NO_DOMAIN);
+        add_server("", SITE LINK);
+        run(15);
+        subscribe_and_leave(4, 'l', SUBSCRIBE_T);
+        subscribe_on_both_sides();
+        for (unsigned leader = 0; leader < 3; leader++) {
+            move_leader("$MQTT_msgs", leader);
+            run(5);
+            cut_off_from_hub(0, true);
+            send_from(1, 1, '1');
+            cut_off_from_hub(0, false);
+            run(10);
+            send_from(OTHER, 1, '2');
+            send_from(4, 2, '3');
+            CU_ASSERT(both_sides_get("123") && session_gets(4, 'l', "123"));
+        }
+        end();
+    }
+}
+
+/* The two sides share one $MQTT_msgs: the cluster extends the hub's JetStream, or uses that of its domain. */
+static void a_cluster_that_uses_the_streams_of_its_hub_has_no_forwarding_queue(void)
+{
+#define ACCOUNTS                                                                         \
+    "no_auth_user: a\naccounts { A { jetstream: on, users: [{user: a, password: p}] }\n" \
+    "S { users: [{user: s, password: p}] } }\nsystem_account: S\n"
+#define REMOTE(user, account) "{url: \"nats://" user ":p@10.0.0.4:7422\", account: " account "}\n"
+    for (unsigned extends = 0; extends < 2; extends++) {
+        add_cluster("c", extends ? NO_DOMAIN ACCOUNTS : NO_DOMAIN ACCOUNTS "default_js_domain { A: hub }\n",
+                    7,
+                    extends ? "leafnodes { remotes: [" REMOTE("a", "A") REMOTE("s", "S") "] }\n"
+                            : "leafnodes { remotes: [" REMOTE("a", "A") "] }\n");
+        add_cluster("h", extends ? NO_DOMAIN ACCOUNTS : JETSTREAM ACCOUNTS, 1, AS_HUB);
+        run(15);
+        subscribe_and_leave(OTHER, 'o', SUBSCRIBE_T);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        run(15);
+        send_from(1, 1, '1');
+        send_from(OTHER, 2, '2');
+        CU_ASSERT(session_gets(OTHER, 's', "12") && session_gets(2, 'o', "12"));
+        run(5);
+        CU_ASSERT(api_says(extends ? MESSAGES : "$JS.hub.API.STREAM.INFO.$MQTT_msgs", "", "\"messages\":2,"));
+        end();
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_leaf_cluster_forwards_whichever_member_leads),
     UNIT_TEST(a_hub_cluster_forwards_whichever_member_leads),
@@ -268,6 +395,12 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_leader_forwards_through_another_cluster_of_its_domain),
     UNIT_TEST(a_withheld_topic_does_not_stop_the_others),
     UNIT_TEST(a_backlog_passes_a_member_that_does_not_lead),
+    UNIT_TEST(a_cluster_without_a_domain_forwards_whichever_member_leads),
+    UNIT_TEST(a_cluster_without_a_domain_waits_for_its_only_remote),
+    UNIT_TEST(a_cluster_without_a_domain_gets_the_messages_of_an_outage_once),
+    UNIT_TEST(two_clusters_and_a_hub_without_a_domain_keep_their_queues_apart),
+    UNIT_TEST(a_cluster_forwards_between_its_hub_and_its_leaf_node),
+    UNIT_TEST(a_cluster_that_uses_the_streams_of_its_hub_has_no_forwarding_queue),
 };
 
 UNIT_MAIN("MQTT forwarding in leaf clusters", tests)

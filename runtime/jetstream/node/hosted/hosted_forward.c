@@ -67,7 +67,9 @@ struct hosted_forwarder {
     const struct table *wants;
     struct table sources, tickets, markers;
     struct source *busy; /* the sources with deliveries that are not acknowledged yet */
-    struct sub *subs[4]; /* for the domains: the deliveries, the replies, MQTT_HELLO and the neighbours' */
+    /* For the domains: the deliveries, the replies, MQTT_HELLO and the neighbours' greetings. Then the
+     * greetings and requests for `site`. */
+    struct sub *subs[6];
     uint64_t term;       /* of the queues; 0: this server does not serve them */
     uint64_t generation; /* of the accounts whose imports `sources` has */
     size_t domains;      /* among the sources */
@@ -76,11 +78,24 @@ struct hosted_forwarder {
     bool has_new_follower;
     bool markers_are_due, filters_are_due;
     char domain[MQTT_NAME_HASH], inbox[INBOX + 1];
+    /* The hash of a cluster without a domain, or zeros. Only its bridges show whether it is a site, so the
+     * sessions keep the address of the empty domain. */
+    char site[MQTT_NAME_HASH];
 };
 
 static struct account *account_of(const struct hosted_forwarder *f, const struct source *s)
 {
     return s->account != NULL ? s->account : f->stream->account;
+}
+
+static bool may_be_site(const struct hosted_forwarder *f)
+{
+    return f->site[0] != '\0';
+}
+
+static const char *name_for_hubs(const struct hosted_forwarder *f)
+{
+    return may_be_site(f) ? f->site : f->domain;
 }
 
 static void warn(const struct hosted_forwarder *f, const char *what, const char *why)
@@ -92,20 +107,27 @@ static void warn(const struct hosted_forwarder *f, const char *what, const char 
 
 /* ---- requests to a source ---- */
 
+static void put_label(char out[QUEUE_LABEL_MAX], const struct source *s, const char hash[MQTT_NAME_HASH],
+                      const char *kind, slice name)
+{
+    snprintf(out, QUEUE_LABEL_MAX, "%c%.8s %s %.*s", s->target[0], hash, kind, LOG_SLICE(name));
+}
+
 /* The name of the queue is the hash of its label. */
 static slice write_label(const struct hosted_forwarder *f, const struct source *s, char out[QUEUE_LABEL_MAX],
                          char name[QUEUE_NAME])
 {
     const struct js_node_options *o = &f->stream->shard->node->options;
-    const bool is_domain = s->account == NULL, is_site = is_domain && o->mqtt_site;
-    const slice own = is_site ? o->server : is_domain ? o->domain : f->stream->account->name;
-    char hash[MQTT_NAME_HASH];
-    hash_name8(own, hash);
-    snprintf(out, QUEUE_LABEL_MAX, "%c%.8s %s %.*s", s->target[0], is_domain ? f->domain : hash,
-             is_site     ? "server"
-             : is_domain ? "domain"
-                         : "account",
-             LOG_SLICE(own));
+    char account[MQTT_NAME_HASH];
+    hash_name8(f->stream->account->name, account);
+    if (s->account != NULL)
+        put_label(out, s, account, "account", f->stream->account->name);
+    else if (s->bridge.name[0] != '\0' && may_be_site(f))
+        put_label(out, s, f->site, "cluster", o->clustering.name);
+    else if (o->mqtt_site)
+        put_label(out, s, f->domain, "server", o->server);
+    else
+        put_label(out, s, f->domain, "domain", o->domain);
     hash_name8(slice_str(out), name);
     return slice_str(out);
 }
@@ -129,7 +151,10 @@ static void request(const struct hosted_forwarder *f, const struct source *s, co
     const slice to = s->bridge.name[0] != '\0'
                          ? mqtt_bridge_wrap(slice_str(subject), MQTT_BRIDGE_OUT, s->bridge.name, room)
                          : slice_str(subject);
-    if (!body->failed) /* The next poll repeats the request. */
+    /* A hub without a domain has the address of this cluster's own queues. */
+    const bool is_unreachable = s->account == NULL && s->bridge.name[0] == '\0' &&
+                                memcmp(s->target + 1, f->domain, sizeof f->domain) == 0;
+    if (!body->failed && !is_unreachable) /* The next poll repeats the request. */
         js_shard_send(f->stream->shard, account_of(f, s),
                       &(struct js_outgoing){.to = to, .reply = slice_str(reply), .data = buf_view(body)});
     buf_free(body);
@@ -191,7 +216,7 @@ static void acknowledge(const struct hosted_forwarder *f, const struct source *s
 static struct mqtt_bridge bridge_to(const struct hosted_forwarder *f, const char hub[MQTT_NAME_HASH])
 {
     const struct hosted_stream *h = f->stream;
-    return mqtt_bridge_to(h->shard->delivery, h->account, f->domain, hub);
+    return mqtt_bridge_to(h->shard->delivery, h->account, name_for_hubs(f), hub);
 }
 
 /* The source's deliveries take the bridge of the last `follow`, so another bridge needs another one. */
@@ -261,17 +286,17 @@ static struct source *add_source(struct hosted_forwarder *f, slice target, struc
 static void add_domain(struct hosted_forwarder *f, slice hash)
 {
     char target[MQTT_TARGET] = {MQTT_TARGET_DOMAIN};
-    if (!queue_name_is_valid(hash) || slice_eq(hash, slice_make(f->domain, sizeof f->domain)))
+    if (!queue_name_is_valid(hash) || slice_eq(hash, slice_make(name_for_hubs(f), MQTT_NAME_HASH)))
         return;
     memcpy(target + 1, slice_ptr(hash), hash.len);
     add_source(f, slice_make(target, sizeof target), NULL);
 }
 
-static void add_hubs(struct hosted_forwarder *f, const char own[MQTT_NAME_HASH])
+static void add_hubs(struct hosted_forwarder *f)
 {
     const struct hosted_stream *h = f->stream;
     char hub[MQTT_NAME_HASH] = {0};
-    while (mqtt_bridge_next_hub(h->shard->delivery, h->account, own, hub))
+    while (mqtt_bridge_next_hub(h->shard->delivery, h->account, name_for_hubs(f), hub))
         add_domain(f, slice_make(hub, sizeof hub));
 }
 
@@ -574,6 +599,10 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
     f->markers_are_due |= f->has_new_follower;
     listen_in(f, h->account, f->inbox, f->subs);
     js_subscribe(&h->box, h->account, &f->subs[3], HOSTED_TAG_QUEUES, MQTT_DOMAINS "%.8s", f->domain);
+    if (may_be_site(f)) {
+        js_subscribe(&h->box, h->account, &f->subs[4], HOSTED_TAG_QUEUES, MQTT_DOMAINS "%.8s", f->site);
+        js_subscribe(&h->box, h->account, &f->subs[5], HOSTED_TAG_QUEUES, QUEUES_ADDRESS "%.8s.*", f->site);
+    }
     EACH_SOURCE(f, s)
     {
         if (s->account != NULL)
@@ -584,7 +613,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
         else
             follow(f, s);
     }
-    add_hubs(f, f->domain);
+    add_hubs(f);
     if (now < f->hello_at)
         return;
     f->hello_at = now + (f->domains > 0 ? HELLO_APART : POLL);
@@ -598,7 +627,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
 static void end_term(struct hosted_forwarder *f)
 {
     table_sweep(&f->sources, drop_source, f);
-    js_unsubscribe(&f->stream->box, f->stream->account, f->subs, 4);
+    js_unsubscribe(&f->stream->box, f->stream->account, f->subs, sizeof f->subs / sizeof f->subs[0]);
     f->generation = f->term = 0;
     f->poll_at = f->hello_at = 0;
 }
@@ -650,7 +679,10 @@ struct hosted_forwarder *hosted_forward_new(struct hosted_stream *h, struct queu
                                    .sources = {.seed = seed},
                                    .tickets = {.seed = seed},
                                    .markers = {.seed = seed}};
-    forward_own_hash(&h->shard->node->options, f->domain);
+    const struct js_node_options *o = &h->shard->node->options;
+    forward_own_hash(o, f->domain);
+    if (o->clustering.on && o->domain.len == 0)
+        mqtt_site_hash(o->clustering.name, f->site);
     new_inbox(f, f->inbox);
     return f;
 }
