@@ -512,12 +512,15 @@ static bool make_loops(struct server *s, char *err)
         return server_fail(err, net_loops_error(rc));
     memory_watch_start(&s->memory_watch, s->host.loops, s->config.log);
     s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
-    if (s->options->mqtt.l.port != 0 &&
+    if (mqtt_server_is_needed(s->options) &&
         (s->mqtt = mqtt_server_new(&s->host, s->options, &s->jetstream)) == NULL)
         return server_fail(err, "out of memory");
-    if (s->mqtt != NULL)
-        monitor_mqtt(s->monitor, mqtt_server_host(s->mqtt));
-    s->websocket = websocket_server_new(&s->host, s->mqtt == NULL ? NULL : mqtt_server_host(s->mqtt));
+    struct mqtt_host *mqtt = s->options->mqtt.l.port != 0 ? mqtt_server_host(s->mqtt) : NULL;
+    if (mqtt != NULL)
+        monitor_mqtt(s->monitor, mqtt);
+    else if (s->mqtt != NULL)
+        s->delivery.ops[DELIVERY_MQTT] = mqtt_host_relay_ops(mqtt_server_host(s->mqtt));
+    s->websocket = websocket_server_new(&s->host, mqtt);
     return s->listener != NULL && s->websocket != NULL ? true : server_fail(err, "out of memory");
 }
 

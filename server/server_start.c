@@ -182,7 +182,7 @@ static bool listen_for_websocket_and_mqtt(struct server *s)
         return false;
     atomic_store(&s->websocket_port, websocket);
     s->settings->websocket.port = websocket;
-    int mqtt = s->mqtt == NULL ? 0 : mqtt_server_listen(s->mqtt, s->options);
+    int mqtt = s->options->mqtt.l.port == 0 ? 0 : mqtt_server_listen(s->mqtt, s->options);
     if (mqtt < 0)
         return false;
     atomic_store(&s->mqtt_port, mqtt);

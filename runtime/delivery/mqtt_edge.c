@@ -137,5 +137,9 @@ bool mqtt_relay_exists(struct delivery *d, struct account *a)
 bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m)
 {
     struct mqtt_relay_hook *hook = find_any_hook(d, a);
-    return hook != NULL && hook->write(hook, m);
+    const struct delivery_ops *ops = d->host->ops[DELIVERY_MQTT];
+    struct message copy = *m;
+    if (hook != NULL)
+        return hook->write(hook, m);
+    return ops != NULL && ops->send != NULL && ops->send(d, NULL, a, NULL, &copy);
 }

@@ -59,7 +59,8 @@ bool mqtt_relay_exists(struct delivery *d, struct account *a);
 /* [loop] Calls `offer` if this is a stored message and the account has a hook. Otherwise returns NULL. */
 char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
                        const struct message *m);
-/* [loop] Calls `write` for a message on a stored subject. Returns false if the account has no hook. */
+/* [loop] Calls `write` for a message on a stored subject. A server without MQTT has no hooks. It calls
+ * `send` of DELIVERY_MQTT instead, without an origin and a frame. Returns false if neither has taken it. */
 bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m);
 
 #endif

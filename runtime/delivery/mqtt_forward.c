@@ -10,20 +10,30 @@
 /* The reply subject of a write ends with ".MS.", the 33 letters of its order, and a last token. */
 enum { ORDER_FROM_END = 33 + 23, STORE_AT = 24, STORE_LETTERS = 8 };
 
+/* Returns the letters of the order, or an empty slice if the reply subject has none. */
+static slice order_of(slice reply)
+{
+    const slice before = SLICE_LIT(".MS.");
+    const bool is_ordered = reply.len >= ORDER_FROM_END + before.len &&
+                            slice_starts(slice_from(reply, reply.len - ORDER_FROM_END - before.len), before);
+    return is_ordered ? slice_from(reply, reply.len - ORDER_FROM_END) : SLICE_EMPTY;
+}
+
+slice mqtt_write_id(slice reply)
+{
+    return slice_first(order_of(reply), STORE_AT);
+}
+
 slice mqtt_marker(enum mqtt_target kind, const char hash[MQTT_NAME_HASH], slice reply,
                   char out[MQTT_MARKER_MAX])
 {
-    const slice before = SLICE_LIT(".MS.");
+    const slice order = order_of(reply);
     struct codec_out subject = codec_out_on(out, MQTT_MARKER_MAX);
-    const bool is_ordered = reply.len >= ORDER_FROM_END + before.len &&
-                            slice_starts(slice_from(reply, reply.len - ORDER_FROM_END - before.len), before);
     codec_out_put(&subject, SLICE_LIT(MQTT_FORWARDED));
     codec_out_byte(&subject, (char)kind);
     codec_out_put(&subject, slice_make(hash, MQTT_NAME_HASH));
     codec_out_byte(&subject, '.');
-    codec_out_put(&subject, is_ordered
-                                ? slice_make(reply.ptr + reply.len - ORDER_FROM_END + STORE_AT, STORE_LETTERS)
-                                : SLICE_LIT("_"));
+    codec_out_put(&subject, order.len > 0 ? slice_make(order.ptr + STORE_AT, STORE_LETTERS) : SLICE_LIT("_"));
     return codec_out_slice(&subject);
 }
 
@@ -92,8 +102,7 @@ void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out)
     }
 }
 
-/* Returns whether $MQTT_msgs has a leader on this side of the leaf links. */
-static bool store_listens(struct delivery *d, struct account *a)
+bool mqtt_store_listens(struct delivery *d, struct account *a)
 {
     bool found = false;
     if (d->depth + 1 >= DELIVERY_DEPTH_MAX)
@@ -122,9 +131,7 @@ bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message
     struct byte_buf subject = {0}, hdr = {0};
     if (m->shown.len > 0 || m->subject.ptr[0] == '$' || (d->trace != NULL && d->trace->start.only))
         return false;
-    const bool has_relay = mqtt_relay_exists(d, a), is_direct = !has_relay && store_listens(d, a);
-    if (!has_relay && !is_direct && !tries_once)
-        return false;
+    const bool is_direct = !mqtt_relay_exists(d, a) && mqtt_store_listens(d, a);
     buf_slice(&subject, SLICE_LIT("$MQTT.msgs."));
     buf_slice(&subject, m->subject);
     mqtt_put_copy_lines(m->hdr, 0, &hdr);

@@ -51,11 +51,17 @@ enum { MQTT_KEEPS_ID = 1, MQTT_KEEPS_REPLY = 2 };
 /* Appends the headers that a further stored copy takes over from a message, without the final empty line. */
 void mqtt_put_copy_lines(slice hdr, unsigned keeps, struct byte_buf *out);
 /* Has the account's relay (mqtt_edge.h) store a copy of a live message, with this further header line. The
- * reply subject becomes its Response Topic. A server without a relay sends the copy once to the leader of
+ * reply subject becomes its Response Topic. Until the relay has started, the copy goes once to the leader of
  * $MQTT_msgs. Returns whether either has taken it. Otherwise `tries_once` publishes it all the same. */
 bool mqtt_relay_live(struct delivery *d, struct account *a, const struct message *m, slice line,
                      bool tries_once);
 
+/* Returns whether $MQTT_msgs has a leader on this side of the leaf links. */
+bool mqtt_store_listens(struct delivery *d, struct account *a);
+
+/* Returns the letters of a write's reply subject that name its publisher and number. Each attempt has the
+ * same. Returns an empty slice if the subject has none. */
+slice mqtt_write_id(slice reply);
 /* Writes the subject of a marker, and returns it. `reply` is that of a write, and may be empty. */
 slice mqtt_marker(enum mqtt_target, const char hash[MQTT_NAME_HASH], slice reply, char out[MQTT_MARKER_MAX]);
 /* Returns whether the account has that marker. */

@@ -1,3 +1,5 @@
+#include "base/container_of.h"
+#include "delivery/mqtt_forward.h"
 #include "mqtt/core/clock.h"
 #include "mqtt/upkeep/reaper.h"
 #include "mqtt/publish/relay.h"
@@ -24,6 +26,35 @@ static const struct mqtt_events events = {.session_ended = mqtt_reaper_inherit,
                                           .wants_renewed = on_wants_renewed,
                                           .needs_relay = mqtt_relay_start};
 
+/* The catalog also knows of a stream that has no leader, but only a server with JetStream has one. */
+static bool domain_has_store(struct delivery *d, struct account *a)
+{
+    return mqtt_store_listens(d, a) ||
+           d->host->captures(d->host, a->name, SLICE_LIT(QUEUES_TOPICS "_")) == DELIVERY_CAPTURED;
+}
+
+/* [any loop] Takes a stored copy on a server without MQTT. An account's first one starts its relay. */
+static bool relay_copy(struct delivery *d, struct origin *from, struct account *account,
+                       const struct delivery_frame *to, struct message *m)
+{
+    struct mqtt_host *h = CONTAINER_OF((struct delivery_ops *)(uintptr_t)d->host->ops[DELIVERY_MQTT],
+                                       struct mqtt_host, relay_ops);
+    struct mqtt_account *a = mqtt_first_account(h);
+    (void)from;
+    (void)to;
+    while (a != NULL && a->account != account)
+        a = a->next;
+    if (h->ending || ((a == NULL || a->link.store == 0) && !domain_has_store(d, account)))
+        return false;
+    a = a != NULL ? a : mqtt_account_of(h, account, &d->loop->reader);
+    return a != NULL && mqtt_relay_take(a, m);
+}
+
+const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h)
+{
+    return &h->relay_ops;
+}
+
 struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_settings *settings)
 {
     struct mqtt_host *h = calloc(1, sizeof *h);
@@ -36,7 +67,10 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     h->uses_consumers = settings->uses_consumers;
     h->converts_consumers = settings->converts_consumers;
     atomic_init(&h->session_expiry, settings->session_expiry);
-    env_random(clients->env, &h->seed, sizeof h->seed);
+    h->only_relays = settings->only_relays;
+    h->relay_ops.send = relay_copy;
+    if (!h->only_relays) /* No client chooses the keys of its tables. */
+        env_random(clients->env, &h->seed, sizeof h->seed);
     /* Request IDs begin at the start time, so that a late reply to the previous process matches no
      * request. */
     for (size_t i = 0; i < NET_LOOPS_MAX; i++)

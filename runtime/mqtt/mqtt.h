@@ -30,7 +30,9 @@ struct mqtt_captor {
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
     slice site; /* The name of the site (delivery/mqtt_forward.h) that stamps retained values, or empty. */
-    bool no_v5; /* refuse MQTT 5 ("version: 3") */
+    bool
+        only_relays; /* The server has no MQTT listener, and its host only stores copies (publish/relay.h). */
+    bool no_v5;      /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     /* A publisher is not disconnected when a stream that captures its message is full or away. */
     bool ack_when_stream_full;
@@ -113,6 +115,10 @@ void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
 
 /* [any] Returns how often a member of a shared subscription could not be sent one of its messages. */
 uint64_t mqtt_host_declined(const struct mqtt_host *h);
+
+/* [any] Returns the operations for DELIVERY_MQTT of a host that only relays. They live as long as the host.
+ */
+const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h);
 
 /* The delivery operations for DELIVERY_MQTT. */
 extern const struct delivery_ops mqtt_delivery_ops;

@@ -117,17 +117,23 @@ static bool take_default_tls(struct ocsp *ocsp, struct leaf_options *lo, char er
 static void list_redirected_accounts(const struct options *o, struct leaf_options *lo)
 {
     const struct opt_pairs *d = &o->default_domains;
-    slice *names = arena_array(o->arena, d->count + 1, sizeof *names);
+    slice *names = arena_array(o->arena, 2 * d->count + 1, sizeof *names);
+    slice *domains = names != NULL ? names + d->count : NULL;
+    for (size_t i = 0; names != NULL && i < d->count; i++)
+        domains[i] = SLICE_EMPTY;
     for (size_t i = 0; names != NULL && i < d->count; i++) {
         if (d->items[i].value.len == 0)
             names[lo->open_account_count++] = d->items[i].key;
     }
     lo->redirected_account_count = lo->open_account_count;
     for (size_t i = 0; names != NULL && i < d->count; i++) {
-        if (d->items[i].value.len > 0)
-            names[lo->redirected_account_count++] = d->items[i].key;
+        if (d->items[i].value.len == 0)
+            continue;
+        domains[lo->redirected_account_count] = d->items[i].value;
+        names[lo->redirected_account_count++] = d->items[i].key;
     }
     lo->open_accounts = lo->redirected_accounts = names;
+    lo->redirected_domains = domains;
 }
 
 static bool joins(void *js, bool same_domain)
@@ -175,6 +181,8 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     };
     list_redirected_accounts(o, &lo);
     lo.mqtt_edge = mqtt_is_edge(o);
+    lo.serves_mqtt = o->mqtt.l.port != 0;
+    lo.mqtt_domain = o->mqtt.js_domain;
     lo.mqtt_site = mqtt_is_site(o);
     lo.mqtt_cluster_site = mqtt_is_cluster_site(o);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&

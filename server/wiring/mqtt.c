@@ -101,6 +101,17 @@ bool mqtt_is_cluster_site(const struct options *o)
            o->cluster.name.len > 0 && o->gateway.port == 0 && !jetstream_has_hub(o);
 }
 
+static bool is_alone(const struct options *o)
+{
+    return o->cluster.port == 0 && o->gateway.name.len == 0 && o->leafnodes.port == 0 &&
+           o->leafnodes.remote_count == 0;
+}
+
+bool mqtt_server_is_needed(const struct options *o)
+{
+    return o->mqtt.l.port != 0 || !is_alone(o);
+}
+
 /* A cluster's own leaf nodes know it by the empty domain, also in the stamps of retained values. */
 static slice site_of(const struct options *o)
 {
@@ -112,8 +123,7 @@ static slice site_of(const struct options *o)
 static struct mqtt_settings settings_of(const struct mqtt_server *s, const struct options *o)
 {
     const struct opt_mqtt *m = &o->mqtt;
-    bool alone = o->cluster.port == 0 && o->gateway.name.len == 0 && o->leafnodes.port == 0 &&
-                 o->leafnodes.remote_count == 0;
+    const bool alone = is_alone(o);
     return (struct mqtt_settings){
         .no_v5 = m->version == 3,
         .reject_qos2_publish = m->reject_qos2_publish,
@@ -129,6 +139,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .is_clustered = o->cluster.port != 0,
         .is_edge = mqtt_is_edge(o),
         .site = site_of(o),
+        .only_relays = m->l.port == 0,
         .hubs = o->leafnodes.remote_count,
         .is_hub = o->leafnodes.port != 0,
         .replicas = m->stream_replicas > 0 ? m->stream_replicas

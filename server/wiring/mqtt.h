@@ -15,6 +15,8 @@ bool mqtt_is_edge(const struct options *o);
 bool mqtt_is_site(const struct options *o);
 /* Returns whether they make its cluster a site for the hubs that this server dials. */
 bool mqtt_is_cluster_site(const struct options *o);
+/* Returns whether the server has an mqtt block, or may have to relay the MQTT messages of other servers. */
+bool mqtt_server_is_needed(const struct options *o);
 /* Creates the host from the mqtt block, without listening yet. `jetstream` points to the server's JetStream
  * node pointer, which may be set later. Returns NULL on allocation failure. */
 struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o,

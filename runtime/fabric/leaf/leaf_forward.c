@@ -473,6 +473,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message)) {
             if (lacks_copy && (refers_targets(&from) || !leaf_mqtt_copy_mapped(f, d, &from, &m.message)))
                 from.mqtt_copy = MQTT_COPY_NONE;
+            leaf_mqtt_copy_stored(f, d, before, &m.message);
             (refers_targets(&from) ? publish_referred : publish)(f, d, &from, before, &m.message);
         }
     }

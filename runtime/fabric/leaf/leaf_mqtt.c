@@ -3,6 +3,7 @@
 #include "store/format/bytes.h"
 #include "delivery/mqtt_forward.h"
 #include "account/share.h"
+#include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
 #include "fabric/leaf/leaf_private.h"
 #include "store/format/hash.h"
@@ -12,7 +13,8 @@
 #include <midge/subject.h>
 #include <stdio.h>
 
-#define SITE_KEY ",\"midge_mqtt_site\":\""
+#define SITE_KEY  ",\"midge_mqtt_site\":\""
+#define STORE_KEY ",\"midge_mqtt_store\":\""
 /* The header of a mapped copy, with the hash of the side that has published the original. */
 #define MAPPED_FROM "Nmqtt-Mapped-From"
 
@@ -59,28 +61,60 @@ void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
         hash_name8(o->info.domain, hash);
 }
 
+/* Returns the other domain that has the sessions of this server's MQTT clients, or an empty slice. */
+static slice remote_store_of(const struct leaf *f)
+{
+    const struct leaf_options *o = &leaf_nodes_of(f)->options;
+    slice domain = o->mqtt_domain;
+    for (size_t i = 0; i < o->redirected_account_count; i++) {
+        if (o->redirected_domains[i].len > 0 &&
+            slice_eq(o->redirected_accounts[i], f->principal.account->name))
+            domain = o->redirected_domains[i];
+    }
+    return o->serves_mqtt && !slice_eq(domain, o->info.domain) ? domain : SLICE_EMPTY;
+}
+
+static void put_hash(struct codec_out *out, const char *key, const char hash[MQTT_NAME_HASH])
+{
+    if (!codec_out_ok(out))
+        return;
+    out->len -= sizeof "}\r\n" - 1;
+    codec_out_put(out, slice_str(key));
+    codec_out_put(out, slice_make(hash, MQTT_NAME_HASH));
+    codec_out_put(out, SLICE_LIT("\"}\r\n"));
+}
+
+/* Returns the hash after this key, or 0. */
+static uint64_t take_hash(slice json, const char *key)
+{
+    const uint8_t *at = memmem(json.ptr, json.len, key, strlen(key));
+    const slice rest = at != NULL ? slice_from(json, (size_t)(at - json.ptr) + strlen(key)) : SLICE_EMPTY;
+    size_t n = 0;
+    while (n < rest.len && isalnum(rest.ptr[n]))
+        n++;
+    return n == MQTT_NAME_HASH ? get_u64(rest.ptr) : 0;
+}
+
 void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
 {
     char hash[MQTT_NAME_HASH];
-    if (!is_site(f) || !codec_out_ok(out))
-        return;
-    leaf_mqtt_get_own_hash(f, hash);
-    out->len -= sizeof "}\r\n" - 1;
-    codec_out_put(out, SLICE_LIT(SITE_KEY));
-    codec_out_put(out, slice_make(hash, sizeof hash));
-    codec_out_put(out, SLICE_LIT("\"}\r\n"));
+    if (is_site(f)) {
+        leaf_mqtt_get_own_hash(f, hash);
+        put_hash(out, SITE_KEY, hash);
+    } else if (f->link.dial != NULL && f->link.peer.spoke && remote_store_of(f).len > 0) {
+        hash_name8(remote_store_of(f), hash);
+        put_hash(out, STORE_KEY, hash);
+    }
 }
 
 void leaf_mqtt_take_site(struct leaf *f, slice json)
 {
-    const uint8_t *at = memmem(json.ptr, json.len, SITE_KEY, sizeof SITE_KEY - 1);
-    const slice rest =
-        at != NULL ? slice_from(json, (size_t)(at - json.ptr) + sizeof SITE_KEY - 1) : SLICE_EMPTY;
-    size_t n = 0;
-    while (n < rest.len && isalnum(rest.ptr[n]))
-        n++;
-    if (n == MQTT_NAME_HASH)
-        f->mqtt_site = get_u64(rest.ptr);
+    char own[MQTT_NAME_HASH];
+    const uint64_t site = take_hash(json, SITE_KEY);
+    if (site != 0)
+        f->mqtt_site = site;
+    hash_name8(leaf_nodes_of(f)->options.info.domain, own);
+    f->is_mqtt_guest = take_hash(json, STORE_KEY) == get_u64((const uint8_t *)own);
 }
 
 static bool has_site(const struct leaf *f)
@@ -130,12 +164,55 @@ bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struc
                            const struct message *m)
 {
     char hash[MQTT_NAME_HASH], line[sizeof MAPPED_FROM + MQTT_NAME_HASH + 3];
+    if (f->is_mqtt_guest) /* leaf_mqtt_copy_stored makes it, except for the subjects of the server. */
+        return m->subject.ptr[0] != '$';
     if (from->choice == HUB_CHOSE_OTHER)
         return mqtt_relay_exists(d, f->principal.account);
     if (!from->mapped || (f->choice_group[0] != '\0' && from->choice != HUB_CHOSE_THIS))
         return false;
     snprintf(line, sizeof line, MAPPED_FROM ":%.*s\r\n", LOG_SLICE(hash_of_side(f, hash)));
     return mqtt_relay_live(d, f->principal.account, m, slice_str(line), from->choice == HUB_CHOSE_THIS);
+}
+
+/* Appends the header lines of a stored message's mapped copy. Its ID names the original, so $MQTT_msgs stores
+ * the copy once, however often the peer repeats that. */
+static void put_mapped_lines(const struct leaf *f, const struct message *m, struct byte_buf *out)
+{
+    char hash[MQTT_NAME_HASH];
+    slice id;
+    buf_slice(out, SLICE_LIT(MAPPED_FROM ":"));
+    buf_slice(out, hash_of_side(f, hash));
+    if (!codec_headers_get(m->hdr, SLICE_LIT("Nats-Msg-Id"), &id))
+        id = mqtt_write_id(m->reply);
+    if (id.len > 0) {
+        buf_slice(out, SLICE_LIT("\r\nNats-Msg-Id:mapped-"));
+        buf_slice(out, id);
+    }
+    buf_slice(out, SLICE_LIT("\r\n"));
+}
+
+/* The peer repeats its stored message after a failure, but not the live one. A copy that the peer has made
+ * for its own mapping has no live message on this side. */
+void leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent, const struct message *m)
+{
+    const slice topic = mqtt_stored_topic(sent);
+    slice unused;
+    if (!f->is_mqtt_guest || topic.len == 0 || !mqtt_copy_is_announced(m->hdr) || m->share == NULL ||
+        m->share->mappings == NULL || codec_headers_get(m->hdr, SLICE_LIT(MAPPED_FROM), &unused))
+        return;
+    const slice mapped = delivery_mapped(d, m->share, topic, d->depth + 1);
+    if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) || leaf_mqtt_is_followed(f, d))
+        return;
+    struct byte_buf lines = {0};
+    struct message copy = {.subject = mapped, .hdr = m->hdr, .data = m->data};
+    if (mqtt_copy_is_confirmed(m->reply))
+        codec_headers_get(m->hdr, SLICE_LIT("Nmqtt-Reply"), &copy.reply);
+    put_mapped_lines(f, m, &lines);
+    if (lines.failed)
+        link_log(&f->link, LOG_WRN, "MQTT sessions miss a mapped message: out of memory");
+    else /* The relay warns if it cannot take the copy, which then gets one attempt. */
+        (void)mqtt_relay_live(d, f->principal.account, &copy, buf_view(&lines), true);
+    buf_free(&lines);
 }
 
 /* Like the live message, its copy does not go back. */

@@ -102,9 +102,12 @@ struct leaf_options {
     bool no_extension;
     bool mqtt_edge;         /* This is an MQTT edge server (delivery/mqtt_edge.h). */
     bool mqtt_site;         /* This is an MQTT site (delivery/mqtt_forward.h). */
+    bool serves_mqtt;       /* This server has an MQTT listener. */
+    slice mqtt_domain;      /* The js_domain of the mqtt block, or empty. */
     bool mqtt_cluster_site; /* This server's cluster is such a site for the hubs that it dials. */
     /* The accounts in default_js_domain. They use another server's streams, so this is no site for them. */
     const slice *redirected_accounts;
+    const slice *redirected_domains; /* The domain of each, which may be empty. */
     size_t redirected_account_count;
     /* [any loop] Called when the system account has connected to a hub. Returns whether this server
      * extends the hub's JetStream. If NULL, `same_domain` decides. */

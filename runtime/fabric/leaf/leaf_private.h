@@ -103,6 +103,7 @@ struct leaf {
      * (delivery/mqtt_forward.h). */
     _Atomic uint64_t mqtt_neighbour;
     _Atomic uint64_t mqtt_site; /* The hash that the peer has named as a site, or 0. */
+    bool is_mqtt_guest;         /* The peer has named this domain as that of its MQTT sessions. */
     atomic_bool peer_follows;   /* The peer has shown on this connection that it can follow such a queue. */
     bool peer_is_midge;         /* The `go` field of the peer's INFO identifies it as midge. */
     bool headers;               /* the peer supports headers */
@@ -386,14 +387,17 @@ bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, str
 /* Warns if sessions beyond the closing connection will miss stored messages. Call it before its interest is
  * dropped. */
 void leaf_mqtt_warn_of_loss(struct leaf *f);
-/* Adds this server's hash to the INFO or CONNECT line in `out`, if it is a site, or takes that of the peer.
- */
+/* Adds this server's hash to the INFO or CONNECT line in `out` if it is a site, or that of the other domain
+ * which has its sessions. The second function takes them from the peer's line. */
 void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out);
 void leaf_mqtt_take_site(struct leaf *f, slice json);
 /* Provides a stored copy for the peer's live message, which a mapping has taken to another subject than its
  * own stored copy. Returns whether there will be one. */
 bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struct origin *from,
                            const struct message *m);
+/* Makes that copy from the stored message of a peer that keeps its sessions in this domain. `sent` is the
+ * subject before the mappings. Does nothing for other messages. */
+void leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent, const struct message *m);
 /* Notes the domain that the peer has named. */
 void leaf_mqtt_set_domain(struct leaf *f, slice domain);
 /* Returns whether this side's $MQTT_msgs follows that of the peer's domain. */

@@ -411,6 +411,8 @@ struct mqtt_host {
     atomic_uint max_ack_pending;   /* copies of the settings that are read without the lock */
     _Atomic int64_t api_timeout, session_expiry, ack_wait;
     bool uses_consumers, converts_consumers;
+    bool only_relays;
+    struct delivery_ops relay_ops;
     struct mqtt_account *accounts;
     struct mqtt_request_table calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */
     int64_t start;                                  /* the server's start time, in ns of Unix time */

@@ -26,6 +26,7 @@ struct mqtt_relay {
     struct mqtt_relay_hook hook;  /* Must be the first member. */
     struct mqtt_session *session; /* A placeholder session that only holds the writes. */
     bool is_clustered;
+    bool is_looking_up; /* The messages wait for the info of $MQTT_msgs. */
     atomic_size_t bytes;
     atomic_uint pending;
     struct arrival *first, *last; /* The queue of messages that have not been passed to the writer yet. */
@@ -77,6 +78,8 @@ static void on_written(void *ctx, const struct mqtt_message *m, const struct mqt
     (void)m;
     if (answer->has_error)
         warn(r, mqtt_error_text(&answer->error, why));
+    if (answer->has_error && answer->outcome == MQTT_TRANSIENT && r->session->account->host->only_relays)
+        r->session->account->link.store = 0; /* The stream may be gone. */
     confirm(ctx, answer);
     r->writing--;
     end_arrival(ctx);
@@ -87,7 +90,7 @@ static void on_written(void *ctx, const struct mqtt_message *m, const struct mqt
  * messages after a failure. */
 static void write_waiting(struct mqtt_relay *r)
 {
-    for (struct arrival *a; r->writing < MQTT_ACK_WINDOW && (a = r->first) != NULL;) {
+    for (struct arrival *a; !r->is_looking_up && r->writing < MQTT_ACK_WINDOW && (a = r->first) != NULL;) {
         r->first = a->next;
         if (mqtt_write(r->session, mqtt_message_ref(a->message), MQTT_WRITE_ORDERED | MQTT_WRITE_WILL,
                        on_written, a)) {
@@ -115,6 +118,28 @@ static bool note_foreign(struct mqtt_relay *r, const struct arrival *a, int64_t 
     return true;
 }
 
+/* After a failure the messages are written all the same, without their order. */
+static void on_lookup(void *ctx, const struct mqtt_reply *reply)
+{
+    struct mqtt_relay *r = ctx;
+    struct mqtt_js_response info;
+    mqtt_parse_response(reply, &info);
+    mqtt_link_learn(r->session->account, &info);
+    free(info.memory);
+    r->is_looking_up = false;
+    write_waiting(r);
+}
+
+/* Ordered writes name their store, which a server with MQTT learns from its pings. */
+static void look_up_store(struct mqtt_relay *r)
+{
+    struct mqtt_account *a = r->session->account;
+    struct mqtt_request q = MQTT_LINK_LOOKUP;
+    q.retry_timeout = MQTT_LOGIN_RETRY_TIMEOUT;
+    if (a->host->only_relays && a->link.store == 0 && !r->is_looking_up && r->writing == 0)
+        r->is_looking_up = mqtt_send_request(a, r->session->loop, &q, on_lookup, r);
+}
+
 static void run_arrival(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
@@ -124,6 +149,7 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
         return;
     }
     QUEUE_APPEND(r, a, next);
+    look_up_store(r);
     write_waiting(r);
 }
 
@@ -187,15 +213,34 @@ static char *offer(struct mqtt_relay_hook *hook, const struct origin *from, slic
     return NULL;
 }
 
-void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l)
+static struct mqtt_relay *new_relay(struct mqtt_account *a, struct net_loop *l)
 {
-    struct mqtt_relay *r = a->relay == NULL ? calloc(1, sizeof *r) : NULL;
+    struct mqtt_relay *r = calloc(1, sizeof *r);
     if (r == NULL || (r->session = calloc(1, sizeof *r->session)) == NULL) {
         free(r);
-        return;
+        return NULL;
     }
     r->session->account = a;
     r->session->loop = l;
+    return r;
+}
+
+bool mqtt_relay_new(struct mqtt_account *a)
+{
+    a->relay = new_relay(a, &a->host->clients->loops->loops[0]);
+    return a->relay != NULL;
+}
+
+bool mqtt_relay_take(struct mqtt_account *a, const struct message *m)
+{
+    return post(a->relay, m->subject, m, NULL);
+}
+
+void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l)
+{
+    struct mqtt_relay *r = a->relay == NULL ? new_relay(a, l) : NULL;
+    if (r == NULL)
+        return;
     r->hook.offer = a->host->alone ? NULL : offer;
     r->hook.write = write_local;
     r->is_clustered = mqtt_settings_now(a->host).is_clustered;

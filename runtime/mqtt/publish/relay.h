@@ -5,7 +5,8 @@
  * clustered leaf node does not relay for its hub, which sends to the stream's leader directly.
  *
  * The relay also writes the copies that this server makes: of a message that one of its streams republishes,
- * that it maps beyond a link without a forwarding queue, or that responds through a service import.
+ * that it maps beyond a link without a forwarding queue, or that responds through a service import. A server
+ * without MQTT has a relay only for those, from an account's first copy on.
  *
  * Owner thread: the first loop. Limits: at most 32 MiB wait in memory, and a message is retried for two
  * minutes after it has reached the head of the queue. Further messages are not relayed, and get only the
@@ -18,6 +19,10 @@
 /* Sets a->relay, unless it is set. After an allocation failure it stays NULL, and the caller tries again
  * later. */
 void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l);
+/* [any] Sets a->relay on a host that only relays. Returns false on allocation failure. */
+bool mqtt_relay_new(struct mqtt_account *a);
+/* [any loop] Returns whether that relay will write the message. A reply subject then gets a PubAck. */
+bool mqtt_relay_take(struct mqtt_account *a, const struct message *m);
 /* Returns the number of messages that wait. `r` may be NULL. */
 unsigned mqtt_relay_pending(const struct mqtt_relay *r);
 /* Frees the relay after the loops have ended. `r` may be NULL. */

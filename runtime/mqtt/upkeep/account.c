@@ -362,8 +362,10 @@ static enum delivery_verdict take_reply(struct delivery_service *s, struct deliv
                                         struct message *m)
 {
     struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, replies);
-    return mqtt_take_peer_request(a, net_connection_loop(d->loop), m) ? DELIVERY_YES
-                                                                      : mqtt_take_reply(a, from, m);
+    /* A server that had MQTT before its restart must not answer the probes for its former sessions. */
+    if (!a->host->only_relays && mqtt_take_peer_request(a, net_connection_loop(d->loop), m))
+        return DELIVERY_YES;
+    return mqtt_take_reply(a, from, m);
 }
 
 static struct mqtt_account *new_account(struct mqtt_host *h, struct account *account, struct epoch_reader *r)
@@ -380,8 +382,9 @@ static struct mqtt_account *new_account(struct mqtt_host *h, struct account *acc
     if (a->account != NULL)
         choose_domain(a);
     a->replies.take = take_reply;
-    if (a->account != NULL && a->retained != NULL && a->reaper != NULL && mqtt_sync_new(a) &&
-        mqtt_requests_open(a, r) && mqtt_takeover_open(a, r))
+    if (a->account != NULL && a->retained != NULL && a->reaper != NULL &&
+        (h->only_relays ? mqtt_relay_new(a) && mqtt_requests_open(a, r)
+                        : mqtt_sync_new(a) && mqtt_requests_open(a, r) && mqtt_takeover_open(a, r)))
         return a;
     if (a->account != NULL && a->reply_sub != NULL)
         sublist_remove(a->account->sublist, r, a->reply_sub);
@@ -396,7 +399,8 @@ struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *accoun
     while (a != NULL && a->account != account)
         a = a->next;
     if (a == NULL && (a = new_account(h, account, r)) != NULL) {
-        mqtt_warnings_enable(account);
+        if (!h->only_relays)
+            mqtt_warnings_enable(account);
         a->next = h->accounts;
         h->accounts = a;
     }

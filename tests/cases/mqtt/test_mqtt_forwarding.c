@@ -534,7 +534,93 @@ static void a_server_without_mqtt_keeps_the_qos_of_an_imported_response(void)
     end();
 }
 
+/* The link loses the message, or in the last two rounds its PubAck. The leaf node repeats only the stored
+ * message. */
+static void a_mapped_copy_is_repeated_with_its_original(void)
+{
+    for (unsigned kind = 0; kind < 6; kind++) {
+        const uint8_t qos = 1 + kind % 2;
+        add_server("", JETSTREAM HUB "mappings { old: t }");
+        add_server(kind / 2 == 1 ? "" : "js_domain: hub", "%s" LINK,
+                   kind / 2 == 1 ? "default_js_domain { \"$G\": hub }\n" STORE("max_file: 1G") : "");
+        run(3);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        struct sim_client *c = log_in(1, 'p', false), *awake = log_in(0, 'a', false);
+        NEED(exchange(awake, SUBSCRIBE_T, SUBACK));
+        if (qos == 2)
+            publish(c, TO("old", 2), 'm', 1);
+        if (kind < 4)
+            silence_link(1, true);
+        else
+            sim_cut(sim_server_host(servers[0]), sim_server_host(servers[1]), true);
+        sim_client_put(c, qos == 2 ? PUBREL : SLICE_LIT("\x32\x08\0\3old\0\1m"));
+        run(1);
+        replace_link(1);
+        CU_ASSERT(exchange(c, SLICE_EMPTY, qos == 2 ? PUBCOMP : PUBACK));
+        CU_ASSERT(receives(awake, "m") && receives(log_in(0, 's', true), "m"));
+        end();
+    }
+}
+
+/* The last server makes the copies, and its route to the leader of $MQTT_msgs fails. In the last two rounds
+ * the leader crashes, so that the server's first copy meets an election. */
+static void a_server_without_mqtt_retries_its_copies(void)
+{
+    for (unsigned kind = 0; kind < 4; kind++) {
+        const bool maps = kind % 2 == 0;
+        while (count < 3)
+            add_server("",
+                       JETSTREAM
+                       "mappings { old: t }\nleafnodes { listen: \"10.0.0.%u:7422\", no_advertise: true }\n"
+                       "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
+                       count + 1, count + 1, count == 0 ? 2u : 1u);
+        remove_mqtt_block();
+        add_server("", STORE("max_file: 1G, domain: one") "leafnodes { remotes: [{url: "
+                                                          "\"nats://10.0.0.3:7422\", deny_exports: "
+                                                          "\"$MQTT.>\", deny_imports: \"$MQTT.>\"}] }");
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        create_republishing_stream(3);
+        struct sim_client *c = log_in(3, 'p', false);
+        run(10);
+        move_leader("R", 2);
+        move_leader("$MQTT_msgs", 1);
+        run(5);
+        if (kind < 2)
+            sim_cut(sim_server_host(servers[2]), sim_server_host(servers[1]), true);
+        else
+            sim_server_end(servers[1], SIM_END_KILL);
+        sim_server_run(servers[0], SECOND / 100);
+        for (char byte = '1'; byte <= '3'; byte++)
+            publish(c, maps ? TO("old", 1) : TO("in", 1), byte, 1);
+        run(1);
+        sim_reset(sim_server_host(servers[2]), sim_server_host(servers[1]));
+        sim_cut(sim_server_host(servers[2]), sim_server_host(servers[1]), false);
+        run(20);
+        CU_ASSERT(receives(log_in(0, 's', true), "123"));
+        end();
+    }
+}
+
+/* The relay has the reply subjects at which the other servers probe for the former sessions of its server. */
+static void a_relay_without_mqtt_does_not_hold_back_old_wills(void)
+{
+    grow_to(3);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    create_republishing_stream(3);
+    NEED(exchange(sim_peer_new(servers[2], MQTT_PORT), CONNECT_WITH_WILL, SLICE_LIT("\x20\2\0\0")));
+    struct sim_client *c = log_in(0, 'p', false);
+    remove_mqtt_block();
+    move_leader("R", 2);
+    publish(c, TO("in", 1), 'm', 1);
+    run(60);
+    CU_ASSERT(receives(log_in(0, 's', true), "mw"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_mapped_copy_is_repeated_with_its_original),
+    UNIT_TEST(a_server_without_mqtt_retries_its_copies),
+    UNIT_TEST(a_relay_without_mqtt_does_not_hold_back_old_wills),
     UNIT_TEST(a_default_domain_leaves_other_accounts_their_forwarding_queues),
     UNIT_TEST(a_server_without_mqtt_keeps_the_qos_of_a_mapped_message),
     UNIT_TEST(a_server_without_mqtt_keeps_the_qos_of_an_imported_response),
