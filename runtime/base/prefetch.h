@@ -2,13 +2,10 @@
 #ifndef BASE_PREFETCH_H
 #define BASE_PREFETCH_H
 
-/* Any address is allowed, NULL too. Use this instead of __builtin_prefetch: gcc 12 finds that a function
- * which only prefetches has no effect, and removes the calls to it. The empty volatile statement is such an
- * effect. */
+/* Any address is allowed, NULL too. */
 static inline void prefetch(const void *address)
 {
     __builtin_prefetch(address);
-    __asm__ volatile("");
 }
 
 #endif
