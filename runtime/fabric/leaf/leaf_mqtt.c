@@ -1,4 +1,5 @@
 /* The MQTT rules of a leaf connection, apart from its permissions. delivery/mqtt_edge.h defines the terms. */
+#include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "store/format/bytes.h"
 #include "delivery/mqtt_forward.h"
@@ -41,6 +42,15 @@ static bool is_imported(const struct leaf *f, slice subject)
 
 /* ---- sites ---- */
 
+/* Such an account uses the streams of another server. */
+static bool maps_api(const struct account *a)
+{
+    const struct share *share = account_share(a);
+    return share != NULL && share->mappings != NULL &&
+           account_mappings_kind(share->mappings, SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")) !=
+               MAPPING_KEEPS;
+}
+
 static bool is_site(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -49,7 +59,7 @@ static bool is_site(const struct leaf *f)
         if (slice_eq(o->redirected_accounts[i], f->principal.account->name))
             return false;
     }
-    return may_be;
+    return may_be && !maps_api(f->principal.account);
 }
 
 void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
@@ -374,7 +384,7 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
     if (mqtt_stored_topic(m->subject).len > 0)
         return is_forwarded(f, d, m->reply) || was_mapped_from_peer(f, m->hdr) ||
                (slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) && !shares_domain(f));
-    if (has_site(f) && is_state_without_domain(m) && !leaf_shares_jetstream(d, &f->link.peer))
+    if (is_state_without_domain(m) && has_site(f) && !leaf_shares_jetstream(d, &f->link.peer))
         return true;
     if (slice_starts(reply_prefix_strip(m->subject), SLICE_LIT(MQTT_SYNC))) {
         hash_name8(slice_str(f->name), node);

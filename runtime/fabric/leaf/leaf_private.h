@@ -402,7 +402,7 @@ void leaf_mqtt_copy_stored(const struct leaf *f, struct delivery *d, slice sent,
 void leaf_mqtt_set_domain(struct leaf *f, slice domain);
 /* Returns whether this side's $MQTT_msgs follows that of the peer's domain. */
 bool leaf_mqtt_is_followed(const struct leaf *f, struct delivery *d);
-/* [any] Writes the hash by which the peer knows this side's domain or site. */
+/* [any, online] Writes the hash by which the peer knows this side's domain or site. */
 void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH]);
 /* [any] Writes the hash of the peer's domain or site. Returns false if the peer is no neighbour. */
 bool leaf_mqtt_get_neighbour(const struct leaf *f, char hash[MQTT_NAME_HASH]);

@@ -384,6 +384,39 @@ static void a_cluster_that_uses_the_streams_of_its_hub_has_no_forwarding_queue(v
     }
 }
 
+/* The leaf nodes create the hub's streams, so their session records name no domain. In the second round they
+ * are single servers that have JetStream for other accounts. */
+static void leaf_nodes_without_a_domain_can_map_the_api_to_their_hub(void)
+{
+#define MAPS_API "mappings { \"$JS.API.>\": \"$JS.hub.API.>\" }\n"
+    for (unsigned kind = 0; kind < 2; kind++) {
+        if (kind == 0)
+            add_cluster("c", MAPS_API, 7, TO_HUB);
+        while (count < 3)
+            add_server("", NO_DOMAIN
+                       "no_auth_user: a\naccounts { A { users: [{user: a, password: p}]\n" MAPS_API "} }\n"
+                       "leafnodes { remotes: [{url: \"nats://10.0.0.4:7422\", account: A}] }");
+        add_server("", JETSTREAM AS_HUB);
+        subscribe_on_both_sides();
+        send_from(1, 2, '1');
+        send_from(OTHER, 1, '2');
+        CU_ASSERT(session_gets(2, 's', "12") && session_gets(OTHER, 'o', "12"));
+        end();
+    }
+}
+
+static void a_member_without_jetstream_can_have_the_only_remote(void)
+{
+    add_cluster("c", NO_DOMAIN, 0, "");
+    add_server("", JETSTREAM AS_HUB);
+    add_server("", TO_HUB CLUSTER, "c", 5u, 1u);
+    subscribe_on_both_sides();
+    send_from(4, 1, '0');
+    CU_ASSERT(both_sides_get("0"));
+    forward_under_each_leader();
+    end();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_leaf_cluster_forwards_whichever_member_leads),
     UNIT_TEST(a_hub_cluster_forwards_whichever_member_leads),
@@ -401,6 +434,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(two_clusters_and_a_hub_without_a_domain_keep_their_queues_apart),
     UNIT_TEST(a_cluster_forwards_between_its_hub_and_its_leaf_node),
     UNIT_TEST(a_cluster_that_uses_the_streams_of_its_hub_has_no_forwarding_queue),
+    UNIT_TEST(leaf_nodes_without_a_domain_can_map_the_api_to_their_hub),
+    UNIT_TEST(a_member_without_jetstream_can_have_the_only_remote),
 };
 
 UNIT_MAIN("MQTT forwarding in leaf clusters", tests)
