@@ -35,9 +35,10 @@
  *      last seen on another volume. A server that is blank when a recall begins yields as in 9; an empty
  *      replacement has no log yet at that time. Blank members are rivals of a recalled server, and of a
  *      member with streams that recalls them.
- *  13. A member has *branched* if its history contradicts ours, in terms that could lose (restarts.c). Either
- *      may be the one that clients have used since a rollback. So a server that has had no leader is kept out
- *      while such a member has a leader, or while there is no quorum without such members.
+ *  13. A member has *branched* if its history contradicts ours, in terms that could lose (restarts.c and
+ *      meetings.c). Either may be the one that clients have used since a rollback. So a server that has had
+ *      no leader is kept out while such a member has a leader, or while there is no quorum without such
+ *      members.
  *
  * A leader that has a rival derives the ID from the current time. Otherwise the ID is a hash of the oldest
  * stream's creation time. So blank groups that were founded apart can still merge, and a cluster that has
@@ -69,7 +70,7 @@ enum {
     AT_MEMBERS = AT_MEMBER_COUNT + 8,
     HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id) + JS_VOLUMES_SIZE(RAFT_PEERS_MAX) +
                 JS_GENERATIONS_SIZE(RAFT_PEERS_MAX) + sizeof(uint64_t) /* the wall clock */ + 1 +
-                JS_RESTARTS_MAX
+                JS_RESTARTS_MAX + JS_MEETINGS_HEAD + JS_MEETINGS_MAX
 };
 
 static struct js_wire *wire_of(const struct js_cluster *c)
@@ -113,7 +114,10 @@ static bool is_blank(const struct js_cluster *c)
 static void send_hello(struct js_cluster *c, bool wants_reply)
 {
     const struct raft_status s = js_group_state(c->meta.group);
-    uint8_t body[HELLO_MAX] = {[AT_WANTS_REPLY] = wants_reply, [AT_BLANK] = is_blank(c)};
+    static_assert(HELLO_MAX <= sizeof c->hello);
+    uint8_t *body = c->hello;
+    body[AT_WANTS_REPLY] = wants_reply;
+    body[AT_BLANK] = is_blank(c);
     memcpy(body + AT_SERVER, &c->self, sizeof c->self);
     memcpy(body + AT_ID, &c->identity.id, sizeof c->identity.id);
     memcpy(body + AT_LEADER, &s.leader, sizeof s.leader);
@@ -133,6 +137,7 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
     put_u64(body + size, unled != 0 && unled < wall ? unled : wall);
     size += sizeof(uint64_t);
     size += js_restarts_write(c, body + size);
+    size += js_meetings_write(c, body + size);
     js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
                     slice_make(body, size));
 }
@@ -512,6 +517,18 @@ static bool predates_restart(const struct js_hello *h, slice hello, uint64_t ter
            (int64_t)get_u64(wall.ptr) / RAFT_MS < (int64_t)term;
 }
 
+/* Compares the history that a member's hello states with ours, for rule 13. */
+static void compare_histories(const struct js_cluster *c, struct js_hello *h, slice hello)
+{
+    const slice wall = from_clock(hello), restarts = slice_from(wall, sizeof(uint64_t));
+    if (h->id != c->identity.id || !h->founded || h->blank || h->server == c->self || restarts.len == 0 ||
+        !is_member(c, h->server) || is_blank(c))
+        return;
+    h->clock = get_u64(wall.ptr) / RAFT_MS;
+    h->branched = js_restarts_outrank(c, restarts);
+    js_meetings_judge(c, h, js_restarts_skip(restarts));
+}
+
 bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
 {
     struct js_identity *d = &c->identity;
@@ -536,8 +553,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     const struct raft_status s = js_group_state(c->meta.group);
     h.behind = h.term < s.pterm && (h.leader != 0 || predates_restart(&h, m->data, s.pterm));
     const slice restarts = slice_from(from_clock(m->data), sizeof(uint64_t));
-    h.branched = h.id == d->id && h.founded && !h.blank && is_member(c, h.server) && !is_blank(c) &&
-                 js_restarts_outrank(c, restarts);
+    compare_histories(c, &h, m->data);
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
     h.logged = foreign && was_foreign && (before->logged || log_foreign(c, &h));
@@ -545,8 +561,10 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     if (foreign || was_foreign)
         js_peers_linked(c->peers, h.server, !foreign);
     if (!foreign && !d->kept_out && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
-        s.current)
+        s.current) {
         js_restarts_follow(c, restarts);
+        js_meetings_follow(c, js_restarts_skip(restarts));
+    }
     if (d->id == 0 && s.leading)
         choose_cluster_id(c, &s);
     else if (d->id == 0 && h.id != 0 && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
@@ -556,6 +574,8 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     if (!foreign && !is_rival(c, &h))
         needed |= js_generations_read(c, h.server, members,
                                       slice_from(volumes, JS_VOLUMES_SIZE(members.len / sizeof(raft_id))));
+    if (h.meets)
+        needed |= js_meetings_read(c, js_restarts_skip(restarts));
     if (needed || body[AT_WANTS_REPLY] != 0)
         send_hello(c, false);
     if (claims_us(c, &h))
@@ -683,6 +703,8 @@ int js_identity_open(struct js_cluster *c)
         error = js_generations_open(c);
     if (error == 0)
         error = js_restarts_open(c);
+    if (error == 0)
+        error = js_meetings_open(c);
     if (error != 0)
         return error;
     js_member_names_open(c);

@@ -295,6 +295,9 @@ struct js_hello {
     bool recalls;
     bool behind;   /* The sender counts for rule 10 in cluster_id.c: our last entry is beyond its term. */
     bool branched; /* The sender is a member that counts for rule 13 in cluster_id.c. */
+    bool meets;    /* The sender counts for a meeting of this server (meetings.c). */
+    /* Only if `meets`: the term of the sender's last meta entry, and its lowest clock, in ms like a term. */
+    uint64_t last_term, clock;
 };
 struct js_identity {
     raft_id id; /* eight characters, like a server's; 0: none yet */
@@ -418,12 +421,42 @@ void js_restarts_note_start(struct js_cluster *);
 void js_restarts_forget(struct js_cluster *);
 /* Makes a leader record the last restart in its log, once that is committed. */
 void js_restarts_record(struct js_cluster *, const struct raft_status *);
-/* Writes the last part of a hello, which has at most 1 + JS_RESTARTS_MAX bytes, and returns its size. */
+/* Writes a part of a hello, which has at most 1 + JS_RESTARTS_MAX bytes, and returns its size. */
 size_t js_restarts_write(const struct js_cluster *, uint8_t *out);
 /* Takes over that part of the leader's hello, which may be empty. This server must be current. */
 void js_restarts_follow(struct js_cluster *, slice part);
 /* Returns whether that part shows another history, whose terms could lose against ours. */
 bool js_restarts_outrank(const struct js_cluster *, slice part);
+/* Returns what follows that part in a hello. */
+slice js_restarts_skip(slice part);
+/* Returns the term of the last recorded restart, or 0. */
+uint64_t js_restarts_newest(const struct js_cluster *);
+
+/* ---- meetings.c: the starts of a quorum that have not led to a meta leader; all on the API loop ---- */
+
+enum { JS_MEETINGS_HEAD = 20, JS_MEETING_SIZE = 24, JS_MEETINGS_MAX = RAFT_PEERS_MAX * JS_MEETING_SIZE };
+
+struct js_meetings {
+    uint64_t claim; /* The lowest clock at this server's last meeting, or 0 if it has had a leader since. */
+    bool has_met;   /* This server has recorded a meeting since its start. */
+    size_t len;
+    uint8_t list[JS_MEETINGS_MAX]; /* The last meeting of each member. */
+};
+/* Reads the file. Returns 0 or -errno. */
+int js_meetings_open(struct js_cluster *);
+/* Call it when this server leads the meta group, or has discarded the log. */
+void js_meetings_end_claim(struct js_cluster *);
+/* Writes the last part of a hello, which has at most JS_MEETINGS_HEAD + JS_MEETINGS_MAX bytes, and returns
+ * its size. */
+size_t js_meetings_write(const struct js_cluster *, uint8_t *out);
+/* Sets `meets` and `last_term` of a member's hello from that part, and `branched` if the member claims a
+ * meeting that our history lacks, under clocks that could lose against ours. */
+void js_meetings_judge(const struct js_cluster *, struct js_hello *, slice part);
+/* Takes the meetings from that part of a member's hello, which has been kept. Returns true if this server has
+ * recorded a meeting of its own, which the caller must announce. */
+bool js_meetings_read(struct js_cluster *, slice part);
+/* Takes over that part of the leader's hello, which may be empty. This server must be current. */
+void js_meetings_follow(struct js_cluster *, slice part);
 
 /* ---- manager.c ---- */
 
@@ -442,6 +475,8 @@ struct js_cluster {
     struct js_volumes volumes;
     struct js_generations generations;
     struct js_restarts restarts;
+    struct js_meetings meetings;
+    uint8_t hello[64 * 1024]; /* Room to write a hello, which can be too large for a thread's stack. */
     struct js_member_names names;
     struct js_clocks clocks;
     struct js_fitness fitness;

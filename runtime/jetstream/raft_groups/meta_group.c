@@ -149,6 +149,7 @@ bool js_meta_discard(struct js_cluster *c, const struct raft_peers *members)
         return false;
     raft_node_discard(raft_group_node(c->meta.group), members);
     js_restarts_forget(c);
+    js_meetings_end_claim(c);
     return true;
 }
 

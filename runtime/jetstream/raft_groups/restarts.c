@@ -80,8 +80,9 @@ void js_restarts_forget(struct js_cluster *c)
     save(c);
 }
 
-static uint64_t newest_term(const struct js_restarts *r)
+uint64_t js_restarts_newest(const struct js_cluster *c)
 {
+    const struct js_restarts *r = &c->restarts;
     return r->len > 0 ? get_u64(r->list + r->len - JS_RESTART_SIZE + TERM) : 0;
 }
 
@@ -111,7 +112,8 @@ void js_restarts_record(struct js_cluster *c, const struct raft_status *s)
         r->leap = (struct js_leap){before, term, s->term};
     if (!s->leading || raft_term_at(raft, s->commit) != s->term)
         return;
-    const bool is_new = r->leap.seen_in == s->term && r->leap.term > newest_term(r);
+    js_meetings_end_claim(c);
+    const bool is_new = r->leap.seen_in == s->term && r->leap.term > js_restarts_newest(c);
     if (!is_new && r->unled == 0)
         return;
     if (is_new)
@@ -133,6 +135,12 @@ static bool read_list(slice part, slice *list)
     const size_t len = part.len > 0 ? (size_t)part.ptr[0] * JS_RESTART_SIZE : 0;
     *list = len < part.len && len <= JS_RESTARTS_MAX ? slice_make(part.ptr + 1, len) : SLICE_EMPTY;
     return part.len > 0 && list->len == len;
+}
+
+slice js_restarts_skip(slice part)
+{
+    slice list;
+    return read_list(part, &list) ? slice_from(part, 1 + list.len) : SLICE_EMPTY;
 }
 
 void js_restarts_follow(struct js_cluster *c, slice part)

@@ -296,7 +296,8 @@ static void new_jobs_outlast_a_snapshot_from_a_later_run(void)
     }
 }
 
-enum { JOINS_LAST, JOINS_AT_ONCE, MEETS_ONE, JOININGS };
+/* With MEETS_ONE_TWICE, the third server also runs while the quorum takes the new jobs, and is kept out. */
+enum { JOINS_LAST, JOINS_AT_ONCE, MEETS_ONE, JOININGS, MEETS_ONE_TWICE };
 
 /* As above, but the quorum is restarted with the right time before the third server joins. If `awaits_meta`
  * is false, that can be before the quorum has elected a meta leader. */
@@ -317,10 +318,19 @@ static void check_corrected_clocks(uint64_t seed, unsigned joining, bool awaits_
     roll_back();
     for (unsigned i = 0; i < 2; i++)
         sim_server_skew(rig->servers[i], -250 * RIG_SECOND);
-    start(0, 1);
+    start(0, 0);
+    if (joining == MEETS_ONE_TWICE) {
+        start(2, 2);
+        rig_run(rig, 300 * RIG_MS);
+    }
+    start(1, 1);
     publish("fresh", 6);
     if (awaits_meta)
         rig_run(rig, 20 * RIG_SECOND);
+    if (joining == MEETS_ONE_TWICE) {
+        operator_end(&op, 2, SIM_END_STOP);
+        joining = MEETS_ONE;
+    }
     for (unsigned i = 0; i < 2; i++) {
         operator_end(&op, i, SIM_END_STOP);
         sim_server_skew(rig->servers[i], 0);
@@ -344,6 +354,41 @@ static void new_jobs_outlast_a_correction_of_the_clocks(void)
     for (unsigned seed = 1; seed <= 6; seed++) {
         check_corrected_clocks(seed, seed % JOININGS, true);
         check_corrected_clocks(seed, seed % 2 == 0 ? JOINS_LAST : JOINS_AT_ONCE, false);
+    }
+}
+
+static void new_jobs_outlast_a_stop_before_the_meta_election(void)
+{
+    for (unsigned seed = 1; seed <= 12; seed++) {
+        check_corrected_clocks(seed, MEETS_ONE, false);
+        check_corrected_clocks(seed, MEETS_ONE_TWICE, false);
+    }
+}
+
+/* Two servers are stopped soon after their start. The first then misses a restart, and later forms the quorum
+ * with the third, which has only heard of that start from the second. */
+static void a_stop_before_the_meta_election_keeps_no_member_out(void)
+{
+    for (unsigned seed = 1; seed <= 12; seed++) {
+        open_cluster(seed, "");
+        rig_run(rig, 3 * RIG_SECOND);
+        for (unsigned i = 0; i < 3; i++)
+            operator_end(&op, i, SIM_END_STOP);
+        start(0, 1);
+        publish("first", 1);
+        for (unsigned i = 0; i < 2; i++)
+            operator_end(&op, i, seed % 2 == 0 ? SIM_END_KILL : SIM_END_STOP);
+        start(1, 2);
+        CU_ASSERT(operator_await_health(&op, 1) && operator_await_health(&op, 2));
+        rig_run(rig, 3 * RIG_SECOND);
+        for (unsigned i = 1; i < 3; i++)
+            operator_end(&op, i, SIM_END_STOP);
+        start(0, 0);
+        start(2, 2);
+        publish("second", 1);
+        CU_ASSERT(rig_await_copy(rig, 2, 2));
+        start(1, 1);
+        close_cluster();
     }
 }
 
@@ -521,6 +566,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_new_history_wins_under_an_earlier_clock),
     UNIT_TEST(new_jobs_outlast_a_snapshot_from_a_later_run),
     UNIT_TEST(new_jobs_outlast_a_correction_of_the_clocks),
+    UNIT_TEST(new_jobs_outlast_a_stop_before_the_meta_election),
+    UNIT_TEST(a_stop_before_the_meta_election_keeps_no_member_out),
     UNIT_TEST(missed_restarts_keep_no_member_out),
     UNIT_TEST(snapshots_around_a_move_lose_nothing),
     UNIT_TEST(the_newest_replica_yields),

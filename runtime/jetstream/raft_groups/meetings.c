@@ -1,0 +1,243 @@
+/* Notices a member that has run with a quorum which our history lacks, although that elected no meta leader.
+ *
+ * Streams can acknowledge messages before the meta leader records a restart (restarts.c). So a server that
+ * starts records a *meeting* as soon as it has hellos from a quorum, and *claims* it until it has a meta
+ * leader. Servers store and pass on each member's last meeting, unless they have a restart that the meeting
+ * had not reached. The quorum of a later restart has a participant, so its leader learns of the meeting, and
+ * a follower takes its leader's records. A claim that a later restart lacks therefore shows a rollback.
+ *
+ * The exception is a meeting that all other participants have lost in a crash. The servers then wait for a
+ * further member, although they need not. */
+#include "jetstream/raft_groups/manager_private.h"
+
+#include "base/crc32c.h"
+#include "jetstream/directory/root.h"
+#include "store/storage_edit.h"
+
+/* The fields of a meeting, 8 bytes each. The upper half of MARK counts the server's meetings, and the lower
+ * half is random. REACHED is the highest term of the participants' last meta entries. */
+enum { SERVER = 0, MARK = 8, REACHED = 16 };
+/* A hello has the term of the sender's last entry, `claim`, the number of meetings, and those. */
+enum { PART_TERM = 0, PART_CLAIM = 8, PART_COUNT = 16, PART_LIST = JS_MEETINGS_HEAD };
+/* The file has a CRC-32C of the rest, `claim`, and the list. */
+enum { FILE_CLAIM = 4, FILE_LIST = 12, FILE_MAX = FILE_LIST + JS_MEETINGS_MAX };
+
+static bool path_of(const struct js_cluster *c, char path[DISK_PATH_MAX])
+{
+    return root_path(&(struct store_root){.dir = c->options.dir}, path, "%.*s/_js_/_meta_/meetings",
+                     ROOT_TEXT(c->wires[c->api_loop->index].account->name));
+}
+
+static void save(const struct js_cluster *c)
+{
+    const struct js_meetings *m = &c->meetings;
+    char path[DISK_PATH_MAX];
+    uint8_t head[FILE_LIST] = {0};
+    struct byte_buf file = {0};
+    put_u64(head + FILE_CLAIM, m->claim);
+    buf_slice(&file, slice_make(head, sizeof head));
+    buf_slice(&file, slice_make(m->list, m->len));
+    int rc = file.failed ? -ENOMEM : path_of(c, path) ? 0 : -ENAMETOOLONG;
+    if (rc == 0) {
+        put_u32(file.ptr, crc32c(slice_from(buf_view(&file), FILE_CLAIM)));
+        rc = storage_put_later(c->options.ports[c->api_loop->index], path, buf_view(&file));
+    }
+    buf_free(&file);
+    if (rc != 0)
+        log_limited(c->options.log, LOG_WRN, "JetStream could not record the starts of the members: %s",
+                    store_rc_text(files_rc(rc)));
+}
+
+int js_meetings_open(struct js_cluster *c)
+{
+    struct js_meetings *m = &c->meetings;
+    char path[DISK_PATH_MAX];
+    struct byte_buf file = {0};
+    enum store_rc rc =
+        path_of(c, path) ? files_read(c->options.env->disk, path, FILE_MAX, &file) : STORE_NOT_FOUND;
+    if (rc == STORE_OK && file.len >= FILE_LIST && (file.len - FILE_LIST) % JS_MEETING_SIZE == 0 &&
+        get_u32(file.ptr) == crc32c(slice_from(buf_view(&file), FILE_CLAIM))) {
+        m->claim = get_u64(file.ptr + FILE_CLAIM);
+        m->len = file.len - FILE_LIST;
+        memcpy(m->list, file.ptr + FILE_LIST, m->len);
+    }
+    buf_free(&file);
+    return files_trouble(rc) ? files_errno(rc) : 0;
+}
+
+/* ---- the list ---- */
+
+static slice own_list(const struct js_cluster *c)
+{
+    return slice_make(c->meetings.list, c->meetings.len);
+}
+
+/* Returns false if that part of a hello has no list. */
+static bool read_list(slice part, slice *list)
+{
+    const size_t len = part.len >= PART_LIST ? (size_t)get_u32(part.ptr + PART_COUNT) * JS_MEETING_SIZE : 0;
+    const bool valid = part.len >= PART_LIST + len && len <= JS_MEETINGS_MAX;
+    *list = valid ? slice_make(part.ptr + PART_LIST, len) : SLICE_EMPTY;
+    return valid;
+}
+
+/* Returns that field of the server's meeting, or 0 if the list has none. */
+static uint64_t field_of(slice list, raft_id server, size_t field)
+{
+    for (size_t at = 0; at < list.len; at += JS_MEETING_SIZE) {
+        if (raft_id_of((const char *)list.ptr + at + SERVER) == server)
+            return get_u64(list.ptr + at + field);
+    }
+    return 0;
+}
+
+static bool is_among(const struct raft_peers *peers, raft_id server)
+{
+    for (uint32_t i = 0; i < peers->count; i++) {
+        if (peers->ids[i] == server)
+            return true;
+    }
+    return false;
+}
+
+/* Replaces the member's meeting, and drops those of removed members. */
+static void put(struct js_meetings *m, const struct raft_peers *members, const uint8_t *meeting)
+{
+    size_t len = 0;
+    for (size_t at = 0; at < m->len; at += JS_MEETING_SIZE) {
+        const raft_id server = raft_id_of((const char *)m->list + at + SERVER);
+        if (server == raft_id_of((const char *)meeting + SERVER) || !is_among(members, server))
+            continue;
+        memmove(m->list + len, m->list + at, JS_MEETING_SIZE);
+        len += JS_MEETING_SIZE;
+    }
+    m->len = len < JS_MEETINGS_MAX ? len + JS_MEETING_SIZE : len;
+    memcpy(m->list + m->len - JS_MEETING_SIZE, meeting, JS_MEETING_SIZE);
+}
+
+static bool is_leap_after(uint64_t term, uint64_t earlier)
+{
+    return term > earlier && term - earlier > RAFT_TERM_LEAP;
+}
+
+/* ---- this server's meeting ---- */
+
+struct attendance {
+    uint32_t count;
+    uint64_t reached, clock; /* The highest term of a last entry, and the lowest clock. */
+};
+
+/* Counts this server and the participants whose last entries are no leap after `limit`. */
+static struct attendance attendance_up_to(const struct js_cluster *c, const struct raft_status *s,
+                                          uint64_t limit)
+{
+    const struct js_restarts *r = &c->restarts;
+    struct attendance a = {1, s->pterm, r->unled != 0 && r->unled < r->started ? r->unled : r->started};
+    for (size_t i = 0; i < c->identity.count; i++) {
+        const struct js_hello *h = &c->identity.hellos[i];
+        if (!h->meets || h->until <= c->api_loop->now || is_leap_after(h->last_term, limit))
+            continue;
+        a.count++;
+        a.reached = h->last_term > a.reached ? h->last_term : a.reached;
+        a.clock = h->clock != 0 && h->clock < a.clock ? h->clock : a.clock;
+    }
+    return a;
+}
+
+/* A quorum without a later restart can run without the members that have one, so it replaces a meeting that
+ * has needed those. Returns true if this server has a new meeting. */
+static bool meet(struct js_cluster *c, const struct raft_status *s)
+{
+    struct js_meetings *m = &c->meetings;
+    if (s->had_leader || s->pindex == 0)
+        return false;
+    struct attendance a = attendance_up_to(c, s, s->pterm);
+    if (a.count < s->quorum)
+        a = attendance_up_to(c, s, UINT64_MAX);
+    if (a.count < s->quorum ||
+        (m->has_met && !is_leap_after(field_of(own_list(c), c->self, REACHED), a.reached)))
+        return false;
+    uint8_t meeting[JS_MEETING_SIZE];
+    uint32_t random;
+    env_random(c->options.env, &random, sizeof random);
+    memcpy(meeting + SERVER, &c->self, sizeof c->self);
+    put_u64(meeting + MARK, ((field_of(own_list(c), c->self, MARK) >> 32) + 1) << 32 | random);
+    put_u64(meeting + REACHED, a.reached);
+    put(m, &s->peers, meeting);
+    m->claim = a.clock;
+    m->has_met = true;
+    return true;
+}
+
+void js_meetings_end_claim(struct js_cluster *c)
+{
+    if (c->meetings.claim == 0)
+        return;
+    c->meetings.claim = 0;
+    save(c);
+}
+
+/* ---- hellos ---- */
+
+size_t js_meetings_write(const struct js_cluster *c, uint8_t *out)
+{
+    const struct js_meetings *m = &c->meetings;
+    put_u64(out + PART_TERM, js_group_state(c->meta.group).pterm);
+    put_u64(out + PART_CLAIM, m->claim);
+    put_u32(out + PART_COUNT, (uint32_t)(m->len / JS_MEETING_SIZE));
+    memcpy(out + PART_LIST, m->list, m->len);
+    return PART_LIST + m->len;
+}
+
+void js_meetings_judge(const struct js_cluster *c, struct js_hello *h, slice part)
+{
+    const slice own = own_list(c);
+    slice list;
+    if (!read_list(part, &list))
+        return;
+    const uint64_t claim = get_u64(part.ptr + PART_CLAIM), restart = js_restarts_newest(c);
+    h->last_term = get_u64(part.ptr + PART_TERM);
+    h->branched |= h->leader == 0 && claim != 0 && !is_leap_after(claim, restart) &&
+                   is_leap_after(restart, field_of(list, h->server, REACHED)) &&
+                   field_of(list, h->server, MARK) != field_of(own, h->server, MARK);
+    /* A meeting with a server from a history that lacks our claim would replace the evidence. */
+    h->meets = !h->branched &&
+               (c->meetings.claim == 0 || !is_leap_after(h->last_term, field_of(own, c->self, REACHED)) ||
+                field_of(list, c->self, MARK) == field_of(own, c->self, MARK));
+}
+
+bool js_meetings_read(struct js_cluster *c, slice part)
+{
+    const struct raft_status s = js_group_state(c->meta.group);
+    slice list;
+    bool changed = false;
+    if (!read_list(part, &list) || slice_eq(list, own_list(c)))
+        list = SLICE_EMPTY;
+    for (size_t at = 0; at < list.len; at += JS_MEETING_SIZE) {
+        const uint8_t *meeting = list.ptr + at;
+        const raft_id server = raft_id_of((const char *)meeting + SERVER);
+        if (server == c->self || get_u64(meeting + MARK) <= field_of(own_list(c), server, MARK) ||
+            is_leap_after(js_restarts_newest(c), get_u64(meeting + REACHED)) || !is_among(&s.peers, server))
+            continue;
+        put(&c->meetings, &s.peers, meeting);
+        changed = true;
+    }
+    const bool has_met = meet(c, &s);
+    if (changed || has_met)
+        save(c);
+    return has_met;
+}
+
+void js_meetings_follow(struct js_cluster *c, slice part)
+{
+    struct js_meetings *m = &c->meetings;
+    slice list;
+    if (!read_list(part, &list) || slice_eq(list, own_list(c))) {
+        js_meetings_end_claim(c);
+        return;
+    }
+    memcpy(m->list, slice_ptr(list), list.len);
+    m->len = list.len;
+    m->claim = 0;
+    save(c);
+}
