@@ -7,10 +7,21 @@
 
 #include "jetstream/stream/runs.h"
 
-#define FORMER_BYTES_MAX 8192 /* of the records of one source, which are about 300 origins */
+#include <stdio.h>
 
+#define FORMER_BYTES_MAX 8192 /* of the records of one source, which are up to 300 origins */
+#define KEY_MAX          (HASH_LEN + sizeof " = " + RUNS_TEXT_MAX)
+
+/* An origin that is rolled back keeps its identity, so a record's key also says for which backups it holds:
+ *
+ *   IDENTITY           The origin's first record holds for all.
+ *   IDENTITY = RUNS    So does this form of it, but only up to the end of the last common run, if there is
+ * one. IDENTITY RUNS      A later record needs a common run. IDENTITY ! MARK    A record after a rollback
+ * within one run needs the mark (stream/runs.h). IDENTITY ?         This only notes such a rollback.
+ * `copied.latest` is the last mark that was given, or 0.
+ */
 struct former {
-    slice identity; /* After the origin's first rollback, a space and its runs follow, or a question mark. */
+    slice key;
     struct copied_range copied;
 };
 
@@ -22,7 +33,7 @@ static struct byte_reader records_of(const struct sourcing *s, slice name)
 
 static bool take_former(struct byte_reader *r, struct former *f)
 {
-    f->identity = take_bytes(r, take_uv(r));
+    f->key = take_bytes(r, take_uv(r));
     f->copied.start = take_uv(r);
     f->copied.seq = take_uv(r);
     f->copied.latest = (int64_t)take_uv(r);
@@ -31,26 +42,69 @@ static bool take_former(struct byte_reader *r, struct former *f)
 
 static void put_former(struct byte_buf *out, const struct former *f)
 {
-    buf_uv(out, f->identity.len);
-    buf_slice(out, f->identity);
+    buf_uv(out, f->key.len);
+    buf_slice(out, f->key);
     buf_uv(out, f->copied.start);
     buf_uv(out, f->copied.seq);
     buf_uv(out, (uint64_t)f->copied.latest);
 }
 
-static bool find_former(const struct upstream *in, slice identity, struct former *f)
+static bool find_former(const struct upstream *in, slice key, struct former *f)
 {
     for (struct byte_reader r = records_of(in->all, codec_out_slice(&in->name)); take_former(&r, f);) {
-        if (slice_eq(f->identity, identity))
+        if (slice_eq(f->key, key))
             return true;
     }
     return false;
 }
 
-/* An origin that is rolled back keeps its identity. The time of its first record excludes the messages that
- * have reused its sequences. That of a later record would include lost messages that were never copied, so
- * such a record holds only as far as a backup has the same runs. */
-void former_record(const struct upstream *in, slice identity)
+static bool has_record_of(const struct upstream *in, slice identity)
+{
+    struct former f;
+    for (struct byte_reader r = records_of(in->all, codec_out_slice(&in->name)); take_former(&r, &f);) {
+        if (slice_eq(source_take_word(&f.key), identity))
+            return true;
+    }
+    return false;
+}
+
+static slice make_key(char text[KEY_MAX], slice identity, const char *kind, slice rest)
+{
+    return slice_make(text,
+                      (size_t)snprintf(text, KEY_MAX, "%.*s%s%.*s", HASH_LEN, (const char *)identity.ptr,
+                                       kind, (int)rest.len, (const char *)slice_ptr(rest)));
+}
+
+/* Returns the key for what has been copied, or an empty slice if no record may be made. The time of the first
+ * record, and of the first with a mark, excludes the messages that have reused its sequences. That of a later
+ * one would include lost messages that were never copied. */
+static slice choose_key(const struct upstream *in, slice identity, const struct former *doubt,
+                        char text[KEY_MAX])
+{
+    struct former f;
+    char mark[RUNS_MARK_LEN + 1];
+    slice runs = runs_newest_known(in);
+    if (doubt != NULL) {
+        const slice key =
+            make_key(text, identity, " ! ", runs_mark_text((uint32_t)doubt->copied.latest, mark));
+        return doubt->copied.latest == 0 || find_former(in, key, &f) ? SLICE_EMPTY : key;
+    }
+    if (has_record_of(in, identity))
+        return runs.len > 0 ? make_key(text, identity, " ", runs) : SLICE_EMPTY;
+    return runs_are_several(runs) ? make_key(text, identity, " = ", runs) : identity;
+}
+
+/* Returns a new mark, or 0 for an origin that stores none. */
+static uint32_t draw_mark(const struct upstream *in)
+{
+    uint32_t mark = 0;
+    if (in->runs.len == 0)
+        return 0;
+    in->all->options.sink.random(in->all->options.sink.ctx, &mark, sizeof mark);
+    return mark != 0 ? mark : 1;
+}
+
+void former_record(struct upstream *in, slice identity)
 {
     const struct sourcing *s = in->all;
     slice name = codec_out_slice(&in->name);
@@ -59,21 +113,22 @@ void former_record(const struct upstream *in, slice identity)
     if (upstream_is_mirror(in) || identity.len != HASH_LEN || in->seq <= in->start ||
         in->last.seq != in->seq || in->last.latest == STORE_TIME_NONE)
         return;
-    char text[HASH_LEN + 1 + RUNS_TEXT_MAX], mark[] = "IDENTITY ?";
-    const slice doubt = slice_make(memcpy(mark, identity.ptr, HASH_LEN), sizeof mark - 1);
-    const bool is_later = find_former(in, identity, &f);
-    const slice runs = is_later ? runs_newest_known(in) : SLICE_EMPTY;
-    if (is_later && (runs.len == 0 || find_former(in, doubt, &f)))
-        return;
-    memcpy(text, mark, HASH_LEN + 1);
-    memcpy(text + HASH_LEN + 1, slice_ptr(runs), runs.len);
-    const slice key = slice_make(text, is_later ? HASH_LEN + 1 + runs.len : HASH_LEN);
-    put_former(&value, &(struct former){key, {in->start, in->seq, in->last.latest}});
+    char text[KEY_MAX], doubt_text[KEY_MAX];
+    const slice doubt = make_key(doubt_text, identity, " ?", SLICE_EMPTY);
+    const bool had_doubt = find_former(in, doubt, &f);
+    const slice key = choose_key(in, identity, had_doubt ? &f : NULL, text);
     /* After a rollback within one run, as of a whole machine, the runs do not tell the histories apart. */
-    if (in->check.runs == RUNS_UNKNOWN && slice_eq(identity, codec_out_slice(&in->offered)))
-        put_former(&value, &(struct former){.identity = doubt});
+    const bool doubts =
+        slice_eq(identity, codec_out_slice(&in->offered)) && (had_doubt || in->check.runs == RUNS_UNKNOWN);
+    in->mark = doubts ? draw_mark(in) : 0;
+    if (key.len == 0 && in->mark == 0)
+        return;
+    if (key.len > 0)
+        put_former(&value, &(struct former){key, {in->start, in->seq, in->last.latest}});
+    if (doubts)
+        put_former(&value, &(struct former){doubt, {.latest = in->mark}});
     for (struct byte_reader r = records_of(s, name); value.len < FORMER_BYTES_MAX && take_former(&r, &f);) {
-        if (!slice_eq(f.identity, key))
+        if (!slice_eq(f.key, key) && !(doubts && slice_eq(f.key, doubt)))
             put_former(&value, &f);
     }
     if (value.failed || !stream_record(s->options.stream, FACT_FORMER, name, buf_view(&value)))
@@ -89,19 +144,34 @@ bool former_erase(const struct sourcing *s, slice name)
            stream_record(s->options.stream, FACT_FORMER, name, SLICE_EMPTY);
 }
 
-void former_note_backup(struct upstream *in, slice identity, uint64_t last, slice runs)
+/* Returns the range that the record can improve, or NULL if it does not hold for a backup with these runs and
+ * marks. `rest` is its key after the identity. Lowers *last to the end of the common history. */
+static struct copied_range *range_for(struct upstream *in, slice rest, slice runs, slice marks,
+                                      uint64_t *last)
+{
+    uint64_t common = UINT64_MAX;
+    slice tail = rest;
+    const slice kind = source_take_word(&tail);
+    if (slice_eq_str(kind, "!"))
+        return runs_has_mark(marks, tail) ? &in->check.restored_runs : NULL;
+    const bool is_first = rest.len == 0 || slice_eq_str(kind, "=");
+    if (!runs_find_common(is_first ? tail : rest, runs, &common) && !is_first)
+        return NULL;
+    if (common < *last && !(is_first && *last == ANCESTOR_OF_MIRROR))
+        *last = common;
+    return is_first ? &in->check.restored : &in->check.restored_runs;
+}
+
+void former_note_backup(struct upstream *in, slice identity, uint64_t last, slice runs, slice marks)
 {
     struct former f;
     for (struct byte_reader r = records_of(in->all, codec_out_slice(&in->name)); take_former(&r, &f);) {
-        slice known = f.identity;
         uint64_t common = last;
-        if (!slice_eq(source_take_word(&known), identity) ||
-            (known.len > 0 && !runs_find_common(known, runs, &common)))
+        if (!slice_eq(source_take_word(&f.key), identity))
             continue;
-        common = last < common ? last : common;
+        struct copied_range *best = range_for(in, f.key, runs, marks, &common);
         f.copied.seq = common < f.copied.seq ? common : f.copied.seq;
-        struct copied_range *best = known.len > 0 ? &in->check.restored_runs : &in->check.restored;
-        if (f.copied.seq > best->seq)
+        if (best != NULL && f.copied.seq > best->seq)
             *best = f.copied;
     }
 }

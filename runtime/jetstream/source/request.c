@@ -150,8 +150,8 @@ static void add_metadata(struct consumer_config *c, struct codec_json_pair *pair
 static bool write_request(struct upstream *in, struct codec_out *out, slice *filter)
 {
     const struct stream_source *o = in->config;
-    struct codec_json_pair pairs[METADATA_MAX + 4];
-    char start[24], restart[24], owner[HASH_LEN];
+    struct codec_json_pair pairs[METADATA_MAX + 5];
+    char start[24], restart[24], owner[HASH_LEN], mark[RUNS_MARK_LEN + 1];
     slice *several = calloc(o->subject_transforms.count + 1, sizeof *several);
     if (several == NULL)
         return false;
@@ -177,6 +177,8 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
     add_metadata(&c, pairs, RESTART_KEY, restart_of(in, &c, restart));
     if (in->check.step == CHECK_PROBE && upstream_has_stopped(in))
         add_metadata(&c, pairs, STOPPED_KEY, SLICE_LIT("true"));
+    if (in->mark != 0 && in->recreated && in->check.step == CHECK_DONE)
+        add_metadata(&c, pairs, MARK_KEY, runs_mark_text(in->mark, mark));
     choose_filters(o, &c, several);
     *filter = c.filter_subject; /* The filter points into the source's configuration. */
     struct codec_json_writer w = codec_json_writer_on(out);
@@ -497,7 +499,7 @@ struct answer {
     void *memory;
     slice name;
     slice midge_restored_from;
-    slice midge_runs;
+    slice midge_runs, midge_marks;
     int64_t midge_started; /* the origin's clock at the start of its server, or 0 */
     struct refusal error;
     struct made config;
@@ -512,6 +514,7 @@ static const struct codec_json_field answer_rows[] = {
     FIELD(struct answer, name, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct answer, midge_restored_from, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct answer, midge_runs, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct answer, midge_marks, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct answer, midge_started, CODEC_JSON_T_INT, KEEP),
     FIELD_OBJECT(struct answer, error, &refusal_table),
     FIELD_OBJECT(struct answer, config, &made_table),
@@ -827,7 +830,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         clear(&in->offered);
         codec_out_put(&in->offered, identity);
         const slice runs = a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY;
-        verify_ancestry(in, a.midge_restored_from, runs);
+        verify_ancestry(in, a.midge_restored_from, runs, a.midge_marks);
         runs_take(in, runs);
         in->unawaited = upstream_has_other_identity(in) && !in->check.from_backup;
         if (in->check.step == CHECK_PROBE)

@@ -31,6 +31,11 @@ static slice without_first_run(slice list)
     return list;
 }
 
+bool runs_are_several(slice runs)
+{
+    return without_first_run(runs).len > 0;
+}
+
 static bool has_last_run_of(slice list, slice other)
 {
     uint64_t end;
@@ -89,6 +94,20 @@ static void compare(struct upstream *in, slice known, slice offered)
         in->check.runs = in->check.common == UINT64_MAX ? RUNS_UNKNOWN : RUNS_SHARED;
 }
 
+/* A backup of the known origin can be from a history that a rollback has replaced before the source read it.
+ */
+static void compare_backup(struct upstream *in, slice known, slice offered)
+{
+    struct origin_check *k = &in->check;
+    uint64_t common;
+    if (k->shared == ANCESTOR_OF_MIRROR || !runs_find_common(known, offered, &common) ||
+        common >= k->shared || common >= in->seq)
+        return;
+    k->runs = RUNS_SHARED;
+    k->shared = k->common = common;
+    k->descends = false;
+}
+
 void runs_take(struct upstream *in, slice offered)
 {
     const slice known = known_runs(in);
@@ -96,6 +115,8 @@ void runs_take(struct upstream *in, slice offered)
     if (known.len > 0 && offered.len > 0 &&
         slice_eq(codec_out_slice(&in->offered), codec_out_slice(&in->identity)))
         compare(in, known, offered);
+    else if (in->check.shared > 0)
+        compare_backup(in, known, offered);
     /* The probe was on the origin's leader. A durable consumer can be on a replica that lacks later runs. */
     if (in->check.probed && codec_out_ok(&in->runs) && has_last_run_of(codec_out_slice(&in->runs), offered))
         return;

@@ -167,6 +167,7 @@ struct upstream {
     struct codec_out identity; /* The identity of the origin that was last accepted; may be empty. */
     struct codec_out offered;  /* The identity of the origin that replies now; may be empty. */
     struct codec_out runs;     /* The known runs of this origin (stream/runs.h); may be empty. */
+    uint32_t mark;             /* What a rolled-back origin is to store at the next attachment, or 0. */
     struct last_copied last;
     struct origin_check check;
     bool unrecorded; /* The stream's history may lack a change of the upstream's state. */
@@ -318,6 +319,7 @@ void runs_take(struct upstream *, slice offered);
 bool runs_find_common(slice known, slice offered, uint64_t *common);
 /* Returns the last runs that the source has recorded, as many as an origin names. */
 slice runs_newest_known(const struct upstream *);
+bool runs_are_several(slice runs);
 
 /* ---- handover.c ---- */
 
@@ -399,7 +401,9 @@ bool upstream_takes_any_origin(const struct upstream *);
 /* Treats the origin as the known one if it was restored from a backup of the known origin that has all copied
  * messages. `ancestors` has the words IDENTITY LAST_SEQUENCE for each backup that the origin was restored
  * from. */
-void verify_ancestry(struct upstream *, slice ancestors, slice runs);
+void verify_ancestry(struct upstream *, slice ancestors, slice runs, slice marks);
+/* The LAST_SEQUENCE of a restored mirror, which gets the messages after its backup again. */
+#define ANCESTOR_OF_MIRROR ((uint64_t)INT64_MAX)
 bool upstream_has_other_identity(const struct upstream *);
 /* Returns true if the upstream is a mirror that has stopped. */
 bool upstream_has_stopped(const struct upstream *);
@@ -411,13 +415,14 @@ void upstream_diverged(struct upstream *, const char *why, int64_t now);
 
 /* ---- former.c ---- */
 
-/* Records how far a source has copied the origin `identity`, before it leaves that origin or goes back. */
-void former_record(const struct upstream *, slice identity);
+/* Records how far a source has copied the origin `identity`, before it leaves that origin or goes back. Sets
+ * `mark` if the origin is to store one. */
+void former_record(struct upstream *, slice identity);
 /* Erases the source's records of former origins. The result is that of stream_record. */
 bool former_erase(const struct sourcing *, slice name);
-/* Notes that the origin was restored from a backup of `identity` that ended at `last`. It names these runs.
- */
-void former_note_backup(struct upstream *, slice identity, uint64_t last, slice runs);
+/* Notes that the origin was restored from a backup of `identity` that ended at `last`. It names these runs
+ * and marks. */
+void former_note_backup(struct upstream *, slice identity, uint64_t last, slice runs, slice marks);
 /* Returns true if the source has copied this message from a former origin. */
 bool former_has_copied(const struct upstream *, const struct codec_ack_reply *);
 

@@ -286,7 +286,7 @@ bool sourcing_has_stopped(const struct stream *stream)
     return origin != NULL && memchr(slice_ptr(origin->value), ' ', origin->value.len) != NULL;
 }
 
-void verify_ancestry(struct upstream *in, slice ancestors, slice runs)
+void verify_ancestry(struct upstream *in, slice ancestors, slice runs, slice marks)
 {
     in->check.from_backup = ancestors.len > 0;
     in->check.restored = in->check.restored_runs = (struct copied_range){0};
@@ -297,7 +297,7 @@ void verify_ancestry(struct upstream *in, slice ancestors, slice runs)
         if (slice_eq(identity, known_identity(in)) && source_number(last) > 0)
             in->check.shared = (uint64_t)source_number(last);
         if (source_number(last) > 0)
-            former_note_backup(in, identity, (uint64_t)source_number(last), runs);
+            former_note_backup(in, identity, (uint64_t)source_number(last), runs, marks);
     }
 }
 

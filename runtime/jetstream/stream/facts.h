@@ -24,6 +24,7 @@ enum fact_kind {
     /* Named by source: what the source has copied from origins that have been replaced since. */
     FACT_FORMER = 'F',
     FACT_RUNS = 'U',     /* the stream's runs (runs.h); named by source: those of its origin */
+    FACT_MARKS = 'K',    /* the marks that sources have given the stream (runs.h) */
     FACT_AWAITED = 'C',  /* the digest of the consumers' filters at a backup, and its last sequence */
     FACT_SCHEDULE = 'S', /* Named by subject: when its schedule fires next, or that it was cancelled. */
     /* Named by sequence: the consumer and the subject of a redriven message (redriven_copies.h). */

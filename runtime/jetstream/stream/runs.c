@@ -3,10 +3,12 @@
 #include "jetstream/stream/stream_private.h"
 #include "store/format/hash.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
-#define RUN_MAX 32 /* bytes of one run in the text */
+#define RUN_MAX   32                           /* bytes of one run in the text */
+#define MARKS_MAX ((size_t)32 * RUNS_MARK_LEN) /* The marks follow each other without a separator. */
 
 static slice after_word(slice text)
 {
@@ -113,6 +115,42 @@ void stream_runs_write(struct stream *s, struct codec_json_writer *w)
     /* A replica needs no record yet, because it has its epochs. */
     if (f != NULL || stream_record(s, FACT_RUNS, SLICE_EMPTY, runs) || is_replicated(s))
         codec_json_put_string(w, "midge_runs", runs);
+}
+
+slice runs_mark_text(uint32_t mark, char text[RUNS_MARK_LEN + 1])
+{
+    return slice_make(text, (size_t)snprintf(text, RUNS_MARK_LEN + 1, "%08" PRIx32, mark));
+}
+
+bool runs_has_mark(slice marks, slice mark)
+{
+    while (marks.len > 0 && !slice_starts(marks, mark))
+        marks = slice_from(marks, RUNS_MARK_LEN);
+    return marks.len > 0 && mark.len == RUNS_MARK_LEN;
+}
+
+static bool is_mark(slice text)
+{
+    size_t digits = 0;
+    while (digits < text.len && isxdigit(text.ptr[digits]) != 0)
+        digits++;
+    return text.len == RUNS_MARK_LEN && digits == text.len;
+}
+
+void stream_marks_write(struct stream *s, slice mark, struct codec_json_writer *w)
+{
+    char text[MARKS_MAX];
+    const struct fact *f = facts_get(&s->facts, FACT_MARKS, SLICE_EMPTY);
+    const slice marks = f != NULL ? f->value : SLICE_EMPTY;
+    if (marks.len > 0)
+        codec_json_put_string(w, "midge_marks", marks);
+    if (!is_mark(mark) || runs_has_mark(marks, mark))
+        return;
+    const size_t kept = marks.len < MARKS_MAX - mark.len ? marks.len : MARKS_MAX - mark.len;
+    memcpy(text, mark.ptr, mark.len);
+    memcpy(text + mark.len, slice_ptr(marks), kept);
+    /* Without the record, a source may repeat messages after a restore. */
+    (void)stream_record(s, FACT_MARKS, SLICE_EMPTY, slice_make(text, mark.len + kept));
 }
 
 bool runs_need_epoch(const struct stream *s)

@@ -6,6 +6,9 @@
  * fit into RUNS_TEXT_MAX bytes. The runs of a replicated stream begin with its epochs (consumer/epochs.h).
  * The record takes those over, so that it outlasts a restore and a change of the number of replicas.
  *
+ * A machine that is rolled back with its memory stays in its run. A source that notices this gives the stream
+ * a random *mark*, by which it later recognizes the backups of the new history. The stream keeps the last 32.
+ *
  * Owner thread: the stream's. The stream must be open. */
 #ifndef JETSTREAM_STREAM_RUNS_H
 #define JETSTREAM_STREAM_RUNS_H
@@ -13,12 +16,20 @@
 #include "jetstream/stream/stream.h"
 
 #define RUNS_TEXT_MAX 512
+#define RUNS_MARK_LEN 8
 
 struct incoming;
 
 /* Writes the member midge_runs for a source's consumer, and begins the record if there is none. Writes
  * nothing if the stream cannot record now. */
 void stream_runs_write(struct stream *, struct codec_json_writer *);
+/* Records the mark, unless it is empty or malformed, and writes the member midge_marks if the stream has any.
+ */
+void stream_marks_write(struct stream *, slice mark, struct codec_json_writer *);
+/* [any] Returns the text of a mark, which lies in `text`. */
+slice runs_mark_text(uint32_t mark, char text[RUNS_MARK_LEN + 1]);
+/* [any] Returns true if that value of midge_marks has the mark. */
+bool runs_has_mark(slice marks, slice mark);
 /* Returns true if the stream has come to its Raft group with runs, and no epoch has ended the last one. */
 bool runs_need_epoch(const struct stream *);
 /* [leader] Adds the epochs to the record, if there is one. Call it before an epoch replaces another. */

@@ -2,6 +2,7 @@
  * and without consumers. Each seed draws the steps, and one server or three replicas. */
 #include "sim/cluster_rig.h"
 #include "sim/events.h"
+#include "sim/rng.h"
 #include "sim/volume_snapshot.h"
 #include "unit.h"
 
@@ -266,6 +267,84 @@ static void a_backup_from_after_a_rollback_is_not_copied_again(void)
     check_backup_from_after_a_rollback(3);
 }
 
+/* The source has copied nothing of the lost history, so it does not notice the rollback. */
+static void a_backup_of_a_lost_history_brings_its_backlog_back(void)
+{
+    for (unsigned n = 0; n < 4; n++) {
+        begin(n % 2 == 0 ? 1 : 3);
+        configure("CREATE", "S", "\"subjects\":[\"s.>\"]");
+        configure("CREATE", "G", SOURCE);
+        publish_one();
+        expect("G", w.copied = w.origin);
+        copy_origin(false);
+        configure("UPDATE", "G", SOURCE ",\"max_msg_size\":1");
+        publish_one();
+        back_up(w.backups, true);
+        copy_origin(true);
+        w.origin = 1;
+        configure("UPDATE", "G", SOURCE);
+        publish_one();
+        publish_one();
+        expect("G", w.copied |= w.origin);
+        if (n >= 2) {
+            recreate();
+            publish_one();
+            expect("G", w.copied |= w.origin);
+        }
+        restore(w.backups);
+        expect("G", w.copied |= w.origin);
+        end();
+    }
+}
+
+/* Starts the server on the origin's image with the same random numbers each time. The origin is then in the
+ * same run, as after a rollback with its memory. */
+static void resume_machine(void)
+{
+    struct sim_server *s = w.rig.servers[0];
+    site_disconnect(&w.site);
+    rig_stop(&w.rig, 0);
+    volume_copy(s, "/image", RIG_STREAM_DIR);
+    *sched_rng(sim_server_sched(s), RNG_SERVER) = rng_make(1, RNG_SERVER);
+    rig_start(&w.rig, 0);
+    rig_run(&w.rig, 15 * RIG_SECOND);
+    w.origin = 1;
+}
+
+/* The first two histories end with a backup whose last message was never copied. */
+static void a_backup_from_after_a_rollback_with_memory_is_not_copied_again(void)
+{
+    struct saved backups[3] = {0};
+    begin(1);
+    configure("CREATE", "S", "\"subjects\":[\"s.>\"]");
+    configure("CREATE", "G", SOURCE);
+    publish_one();
+    expect("G", w.copied = w.origin);
+    copy_origin(false);
+    for (unsigned i = 0; i < 3; i++) {
+        resume_machine();
+        configure("UPDATE", "G", SOURCE);
+        rig_run(&w.rig, 15 * RIG_SECOND);
+        for (unsigned n = 0; n <= 2 * i; n++)
+            publish_one();
+        expect("G", w.copied |= w.origin);
+        if (i < 2) {
+            configure("UPDATE", "G", SOURCE ",\"max_msg_size\":1");
+            publish_one();
+        }
+        back_up(&backups[i], true);
+    }
+    for (unsigned i = 3; i-- > 0;) {
+        recreate();
+        publish_one();
+        expect("G", w.copied |= w.origin);
+        restore(&backups[i]);
+        expect("G", w.copied |= w.origin);
+        forget(&backups[i]);
+    }
+    end();
+}
+
 static void create_consumer(unsigned n)
 {
     request(
@@ -379,6 +458,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_older_stream_brings_its_backlog_back),
     UNIT_TEST(a_backup_from_many_origins_ago_is_not_copied_again),
     UNIT_TEST(a_backup_from_after_a_rollback_is_not_copied_again),
+    UNIT_TEST(a_backup_of_a_lost_history_brings_its_backlog_back),
+    UNIT_TEST(a_backup_from_after_a_rollback_with_memory_is_not_copied_again),
     UNIT_TEST(an_interest_stream_waits_for_its_consumers),
 };
 UNIT_MAIN("Restored origins", tests)

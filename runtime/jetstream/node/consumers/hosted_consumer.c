@@ -15,6 +15,7 @@
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/runs.h"
 #include "jetstream/config/metadata.h"
+#include "jetstream/config/probe.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/sync.h"
 #include "store/format/bytes.h"
@@ -435,9 +436,11 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
         stream_ancestors_write(c->stream->engine, &w);
     if (feeds_copy && as_created) /* source/verify.c reads this field. */
         codec_json_put_int(&w, "midge_started", c->stream->shard->node->writer.run.now);
-    if (feeds_copy && as_created &&
-        js_metadata_get(&consumer_config(c->engine)->metadata, "_nats.src.stream").len > 0)
+    const struct consumer_config *config = consumer_config(c->engine);
+    if (feeds_copy && as_created && js_metadata_get(&config->metadata, "_nats.src.stream").len > 0) {
         stream_runs_write(c->stream->engine, &w);
+        stream_marks_write(c->stream->engine, js_metadata_get(&config->metadata, MARK_KEY), &w);
+    }
     codec_json_object_end(&w);
     free(cluster.ptr);
     return ok && codec_out_ok(info);
