@@ -42,7 +42,7 @@ Without apt-get or root, it names what is missing, and goes on if that is option
   coverage codec          the same for the codec toolkit under its own unit tests
   coverage PATH           list the branches of a file or directory that the last of those runs did not take
   parity                  play all scenarios on midge and on the Go server, and rewrite docs/evidence.md
-  parity differences      rewrite differences.md from docs/differences, without running a test
+  parity differences      rewrite the list of the pages in docs/differences, without running a test
   install [DESTDIR=DIR] [PREFIX=DIR]
                           install the server, its tools, the libraries, headers and documents (/usr/local)
   install codec [DESTDIR=DIR] [PREFIX=DIR]

@@ -4,14 +4,8 @@ include(GNUInstallDirs)
 install(TARGETS midge ${decode_programs} midge-store-tool midge-creds midge-cli)
 install(DIRECTORY docs/man/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 FILES_MATCHING PATTERN "*.1")
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
-# The contents of docs/ are installed beside these pages, so their links lose that prefix.
-foreach(page README.md CHANGELOG.md SECURITY.md differences.md)
-    install(CODE "file(READ \"${PROJECT_SOURCE_DIR}/${page}\" text)
-string(REPLACE \"](docs/\" \"](\" text \"\${text}\")
-file(WRITE \"${CMAKE_BINARY_DIR}/installed-${page}\" \"\${text}\")")
-    install(FILES ${CMAKE_BINARY_DIR}/installed-${page} DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME ${page})
-endforeach()
-install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN man EXCLUDE)
+# This follows the codec library's pages, and replaces them with copies that link to the rest of the manual.
+midge_install_pages("")
 install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY deploy/monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/midge)
 

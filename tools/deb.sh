@@ -53,10 +53,11 @@ move usr/share/doc/midge/midge.conf etc/midge/midge.conf
 move usr/lib/systemd/system/midge.service lib/systemd/system/midge.service
 move usr/share/zsh/site-functions/_midge usr/share/zsh/vendor-completions/_midge
 move usr/share/doc/midge/examples/embed usr/share/doc/libmidge-dev/examples
-move usr/share/doc/midge/embedding.md usr/share/doc/libmidge-dev/embedding.md
 move usr/share/doc/midge/examples usr/share/doc/libmidge-codec-dev/examples
-move usr/share/doc/midge/codec-library.md usr/share/doc/libmidge-codec-dev/codec-library.md
-move usr/share/doc/midge/codec-reference.md usr/share/doc/libmidge-codec-dev/codec-reference.md
+# The libraries' packages can be installed without the server's, so each has its own copy of its pages.
+pages() { DESTDIR='' cmake -D TO="$doc/$1" -D PAGES="$2" -P cmake/install_pages.cmake >/dev/null; }
+pages libmidge-dev docs/embedding.md
+pages libmidge-codec-dev 'docs/codec-library.md;docs/codec-reference.md'
 rm "$doc/midge/LICENSE"
 
 # Packages are stripped; profiles of the running server name its functions by this copy (server/monitor/symbols.h).

@@ -69,7 +69,7 @@ function write_summary(    p, n, columns, titles) {
     print "| Specification | Items | Played on both servers | Played on midge alone | Only in unit tests | No test |" >summary
     print "| --- | ---: | ---: | ---: | ---: | ---: |" >summary
     for (p = 1; p <= prefix_count; p++)
-        if (prefixes[p] in spec) summary_row("[" short_name(spec[prefixes[p]]) "](spec/" spec[prefixes[p]] ")", prefixes[p])
+        if (prefixes[p] in spec) summary_row(short_name(spec[prefixes[p]]), prefixes[p])
     summary_row("All", "all")
     print "\n| Scenarios and test programs | Passed | Failed |\n| --- | ---: | ---: |" >summary
     n = split("go midge1 midge4 unit", columns, " ")

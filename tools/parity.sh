@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # parity.sh [FILTER]: runs all scenarios and real clients on midge (1 and 4 loops) and on the Go server, runs the unit
-# tests, and rewrites the summary in docs/evidence.md, docs/internals/evidence-items.md and differences.md. Nothing is run twice.
-# parity.sh differences: runs nothing, and rewrites only the links from differences.md to docs/differences/.
+# tests, and rewrites the summary in docs/evidence.md. The tests of each item go to build/parity/items.md. Nothing is run twice.
+# parity.sh differences: runs nothing, and rewrites only the links from docs/internals/README.md to docs/differences/.
 #
 # With a FILTER (as for scenario --only) it runs only those scenarios and changes no document.
 # Environment: NATS_SERVER (build/peer/nats-server), MIDGE (build/release/midge), TYPE (release).
@@ -20,20 +20,20 @@ die() {
     exit 1
 }
 
-# Keeps the opening of differences.md, which is edited in place, and replaces what follows its marker with
+# Keeps the opening of the index of the internals, which is edited in place, and replaces what follows its marker with
 # a link to each page of docs/differences/.
 write_differences() {
-    local marker='^<!-- Generated from ' file text
-    grep -q "$marker" differences.md || die "differences.md has lost its marker"
+    local index=docs/internals/README.md marker='^<!-- Generated from ' file text
+    grep -q "$marker" "$index" || die "$index has lost its marker"
     text=$(
         set -e
-        sed "/$marker/q" differences.md
+        sed "/$marker/q" "$index"
         echo
         for file in docs/differences/*.md; do
-            printf -- '- [%s](%s)\n' "$(sed -nE '1{s/^# //; s/: deliberate differences$//; p}' "$file")" "$file"
+            printf -- '- [%s](%s)\n' "$(sed -nE '1{s/^# //; s/: deliberate differences$//; p}' "$file")" "../${file#docs/}"
         done
     )
-    printf '%s\n' "$text" >differences.md
+    printf '%s\n' "$text" >"$index"
 }
 
 if [ "${1:-}" = differences ]; then
@@ -126,14 +126,14 @@ for source in tests/{unit,cases,simulations,raft_process}/**/test_*.c; do
     printf '%s\t%s\t\t%s\n' $status "$name" "$ids" >>"$out/unit.tsv"
 done
 
-say "writing docs/evidence.md and differences.md"
+say "writing docs/evidence.md and $out/items.md"
 for column in "$out"/*.tsv; do LC_ALL=C sort -t $'\t' -k 2,2 -o "$column" "$column"; done # they came as they ended
 {
     cat <<'TEXT'
 # Evidence for each item
 
-`./build.sh parity` writes this page; do not edit it. Each row is an item of an acceptance list in [spec](../spec/), with the
-tests that name it in a `covers:` line. [The summary](../evidence.md) names the commit.
+`./build.sh parity` writes this page; do not edit it. Each row is an item of an acceptance list in [spec](../../docs/spec/), with the
+tests that name it in a `covers:` line. [The summary](../../docs/evidence.md) names the commit.
 
 | Column | Counts |
 | --- | --- |
@@ -152,7 +152,6 @@ TEXT
     echo
     sed -n '/^<!-- End of the generated part/,$p' docs/evidence.md
 } >"$out/evidence.md"
-mv "$out/items.md" docs/internals/evidence-items.md
 mv "$out/evidence.md" docs/evidence.md
 write_differences
 exit "$failed"

@@ -54,7 +54,20 @@ write_basic_package_version_file(${PROJECT_BINARY_DIR}/lib/midge-codec-config-ve
 install(FILES cmake/midge-codec-config.cmake ${PROJECT_BINARY_DIR}/lib/midge-codec-config-version.cmake
     DESTINATION ${package_dir} COMPONENT codec)
 install(EXPORT midge-codec FILE midge-codec-targets.cmake NAMESPACE midge:: DESTINATION ${package_dir} COMPONENT codec)
-install(FILES docs/codec-library.md docs/codec-reference.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT codec OPTIONAL)
+
+# Installs these pages, or the whole manual if the list is empty. Further arguments go to install().
+function(midge_install_pages pages)
+    install(CODE "block(PROPAGATE CMAKE_INSTALL_MANIFEST_FILES)
+    set(PAGES \"${pages}\")
+    set(TO \"${CMAKE_INSTALL_DOCDIR}\")
+    cmake_path(ABSOLUTE_PATH TO BASE_DIRECTORY \"\${CMAKE_INSTALL_PREFIX}/\")
+    include(\"${PROJECT_SOURCE_DIR}/cmake/install_pages.cmake\")
+endblock()" ${ARGN})
+endfunction()
+
+if(EXISTS ${PROJECT_SOURCE_DIR}/docs)
+    midge_install_pages("docs/codec-library.md;docs/codec-reference.md" COMPONENT codec)
+endif()
 if(EXISTS ${PROJECT_SOURCE_DIR}/examples)
     install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT codec PATTERN embed EXCLUDE)
 endif()

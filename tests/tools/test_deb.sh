@@ -24,6 +24,11 @@ for file in usr/bin/midge usr/bin/midge-store etc/midge/midge.conf lib/systemd/s
     usr/share/midge/monitoring/alerts.yml usr/share/midge/monitoring/grafana.json; do
     check "midge has $file" has "$server" "$file"
 done
+for package in "$server" "$headers" "$work"/libmidge-dev_*.deb; do
+    name=$(dpkg-deb -f "$package" Package)
+    dpkg-deb -x "$package" "$work/pages-$name"
+    check "the pages of $name have no broken link" tests/tools/test_manual.py --installed "$work/pages-$name/usr/share/doc/$name"
+done
 check 'the library is in its package' has "$library" 'usr/lib/.*libmidge-codec\.so\.[0-9.]*'
 check 'and the headers in theirs' has "$headers" usr/include/midge/client.h
 for package in "$work"/libmidge[0-9]*.deb "$work"/libmidge-dev_*.deb; do dpkg-deb -x "$package" "$work/embed"; done

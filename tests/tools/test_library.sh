@@ -18,6 +18,8 @@ for file in bin/midge bin/midge-decode bin/midge-capture bin/midge-store lib/lib
     share/doc/midge/examples/publish.c share/man/man1/midge-decode.1 share/man/man1/midge-store.1; do
     check "installed: $file" test -e "$prefix/$file"
 done
+check 'the installed manual has no broken link' tests/tools/test_manual.py --installed "$prefix/share/doc/midge"
+check "the library's guide links to the rest of it" grep -qF '](CHANGELOG.md)' "$prefix/share/doc/midge/codec-library.md"
 check 'the name nats-server is left to the Go server' test ! -e "$prefix/bin/nats-server"
 nothing_outside() { ! grep -qv "^$prefix/" "$work/install.log"; }
 check 'nothing lies outside of DESTDIR and PREFIX' nothing_outside

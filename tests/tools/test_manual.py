@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """test_manual.py [BUILD]: checks the manual against the tree. test_guides.py runs its commands.
+test_manual.py --installed DIRECTORY: checks only the pages that were installed there.
 
 - Every link, and every path of the repository in backquotes, leads somewhere.
 - Source files that the internals name by a partial path exist, and lie where the heading of their table says.
 - The architecture page names every directory of runtime/ and server/, the headers in MAPS every file of their
-  directory, and differences.md every page of docs/differences/.
+  directory, and the index of the internals every page of docs/differences/.
 - The index links to every page, and every known defect has its ID and its three lines.
-- The error codes and the quoted log lines have the server's texts.
+- The error codes and the quoted log lines have the server's texts. UPDATE=1 rewrites docs/error-list.md.
+- An installation has the whole manual, no page for contributors, and no broken link.
 - With BUILD, every `conf` block passes that server's `midge -t`.
 - Every `./build.sh COMMAND` exists, and the chart matches its table.
 """
@@ -30,6 +32,7 @@ LOG_QUOTE = re.compile(r"\b(?:log (?:says|warns|line)|logs|logged)\b(?:, with|, 
                        r"[^`.|,]{0,40}`([^`]+ [^`]+)`")
 DEFECT = r"[A-Z]{4,}-\d+"
 ONLY_IN_MIDGE = ("ORDER-", "TIER-", "TOOL-")  # The Go server has no such feature to compare.
+FOR_CONTRIBUTORS = ("spec", "differences", "internals", "CONTRIBUTING.md")
 counts = {"passed": 0, "failed": 0, "skipped": 0}
 
 
@@ -54,16 +57,47 @@ def path_exists(path: str) -> bool:
     return any(ROOT.glob(path.rstrip("/").replace("NAME", "*")))
 
 
+def links(page: Path) -> list[str]:
+    """Returns the targets of a page's links, without URLs."""
+    prose = re.sub(r"`[^`\n]*`", "", FENCE.sub("", page.read_text()))
+    return [link for link in re.findall(r"\]\(([^)\s]+)\)", prose) if not re.match(r"[a-z]+:", link)]
+
+
+def check_links(page: Path, top: Path) -> None:
+    for link in links(page):
+        file, _, anchor = link.partition("#")
+        target = (page.parent / file).resolve() if file else page
+        check(target.is_relative_to(top) and target.exists() and (not anchor or anchor in anchors(target)),
+              f"{page.relative_to(top)}: link to {link}")
+
+
+def check_installed(directory: Path) -> None:
+    installed = sorted(directory.rglob("*.md"))
+    check(len(installed) > 0, f"{directory} has no page")
+    for page in installed:
+        check_links(page, directory)
+    for name in FOR_CONTRIBUTORS:
+        check(not (directory / name).exists(), f"{name} is installed")
+
+
+def check_installation(work: Path) -> None:
+    subprocess.run(["cmake", f"-DTO={work}", "-P", ROOT / "cmake/install_pages.cmake"], check=True,
+                   stdout=subprocess.DEVNULL, env={**os.environ, "DESTDIR": ""})
+    check_installed(work)
+    for page in sorted([*ROOT.glob("docs/*.md"), *ROOT.glob("docs/defects/*.md")]):
+        name = page.relative_to(ROOT / "docs")
+        text, copy = page.read_text(), (work / name).read_text()
+        check(FENCE.findall(copy) == FENCE.findall(text) and copy.count("\n") == text.count("\n"),
+              f"the installed {name} differs in more than its links")
+        within = {link for link in links(page) if re.match(r"(defects/)?[\w-]+\.md", link)}
+        check(within <= set(links(work / name)), f"the installed {name} has lost a link within the manual")
+
+
 def check_references(page: Path) -> None:
     name = page.relative_to(ROOT)
     text = page.read_text()
     prose = FENCE.sub("", text)
-    for link in re.findall(r"\]\(([^)\s]+)\)", re.sub(r"`[^`\n]*`", "", prose)):
-        if re.match(r"[a-z]+:", link):
-            continue
-        file, _, anchor = link.partition("#")
-        target = page.parent / file if file else page
-        check(target.exists() and (not anchor or anchor in anchors(target)), f"{name}: link to {link}")
+    check_links(page, ROOT)
     # The specifications cite the Go server's tree, which has a server/ too.
     tops = [top for top in TOP if top != "server" or page.parent.name != "spec"]
     for span in re.findall(r"`([^`\n]+)`", prose):
@@ -139,6 +173,13 @@ def check_error_codes() -> None:
     check(len(rows) > 0, "docs/errors.md has no error codes")
     for code, text in rows:
         check(texts.get(code) == text.replace("Varies", "{err}"), f"docs/errors.md: {code} is not '{text}'")
+    page = ROOT / "docs/error-list.md"
+    heading, rule, _ = page.read_text().partition("| --- | --- | --- |\n")
+    listed = heading + rule + "".join(f"| {code} | {status} | `{text}` |\n" for code, status, text
+                                      in re.findall(r'X\((\d+), (\d+), \w+, "(.*)"\)', table.replace('\\"', '"')))
+    if os.environ.get("UPDATE"):
+        page.write_text(listed)
+    check(bool(rule) and page.read_text() == listed, "docs/error-list.md is stale: run this test with UPDATE=1")
 
 
 def check_configurations(build: Path, work: Path) -> None:
@@ -186,16 +227,16 @@ def check_maps() -> None:
         present = {path.name for path in (ROOT / header).parent.glob("*.c")}
         check(present <= named, f"{header}: the map lacks {sorted(present - named)}")
         check(named <= present, f"{header}: the map names {sorted(named - present)}, which do not exist")
-    index = (ROOT / "differences.md").read_text()
+    index = (ROOT / "docs/internals/README.md").read_text()
     for page in sorted(ROOT.glob("docs/differences/*.md")):
-        check(f"]({page.relative_to(ROOT)})" in index,
-              f"differences.md lacks {page.name}: run ./build.sh parity differences")
+        check(f"](../differences/{page.name})" in index,
+              f"docs/internals/README.md lacks {page.name}: run ./build.sh parity differences")
         for line in page.read_text().partition("### Not shown")[0].splitlines():
             check(not line.startswith("- ") or re.search(r"Tests?: ", line) is not None,
                   f"{page.name}: a difference names no test: {line[:60]}")
 
 
-def main() -> int:
+def check_manual() -> None:
     for page in pages():
         check_references(page)
     check_comments()
@@ -207,9 +248,18 @@ def main() -> int:
     check_tree()
     check_source_names()
     check_maps()
+    with tempfile.TemporaryDirectory(prefix="midge-manual.") as work:
+        check_installation(Path(work).resolve())
     if len(sys.argv) > 1:
         with tempfile.TemporaryDirectory(prefix="midge-manual.") as work:
             check_configurations(Path(sys.argv[1]).resolve(), Path(work))
+
+
+def main() -> int:
+    if sys.argv[1:2] == ["--installed"]:
+        check_installed(Path(sys.argv[2]).resolve())
+    else:
+        check_manual()
     print("{passed} passed, {failed} failed, {skipped} skipped".format(**counts))
     return 1 if counts["failed"] else 0
 
