@@ -6,7 +6,7 @@ test_manual.py --installed DIRECTORY: checks only the pages that were installed 
 - Source files that the internals name by a partial path exist, and lie where the heading of their table says.
 - The architecture page names every directory of runtime/ and server/, the headers in MAPS every file of their
   directory, and the index of the internals every page of docs/differences/.
-- The index links to every page, and every known defect has its ID and its three lines.
+- The index links to every page, and every known defect has an ID of its own and its three lines.
 - The error codes and the quoted log lines have the server's texts. UPDATE=1 rewrites docs/error-list.md.
 - An installation has the whole manual, no page for contributors, and no broken link.
 - With BUILD, every `conf` block passes that server's `midge -t`.
@@ -31,6 +31,7 @@ FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```\n", re.M | re.S)
 LOG_QUOTE = re.compile(r"\b(?:log (?:says|warns|line)|logs|logged)\b(?:, with|, for example,)?"
                        r"[^`.|,]{0,40}`([^`]+ [^`]+)`")
 DEFECT = r"[A-Z]{4,}-\d+"
+CLOSED_DEFECTS = "tests/tools/closed_defects.txt"
 ONLY_IN_MIDGE = ("ORDER-", "TIER-", "TOOL-")  # The Go server has no such feature to compare.
 FOR_CONTRIBUTORS = ("spec", "differences", "internals", "CONTRIBUTING.md")
 counts = {"passed": 0, "failed": 0, "skipped": 0}
@@ -130,7 +131,7 @@ def check_index() -> None:
 
 
 def check_defects() -> None:
-    """A warning cannot vanish unnoticed: each number up to a prefix's highest is an entry, or is in the changelog."""
+    """A warning cannot vanish unnoticed: each number up to a prefix's highest is either an entry or closed."""
     entries: list[str] = []
     for page in sorted(ROOT.glob("docs/defects/*.md")):
         text = page.read_text()
@@ -141,14 +142,16 @@ def check_defects() -> None:
             reach = ["Reach"] if page.name == "data.md" else []
             for line in (*reach, "Sign", "Way around", *(["Go server"] if compares else [])):
                 check(f"- **{line}:** " in body, f"{page.relative_to(ROOT)}: {name} lacks the line '{line}'")
-    fixed = set(re.findall(rf"\b{DEFECT}\b", (ROOT / "CHANGELOG.md").read_text()))
-    known = {*entries, *fixed}
+    rows = [line.split() for line in (ROOT / CLOSED_DEFECTS).read_text().splitlines() if not line.startswith("#")]
+    closed = {f"{prefix}-{number}" for prefix, *numbers in rows for number in numbers}
+    known = {*entries, *closed}
     for name in sorted(set(entries)):
         check(entries.count(name) == 1, f"several defects have the ID {name}")
-    for prefix in sorted({name.partition("-")[0] for name in entries}):
+        check(name not in closed, f"{name} is the ID of a closed defect")
+    for prefix in sorted({name.partition("-")[0] for name in known}):
         highest = max(int(name.partition("-")[2]) for name in known if name.startswith(f"{prefix}-"))
         missing = [name for n in range(1, highest) if (name := f"{prefix}-{n}") not in known]
-        check(not missing, f"{missing}: neither a known defect, nor named as fixed in CHANGELOG.md")
+        check(not missing, f"{missing}: neither a known defect, nor in {CLOSED_DEFECTS}")
 
 
 def check_quoted_log_lines() -> None:
