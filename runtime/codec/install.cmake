@@ -61,6 +61,7 @@ function(midge_install_pages pages)
     set(PAGES \"${pages}\")
     set(TO \"${CMAKE_INSTALL_DOCDIR}\")
     cmake_path(ABSOLUTE_PATH TO BASE_DIRECTORY \"\${CMAKE_INSTALL_PREFIX}/\")
+    cmake_path(ABSOLUTE_PATH TO) # The prefix may be relative, too.
     include(\"${PROJECT_SOURCE_DIR}/cmake/install_pages.cmake\")
 endblock()" ${ARGN})
 endfunction()
