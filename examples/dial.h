@@ -58,7 +58,7 @@ static inline int fork_for_each_client(const char *port)
     socklen_t len = sizeof(here);
     int listener = socket(AF_INET, SOCK_STREAM, 0), fd;
     here.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    if (bind(listener, (struct sockaddr *)&here, len) != 0 || listen(listener, 16) != 0)
+    if (listener < 0 || bind(listener, (struct sockaddr *)&here, len) != 0 || listen(listener, 16) != 0)
         die("listen");
     getsockname(listener, (struct sockaddr *)&here, &len);
     printf("listening on port %d\n", ntohs(here.sin_port));

@@ -377,10 +377,18 @@ static void command_line(slice raw)
 }
 
 static void (*const readers['z' - 'a' + 1])(slice) = {
-    ['a' - 'a'] = assignments,      ['c' - 'a'] = configurations,         ['f' - 'a'] = command_line,
-    ['i' - 'a'] = message_ids,      ['k' - 'a'] = consumer_state,         ['m' - 'a'] = meta_snapshot,
-    ['o' - 'a'] = ocsp_cache_file,  ['p' - 'a'] = peer_reports,           ['q' - 'a'] = addresses_and_queries,
-    ['r' - 'a'] = raft_group_files, ['s' - 'a'] = schedules_and_counters, ['t' - 'a'] = subject_transform,
+    [0] = assignments,
+    ['c' - 'a'] = configurations,
+    ['f' - 'a'] = command_line,
+    ['i' - 'a'] = message_ids,
+    ['k' - 'a'] = consumer_state,
+    ['m' - 'a'] = meta_snapshot,
+    ['o' - 'a'] = ocsp_cache_file,
+    ['p' - 'a'] = peer_reports,
+    ['q' - 'a'] = addresses_and_queries,
+    ['r' - 'a'] = raft_group_files,
+    ['s' - 'a'] = schedules_and_counters,
+    ['t' - 'a'] = subject_transform,
     ['z' - 'a'] = time_zone,
 };
 

@@ -350,9 +350,12 @@ static bool entry_is_dir(DIR *dir, const struct dirent *e)
     struct stat st;
     if (e->d_type != DT_UNKNOWN && e->d_type != DT_LNK)
         return e->d_type == DT_DIR;
-    if (fstatat(dirfd(dir), e->d_name, &st, 0) == 0)
+    const int fd = dirfd(dir);
+    if (fd < 0)
+        return false;
+    if (fstatat(fd, e->d_name, &st, 0) == 0)
         return S_ISDIR(st.st_mode);
-    return fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(st.st_mode);
+    return fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(st.st_mode);
 }
 
 static bool posix_is_link(struct disk *d, const char *path)

@@ -133,7 +133,8 @@ static void purge(struct file_sink *f, const struct log_line *cause)
     }
     char oldest[sizeof((struct dirent *)0)->d_name];
     while (oldest_backup(dir, base, oldest) > f->max_files - 1) {
-        if (unlinkat(dirfd(dir), oldest, 0) != 0) {
+        const int fd = dirfd(dir);
+        if (fd < 0 || unlinkat(fd, oldest, 0) != 0) {
             note(f, cause, LOG_ERR, CRLF,
                  "Unable to remove backup log file \"%s\" (%s), will attempt next rotation", oldest,
                  errtext(errno, why));

@@ -127,7 +127,7 @@ void peer_streams_on_ask(struct delivery *d, struct delivery_peer *from, struct 
     enum peer_verdict verdict = PEER_CLIENTS;
     slice subject = slice_from(words, 2);
     const uint8_t *end = memchr(slice_ptr(subject), ' ', subject.len);
-    subject = end == NULL ? subject : slice_first(subject, (size_t)(end - subject.ptr));
+    subject = end == NULL ? subject : slice_first(subject, (size_t)(end - slice_ptr(subject)));
     if (words.len >= QUESTION_MAX || !codec_subject_is_valid(subject))
         return;
     const bool up = words.ptr[0] == '1' && !from->spoke && from->kind != DELIVERY_GATEWAY;

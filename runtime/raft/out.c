@@ -217,7 +217,7 @@ void raft_hold(struct raft *r, const struct raft_held *h)
 void raft_send_when_durable(struct raft *r, struct raft_addr to, struct raft_addr reply,
                             const struct raft_msg *msg, uint64_t term, uint64_t index)
 {
-    bool vote = msg->type == RAFT_MSG_VOTE_REQUEST || msg->type == RAFT_MSG_VOTE_RESPONSE;
+    [[maybe_unused]] bool vote = msg->type == RAFT_MSG_VOTE_REQUEST || msg->type == RAFT_MSG_VOTE_RESPONSE;
     uint64_t op = gate(r);
     if (op <= r->op_durable || (RAFT_BUG(RAFT_BUG_VOTE_BEFORE_SYNC) && vote) ||
         (RAFT_BUG(RAFT_BUG_ACK_BEFORE_SYNC) && !vote)) {

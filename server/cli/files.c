@@ -12,10 +12,9 @@ const char *path_in(const char *directory, const char *name)
     return cli_str(cli_format("%s/%s", directory, name));
 }
 
-void path_check(bool ok, const char *action, const char *path)
+void path_fail(const char *action, const char *path)
 {
-    if (!ok)
-        cli_fail(CLI_FAILED, "cannot %s %s: %s", action, path, strerror(errno));
+    cli_fail(CLI_FAILED, "cannot %s %s: %s", action, path, strerror(errno));
 }
 
 bool path_exists(const char *path)

@@ -224,7 +224,7 @@ static void bench_consumers(void)
     double t = clock_us(CLOCK_MONOTONIC), cpu = clock_us(CLOCK_THREAD_CPUTIME_ID);
     for (size_t i = 0; i < COUNT; i++)
         check(consumer_store_flush(c[i], (int64_t)(1000 + i) * CONSUMER_FLUSH_NS, NULL) == STORE_OK, "flush");
-    double flush = (clock_us(CLOCK_THREAD_CPUTIME_ID) - cpu) / COUNT;
+    double flush = (clock_us(CLOCK_THREAD_CPUTIME_ID) - cpu) / (double)COUNT;
     for (size_t i = 0; i < COUNT; i++) {
         while (!consumer_store_is_saved(c[i]))
             storage_wait(b.host.port);

@@ -8,9 +8,10 @@
 
 #include <unistd.h>
 
+constexpr double PATIENCE_S = 60;
+
 enum {
     SERVERS = 3,
-    PATIENCE_S = 60,
     STREAMS = 100, /* of the idle cluster */
     DEATHS = 5,    /* of leaders; the median counts */
     PAYLOAD = 128,

@@ -130,7 +130,7 @@ static double measure_rate(const char *name, const char *server, const char *con
     struct worker workers[WORKERS];
     struct reader *r = begin(&run, server);
     uint64_t done = 0;
-    fill(&run, r, (uint64_t)(seconds * WORKERS / WORK_SECONDS) + KEYS, KEYS);
+    fill(&run, r, (uint64_t)(seconds * (double)WORKERS / WORK_SECONDS) + KEYS, KEYS);
     add_consumer(&run, r, config);
     memset(&order, 0, sizeof order);
     order.checks = checks;

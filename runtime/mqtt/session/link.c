@@ -84,7 +84,8 @@ const char *mqtt_link_split(struct mqtt_account *a, struct net_loop *l, struct b
     struct queue_part part = {.total = body->len};
     struct byte_buf piece = {0};
     char subject[MQTT_NAME];
-    if (body->failed || !prefers_parts(a, body->len) || !mqtt_link_takes(a, l, body->len))
+    if (body->failed || body->ptr == NULL || !prefers_parts(a, body->len) ||
+        !mqtt_link_takes(a, l, body->len))
         return "open";
     env_random(l->env, &part.request, sizeof part.request);
     for (; part.offset < part.total && !piece.failed; part.offset += size) {

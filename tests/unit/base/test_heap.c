@@ -29,7 +29,7 @@ static void agrees_with_a_search(void)
 {
     enum { FEW = 100 };
     struct jobs h = {0};
-    srand(1);
+    srand(1); /* NOLINT(bugprone-random-generator-seed): a test is repeatable. */
     for (size_t i = 0; i < FEW; i++)
         all[i].index = ABSENT;
     for (int step = 0; step < 20000; step++) {
@@ -57,7 +57,7 @@ static void ordering_is_linear_and_memory_returns(void)
 {
     struct jobs h = {0};
     int last = -1;
-    srand(2);
+    srand(2); /* NOLINT(bugprone-random-generator-seed): a test is repeatable. */
     for (size_t i = 0; i < ITEMS; i++) {
         all[i].key = rand();
         CU_ASSERT_FATAL(jobs_append(&h, &all[i]));

@@ -364,7 +364,7 @@ static void test_suspects(void)
     enum { COUNT = 12 };
     static const subject_relation relations[] = {codec_subject_collide, codec_subject_subset};
     unsigned related = 0, unrelated = 0;
-    srand(5);
+    srand(5); /* NOLINT(bugprone-random-generator-seed): a test is repeatable. */
     for (int round = 0; round < 2000; round++) {
         subject_relation relation = relations[round % 2];
         char text[COUNT][8];
