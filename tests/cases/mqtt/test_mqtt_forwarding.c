@@ -30,6 +30,17 @@ static void send_as(struct sim_client *c, uint8_t qos, char byte)
         NEED(exchange(c, PUBREL, PUBCOMP));
 }
 
+static void a_server_without_neighbours_says_no_hello(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *watcher = sim_client_new(servers[0], true);
+    sim_client_send(watcher, "SUB *.* 1\r\n");
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    run(10);
+    CU_ASSERT_PTR_NULL(strstr(sim_client_sync(watcher), "MSG "));
+    end();
+}
+
 static void messages_from_an_outage_arrive_once_and_in_order(void)
 {
     for (unsigned kind = 0; kind < 12; kind++) {
@@ -618,6 +629,7 @@ static void a_relay_without_mqtt_does_not_hold_back_old_wills(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_server_without_neighbours_says_no_hello),
     UNIT_TEST(a_mapped_copy_is_repeated_with_its_original),
     UNIT_TEST(a_server_without_mqtt_retries_its_copies),
     UNIT_TEST(a_relay_without_mqtt_does_not_hold_back_old_wills),

@@ -592,6 +592,24 @@ static void acknowledge_durable(struct hosted_forwarder *f)
     }
 }
 
+static bool is_other_listener(const struct hosted_forwarder *f, const struct sub *s)
+{
+    return s != f->subs[2] && slice_eq_str(sub_subject(s), MQTT_HELLO);
+}
+
+/* Returns whether another domain or account waits for MQTT_HELLO. A wildcard does not count, so that the
+ * clients and streams of an account without such neighbours never get it. */
+static bool has_listener(const struct hosted_forwarder *f)
+{
+    const struct sublist_result *r =
+        delivery_match(f->stream->shard->delivery, f->stream->account, SLICE_LIT(MQTT_HELLO));
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        if (is_other_listener(f, r->plain[i]))
+            return true;
+    }
+    return false;
+}
+
 static void poll_sources(struct hosted_forwarder *f, int64_t now)
 {
     struct hosted_stream *h = f->stream;
@@ -614,7 +632,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
             follow(f, s);
     }
     add_hubs(f);
-    if (now < f->hello_at)
+    if (now < f->hello_at || !has_listener(f))
         return;
     f->hello_at = now + (f->domains > 0 ? HELLO_APART : POLL);
     js_shard_send(h->shard, h->account,
