@@ -513,7 +513,8 @@ static bool allows_runs(struct client *c)
 }
 
 /* A permission to respond counts each message, so it is not enough. */
-static inline bool is_allowed_in_run(struct client *c, const struct share *share, slice subject)
+static inline __attribute__((always_inline)) bool is_allowed_in_run(struct client *c,
+                                                                    const struct share *share, slice subject)
 {
     return is_free(c, subject) ||
            (!is_reserved(c, subject) &&
@@ -585,7 +586,7 @@ static size_t gather_run(struct client *c, slice in, struct codec_client_event e
     return n;
 }
 
-size_t client_publish_run(struct client *c, slice *in)
+__attribute__((flatten)) size_t client_publish_run(struct client *c, slice *in)
 {
     struct codec_client_event events[RUN_MESSAGES_MAX];
     struct run_item items[RUN_MESSAGES_MAX];
