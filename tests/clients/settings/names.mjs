@@ -41,8 +41,9 @@ function configOf(system, tenants, limits) {
     return { jetstream: {}, system_account: system, accounts: { ...accounts, [system]: { users: [{ user: 'sys', password: 'p' }] } } };
 }
 
+// After a refusal, nats.js 3.5 would try the other members for ever, because each INFO names them again.
 async function as(server, user, work) {
-    const nc = await server.connect({ user, pass: 'p' });
+    const nc = await server.connect({ user, pass: 'p', ignoreClusterUpdates: true });
     try {
         return await work(nc);
     } finally {
