@@ -25,9 +25,10 @@
 
 #define MQTT_FORWARDED "$MQTT.forwarded."
 /* The leader of $MQTT_msgs announces itself on MQTT_HELLO, with the hash and the name of its domain. A leaf
- * connection passes that on to the neighbouring domain as "$MQTT.domains.<that domain's hash>". */
-#define MQTT_DOMAINS "$MQTT.domains."
-#define MQTT_HELLO   "$MQTT.hello"
+ * connection passes that on to the neighbouring domain as MQTT_DOMAINS and that domain's hash.
+ * Both have four tokens, like the requests to the queues, so that `*.*` and `*.*.*` do not match them. */
+#define MQTT_DOMAINS "$MQTT.domains.to."
+#define MQTT_HELLO   "$MQTT.hello.to.all"
 
 enum mqtt_target {
     MQTT_TARGET_ACCOUNT = 'a',

@@ -292,7 +292,7 @@ const struct tier_listing *tier_list(const char *config_file, const char *accoun
 /* Copies an intact part out of the bytes that were downloaded from the offset `from` on. */
 static bool copy_part(slice downloaded, size_t from, struct segment_part part, struct byte_buf *out)
 {
-    downloaded.ptr = slice_ptr(downloaded);
+    downloaded.ptr = slice_ptr(downloaded); /* An empty buffer has no pointer. */
     slice bytes = slice_first(slice_from(downloaded, part.at - from), part.len);
     out->len = 0;
     buf_bytes(out, slice_ptr(bytes), bytes.len);

@@ -34,10 +34,23 @@ static void a_server_without_neighbours_says_no_hello(void)
 {
     add_server("", JETSTREAM);
     struct sim_client *watcher = sim_client_new(servers[0], true);
-    sim_client_send(watcher, "SUB *.* 1\r\n");
+    sim_client_send(watcher, "SUB $MQTT.hello.> 1\r\n");
     subscribe_and_leave(0, 's', SUBSCRIBE_T);
     run(10);
     CU_ASSERT_PTR_NULL(strstr(sim_client_sync(watcher), "MSG "));
+    end();
+}
+
+static void short_wildcards_get_no_greetings_of_neighbours(void)
+{
+    add_server("", JETSTREAM HUB);
+    add_server("", SITE("one"));
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    subscribe_and_leave(1, 's', SUBSCRIBE_T);
+    struct sim_client *watcher = sim_client_new(servers[0], true);
+    sim_client_send(watcher, "SUB *.* 1\r\nSUB *.*.* 2\r\n");
+    run(70);
+    CU_ASSERT_PTR_NULL(strstr(sim_client_sync(watcher), "MSG $MQTT."));
     end();
 }
 
@@ -630,6 +643,7 @@ static void a_relay_without_mqtt_does_not_hold_back_old_wills(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_server_without_neighbours_says_no_hello),
+    UNIT_TEST(short_wildcards_get_no_greetings_of_neighbours),
     UNIT_TEST(a_mapped_copy_is_repeated_with_its_original),
     UNIT_TEST(a_server_without_mqtt_retries_its_copies),
     UNIT_TEST(a_relay_without_mqtt_does_not_hold_back_old_wills),
