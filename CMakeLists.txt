@@ -33,7 +33,7 @@ pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
-pkg_check_modules(CURL REQUIRED libcurl>=7.66) # only its headers: server/http/libcurl.h
+pkg_check_modules(CURL REQUIRED libcurl>=7.66) # only its headers: server/http_client/libcurl.h
 pkg_search_module(MSGPACK REQUIRED IMPORTED_TARGET msgpack-c msgpack) # for the tools; version 6 renamed the module
 # Debian 13's msgpack-c.pc names the relative directory "include", which CMake refuses.
 list(FILTER MSGPACK_INCLUDE_DIRS INCLUDE REGEX "^/")
@@ -63,7 +63,7 @@ target_include_directories(midge-server SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
 pkg_check_modules(PCAP QUIET libpcap)
 option(MIDGE_DECODE "build midge decode and midge capture, which need libpcap" ${PCAP_FOUND})
 if(MIDGE_DECODE OR MIDGE_TESTS)
-    add_subdirectory(server/decode)
+    add_subdirectory(server/commands/decode)
     set(decode_programs midge-decode midge-capture)
 else()
     message(STATUS "Building without midge decode and midge capture: they need libpcap and -DMIDGE_DECODE=ON")
@@ -71,9 +71,9 @@ endif()
 # Debug and sanitizer builds abort on a blocking call from a connection loop.
 set_property(SOURCE server/server.c APPEND PROPERTY COMPILE_DEFINITIONS $<$<CONFIG:Debug>:MIDGE_CHECKED>)
 
-add_subdirectory(server/store)
-add_subdirectory(server/cli)
-add_subdirectory(server/creds)
+add_subdirectory(server/commands/store)
+add_subdirectory(server/commands/cli)
+add_subdirectory(server/commands/creds)
 include(cmake/version.cmake)
 include(cmake/install.cmake)
 

@@ -6,7 +6,7 @@
 set(MIDGE_COLD_SOURCES
     "gen/(config|http)\\.c"
     "server/[a-z_]+\\.c"
-    "server/(cli|config|creds|decode|http|monitor|ocsp|operator|process|store|system|wiring)/"
+    "server/(commands|config|http_client|monitor|ocsp|operator|process|system|wiring)/"
     "runtime/account/(auth|callout|certmap|claimed|dn|login|proxies|share_build)\\.c"
     "runtime/base/(config_|descriptors|log_file|log_syslog|zone)"
     "runtime/client/(client_(auth|callout|events|info|verdict|view)|login_record)\\.c"

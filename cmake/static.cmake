@@ -82,7 +82,7 @@ endif()
 # The tests of a release build run the image, where this machine has the archives that the file needs.
 if(MIDGE_TESTS AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT MIDGE_SANITIZE)
     midge_add_test(portable tools/portable.sh armv7)
-    midge_add_test(install_from_git tests/tools/test_install.sh)
+    midge_add_test(install_from_git tests/programs/test_install.sh)
     set_tests_properties(portable install_from_git PROPERTIES TIMEOUT 900)
     list(FILTER static_libraries EXCLUDE REGEX "TARGET_FILE|jemalloc")
     file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/has_archives.c CONTENT "int main(void) { return 0; }\n")

@@ -6,10 +6,10 @@
  * message, as in script.h, and "@{...}" is the reply to the last request. ~R is that request's inbox. */
 #include "fuzz.h"
 #include "script.h"
-#include "server/cli/commands.h"
+#include "server/commands/cli/commands.h"
 
 /* A process has one connection, whose private state each input must reset. */
-#include "server/cli/connection.c" /* NOLINT(bugprone-suspicious-include) */
+#include "server/commands/cli/connection.c" /* NOLINT(bugprone-suspicious-include) */
 
 #include <fcntl.h>
 #include <setjmp.h>

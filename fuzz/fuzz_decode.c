@@ -7,7 +7,7 @@
  *
  * Input: a byte of options, then chunks: a byte (connection, side, end, gap), a byte of length, the bytes. */
 #include "fuzz.h"
-#include "server/decode/session.h"
+#include "server/commands/decode/session.h"
 #include <string.h>
 
 struct show {

@@ -4,8 +4,8 @@
  * The harness writes the pcap file around them, because libpcap is not the code under test. Reassembly must
  * never give out more bytes than the frames held, nor a segment whose data lies outside its frame. */
 #include "fuzz.h"
-#include "server/decode/packets.h"
-#include "server/decode/segment.h"
+#include "server/commands/decode/packets.h"
+#include "server/commands/decode/segment.h"
 
 #include <pcap/pcap.h>
 

@@ -2,7 +2,7 @@
  * whole input is also read as the head of a response. */
 #include "fuzz.h"
 #include "net/http_head.h"
-#include "server/http/http_url.h"
+#include "server/http_client/http_url.h"
 
 static slice next_line(slice *in)
 {

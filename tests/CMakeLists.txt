@@ -36,7 +36,7 @@ if(NOT MIDGE_SANITIZE)
 endif()
 include(simulations/simulations.cmake)
 
-foreach(directory scenarios clients tier differential raft_process tools bench)
+foreach(directory scenarios clients tier differential raft_process programs bench)
     add_subdirectory(${directory})
 endforeach()
 if(MIDGE_EMBED)

@@ -72,7 +72,7 @@ if [[ $parts == *" platforms "* ]]; then
     campaign cross tools/cross.sh
     campaign musl tools/portable.sh musl
     campaign image tests/image/test_image.sh "$(DIST_DIR=$out tools/static/image.sh 2>"$out/image-build.log")"
-    campaign install tests/tools/test_install.sh all
+    campaign install tests/programs/test_install.sh all
 fi
 if [[ $parts == *" upgrade "* ]]; then
     [ -n "${EARLIER_RELEASE:-}" ] || campaign earlier-release build_earlier "build/midge-$earlier_commit"
@@ -93,10 +93,10 @@ fi
 if [[ $parts == *" power "* ]]; then
     for system in ext4 xfs; do
         if [ "$(id -u)" = 0 ] && [ -e /dev/loop-control ] && command -v "mkfs.$system" >/dev/null; then
-            campaign "power-$system" tests/tools/power_cuts.py "$build/midge" "$system" --seed "$first_seed" \
+            campaign "power-$system" tests/programs/power_cuts.py "$build/midge" "$system" --seed "$first_seed" \
                 ${EARLIER_RELEASE:+--earlier "$EARLIER_RELEASE"}
             for mode in synced written; do
-                campaign "power-$system-$mode" tests/tools/power_cuts.py "$build/midge" "$system" --seed "$first_seed" \
+                campaign "power-$system-$mode" tests/programs/power_cuts.py "$build/midge" "$system" --seed "$first_seed" \
                     --replica-ack "$mode"
             done
         else
@@ -117,8 +117,8 @@ if [[ $parts == *" faults "* ]]; then
     campaign histories-midge env SERVER_UNDER_TEST="$build/midge" \
         "$build/tests/differential_histories" "$first_seed" $((first_seed + minutes))
     campaign histories-go "$build/tests/differential_histories" "$first_seed" $((first_seed + minutes))
-    campaign large-object tests/tools/test_commands_objects.py "$build" --all
-    campaign declarations tests/tools/test_commands_declare.py "$build" --all
+    campaign large-object tests/programs/test_commands_objects.py "$build" --all
+    campaign declarations tests/programs/test_commands_declare.py "$build" --all
     campaign raft-processes tests/raft_process/soak.sh "$seconds" "$first_seed"
     campaign cluster-processes env SERVER_UNDER_TEST="$build/midge" CERTS="$build/certs" \
         node tests/clients/faults.mjs "$seconds" "$first_seed"

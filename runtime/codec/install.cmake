@@ -1,7 +1,7 @@
 # The public library: libmidge-codec, shared and static, made of the objects that the server links, too.
 #
 # The shared library exports what <midge/*.h> declares. The static one has an object for each source file, so a program
-# links only the protocols that it uses, and all its symbols start with codec_. tests/tools/test_library.sh checks both.
+# links only the protocols that it uses, and all its symbols start with codec_. tests/programs/test_library.sh checks both.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 

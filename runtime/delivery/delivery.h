@@ -196,7 +196,7 @@ struct delivery_frame {
 
 struct codec_json_writer;
 struct delivery;
-struct meta;
+struct catalog;
 struct msg_trace;
 struct permissions;
 struct service_import;
@@ -291,7 +291,7 @@ struct delivery_host {
     bool (*judge_request)(struct targets_check *, const struct targets_call *, const struct message *);
     enum delivery_capture (*captures)(struct delivery_host *, slice account, slice pattern);
     /* JetStream's catalog for those two, or NULL. A cluster's member first sets `catalog_is_current`. */
-    struct meta *_Atomic catalog;
+    struct catalog *_Atomic catalog;
     const atomic_bool *catalog_is_current;
     _Atomic uint64_t catalog_changes; /* grows after a stream has got new subjects */
     /* [any loop] Returns whether the configuration allows the account a dead letter on this subject. */

@@ -3,7 +3,7 @@
 #ifndef SERVER_OCSP_PRIVATE_H
 #define SERVER_OCSP_PRIVATE_H
 
-#include "server/http/http_client.h"
+#include "server/http_client/http_client.h"
 #include "server/ocsp/ocsp.h"
 #include <openssl/x509.h>
 

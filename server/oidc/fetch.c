@@ -4,7 +4,7 @@
 #include "base/config_tree.h"
 #include "base/duration.h"
 #include "base/errtext.h"
-#include "server/http/http_client.h"
+#include "server/http_client/http_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>

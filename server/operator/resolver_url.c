@@ -1,7 +1,7 @@
 #include "server/operator/resolver_url.h"
 
 #include "base/url.h"
-#include "server/http/http_client.h"
+#include "server/http_client/http_client.h"
 #include <midge/quote.h>
 #include <stdatomic.h>
 #include <stdio.h>

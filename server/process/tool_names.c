@@ -1,6 +1,6 @@
 /* The words on the command line that select a tool. */
 #include "base/spelling.h"
-#include "server/cli/table.h"
+#include "server/commands/cli/table.h"
 #include "server/config/flags.h"
 #include "server/process/tools.h"
 

@@ -9,7 +9,7 @@
 #ifndef SERVER_S3_H
 #define SERVER_S3_H
 
-#include "server/http/http_url.h"
+#include "server/http_client/http_url.h"
 #include "tier/bucket.h"
 
 struct env;

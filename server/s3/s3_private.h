@@ -4,7 +4,7 @@
 
 #include "base/duration.h"
 #include "base/log.h"
-#include "server/http/http_client.h"
+#include "server/http_client/http_client.h"
 #include "server/s3/s3.h"
 
 #include <stdio.h>

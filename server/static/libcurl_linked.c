@@ -1,5 +1,5 @@
-/* Takes the place of server/http/libcurl_load.c, because a static binary cannot load a library. */
-#include "server/http/libcurl.h"
+/* Takes the place of server/http_client/libcurl_load.c, because a static binary cannot load a library. */
+#include "server/http_client/libcurl.h"
 
 #include <pthread.h>
 

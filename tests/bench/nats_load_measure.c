@@ -1,7 +1,7 @@
 /* nats_load_measure.c: starts the server that is measured, and reads its numbers from /proc. */
 #include "nats_load.h"
 
-#include "../../server/cli/bench/pace.h"
+#include "../../server/commands/cli/bench/pace.h"
 
 #include <arpa/inet.h>
 #include <ftw.h>

@@ -1,6 +1,6 @@
 #include "paced.h"
 
-#include "../../server/cli/bench/pace.h"
+#include "../../server/commands/cli/bench/pace.h"
 
 #include <errno.h>
 #include <poll.h>

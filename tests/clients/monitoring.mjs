@@ -71,8 +71,8 @@ function grafanaQueries() {
 const tests = {
     async 'the alert rules pass their unit tests, and each has one'() {
         runPromtool('check', 'rules', RULES);
-        runPromtool('test', 'rules', 'tests/tools/alerts_test.yml');
-        const tested = readFileSync('tests/tools/alerts_test.yml', 'utf8');
+        runPromtool('test', 'rules', 'tests/programs/alerts_test.yml');
+        const tested = readFileSync('tests/programs/alerts_test.yml', 'utf8');
         const rules = [...readFileSync(RULES, 'utf8').matchAll(/- alert: (\w+)\n +expr: (.*)[^]*?problem: (\w+)\}/g)];
         const cases = [];
         for (const [, alert, expression, problem] of rules) {

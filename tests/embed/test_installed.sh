@@ -2,7 +2,7 @@
 # test_installed.sh BUILD: libmidge as other programs use it. Installs it alone, outside the checkout, checks its symbols,
 # and builds and runs the C and C++ examples against it, with pkg-config and with CMake.
 cd "$(dirname "$0")/../.." || exit
-. tests/tools/check.sh
+. tests/programs/check.sh
 needs make c++
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

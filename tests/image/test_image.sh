@@ -3,7 +3,7 @@
 #
 # The test has network, mount and process namespaces of its own, so it changes nothing on this machine and leaves nothing.
 cd "$(dirname "$0")/../.." || exit
-. tests/tools/check.sh
+. tests/programs/check.sh
 [ "$(uname -m)" = x86_64 ] || skip 'the test runs the image for amd64'
 [ "$(id -u)" = 0 ] || skip 'pods need root'
 needs buildah libdeflate-gzip bwrap ip nsenter setpriv node

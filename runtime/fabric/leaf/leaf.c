@@ -113,8 +113,8 @@ static void destroy(struct link *l)
     if (l->dial == NULL)
         leaf_inbound_state_drop(leaf_inbound_state_of(f));
     leaf_rules_free(atomic_load(&f->rules));
-    leaf_grants_free(&f->may_send);
-    leaf_grants_free(&f->may_get);
+    leaf_open_replies_free(&f->may_send);
+    leaf_open_replies_free(&f->may_get);
     cert_identity_free(f->cert);
     free(f->jwt);
     free(f->issuer);

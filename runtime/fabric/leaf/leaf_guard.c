@@ -1,5 +1,5 @@
 /* Authorizes the messages of a leaf connection in both directions, by its rules (leaf_rules_private.h) and by
- * the grants that earlier messages have created. docs/internals/prefixes.md lists the cases. */
+ * the replies that earlier messages have opened. docs/internals/prefixes.md lists the cases. */
 #include "account/reply_prefix.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
@@ -31,27 +31,27 @@ static bool rules_allow_to_peer(const struct leaf *f, slice subject)
     return leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY);
 }
 
-/* ---- grants ---- */
+/* ---- open replies ---- */
 
-static bool is_granted(struct leaf *f, struct leaf_grants *grants, slice subject, int64_t now)
+static bool is_open(struct leaf *f, struct leaf_open_replies *replies, slice subject, int64_t now)
 {
     outbox_lock(&f->link.conn.out);
-    bool granted = leaf_grants_use(grants, subject, now);
+    bool open = leaf_open_replies_use(replies, subject, now);
     outbox_unlock(&f->link.conn.out);
-    return granted;
+    return open;
 }
 
 void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now)
 {
     slice reply = reply_prefix_strip(m->reply);
-    bool grants = (is_import_reply(reply) || is_ack(reply)) && !rules_allow_from_peer(f, reply);
+    bool opens = (is_import_reply(reply) || is_ack(reply)) && !rules_allow_from_peer(f, reply);
     if (reply.len == 0 ||
-        (!grants && !is_ack(reply) && !permissions_tracks_replies(leaf_rules_user(leaf_rules_of(f)))))
+        (!opens && !is_ack(reply) && !permissions_tracks_replies(leaf_rules_user(leaf_rules_of(f)))))
         return;
     outbox_lock(&f->link.conn.out);
     principal_note_reply(&f->principal, reply, now);
-    if (grants)
-        leaf_grants_add(&f->may_send, reply, now);
+    if (opens)
+        leaf_open_replies_add(&f->may_send, reply, now);
     outbox_unlock(&f->link.conn.out);
 }
 
@@ -60,10 +60,10 @@ void leaf_note_received(struct leaf *f, const struct message *m)
     slice reply = reply_prefix_strip(m->reply);
     int64_t now = f->link.conn.loop->now;
     if (!is_import_reply(reply) || rules_allow_to_peer(f, reply) ||
-        !leaf_rules_may_grant_get(leaf_rules_of(f), reply))
+        !leaf_rules_may_open_get(leaf_rules_of(f), reply))
         return;
     outbox_lock(&f->link.conn.out);
-    leaf_grants_add(&f->may_get, reply, now);
+    leaf_open_replies_add(&f->may_get, reply, now);
     outbox_unlock(&f->link.conn.out);
 }
 
@@ -163,8 +163,8 @@ bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64
 {
     subject = reply_prefix_strip(subject);
     return leaf_rules_to_peer(leaf_rules_of(f), subject, queue, topic) ||
-           (is_import_reply(subject) && leaf_rules_may_grant_get(leaf_rules_of(f), subject) &&
-            is_granted(f, &f->may_get, subject, now));
+           (is_import_reply(subject) && leaf_rules_may_open_get(leaf_rules_of(f), subject) &&
+            is_open(f, &f->may_get, subject, now));
 }
 
 bool leaf_withholds_delivery(struct leaf *f, struct delivery *d, struct account *a, const struct message *m)
@@ -196,11 +196,11 @@ bool leaf_peer_may_publish(struct link *l, slice subject)
 }
 
 /* A delivery lets the peer settle that message. It does not let it pull the next one. */
-static bool has_grant(struct leaf *f, slice subject, slice payload)
+static bool is_open_reply(struct leaf *f, slice subject, slice payload)
 {
     return (is_import_reply(subject) || (is_ack(subject) && !slice_starts(payload, SLICE_LIT("+NXT")))) &&
-           leaf_rules_may_grant_send(leaf_rules_of(f), subject) &&
-           is_granted(f, &f->may_send, subject, f->link.conn.loop->now);
+           leaf_rules_may_open_send(leaf_rules_of(f), subject) &&
+           is_open(f, &f->may_send, subject, f->link.conn.loop->now);
 }
 
 /* Accounts for a message of the peer that is dropped without an error. Returns false. */
@@ -221,7 +221,7 @@ bool leaf_may_send(struct leaf *f, const struct message *m)
     enum leaf_verdict v = leaf_rules_from_peer(leaf_rules_of(f), subject, topic);
     if (v == LEAF_ALLOW && hides_mqtt_state(f, own_delivery(f), subject, topic, true))
         return drop(f, MQTT_SESSION, subject, topic);
-    if (v == LEAF_ALLOW || has_grant(f, subject, m->data))
+    if (v == LEAF_ALLOW || is_open_reply(f, subject, m->data))
         return true;
     if (v == LEAF_NO_GRANT)
         return drop(f, NO_GRANT, subject, topic);

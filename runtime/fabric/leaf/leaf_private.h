@@ -20,8 +20,8 @@
  *     leaf_mqtt.c         the MQTT messages that an edge receives
  *     leaf_bridge.c       MQTT's forwarding queues for a leader on another server of the cluster
  *     leaf_rules.c        decides which messages and interest may cross
- *     leaf_grants.c       the reply subjects that crossing messages have opened
- *     leaf_guard.c        authorizes each message by the rules and the grants
+ *     leaf_open_replies.c       the reply subjects that crossing messages have opened
+ *     leaf_guard.c        authorizes each message by the rules and the open replies
  *     leaf_permissions.c  applies permissions to a connection
  *     leaf_migration.c    gives up leadership while the hub is unreachable
  *     leaf_problems.c     finds the remotes that have no connection
@@ -35,7 +35,7 @@
 #include "delivery/import_stream.h"
 #include "delivery/mqtt_bridge.h"
 #include "fabric/leaf/leaf_auth_private.h"
-#include "fabric/leaf/leaf_grants_private.h"
+#include "fabric/leaf/leaf_open_replies_private.h"
 #include "fabric/leaf/leaf_hooks.h"
 #include "fabric/leaf/leaf_rules_private.h"
 #include "net/http_head.h"
@@ -86,7 +86,7 @@ struct leaf {
     bool narrowed; /* The user has lost permissions since the handshake, and the peer does not know that. */
     /* The reply subjects that the peer may publish to and receive beyond the rules. The outbox lock protects
      * them. */
-    struct leaf_grants may_send, may_get;
+    struct leaf_open_replies may_send, may_get;
     bool greeted;       /* INFO has been sent to an accepted peer */
     bool secured;       /* the TLS handshake has completed */
     bool received_info; /* the first INFO has arrived; CONNECT replies to it */

@@ -300,12 +300,12 @@ const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice sub
     return permissions_rule(r->user, from_peer, subject, queue, text);
 }
 
-bool leaf_rules_may_grant_send(const struct leaf_rules *r, slice subject)
+bool leaf_rules_may_open_send(const struct leaf_rules *r, slice subject)
 {
     return !permissions_forbids(r->user, subject) && !permissions_forbids(r->quiet, subject);
 }
 
-bool leaf_rules_may_grant_get(const struct leaf_rules *r, slice subject)
+bool leaf_rules_may_open_get(const struct leaf_rules *r, slice subject)
 {
     return permissions_receive(r->user, subject, SLICE_EMPTY) &&
            permissions_deliver(r->quiet, subject, SLICE_EMPTY);

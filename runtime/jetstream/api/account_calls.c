@@ -19,13 +19,13 @@ static void put_limits(struct codec_json_writer *w, const struct js_account_limi
 
 /* Writes the usage and the limits of the streams with that number of replicas, or of all streams if it is
  * 0. */
-static void put_usage(const struct js_call *call, struct codec_json_writer *w, const struct meta_account *a,
-                      int64_t replicas)
+static void put_usage(const struct js_call *call, struct codec_json_writer *w,
+                      const struct catalog_account *a, int64_t replicas)
 {
     static const struct js_account_limits none = {0};
     const struct js_api_sink *sink = &call->api->options.sink;
     struct js_usage used = sink->usage(sink->ctx, a->name, replicas);
-    struct meta_totals t = meta_account_totals(a, replicas);
+    struct catalog_totals t = catalog_account_totals(a, replicas);
     codec_json_put_uint(w, "memory", used.memory);
     codec_json_put_uint(w, "storage", used.storage);
     codec_json_put_uint(w, "reserved_memory", t.reserved[STORE_MEMORY]);
@@ -36,13 +36,14 @@ static void put_usage(const struct js_call *call, struct codec_json_writer *w, c
     put_limits(w, has ? &a->limits.tier[replicas] : &none);
 }
 
-static void put_tiers(const struct js_call *call, struct codec_json_writer *w, const struct meta_account *a)
+static void put_tiers(const struct js_call *call, struct codec_json_writer *w,
+                      const struct catalog_account *a)
 {
     codec_json_key(w, SLICE_LIT("tiers"));
     codec_json_object(w);
     for (int r = 1; r <= JS_REPLICAS_MAX; r++) {
         char name[8];
-        if (!a->limits.has[r] && meta_account_totals(a, r).streams == 0)
+        if (!a->limits.has[r] && catalog_account_totals(a, r).streams == 0)
             continue;
         snprintf(name, sizeof(name), "R%d", r);
         codec_json_key(w, slice_str(name));
@@ -56,7 +57,7 @@ static void put_tiers(const struct js_call *call, struct codec_json_writer *w, c
 void start_account_info(struct js_call *call)
 {
     call->uncounted = true;
-    const struct meta_account *a = call_admit(call);
+    const struct catalog_account *a = call_admit(call);
     if (a == NULL)
         return;
     const struct js_api_sink *sink = &call->api->options.sink;
@@ -87,9 +88,9 @@ void start_account_purge(struct js_call *call)
         call_refuse(call);
         return;
     }
-    struct meta_account *a = meta_account(call->api->options.meta, name);
+    struct catalog_account *a = catalog_account(call->api->options.meta, name);
     while (a != NULL && a->streams.count > 0)
-        meta_stream_drop(a->streams.items[a->streams.count - 1].value);
+        catalog_stream_drop(a->streams.items[a->streams.count - 1].value);
     struct js_task *task = call_tasks(call, JS_ACCOUNT_PURGE, 1);
     if (task == NULL) {
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);

@@ -216,10 +216,10 @@ void js_api_reply_applied(struct js_api *api, const struct js_api_request *r, sl
         }
         call->consumer = slice_make(memcpy(call->names, consumer.ptr, consumer.len), consumer.len);
     }
-    const struct meta_stream *s = call_stream(call);
-    const struct meta_consumer *c = call_consumer(call);
+    const struct catalog_stream *s = call_stream(call);
+    const struct catalog_consumer *c = call_consumer(call);
     call->told = true;
-    call->verdict = META_SAME; /* This call has no change to undo. */
+    call->verdict = CATALOG_SAME; /* This call has no change to undo. */
     call->serial = c != NULL ? c->serial : s != NULL ? s->serial : 0;
     route->finish(call, answer);
 }
@@ -245,9 +245,9 @@ bool js_api_level_too_high(slice hdr)
     return !minus && level > JS_API_LEVEL;
 }
 
-struct meta_account *call_account(const struct js_call *call)
+struct catalog_account *call_account(const struct js_call *call)
 {
-    return meta_account(call->api->options.meta, call->r.account);
+    return catalog_account(call->api->options.meta, call->r.account);
 }
 
 bool call_check_api_level(struct js_call *call)
@@ -259,9 +259,9 @@ bool call_check_api_level(struct js_call *call)
     return false;
 }
 
-struct meta_account *call_need_account(struct js_call *call)
+struct catalog_account *call_need_account(struct js_call *call)
 {
-    struct meta_account *a = call_account(call);
+    struct catalog_account *a = call_account(call);
     if (a == NULL && call->r.elsewhere)
         call_drop(call);
     else if (a == NULL)
@@ -269,15 +269,15 @@ struct meta_account *call_need_account(struct js_call *call)
     return a;
 }
 
-struct meta_account *call_admit(struct js_call *call)
+struct catalog_account *call_admit(struct js_call *call)
 {
     return call_check_api_level(call) ? call_need_account(call) : NULL;
 }
 
-struct meta_stream *call_stream(const struct js_call *call)
+struct catalog_stream *call_stream(const struct js_call *call)
 {
-    const struct meta_account *a = call_account(call);
-    struct meta_stream *s = a == NULL ? NULL : meta_stream(a, call->stream);
+    const struct catalog_account *a = call_account(call);
+    struct catalog_stream *s = a == NULL ? NULL : catalog_stream(a, call->stream);
     return s == NULL || s->hidden ? NULL : s;
 }
 
@@ -287,15 +287,15 @@ bool call_stream_has_failed(const struct js_call *call)
     return sink->has_failed != NULL && sink->has_failed(sink->ctx, call->r.account, call->stream);
 }
 
-struct meta_consumer *call_consumer(const struct js_call *call)
+struct catalog_consumer *call_consumer(const struct js_call *call)
 {
-    const struct meta_stream *s = call_stream(call);
-    return s == NULL ? NULL : meta_consumer(s, call->consumer);
+    const struct catalog_stream *s = call_stream(call);
+    return s == NULL ? NULL : catalog_consumer(s, call->consumer);
 }
 
-struct meta_stream *call_need_stream(struct js_call *call)
+struct catalog_stream *call_need_stream(struct js_call *call)
 {
-    struct meta_stream *s = call_stream(call);
+    struct catalog_stream *s = call_stream(call);
     if (s != NULL && s->offline != NULL) {
         js_fail_text(&call->failure, JS_ERR_STREAM_OFFLINE_REASON, "%s", s->offline);
         call_refuse(call);
@@ -308,9 +308,9 @@ struct meta_stream *call_need_stream(struct js_call *call)
     return s;
 }
 
-struct meta_consumer *call_need_consumer(struct js_call *call)
+struct catalog_consumer *call_need_consumer(struct js_call *call)
 {
-    struct meta_consumer *c = call_consumer(call);
+    struct catalog_consumer *c = call_consumer(call);
     if (c != NULL && c->offline != NULL) {
         js_fail_text(&call->failure, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", c->offline);
         call_refuse(call);
@@ -471,7 +471,7 @@ static void reply(const struct js_call *call, slice document)
 /* Sends the reply, counts it in the account's statistics, publishes the audit advisory, and ends the call. */
 static void send(struct js_call *call, struct codec_out *out, bool error)
 {
-    struct meta_account *a = call_account(call);
+    struct catalog_account *a = call_account(call);
     if (codec_out_ok(out)) {
         reply(call, codec_out_slice(out));
         if (a != NULL && !call->unaudited) {
@@ -525,7 +525,7 @@ void call_refuse(struct js_call *call)
         js_fail_text(&call->failure, JS_ERR_STREAM_OFFLINE_REASON, "%s",
                      "it could not be recovered, and the server's log says why");
     const char *limit = limit_description(call->failure.error);
-    struct meta_account *account = limit != NULL ? call_account(call) : NULL;
+    struct catalog_account *account = limit != NULL ? call_account(call) : NULL;
     if (account != NULL) {
         account->limit_refusals++;
         account->last_limit = limit;

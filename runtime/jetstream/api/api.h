@@ -232,7 +232,7 @@ struct js_api_sink {
 
 /* The engine borrows the slices and `meta` for its lifetime. */
 struct js_api_options {
-    struct meta *meta;
+    struct catalog *meta;
     struct js_api_sink sink;
     slice server;         /* the server's name */
     slice version;        /* the server's version, for the metadata of replies */
@@ -332,7 +332,7 @@ struct js_transfer {
 /* Publishes the advisory for the end of a backup. `error` is NULL on success. */
 void js_api_snapshot_ended(struct js_api *, const struct js_transfer *, const char *error, int64_t now);
 /* Ends a restore. On success the stream becomes visible; the caller has already added its consumers with
- * meta_consumer_load. On failure its name is released. With `silent`, because the client has gone, there
+ * catalog_consumer_load. On failure its name is released. With `silent`, because the client has gone, there
  * is no reply and no RESTORE_COMPLETE advisory. */
 void js_api_restore_ended(struct js_api *, const struct js_transfer *, bool silent, int64_t now);
 /* Only sends the failure to a waiting client, because the stream's name is no longer this restore's. */

@@ -67,7 +67,7 @@ struct js_call {
     uint64_t total;
     uint64_t offset;
     /* What is needed to undo a change whose task fails. */
-    enum meta_verdict verdict;
+    enum catalog_verdict verdict;
     uint64_t serial; /* identifies the stream or consumer, whose name may be reused meanwhile */
     uint64_t revision;
     struct stream_config old_stream;
@@ -103,18 +103,18 @@ bool call_is_ours(struct js_call *, enum js_request_scope);
 /* Returns true if this server has the API level that the client requires. Otherwise it ends the call. */
 bool call_check_api_level(struct js_call *);
 /* Returns the requester's account. If that has no JetStream, it ends the call and returns NULL. */
-struct meta_account *call_need_account(struct js_call *);
+struct catalog_account *call_need_account(struct js_call *);
 /* Calls call_check_api_level and then call_need_account. Returns NULL if the call has ended. */
-struct meta_account *call_admit(struct js_call *);
+struct catalog_account *call_admit(struct js_call *);
 
 /* Returns the requester's account, or NULL if it has no JetStream. */
-struct meta_account *call_account(const struct js_call *);
+struct catalog_account *call_account(const struct js_call *);
 /* Return the stream or consumer that the call names, or NULL. */
-struct meta_stream *call_stream(const struct js_call *);
-struct meta_consumer *call_consumer(const struct js_call *);
+struct catalog_stream *call_stream(const struct js_call *);
+struct catalog_consumer *call_consumer(const struct js_call *);
 /* Return the stream or consumer. If it is missing or offline, they end the call and return NULL. */
-struct meta_stream *call_need_stream(struct js_call *);
-struct meta_consumer *call_need_consumer(struct js_call *);
+struct catalog_stream *call_need_stream(struct js_call *);
+struct catalog_consumer *call_need_consumer(struct js_call *);
 /* Returns true if a single server could not recover the call's stream. The catalog has such a stream only if
  * its metadata could be read. */
 bool call_stream_has_failed(const struct js_call *);
@@ -176,7 +176,7 @@ enum stream_parts {
 };
 /* Writes the fields of a stream's info, from `config` to `ts`, into the open object. */
 void reply_stream_info(const struct js_api *, int64_t now, struct codec_json_writer *,
-                       const struct meta_stream *, const struct js_task_result *, int parts);
+                       const struct catalog_stream *, const struct js_task_result *, int parts);
 /* Copies the fields of a consumer's info from `object` into the open object. It replaces `config` with the
  * given configuration, whose metadata gets the server's version and API level. */
 void reply_consumer_info(struct codec_json_writer *, const struct consumer_config *, slice version,

@@ -122,7 +122,7 @@ void finish_cluster_call(struct js_call *call, const struct js_task_result *answ
 
 static void finish_describe_stream(struct js_call *call, const struct js_task_result *answer)
 {
-    const struct meta_stream *s = call_stream(call);
+    const struct catalog_stream *s = call_stream(call);
     struct codec_out out = js_out();
     struct codec_json_writer w = codec_json_writer_on(&out);
     if (s == NULL || answer->failure != NULL) {

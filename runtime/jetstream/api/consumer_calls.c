@@ -15,9 +15,9 @@
 
 enum { NAME8 = 8 };
 
-static struct meta_consumer *same_consumer(const struct js_call *call)
+static struct catalog_consumer *same_consumer(const struct js_call *call)
 {
-    struct meta_consumer *c = call_consumer(call);
+    struct catalog_consumer *c = call_consumer(call);
     return c != NULL && c->serial == call->serial ? c : NULL;
 }
 
@@ -80,8 +80,8 @@ static enum js_error check_subject(const struct js_call *call, struct create_bod
 /* Adapts the consumer that a mirror or source requests with `direct` and `sourcing`. On a stream with limits
  * retention, each request gets a unique name. With other retention, messages wait for acks, so the consumer
  * becomes durable. */
-static void adapt_sourcing(const struct js_call *call, const struct meta_stream *s, struct consumer_config *c,
-                           char name[JS_NAME_MAX + 1 + NAME8])
+static void adapt_sourcing(const struct js_call *call, const struct catalog_stream *s,
+                           struct consumer_config *c, char name[JS_NAME_MAX + 1 + NAME8])
 {
     const struct js_api_sink *sink = &call->api->options.sink;
     char id[JS_ID_LEN];
@@ -102,7 +102,7 @@ static void adapt_sourcing(const struct js_call *call, const struct meta_stream 
 }
 
 /* Makes the reply to a mirror or source carry the stream's identity, a hash of its creation time. */
-static slice identify(struct js_call *call, const struct meta_stream *s)
+static slice identify(struct js_call *call, const struct catalog_stream *s)
 {
     js_time_identity(s->created, call->identity);
     call->identified = true;
@@ -110,7 +110,8 @@ static slice identify(struct js_call *call, const struct meta_stream *s)
 }
 
 /* A mirror or source may name the identity that it expects. A newer stream of the same name is refused. */
-static bool check_identity(struct js_call *call, const struct meta_stream *s, const struct consumer_config *c)
+static bool check_identity(struct js_call *call, const struct catalog_stream *s,
+                           const struct consumer_config *c)
 {
     slice wanted;
     if (!c->direct && !c->sourcing)
@@ -139,13 +140,14 @@ static void keep_start(struct consumer_config *c, const struct consumer_config *
 
 /* Sets call->consumer to the configured name, or to a new random name if the client gave none. Returns false
  * on allocation failure. */
-static bool choose_consumer_name(struct js_call *call, const struct meta_stream *s,
+static bool choose_consumer_name(struct js_call *call, const struct catalog_stream *s,
                                  const struct consumer_config *c)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
     char id[JS_ID_LEN];
     slice name = c->durable_name.len > 0 ? c->durable_name : c->name;
-    while (name.len == 0 || (c->name.len == 0 && c->durable_name.len == 0 && meta_consumer(s, name) != NULL))
+    while (name.len == 0 ||
+           (c->name.len == 0 && c->durable_name.len == 0 && catalog_consumer(s, name) != NULL))
         name = slice_first(js_id(sink, id), NAME8);
     call->names = malloc(name.len);
     if (call->names != NULL)
@@ -155,7 +157,7 @@ static bool choose_consumer_name(struct js_call *call, const struct meta_stream 
 
 /* Runs the task that creates or changes the consumer, with a clone of its configuration. Returns false on
  * allocation failure. */
-static bool run_with_config(struct js_call *call, enum js_task_kind kind, const struct meta_consumer *c)
+static bool run_with_config(struct js_call *call, enum js_task_kind kind, const struct catalog_consumer *c)
 {
     struct consumer_config copy;
     struct js_task *task = consumer_config_copy(&copy, &c->config) ? call_tasks(call, kind, 1) : NULL;
@@ -172,12 +174,12 @@ static bool run_with_config(struct js_call *call, enum js_task_kind kind, const 
 }
 
 /* Reverts the creation or change of the consumer in the catalog. */
-static void undo(struct js_call *call, struct meta_consumer *c)
+static void undo(struct js_call *call, struct catalog_consumer *c)
 {
-    if (c != NULL && call->verdict == META_CREATED)
-        meta_consumer_drop(c);
-    else if (c != NULL && call->verdict == META_CHANGED)
-        meta_consumer_revert(c, call->revision, &call->old_consumer);
+    if (c != NULL && call->verdict == CATALOG_CREATED)
+        catalog_consumer_drop(c);
+    else if (c != NULL && call->verdict == CATALOG_CHANGED)
+        catalog_consumer_revert(c, call->revision, &call->old_consumer);
 }
 
 /* Returns whether the consumer uses its stream's dead letter subject. The permission for that subject was
@@ -209,7 +211,7 @@ static bool copy_with_settings(struct consumer_config *own, struct consumer_conf
 
 /* Returns whether the consumer gets JS_GRANTED_KEY. A repeated create must match the `existing` one. */
 static bool is_granted(const struct js_call *call, const struct create_body *b,
-                       const struct meta_consumer *existing)
+                       const struct catalog_consumer *existing)
 {
     slice value;
     return existing != NULL && b->action == ACTION_CREATE
@@ -217,8 +219,8 @@ static bool is_granted(const struct js_call *call, const struct create_body *b,
                : codec_headers_get(call->r.hdr, SLICE_LIT(GRANTS_HEADER), &value);
 }
 
-static enum meta_verdict put_consumer_in_catalog(struct js_call *call, struct meta_stream *s,
-                                                 const struct create_body *b, struct meta_consumer **c)
+static enum catalog_verdict put_consumer_in_catalog(struct js_call *call, struct catalog_stream *s,
+                                                    const struct create_body *b, struct catalog_consumer **c)
 {
     char name[JS_NAME_MAX + 1 + NAME8];
     struct consumer_config config = b->config;
@@ -226,15 +228,15 @@ static enum meta_verdict put_consumer_in_catalog(struct js_call *call, struct me
     if ((!uses_streams_subject(&config, &s->config) &&
          !js_screen_allows_create(call->r.client, call->r.account, &config, &call->failure)) ||
         !check_identity(call, s, &config) || !choose_consumer_name(call, s, &config))
-        return META_REFUSED;
-    *c = meta_consumer(s, call->consumer);
+        return CATALOG_REFUSED;
+    *c = catalog_consumer(s, call->consumer);
     if (*c != NULL)
         keep_start(&config, &(*c)->config);
     struct consumer_config own;
     struct codec_json_pair *marked = NULL;
     bool counted = (config.direct || config.sourcing) &&
-                   (*c != NULL ? meta_consumer_is_counted(*c)
-                               : js_requester_is_client(call->r.client, meta_charges_leaf_nodes(s)));
+                   (*c != NULL ? catalog_consumer_is_counted(*c)
+                               : js_requester_is_client(call->r.client, catalog_charges_leaf_nodes(s)));
     if (counted)
         marked = js_metadata_mark_counted(&config.metadata);
     const bool granted = is_granted(call, b, *c);
@@ -249,11 +251,11 @@ static enum meta_verdict put_consumer_in_catalog(struct js_call *call, struct me
     free(marked);
     if (!copied) {
         js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-        return META_REFUSED;
+        return CATALOG_REFUSED;
     }
-    enum meta_verdict v =
-        meta_consumer_put(s, call->consumer, &own, b->action, b->pedantic, call->now, c, &call->failure);
-    if (v == META_CHANGED)
+    enum catalog_verdict v =
+        catalog_consumer_put(s, call->consumer, &own, b->action, b->pedantic, call->now, c, &call->failure);
+    if (v == CATALOG_CHANGED)
         call->old_consumer = own;
     else
         consumer_config_free(&own);
@@ -265,7 +267,7 @@ static enum meta_verdict put_consumer_in_catalog(struct js_call *call, struct me
  * it must survive a leader change. */
 static enum js_request_scope create_scope(const struct js_call *call, const struct consumer_config *c)
 {
-    const struct meta_stream *s = call_stream(call);
+    const struct catalog_stream *s = call_stream(call);
     bool keeps = s == NULL || s->config.retention == RETENTION_LIMITS;
     return c->direct && (!c->sourcing || keeps) ? JS_SCOPE_STREAM : JS_SCOPE_META;
 }
@@ -273,7 +275,7 @@ static enum js_request_scope create_scope(const struct js_call *call, const stru
 void start_consumer_create(struct js_call *call)
 {
     struct create_body *b = js_body_read(call, &create_table, true);
-    struct meta_consumer *c = NULL;
+    struct catalog_consumer *c = NULL;
     if (b == NULL || !call_is_ours(call, create_scope(call, &b->config)) || call_admit(call) == NULL)
         return;
     enum js_error wrong = check_subject(call, b);
@@ -286,17 +288,17 @@ void start_consumer_create(struct js_call *call)
         call_fail(call, wrong);
         return;
     }
-    struct meta_stream *s = call_need_stream(call);
+    struct catalog_stream *s = call_need_stream(call);
     if (s == NULL)
         return;
     call->verdict = put_consumer_in_catalog(call, s, b, &c);
-    if (call->verdict == META_REFUSED) {
+    if (call->verdict == CATALOG_REFUSED) {
         call_refuse(call);
-    } else if (call->verdict == META_SAME && !call->api->options.clustered) {
+    } else if (call->verdict == CATALOG_SAME && !call->api->options.clustered) {
         call->serial = c->serial;
         call_run_one(call, JS_CONSUMER_INFO);
-    } else if (!run_with_config(call, call->verdict == META_CREATED ? JS_CONSUMER_CREATE : JS_CONSUMER_UPDATE,
-                                c)) {
+    } else if (!run_with_config(
+                   call, call->verdict == CATALOG_CREATED ? JS_CONSUMER_CREATE : JS_CONSUMER_UPDATE, c)) {
         call->revision = c->revision;
         undo(call, c);
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -305,7 +307,7 @@ void start_consumer_create(struct js_call *call)
 
 void finish_consumer_create(struct js_call *call, const struct js_task_result *answer)
 {
-    struct meta_consumer *c = same_consumer(call);
+    struct catalog_consumer *c = same_consumer(call);
     if (answer->failure != NULL)
         undo(call, c);
     else if (call->told && c != NULL && c->config.sourcing) /* another server has checked the request */
@@ -321,7 +323,7 @@ void start_consumer_info(struct js_call *call)
         call_fail(call, JS_ERR_NOT_EMPTY_REQUEST);
         return;
     }
-    const struct meta_consumer *c = call_admit(call) == NULL ? NULL : call_need_consumer(call);
+    const struct catalog_consumer *c = call_admit(call) == NULL ? NULL : call_need_consumer(call);
     if (c == NULL)
         return;
     call->serial = c->serial;
@@ -332,7 +334,7 @@ void finish_consumer_info(struct js_call *call, const struct js_task_result *ans
 {
     if (call_failed(call, answer))
         return;
-    const struct meta_consumer *c = same_consumer(call);
+    const struct catalog_consumer *c = same_consumer(call);
     if (c == NULL) {
         call_fail(call, JS_ERR_CONSUMER_NOT_FOUND);
         return;
@@ -345,11 +347,11 @@ void finish_consumer_info(struct js_call *call, const struct js_task_result *ans
 
 void start_consumer_delete(struct js_call *call)
 {
-    const struct meta_account *a = call_admit(call);
+    const struct catalog_account *a = call_admit(call);
     if (a == NULL)
         return;
-    struct meta_consumer *c = call_consumer(call);
-    const struct meta_stream *s = meta_stream(a, call->stream);
+    struct catalog_consumer *c = call_consumer(call);
+    const struct catalog_stream *s = catalog_stream(a, call->stream);
     if (!js_body_is_empty(call->r.data))
         call_fail(call, JS_ERR_NOT_EMPTY_REQUEST);
     else if (c == NULL && call->api->options.clustered && (s == NULL || !s->hidden))
@@ -359,7 +361,7 @@ void start_consumer_delete(struct js_call *call)
     else if (c == NULL)
         call_fail(call, JS_ERR_CONSUMER_NOT_FOUND);
     else if (call_reserve_task(call, JS_CONSUMER_DELETE)) {
-        meta_consumer_drop(c);
+        catalog_consumer_drop(c);
         call_run(call);
     }
 }
@@ -387,12 +389,12 @@ void start_consumer_pause(struct js_call *call)
     static const struct pause_body resume = {.has_pause_until = false};
     const struct pause_body *b =
         js_body_is_json(call->r.data) ? js_body_read(call, &pause_table, true) : &resume;
-    struct meta_consumer *c = b == NULL || call_admit(call) == NULL ? NULL : call_need_consumer(call);
+    struct catalog_consumer *c = b == NULL || call_admit(call) == NULL ? NULL : call_need_consumer(call);
     if (c == NULL)
         return;
     call->until = b->has_pause_until ? js_time_ns(b->pause_until) : STORE_TIME_NONE;
-    call->verdict = META_CHANGED;
-    if (!meta_consumer_pause(c, call->until, &call->old_consumer)) {
+    call->verdict = CATALOG_CHANGED;
+    if (!catalog_consumer_pause(c, call->until, &call->old_consumer)) {
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
     } else if (!run_with_config(call, JS_CONSUMER_PAUSE, c)) {
         call->revision = c->revision;
@@ -453,7 +455,7 @@ void start_consumer_unpin(struct js_call *call)
         call_refuse_at_leader(call);
         return;
     }
-    const struct meta_consumer *c = call_need_account(call) == NULL ? NULL : call_need_consumer(call);
+    const struct catalog_consumer *c = call_need_account(call) == NULL ? NULL : call_need_consumer(call);
     if (c == NULL)
         return;
     if (has_group(&c->config, b->group)) {
@@ -479,7 +481,7 @@ void finish_consumer_unpin(struct js_call *call, const struct js_task_result *an
  */
 void start_consumer_redrive(struct js_call *call)
 {
-    const struct meta_consumer *c = call_need_account(call) == NULL ? NULL : call_need_consumer(call);
+    const struct catalog_consumer *c = call_need_account(call) == NULL ? NULL : call_need_consumer(call);
     if (c == NULL)
         return;
     if (consumer_settings_of(&c->config).dead_letter.len > 0) {

@@ -59,19 +59,19 @@ static bool has_subject(const struct stream_config *c, slice subject)
     return subject.len == 0;
 }
 
-static void find_streams(struct js_call *call, struct page *p, const struct meta_account *a, size_t limit)
+static void find_streams(struct js_call *call, struct page *p, const struct catalog_account *a, size_t limit)
 {
     for (size_t i = 0; i < a->streams.count; i++) {
-        const struct meta_stream *s = a->streams.items[i].value;
+        const struct catalog_stream *s = a->streams.items[i].value;
         if (!s->hidden && has_subject(&s->config, p->body->subject))
             count_and_add_to_page(call, p, &a->streams.items[i], limit);
     }
 }
 
-static void find_consumers(struct js_call *call, struct page *p, const struct meta_stream *s, size_t limit)
+static void find_consumers(struct js_call *call, struct page *p, const struct catalog_stream *s, size_t limit)
 {
     for (size_t i = 0; s != NULL && i < s->consumers.count; i++) {
-        const struct meta_consumer *c = s->consumers.items[i].value;
+        const struct catalog_consumer *c = s->consumers.items[i].value;
         if (!c->config.direct)
             count_and_add_to_page(call, p, &s->consumers.items[i], limit);
     }
@@ -172,7 +172,7 @@ static void answer_names(struct js_call *call, const struct page *p, const char 
 
 void start_stream_names(struct js_call *call)
 {
-    const struct meta_account *a = call_admit(call);
+    const struct catalog_account *a = call_admit(call);
     struct page p;
     if (a == NULL || !read_page(call, &names_table, &p))
         return;
@@ -189,7 +189,7 @@ void start_stream_names(struct js_call *call)
 /* Admits the call, parses the paging request and finds the stream, which may be offline. An unknown stream is
  * an error, except with `unless`, which leaves `*s` NULL. Returns false if it has ended the call. */
 static bool begin_consumer_page(struct js_call *call, struct page *p, bool unless,
-                                const struct meta_stream **s)
+                                const struct catalog_stream **s)
 {
     if (call_admit(call) == NULL || !read_page(call, &consumers_table, p))
         return false;
@@ -203,7 +203,7 @@ static bool begin_consumer_page(struct js_call *call, struct page *p, bool unles
 void start_consumer_names(struct js_call *call)
 {
     struct page p;
-    const struct meta_stream *s;
+    const struct catalog_stream *s;
     if (!begin_consumer_page(call, &p, false, &s))
         return;
     find_consumers(call, &p, s, NAMES_LIMIT);
@@ -214,8 +214,8 @@ void start_consumer_names(struct js_call *call)
 
 static const char *why_offline(const struct named *item, enum js_task_kind kind)
 {
-    return kind == JS_STREAM_INFO ? ((const struct meta_stream *)item->value)->offline
-                                  : ((const struct meta_consumer *)item->value)->offline;
+    return kind == JS_STREAM_INFO ? ((const struct catalog_stream *)item->value)->offline
+                                  : ((const struct catalog_consumer *)item->value)->offline;
 }
 
 /* Runs an info task for each item on the page. The names are copied, because a stream or consumer may be
@@ -304,7 +304,7 @@ static void answer_list(struct js_call *call, const char *list)
 
 void start_stream_list(struct js_call *call)
 {
-    const struct meta_account *a = call_admit(call);
+    const struct catalog_account *a = call_admit(call);
     struct page p;
     if (a == NULL || !read_page(call, &list_table, &p))
         return;
@@ -319,8 +319,8 @@ void gather_stream(struct js_call *call, size_t task, const struct js_task_resul
         gather_consumer(call, task, answer);
     if (answer->object.len > 0 || (answer->failure != NULL && answer->cluster.len == 0))
         return;
-    const struct meta_account *a = call_account(call);
-    const struct meta_stream *s = a == NULL ? NULL : meta_stream(a, call->tasks[task].stream);
+    const struct catalog_account *a = call_account(call);
+    const struct catalog_stream *s = a == NULL ? NULL : catalog_stream(a, call->tasks[task].stream);
     if (s == NULL)
         return;
     call->texts[task] = js_out();
@@ -340,7 +340,7 @@ void finish_stream_list(struct js_call *call, const struct js_task_result *answe
 void start_consumer_list(struct js_call *call)
 {
     struct page p;
-    const struct meta_stream *s;
+    const struct catalog_stream *s;
     /* In a cluster, an unknown stream has an empty list. */
     if (!begin_consumer_page(call, &p, call->api->options.clustered, &s))
         return;

@@ -141,7 +141,7 @@ static const struct codec_json_table delete_table =
 void start_msg_delete(struct js_call *call)
 {
     const struct delete_body *b = read_required_body(call, &delete_table);
-    const struct meta_stream *s = b == NULL ? NULL : call_need_stream(call);
+    const struct catalog_stream *s = b == NULL ? NULL : call_need_stream(call);
     if (s == NULL)
         return;
     if (s->config.sealed) {

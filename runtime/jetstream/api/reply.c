@@ -70,7 +70,7 @@ static void put_stream_config(const struct js_api *api, struct codec_json_writer
 }
 
 void reply_stream_info(const struct js_api *api, int64_t now, struct codec_json_writer *w,
-                       const struct meta_stream *s, const struct js_task_result *a, int parts)
+                       const struct catalog_stream *s, const struct js_task_result *a, int parts)
 {
     const struct js_api_options *o = &api->options;
     put_stream_config(api, w, s->config, (parts & STREAM_VERSIONS) != 0);

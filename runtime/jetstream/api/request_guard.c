@@ -20,7 +20,7 @@ enum { STREAMS_MAX = 32 };
 struct judge {
     struct targets_check *check;
     const struct targets_call *call;
-    struct meta *catalog; /* NULL: this server does not know the streams that the request concerns */
+    struct catalog *catalog; /* NULL: this server does not know the streams that the request concerns */
     slice account;
     slice stream;     /* the name in the configuration */
     bool administers; /* The user may create and update streams of every name. */
@@ -35,10 +35,10 @@ struct judge {
 
 enum delivery_capture js_guard_captures(struct delivery_host *h, slice account, slice pattern)
 {
-    struct meta *catalog = atomic_load(&h->catalog);
-    if (catalog != NULL && meta_stores_replies(catalog, account, pattern))
+    struct catalog *catalog = atomic_load(&h->catalog);
+    if (catalog != NULL && catalog_stores_replies(catalog, account, pattern))
         return DELIVERY_CAPTURED;
-    return catalog != NULL && meta_has_account(catalog, account) && h->catalog_is_current != NULL &&
+    return catalog != NULL && catalog_has_account(catalog, account) && h->catalog_is_current != NULL &&
                    atomic_load(h->catalog_is_current)
                ? DELIVERY_NOT_CAPTURED
                : DELIVERY_CAPTURE_UNKNOWN;
@@ -90,7 +90,7 @@ static bool find_origin(const struct judge *j, const struct stream_source *o, st
 {
     *out = (struct stream_config){0};
     return j->catalog != NULL && o->external.api.len == 0 &&
-           meta_copy_stream(j->catalog, j->account, o->name, out);
+           catalog_copy_stream(j->catalog, j->account, o->name, out);
 }
 
 /* A mirror or source creates a consumer at its origin, which takes the messages out of a work queue. */
@@ -296,9 +296,9 @@ static bool is_present(struct judge *j, const struct effect *e)
     slice rest = call->rest, consumer;
     if (call->kind == TARGETS_CALL_CONSUMER)
         return codec_subject_token(&rest, &consumer) &&
-               meta_delivers_to(j->catalog, j->account, call->stream, consumer, e->subject);
+               catalog_delivers_to(j->catalog, j->account, call->stream, consumer, e->subject);
     if (!j->has_asked_catalog) /* After a failure the copy is empty, and has no effects. */
-        (void)meta_copy_stream(j->catalog, j->account, call->stream, &j->present);
+        (void)catalog_copy_stream(j->catalog, j->account, call->stream, &j->present);
     j->has_asked_catalog = true;
     j->wanted = e;
     return !stream_effects(&j->present, is_new, j) && j->comparisons <= COMPARISONS_MAX;

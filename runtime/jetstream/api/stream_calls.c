@@ -15,15 +15,15 @@
 enum { SUBJECTS_LIMIT = 100000 }; /* The maximum number of subjects in one info reply. */
 
 /* Returns the call's stream, or NULL if it has been deleted or recreated meanwhile. */
-static struct meta_stream *same_stream(const struct js_call *call)
+static struct catalog_stream *same_stream(const struct js_call *call)
 {
-    struct meta_stream *s = call_stream(call);
+    struct catalog_stream *s = call_stream(call);
     return s != NULL && s->serial == call->serial ? s : NULL;
 }
 
 /* Runs the task that creates or changes the stream, with a clone of its configuration. Returns false on
  * allocation failure. */
-static bool run_with_config(struct js_call *call, enum js_task_kind kind, const struct meta_stream *s)
+static bool run_with_config(struct js_call *call, enum js_task_kind kind, const struct catalog_stream *s)
 {
     struct stream_config copy;
     struct js_task *task = stream_config_copy(&copy, &s->config) ? call_tasks(call, kind, 1) : NULL;
@@ -49,7 +49,7 @@ static bool check_consumer_settings(struct js_call *call, const struct stream_co
     struct codec_json_pair room[CONSUMER_SETTINGS];
     struct consumer_settings settings;
     const struct consumer_config c = consumer_settings_of_stream(next, room);
-    const struct meta_stream *s = call_stream(call);
+    const struct catalog_stream *s = call_stream(call);
     return consumer_settings_read(&c, &settings, &call->failure) &&
            ((s != NULL &&
              slice_eq(settings.dead_letter, js_metadata_get(&s->config.metadata, "midge.dead_letter"))) ||
@@ -59,7 +59,7 @@ static bool check_consumer_settings(struct js_call *call, const struct stream_co
 /* Gives the request the settings that it omits, if a stream of its name exists. */
 static bool keep_settings(struct js_call *call, struct stream_config *next)
 {
-    const struct meta_stream *s = call_stream(call);
+    const struct catalog_stream *s = call_stream(call);
     struct stream_config view = *next, copy;
     if (!js_metadata_pin_is_valid(&next->metadata))
         return js_fail_text(&call->failure, JS_ERR_STREAM_INVALID_CONFIG, "%s",
@@ -80,50 +80,51 @@ static bool keep_settings(struct js_call *call, struct stream_config *next)
     return ok || js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-static enum meta_verdict create_in_catalog(struct js_call *call, struct meta_account *a,
-                                           struct stream_document *d, struct meta_stream **s)
+static enum catalog_verdict create_in_catalog(struct js_call *call, struct catalog_account *a,
+                                              struct stream_document *d, struct catalog_stream **s)
 {
     if (!slice_eq(call->stream, d->config.name))
         js_fail(&call->failure, JS_ERR_STREAM_MISMATCH);
     else if (js_name_has_separator(call->stream))
         js_fail(&call->failure, JS_ERR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
     else if (keep_settings(call, &d->config) && check_consumer_settings(call, &d->config))
-        return meta_stream_create(a, &d->config, d->pedantic, call->now, s, &call->failure);
-    return META_REFUSED;
+        return catalog_stream_create(a, &d->config, d->pedantic, call->now, s, &call->failure);
+    return CATALOG_REFUSED;
 }
 
 void start_stream_create(struct js_call *call)
 {
-    struct meta_account *a = call_admit(call);
+    struct catalog_account *a = call_admit(call);
     struct stream_document *d = a == NULL ? NULL : js_body_read(call, &stream_request_table, true);
-    struct meta_stream *s;
+    struct catalog_stream *s;
     if (d == NULL)
         return;
     call->verdict = create_in_catalog(call, a, d, &s);
-    if (call->verdict == META_REFUSED) {
+    if (call->verdict == CATALOG_REFUSED) {
         call_refuse(call);
-    } else if (call->verdict == META_SAME && !call->api->options.clustered && !call_stream_has_failed(call)) {
+    } else if (call->verdict == CATALOG_SAME && !call->api->options.clustered &&
+               !call_stream_has_failed(call)) {
         call->serial = s->serial;
         call_run_one(call, JS_STREAM_INFO);
     } else if (!run_with_config(call, JS_STREAM_CREATE, s)) {
-        if (call->verdict == META_CREATED)
-            meta_stream_drop(s);
+        if (call->verdict == CATALOG_CREATED)
+            catalog_stream_drop(s);
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
     }
 }
 
 void finish_stream_create(struct js_call *call, const struct js_task_result *answer)
 {
-    struct meta_stream *s = same_stream(call);
-    if (answer->failure != NULL && call->verdict == META_CREATED && s != NULL)
-        meta_stream_drop(s);
+    struct catalog_stream *s = same_stream(call);
+    if (answer->failure != NULL && call->verdict == CATALOG_CREATED && s != NULL)
+        catalog_stream_drop(s);
     if (call_failed(call, answer))
         return;
     if (s == NULL) {
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
         return;
     }
-    if (call->verdict == META_CREATED || (call->told && !answer->known))
+    if (call->verdict == CATALOG_CREATED || (call->told && !answer->known))
         advise_stream(call, "CREATED", "create");
     struct codec_out out;
     struct codec_json_writer w = reply_begin(call, &out);
@@ -137,12 +138,12 @@ void finish_stream_create(struct js_call *call, const struct js_task_result *ans
 
 void start_stream_update(struct js_call *call)
 {
-    const struct meta_account *a = call_admit(call);
+    const struct catalog_account *a = call_admit(call);
     struct stream_document *d = a == NULL ? NULL : js_body_read(call, &stream_request_table, true);
     if (d == NULL)
         return;
     /* An invalid configuration is reported before a name mismatch or a missing stream. */
-    const struct stream_rules rules = meta_stream_rules(a, &d->config, d->pedantic);
+    const struct stream_rules rules = catalog_stream_rules(a, &d->config, d->pedantic);
     if (!keep_settings(call, &d->config) || !stream_config_check(&d->config, &rules, &call->failure)) {
         call_refuse(call);
         return;
@@ -151,27 +152,27 @@ void start_stream_update(struct js_call *call)
         call_fail(call, JS_ERR_STREAM_MISMATCH);
         return;
     }
-    struct meta_stream *s = call_need_stream(call);
+    struct catalog_stream *s = call_need_stream(call);
     if (s == NULL)
         return;
     if (!check_consumer_settings(call, &d->config) ||
-        !meta_stream_update(s, &d->config, d->pedantic, &call->failure)) {
+        !catalog_stream_update(s, &d->config, d->pedantic, &call->failure)) {
         call_refuse(call);
         return;
     }
     call->old_stream = d->config;
     d->config = (struct stream_config){0};
     if (!run_with_config(call, JS_STREAM_UPDATE, s)) {
-        meta_stream_revert(s, s->revision, &call->old_stream);
+        catalog_stream_revert(s, s->revision, &call->old_stream);
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
     }
 }
 
 void finish_stream_update(struct js_call *call, const struct js_task_result *answer)
 {
-    struct meta_stream *s = same_stream(call);
+    struct catalog_stream *s = same_stream(call);
     if (answer->failure != NULL && s != NULL)
-        meta_stream_revert(s, call->revision, &call->old_stream);
+        catalog_stream_revert(s, call->revision, &call->old_stream);
     if (call_failed(call, answer))
         return;
     if (s == NULL) {
@@ -189,26 +190,26 @@ void finish_stream_update(struct js_call *call, const struct js_task_result *ans
 
 void start_stream_delete(struct js_call *call)
 {
-    const struct meta_account *a = call_admit(call);
+    const struct catalog_account *a = call_admit(call);
     if (a == NULL)
         return;
     if (!js_body_is_empty(call->r.data)) {
         call_fail(call, JS_ERR_NOT_EMPTY_REQUEST);
         return;
     }
-    if (call->api->options.clustered && meta_stream(a, call->stream) == NULL) {
+    if (call->api->options.clustered && catalog_stream(a, call->stream) == NULL) {
         call_run_one(call, JS_STREAM_DELETE); /* an earlier delete may not be committed yet */
         return;
     }
-    struct meta_stream *s = call_stream(call); /* An offline stream can be deleted too. */
-    if (s == NULL && (meta_stream(a, call->stream) != NULL || !call_stream_has_failed(call))) {
+    struct catalog_stream *s = call_stream(call); /* An offline stream can be deleted too. */
+    if (s == NULL && (catalog_stream(a, call->stream) != NULL || !call_stream_has_failed(call))) {
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
         return;
     }
     if (!call_reserve_task(call, JS_STREAM_DELETE))
         return;
     if (s != NULL)
-        meta_stream_drop(s);
+        catalog_stream_drop(s);
     call_run(call);
 }
 
@@ -244,7 +245,7 @@ void start_stream_info(struct js_call *call)
         return;
     const struct info_body *b =
         js_body_is_json(call->r.data) ? js_body_read(call, &info_table, true) : &nothing;
-    const struct meta_stream *s = b == NULL ? NULL : call_need_stream(call);
+    const struct catalog_stream *s = b == NULL ? NULL : call_need_stream(call);
     if (s == NULL)
         return;
     struct js_task *task = call_tasks(call, JS_STREAM_INFO, 1);
@@ -263,7 +264,7 @@ void finish_stream_info(struct js_call *call, const struct js_task_result *answe
 {
     if (call_failed(call, answer))
         return;
-    const struct meta_stream *s = same_stream(call);
+    const struct catalog_stream *s = same_stream(call);
     if (s == NULL) {
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
         return;
@@ -324,7 +325,7 @@ void start_stream_purge(struct js_call *call)
         call_fail(call, JS_ERR_BAD_REQUEST);
         return;
     }
-    const struct meta_stream *s = call_need_stream(call);
+    const struct catalog_stream *s = call_need_stream(call);
     if (s == NULL)
         return;
     if (s->config.sealed) {

@@ -101,10 +101,10 @@ static bool admit_for_account(struct js_call *call, const char *before, slice *a
 static struct js_task *task_for(struct js_call *call, enum js_task_kind kind, slice account)
 {
     struct js_task *task =
-        meta_account(call->api->options.meta, account) == NULL ? NULL : call_tasks(call, kind, 1);
+        catalog_account(call->api->options.meta, account) == NULL ? NULL : call_tasks(call, kind, 1);
     if (task != NULL)
         task->account = account;
-    else if (meta_account(call->api->options.meta, account) == NULL)
+    else if (catalog_account(call->api->options.meta, account) == NULL)
         call_fail(call, JS_ERR_NO_ACCOUNT);
     else
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);

@@ -62,7 +62,7 @@ void start_stream_snapshot(struct js_call *call)
         call_fail(call, JS_ERR_BAD_REQUEST);
         return;
     }
-    const struct meta_stream *s = call_need_stream(call);
+    const struct catalog_stream *s = call_need_stream(call);
     const struct snapshot_body *b = s == NULL ? NULL : js_body_read(call, &snapshot_table, true);
     if (b == NULL)
         return;
@@ -96,7 +96,7 @@ void start_stream_snapshot(struct js_call *call)
 
 void finish_stream_snapshot(struct js_call *call, const struct js_task_result *answer)
 {
-    const struct meta_stream *s = call_stream(call);
+    const struct catalog_stream *s = call_stream(call);
     if (call_failed(call, answer))
         return;
     if (s == NULL || s->serial != call->serial) {
@@ -155,18 +155,19 @@ static uint64_t announced_bytes(slice state)
 
 /* The catalog has a stream whose metadata could be read, although its store did not open. Its files stay
  * until the upload is complete. */
-static void drop_failed_stream(const struct js_call *call, struct meta_account *a)
+static void drop_failed_stream(const struct js_call *call, struct catalog_account *a)
 {
-    struct meta_stream *s = meta_stream(a, call->stream);
+    struct catalog_stream *s = catalog_stream(a, call->stream);
     if (s != NULL && !s->hidden && call_stream_has_failed(call))
-        meta_stream_drop(s);
+        catalog_stream_drop(s);
 }
 
 /* Reserves the stream's name with a hidden catalog entry until the restore ends. Returns NULL with
  * call->failure set if that fails. */
-static struct meta_stream *reserve(struct js_call *call, struct meta_account *a, struct stream_config *c)
+static struct catalog_stream *reserve(struct js_call *call, struct catalog_account *a,
+                                      struct stream_config *c)
 {
-    struct meta_stream *s = NULL;
+    struct catalog_stream *s = NULL;
     if (c->name.len == 0)
         c->name = call->stream;
     if (!slice_eq(c->name, call->stream))
@@ -175,14 +176,14 @@ static struct meta_stream *reserve(struct js_call *call, struct meta_account *a,
         js_fail(&call->failure, JS_ERR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
     else {
         drop_failed_stream(call, a);
-        s = meta_stream_restore(a, c, call->now, &call->failure);
+        s = catalog_stream_restore(a, c, call->now, &call->failure);
     }
     return s;
 }
 
 void start_stream_restore(struct js_call *call)
 {
-    struct meta_account *a = call_admit(call);
+    struct catalog_account *a = call_admit(call);
     if (a == NULL)
         return;
     if (js_body_is_empty(call->r.data)) {
@@ -193,7 +194,7 @@ void start_stream_restore(struct js_call *call)
     if (b == NULL)
         return;
     uint64_t bytes = announced_bytes(b->state); /* The catalog takes the body's memory, and may free it. */
-    struct meta_stream *s = reserve(call, a, &b->config);
+    struct catalog_stream *s = reserve(call, a, &b->config);
     struct stream_config copy;
     if (s == NULL) {
         call_refuse(call);
@@ -203,7 +204,7 @@ void start_stream_restore(struct js_call *call)
         stream_config_copy(&copy, &s->config) ? call_tasks(call, JS_STREAM_RESTORE, 1) : NULL;
     if (task == NULL) {
         stream_config_free(&copy);
-        meta_stream_drop(s);
+        catalog_stream_drop(s);
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
         return;
     }
@@ -215,10 +216,10 @@ void start_stream_restore(struct js_call *call)
 
 void finish_stream_restore(struct js_call *call, const struct js_task_result *answer)
 {
-    const struct meta_account *a = call_account(call);
-    struct meta_stream *s = a == NULL ? NULL : meta_stream(a, call->stream);
+    const struct catalog_account *a = call_account(call);
+    struct catalog_stream *s = a == NULL ? NULL : catalog_stream(a, call->stream);
     if (answer->failure != NULL && s != NULL && s->hidden)
-        meta_stream_drop(s);
+        catalog_stream_drop(s);
     if (call_failed(call, answer))
         return;
     advise_restore_create(call);
@@ -229,7 +230,7 @@ void finish_stream_restore(struct js_call *call, const struct js_task_result *an
     reply_end(call, &w);
 }
 
-static void answer_restored(struct js_api *api, const struct js_transfer *t, const struct meta_stream *s,
+static void answer_restored(struct js_api *api, const struct js_transfer *t, const struct catalog_stream *s,
                             int64_t now)
 {
     const struct js_api_sink *sink = &api->options.sink;
@@ -257,8 +258,8 @@ void js_api_restore_dropped(struct js_api *api, const struct js_transfer *t)
 
 void js_api_restore_ended(struct js_api *api, const struct js_transfer *t, bool silent, int64_t now)
 {
-    const struct meta_account *a = meta_account(api->options.meta, t->account);
-    struct meta_stream *s = a == NULL ? NULL : meta_stream(a, t->stream);
+    const struct catalog_account *a = catalog_account(api->options.meta, t->account);
+    struct catalog_stream *s = a == NULL ? NULL : catalog_stream(a, t->stream);
     if (s == NULL || !s->hidden) { /* The account was purged, or has lost JetStream. */
         js_api_restore_dropped(api, t);
         return;
@@ -273,5 +274,5 @@ void js_api_restore_ended(struct js_api *api, const struct js_transfer *t, bool 
     if (!silent && t->reply.len > 0)
         answer_restored(api, t, s, now);
     if (t->answer->failure != NULL)
-        meta_stream_drop(s);
+        catalog_stream_drop(s);
 }

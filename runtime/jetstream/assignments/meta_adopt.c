@@ -206,7 +206,7 @@ void meta_offer_write(struct codec_out *out, slice account, slice stream, slice 
 }
 
 bool meta_lead_take_offer(struct meta_lead *l, slice body,
-                          struct meta_account *(*find)(void *ctx, slice name), void *ctx,
+                          struct catalog_account *(*find)(void *ctx, slice name), void *ctx,
                           struct js_failure *f)
 {
     struct offer o = {0};
@@ -215,8 +215,8 @@ bool meta_lead_take_offer(struct meta_lead *l, slice body,
     bool ok = true;
     if (!js_document_read(&offer_table, &o, body, true, &unread))
         return true;
-    struct meta_account *a = find(ctx, o.account);
-    if (a != NULL && meta_stream(a, o.stream) == NULL &&
+    struct catalog_account *a = find(ctx, o.account);
+    if (a != NULL && catalog_stream(a, o.stream) == NULL &&
         stream_config_read(o.config, false, &config, &unread)) {
         if (config.num_replicas <= 1 &&
             !subject_owners_find_overlap(&a->subject_owners, &config.subjects, NULL))

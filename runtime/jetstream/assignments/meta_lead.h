@@ -136,12 +136,13 @@ bool meta_lead_reconcile(struct meta_lead *, bool consumer, slice body, int64_t 
  * caller has checked that its name and subjects are free. */
 bool meta_lead_adopt_stream(struct meta_lead *, slice account, const struct stream_config *, int64_t created,
                             slice peer, struct js_failure *);
-struct meta_account;
+struct catalog_account;
 /* Calls meta_lead_adopt_stream for a server's offer of a stream. It ignores the offer if it is invalid, if
  * `find` does not return its account, or if its name or subjects are taken in that account. The server sees
  * the outcome in the table. */
-bool meta_lead_take_offer(struct meta_lead *, slice body, struct meta_account *(*find)(void *ctx, slice name),
-                          void *ctx, struct js_failure *);
+bool meta_lead_take_offer(struct meta_lead *, slice body,
+                          struct catalog_account *(*find)(void *ctx, slice name), void *ctx,
+                          struct js_failure *);
 /* [any server] Appends the body of such an offer. After an allocation failure codec_out_ok is false. */
 void meta_offer_write(struct codec_out *, slice account, slice stream, slice peer, int64_t created,
                       const struct stream_config *);

@@ -5,57 +5,58 @@
 
 #include <stdio.h>
 
-static bool show_stream(struct meta_account *a, const struct stream_assignment *s, const char *stopped)
+static bool show_stream(struct catalog_account *a, const struct stream_assignment *s, const char *stopped)
 {
-    struct meta_stream *m = meta_stream(a, s->config.name);
+    struct catalog_stream *m = catalog_stream(a, s->config.name);
     int64_t created = js_time_ns(s->created);
     struct stream_config config;
     if (m != NULL && (m->created != created || (m->offline == NULL) != (stopped == NULL))) {
-        meta_stream_drop(m);
+        catalog_stream_drop(m);
         m = NULL;
     }
     if (!stream_config_copy(&config, &s->config))
         return false;
-    if (m != NULL ? meta_stream_follow(m, &config) : meta_stream_load(a, &config, created, stopped) != NULL)
+    if (m != NULL ? catalog_stream_follow(m, &config)
+                  : catalog_stream_load(a, &config, created, stopped) != NULL)
         return true;
     stream_config_free(&config);
     return false;
 }
 
-static bool show_consumer(const struct meta_account *a, const struct consumer_assignment *c,
+static bool show_consumer(const struct catalog_account *a, const struct consumer_assignment *c,
                           const char *stopped)
 {
-    struct meta_stream *s = meta_stream(a, c->stream_name);
-    struct meta_consumer *m = s == NULL ? NULL : meta_consumer(s, c->name);
+    struct catalog_stream *s = catalog_stream(a, c->stream_name);
+    struct catalog_consumer *m = s == NULL ? NULL : catalog_consumer(s, c->name);
     int64_t created = js_time_ns(c->created);
     struct consumer_config config;
     if (m != NULL && (m->created != created || (m->offline == NULL) != (stopped == NULL))) {
-        meta_consumer_drop(m);
+        catalog_consumer_drop(m);
         m = NULL;
     }
     if (s == NULL || !consumer_config_copy(&config, &c->config))
         return s == NULL;
     if (m != NULL)
-        meta_consumer_follow(m, &config);
-    else if ((m = meta_consumer_load(s, c->name, &config, created, stopped)) == NULL)
+        catalog_consumer_follow(m, &config);
+    else if ((m = catalog_consumer_load(s, c->name, &config, created, stopped)) == NULL)
         consumer_config_free(&config);
     return m != NULL;
 }
 
-static void hide(const struct meta_account *a, const struct meta_change *c)
+static void hide(const struct catalog_account *a, const struct meta_change *c)
 {
-    struct meta_stream *s = meta_stream(a, c->stream->config.name);
-    struct meta_consumer *consumer =
-        s == NULL || c->consumer == NULL ? NULL : meta_consumer(s, c->consumer->name);
+    struct catalog_stream *s = catalog_stream(a, c->stream->config.name);
+    struct catalog_consumer *consumer =
+        s == NULL || c->consumer == NULL ? NULL : catalog_consumer(s, c->consumer->name);
     if (consumer != NULL && consumer->created <= js_time_ns(c->consumer->created))
-        meta_consumer_drop(consumer);
+        catalog_consumer_drop(consumer);
     if (s != NULL && c->consumer == NULL && s->created <= js_time_ns(c->stream->created))
-        meta_stream_drop(s);
+        catalog_stream_drop(s);
 }
 
-bool meta_view_update(struct meta *view, const struct meta_change *c)
+bool meta_view_update(struct catalog *view, const struct meta_change *c)
 {
-    struct meta_account *a = meta_account(view, c->account);
+    struct catalog_account *a = catalog_account(view, c->account);
     const char *stopped = c->member ? c->stopped : NULL;
     if (a == NULL)
         return true;
@@ -67,22 +68,22 @@ bool meta_view_update(struct meta *view, const struct meta_change *c)
 }
 
 /* Direct consumers stay, because only their own server knows them. */
-static void hide_unknown(struct meta_account *a, const struct meta_engine *table)
+static void hide_unknown(struct catalog_account *a, const struct meta_engine *table)
 {
     for (size_t i = a->streams.count; i-- > 0;) {
-        struct meta_stream *m = a->streams.items[i].value;
+        struct catalog_stream *m = a->streams.items[i].value;
         const struct asset_stream *s = meta_engine_stream(table, a->name, m->name);
         for (size_t j = m->consumers.count; s != NULL && j-- > 0;) {
-            struct meta_consumer *c = m->consumers.items[j].value;
+            struct catalog_consumer *c = m->consumers.items[j].value;
             if (!c->config.direct && meta_engine_consumer(s, c->name) == NULL)
-                meta_consumer_drop(c);
+                catalog_consumer_drop(c);
         }
         if (s == NULL)
-            meta_stream_drop(m);
+            catalog_stream_drop(m);
     }
 }
 
-bool meta_view_rebuild(struct meta_account *a, const struct meta_engine *table)
+bool meta_view_rebuild(struct catalog_account *a, const struct meta_engine *table)
 {
     const struct names *streams = meta_engine_streams(table, a->name);
     bool ok = true;

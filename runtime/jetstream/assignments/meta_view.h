@@ -12,9 +12,9 @@
 
 /* Applies one change of the table to the view. This function and meta_view_rebuild return false on allocation
  * failure. */
-bool meta_view_update(struct meta *, const struct meta_change *);
+bool meta_view_update(struct catalog *, const struct meta_change *);
 /* Makes the view of an account equal to the table. Direct consumers, which no table has, stay. */
-bool meta_view_rebuild(struct meta_account *, const struct meta_engine *);
+bool meta_view_rebuild(struct catalog_account *, const struct meta_engine *);
 /* Writes the field `alternates` of a stream's info, or nothing if the stream has no mirror among the
  * account's `streams`, which may be NULL. `asker` is the client's info as JSON, and the streams in its
  * cluster come first. */

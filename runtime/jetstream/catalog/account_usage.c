@@ -24,14 +24,14 @@ static uint64_t times(uint64_t bytes, unsigned replicas)
     return __builtin_mul_overflow(bytes, replicas, &all) || all > INT64_MAX ? INT64_MAX : all;
 }
 
-static int64_t limit_of(const struct meta_limits *limits, unsigned tier, enum store_kind kind)
+static int64_t limit_of(const struct catalog_limits *limits, unsigned tier, enum store_kind kind)
 {
     unsigned at = limits->tiered ? tier : 0;
     int64_t bytes = kind == STORE_MEMORY ? limits->tier[at].max_memory : limits->tier[at].max_storage;
     return !limits->has[at] ? NO_SUCH_TIER : bytes < 0 ? UNLIMITED : bytes;
 }
 
-void account_usage_set_limits(struct account_usage *u, const struct meta_limits *limits)
+void account_usage_set_limits(struct account_usage *u, const struct catalog_limits *limits)
 {
     int64_t least = 0;
     for (unsigned tier = 1; tier < USAGE_TIERS; tier++)

@@ -47,7 +47,7 @@ static inline unsigned usage_tier(int64_t replicas)
 }
 
 /* [API loop] Replaces the limits. */
-void account_usage_set_limits(struct account_usage *, const struct meta_limits *);
+void account_usage_set_limits(struct account_usage *, const struct catalog_limits *);
 /* Adds `bytes`, which may be negative, to this server's share of a tier. */
 void account_usage_add(struct account_usage *, unsigned tier, enum store_kind, int64_t bytes);
 /* Checks whether every replica of a stream in that tier may store `bytes` more. Returns JS_OK,

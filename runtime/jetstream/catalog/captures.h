@@ -4,28 +4,28 @@
 
 #include <midge/slice.h>
 
-struct meta;
+struct catalog;
 struct stream_config;
 
 /* Returns a hash, other than 0, of the name of the account's stream that captures the subject and sends
  * publish acks; or 0 if there is none. Sets whether the account has JetStream. */
-uint32_t meta_find_captor(struct meta *, slice account, slice subject, bool *has_account);
+uint32_t catalog_find_captor(struct catalog *, slice account, slice subject, bool *has_account);
 
 /* Returns whether such a stream has a subject that does not begin with "$". */
-bool meta_has_captors(struct meta *, slice account);
+bool catalog_has_captors(struct catalog *, slice account);
 
 /* Returns whether a stream of the account stores a subject of the pattern. A stream that records every inbox
  * does not count: one on ">", or one with a leading wildcard if the pattern begins with an underscore. */
-bool meta_stores_replies(struct meta *, slice account, slice pattern);
+bool catalog_stores_replies(struct catalog *, slice account, slice pattern);
 
 /* Returns whether the account has JetStream. */
-bool meta_has_account(struct meta *, slice account);
+bool catalog_has_account(struct catalog *, slice account);
 
 /* Copies a stream's configuration, which the caller frees. Returns false, and leaves *out empty, if there is
  * no such stream or an allocation fails. */
-bool meta_copy_stream(struct meta *, slice account, slice stream, struct stream_config *out);
+bool catalog_copy_stream(struct catalog *, slice account, slice stream, struct stream_config *out);
 
 /* Returns whether that consumer exists, and has this deliver subject. */
-bool meta_delivers_to(struct meta *, slice account, slice stream, slice consumer, slice subject);
+bool catalog_delivers_to(struct catalog *, slice account, slice stream, slice consumer, slice subject);
 
 #endif

@@ -4,12 +4,12 @@
  *
  * The catalog only decides and records. A stream or consumer that it admits takes its name, subjects and
  * reserved bytes at once. If the caller then fails to carry out the change, it undoes it with
- * meta_stream_drop, meta_stream_revert or their equivalents for consumers. Requests can therefore be
+ * catalog_stream_drop, catalog_stream_revert or their equivalents for consumers. Requests can therefore be
  * decided faster than they are carried out, provided that the changes of one stream are carried out in
  * order.
  *
  * In a cluster the meta leader's catalog decides. The results reach every server's catalog through the log
- * (meta_stream_follow).
+ * (catalog_stream_follow).
  *
  * The catalog belongs to the API loop. A pointer to an account, stream or consumer is valid until that is
  * dropped, and a configuration's contents until it is changed. Maps are sorted by the bytes of the names.
@@ -22,10 +22,10 @@
 #include "base/names.h"
 #include "jetstream/catalog/subject_owners.h"
 
-struct meta;
-struct meta_stream;
+struct catalog;
+struct catalog_stream;
 
-struct meta_options {
+struct catalog_options {
     struct js_server_limits limits;
     int64_t max_memory; /* bytes that all streams together may reserve with max_bytes */
     int64_t max_storage;
@@ -39,13 +39,13 @@ struct meta_options {
                        void *fn_ctx);
     /* Returns whether the account has room for the stream's present bytes with the replicas of `next`. May be
      * NULL. */
-    bool (*fits_replicas)(void *ctx, const struct meta_stream *, const struct stream_config *next);
+    bool (*fits_replicas)(void *ctx, const struct catalog_stream *, const struct stream_config *next);
     void *ctx;
     _Atomic uint64_t *changes; /* incremented after a stream has got subjects; may be NULL */
 };
 
 /* An account's limits: either one set at index 0 or, if `tiered`, one for each number of replicas. */
-struct meta_limits {
+struct catalog_limits {
     bool tiered;
     bool has[JS_REPLICAS_MAX + 1];
     struct js_account_limits tier[JS_REPLICAS_MAX + 1];
@@ -53,10 +53,10 @@ struct meta_limits {
 
 struct account_jetstream;
 /* Returns the limits that an account has in the configuration or in its JWT. */
-struct meta_limits meta_limits_of(const struct account_jetstream *);
+struct catalog_limits catalog_limits_of(const struct account_jetstream *);
 
 /* Totals over a set of streams. The reserved bytes wrap around at 16 EiB. */
-struct meta_totals {
+struct catalog_totals {
     uint64_t streams;
     uint64_t consumers;
     uint64_t reserved[2]; /* the sum of max_bytes, indexed by enum store_kind */
@@ -64,38 +64,38 @@ struct meta_totals {
     uint64_t reserved_on_disk;
 };
 
-struct meta_account {
+struct catalog_account {
     slice name;
-    struct meta *meta;
-    struct meta_limits limits;
-    struct names streams;                         /* name -> struct meta_stream */
-    struct subject_owners subject_owners;         /* the subjects of these streams */
-    struct meta_stream *copies;                   /* those of them that have a mirror or sources */
-    struct meta_totals sums[JS_REPLICAS_MAX + 1]; /* indexed by number of replicas */
-    uint64_t requests;                            /* audited API requests */
+    struct catalog *meta;
+    struct catalog_limits limits;
+    struct names streams;                            /* name -> struct catalog_stream */
+    struct subject_owners subject_owners;            /* the subjects of these streams */
+    struct catalog_stream *copies;                   /* those of them that have a mirror or sources */
+    struct catalog_totals sums[JS_REPLICAS_MAX + 1]; /* indexed by number of replicas */
+    uint64_t requests;                               /* audited API requests */
     /* The number of API requests that have failed. */
     uint64_t errors;
     uint64_t limit_refusals; /* API requests that a limit or a lack of resources has refused */
     const char *last_limit;  /* A static description of the limit that caused the last such refusal. */
 };
 
-struct meta_stream {
+struct catalog_stream {
     slice name;
-    struct meta_account *account;
+    struct catalog_account *account;
     struct stream_config config; /* validated */
     int64_t created;
     uint64_t serial;        /* unique among all streams and consumers, past and present */
     uint64_t revision;      /* unique too, and changes with each configuration */
-    struct names consumers; /* name -> struct meta_consumer */
+    struct names consumers; /* name -> struct catalog_consumer */
     /* The reason why the stream cannot run on this server, such as a newer API level, or NULL if it can. */
     char *offline;
-    struct meta_stream *next_copy, **copy_link; /* in the account's `copies` */
+    struct catalog_stream *next_copy, **copy_link; /* in the account's `copies` */
     bool hidden; /* it is being restored: its name and subjects are taken, but the API hides it */
 };
 
-struct meta_consumer {
+struct catalog_consumer {
     slice name; /* set even if the server chose it and the configuration has none */
-    struct meta_stream *stream;
+    struct catalog_stream *stream;
     struct consumer_config config; /* validated */
     int64_t created;
     /* A number that is unique among all streams and consumers, past and present. */
@@ -106,110 +106,113 @@ struct meta_consumer {
 };
 
 /* Creates an empty catalog. Returns NULL on allocation failure. */
-struct meta *js_meta_new(const struct meta_options *);
+struct catalog *js_meta_new(const struct catalog_options *);
 /* Frees the catalog, which may be NULL, with all its contents. */
-void js_meta_free(struct meta *);
+void js_meta_free(struct catalog *);
 /* Replaces the server's limits. Existing streams and consumers stay. */
-void js_meta_limit(struct meta *, const struct js_server_limits *, int64_t max_memory, int64_t max_storage);
+void js_meta_limit(struct catalog *, const struct js_server_limits *, int64_t max_memory,
+                   int64_t max_storage);
 
 /* ---- accounts ---- */
 
 /* Returns the account, or NULL if it has no JetStream. */
-struct meta_account *meta_account(const struct meta *, slice name);
+struct catalog_account *catalog_account(const struct catalog *, slice name);
 /* Adds an account or replaces its limits. Returns false on allocation failure. */
-bool meta_account_set(struct meta *, slice name, const struct meta_limits *);
+bool catalog_account_set(struct catalog *, slice name, const struct catalog_limits *);
 /* Removes and frees an account with its streams, if it exists. */
-void meta_account_drop(struct meta *, slice name);
+void catalog_account_drop(struct catalog *, slice name);
 
 /* Returns the limits for that number of replicas, or NULL if the account has no such tier. */
-const struct js_account_limits *meta_account_limits(const struct meta_account *, int64_t replicas);
+const struct js_account_limits *catalog_account_limits(const struct catalog_account *, int64_t replicas);
 
 /* Returns the totals of the streams with that number of replicas, or of all if it is 0. */
-struct meta_totals meta_account_totals(const struct meta_account *, int64_t replicas);
+struct catalog_totals catalog_account_totals(const struct catalog_account *, int64_t replicas);
 
 /* ---- streams ---- */
 
 /* Returns the stream, even a hidden one, or NULL. */
-struct meta_stream *meta_stream(const struct meta_account *, slice name);
+struct catalog_stream *catalog_stream(const struct catalog_account *, slice name);
 
 /* Returns the context in which stream_config_check validates a configuration of this account. */
-struct stream_rules meta_stream_rules(const struct meta_account *, const struct stream_config *,
-                                      bool pedantic);
+struct stream_rules catalog_stream_rules(const struct catalog_account *, const struct stream_config *,
+                                         bool pedantic);
 
-enum meta_verdict {
-    META_REFUSED, /* the failure says why; the caller keeps the configuration */
-    META_CREATED, /* it was created */
-    META_CHANGED, /* it existed and was updated */
-    META_SAME,    /* it existed with the same configuration */
+enum catalog_verdict {
+    CATALOG_REFUSED, /* the failure says why; the caller keeps the configuration */
+    CATALOG_CREATED, /* it was created */
+    CATALOG_CHANGED, /* it existed and was updated */
+    CATALOG_SAME,    /* it existed with the same configuration */
 };
 
-/* Validates a client's configuration and creates the stream. With META_CREATED the catalog takes the
- * configuration and empties *config. With META_CREATED or META_SAME it returns the stream through the
+/* Validates a client's configuration and creates the stream. With CATALOG_CREATED the catalog takes the
+ * configuration and empties *config. With CATALOG_CREATED or CATALOG_SAME it returns the stream through the
  * pointer. */
-enum meta_verdict meta_stream_create(struct meta_account *, struct stream_config *config, bool pedantic,
-                                     int64_t now, struct meta_stream **, struct js_failure *);
+enum catalog_verdict catalog_stream_create(struct catalog_account *, struct stream_config *config,
+                                           bool pedantic, int64_t now, struct catalog_stream **,
+                                           struct js_failure *);
 /* Validates a configuration from a backup and creates a `hidden` stream, which takes the configuration.
  * Returns NULL with a failure if it is refused. */
-struct meta_stream *meta_stream_restore(struct meta_account *, struct stream_config *, int64_t now,
-                                        struct js_failure *);
+struct catalog_stream *catalog_stream_restore(struct catalog_account *, struct stream_config *, int64_t now,
+                                              struct js_failure *);
 /* Validates an update and swaps the configurations, or returns false with a failure. On success *config is
- * the old one, which the caller frees or passes to meta_stream_revert. */
-bool meta_stream_update(struct meta_stream *, struct stream_config *config, bool pedantic,
-                        struct js_failure *);
+ * the old one, which the caller frees or passes to catalog_stream_revert. */
+bool catalog_stream_update(struct catalog_stream *, struct stream_config *config, bool pedantic,
+                           struct js_failure *);
 /* Restores `old` if the stream is still at the `revision` that the update gave it. It leaves *old freed in
  * either case. */
-void meta_stream_revert(struct meta_stream *, uint64_t revision, struct stream_config *old);
+void catalog_stream_revert(struct catalog_stream *, uint64_t revision, struct stream_config *old);
 /* Removes and frees the stream with its consumers. */
-void meta_stream_drop(struct meta_stream *);
+void catalog_stream_drop(struct catalog_stream *);
 /* Takes a configuration that the cluster has decided, without validation. Returns false on allocation
  * failure; the caller then keeps the configuration. */
-bool meta_stream_follow(struct meta_stream *, struct stream_config *);
+bool catalog_stream_follow(struct catalog_stream *, struct stream_config *);
 
 /* Adds a stream from disk or from the cluster, without validation, and takes its configuration. `offline`
  * is copied and may be NULL. Returns NULL, without taking the configuration, if the name exists or an
  * allocation fails. */
-struct meta_stream *meta_stream_load(struct meta_account *, struct stream_config *, int64_t created,
-                                     const char *offline);
+struct catalog_stream *catalog_stream_load(struct catalog_account *, struct stream_config *, int64_t created,
+                                           const char *offline);
 
 /* ---- consumers ---- */
 
 /* Returns the consumer, or NULL. */
-struct meta_consumer *meta_consumer(const struct meta_stream *, slice name);
+struct catalog_consumer *catalog_consumer(const struct catalog_stream *, slice name);
 
 enum consumer_action { ACTION_ANY, ACTION_CREATE, ACTION_UPDATE };
 
 /* Validates a client's configuration and creates or updates the consumer `name`, as the action allows.
- * With META_CREATED the catalog takes the configuration. With META_CHANGED *config is the old one, for the
- * caller to free or to revert to. */
-enum meta_verdict meta_consumer_put(struct meta_stream *, slice name, struct consumer_config *config,
-                                    enum consumer_action, bool pedantic, int64_t now, struct meta_consumer **,
-                                    struct js_failure *);
-/* Works like meta_stream_revert. */
-void meta_consumer_revert(struct meta_consumer *, uint64_t revision, struct consumer_config *old);
+ * With CATALOG_CREATED the catalog takes the configuration. With CATALOG_CHANGED *config is the old one, for
+ * the caller to free or to revert to. */
+enum catalog_verdict catalog_consumer_put(struct catalog_stream *, slice name, struct consumer_config *config,
+                                          enum consumer_action, bool pedantic, int64_t now,
+                                          struct catalog_consumer **, struct js_failure *);
+/* Works like catalog_stream_revert. */
+void catalog_consumer_revert(struct catalog_consumer *, uint64_t revision, struct consumer_config *old);
 /* Sets the end of the pause, or clears it with STORE_TIME_NONE. *old receives the previous configuration,
  * as in an update. Returns false, with no change, on allocation failure. */
-bool meta_consumer_pause(struct meta_consumer *, int64_t until, struct consumer_config *old);
-/* These three work like meta_stream_drop, meta_stream_follow and meta_stream_load, for a consumer. */
-void meta_consumer_drop(struct meta_consumer *);
+bool catalog_consumer_pause(struct catalog_consumer *, int64_t until, struct consumer_config *old);
+/* These three work like catalog_stream_drop, catalog_stream_follow and catalog_stream_load, for a consumer.
+ */
+void catalog_consumer_drop(struct catalog_consumer *);
 /* The `offline` text of a consumer that a new creation tries to open again, with its state. */
 #define CONSUMER_UNREADABLE_TEXT "its files could not be read; the server's log says why"
-void meta_consumer_follow(struct meta_consumer *, struct consumer_config *);
-struct meta_consumer *meta_consumer_load(struct meta_stream *, slice name, struct consumer_config *,
-                                         int64_t created, const char *offline);
+void catalog_consumer_follow(struct catalog_consumer *, struct consumer_config *);
+struct catalog_consumer *catalog_consumer_load(struct catalog_stream *, slice name, struct consumer_config *,
+                                               int64_t created, const char *offline);
 
 /* Returns true unless the consumer is marked `direct` or `sourcing`, to feed a mirror or source. */
-bool meta_consumer_is_public(const struct meta_consumer *);
+bool catalog_consumer_is_public(const struct catalog_consumer *);
 /* Returns whether the consumer counts against max_consumers: it is public, or its metadata has
  * JS_COUNTED_KEY. */
-bool meta_consumer_is_counted(const struct meta_consumer *);
+bool catalog_consumer_is_counted(const struct catalog_consumer *);
 /* If the stream exceeds max_consumers, returns the newest direct consumer that counts against that limit.
  * Otherwise returns NULL. */
-struct meta_consumer *meta_surplus_consumer(const struct meta_stream *);
+struct catalog_consumer *catalog_surplus_consumer(const struct catalog_stream *);
 /* Returns whether a former leader of the stream must delete the consumer, because the next leader cannot
  * count it. That holds if it is direct, and counts against max_consumers. */
-bool meta_consumer_ends_with_lead(const struct meta_consumer *);
+bool catalog_consumer_ends_with_lead(const struct catalog_consumer *);
 /* Returns whether the `direct` and `sourcing` consumers that are created through a leaf node count against
  * max_consumers, as those of clients do (hardening.limit_consumers, JS_COUNTED_KEY). */
-bool meta_charges_leaf_nodes(const struct meta_stream *);
+bool catalog_charges_leaf_nodes(const struct catalog_stream *);
 
 #endif

@@ -4,31 +4,32 @@
 #include "jetstream/catalog/restored_consumer.h"
 #include <stdlib.h>
 
-struct meta_consumer *meta_consumer(const struct meta_stream *s, slice name)
+struct catalog_consumer *catalog_consumer(const struct catalog_stream *s, slice name)
 {
     return names_get(&s->consumers, name);
 }
 
-bool meta_consumer_is_public(const struct meta_consumer *c)
+bool catalog_consumer_is_public(const struct catalog_consumer *c)
 {
     return !c->config.direct && !c->config.sourcing;
 }
 
-struct meta_consumer *meta_consumer_load(struct meta_stream *s, slice name, struct consumer_config *config,
-                                         int64_t created, const char *offline)
+struct catalog_consumer *catalog_consumer_load(struct catalog_stream *s, slice name,
+                                               struct consumer_config *config, int64_t created,
+                                               const char *offline)
 {
-    struct meta_consumer *c = calloc(1, sizeof(*c) + name.len);
+    struct catalog_consumer *c = calloc(1, sizeof(*c) + name.len);
     char *why = offline == NULL ? NULL : strdup(offline);
     if (c != NULL)
         c->name = slice_make(memcpy(c + 1, slice_ptr(name), name.len), name.len);
-    meta_count(s, -1);
+    catalog_count(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
-    bool ok = c != NULL && (why != NULL || offline == NULL) && meta_consumer(s, name) == NULL &&
+    bool ok = c != NULL && (why != NULL || offline == NULL) && catalog_consumer(s, name) == NULL &&
               names_put(&s->consumers, c->name, c);
     if (ok)
         c->config = *config;
     pthread_mutex_unlock(&s->account->meta->lock);
-    meta_count(s, 1);
+    catalog_count(s, 1);
     if (!ok) {
         free(c);
         free(why);
@@ -42,19 +43,19 @@ struct meta_consumer *meta_consumer_load(struct meta_stream *s, slice name, stru
     return c;
 }
 
-void meta_consumer_drop(struct meta_consumer *c)
+void catalog_consumer_drop(struct catalog_consumer *c)
 {
-    meta_count(c->stream, -1);
+    catalog_count(c->stream, -1);
     pthread_mutex_lock(&c->stream->account->meta->lock);
     names_take(&c->stream->consumers, c->name);
     pthread_mutex_unlock(&c->stream->account->meta->lock);
-    meta_count(c->stream, 1);
+    catalog_count(c->stream, 1);
     consumer_config_free(&c->config);
     free(c->offline);
     free(c);
 }
 
-static void swap_config(struct meta_consumer *c, struct consumer_config *config)
+static void swap_config(struct catalog_consumer *c, struct consumer_config *config)
 {
     struct consumer_config old = c->config;
     pthread_mutex_lock(&c->stream->account->meta->lock);
@@ -64,14 +65,14 @@ static void swap_config(struct meta_consumer *c, struct consumer_config *config)
     *config = old;
 }
 
-void meta_consumer_revert(struct meta_consumer *c, uint64_t revision, struct consumer_config *old)
+void catalog_consumer_revert(struct catalog_consumer *c, uint64_t revision, struct consumer_config *old)
 {
     if (c->revision == revision)
         swap_config(c, old);
     consumer_config_free(old);
 }
 
-void meta_consumer_follow(struct meta_consumer *c, struct consumer_config *config)
+void catalog_consumer_follow(struct catalog_consumer *c, struct consumer_config *config)
 {
     swap_config(c, config);
     consumer_config_free(config);
@@ -79,10 +80,11 @@ void meta_consumer_follow(struct meta_consumer *c, struct consumer_config *confi
 
 /* --------------------------------------------------------------------------------------- decisions */
 
-static bool validate_config(const struct meta_account *a, const struct stream_config *stream,
+static bool validate_config(const struct catalog_account *a, const struct stream_config *stream,
                             struct consumer_config *config, bool pedantic, struct js_failure *f)
 {
-    const struct js_account_limits *limits = meta_account_limits(a, consumer_config_replicas(config, stream));
+    const struct js_account_limits *limits =
+        catalog_account_limits(a, consumer_config_replicas(config, stream));
     if (config->num_replicas > 1 && !a->meta->options.clustered)
         return js_fail(f, JS_ERR_STREAM_REPLICAS_NOT_SUPPORTED);
     if (limits == NULL)
@@ -92,11 +94,12 @@ static bool validate_config(const struct meta_account *a, const struct stream_co
     return consumer_config_check(config, &rules, f);
 }
 
-static enum meta_verdict update_existing_consumer(struct meta_consumer *c, struct consumer_config *config,
-                                                  enum consumer_action action, struct js_failure *f)
+static enum catalog_verdict update_existing_consumer(struct catalog_consumer *c,
+                                                     struct consumer_config *config,
+                                                     enum consumer_action action, struct js_failure *f)
 {
-    const struct meta_account *a = c->stream->account;
-    const struct meta_options *o = &a->meta->options;
+    const struct catalog_account *a = c->stream->account;
+    const struct catalog_options *o = &a->meta->options;
     slice to = c->config.deliver_subject;
     bool bound = to.len > 0 && !slice_eq(to, config->deliver_subject) && o->has_interest(o->ctx, a->name, to);
     if (action == ACTION_CREATE) {
@@ -104,17 +107,17 @@ static enum meta_verdict update_existing_consumer(struct meta_consumer *c, struc
         if (o->clustered)
             consumer_config_default_threshold(config);
         if (consumer_config_equal(&c->config, config))
-            return META_SAME;
+            return CATALOG_SAME;
         js_fail(f, JS_ERR_CONSUMER_ALREADY_EXISTS);
-        return META_REFUSED;
+        return CATALOG_REFUSED;
     }
-    if (!meta_check_filters(c->stream, c->name, config, f))
-        return META_REFUSED;
+    if (!catalog_check_filters(c->stream, c->name, config, f))
+        return CATALOG_REFUSED;
     if (!consumer_config_check_update(&c->config, config, bound, f))
-        return META_REFUSED;
+        return CATALOG_REFUSED;
     consumer_config_default_threshold(config);
     swap_config(c, config);
-    return META_CHANGED;
+    return CATALOG_CHANGED;
 }
 
 /* Checks that the name of a new consumer can be a directory name. */
@@ -126,29 +129,30 @@ static bool check_name(slice name, bool durable, struct js_failure *f)
            js_fail_text(f, JS_ERR_CONSUMER_CREATE, "%s", "error creating store for consumer");
 }
 
-static struct meta_consumer *create(struct meta_stream *s, slice name, struct consumer_config *config,
-                                    int64_t now, struct js_failure *f)
+static struct catalog_consumer *create(struct catalog_stream *s, slice name, struct consumer_config *config,
+                                       int64_t now, struct js_failure *f)
 {
     if (!check_name(name, config->durable_name.len > 0, f) ||
-        !meta_check_twins(s->account->meta, &s->consumers, name, JS_ERR_CONSUMER_CREATE, f))
+        !catalog_check_twins(s->account->meta, &s->consumers, name, JS_ERR_CONSUMER_CREATE, f))
         return NULL;
     consumer_config_default_threshold(config);
-    struct meta_consumer *c = meta_consumer_load(s, name, config, now, NULL);
+    struct catalog_consumer *c = catalog_consumer_load(s, name, config, now, NULL);
     if (c == NULL)
         js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     return c;
 }
 
-enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct consumer_config *config,
-                                    enum consumer_action action, bool pedantic, int64_t now,
-                                    struct meta_consumer **consumer, struct js_failure *f)
+enum catalog_verdict catalog_consumer_put(struct catalog_stream *s, slice name,
+                                          struct consumer_config *config, enum consumer_action action,
+                                          bool pedantic, int64_t now, struct catalog_consumer **consumer,
+                                          struct js_failure *f)
 {
-    struct meta_consumer *unreadable = NULL;
-    *consumer = meta_consumer(s, name);
+    struct catalog_consumer *unreadable = NULL;
+    *consumer = catalog_consumer(s, name);
     if (*consumer != NULL && (*consumer)->offline != NULL) {
-        if (action == ACTION_UPDATE || !meta_consumer_is_unreadable(*consumer)) {
+        if (action == ACTION_UPDATE || !catalog_consumer_is_unreadable(*consumer)) {
             js_fail_text(f, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", (*consumer)->offline);
-            return META_REFUSED;
+            return CATALOG_REFUSED;
         }
         unreadable = *consumer;
         *consumer = NULL;
@@ -156,34 +160,35 @@ enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct co
     if (*consumer != NULL)
         consumer_config_keep_pause(config, &(*consumer)->config);
     if (!validate_config(s->account, &s->config, config, pedantic, f) ||
-        !meta_check_dead_letter(s, config, f) ||
-        !meta_check_consumer_size(*consumer != NULL ? &(*consumer)->config : NULL, config, f))
-        return META_REFUSED;
+        !catalog_check_dead_letter(s, config, f) ||
+        !catalog_check_consumer_size(*consumer != NULL ? &(*consumer)->config : NULL, config, f))
+        return CATALOG_REFUSED;
     if (*consumer != NULL)
         return update_existing_consumer(*consumer, config, action, f);
     if (action == ACTION_UPDATE) {
         js_fail(f, JS_ERR_CONSUMER_DOES_NOT_EXIST);
-        return META_REFUSED;
+        return CATALOG_REFUSED;
     }
-    if (!meta_check_join(s, name, config, f))
-        return META_REFUSED;
+    if (!catalog_check_join(s, name, config, f))
+        return CATALOG_REFUSED;
     if (unreadable != NULL)
-        meta_consumer_drop(unreadable);
+        catalog_consumer_drop(unreadable);
     *consumer = create(s, name, config, now, f);
-    return *consumer != NULL ? META_CREATED : META_REFUSED;
+    return *consumer != NULL ? CATALOG_CREATED : CATALOG_REFUSED;
 }
 
-struct meta_consumer *meta_consumer_restore(struct meta_stream *s, slice name, struct consumer_config *config,
-                                            int64_t created, struct js_failure *f)
+struct catalog_consumer *catalog_consumer_restore(struct catalog_stream *s, slice name,
+                                                  struct consumer_config *config, int64_t created,
+                                                  struct js_failure *f)
 {
     struct stream_config stream = s->config;
     stream.consumer_limits = (struct stream_consumer_limits){0};
     stream.subjects.count = 0;
-    bool ok = validate_config(s->account, &stream, config, false, f) && meta_check_rejoin(s, config, f);
+    bool ok = validate_config(s->account, &stream, config, false, f) && catalog_check_rejoin(s, config, f);
     return ok ? create(s, name, config, created, f) : NULL;
 }
 
-bool meta_consumer_pause(struct meta_consumer *c, int64_t until, struct consumer_config *old)
+bool catalog_consumer_pause(struct catalog_consumer *c, int64_t until, struct consumer_config *old)
 {
     struct consumer_config next = c->config;
     next.has_pause_until = until != STORE_TIME_NONE;

@@ -12,12 +12,12 @@
 #define STEPS_MAX 128 /* The maximum number of streams that the walk enters, which also bounds its depth. */
 
 struct walk {
-    const struct meta_stream *origin;
+    const struct catalog_stream *origin;
     const struct consumer_config *consumer;
     unsigned steps;
 };
 
-typedef bool (*step_fn)(struct walk *, const struct meta_stream *, slice subject);
+typedef bool (*step_fn)(struct walk *, const struct catalog_stream *, slice subject);
 
 static bool is_consumed(const struct consumer_config *c, slice subject)
 {
@@ -30,7 +30,7 @@ static bool is_consumed(const struct consumer_config *c, slice subject)
 
 /* Applies the transform to the subject and passes the result to `next`. Returns whether that leads to a loop.
  * Sets `*matched` if the transform applies. */
-static bool loops_via_transform(struct walk *w, const struct meta_stream *s, struct subject_mapping how,
+static bool loops_via_transform(struct walk *w, const struct catalog_stream *s, struct subject_mapping how,
                                 slice subject, step_fn next, bool *matched)
 {
     char why[TRANSFORM_ERROR_MAX];
@@ -45,17 +45,18 @@ static bool loops_via_transform(struct walk *w, const struct meta_stream *s, str
     return loops;
 }
 
-static bool loops_when_received(struct walk *, const struct meta_stream *, slice subject);
+static bool loops_when_received(struct walk *, const struct catalog_stream *, slice subject);
 
-static bool loops_when_published(struct walk *w, const struct meta_stream *by, slice subject)
+static bool loops_when_published(struct walk *w, const struct catalog_stream *by, slice subject)
 {
     const struct codec_json_strings one = {&subject, 1};
-    const struct meta_stream *s = subject_owners_find_overlap(&by->account->subject_owners, &one, NULL);
+    const struct catalog_stream *s = subject_owners_find_overlap(&by->account->subject_owners, &one, NULL);
     return s != NULL && loops_when_received(w, s, subject);
 }
 
-static bool loops_via_source(struct walk *w, const struct meta_stream *from, const struct meta_stream *to,
-                             const struct stream_source *source, slice subject)
+static bool loops_via_source(struct walk *w, const struct catalog_stream *from,
+                             const struct catalog_stream *to, const struct stream_source *source,
+                             slice subject)
 {
     const struct subject_mapping *transforms = source->subject_transforms.items;
     bool matched = false;
@@ -69,7 +70,7 @@ static bool loops_via_source(struct walk *w, const struct meta_stream *from, con
     return source->subject_transforms.count == 0 && loops_when_received(w, to, subject);
 }
 
-static bool loops_when_stored(struct walk *w, const struct meta_stream *s, slice subject)
+static bool loops_when_stored(struct walk *w, const struct catalog_stream *s, slice subject)
 {
     const struct subject_mapping republish = {s->config.republish.src, s->config.republish.dest};
     bool matched;
@@ -78,7 +79,7 @@ static bool loops_when_stored(struct walk *w, const struct meta_stream *s, slice
          loops_via_transform(w, s, republish, subject, loops_when_published, &matched)))
         return true;
     for (size_t i = 0; i < s->account->streams.count; i++) {
-        const struct meta_stream *to = stream_at(s->account, i);
+        const struct catalog_stream *to = stream_at(s->account, i);
         if (to->config.has_mirror && loops_via_source(w, s, to, &to->config.mirror, subject))
             return true;
         for (size_t k = 0; k < to->config.sources.count; k++) {
@@ -89,7 +90,7 @@ static bool loops_when_stored(struct walk *w, const struct meta_stream *s, slice
     return false;
 }
 
-static bool loops_when_received(struct walk *w, const struct meta_stream *s, slice subject)
+static bool loops_when_received(struct walk *w, const struct catalog_stream *s, slice subject)
 {
     bool matched = false;
     if (w->steps++ >= STEPS_MAX)
@@ -106,10 +107,10 @@ static bool is_loop_free(void *ctx, slice subject)
     return !loops_when_published(w, w->origin, subject);
 }
 
-bool meta_check_dead_letter(const struct meta_stream *s, const struct consumer_config *c,
-                            struct js_failure *f)
+bool catalog_check_dead_letter(const struct catalog_stream *s, const struct consumer_config *c,
+                               struct js_failure *f)
 {
-    const struct meta_options *o = &s->account->meta->options;
+    const struct catalog_options *o = &s->account->meta->options;
     struct walk w = {.origin = s, .consumer = c};
     const struct consumer_settings settings = consumer_settings_of(c);
     /* A placeholder in the subject is treated as one literal token, like the key that will replace it. */

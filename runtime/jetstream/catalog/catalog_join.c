@@ -10,29 +10,29 @@ static bool has_counted_key(const struct consumer_config *c)
     return js_metadata_get(&c->metadata, JS_COUNTED_KEY).len > 0;
 }
 
-bool meta_consumer_is_counted(const struct meta_consumer *c)
+bool catalog_consumer_is_counted(const struct catalog_consumer *c)
 {
-    return meta_consumer_is_public(c) || has_counted_key(&c->config);
+    return catalog_consumer_is_public(c) || has_counted_key(&c->config);
 }
 
 /* Counts the consumers that do not feed mirrors or sources. With `claimed`, it also counts those marked with
  * JS_COUNTED_KEY, which a client created with `direct` or `sourcing`. */
-static uint64_t count_public(const struct meta_stream *s, bool claimed)
+static uint64_t count_public(const struct catalog_stream *s, bool claimed)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < s->consumers.count; i++) {
-        const struct meta_consumer *c = s->consumers.items[i].value;
-        count += !meta_consumer_is_unreadable(c) &&
-                 (claimed ? meta_consumer_is_counted(c) : meta_consumer_is_public(c));
+        const struct catalog_consumer *c = s->consumers.items[i].value;
+        count += !catalog_consumer_is_unreadable(c) &&
+                 (claimed ? catalog_consumer_is_counted(c) : catalog_consumer_is_public(c));
     }
     return count;
 }
 
 /* Returns the effective max_consumers, where 0 or less means no limit. The stricter limit of the stream and
  * the account applies, and the server's default only if neither has one. */
-static int64_t consumer_limit(const struct meta_stream *s, int64_t of_stream)
+static int64_t consumer_limit(const struct catalog_stream *s, int64_t of_stream)
 {
-    const struct js_account_limits *l = meta_account_limits(s->account, s->config.num_replicas);
+    const struct js_account_limits *l = catalog_account_limits(s->account, s->config.num_replicas);
     int64_t most = of_stream, account = l == NULL ? 0 : l->max_consumers;
     if (most <= 0 || (account > 0 && account < most))
         most = account;
@@ -59,8 +59,8 @@ static bool check_no_filter_overlap(const struct overlap_index *own, struct code
     return theirs.count > 0 || js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
 }
 
-bool meta_check_filters(const struct meta_stream *s, slice name, const struct consumer_config *c,
-                        struct js_failure *f)
+bool catalog_check_filters(const struct catalog_stream *s, slice name, const struct consumer_config *c,
+                           struct js_failure *f)
 {
     const struct codec_json_strings filters = filters_of(c);
     struct overlap_index own;
@@ -70,46 +70,46 @@ bool meta_check_filters(const struct meta_stream *s, slice name, const struct co
     bool ok =
         overlap_index_init(&own, filters.items, filters.count) || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     for (size_t i = 0; ok && i < s->consumers.count; i++) {
-        const struct meta_consumer *other = s->consumers.items[i].value;
-        if (meta_consumer_is_public(other) && !slice_eq(other->name, name))
+        const struct catalog_consumer *other = s->consumers.items[i].value;
+        if (catalog_consumer_is_public(other) && !slice_eq(other->name, name))
             ok = check_no_filter_overlap(&own, filters_of(&other->config), &work, f);
     }
     overlap_index_free(&own);
     return ok;
 }
 
-static bool check_max_consumers(const struct meta_stream *s, int64_t max_consumers, uint64_t count,
+static bool check_max_consumers(const struct catalog_stream *s, int64_t max_consumers, uint64_t count,
                                 struct js_failure *f)
 {
     int64_t most = consumer_limit(s, max_consumers);
     return most <= 0 || count < (uint64_t)most || js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
-struct meta_consumer *meta_surplus_consumer(const struct meta_stream *s)
+struct catalog_consumer *catalog_surplus_consumer(const struct catalog_stream *s)
 {
     int64_t most = consumer_limit(s, s->config.max_consumers);
-    struct meta_consumer *newest = NULL;
+    struct catalog_consumer *newest = NULL;
     if (most <= 0 || s->consumers.count <= (uint64_t)most)
         return NULL;
     for (size_t i = 0; i < s->consumers.count; i++) {
-        struct meta_consumer *c = s->consumers.items[i].value;
+        struct catalog_consumer *c = s->consumers.items[i].value;
         if (c->config.direct && has_counted_key(&c->config) && (newest == NULL || c->serial > newest->serial))
             newest = c;
     }
     return newest != NULL && count_public(s, true) > (uint64_t)most ? newest : NULL;
 }
 
-bool meta_consumer_ends_with_lead(const struct meta_consumer *c)
+bool catalog_consumer_ends_with_lead(const struct catalog_consumer *c)
 {
     return c->config.direct && has_counted_key(&c->config);
 }
 
-bool meta_charges_leaf_nodes(const struct meta_stream *s)
+bool catalog_charges_leaf_nodes(const struct catalog_stream *s)
 {
     return s->account->meta->options.limits.limit_consumers;
 }
 
-static bool check_count_and_policies(const struct meta_stream *s, const struct consumer_config *c,
+static bool check_count_and_policies(const struct catalog_stream *s, const struct consumer_config *c,
                                      int64_t max_consumers, struct js_failure *f)
 {
     if (!check_max_consumers(s, max_consumers, count_public(s, true), f))
@@ -121,7 +121,8 @@ static bool check_count_and_policies(const struct meta_stream *s, const struct c
     return c->deliver_policy == DELIVER_ALL || js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_DELIVER_ALL);
 }
 
-bool meta_check_rejoin(const struct meta_stream *s, const struct consumer_config *c, struct js_failure *f)
+bool catalog_check_rejoin(const struct catalog_stream *s, const struct consumer_config *c,
+                          struct js_failure *f)
 {
     int64_t of_stream = s->config.max_consumers > 0 ? INT64_MAX : 0;
     /* A client can edit a backup, so all its consumers count. */
@@ -130,8 +131,8 @@ bool meta_check_rejoin(const struct meta_stream *s, const struct consumer_config
     return c->direct || c->sourcing || check_count_and_policies(s, c, of_stream, f);
 }
 
-bool meta_check_join(const struct meta_stream *s, slice name, const struct consumer_config *c,
-                     struct js_failure *f)
+bool catalog_check_join(const struct catalog_stream *s, slice name, const struct consumer_config *c,
+                        struct js_failure *f)
 {
     if (c->direct || c->sourcing)
         return !has_counted_key(c) ||
@@ -140,5 +141,5 @@ bool meta_check_join(const struct meta_stream *s, slice name, const struct consu
         return false;
     if (s->config.retention == RETENTION_WORKQUEUE && filters_of(c).count == 0 && count_public(s, false) > 0)
         return js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
-    return meta_check_filters(s, name, c, f);
+    return catalog_check_filters(s, name, c, f);
 }

@@ -11,9 +11,9 @@ static int64_t limit_or_unlimited(int64_t n)
 }
 
 /* Copies a JWT's tiers. "R3" is for streams with three replicas; a tier with another name has no effect. */
-static void copy_jwt_tiers(const struct claim_account_limits *from, struct meta_limits *to)
+static void copy_jwt_tiers(const struct claim_account_limits *from, struct catalog_limits *to)
 {
-    *to = (struct meta_limits){.tiered = true};
+    *to = (struct catalog_limits){.tiered = true};
     for (size_t i = 0; i < from->tier_count; i++) {
         const struct claim_jetstream *l = &from->tiers[i].limits;
         slice name = from->tiers[i].name;
@@ -33,23 +33,23 @@ static void copy_jwt_tiers(const struct claim_account_limits *from, struct meta_
     }
 }
 
-struct meta_limits meta_limits_of(const struct account_jetstream *js)
+struct catalog_limits catalog_limits_of(const struct account_jetstream *js)
 {
-    struct meta_limits limits = {.has = {true},
-                                 .tier = {{.max_memory = js->max_memory,
-                                           .max_storage = js->max_storage,
-                                           .max_streams = js->max_streams,
-                                           .max_consumers = js->max_consumers,
-                                           .max_ack_pending = js->max_ack_pending,
-                                           .memory_max_stream_bytes = js->memory_max_stream_bytes,
-                                           .storage_max_stream_bytes = js->storage_max_stream_bytes,
-                                           .max_bytes_required = js->max_bytes_required}}};
+    struct catalog_limits limits = {.has = {true},
+                                    .tier = {{.max_memory = js->max_memory,
+                                              .max_storage = js->max_storage,
+                                              .max_streams = js->max_streams,
+                                              .max_consumers = js->max_consumers,
+                                              .max_ack_pending = js->max_ack_pending,
+                                              .memory_max_stream_bytes = js->memory_max_stream_bytes,
+                                              .storage_max_stream_bytes = js->storage_max_stream_bytes,
+                                              .max_bytes_required = js->max_bytes_required}}};
     if (js->tiered != NULL)
         copy_jwt_tiers(js->tiered, &limits);
     return limits;
 }
 
-const struct js_account_limits *meta_account_limits(const struct meta_account *a, int64_t replicas)
+const struct js_account_limits *catalog_account_limits(const struct catalog_account *a, int64_t replicas)
 {
     int64_t tier = !a->limits.tiered ? 0 : replicas <= 0 ? 1 : replicas;
     return tier <= JS_REPLICAS_MAX && a->limits.has[tier] ? &a->limits.tier[tier] : NULL;
@@ -62,9 +62,9 @@ static size_t totals_index(int64_t replicas)
     return replicas < 1 ? 1 : replicas > JS_REPLICAS_MAX ? JS_REPLICAS_MAX : (size_t)replicas;
 }
 
-void meta_count(const struct meta_stream *s, int sign)
+void catalog_count(const struct catalog_stream *s, int sign)
 {
-    struct meta_totals *t = &s->account->sums[totals_index(s->config.num_replicas)];
+    struct catalog_totals *t = &s->account->sums[totals_index(s->config.num_replicas)];
     uint64_t one = (uint64_t)(int64_t)sign,
              bytes = s->config.max_bytes > 0 ? (uint64_t)s->config.max_bytes : 0;
     t->streams += one;
@@ -75,9 +75,9 @@ void meta_count(const struct meta_stream *s, int sign)
     s->account->meta->reserved[s->config.storage] += one * (uint64_t)stream_reserved_bytes(&s->config);
 }
 
-struct meta_totals meta_account_totals(const struct meta_account *a, int64_t replicas)
+struct catalog_totals catalog_account_totals(const struct catalog_account *a, int64_t replicas)
 {
-    struct meta_totals all = {0};
+    struct catalog_totals all = {0};
     if (replicas != 0)
         return a->sums[totals_index(replicas)];
     for (size_t r = 1; r <= JS_REPLICAS_MAX; r++) {
@@ -99,7 +99,7 @@ static int64_t add(int64_t a, int64_t b)
 }
 
 /* Returns the bytes that a stream counts against its account's limits. Flat limits count each replica. */
-static int64_t charged_bytes(const struct meta_account *a, int64_t replicas, int64_t bytes)
+static int64_t charged_bytes(const struct catalog_account *a, int64_t replicas, int64_t bytes)
 {
     int64_t all;
     if (bytes <= 0 || a->limits.tiered || replicas <= 1)
@@ -113,9 +113,9 @@ struct others {
     int64_t bytes; /* Their reserved bytes on the same kind of storage. */
 };
 
-static struct others count_others(const struct meta_account *a, const struct stream_config *c)
+static struct others count_others(const struct catalog_account *a, const struct stream_config *c)
 {
-    const struct meta_stream *same = meta_stream(a, c->name);
+    const struct catalog_stream *same = catalog_stream(a, c->name);
     struct others o = {0, 0};
     for (size_t r = 1; r <= JS_REPLICAS_MAX; r++) {
         uint64_t streams = a->sums[r].streams, bytes = a->sums[r].reserved[c->storage];
@@ -134,12 +134,12 @@ static struct others count_others(const struct meta_account *a, const struct str
 
 /* Checks that `bytes` more fit the account's limit, of which `taken` is in use, and that `on_disk` more fit
  * the server's limit. A stream without max_bytes counts as one byte. */
-static bool check_bytes(const struct meta_account *a, const struct js_account_limits *limits,
+static bool check_bytes(const struct catalog_account *a, const struct js_account_limits *limits,
                         const struct stream_config *c, int64_t bytes, int64_t on_disk, int64_t taken,
                         struct js_failure *f)
 {
     bool memory = c->storage == STORE_MEMORY;
-    const struct meta_options *o = &a->meta->options;
+    const struct catalog_options *o = &a->meta->options;
     int64_t most = memory ? limits->max_memory : limits->max_storage, here = bytes < 0 ? 1 : bytes;
     uint64_t server = (uint64_t)(memory ? o->max_memory : o->max_storage),
              reserved = a->meta->reserved[c->storage];
@@ -158,9 +158,9 @@ static bool check_consumers(const struct js_account_limits *limits, const struct
            js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
-bool meta_check_new(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
+bool catalog_check_new(const struct catalog_account *a, const struct stream_config *c, struct js_failure *f)
 {
-    const struct js_account_limits *limits = meta_account_limits(a, c->num_replicas);
+    const struct js_account_limits *limits = catalog_account_limits(a, c->num_replicas);
     if (limits == NULL)
         return js_fail(f, JS_ERR_NO_LIMITS);
     struct others others = count_others(a, c);
@@ -170,10 +170,10 @@ bool meta_check_new(const struct meta_account *a, const struct stream_config *c,
            check_bytes(a, limits, c, c->max_bytes, stream_reserved_bytes(c), others.bytes, f);
 }
 
-bool meta_check_growth(const struct meta_account *a, const struct stream_config *old,
-                       const struct stream_config *c, struct js_failure *f)
+bool catalog_check_growth(const struct catalog_account *a, const struct stream_config *old,
+                          const struct stream_config *c, struct js_failure *f)
 {
-    const struct js_account_limits *limits = meta_account_limits(a, c->num_replicas);
+    const struct js_account_limits *limits = catalog_account_limits(a, c->num_replicas);
     int64_t now = c->max_bytes < 0 ? 0 : c->max_bytes, before = old->max_bytes < 0 ? 0 : old->max_bytes;
     int64_t more = now > before ? now - before : 0;
     if (limits == NULL)
@@ -187,8 +187,8 @@ bool meta_check_growth(const struct meta_account *a, const struct stream_config 
     /* An update that takes nothing more passes, so that an account can shrink toward a lowered limit. */
     bool grows = more > 0 || on_disk > 0 || (now == 0 && before > 0) || new_tier ||
                  c->num_replicas > old->num_replicas;
-    const struct meta_options *o = &a->meta->options;
-    const struct meta_stream *s = meta_stream(a, c->name);
+    const struct catalog_options *o = &a->meta->options;
+    const struct catalog_stream *s = catalog_stream(a, c->name);
     if (s != NULL && o->fits_replicas != NULL && !o->fits_replicas(o->ctx, s, c))
         return js_fail(f, c->storage == STORE_MEMORY ? JS_ERR_MEMORY_RESOURCES_EXCEEDED
                                                      : JS_ERR_STORAGE_RESOURCES_EXCEEDED);

@@ -8,59 +8,60 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-struct meta {
+struct catalog {
     /* The lock that lets the queries of captures.h run on any thread. The catalog's thread holds it while it
      * changes a map of names, an account's `subject_owners`, or a configuration. */
     pthread_mutex_t lock;
-    struct meta_options options;
-    struct names accounts; /* name -> struct meta_account */
+    struct catalog_options options;
+    struct names accounts; /* name -> struct catalog_account */
     uint64_t serials;      /* the last serial or revision that was issued */
     uint64_t reserved[2];  /* bytes that all accounts have reserved, indexed by enum store_kind */
 };
 
-static inline struct meta_stream *stream_at(const struct meta_account *a, size_t i)
+static inline struct catalog_stream *stream_at(const struct catalog_account *a, size_t i)
 {
     return a->streams.items[i].value;
 }
-static inline struct meta_consumer *consumer_at(const struct meta_stream *s, size_t i)
+static inline struct catalog_consumer *consumer_at(const struct catalog_stream *s, size_t i)
 {
     return s->consumers.items[i].value;
 }
 
 /* Adds a stream with its consumers and reserved bytes to the totals (`sign` 1), or subtracts it (-1).
  * Subtract before each change of those, and add afterwards. */
-void meta_count(const struct meta_stream *, int sign);
+void catalog_count(const struct catalog_stream *, int sign);
 /* Check a new stream, or an update, against the limits of the account and the server. For an update only
  * the growth has to fit. */
-bool meta_check_new(const struct meta_account *, const struct stream_config *, struct js_failure *);
-bool meta_check_growth(const struct meta_account *, const struct stream_config *old,
-                       const struct stream_config *, struct js_failure *);
+bool catalog_check_new(const struct catalog_account *, const struct stream_config *, struct js_failure *);
+bool catalog_check_growth(const struct catalog_account *, const struct stream_config *old,
+                          const struct stream_config *, struct js_failure *);
 
 /* Refuses a new stream or consumer name that differs only in letter case from one in `siblings`, if the file
  * system ignores case. The two would share a directory. */
-bool meta_check_twins(const struct meta *, const struct names *siblings, slice name, enum js_error,
-                      struct js_failure *);
+bool catalog_check_twins(const struct catalog *, const struct names *siblings, slice name, enum js_error,
+                         struct js_failure *);
 /* Check the size of a requested configuration. `old` is NULL, or the configuration that it replaces, which an
  * earlier release may have made larger than the limit. */
-bool meta_check_stream_size(const struct stream_config *old, const struct stream_config *,
-                            struct js_failure *);
-bool meta_check_consumer_size(const struct consumer_config *old, const struct consumer_config *,
-                              struct js_failure *);
+bool catalog_check_stream_size(const struct stream_config *old, const struct stream_config *,
+                               struct js_failure *);
+bool catalog_check_consumer_size(const struct consumer_config *old, const struct consumer_config *,
+                                 struct js_failure *);
 
 /* Checks a new consumer against max_consumers and the rules of work queues. */
-bool meta_check_join(const struct meta_stream *, slice name, const struct consumer_config *,
-                     struct js_failure *);
-/* Checks a restored consumer against those rules of meta_check_join that no later update can break. */
-bool meta_check_rejoin(const struct meta_stream *, const struct consumer_config *, struct js_failure *);
-/* Checks that the consumer's filters overlap no other consumer's, if the stream is a work queue. */
-bool meta_check_filters(const struct meta_stream *, slice name, const struct consumer_config *,
+bool catalog_check_join(const struct catalog_stream *, slice name, const struct consumer_config *,
                         struct js_failure *);
+/* Checks a restored consumer against those rules of catalog_check_join that no later update can break. */
+bool catalog_check_rejoin(const struct catalog_stream *, const struct consumer_config *, struct js_failure *);
+/* Checks that the consumer's filters overlap no other consumer's, if the stream is a work queue. */
+bool catalog_check_filters(const struct catalog_stream *, slice name, const struct consumer_config *,
+                           struct js_failure *);
 
 /* Checks that the consumer's dead letters cannot come back to it. */
-bool meta_check_dead_letter(const struct meta_stream *, const struct consumer_config *, struct js_failure *);
+bool catalog_check_dead_letter(const struct catalog_stream *, const struct consumer_config *,
+                               struct js_failure *);
 
 /* Such a consumer counts toward no limit, so that it can be created again. */
-static inline bool meta_consumer_is_unreadable(const struct meta_consumer *c)
+static inline bool catalog_consumer_is_unreadable(const struct catalog_consumer *c)
 {
     return c->offline != NULL && strcmp(c->offline, CONSUMER_UNREADABLE_TEXT) == 0;
 }

@@ -24,16 +24,16 @@ static bool refuse(struct js_failure *f, enum js_error error, size_t size)
                         size, META_CONFIG_MAX);
 }
 
-bool meta_check_stream_size(const struct stream_config *old, const struct stream_config *c,
-                            struct js_failure *f)
+bool catalog_check_stream_size(const struct stream_config *old, const struct stream_config *c,
+                               struct js_failure *f)
 {
     size_t size = stream_size(c);
     return size <= META_CONFIG_MAX || (old != NULL && size <= stream_size(old)) ||
            refuse(f, JS_ERR_STREAM_INVALID_CONFIG, size);
 }
 
-bool meta_check_consumer_size(const struct consumer_config *old, const struct consumer_config *c,
-                              struct js_failure *f)
+bool catalog_check_consumer_size(const struct consumer_config *old, const struct consumer_config *c,
+                                 struct js_failure *f)
 {
     size_t size = consumer_size(c);
     return size <= META_CONFIG_MAX || (old != NULL && size <= consumer_size(old)) ||

@@ -10,21 +10,21 @@
 
 enum { SOURCES_MAX = 16384 };
 
-struct meta_stream *meta_stream(const struct meta_account *a, slice name)
+struct catalog_stream *catalog_stream(const struct catalog_account *a, slice name)
 {
     return names_get(&a->streams, name);
 }
 
 static const struct stream_config *find_config(void *ctx, slice name)
 {
-    const struct meta_stream *s = meta_stream(ctx, name);
+    const struct catalog_stream *s = catalog_stream(ctx, name);
     return s == NULL ? NULL : &s->config;
 }
 
-struct stream_rules meta_stream_rules(const struct meta_account *a, const struct stream_config *c,
-                                      bool pedantic)
+struct stream_rules catalog_stream_rules(const struct catalog_account *a, const struct stream_config *c,
+                                         bool pedantic)
 {
-    const struct js_account_limits *limits = meta_account_limits(a, c->num_replicas);
+    const struct js_account_limits *limits = catalog_account_limits(a, c->num_replicas);
     struct stream_rules rules = {.server = a->meta->options.limits,
                                  .pedantic = pedantic,
                                  .find = find_config,
@@ -57,16 +57,17 @@ static bool check_filters(const struct stream_config *c, struct js_failure *f)
 }
 
 /* No message may belong to two streams of an account. */
-static bool check_overlap(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
+static bool check_overlap(const struct catalog_account *a, const struct stream_config *c,
+                          struct js_failure *f)
 {
-    const struct meta_stream *other =
-        subject_owners_find_overlap(&a->subject_owners, &c->subjects, meta_stream(a, c->name));
+    const struct catalog_stream *other =
+        subject_owners_find_overlap(&a->subject_owners, &c->subjects, catalog_stream(a, c->name));
     return other == NULL || js_fail(f, JS_ERR_STREAM_SUBJECT_OVERLAP);
 }
 
 /* Refuses a configuration that a standalone server cannot serve: one with replicas, or with tiered storage if
  * the server has no tier. In a cluster, placement makes these checks. */
-static bool check_server(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
+static bool check_server(const struct catalog_account *a, const struct stream_config *c, struct js_failure *f)
 {
     if (!a->meta->options.clustered && !a->meta->options.limits.has_tier && stream_wants_tier(c))
         return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s", "the server's configuration has no tier");
@@ -83,9 +84,10 @@ static bool check_source_count(const struct stream_config *c, size_t had, struct
 
 /* Checks that the stream's name can be a directory name: it has no NUL byte, and would not share a directory
  * with another stream. */
-static bool check_dir_name(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
+static bool check_dir_name(const struct catalog_account *a, const struct stream_config *c,
+                           struct js_failure *f)
 {
-    if (!meta_check_twins(a->meta, &a->streams, c->name, JS_ERR_STREAM_CREATE, f))
+    if (!catalog_check_twins(a->meta, &a->streams, c->name, JS_ERR_STREAM_CREATE, f))
         return false;
     return memchr(c->name.ptr, 0, c->name.len) == NULL ||
            js_fail_text(f, JS_ERR_STREAM_CREATE, "%s", "error creating store for stream");
@@ -104,7 +106,7 @@ static bool check_creatable(const struct stream_config *c, struct js_failure *f)
 
 /* ---- lifecycle ---- */
 
-static bool reserve_subjects(struct meta_account *a, size_t more)
+static bool reserve_subjects(struct catalog_account *a, size_t more)
 {
     pthread_mutex_lock(&a->meta->lock);
     bool ok = subject_owners_reserve(&a->subject_owners, more);
@@ -112,20 +114,20 @@ static bool reserve_subjects(struct meta_account *a, size_t more)
     return ok;
 }
 
-static bool is_copy(const struct meta_stream *s)
+static bool is_copy(const struct catalog_stream *s)
 {
     return s->config.has_mirror || s->config.sources.count > 0;
 }
 
 /* The caller of this function and the next holds the lock. */
-static void unindex_stream(struct meta_stream *s)
+static void unindex_stream(struct catalog_stream *s)
 {
     subject_owners_remove(&s->account->subject_owners, s);
     if (is_copy(s))
         DLIST_UNLINK(s, next_copy, copy_link);
 }
 
-static void index_stream(struct meta_stream *s)
+static void index_stream(struct catalog_stream *s)
 {
     _Atomic uint64_t *changes = s->account->meta->options.changes;
     subject_owners_add(&s->account->subject_owners, &s->config.subjects, s);
@@ -136,7 +138,7 @@ static void index_stream(struct meta_stream *s)
 }
 
 /* Enters the stream with its configuration. Returns false on allocation failure. */
-static bool enter(struct meta_account *a, struct meta_stream *s, const struct stream_config *c)
+static bool enter(struct catalog_account *a, struct catalog_stream *s, const struct stream_config *c)
 {
     s->account = a;
     s->config = *c;
@@ -149,14 +151,15 @@ static bool enter(struct meta_account *a, struct meta_stream *s, const struct st
     return ok;
 }
 
-struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_config *c, int64_t created,
-                                     const char *offline)
+struct catalog_stream *catalog_stream_load(struct catalog_account *a, struct stream_config *c,
+                                           int64_t created, const char *offline)
 {
-    struct meta_stream *s = calloc(1, sizeof(*s) + c->name.len);
+    struct catalog_stream *s = calloc(1, sizeof(*s) + c->name.len);
     char *why = offline == NULL ? NULL : strdup(offline);
     if (s != NULL)
         s->name = slice_make(memcpy(s + 1, slice_ptr(c->name), c->name.len), c->name.len);
-    if (s == NULL || (why == NULL && offline != NULL) || meta_stream(a, c->name) != NULL || !enter(a, s, c)) {
+    if (s == NULL || (why == NULL && offline != NULL) || catalog_stream(a, c->name) != NULL ||
+        !enter(a, s, c)) {
         free(s);
         free(why);
         return NULL;
@@ -165,53 +168,53 @@ struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_confi
     s->serial = s->revision = ++a->meta->serials;
     s->offline = why;
     *c = (struct stream_config){0};
-    meta_count(s, 1);
+    catalog_count(s, 1);
     return s;
 }
 
-enum meta_verdict meta_stream_create(struct meta_account *a, struct stream_config *c, bool pedantic,
-                                     int64_t now, struct meta_stream **stream, struct js_failure *f)
+enum catalog_verdict catalog_stream_create(struct catalog_account *a, struct stream_config *c, bool pedantic,
+                                           int64_t now, struct catalog_stream **stream, struct js_failure *f)
 {
-    const struct stream_rules rules = meta_stream_rules(a, c, pedantic);
-    if (!check_creatable(c, f) || !check_source_count(c, 0, f) || !meta_check_new(a, c, f) ||
+    const struct stream_rules rules = catalog_stream_rules(a, c, pedantic);
+    if (!check_creatable(c, f) || !check_source_count(c, 0, f) || !catalog_check_new(a, c, f) ||
         !stream_config_check(c, &rules, f) || !check_server(a, c, f))
-        return META_REFUSED;
-    *stream = meta_stream(a, c->name);
+        return CATALOG_REFUSED;
+    *stream = catalog_stream(a, c->name);
     if (*stream != NULL) {
         if (stream_config_equal(&(*stream)->config, c))
-            return META_SAME;
+            return CATALOG_SAME;
         js_fail(f, JS_ERR_STREAM_NAME_EXIST);
-        return META_REFUSED;
+        return CATALOG_REFUSED;
     }
-    if (!meta_check_stream_size(NULL, c, f) || !meta_check_new(a, c, f) || !check_filters(c, f) ||
+    if (!catalog_check_stream_size(NULL, c, f) || !catalog_check_new(a, c, f) || !check_filters(c, f) ||
         !check_overlap(a, c, f) || !check_dir_name(a, c, f))
-        return META_REFUSED;
-    *stream = meta_stream_load(a, c, now, NULL);
+        return CATALOG_REFUSED;
+    *stream = catalog_stream_load(a, c, now, NULL);
     if (*stream != NULL)
-        return META_CREATED;
+        return CATALOG_CREATED;
     js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-    return META_REFUSED;
+    return CATALOG_REFUSED;
 }
 
-struct meta_stream *meta_stream_restore(struct meta_account *a, struct stream_config *c, int64_t now,
-                                        struct js_failure *f)
+struct catalog_stream *catalog_stream_restore(struct catalog_account *a, struct stream_config *c, int64_t now,
+                                              struct js_failure *f)
 {
-    struct stream_rules rules = meta_stream_rules(a, c, false);
+    struct stream_rules rules = catalog_stream_rules(a, c, false);
     rules.restored = true;
     if (js_metadata_get(&c->metadata, TIER_RECOVER_KEY).len > 0) {
         js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s",
                      "a backup cannot be restored with the metadata " TIER_RECOVER_KEY);
         return NULL;
     }
-    if (!stream_config_check(c, &rules, f) || !check_server(a, c, f) || !meta_check_new(a, c, f))
+    if (!stream_config_check(c, &rules, f) || !check_server(a, c, f) || !catalog_check_new(a, c, f))
         return NULL;
-    if (meta_stream(a, c->name) != NULL) {
+    if (catalog_stream(a, c->name) != NULL) {
         js_fail(f, JS_ERR_STREAM_NAME_EXIST_RESTORE_FAILED);
         return NULL;
     }
     if (!check_filters(c, f) || !check_overlap(a, c, f) || !check_dir_name(a, c, f))
         return NULL;
-    struct meta_stream *s = meta_stream_load(a, c, now, NULL);
+    struct catalog_stream *s = catalog_stream_load(a, c, now, NULL);
     if (s == NULL)
         js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     else
@@ -220,7 +223,7 @@ struct meta_stream *meta_stream_restore(struct meta_account *a, struct stream_co
 }
 
 /* Refuses new consumer_limits that existing consumers exceed, and names those consumers in the failure. */
-static bool check_consumer_limits(const struct meta_stream *s, const struct stream_config *next,
+static bool check_consumer_limits(const struct catalog_stream *s, const struct stream_config *next,
                                   struct js_failure *f)
 {
     const struct stream_consumer_limits *old = &s->config.consumer_limits, *now = &next->consumer_limits;
@@ -246,11 +249,11 @@ static bool check_consumer_limits(const struct meta_stream *s, const struct stre
 
 /* Swaps the stream's configuration with `*c`, and updates the totals and the subject index. Room for the
  * subjects of `*c` must have been reserved. */
-static void swap_config(struct meta_stream *s, struct stream_config *c)
+static void swap_config(struct catalog_stream *s, struct stream_config *c)
 {
-    struct meta_account *a = s->account;
+    struct catalog_account *a = s->account;
     struct stream_config old = s->config;
-    meta_count(s, -1);
+    catalog_count(s, -1);
     pthread_mutex_lock(&a->meta->lock);
     unindex_stream(s);
     s->config = *c;
@@ -258,17 +261,17 @@ static void swap_config(struct meta_stream *s, struct stream_config *c)
     s->revision = ++a->meta->serials;
     index_stream(s);
     pthread_mutex_unlock(&a->meta->lock);
-    meta_count(s, 1);
+    catalog_count(s, 1);
 }
 
-bool meta_stream_update(struct meta_stream *s, struct stream_config *next, bool pedantic,
-                        struct js_failure *f)
+bool catalog_stream_update(struct catalog_stream *s, struct stream_config *next, bool pedantic,
+                           struct js_failure *f)
 {
-    struct meta_account *a = s->account;
-    const struct stream_rules rules = meta_stream_rules(a, next, pedantic);
+    struct catalog_account *a = s->account;
+    const struct stream_rules rules = catalog_stream_rules(a, next, pedantic);
     if (!check_source_count(next, s->config.sources.count, f) || !stream_config_check(next, &rules, f) ||
         !check_server(a, next, f) || !stream_config_check_update(&s->config, next, f) ||
-        !meta_check_stream_size(&s->config, next, f) || !meta_check_growth(a, &s->config, next, f) ||
+        !catalog_check_stream_size(&s->config, next, f) || !catalog_check_growth(a, &s->config, next, f) ||
         !check_consumer_limits(s, next, f) || !check_overlap(a, next, f))
         return false;
     /* Reserve room for the old subjects too, so that a revert cannot fail. */
@@ -278,14 +281,14 @@ bool meta_stream_update(struct meta_stream *s, struct stream_config *next, bool 
     return true;
 }
 
-void meta_stream_revert(struct meta_stream *s, uint64_t revision, struct stream_config *old)
+void catalog_stream_revert(struct catalog_stream *s, uint64_t revision, struct stream_config *old)
 {
     if (s->revision == revision)
         swap_config(s, old);
     stream_config_free(old);
 }
 
-bool meta_stream_follow(struct meta_stream *s, struct stream_config *c)
+bool catalog_stream_follow(struct catalog_stream *s, struct stream_config *c)
 {
     if (!reserve_subjects(s->account, c->subjects.count))
         return false;
@@ -294,11 +297,11 @@ bool meta_stream_follow(struct meta_stream *s, struct stream_config *c)
     return true;
 }
 
-void meta_stream_drop(struct meta_stream *s)
+void catalog_stream_drop(struct catalog_stream *s)
 {
     while (s->consumers.count > 0)
-        meta_consumer_drop(consumer_at(s, s->consumers.count - 1));
-    meta_count(s, -1);
+        catalog_consumer_drop(consumer_at(s, s->consumers.count - 1));
+    catalog_count(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
     unindex_stream(s);
     names_take(&s->account->streams, s->name);
@@ -309,12 +312,12 @@ void meta_stream_drop(struct meta_stream *s)
     free(s);
 }
 
-void meta_each_copy(struct meta *m, slice account, void (*fn)(void *ctx, const struct stream_config *),
-                    void *ctx)
+void catalog_each_copy(struct catalog *m, slice account, void (*fn)(void *ctx, const struct stream_config *),
+                       void *ctx)
 {
     pthread_mutex_lock(&m->lock);
-    const struct meta_account *a = meta_account(m, account);
-    for (const struct meta_stream *s = a != NULL ? a->copies : NULL; s != NULL; s = s->next_copy)
+    const struct catalog_account *a = catalog_account(m, account);
+    for (const struct catalog_stream *s = a != NULL ? a->copies : NULL; s != NULL; s = s->next_copy)
         fn(ctx, &s->config);
     pthread_mutex_unlock(&m->lock);
 }

@@ -5,12 +5,12 @@
 
 #include <midge/slice.h>
 
-struct meta;
+struct catalog;
 struct stream_config;
 
 /* Calls `fn` for each such stream of the account. It must neither keep the configuration nor call the
  * catalog. */
-void meta_each_copy(struct meta *, slice account, void (*fn)(void *ctx, const struct stream_config *),
-                    void *ctx);
+void catalog_each_copy(struct catalog *, slice account, void (*fn)(void *ctx, const struct stream_config *),
+                       void *ctx);
 
 #endif

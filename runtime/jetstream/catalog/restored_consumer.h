@@ -7,7 +7,8 @@
 /* Validates a consumer from a backup and creates it, taking the configuration. The limits of the account and
  * the server apply. Rules that a later update can break do not: the stream's own limits, overlaps with its
  * subjects or other filters, and dead-letter loops. Returns NULL with a failure if it is refused. */
-struct meta_consumer *meta_consumer_restore(struct meta_stream *, slice name, struct consumer_config *,
-                                            int64_t created, struct js_failure *);
+struct catalog_consumer *catalog_consumer_restore(struct catalog_stream *, slice name,
+                                                  struct consumer_config *, int64_t created,
+                                                  struct js_failure *);
 
 #endif

@@ -60,7 +60,7 @@ static void put_bytes(uint8_t *record, const struct account_usage *u, unsigned t
 }
 
 size_t usage_report_write(uint8_t body[USAGE_REPORT_MAX], const struct account_usage *u,
-                          const struct meta_account *m, bool all_tiers)
+                          const struct catalog_account *m, bool all_tiers)
 {
     static_assert(USAGE_REPORT_MAX == HEAD + JS_REPLICAS_MAX * (RECORD + 2), "the longest report fits");
     if (!m->limits.tiered)

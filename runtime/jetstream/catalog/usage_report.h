@@ -19,7 +19,7 @@ bool usage_report_read(slice body, struct usage_report *);
  * an account without tiers, and `all_tiers` adds a record for each tier. A Go server remembers every tier
  * that it has seen, so `all_tiers` must stay set for an account that has had tiers. */
 size_t usage_report_write(uint8_t body[USAGE_REPORT_MAX], const struct account_usage *,
-                          const struct meta_account *, bool all_tiers);
+                          const struct catalog_account *, bool all_tiers);
 
 /* Adds a report to a sum of reports. */
 void usage_report_add(struct usage_report *sum, const struct usage_report *);

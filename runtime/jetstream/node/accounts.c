@@ -116,10 +116,10 @@ static void unsubscribe_api(struct js_account *a)
 
 static bool set_limits(struct js_account *a, const struct account_jetstream *js)
 {
-    const struct meta_limits limits = meta_limits_of(js);
+    const struct catalog_limits limits = catalog_limits_of(js);
     atomic_store(&a->has_jetstream, true);
     account_usage_set_limits(&a->usage, &limits);
-    return meta_account_set(a->node->meta, a->account->name, &limits);
+    return catalog_account_set(a->node->meta, a->account->name, &limits);
 }
 
 /* Switches the account on after its stored streams were read. */
@@ -222,7 +222,7 @@ static void disable(struct js_account *a)
             LOG_SLICE(a->account->name), (unsigned long long)in_memory);
     a->state = JS_ACCOUNT_ENDING;
     atomic_store(&a->has_jetstream, false);
-    meta_account_drop(a->node->meta, a->account->name);
+    catalog_account_drop(a->node->meta, a->account->name);
     close_all(a, false);
 }
 

@@ -14,13 +14,13 @@
 
 static void delete_direct_consumers(struct js_account *a, slice stream)
 {
-    const struct meta_stream *s = js_node_listed(a->node, a->account->name, stream);
+    const struct catalog_stream *s = js_node_listed(a->node, a->account->name, stream);
 
     if (s == NULL || names_get(&a->streams, stream) == NULL)
         return;
     for (size_t i = s->consumers.count; i-- > 0;) {
-        struct meta_consumer *c = s->consumers.items[i].value;
-        if (!meta_consumer_ends_with_lead(c))
+        struct catalog_consumer *c = s->consumers.items[i].value;
+        if (!catalog_consumer_ends_with_lead(c))
             continue;
         bool deleted = js_delete_local_consumer(a, c, JS_REMOVAL_REQUESTED);
         log_limited_key(a->node->options.log, LOG_WRN, a->account->name,
@@ -41,8 +41,8 @@ static bool refuses_clients(const struct js_node *n)
  * is a direct one. */
 static void expire(struct js_account *a, slice stream, slice consumer, int64_t created)
 {
-    const struct meta_stream *s = js_node_listed(a->node, a->account->name, stream);
-    struct meta_consumer *c = s == NULL ? NULL : meta_consumer(s, consumer);
+    const struct catalog_stream *s = js_node_listed(a->node, a->account->name, stream);
+    struct catalog_consumer *c = s == NULL ? NULL : catalog_consumer(s, consumer);
     if (c == NULL || c->created != created || names_get(&a->streams, stream) == NULL ||
         (refuses_clients(a->node) && !consumer_is_probe(&c->config)))
         return;

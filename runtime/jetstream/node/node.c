@@ -66,7 +66,7 @@ static bool api_all_mapped(void *ctx, slice account, slice subject, bool (*fn)(v
     return account_mappings_all(share == NULL ? NULL : share->mappings, subject, fn, fn_ctx);
 }
 
-static bool api_fits_replicas(void *ctx, const struct meta_stream *s, const struct stream_config *next)
+static bool api_fits_replicas(void *ctx, const struct catalog_stream *s, const struct stream_config *next)
 {
     const struct js_node *n = ctx;
     return n->clustered == NULL || js_sizes_fit_replicas(n->clustered, s, next);
@@ -137,16 +137,16 @@ static void run_start(struct net_task *task, struct net_loop *l)
 static bool make_engines(struct js_node *n)
 {
     const struct js_node_options *o = &n->options;
-    const struct meta_options mo = {.limits = o->limits,
-                                    .max_memory = o->max_memory,
-                                    .max_storage = o->max_storage,
-                                    .clustered = o->clustering.on,
-                                    .ignores_case = root_ignores_case(&n->root),
-                                    .has_interest = api_interest,
-                                    .all_mapped = api_all_mapped,
-                                    .fits_replicas = api_fits_replicas,
-                                    .ctx = n,
-                                    .changes = &o->delivery->catalog_changes};
+    const struct catalog_options mo = {.limits = o->limits,
+                                       .max_memory = o->max_memory,
+                                       .max_storage = o->max_storage,
+                                       .clustered = o->clustering.on,
+                                       .ignores_case = root_ignores_case(&n->root),
+                                       .has_interest = api_interest,
+                                       .all_mapped = api_all_mapped,
+                                       .fits_replicas = api_fits_replicas,
+                                       .ctx = n,
+                                       .changes = &o->delivery->catalog_changes};
     if (mo.ignores_case)
         log_wrn(o->log,
                 "The file system of \"%s\" ignores case. JetStream refuses an account, stream or consumer "

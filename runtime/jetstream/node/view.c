@@ -18,11 +18,11 @@ struct net_loop *js_view_api_loop(const struct js_node *n)
 }
 
 /* Returns what the account's streams reserve on this server. A cluster's catalog has those of all servers. */
-static uint64_t reserved_here(const struct js_node *n, const struct meta_account *m, slice account,
+static uint64_t reserved_here(const struct js_node *n, const struct catalog_account *m, slice account,
                               enum store_kind kind)
 {
     const struct js_clustered *c = n->clustered;
-    const struct meta_totals t = meta_account_totals(m, 0);
+    const struct catalog_totals t = catalog_account_totals(m, 0);
     uint64_t all = kind == STORE_MEMORY ? t.reserved[STORE_MEMORY] : t.reserved_on_disk, here = 0;
     if (all == 0 || c == NULL || c->table == NULL)
         return all;
@@ -41,7 +41,7 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
 {
     JS_ASSERT_API_LOOP(n);
     for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
-        const struct meta_account *m = meta_account(n->meta, a->account->name);
+        const struct catalog_account *m = catalog_account(n->meta, a->account->name);
         if (m == NULL)
             continue;
         fn(ctx,
@@ -60,7 +60,7 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
 
 uint32_t js_view_find_captor(const struct js_node *n, slice account, slice subject, bool *is_certain)
 {
-    const uint32_t captor = meta_find_captor(n->meta, account, subject, is_certain);
+    const uint32_t captor = catalog_find_captor(n->meta, account, subject, is_certain);
     *is_certain &= !n->options.clustering.on || atomic_load(&n->member.is_led);
     return captor;
 }
@@ -88,7 +88,7 @@ static bool is_absent(const struct js_clustered *c, slice account, slice stream,
 enum js_view_missing js_view_missing(const struct js_node *n, slice account, slice stream, slice consumer)
 {
     JS_ASSERT_API_LOOP(n);
-    const struct meta_account *a = account.len == 0 ? NULL : meta_account(n->meta, account);
+    const struct catalog_account *a = account.len == 0 ? NULL : catalog_account(n->meta, account);
     if (account.len == 0 || (a != NULL && stream.len == 0))
         return JS_VIEW_ALL_THERE;
     if (a == NULL)
@@ -97,10 +97,11 @@ enum js_view_missing js_view_missing(const struct js_node *n, slice account, sli
         return JS_VIEW_NO_STREAM;
     if (n->clustered != NULL && consumer.len > 0)
         return is_absent(n->clustered, account, stream, consumer) ? JS_VIEW_NO_CONSUMER : JS_VIEW_ALL_THERE;
-    const struct meta_stream *s = meta_stream(a, stream);
+    const struct catalog_stream *s = catalog_stream(a, stream);
     if (s == NULL)
         return JS_VIEW_NO_STREAM;
-    return consumer.len > 0 && meta_consumer(s, consumer) == NULL ? JS_VIEW_NO_CONSUMER : JS_VIEW_ALL_THERE;
+    return consumer.len > 0 && catalog_consumer(s, consumer) == NULL ? JS_VIEW_NO_CONSUMER
+                                                                     : JS_VIEW_ALL_THERE;
 }
 
 /* ---- the walk ---- */

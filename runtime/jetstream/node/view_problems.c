@@ -135,12 +135,12 @@ static void find_server_limits(const struct js_node *n, const struct finding_sin
 }
 
 /* Returns what max_bytes reserves of an account's limit, for each replica of a stream in this tier. */
-static double reserved_in_tier(const struct meta_account *m, unsigned tier, enum store_kind kind)
+static double reserved_in_tier(const struct catalog_account *m, unsigned tier, enum store_kind kind)
 {
     double all_replicas = 0;
     for (unsigned replicas = 1; replicas <= JS_REPLICAS_MAX; replicas++) {
         if (!m->limits.tiered || replicas == tier)
-            all_replicas += (double)replicas * (double)meta_account_totals(m, replicas).reserved[kind];
+            all_replicas += (double)replicas * (double)catalog_account_totals(m, replicas).reserved[kind];
     }
     return all_replicas / tier;
 }
@@ -149,7 +149,7 @@ static double reserved_in_tier(const struct meta_account *m, unsigned tier, enum
  * here are checked, because the others may have no limit of their own. */
 static void find_account_limits(const struct js_account *a, const struct finding_sink *sink)
 {
-    const struct meta_account *m = meta_account(a->node->meta, a->account->name);
+    const struct catalog_account *m = catalog_account(a->node->meta, a->account->name);
     if (m != NULL && m->limit_refusals > 0)
         problem_report(sink, PROBLEM_REQUESTS_REFUSED,
                        (struct finding){.account = a->account->name,

@@ -148,7 +148,7 @@ enum {
 };
 
 /* A rule has two rows where the Go server's order differs between the two paths, because the first refusal is
- * the reply. tests/tools/test_recipes.py checks that any other row for one path says why. */
+ * the reply. tests/programs/test_recipes.py checks that any other row for one path says why. */
 static const struct rule {
     enum verdict (*check)(struct incoming *);
     int when;

@@ -2,7 +2,7 @@
  * on a new connection, and is played behind every form of gateway prefix. docs/internals/prefixes.md names
  * the checks.
  * covers: FB-215 */
-#include "fabric/leaf/leaf_grants_private.h"
+#include "fabric/leaf/leaf_open_replies_private.h"
 #include "sim/sim_bytes.h"
 #include "sim/sim_server.h"
 #include "unit.h"
@@ -348,21 +348,22 @@ static void test_a_spoke_closes_if_it_cannot_apply_new_lists(void)
 
 static void test_grants_are_bounded_and_keep_what_is_in_use(void)
 {
-    struct leaf_grants g = {.table.seed = 1};
+    struct leaf_open_replies g = {.table.seed = 1};
     const slice busy = SLICE_LIT("busy"), idle = SLICE_LIT("idle");
-    leaf_grants_add(&g, idle, 0);
-    leaf_grants_add(&g, busy, 2 * LEAF_GRANTS_IDLE_NS);
-    CU_ASSERT_TRUE(leaf_grants_use(&g, idle, 2 * LEAF_GRANTS_IDLE_NS)); /* few grants never expire */
+    leaf_open_replies_add(&g, idle, 0);
+    leaf_open_replies_add(&g, busy, 2 * LEAF_OPEN_REPLIES_IDLE_NS);
+    CU_ASSERT_TRUE(
+        leaf_open_replies_use(&g, idle, 2 * LEAF_OPEN_REPLIES_IDLE_NS)); /* few grants never expire */
     for (uint32_t i = 0; i < 200000; i++) {
-        leaf_grants_add(&g, slice_make(&i, sizeof i), 2 * LEAF_GRANTS_IDLE_NS);
+        leaf_open_replies_add(&g, slice_make(&i, sizeof i), 2 * LEAF_OPEN_REPLIES_IDLE_NS);
         if (i % 1000 == 0)
-            CU_ASSERT_TRUE(leaf_grants_use(&g, busy, 2 * LEAF_GRANTS_IDLE_NS));
+            CU_ASSERT_TRUE(leaf_open_replies_use(&g, busy, 2 * LEAF_OPEN_REPLIES_IDLE_NS));
     }
-    CU_ASSERT(g.bytes <= LEAF_GRANTS_BYTES);
-    CU_ASSERT_FALSE(leaf_grants_use(&g, idle, 2 * LEAF_GRANTS_IDLE_NS));
-    leaf_grants_add(&g, idle, 4 * LEAF_GRANTS_IDLE_NS);
-    CU_ASSERT(g.bytes <= LEAF_GRANTS_IDLE_BYTES);
-    leaf_grants_free(&g);
+    CU_ASSERT(g.bytes <= LEAF_OPEN_REPLIES_BYTES);
+    CU_ASSERT_FALSE(leaf_open_replies_use(&g, idle, 2 * LEAF_OPEN_REPLIES_IDLE_NS));
+    leaf_open_replies_add(&g, idle, 4 * LEAF_OPEN_REPLIES_IDLE_NS);
+    CU_ASSERT(g.bytes <= LEAF_OPEN_REPLIES_IDLE_BYTES);
+    leaf_open_replies_free(&g);
 }
 
 static void deny_lists_of_clients_cover_mqtt_subjects(void)

@@ -1,4 +1,4 @@
-// risks.mjs: the console, `midge apply` and `midge stream add` or `edit` judge the examples of tests/tools/risks.json alike.
+// risks.mjs: the console, `midge apply` and `midge stream add` or `edit` judge the examples of tests/programs/risks.json alike.
 //
 // An example runs its `setup` commands, and waits until stream S has `messages` and, with `lags`, an origin that is ahead.
 // Then S gets the fields of `change`, or is created with them. Each judge must find the `kinds` of risk, and a text with `says`.
@@ -12,7 +12,7 @@ import { consumerRisks, leavesJobsBehind, loadOrigins, releaseEffects, resetEffe
 import { Peer, runAll } from '../peer.mjs';
 import { expectWarnings } from '../warnings.mjs';
 
-const EXAMPLES = JSON.parse(readFileSync(new URL('../../tools/risks.json', import.meta.url)));
+const EXAMPLES = JSON.parse(readFileSync(new URL('../../programs/risks.json', import.meta.url)));
 const USAGE = 2;
 
 // Some examples fill a stream, leave a mirror without room, or stop a key. The server's periodic scan may come at that moment.

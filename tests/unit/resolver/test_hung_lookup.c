@@ -1,7 +1,7 @@
 /* A request ends although its name lookup hangs. This program has a getaddrinfo of its own, which libcurl
  * calls, so no name server is contacted. That is why the file has a directory to itself. */
 #include "net/env_uv.h"
-#include "server/http/http_client.h"
+#include "server/http_client/http_client.h"
 #include "unit.h"
 
 #include <dlfcn.h>

@@ -1,6 +1,6 @@
 /* The HTTP client against a scripted server on loopback, and its URL and proxy rules. */
 #include "net/env_uv.h"
-#include "server/http/http_client.h"
+#include "server/http_client/http_client.h"
 #include "unit.h"
 #include <arpa/inet.h>
 #include <pthread.h>

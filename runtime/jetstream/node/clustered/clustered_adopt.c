@@ -413,12 +413,12 @@ void js_adopt_free(struct js_clustered *c)
 
 /* ---- the leader ---- */
 
-static struct meta_account *account_for_offer(void *ctx, slice name)
+static struct catalog_account *account_for_offer(void *ctx, slice name)
 {
     struct js_clustered *c = ctx;
     return !account_dir_is_usable(name) || js_clustered_lacks_account(c, name)
                ? NULL
-               : meta_account(c->node->meta, name);
+               : catalog_account(c->node->meta, name);
 }
 
 static bool is_silent_member(void *clustered, slice id)

@@ -116,8 +116,8 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
     if (!asset_group_has(g, slice_str(c->self)))
         return group_lingers(g, slice_str(c->self)) ? role_of_removed(c, s, a) : API_ABSENT;
     struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
-    const struct meta_account *shown = h == NULL ? meta_account(c->node->meta, s->account) : NULL;
-    if (h == NULL && s->stopped == NULL && (shown == NULL || meta_stream(shown, s->name) == NULL))
+    const struct catalog_account *shown = h == NULL ? catalog_account(c->node->meta, s->account) : NULL;
+    if (h == NULL && s->stopped == NULL && (shown == NULL || catalog_stream(shown, s->name) == NULL))
         /* The table is still being read or caught up, so the API does not know the stream yet. */
         return API_FOLLOWS;
     if (h != NULL && !hosted_stream_leads(h) && js_holder_has_announced(c, s))
@@ -145,7 +145,8 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
 static bool may_have_moved(const struct js_clustered *c, const struct meta_engine *table, slice stream)
 {
     const struct asset_stream *old = meta_engine_stream(table, SLICE_LIT("$G"), stream);
-    if (old == NULL || meta_account(c->node->meta, old->account) != NULL || old->now->group.peers.count != 1)
+    if (old == NULL || catalog_account(c->node->meta, old->account) != NULL ||
+        old->now->group.peers.count != 1)
         return false;
     const struct raft *meta = raft_node_raft(raft_group_node(js_cluster_meta(c->node->cluster)));
     struct raft_peer_status p;

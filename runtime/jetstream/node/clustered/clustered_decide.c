@@ -33,7 +33,7 @@ static bool propose_restore(struct js_clustered *c, const struct js_task *t, con
     js_sizes_note(c, js_stream_key(t->account, t->stream_config.name), t->restore.bytes);
     if (!meta_lead_create_stream(c->lead, ask, &t->stream_config, SLICE_LIT(CLUSTERED_NO_STATE), f))
         return false;
-    struct meta_stream *reserved = js_node_listed(c->node, t->account, t->stream_config.name);
+    struct catalog_stream *reserved = js_node_listed(c->node, t->account, t->stream_config.name);
     if (reserved != NULL)
         reserved->hidden = false;
     return true;

@@ -32,7 +32,7 @@ void js_clustered_rebuild_view(struct js_clustered *c, const struct meta_engine 
 {
     JS_ASSERT_API_LOOP(c->node);
     for (const struct js_account *a = c->node->accounts; a != NULL; a = a->next) {
-        struct meta_account *m = meta_account(c->node->meta, a->account->name);
+        struct catalog_account *m = catalog_account(c->node->meta, a->account->name);
         if (m != NULL && !meta_view_rebuild(m, table))
             js_clustered_out_of_memory(c);
     }
@@ -51,7 +51,7 @@ static bool is_requested(const struct meta_change *m)
 static bool start_restore(struct js_clustered *c, const struct meta_change *change)
 {
     const struct stream_assignment *s = change->stream;
-    struct meta_stream *m = js_node_listed(c->node, change->account, s->config.name);
+    struct catalog_stream *m = js_node_listed(c->node, change->account, s->config.name);
     struct js_waiter *w = c->failed ? NULL : js_clustered_client(c, change, JS_STREAM_RESTORE);
     if (w == NULL)
         return false;
@@ -237,8 +237,8 @@ static bool make_room_for_consumer(struct js_clustered *c, const struct meta_cha
     if (m->consumer == NULL || m->old_consumer != NULL || m->effect == META_REMOVED ||
         js_node_hosted(c->node, m->account, stream) == NULL)
         return true;
-    const struct meta_stream *s = js_node_listed(c->node, m->account, stream);
-    struct meta_consumer *surplus = s == NULL ? NULL : meta_surplus_consumer(s);
+    const struct catalog_stream *s = js_node_listed(c->node, m->account, stream);
+    struct catalog_consumer *surplus = s == NULL ? NULL : catalog_surplus_consumer(s);
     if (surplus == NULL)
         return true;
     log_limited_key(
@@ -276,7 +276,7 @@ static bool run_change(struct js_clustered *c, const struct meta_change *m, bool
         js_clustered_update_view(c, m);
     if (!make_room_for_consumer(c, m))
         return false;
-    if (m->effect == META_RUN && meta_account(c->node->meta, m->account) == NULL) {
+    if (m->effect == META_RUN && catalog_account(c->node->meta, m->account) == NULL) {
         log_limited_key(
             c->node->options.log, LOG_WRN, m->account,
             "JetStream does not run the streams of account '%.*s': the account is missing, or has no "
@@ -399,7 +399,7 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
     struct js_clustered *c = n->clustered;
     const struct names *streams =
         c->table == NULL || !c->settled ? NULL : meta_engine_streams(c->table, a->account->name);
-    struct meta_account *shown = meta_account(n->meta, a->account->name);
+    struct catalog_account *shown = catalog_account(n->meta, a->account->name);
     if (!c->settled && n->api_loop->now - n->began < JS_EARLY_NS)
         js_early_begin(a);
     js_stored_wake(c);

@@ -105,7 +105,7 @@ static uint64_t bytes_of(struct js_clustered *c, const struct js_account *a, sli
     return h != NULL && (hosted_stream_leads(h) || here > reported) ? here : reported;
 }
 
-bool js_sizes_fit_replicas(struct js_clustered *c, const struct meta_stream *s,
+bool js_sizes_fit_replicas(struct js_clustered *c, const struct catalog_stream *s,
                            const struct stream_config *next)
 {
     const struct js_account *a = js_account_find(c->node, s->account->name);
@@ -115,7 +115,7 @@ bool js_sizes_fit_replicas(struct js_clustered *c, const struct meta_stream *s,
     /* The new replicas of other streams may not have reported their bytes yet. */
     uint64_t assigned = 0, bytes = bytes_of(c, a, s->name);
     for (size_t i = 0; i < s->account->streams.count; i++) {
-        const struct meta_stream *other = s->account->streams.items[i].value;
+        const struct catalog_stream *other = s->account->streams.items[i].value;
         const unsigned replicas = usage_tier(other->config.num_replicas);
         const uint64_t size =
             other->config.storage == next->storage && (!s->account->limits.tiered || replicas == to)

@@ -135,7 +135,7 @@ static bool is_opening(const struct js_clustered *c, const struct js_account *a)
 
 static void publish_report(struct js_clustered *c, struct js_account *a, bool new_round)
 {
-    const struct meta_account *m = meta_account(c->node->meta, a->account->name);
+    const struct catalog_account *m = catalog_account(c->node->meta, a->account->name);
     uint8_t body[USAGE_REPORT_MAX] = {0};
     if (m == NULL || (is_opening(c, a) && (a->usage_rounds += new_round) < REPEAT_ROUNDS))
         return;
@@ -182,7 +182,7 @@ static void resume(struct hosted_stream *h, const struct js_args *args)
 static void begin_round(struct js_clustered *c, struct js_account *a, bool limited)
 {
     const uint64_t changes = atomic_load(&c->node->options.delivery->catalog_changes);
-    const struct meta_account *m = limited ? meta_account(c->node->meta, a->account->name) : NULL;
+    const struct catalog_account *m = limited ? catalog_account(c->node->meta, a->account->name) : NULL;
     if (m == NULL && atomic_load(&a->usage.writers) == 0 && !atomic_load(&a->usage.has_paused))
         return;
     size_t led = 0;

@@ -197,8 +197,8 @@ static enum copy_assignment classify_assignment(const struct js_clustered *c,
  * contain the stored stream itself, as a proposal. */
 static bool overlaps_other_stream(const struct js_clustered *c, const struct found_stream *s)
 {
-    struct meta_account *a = meta_account(c->node->meta, s->copy->name.account);
-    return a != NULL && meta_stream(a, s->copy->name.stream) == NULL &&
+    struct catalog_account *a = catalog_account(c->node->meta, s->copy->name.account);
+    return a != NULL && catalog_stream(a, s->copy->name.stream) == NULL &&
            subject_owners_find_overlap(&a->subject_owners, &s->config.subjects, NULL);
 }
 

@@ -100,8 +100,8 @@ static void list_consumers_of(void *ctx, const struct stream_config *copy)
 static void list_copies(void *stream, struct byte_buf *names)
 {
     const struct hosted_stream *h = stream;
-    meta_each_copy(h->shard->node->meta, h->account->name, list_consumers_of,
-                   &(struct copy_listing){h, names});
+    catalog_each_copy(h->shard->node->meta, h->account->name, list_consumers_of,
+                      &(struct copy_listing){h, names});
 }
 
 static bool open_all(struct js_goal *g)

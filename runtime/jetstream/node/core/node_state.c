@@ -19,10 +19,10 @@ struct hosted_stream *js_node_hosted(const struct js_node *n, slice account, sli
     return a == NULL ? NULL : names_get(&a->streams, stream);
 }
 
-struct meta_stream *js_node_listed(const struct js_node *n, slice account, slice stream)
+struct catalog_stream *js_node_listed(const struct js_node *n, slice account, slice stream)
 {
-    const struct meta_account *a = meta_account(n->meta, account);
-    return a == NULL ? NULL : meta_stream(a, stream);
+    const struct catalog_account *a = catalog_account(n->meta, account);
+    return a == NULL ? NULL : catalog_stream(a, stream);
 }
 
 struct account *js_node_system(const struct js_node *n)

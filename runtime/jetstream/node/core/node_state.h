@@ -83,7 +83,7 @@ struct js_node {
     unsigned shard_count;
     struct net_loop *api_loop;
     struct js_shard *api_shard; /* the last shard; it runs on the API loop and has no streams */
-    struct meta *meta;
+    struct catalog *meta;
     struct js_api *api;
     _Atomic(struct js_account *) accounts; /* a list of all; account.h */
     struct names accounts_by_name;
@@ -142,7 +142,7 @@ struct js_shard *js_node_next_shard(struct js_node *);
 /* These look up a stream by name: among the streams that this server hosts, and in its catalog. They return
  * NULL if there is none. */
 struct hosted_stream *js_node_hosted(const struct js_node *, slice account, slice stream);
-struct meta_stream *js_node_listed(const struct js_node *, slice account, slice stream);
+struct catalog_stream *js_node_listed(const struct js_node *, slice account, slice stream);
 /* [any] Returns the system account of the current table of accounts, or NULL. */
 struct account *js_node_system(const struct js_node *);
 /* Returns the running restore of that stream, or NULL. */

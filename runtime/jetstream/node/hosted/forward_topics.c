@@ -265,8 +265,8 @@ static bool write_republished(struct hosted_stream *h, const struct stream_messa
 static bool domain_has_messages_stream(const struct hosted_stream *h)
 {
     bool unused;
-    return meta_find_captor(h->shard->node->meta, h->account->name, SLICE_LIT(QUEUES_TOPICS "_"), &unused) !=
-           0;
+    return catalog_find_captor(h->shard->node->meta, h->account->name, SLICE_LIT(QUEUES_TOPICS "_"),
+                               &unused) != 0;
 }
 
 /* A publisher does not wait for another domain. The order in its reply subject is that of the republishing

@@ -224,10 +224,10 @@ static void warn(void *ctx, const char *line)
 static bool captures(void *ctx, slice subject)
 {
     const struct hosted_stream *h = ctx;
-    struct meta *catalog = h->shard->node->meta;
+    struct catalog *catalog = h->shard->node->meta;
     bool unused;
-    return subject.len == 0 ? meta_has_captors(catalog, h->account->name)
-                            : meta_find_captor(catalog, h->account->name, subject, &unused) != 0;
+    return subject.len == 0 ? catalog_has_captors(catalog, h->account->name)
+                            : catalog_find_captor(catalog, h->account->name, subject, &unused) != 0;
 }
 
 /* ---- the interest of an edge server ---- */

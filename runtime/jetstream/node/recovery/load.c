@@ -31,7 +31,7 @@ struct js_loader {
     bool no_memory;
     /* The name of the stream's missing consumer, "*" for several, or empty. */
     char missing[JS_NAME_MAX + 1];
-    struct meta_stream *stream;        /* whose missing consumers are being added */
+    struct catalog_stream *stream;     /* whose missing consumers are being added */
     char unsupported[JS_NAME_MAX + 1]; /* The name of a consumer that this release cannot run, or empty. */
 };
 
@@ -229,11 +229,11 @@ static void run_open(struct net_task *task, struct net_loop *l)
 
 /* Adds a consumer from this server's own store to the catalog, without validation. Returns false on
  * allocation failure. */
-static bool catalog_stored_consumer(struct meta_stream *m, const struct found_consumer *c)
+static bool catalog_stored_consumer(struct catalog_stream *m, const struct found_consumer *c)
 {
     struct consumer_config known;
     if (consumer_config_copy(&known, &c->config) &&
-        meta_consumer_load(m, c->name, &known, c->created, c->offline[0] != 0 ? c->offline : NULL) != NULL)
+        catalog_consumer_load(m, c->name, &known, c->created, c->offline[0] != 0 ? c->offline : NULL) != NULL)
         return true;
     consumer_config_free(&known);
     return false;
@@ -261,11 +261,11 @@ static void detach_mirror_or_source(struct consumer_config *c)
 
 /* Validates a consumer of a backup, which is untrusted, and adds it to the catalog. Returns false with the
  * failure. */
-static bool catalog_restored_consumer(struct meta_stream *m, struct found_consumer *c, slice dir_name,
+static bool catalog_restored_consumer(struct catalog_stream *m, struct found_consumer *c, slice dir_name,
                                       struct js_failure *why)
 {
     struct consumer_config known;
-    struct meta_consumer *made;
+    struct catalog_consumer *made;
     struct js_failure f = {0};
     bool ok = (slice_eq(c->name, dir_name) && dir_name.len <= sizeof c->own_name) ||
               js_fail(&f, JS_ERR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT);
@@ -273,7 +273,7 @@ static bool catalog_restored_consumer(struct meta_stream *m, struct found_consum
     detach_mirror_or_source(&c->config);
     if (ok && !consumer_config_copy(&known, &c->config))
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (ok && (made = meta_consumer_restore(m, c->name, &known, c->created, &f)) == NULL) {
+    if (ok && (made = catalog_consumer_restore(m, c->name, &known, c->created, &f)) == NULL) {
         consumer_config_free(&known);
         ok = false;
     }
@@ -291,12 +291,13 @@ static bool catalog_restored_consumer(struct meta_stream *m, struct found_consum
 }
 
 /* Lists a consumer whose configuration is unknown as offline, so that no client takes it for deleted. */
-static void catalog_offline_consumer(struct js_loader *l, struct meta_stream *m, slice name, const char *why)
+static void catalog_offline_consumer(struct js_loader *l, struct catalog_stream *m, slice name,
+                                     const char *why)
 {
     const struct consumer_config named = {.name = name, .durable_name = name};
     struct consumer_config config;
     if (consumer_config_copy(&config, &named) &&
-        meta_consumer_load(m, name, &config, m->created, why) != NULL)
+        catalog_consumer_load(m, name, &config, m->created, why) != NULL)
         return;
     consumer_config_free(&config);
     l->no_memory = true;
@@ -304,7 +305,7 @@ static void catalog_offline_consumer(struct js_loader *l, struct meta_stream *m,
 
 /* Returns the readable consumers in `dir`, and adds them to the catalog. `why` is NULL unless they come from
  * a backup. */
-static struct found_consumer *read_consumers(struct js_loader *l, struct meta_stream *m, const char *dir,
+static struct found_consumer *read_consumers(struct js_loader *l, struct catalog_stream *m, const char *dir,
                                              struct js_failure *why)
 {
     char obs[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
@@ -323,11 +324,11 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
         const slice entry = slice_str(list.names[i]);
         bool is_unreadable = c == NULL && list.is_dir[i] && stored_has_consumer(&l->node->root, dir, entry);
         l->unreadable |= is_unreadable;
-        if (is_unreadable && why == NULL && !l->no_memory && meta_consumer(m, entry) == NULL)
+        if (is_unreadable && why == NULL && !l->no_memory && catalog_consumer(m, entry) == NULL)
             catalog_offline_consumer(l, m, entry, CONSUMER_UNREADABLE_TEXT);
         if (c == NULL)
             continue;
-        if (why == NULL && meta_consumer(m, c->name) != NULL) {
+        if (why == NULL && catalog_consumer(m, c->name) != NULL) {
             log_wrn(account.log, "Consumer '%.*s' has a second directory in \"%s\"", LOG_SLICE(c->name), obs);
             stored_free_consumers(c);
             continue;
@@ -347,7 +348,7 @@ static struct found_consumer *read_consumers(struct js_loader *l, struct meta_st
     return all;
 }
 
-struct found_consumer *js_load_restored_consumers(struct js_account *a, struct meta_stream *m,
+struct found_consumer *js_load_restored_consumers(struct js_account *a, struct catalog_stream *m,
                                                   const char *dir, struct js_failure *why)
 {
     JS_ASSERT_API_LOOP(a->node);
@@ -395,7 +396,7 @@ bool js_load_restored_again(const struct js_account *a, const struct stream_conf
     return read_restored_state(a, stream, c);
 }
 
-static void recovery(struct js_loader *l, const struct meta_stream *m, struct found_consumer *consumers)
+static void recovery(struct js_loader *l, const struct catalog_stream *m, struct found_consumer *consumers)
 {
     struct recovery *t = calloc(1, sizeof *t);
     bool ok = t != NULL && !l->no_memory && names_reserve(&l->account->streams) &&
@@ -455,7 +456,7 @@ static void remove_if_empty(struct js_account *a, const char *name, const char *
 static void add_missing_consumer(void *loader, slice name)
 {
     struct js_loader *l = loader;
-    if (meta_consumer(l->stream, name) != NULL)
+    if (catalog_consumer(l->stream, name) != NULL)
         return;
     log_about(l->node->options.log, LOG_WRN, log_consumer(l->account->account->name, l->stream->name, name),
               "JetStream consumer '%.*s > %.*s > %.*s' is missing: its directory is gone, and no delete is "
@@ -467,7 +468,7 @@ static void add_missing_consumer(void *loader, slice name)
 }
 
 /* Moves the dormant consumers of the stream to the list and into the catalog, and returns the list. */
-static struct found_consumer *add_dormant_consumers(struct js_loader *l, struct meta_stream *m,
+static struct found_consumer *add_dormant_consumers(struct js_loader *l, struct catalog_stream *m,
                                                     struct found_consumer *all)
 {
     struct dormant_stream *d = names_get(&l->account->dormant, m->name);
@@ -475,7 +476,7 @@ static struct found_consumer *add_dormant_consumers(struct js_loader *l, struct 
         d->consumers = c->next;
         c->next = all;
         all = c;
-        l->no_memory |= meta_consumer(m, c->name) == NULL && !catalog_stored_consumer(m, c);
+        l->no_memory |= catalog_consumer(m, c->name) == NULL && !catalog_stored_consumer(m, c);
     }
     return all;
 }
@@ -484,15 +485,15 @@ static struct found_consumer *add_dormant_consumers(struct js_loader *l, struct 
 static void load_dormant_streams(struct js_loader *l)
 {
     struct js_account *a = l->account;
-    struct meta_account *shown = meta_account(l->node->meta, a->account->name);
+    struct catalog_account *shown = catalog_account(l->node->meta, a->account->name);
     for (size_t i = a->dormant.count; i-- > 0;) { /* Opening a stream takes its record out. */
         const struct dormant_stream *d = a->dormant.items[i].value;
         struct stream_config config;
-        if (d->store == NULL || meta_stream(shown, d->config.name) != NULL)
+        if (d->store == NULL || catalog_stream(shown, d->config.name) != NULL)
             continue;
-        struct meta_stream *m = stream_config_copy(&config, &d->config)
-                                    ? meta_stream_load(shown, &config, d->created, NULL)
-                                    : NULL;
+        struct catalog_stream *m = stream_config_copy(&config, &d->config)
+                                       ? catalog_stream_load(shown, &config, d->created, NULL)
+                                       : NULL;
         l->no_memory = l->incomplete = l->unreadable = false;
         l->missing[0] = '\0';
         if (m != NULL) {
@@ -523,8 +524,8 @@ static void read_stream(struct js_loader *l, const char *name)
         remove_if_empty(l->account, name, dir);
         return;
     }
-    struct meta_stream *m = meta_stream_load(meta_account(n->meta, l->account->account->name), &config,
-                                             created, offline[0] != 0 ? offline : NULL);
+    struct catalog_stream *m = catalog_stream_load(catalog_account(n->meta, l->account->account->name),
+                                                   &config, created, offline[0] != 0 ? offline : NULL);
     if (m == NULL) {
         log_err(n->options.log, "out of memory for the stream in \"%s\"", dir);
         js_retry_load(l->account, slice_str(name));
@@ -563,9 +564,9 @@ bool js_load_again(struct js_account *a, slice stream)
     if (a->state != JS_ACCOUNT_ON || (h != NULL && (h->control->latest != NULL || n->opening > 0)) ||
         js_restore_is_running(n, a->account->name, stream))
         return false; /* A reload or a client may be opening it, or another stream of its name. */
-    struct meta_stream *listed = js_node_listed(n, a->account->name, stream);
+    struct catalog_stream *listed = js_node_listed(n, a->account->name, stream);
     if (listed != NULL)
-        meta_stream_drop(listed);
+        catalog_stream_drop(listed);
     snprintf(name, sizeof name, "%.*s", ROOT_TEXT(stream));
     read_stream(&(struct js_loader){.node = n, .account = a}, name);
     return true;
@@ -600,13 +601,13 @@ bool js_load_for_create(struct js_account *a, slice stream, struct found_consume
 {
     JS_ASSERT_API_LOOP(a->node);
     char dir[DISK_PATH_MAX];
-    struct meta_stream *m = js_node_listed(a->node, a->account->name, stream);
+    struct catalog_stream *m = js_node_listed(a->node, a->account->name, stream);
     if (!js_load_has_failed(a, stream) || m == NULL || m->config.storage != STORE_FILE ||
         !stream_dir(a, find_unrecovered(a, stream)->name, dir))
         return true;
     struct js_loader l = {.node = a->node, .account = a};
     while (m->consumers.count > 0) /* An earlier attempt has read them. */
-        meta_consumer_drop(m->consumers.items[m->consumers.count - 1].value);
+        catalog_consumer_drop(m->consumers.items[m->consumers.count - 1].value);
     *consumers = without_unsupported(read_consumers(&l, m, dir, NULL));
     *lacks_some = l.unreadable || l.unsupported[0] != 0;
     return !l.no_memory;

@@ -105,8 +105,8 @@ bool js_load_restored_again(const struct js_account *, const struct stream_confi
 /* Reads the consumers of a backup that was unpacked into `dir`, validates each like a new one, and adds it to
  * the meta stream. Stops at the first invalid one and fills in the failure, which must be zeroed before. The
  * caller owns the returned list in either case. */
-struct found_consumer *js_load_restored_consumers(struct js_account *, struct meta_stream *, const char *dir,
-                                                  struct js_failure *);
+struct found_consumer *js_load_restored_consumers(struct js_account *, struct catalog_stream *,
+                                                  const char *dir, struct js_failure *);
 
 /* ==== early.c: subscribes for a member's stored R1 streams before the meta group has confirmed them.
  *

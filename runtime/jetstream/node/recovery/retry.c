@@ -34,11 +34,11 @@ static void release_backlog(struct hosted_stream *h, const struct js_args *none)
 static bool remove_again(const struct js_retry *r, bool unopened)
 {
     struct js_node *n = r->account->node;
-    const struct meta_stream *s = js_node_listed(n, r->name.account, r->name.stream);
+    const struct catalog_stream *s = js_node_listed(n, r->name.account, r->name.stream);
     bool of_consumer = r->name.consumer.len > 0;
     if (r->account->state != JS_ACCOUNT_ON || (of_consumer && (s == NULL || s->serial != r->serial)))
         return true;
-    if (unopened || (of_consumer ? meta_consumer(s, r->name.consumer) == NULL : s == NULL)) {
+    if (unopened || (of_consumer ? catalog_consumer(s, r->name.consumer) == NULL : s == NULL)) {
         enum js_removal_reason why = of_consumer ? JS_REMOVAL_REQUESTED : JS_REMOVAL_DELETED;
         enum store_rc rc =
             of_consumer ? known_consumers_remove(&n->root, &r->name, s->created, true) : STORE_OK;
@@ -125,7 +125,7 @@ void js_retry_load(struct js_account *a, slice stream)
 void js_retry_removal(const struct js_goal *g)
 {
     struct js_account *a = g->account;
-    const struct meta_stream *s = js_node_listed(a->node, a->account->name, g->name);
+    const struct catalog_stream *s = js_node_listed(a->node, a->account->name, g->name);
     bool has_stream =
         s != NULL && names_get(&a->streams, g->name) == g->stream && !g->stream->control->ending;
     struct js_retry *r = g->consumer.len == 0 || has_stream ? add(a, g->name, g->consumer) : NULL;

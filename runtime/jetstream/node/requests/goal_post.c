@@ -98,7 +98,7 @@ bool js_goal_post(struct js_goal *g, struct js_account *a)
     return true;
 }
 
-bool js_delete_local_consumer(struct js_account *a, struct meta_consumer *c, enum js_removal_reason why)
+bool js_delete_local_consumer(struct js_account *a, struct catalog_consumer *c, enum js_removal_reason why)
 {
     struct js_goal *g = js_goal_new(JS_WANT_REMOVED, c->stream->name, c->name);
     if (g == NULL)
@@ -108,7 +108,7 @@ bool js_delete_local_consumer(struct js_account *a, struct meta_consumer *c, enu
         js_goal_free(g);
         return false;
     }
-    meta_consumer_drop(c);
+    catalog_consumer_drop(c);
     return true;
 }
 

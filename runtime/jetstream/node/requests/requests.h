@@ -29,7 +29,7 @@ void js_goal_send(struct js_goal *);
 struct js_waiter *js_goal_finish(struct js_goal *);
 /* Deletes a consumer that has no assignment, and frees its entry. Its stream must be hosted here. Returns
  * false on allocation failure, and then changes nothing. */
-bool js_delete_local_consumer(struct js_account *, struct meta_consumer *, enum js_removal_reason);
+bool js_delete_local_consumer(struct js_account *, struct catalog_consumer *, enum js_removal_reason);
 
 /* ==== task_start.c: starts the tasks of the JetStream API (api/api.h).
  *

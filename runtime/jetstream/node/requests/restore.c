@@ -367,7 +367,7 @@ static void check_settings(struct js_restore *r, const struct found_consumer *co
 static void open_stream(struct js_restore *r)
 {
     slice account = r->account->account->name;
-    struct meta_stream *m = js_node_listed(r->node, account, slice_str(r->name));
+    struct catalog_stream *m = js_node_listed(r->node, account, slice_str(r->name));
     if (m == NULL || !m->hidden) { /* the account was purged */
         struct js_failure why = {0};
         js_fail(&why, JS_ERR_STREAM_NOT_FOUND);
@@ -377,7 +377,7 @@ static void open_stream(struct js_restore *r)
     /* A cluster may have assigned consumers meanwhile. They will be deleted (clustered_restored.c), and must
      * not take the names, the filters or the quota of the backup's. */
     for (size_t i = m->consumers.count; i-- > 0;)
-        meta_consumer_drop(m->consumers.items[i].value);
+        catalog_consumer_drop(m->consumers.items[i].value);
     struct js_failure why = {0};
     struct found_consumer *consumers = js_load_restored_consumers(r->account, m, r->unpacker.place, &why);
     check_settings(r, consumers, &why);

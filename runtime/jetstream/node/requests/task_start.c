@@ -16,10 +16,10 @@ static bool creates(const struct js_task *t)
 
 uint64_t js_task_count_consumers(const struct js_node *n, const struct js_task *t)
 {
-    const struct meta_stream *s = n->cluster == NULL ? NULL : js_node_listed(n, t->account, t->stream);
+    const struct catalog_stream *s = n->cluster == NULL ? NULL : js_node_listed(n, t->account, t->stream);
     uint64_t count = 0;
     for (size_t i = 0; s != NULL && i < s->consumers.count; i++) {
-        const struct meta_consumer *c = s->consumers.items[i].value;
+        const struct catalog_consumer *c = s->consumers.items[i].value;
         count += !c->config.direct;
     }
     return count;
@@ -35,7 +35,7 @@ static void forget_missing_consumer(struct js_goal *g)
 {
     const struct js_node *n = g->account->node;
     const struct asset_name name = {g->account->account->name, g->name, g->consumer};
-    const struct meta_stream *s = js_node_listed(n, name.account, name.stream);
+    const struct catalog_stream *s = js_node_listed(n, name.account, name.stream);
     if (s == NULL || !known_consumers_is_missing(&n->root, &name, s->created))
         return;
     enum store_rc rc = known_consumers_remove(&n->root, &name, s->created, true);

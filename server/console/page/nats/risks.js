@@ -1,7 +1,7 @@
 // Judges what the creation or change of a stream or consumer can destroy, and which settings a change keeps.
 //
-// The commands have the same rules in server/cli/declare/risks.c and server/cli/metadata.c. Both are tested against
-// tests/tools/risks.json, so change all three together.
+// The commands have the same rules in server/commands/cli/declare/risks.c and server/commands/cli/metadata.c. Both are tested against
+// tests/programs/risks.json, so change all three together.
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
 import { plural, readDuration, size, writeDuration } from '../text/units.js';

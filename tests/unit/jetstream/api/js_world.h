@@ -24,7 +24,7 @@ struct sent {
 };
 
 struct js_world {
-    struct meta *meta;
+    struct catalog *meta;
     struct js_api *api;
     int64_t now;
     bool later; /* keep tasks until js_world_turn */
@@ -92,13 +92,13 @@ static inline void world_log(void *ctx, int level, const char *line)
 
 /* ---- what streams and consumers say ---- */
 
-static inline const struct meta_stream *world_stream(const struct js_world *w, const struct js_task *t)
+static inline const struct catalog_stream *world_stream(const struct js_world *w, const struct js_task *t)
 {
-    const struct meta_account *a = meta_account(w->meta, t->account);
-    return a == NULL ? NULL : meta_stream(a, t->stream);
+    const struct catalog_account *a = catalog_account(w->meta, t->account);
+    return a == NULL ? NULL : catalog_stream(a, t->stream);
 }
 
-static inline void world_state(const struct meta_stream *s, struct codec_json_writer *w)
+static inline void world_state(const struct catalog_stream *s, struct codec_json_writer *w)
 {
     uint64_t first = s->config.first_seq;
     codec_json_object(w);
@@ -132,7 +132,7 @@ static inline void world_groups(const struct consumer_config *c, struct codec_js
     codec_json_array_end(w);
 }
 
-static inline void world_consumer(const struct js_world *world, const struct meta_consumer *c,
+static inline void world_consumer(const struct js_world *world, const struct catalog_consumer *c,
                                   struct codec_json_writer *w)
 {
     int64_t until = c->config.has_pause_until ? js_time_ns(c->config.pause_until) : 0;
@@ -161,8 +161,9 @@ static inline void world_consumer(const struct js_world *world, const struct met
 static inline void world_answer(struct js_world *w, struct js_task *t)
 {
     struct js_task_result a = {.failure = w->failure};
-    const struct meta_stream *s = world_stream(w, t);
-    const struct meta_consumer *c = s == NULL || t->consumer.len == 0 ? NULL : meta_consumer(s, t->consumer);
+    const struct catalog_stream *s = world_stream(w, t);
+    const struct catalog_consumer *c =
+        s == NULL || t->consumer.len == 0 ? NULL : catalog_consumer(s, t->consumer);
     struct codec_out state = js_out(), object = js_out();
     struct codec_json_writer sw = codec_json_writer_on(&state), ow = codec_json_writer_on(&object);
     if (s != NULL)
@@ -220,7 +221,7 @@ static inline struct js_api_sink world_sink(struct js_world *w)
 static inline void world_open_with(struct js_world *w, int64_t max_memory, int64_t max_storage,
                                    const char *domain)
 {
-    const struct meta_options m = {
+    const struct catalog_options m = {
         .max_memory = max_memory, .max_storage = max_storage, .has_interest = world_interest, .ctx = w};
     *w = (struct js_world){.now = WORLD_NOW, .meta = js_meta_new(&m)};
     const struct js_api_options o = {
@@ -238,9 +239,9 @@ static inline void world_open_with(struct js_world *w, int64_t max_memory, int64
 /* With an account A that may have everything. */
 static inline void world_open(struct js_world *w)
 {
-    const struct meta_limits limits = {.has = {true}, .tier = {JS_ACCOUNT_UNLIMITED}};
+    const struct catalog_limits limits = {.has = {true}, .tier = {JS_ACCOUNT_UNLIMITED}};
     world_open_with(w, INT64_MAX, INT64_MAX, "");
-    CU_ASSERT_TRUE_FATAL(meta_account_set(w->meta, SLICE_LIT("A"), &limits));
+    CU_ASSERT_TRUE_FATAL(catalog_account_set(w->meta, SLICE_LIT("A"), &limits));
 }
 
 static inline void world_close(struct js_world *w)

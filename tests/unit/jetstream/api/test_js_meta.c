@@ -77,11 +77,11 @@ static void test_claims(void)
 
 /* ------------------------------------------------------------------------------------------------- sums */
 
-static struct meta_totals count_by_hand(const struct meta_account *a)
+static struct catalog_totals count_by_hand(const struct catalog_account *a)
 {
-    struct meta_totals t = {0};
+    struct catalog_totals t = {0};
     for (size_t i = 0; i < a->streams.count; i++) {
-        const struct meta_stream *s = a->streams.items[i].value;
+        const struct catalog_stream *s = a->streams.items[i].value;
         t.streams++;
         t.consumers += s->consumers.count;
         t.reserved[s->config.storage] += s->config.max_bytes > 0 ? (uint64_t)s->config.max_bytes : 0;
@@ -98,7 +98,7 @@ static void test_sums(void)
     uint64_t seed = 11;
     js_fail(&failure, JS_ERR_INSUFFICIENT_RESOURCES);
     world_open(&w);
-    const struct meta_account *a = meta_account(w.meta, SLICE_LIT("A"));
+    const struct catalog_account *a = catalog_account(w.meta, SLICE_LIT("A"));
     for (int step = 0; step < 20000; step++) {
         char subject[64], body[128];
         unsigned s = below(&seed, 9), c = below(&seed, 5), bytes = below(&seed, 100);
@@ -124,7 +124,7 @@ static void test_sums(void)
                      bytes);
         }
         world_ask(&w, "A", subject, slice_str(body), "");
-        struct meta_totals sums = meta_account_totals(a, 0), counted = count_by_hand(a);
+        struct catalog_totals sums = catalog_account_totals(a, 0), counted = count_by_hand(a);
         counted.reserved_on_disk = counted.reserved[STORE_FILE]; /* No stream has a tier. */
         CU_ASSERT(memcmp(&sums, &counted, sizeof(sums)) == 0);
     }

@@ -196,13 +196,13 @@ static void test_a_restore_counts_sourcing_consumers(void)
         js_meta_limit(w.meta,
                       &(struct js_server_limits){.default_max_consumers = 2, .limit_consumers = hardened},
                       INT32_MAX, INT32_MAX);
-        struct meta_stream *s = meta_stream(meta_account(w.meta, SLICE_LIT("A")), SLICE_LIT("S"));
+        struct catalog_stream *s = catalog_stream(catalog_account(w.meta, SLICE_LIT("A")), SLICE_LIT("S"));
         for (const char *name = "abc"; *name != '\0'; name++) {
             struct consumer_config config;
             struct js_failure f = {0};
             CU_ASSERT_FATAL(consumer_config_copy(
                 &config, &(struct consumer_config){.durable_name = slice_str(name), .sourcing = true}));
-            restored += meta_consumer_restore(s, slice_str(name), &config, w.now, &f) != NULL;
+            restored += catalog_consumer_restore(s, slice_str(name), &config, w.now, &f) != NULL;
             consumer_config_free(&config);
         }
         CU_ASSERT_EQUAL(restored, 2);

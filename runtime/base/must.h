@@ -1,0 +1,30 @@
+/* must.h: allocations that end the process instead of failing.
+ *
+ * Use them for every block whose size the code bounds: a struct, a name, a task, a line. A server that cannot
+ * get such a block cannot keep its state consistent, and a restart recovers all that it has acknowledged. A
+ * block whose size comes from input or configuration, such as a payload, a file or a cache, uses malloc, and
+ * its caller refuses the request.
+ *
+ * Any thread may call them. No function returns NULL, and the caller frees each result with free(). On
+ * failure the process logs one line and ends at once, as in a crash.
+ *
+ * Tests: test_must */
+#ifndef BASE_MUST_H
+#define BASE_MUST_H
+
+#include <stddef.h>
+
+#define MUST_RETURN [[nodiscard, gnu::returns_nonnull]]
+
+MUST_RETURN void *must_malloc(size_t size);
+MUST_RETURN void *must_calloc(size_t count, size_t size);
+MUST_RETURN void *must_realloc(void *block, size_t size);
+MUST_RETURN char *must_strdup(const char *text);
+/* Copies `len` bytes, and adds a NUL. `bytes` may be NULL if `len` is 0. */
+MUST_RETURN char *must_text(const void *bytes, size_t len);
+MUST_RETURN [[gnu::format(printf, 1, 2)]] char *must_printf(const char *format, ...);
+
+/* Ends the process, because `size` bytes could not be allocated. A size of 0 stands for an unknown one. */
+[[noreturn]] void must_fail(size_t size);
+
+#endif

@@ -1,0 +1,90 @@
+/* Takes and releases the leases that keep moving jobs in a backup (jetstream/node/backup/lease.h). */
+#include "server/commands/cli/account.h"
+#include "server/commands/cli/api.h"
+#include "server/commands/cli/arguments.h"
+#include "server/commands/cli/json.h"
+
+#define RENEW_INTERVAL NS_PER_SECOND
+
+/* A server without leases refuses the request's member, or misses its deliver subject. */
+enum { API_INVALID_JSON = 10025, API_BAD_DELIVER_SUBJECT = 10015, LEASE_ID_LEN = 22 };
+
+static slice request(const struct account_stream *s, const char *member, slice id, bool has_consumers)
+{
+    slice body = json_set(SLICE_LIT("{}"), member, json_of_text(id));
+    return api_try(cli_format("STREAM.SNAPSHOT.%s", s->name),
+                   json_set(body, "no_consumers", has_consumers ? SLICE_EMPTY : SLICE_LIT("true")));
+}
+
+/* MQTT's sessions are saved before the messages that they refer to, and applications move no jobs there. */
+static bool is_of_mqtt(const struct account_stream *s)
+{
+    return slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_"));
+}
+
+static bool may_pass_jobs_on(slice info)
+{
+    return json_get_int(info, "state.consumer_count") > 0 ||
+           !slice_eq_str(json_get_text(info, "config.retention"), "limits");
+}
+
+const struct account_stream *account_leases_take(struct account_streams all)
+{
+    slice id = cli_random_text(LEASE_ID_LEN);
+    const struct account_stream *unleased = NULL;
+    bool is_wanted = flag_number("lease", 1) != 0, is_offered = true;
+    for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
+        if (s->taken || is_of_mqtt(s))
+            continue;
+        if (is_wanted && is_offered) {
+            account_redrives_before(s);
+            struct arena *outer = cli_scope_begin();
+            int64_t error = api_error(request(s, "midge_lease", id, flag_number("consumers", 1) != 0));
+            cli_scope_end(outer);
+            is_offered = error != API_INVALID_JSON && error != API_BAD_DELIVER_SUBJECT;
+        }
+        /* After any other error the release fails, as that of a lease which has lapsed. */
+        if (is_wanted && is_offered) {
+            s->lease = id;
+            connection_repeat(cli_format("$JS.SNAPSHOT.ACK.lease.%.*s", CLI_S(id)), RENEW_INTERVAL);
+        } else if (unleased == NULL && may_pass_jobs_on(s->info)) {
+            unleased = s;
+        }
+    }
+    return unleased;
+}
+
+void account_leases_warn(const struct account_stream *unleased)
+{
+    if (unleased != NULL)
+        cli_note("warning: %s, so the backup can lack jobs that workers have moved meanwhile from a stream "
+                 "such as %s to one that was saved before it",
+                 flag_number("lease", 1) != 0 ? "the server offers no lease" : "--no-lease is given",
+                 unleased->name);
+}
+
+/* Returns a stream that has been saved, and has taken a message from a client since, or NULL. */
+static const struct account_stream *find_grown(struct account_streams all, const struct account_stream *but)
+{
+    for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
+        if (s != but && s->directory != NULL && json_get(s->config, "subjects").len > 0 &&
+            json_get_int(api_stream_info(s->name), "state.last_seq") > s->backup.totals.last_seq)
+            return s;
+    }
+    return NULL;
+}
+
+void account_leases_release(struct account_streams all, const struct account_stream *s)
+{
+    if (s->lease.len == 0 || api_error(request(s, "midge_release", s->lease, false)) == 0)
+        return;
+    slice info = api_stream_info(s->name);
+    const struct account_stream *grown = info.len > 0 && may_pass_jobs_on(info) ? find_grown(all, s) : NULL;
+    if (grown != NULL)
+        cli_fail(
+            CLI_FAILED,
+            "the backup may lack jobs that have moved from stream %s to %s, because its lease has lapsed: "
+            "the stream has changed its leader, or is near a limit. Repeat the backup, pause the workers, "
+            "or accept that with --no-lease",
+            s->name, grown->name);
+}
