@@ -260,7 +260,8 @@ static void ocsp_cache_file(slice text)
     struct sim_world *world = sim_world_new(sched, NULL);
     struct sim_env *env = sim_env_new(sim_host_new(world, "10.0.0.1"), NULL);
     struct log *log = log_new(sim_env_base(env));
-    fuzz_check(log != NULL && log_to_fn(log, drop_line, NULL));
+    fuzz_check(log != NULL);
+    log_to_fn(log, drop_line, NULL);
     struct ocsp_cache *cache = ocsp_cache_new(sim_env_base(env), log);
     ocsp_cache_use(cache, &(struct opt_ocsp_cache){.dir = slice_str(dir)});
     fuzz_check(unlink(path) == 0 && rmdir(dir) == 0);

@@ -41,9 +41,8 @@ static void start_eviction(const struct eviction *what)
     struct eviction *eviction = calloc(1, sizeof *eviction);
     if (eviction != NULL) {
         *eviction = *what;
-        if (net_gather(eviction->host->loops, on_loop, on_end, eviction) == 0)
-            return;
-        free(eviction);
+        net_gather(eviction->host->loops, on_loop, on_end, eviction);
+        return;
     }
     log_err(what->host->log, "out of memory: live connections are not checked against the new configuration");
 }
@@ -149,9 +148,8 @@ static void on_numbers_collected(void *ctx)
     if (going > 0) {
         qsort(n->numbers, n->count, sizeof *n->numbers, newest_first);
         n->oldest = n->numbers[going - 1];
-        if (net_gather(n->host->loops, shed_all_newest, free_newest, n) == 0)
-            return;
-        log_err(n->host->log, "out of memory: an account keeps connections beyond its limit");
+        net_gather(n->host->loops, shed_all_newest, free_newest, n);
+        return;
     }
     free_newest(n);
 }
@@ -176,8 +174,7 @@ void evict_account(struct client_host *h, const struct account *a)
         return;
     *n = (struct newest){.host = h, .account = a->id, .excess = (size_t)excess};
     pthread_mutex_init(&n->lock, NULL);
-    if (net_gather(h->loops, collect_client_numbers, on_numbers_collected, n) < 0)
-        free_newest(n);
+    net_gather(h->loops, collect_client_numbers, on_numbers_collected, n);
 }
 
 void evict_accounts(struct client_host *h)

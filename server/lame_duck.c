@@ -72,8 +72,7 @@ static void on_step(void *ctx)
     struct close_round *r = malloc(sizeof *r);
     if (r != NULL) {
         atomic_init(&r->left, d->per_close);
-        if (net_gather(d->host->loops, close_some, round_done, r) < 0)
-            free(r); /* no memory now: the next step tries again */
+        net_gather(d->host->loops, close_some, round_done, r);
     }
     schedule(d);
 }
@@ -103,8 +102,7 @@ void lame_duck_start(struct lame_duck *d)
         d->done(d->ctx);
         return;
     }
-    if (net_gather(d->host->loops, tell_clients, NULL, NULL) < 0)
-        log_err(d->host->log, "out of memory: clients are not notified of lame duck mode");
+    net_gather(d->host->loops, tell_clients, NULL, NULL);
     net_arm(first_loop(d), &d->timer, first_loop(d)->now + d->grace, on_grace_over, d);
 }
 

@@ -487,10 +487,9 @@ int main(int argc, char **argv)
     p.arena = arena_new(0);
     raise_descriptor_limit(); /* The env takes its budget from the limit. */
     p.env = env_uv_new();
-    p.log = p.env != NULL ? log_new(p.env) : NULL;
+    p.log = log_new(p.env);
+    log_subscribe_to_failure(p.log);
     p.name = strrchr(argv[0], '/') != NULL ? strrchr(argv[0], '/') + 1 : argv[0];
-    if (p.arena == NULL || p.log == NULL)
-        return complain(SLICE_LIT("out of memory"));
     int rc;
     p.argv = flags_redact(argc, argv, p.arena);
     p.argc = p.argv == NULL ? 0 : argc;

@@ -21,10 +21,12 @@ static void check(void *ctx)
     d->passed = 0;
     for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++)
         d->passed += rate_buckets_lift(&a->rates);
-    if (d->passed == before || l->now >= d->deadline ||
-        net_gather(d->host->loops, end_pauses, NULL, NULL) < 0 ||
-        !net_arm(l, &d->timer, l->now + QUIET_NS, check, d))
+    if (d->passed == before || l->now >= d->deadline) {
         d->done(d->ctx);
+    } else {
+        net_gather(d->host->loops, end_pauses, NULL, NULL);
+        net_arm(l, &d->timer, l->now + QUIET_NS, check, d);
+    }
 }
 
 void rate_drain_start(struct rate_drain *d, struct client_host *host, void (*done)(void *ctx), void *ctx)

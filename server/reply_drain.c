@@ -37,8 +37,7 @@ static void poll_loops(void *ctx)
 {
     struct reply_drain *d = ctx;
     atomic_store(&d->expected, false);
-    if (net_gather(d->loops, retire_loop_clients, return_to_first_loop, d) < 0)
-        finish(d);
+    net_gather(d->loops, retire_loop_clients, return_to_first_loop, d);
 }
 
 static void on_loops_polled(struct net_task *task, struct net_loop *l)
@@ -46,9 +45,10 @@ static void on_loops_polled(struct net_task *task, struct net_loop *l)
     struct reply_drain *d = CONTAINER_OF(task, struct reply_drain, asked);
     if (d->done == NULL)
         return;
-    if (!atomic_load(&d->expected) || l->now >= d->deadline ||
-        !net_arm(l, &d->timer, l->now + POLL_NS, poll_loops, d))
+    if (!atomic_load(&d->expected) || l->now >= d->deadline)
         finish(d);
+    else
+        net_arm(l, &d->timer, l->now + POLL_NS, poll_loops, d);
 }
 
 void reply_drain_start(struct reply_drain *d, struct net_loops *loops, void (*done)(void *ctx), void *ctx)

@@ -121,9 +121,10 @@ static void finish(void *ctx)
 {
     struct server *s = ctx;
     struct net_loop *l = &s->host.loops->loops[0];
-    if (s->jetstream != NULL && js_node_is_handing_over(s->jetstream) && l->now < s->handover_deadline &&
-        net_arm(l, &s->handover_poll, l->now + HANDOVER_POLL_NS, finish, s))
+    if (s->jetstream != NULL && js_node_is_handing_over(s->jetstream) && l->now < s->handover_deadline) {
+        net_arm(l, &s->handover_poll, l->now + HANDOVER_POLL_NS, finish, s);
         return;
+    }
     stop_accepting(s);
     reply_drain_start(&s->replies, s->host.loops, announce_end, s);
 }
@@ -146,9 +147,10 @@ static void await_uploads(void *ctx)
     bool flushing = s->jetstream != NULL && js_node_is_flushing(s->jetstream);
     bool escorts =
         s->jetstream != NULL && tier_service_has_waiting_followers(js_view_options(s->jetstream)->tier);
-    if ((flushing || escorts) && l->now < s->handover_deadline &&
-        net_arm(l, &s->handover_poll, l->now + HANDOVER_POLL_NS, await_uploads, s))
+    if ((flushing || escorts) && l->now < s->handover_deadline) {
+        net_arm(l, &s->handover_poll, l->now + HANDOVER_POLL_NS, await_uploads, s);
         return;
+    }
     if (flushing)
         log_wrn(s->host.log, "JetStream stops before its tier has all messages");
     hand_over_and_finish(s);
@@ -321,19 +323,19 @@ static void all_have_settings(void *ctx)
     evict_accounts(&((struct server *)ctx)->host);
 }
 
-bool server_apply_settings(struct server *s)
+void server_apply_settings(struct server *s)
 {
     struct js_node *js = s->jetstream;
-    bool ok = js == NULL || net_gather(net_workers(s->host.loops), worker_take_settings, NULL, js) == 0;
-    return net_gather(s->host.loops, loop_take_settings, all_have_settings, s) == 0 && ok;
+    if (js != NULL)
+        net_gather(net_workers(s->host.loops), worker_take_settings, NULL, js);
+    net_gather(s->host.loops, loop_take_settings, all_have_settings, s);
 }
 
 /* [any thread, online] The accounts of operators are others now. */
 static void jwt_accounts_changed(void *ctx)
 {
     struct server *s = ctx;
-    if (!server_apply_settings(s))
-        log_err(server_log(s), "out of memory: open connections keep their old permissions");
+    server_apply_settings(s);
     if (s->fabric != NULL)
         fabric_accounts_changed(s->fabric);
 }
@@ -521,7 +523,7 @@ static bool make_loops(struct server *s, char *err)
     else if (s->mqtt != NULL)
         s->delivery.ops[DELIVERY_MQTT] = mqtt_host_relay_ops(mqtt_server_host(s->mqtt));
     s->websocket = websocket_server_new(&s->host, mqtt);
-    return s->listener != NULL && s->websocket != NULL ? true : server_fail(err, "out of memory");
+    return s->websocket != NULL ? true : server_fail(err, "out of memory");
 }
 
 static bool write_pid_file(struct server *s, char *err)

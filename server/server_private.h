@@ -97,9 +97,9 @@ void server_set_polling(const struct server *s);
 /* [control thread] Starts the worker loops if they do not run yet, and opens JetStream on them. Returns false
  * with a message in `err` (JETSTREAM_ERROR_MAX bytes). */
 bool server_open_jetstream(struct server *s, char *err);
-/* [any] Makes every loop apply the current settings and accounts. Then it closes the connections that
- * exceed their account's limits. Returns false on allocation failure. */
-bool server_apply_settings(struct server *s);
+/* [any] Makes every loop apply the current settings and accounts. Then it closes the connections that exceed
+ * their account's limits. */
+void server_apply_settings(struct server *s);
 
 /* Copies `what` into `err` (SETTINGS_ERROR_MAX bytes), and returns false. */
 bool server_fail(char *err, const char *what);

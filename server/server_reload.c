@@ -65,11 +65,10 @@ static void run_routes(struct net_task *task, struct net_loop *l)
     const struct options *o = settings_options(client_settings(&s->host));
     struct arena *arena = arena_new(0);
     struct client_places urls = {0};
-    if (arena != NULL)
-        urls = server_client_urls(o, server_port(s), atomic_load(&s->websocket_port), arena);
+    urls = server_client_urls(o, server_port(s), atomic_load(&s->websocket_port), arena);
     (void)l;
-    server_cluster_reload(s->fabric, o, arena == NULL || arena_failed(arena) ? NULL : &urls,
-                          ((struct routes_task *)task)->tls, server_log(s));
+    server_cluster_reload(s->fabric, o, arena_failed(arena) ? NULL : &urls, ((struct routes_task *)task)->tls,
+                          server_log(s));
     arena_free(arena);
     free(task);
 }
@@ -220,8 +219,7 @@ static void apply_areas(struct server *s, unsigned areas)
         renew_leafs(s);
     if (areas & OPTIONS_AREA_PORTS_FILE)
         renew_ports_file(s);
-    if (!server_apply_settings(s))
-        log_err(server_log(s), "out of memory: live connections keep their old settings");
+    server_apply_settings(s);
     if (areas & OPTIONS_AREA_LABELS)
         announce_labels(s);
     evict_excess(&s->host);
@@ -269,7 +267,7 @@ static bool allows_anonymous_clients(struct server *s)
 bool server_reload(struct server *s, struct options *options, char *err)
 {
     struct arena *arena = arena_new(0);
-    struct options_diff *diff = arena == NULL ? NULL : arena_alloc(arena, sizeof *diff);
+    struct options_diff *diff = arena_alloc(arena, sizeof *diff);
     struct client_settings *settings, *old = s->settings;
     struct import_set *accounts;
     if (diff == NULL) {

@@ -148,7 +148,7 @@ static enum login_verdict make_permissions(const struct judge *j, struct permiss
     bool ok = true, none = false;
     if (j->limits != &j->user->user.limits) {
         arena = arena_new(EXPANSION_MAX);
-        ok = arena != NULL && scope_expand(&j->limits->permissions, j->user, j->account, arena, &made, err);
+        ok = scope_expand(&j->limits->permissions, j->user, j->account, arena, &made, err);
     }
     const struct account_claims *a = &j->account->account;
     const struct claim_permissions *rules = claimed_has_rules(&made) ? &made : &a->defaults;

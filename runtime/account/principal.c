@@ -154,8 +154,8 @@ bool principal_within_rate(struct principal *p, struct net_conn *c, uint32_t siz
     int64_t until = rate_gate_take(p->rate, size, c->loop->now);
     if (until != 0 && rate_gate_has_credit(p->rate) && env_pipe_peer_closed(c->pipe))
         c->handler->down(c, NET_DOWN_EOF, 0);
-    else if (until != 0 && !net_conn_pause(c, until))
-        c->handler->down(c, NET_DOWN_NO_MEMORY, -ENOMEM);
+    else if (until != 0)
+        net_conn_pause(c, until);
     return until == 0;
 }
 
@@ -227,19 +227,18 @@ static void on_last_second(void *ctx)
         rate_gate_grant_credit(l->principal->rate);
         net_conn_end_pause(l->conn);
     }
-    if (!net_arm(l->conn->loop, &l->expiry, l->ends_at, on_expired, l))
-        on_expired(l);
+    net_arm(l->conn->loop, &l->expiry, l->ends_at, on_expired, l);
 }
 
 /* The expiry is Unix time, but the timer is monotonic: a wall clock that jumps later does not move it. */
-static bool arm_expiry_timer(struct principal_login *l, struct net_loop *loop, struct env *env)
+static void arm_expiry_timer(struct principal_login *l, struct net_loop *loop, struct env *env)
 {
     if (l->login.expires == 0 || l->login.expires > INT64_MAX / (2 * NS_PER_SECOND))
-        return true; /* The login never expires, or not in the lifetime of this process. */
+        return; /* The login never expires, or not in the lifetime of this process. */
     int64_t left = l->login.expires * NS_PER_SECOND - env_wall_ns(env);
     l->ends_at = loop->now + (left > 0 ? left : 0);
-    return net_arm(loop, &l->expiry, left > NS_PER_SECOND ? l->ends_at - NS_PER_SECOND : loop->now,
-                   on_last_second, l);
+    net_arm(loop, &l->expiry, left > NS_PER_SECOND ? l->ends_at - NS_PER_SECOND : loop->now, on_last_second,
+            l);
 }
 
 bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
@@ -256,7 +255,8 @@ bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *
     *p->login =
         (struct principal_login){.login = *login, .principal = p, .conn = c, .expired = expired, .ctx = ctx};
     *login = (struct login){.user = NULL};
-    return arm_expiry_timer(p->login, c->loop, env);
+    arm_expiry_timer(p->login, c->loop, env);
+    return true;
 }
 
 /* ---- review ---- */

@@ -1,4 +1,6 @@
 #include "base/arena.h"
+
+#include "base/must.h"
 #include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,9 +21,8 @@ struct arena {
 
 struct arena *arena_new(size_t limit)
 {
-    struct arena *a = calloc(1, sizeof *a);
-    if (a != NULL)
-        a->limit = limit;
+    struct arena *a = must_calloc(1, sizeof *a);
+    a->limit = limit;
     return a;
 }
 

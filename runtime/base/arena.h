@@ -13,7 +13,7 @@
 
 struct arena;
 
-/* limit: bytes of payload, 0 for none. NULL when out of memory. */
+/* limit: bytes of payload, 0 for none. */
 struct arena *arena_new(size_t limit);
 void arena_free(struct arena *a); /* NULL is fine */
 

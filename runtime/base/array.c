@@ -1,5 +1,7 @@
 #include "base/array.h"
 
+#include "base/must.h"
+
 #include <assert.h>
 #include <midge/memory.h>
 #include <stdint.h>
@@ -7,17 +9,31 @@
 
 enum { FIRST_BYTES = 256 };
 
+/* Returns the next capacity, or 0 if its size would overflow. */
+static size_t next_cap(size_t cap, size_t needed, size_t item_size, size_t first_cap)
+{
+    assert(needed > cap && item_size > 0);
+    size_t wanted = cap == 0 ? first_cap : 2 * cap;
+    wanted = wanted < needed ? needed : wanted;
+    return wanted <= SIZE_MAX / 2 / item_size ? wanted : 0;
+}
+
 void *array_grow(void *items, size_t *cap, size_t needed, size_t item_size, size_t first_cap)
 {
-    assert(needed > *cap && item_size > 0);
-    const size_t most = SIZE_MAX / 2 / item_size;
-    size_t wanted = *cap == 0 ? first_cap : 2 * *cap;
-    wanted = wanted < needed ? needed : wanted;
-    void *grown = wanted <= most ? realloc(items, wanted * item_size) : NULL;
+    size_t wanted = next_cap(*cap, needed, item_size, first_cap);
+    void *grown = wanted > 0 ? realloc(items, wanted * item_size) : NULL;
     if (grown == NULL)
         return items;
     *cap = wanted;
     return grown;
+}
+
+void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size, size_t first_cap)
+{
+    *cap = next_cap(*cap, needed, item_size, first_cap);
+    if (*cap == 0)
+        must_fail(0);
+    return must_realloc(items, *cap * item_size);
 }
 
 bool array_grow_out(struct codec_out *out, size_t needed)

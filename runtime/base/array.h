@@ -12,6 +12,7 @@
 
 /* Returns the grown array and sets *cap, or returns `items` and leaves *cap if it cannot grow. */
 void *array_grow(void *items, size_t *cap, size_t needed, size_t item_size, size_t first_cap);
+void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size, size_t first_cap);
 
 /* Makes room for `needed` items in all. An empty array gets at least `first_cap`. Yields false, and changes
  * nothing, on allocation failure or if the size overflows. It evaluates its arguments more than
@@ -20,6 +21,10 @@ void *array_grow(void *items, size_t *cap, size_t needed, size_t item_size, size
 #define ARRAY_RESERVE(items, cap, needed, first_cap) \
     ((needed) <= (cap) ||                            \
      ((items) = array_grow((items), &(cap), (needed), sizeof *(items), (first_cap)), (needed) <= (cap)))
+/* Does the same for an array whose size the code bounds, and ends the process on failure (must.h). */
+#define ARRAY_MUST_RESERVE(items, cap, needed, first_cap) \
+    ((void)((needed) <= (cap) ||                          \
+            ((items) = array_must_grow((items), &(cap), (needed), sizeof *(items), (first_cap)))))
 /* NOLINTEND(bugprone-sizeof-expression) */
 
 struct codec_out;

@@ -75,8 +75,6 @@ static void put_value(struct codec_json_writer *w, const struct cfg_value *v, st
 bool cfg_write_json(const struct cfg_value *v, struct codec_out *out)
 {
     struct arena *scratch = arena_new(0);
-    if (scratch == NULL)
-        return false;
     struct codec_json_writer w = codec_json_writer_on(out);
     put_value(&w, v, scratch);
     bool ok = !arena_failed(scratch) && codec_out_ok(out);

@@ -8,6 +8,7 @@
 #include "base/config_lex.h"
 #include "base/errtext.h"
 #include "base/hash.h"
+#include "base/must.h"
 #include "base/path.h"
 #include "base/text_file.h"
 #include "base/timestamp.h"
@@ -370,11 +371,7 @@ static struct cfg_value *lookup_open_maps(struct parser *p, slice name)
 
 static struct parser *sub_parser(struct parser *p, const char *path)
 {
-    struct parser *sub = calloc(1, sizeof *sub);
-    if (sub == NULL) {
-        out_of_memory(p);
-        return NULL;
-    }
+    struct parser *sub = must_calloc(1, sizeof *sub);
     sub->shared = p->shared;
     sub->path = path;
     sub->include_depth = p->include_depth;
@@ -402,7 +399,7 @@ static struct cfg_value *parse_variable(struct parser *p, const struct cfg_item 
     }
     slice entry = arena_printf(sh->arena, "pk=%s", text);
     struct parser *sub = sub_parser(p, "");
-    if (sub == NULL || entry.ptr == NULL) {
+    if (entry.ptr == NULL) {
         free(sub);
         out_of_memory(p);
         return NULL;
@@ -583,9 +580,9 @@ static struct cfg_value *parse_root(const struct cfg_source *src, const char *pa
                         .bytes_left = CFG_BYTES_MAX,
                         .files_left = CFG_INCLUDE_MAX};
     *error = SLICE_EMPTY;
-    struct parser *p = calloc(1, sizeof *p);
+    struct parser *p = must_calloc(1, sizeof *p);
     slice kept = arena_copy(arena, slice_str(path));
-    if (p == NULL || kept.ptr == NULL) {
+    if (kept.ptr == NULL) {
         free(p);
         *error = SLICE_LIT("out of memory");
         return NULL;

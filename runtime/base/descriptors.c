@@ -1,4 +1,5 @@
 #include "base/descriptors_private.h"
+#include "base/must.h"
 #include "base/parallel.h"
 
 #include <assert.h>
@@ -171,12 +172,10 @@ int disk_open_lasting(struct disk *disk, const char *path, int flags, struct dis
     assert((flags & DISK_DIRECT) == 0);
     if (d == NULL)
         return disk_open(disk, path, flags & ~DISK_DISPOSABLE, out);
-    struct lasting_file *f = malloc(sizeof *f);
-    if (f == NULL)
-        return -ENOMEM;
+    struct lasting_file *f = must_malloc(sizeof *f);
     *f = (struct lasting_file){.base.ops = &budgeted_ops,
                                .disk = d,
-                               .path = strdup(path),
+                               .path = must_strdup(path),
                                .flags = flags & (DISK_READ | DISK_WRITE | DISK_DISPOSABLE),
                                .calls = 1};
     struct disk_file *opened = NULL;
@@ -341,15 +340,10 @@ static bool update_path_if_moved(void *ctx, struct table_link *link)
     if (strncmp(f->path, m->from, len) != 0 || (f->path[len] != '\0' && f->path[len] != '/'))
         return true;
     size_t size = strlen(m->to) + strlen(f->path + len) + 1;
-    char *path = malloc(size);
-    if (path != NULL) {
-        snprintf(path, size, "%s%s", m->to, f->path + len);
-        free(f->path);
-        f->path = path;
-    } else {
-        f->path[0] = '\0';
-        f->error = -ENOMEM;
-    }
+    char *path = must_malloc(size);
+    snprintf(path, size, "%s%s", m->to, f->path + len);
+    free(f->path);
+    f->path = path;
     f->moved = m->first;
     m->first = f;
     return false;
@@ -490,9 +484,7 @@ static const struct disk_ops budgeted_ops = {
 
 struct disk *descriptors_new(struct disk *inner, size_t budget)
 {
-    struct budgeted_disk *d = malloc(sizeof *d);
-    if (d == NULL)
-        return NULL;
+    struct budgeted_disk *d = must_malloc(sizeof *d);
     *d = (struct budgeted_disk){.base.ops = &budgeted_ops,
                                 .inner = inner,
                                 .fence.disk = inner,

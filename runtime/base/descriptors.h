@@ -25,7 +25,7 @@
 /* A flag of disk_open_lasting: nothing relies on the file's writes, so its descriptor is not kept. */
 enum { DISK_DISPOSABLE = 1 << 8 };
 
-/* Returns NULL on allocation failure. `inner` must outlive the result. */
+/* `inner` must outlive the result. */
 struct disk *descriptors_new(struct disk *inner, size_t budget);
 /* Sets the function with which a call may sleep for up to a second until a descriptor is free, and lets a
  * call wait for the fsync of a kept descriptor. Call it before other threads use the disk. */

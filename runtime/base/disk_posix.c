@@ -2,6 +2,7 @@
 
 #include "base/blocking.h"
 #include "base/container_of.h"
+#include "base/must.h"
 #include "base/open_directory.h"
 #include "base/refusal.h"
 
@@ -58,9 +59,7 @@ static int posix_open(struct disk *d, const char *path, int flags, struct disk_f
         mode |= O_EXCL;
     if (flags & DISK_TRUNC)
         mode |= O_TRUNC;
-    struct posix_file *f = calloc(1, sizeof *f);
-    if (f == NULL)
-        return -ENOMEM;
+    struct posix_file *f = must_calloc(1, sizeof *f);
     do {
         f->fd = open(path, mode | O_CLOEXEC, 0600);
     } while (f->fd < 0 && errno == EINTR);

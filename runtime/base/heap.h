@@ -9,6 +9,7 @@
  *   jobs_first(h)        returns the least item, or NULL
  *   jobs_reserve(h, n)   makes room for n items in all; returns false on allocation failure
  *   jobs_push(h, item)   adds an item; returns false on allocation failure, so never if there is room
+ *   jobs_must_push(h, item) adds an item, and ends the process on allocation failure (must.h)
  *   jobs_pop(h)          removes the least item of a heap that is not empty
  *   jobs_remove(h, i)    removes the item at index i
  *   jobs_fix(h, i)       restores the order after the item at index i was changed or replaced
@@ -22,6 +23,8 @@
  * Tests: test_heap */
 #ifndef BASE_HEAP_H
 #define BASE_HEAP_H
+
+#include "base/must.h"
 
 #include <assert.h>
 #include <stdbool.h>
@@ -109,6 +112,14 @@
             return false;                                                               \
         name##_settle(h, h->count++, item);                                             \
         return true;                                                                    \
+    }                                                                                   \
+    HEAP_INLINE void name##_must_push(struct name *h, name##_item item)                 \
+    {                                                                                   \
+        if (h->count == h->cap) {                                                       \
+            h->cap = h->cap == 0 ? HEAP_ROOM_MIN : 2 * h->cap;                          \
+            h->items = must_realloc(h->items, h->cap * sizeof(name##_item));            \
+        }                                                                               \
+        name##_settle(h, h->count++, item);                                             \
     }                                                                                   \
     HEAP_INLINE void name##_remove(struct name *h, size_t i)                            \
     {                                                                                   \

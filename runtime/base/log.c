@@ -1,4 +1,5 @@
 #include "base/container_of.h"
+#include "base/must.h"
 #include "base/terminal_text.h"
 #include "codec/utf8.h"
 #include "base/log.h"
@@ -26,11 +27,13 @@ struct limited {
 struct log_impl {
     struct log pub;
     struct env *env;
-    pthread_mutex_t lock;  /* all below */
-    struct log_sink *sink; /* NULL after the queue has taken it over */
+    struct log_impl *next_subscriber; /* Is guarded by subscribers_lock. */
+    pthread_mutex_t lock;             /* all below */
+    struct log_sink *sink;            /* NULL after the queue has taken it over */
     struct log_queue *queue;
     struct log_format format;
     bool json;
+    bool to_stderr;
     uint64_t lost;
     struct limited limited[LIMITED_SLOTS];
     struct repeats repeats;
@@ -145,23 +148,78 @@ static bool fn_write(struct log_sink *s, const struct log_line *line)
     return true;
 }
 
+/* ---- the line of a failed allocation ---- */
+
+/* The failure ends every server of the process, so this list is global. */
+static pthread_mutex_t subscribers_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct log_impl *subscribers;
+
+/* Returns true if the line has gone to standard error. The failing thread may hold the log's lock itself. */
+static bool write_last_line(struct log_impl *i, const char *text)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += FATAL_WAIT_MS / 1000;
+    if (pthread_mutex_timedlock(&i->lock, &until) != 0)
+        return false;
+    const struct log_line line = {.level = LOG_FTL,
+                                  .wall_ns = env_wall_ns(i->env),
+                                  .format = i->format,
+                                  .json = i->json,
+                                  .text = slice_str(text)};
+    if (i->queue != NULL)
+        log_queue_last_line(i->queue, &line, FATAL_WAIT_MS);
+    else
+        i->sink->write(i->sink, &line);
+    bool to_stderr = i->to_stderr;
+    pthread_mutex_unlock(&i->lock);
+    return to_stderr;
+}
+
+static bool report_failure(const char *text)
+{
+    bool on_stderr = false;
+    blocking_set_policy(NULL);
+    pthread_mutex_lock(&subscribers_lock);
+    for (struct log_impl *i = subscribers; i != NULL; i = i->next_subscriber)
+        on_stderr |= write_last_line(i, text);
+    pthread_mutex_unlock(&subscribers_lock);
+    return on_stderr;
+}
+
+static void unsubscribe(struct log_impl *i)
+{
+    pthread_mutex_lock(&subscribers_lock);
+    struct log_impl **at = &subscribers;
+    while (*at != NULL && *at != i)
+        at = &(*at)->next_subscriber;
+    if (*at != NULL)
+        *at = i->next_subscriber;
+    pthread_mutex_unlock(&subscribers_lock);
+}
+
+void log_subscribe_to_failure(struct log *l)
+{
+    struct log_impl *i = impl(l);
+    pthread_mutex_lock(&subscribers_lock);
+    i->next_subscriber = subscribers;
+    subscribers = i;
+    pthread_mutex_unlock(&subscribers_lock);
+    must_set_reporter(report_failure);
+}
+
 /* ---- the object -----------------------------------------------------------------------------------------
  */
 
 struct log *log_new(struct env *env)
 {
-    struct log_impl *l = calloc(1, sizeof *l);
-    if (l == NULL)
-        return NULL;
+    struct log_impl *l = must_calloc(1, sizeof *l);
     l->sink = log_sink_stderr();
-    if (l->sink == NULL || pthread_mutex_init(&l->lock, NULL) != 0) {
-        free(l->sink);
-        free(l);
-        return NULL;
-    }
+    pthread_mutex_init(&l->lock, NULL);
     tzset();
     l->env = env;
     l->format.timestamps = true;
+    l->to_stderr = true;
     log_set_levels(&l->pub, false, false);
     return &l->pub;
 }
@@ -182,6 +240,7 @@ void log_free(struct log *l)
     if (l == NULL)
         return;
     struct log_impl *i = impl(l);
+    unsubscribe(i);
     (void)log_report_repeats(l, true);
     if (i->queue != NULL)
         log_queue_free(i->queue);
@@ -215,27 +274,26 @@ void log_set_json(struct log *l, bool json)
     pthread_mutex_unlock(&i->lock);
 }
 
-/* Takes the new sink; NULL (out of memory) leaves the old one. */
-static bool set_sink(struct log *l, struct log_sink *sink)
+/* Takes the new sink, and closes the old one. */
+static void set_sink(struct log *l, struct log_sink *sink)
 {
-    if (sink == NULL)
-        return false;
     struct log_impl *i = impl(l);
     pthread_mutex_lock(&i->lock);
     const struct log_line now = {.wall_ns = env_wall_ns(i->env), .format = i->format, .json = i->json};
-    bool taken = i->queue == NULL || log_queue_sink(i->queue, sink, &now);
-    struct log_sink *unused = taken ? i->sink : sink;
-    if (i->queue == NULL)
+    struct log_sink *old = i->sink;
+    i->to_stderr = sink->is_stderr;
+    if (i->queue != NULL)
+        log_queue_sink(i->queue, sink, &now);
+    else
         i->sink = sink;
     pthread_mutex_unlock(&i->lock);
-    if (unused != NULL)
-        unused->close(unused);
-    return taken;
+    if (old != NULL)
+        old->close(old);
 }
 
-bool log_to_stderr(struct log *l)
+void log_to_stderr(struct log *l)
 {
-    return set_sink(l, log_sink_stderr());
+    set_sink(l, log_sink_stderr());
 }
 
 /* A line of the present moment for a sink's own use. */
@@ -253,32 +311,36 @@ static struct log_line line_now(struct log *l)
 bool log_to_file(struct log *l, const char *path, int64_t size_limit, int64_t max_files, char *err)
 {
     struct log_line now = line_now(l);
-    return set_sink(l, log_sink_file(path, size_limit, max_files, &now, err));
+    struct log_sink *sink = log_sink_file(path, size_limit, max_files, &now, err);
+    if (sink != NULL)
+        set_sink(l, sink);
+    return sink != NULL;
 }
 
 bool log_to_syslog(struct log *l, const char *remote, const char *tag, char *err)
 {
-    return set_sink(l, log_sink_syslog(remote, tag, err));
+    struct log_sink *sink = log_sink_syslog(remote, tag, err);
+    if (sink != NULL)
+        set_sink(l, sink);
+    return sink != NULL;
 }
 
-static bool set_fn_sink(struct log *l, log_fn fn, log_names_fn names_fn, void *ctx)
+static void set_fn_sink(struct log *l, log_fn fn, log_names_fn names_fn, void *ctx)
 {
-    struct fn_sink *f = calloc(1, sizeof *f);
-    if (f == NULL)
-        return false;
+    struct fn_sink *f = must_calloc(1, sizeof *f);
     *f = (struct fn_sink){
         .sink = {.write = fn_write, .close = sink_free}, .fn = fn, .names_fn = names_fn, .ctx = ctx};
-    return set_sink(l, &f->sink);
+    set_sink(l, &f->sink);
 }
 
-bool log_to_fn(struct log *l, log_fn fn, void *ctx)
+void log_to_fn(struct log *l, log_fn fn, void *ctx)
 {
-    return set_fn_sink(l, fn, NULL, ctx);
+    set_fn_sink(l, fn, NULL, ctx);
 }
 
-bool log_to_names_fn(struct log *l, log_names_fn fn, void *ctx)
+void log_to_names_fn(struct log *l, log_names_fn fn, void *ctx)
 {
-    return set_fn_sink(l, NULL, fn, ctx);
+    set_fn_sink(l, NULL, fn, ctx);
 }
 
 bool log_sink_reopen(struct log_sink *s, const struct log_line *now)

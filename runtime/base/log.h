@@ -49,10 +49,12 @@ struct log_format {
 };
 
 /* A new log to stderr with INF, WRN, ERR and FTL on; level names are coloured when stderr is a terminal.
- * Times come from env, which must outlive it. NULL when out of memory. */
+ * Times come from env, which must outlive it. */
 struct log *log_new(struct env *env);
 /* Starts the writer thread, unless it runs already or the sink is a function. Returns false if it cannot. */
 bool log_start_writer(struct log *l);
+/* Makes this log get the line with which a failed allocation ends the process (must.h), until log_free. */
+void log_subscribe_to_failure(struct log *l);
 /* Writes what waits, joins the writer thread and closes the sink. No other thread may use the log any more.
  * NULL is fine. */
 void log_free(struct log *l);
@@ -69,7 +71,7 @@ static inline bool log_enabled(const struct log *l, enum log_level level)
 /* Sinks. Each call replaces the sink; on failure the old one stays, err (LOG_ERROR_MAX bytes) holds Go's text
  * and the result is false. */
 
-bool log_to_stderr(struct log *l); /* false: out of memory */
+void log_to_stderr(struct log *l);
 /* Append to a file (made with mode 0640). size_limit bytes (0: none) rotate it to PATH.YYYY.MM.DD.HH.MM.SS.N
  * (N: 9 digits of nanoseconds, local time); max_files > 0 keeps that many files with the live one. Rotation
  * failures are logged, double the limit and lose no line. */
@@ -80,7 +82,7 @@ bool log_to_syslog(struct log *l, const char *remote, const char *tag, char *err
 /* fn gets the bare text, without prefix or LF, under the log's lock: it must not log. Call this before
  * log_start_writer. */
 typedef void (*log_fn)(void *ctx, enum log_level level, int64_t wall_ns, slice text);
-bool log_to_fn(struct log *l, log_fn fn, void *ctx);
+void log_to_fn(struct log *l, log_fn fn, void *ctx);
 
 /* Close and open the file again (after an outer rotation) and log what came of it, as SIGUSR1 does. */
 void log_reopen(struct log *l);

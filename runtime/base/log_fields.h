@@ -46,6 +46,6 @@ void log_set_json(struct log *l, bool json);
 
 /* Like log_to_fn, for a callback that also takes the fields. They are valid only during the call. */
 typedef void (*log_names_fn)(void *ctx, enum log_level level, const struct log_names *names, slice text);
-bool log_to_names_fn(struct log *l, log_names_fn fn, void *ctx);
+void log_to_names_fn(struct log *l, log_names_fn fn, void *ctx);
 
 #endif

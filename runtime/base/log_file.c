@@ -2,6 +2,7 @@
 #include "base/container_of.h"
 #include "base/errtext.h"
 #include "base/log_sink_private.h"
+#include "base/must.h"
 #include "base/open_directory.h"
 
 #include "base/duration.h"
@@ -235,11 +236,7 @@ struct log_sink *log_sink_file(const char *path, int64_t size_limit, int64_t max
         snprintf(err, LOG_ERROR_MAX, "error opening file: open %.300s...: file name too long", path);
         return NULL;
     }
-    struct file_sink *f = calloc(1, sizeof *f);
-    if (f == NULL) {
-        snprintf(err, LOG_ERROR_MAX, "error opening file: out of memory");
-        return NULL;
-    }
+    struct file_sink *f = must_calloc(1, sizeof *f);
     f->sink = (struct log_sink){.write = file_write, .reopen = file_reopen, .close = file_close};
     f->configured_limit = size_limit;
     f->max_files = max_files;

@@ -1,6 +1,7 @@
 #include "base/log_queue_private.h"
 
 #include "base/c_locale.h"
+#include "base/must.h"
 #include "base/thread_name.h"
 
 #include <pthread.h>
@@ -8,7 +9,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum item_kind { ITEM_LINE, ITEM_SINK, ITEM_REOPEN };
+enum item_kind { ITEM_LINE, ITEM_SINK, ITEM_REOPEN, ITEM_LAST_LINE };
 
 struct item {
     struct item *next;
@@ -23,6 +24,7 @@ struct item {
 struct log_queue {
     pthread_t thread;
     struct log_sink *sink; /* Used only by the queue's thread. */
+    struct item *reserve;  /* Is kept for log_queue_last_line. */
     pthread_mutex_t lock;  /* guards all below, and never covers I/O */
     pthread_cond_t queued, drained;
     struct item *first, *last; /* `first` stays in the list while it is being written */
@@ -50,6 +52,7 @@ static bool process_item(struct log_queue *q, const struct item *item)
 {
     switch (item->kind) {
     case ITEM_LINE:
+    case ITEM_LAST_LINE:
         return q->sink->write(q->sink, &item->line);
     case ITEM_SINK:
         q->sink->close(q->sink);
@@ -94,7 +97,8 @@ static void *writer_thread_main(void *ctx)
             report_dropped(q, item);
             pthread_mutex_lock(&q->lock);
         }
-        free(item);
+        if (item != q->reserve)
+            free(item);
     }
     pthread_mutex_unlock(&q->lock);
     return NULL;
@@ -102,9 +106,10 @@ static void *writer_thread_main(void *ctx)
 
 /* ---- callers ---- */
 
+/* Only a line may be lost on allocation failure, and gives NULL. */
 static struct item *item_new(enum item_kind kind, const struct log_line *line)
 {
-    struct item *item = calloc(1, size_for(line));
+    struct item *item = kind == ITEM_LINE ? calloc(1, size_for(line)) : must_calloc(1, size_for(line));
     if (item == NULL)
         return NULL;
     item->kind = kind;
@@ -145,14 +150,11 @@ void log_queue_line(struct log_queue *q, const struct log_line *line)
     push(q, item_new(ITEM_LINE, line));
 }
 
-bool log_queue_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now)
+void log_queue_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now)
 {
     struct item *item = item_new(ITEM_SINK, now);
-    if (item == NULL)
-        return false;
     item->sink = sink;
     push(q, item);
-    return true;
 }
 
 void log_queue_reopen(struct log_queue *q, const struct log_line *now)
@@ -173,6 +175,14 @@ void log_queue_flush(struct log_queue *q, int ms)
     pthread_mutex_unlock(&q->lock);
 }
 
+void log_queue_last_line(struct log_queue *q, const struct log_line *line, int ms)
+{
+    q->reserve->kind = ITEM_LAST_LINE;
+    q->reserve->line = *line;
+    push(q, q->reserve);
+    log_queue_flush(q, ms);
+}
+
 uint64_t log_queue_lost(struct log_queue *q)
 {
     pthread_mutex_lock(&q->lock);
@@ -188,16 +198,16 @@ static void destroy(struct log_queue *q)
     pthread_cond_destroy(&q->drained);
     pthread_cond_destroy(&q->queued);
     pthread_mutex_destroy(&q->lock);
+    free(q->reserve);
     free(q);
 }
 
 struct log_queue *log_queue_new(struct log_sink *sink)
 {
     pthread_condattr_t monotonic;
-    struct log_queue *q = calloc(1, sizeof *q);
-    if (q == NULL)
-        return NULL;
+    struct log_queue *q = must_calloc(1, sizeof *q);
     q->sink = sink;
+    q->reserve = must_calloc(1, sizeof *q->reserve);
     pthread_mutex_init(&q->lock, NULL);
     pthread_cond_init(&q->queued, NULL);
     pthread_condattr_init(&monotonic);

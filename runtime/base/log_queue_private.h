@@ -23,12 +23,14 @@ void log_queue_free(struct log_queue *q);
 
 /* Copies the line. Never waits for the sink. */
 void log_queue_line(struct log_queue *q, const struct log_line *line);
-/* Later lines go to `sink`, which the queue takes over. Returns false on allocation failure. */
-bool log_queue_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now);
+/* Later lines go to `sink`, which the queue takes over. */
+void log_queue_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now);
 /* Makes the queue's thread call log_sink_reopen. */
 void log_queue_reopen(struct log_queue *q, const struct log_line *now);
 /* Waits until everything that is queued has been written, for `ms` at most. */
 void log_queue_flush(struct log_queue *q, int ms);
+/* Queues the line without allocating, and waits like log_queue_flush. The text is not copied. */
+void log_queue_last_line(struct log_queue *q, const struct log_line *line, int ms);
 /* Returns the number of lines that were dropped or could not be written. */
 uint64_t log_queue_lost(struct log_queue *q);
 

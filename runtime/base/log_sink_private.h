@@ -40,6 +40,7 @@ struct log_sink {
     /* NULL when there is no file. false: err (LOG_ERROR_MAX) says why and the old file stays in use. */
     bool (*reopen)(struct log_sink *s, const struct log_line *now, char *err);
     void (*close)(struct log_sink *s); /* frees the sink */
+    bool is_stderr;
 };
 
 /* Reopens the sink's file and writes a line with the result. Returns false if that line is lost. */
@@ -59,7 +60,7 @@ size_t log_write_some(int fd, bool is_socket, slice prefix, slice text, slice en
 /* NULL on failure, with the reason in err. `now` dates the lines that rotation at the start writes. */
 struct log_sink *log_sink_file(const char *path, int64_t size_limit, int64_t max_files,
                                const struct log_line *now, char *err);
-struct log_sink *log_sink_stderr(void); /* NULL when out of memory */
+struct log_sink *log_sink_stderr(void);
 struct log_sink *log_sink_syslog(const char *remote, const char *tag, char *err);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/log_patience.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -71,13 +72,11 @@ static void sink_free(struct log_sink *s)
 
 struct log_sink *log_sink_stderr(void)
 {
-    struct stderr_sink *s = calloc(1, sizeof *s);
+    struct stderr_sink *s = must_calloc(1, sizeof *s);
     struct stat st;
-    if (s == NULL)
-        return NULL;
     bool known = fstat(STDERR_FILENO, &st) == 0;
     s->colour = known && S_ISCHR(st.st_mode);
     s->has_reader = known && (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode));
-    s->sink = (struct log_sink){.write = stderr_write, .close = sink_free};
+    s->sink = (struct log_sink){.write = stderr_write, .close = sink_free, .is_stderr = true};
     return &s->sink;
 }

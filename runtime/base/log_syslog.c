@@ -8,6 +8,7 @@
 #include "base/address.h"
 #include "base/errtext.h"
 #include "base/log_patience.h"
+#include "base/must.h"
 #include "base/time_text.h"
 #include "base/url.h"
 
@@ -211,11 +212,7 @@ static void connect_error(const struct syslog_sink *s, int code, char *err)
 
 struct log_sink *log_sink_syslog(const char *remote, const char *tag, char *err)
 {
-    struct syslog_sink *s = calloc(1, sizeof *s);
-    if (s == NULL) {
-        snprintf(err, LOG_ERROR_MAX, "error connecting to syslog: \"out of memory\"");
-        return NULL;
-    }
+    struct syslog_sink *s = must_calloc(1, sizeof *s);
     s->sink = (struct log_sink){.write = syslog_write, .close = syslog_close};
     const char *url = remote == NULL ? "" : remote;
     s->local = url[0] == '\0';

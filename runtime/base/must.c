@@ -1,15 +1,53 @@
 #include "base/must.h"
 
+#include <poll.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+enum { STDERR_WAIT_MS = 1000, OTHER_THREAD_WAIT_MS = 10000 };
+
+static atomic_bool failing;
+static bool (*_Atomic reporter)(const char *line);
+
+bool must_is_failing(void)
+{
+    return atomic_load(&failing);
+}
+
+void must_set_reporter(bool (*report)(const char *line))
+{
+    atomic_store(&reporter, report);
+}
+
+/* A pipe whose reader has stopped must not keep the process alive. */
+static void write_to_stderr(const char *line)
+{
+    char text[128];
+    int len = snprintf(text, sizeof text, "midge: %s\n", line);
+    struct pollfd fd = {.fd = STDERR_FILENO, .events = POLLOUT};
+    if (poll(&fd, 1, STDERR_WAIT_MS) == 1) {
+        [[maybe_unused]] ssize_t written = write(STDERR_FILENO, text, (size_t)len);
+    }
+}
+
 void must_fail(size_t size)
 {
-    dprintf(STDERR_FILENO, "midge: out of memory: cannot allocate %zu bytes\n", size);
-    _exit(EXIT_FAILURE);
+    if (atomic_exchange(&failing, true)) {
+        /* The first thread writes the line, and ends the process. */
+        (void)poll(NULL, 0, OTHER_THREAD_WAIT_MS);
+        abort();
+    }
+    char line[96] = "Out of memory: an allocation has failed, so the process ends";
+    if (size > 0)
+        snprintf(line, sizeof line, "Out of memory: cannot allocate %zu bytes, so the process ends", size);
+    bool (*report)(const char *) = atomic_load(&reporter);
+    if (report == NULL || !report(line))
+        write_to_stderr(line);
+    abort();
 }
 
 static void *checked(void *block, size_t size)
@@ -32,6 +70,11 @@ void *must_calloc(size_t count, size_t size)
 void *must_realloc(void *block, size_t size)
 {
     return checked(realloc(block, size > 0 ? size : 1), size);
+}
+
+void *must_aligned(size_t alignment, size_t size)
+{
+    return checked(aligned_alloc(alignment, size), size);
 }
 
 char *must_text(const void *bytes, size_t len)

@@ -1,12 +1,12 @@
 /* must.h: allocations that end the process instead of failing.
  *
- * Use them for every block whose size the code bounds: a struct, a name, a task, a line. A server that cannot
- * get such a block cannot keep its state consistent, and a restart recovers all that it has acknowledged. A
- * block whose size comes from input or configuration, such as a payload, a file or a cache, uses malloc, and
- * its caller refuses the request.
+ * Use them for every block whose size the code bounds: a struct, a name, a task, a line, or an index with a
+ * few words for each such block. A server that cannot get such a block cannot keep its state consistent, and
+ * a restart recovers all that it has acknowledged. A block whose size comes from input or configuration, such
+ * as a payload, a file or a cache, uses malloc, and its caller refuses the request.
  *
  * Any thread may call them. No function returns NULL, and the caller frees each result with free(). On
- * failure the process logs one line and ends at once, as in a crash.
+ * failure the process writes one line to its logs and to standard error, and aborts.
  *
  * Tests: test_must */
 #ifndef BASE_MUST_H
@@ -19,6 +19,8 @@
 MUST_RETURN void *must_malloc(size_t size);
 MUST_RETURN void *must_calloc(size_t count, size_t size);
 MUST_RETURN void *must_realloc(void *block, size_t size);
+/* `size` must be a multiple of `alignment`. */
+MUST_RETURN void *must_aligned(size_t alignment, size_t size);
 MUST_RETURN char *must_strdup(const char *text);
 /* Copies `len` bytes, and adds a NUL. `bytes` may be NULL if `len` is 0. */
 MUST_RETURN char *must_text(const void *bytes, size_t len);
@@ -26,5 +28,11 @@ MUST_RETURN [[gnu::format(printf, 1, 2)]] char *must_printf(const char *format, 
 
 /* Ends the process, because `size` bytes could not be allocated. A size of 0 stands for an unknown one. */
 [[noreturn]] void must_fail(size_t size);
+
+/* Returns true once a thread has called must_fail. */
+bool must_is_failing(void);
+/* Sets the function that logs the line of must_fail, which calls it once. It must not allocate, and returns
+ * true if the line has gone to standard error. */
+void must_set_reporter(bool (*report)(const char *line));
 
 #endif

@@ -1,4 +1,7 @@
 #include "base/names.h"
+
+#include "base/array.h"
+
 #include <stdlib.h>
 
 /* Returns the index of the first item whose name is not below `name`. */
@@ -26,28 +29,13 @@ void *names_get(const struct names *n, slice name)
     return is_at(n, at, name) ? n->items[at].value : NULL;
 }
 
-bool names_reserve(struct names *n)
+void names_put(struct names *n, slice name, void *value)
 {
-    if (n->count < n->cap)
-        return true;
-    size_t cap = n->cap == 0 ? 8 : n->cap * 2;
-    struct named *grown = reallocarray(n->items, cap, sizeof(*grown));
-    if (grown == NULL)
-        return false;
-    n->items = grown;
-    n->cap = cap;
-    return true;
-}
-
-bool names_put(struct names *n, slice name, void *value)
-{
-    if (!names_reserve(n))
-        return false;
+    ARRAY_MUST_RESERVE(n->items, n->cap, n->count + 1, 8);
     size_t at = lower_bound(n, name);
     memmove(n->items + at + 1, n->items + at, (n->count - at) * sizeof(*n->items));
     n->items[at] = (struct named){name, value};
     n->count++;
-    return true;
 }
 
 void *names_take(struct names *n, slice name)

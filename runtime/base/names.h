@@ -21,10 +21,8 @@ struct names {
 
 /* Returns the value of that name, or NULL. */
 void *names_get(const struct names *, slice name);
-/* Makes room for one more, so that the next names_put succeeds. Returns false on allocation failure. */
-bool names_reserve(struct names *);
-/* Adds a name that is not in the map yet. The value must not be NULL. Returns false on allocation failure. */
-bool names_put(struct names *, slice name, void *value);
+/* Adds a name that is not in the map yet. The value must not be NULL. */
+void names_put(struct names *, slice name, void *value);
 /* Removes the name and returns its value, or NULL if there is none. */
 void *names_take(struct names *, slice name);
 

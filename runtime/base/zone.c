@@ -1,5 +1,6 @@
 #include "base/zone.h"
 
+#include "base/must.h"
 #include "base/zone_rule.h"
 
 #include <stdio.h>
@@ -99,8 +100,8 @@ struct zone *zone_parse(slice file)
     struct section version1, s;
     if (!take_section(&file, 4, &version1) || !take_section(&file, 8, &s))
         return NULL;
-    struct zone *z = calloc(1, sizeof *z + s.time_count * sizeof z->transitions[0]);
-    if (z != NULL && read_transitions(z, &s) && read_footer(z, file))
+    struct zone *z = must_calloc(1, sizeof *z + s.time_count * sizeof z->transitions[0]);
+    if (read_transitions(z, &s) && read_footer(z, file))
         return z;
     free(z);
     return NULL;
@@ -128,8 +129,8 @@ static struct zone *load_from(const char *dir, slice name)
     FILE *f = n < PATH_LEN_MAX ? fopen(path, "rbe") : NULL;
     if (f == NULL)
         return NULL;
-    uint8_t *bytes = malloc(FILE_SIZE_MAX);
-    struct zone *z = bytes == NULL ? NULL : zone_parse(slice_make(bytes, fread(bytes, 1, FILE_SIZE_MAX, f)));
+    uint8_t *bytes = must_malloc(FILE_SIZE_MAX);
+    struct zone *z = zone_parse(slice_make(bytes, fread(bytes, 1, FILE_SIZE_MAX, f)));
     free(bytes);
     fclose(f);
     return z;
@@ -142,9 +143,8 @@ struct zone *zone_load(slice name)
     struct zone *z = NULL;
     bool local = name.len == 0 || slice_eq_str(name, "Local");
     if (local || slice_eq_str(name, "UTC")) {
-        z = calloc(1, sizeof *z);
-        if (z != NULL)
-            z->local = local;
+        z = must_calloc(1, sizeof *z);
+        z->local = local;
         return z;
     }
     if (!is_zone_name(name))

@@ -1,6 +1,7 @@
 #include "base/zone_cache.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "base/zone.h"
 
 #include <stdlib.h>
@@ -21,11 +22,11 @@ int32_t zone_cache_offset(void *zone, int64_t at)
 static struct cached_zone *add(struct names *zones, slice name, int64_t now)
 {
     struct zone *zone = zone_load(name);
-    struct cached_zone *c = zone == NULL ? NULL : malloc(sizeof *c + name.len);
+    struct cached_zone *c = zone == NULL ? NULL : must_malloc(sizeof *c + name.len);
     if (c != NULL) {
         *c = (struct cached_zone){.zone = zone, .loaded = now};
-        if (names_put(zones, slice_make(memcpy(c->name, slice_ptr(name), name.len), name.len), c))
-            return c;
+        names_put(zones, slice_make(memcpy(c->name, slice_ptr(name), name.len), name.len), c);
+        return c;
     }
     zone_free(zone);
     free(c);

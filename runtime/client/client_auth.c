@@ -325,8 +325,8 @@ static bool await_keys(struct client *c, struct auth_attempt *t)
     bool is_remote = o->stale->keys.file.len == 0;
     /* An open connection would keep its old permissions while it waited for an issuer. */
     bool may_wait = !t->reload || !is_remote;
-    if (source->renew(source, o->stale, o->keys_time) && may_wait && t->key_waits++ < KEY_WAITS_MAX &&
-        login_queue_delay(&client_loop(c)->logins, t->loop, &t->entry)) {
+    if (source->renew(source, o->stale, o->keys_time) && may_wait && t->key_waits++ < KEY_WAITS_MAX) {
+        login_queue_delay(&client_loop(c)->logins, t->loop, &t->entry);
         c->auth = t;
         return true;
     }
@@ -394,8 +394,7 @@ static void recheck_later(struct client *c, struct auth_attempt *t)
 {
     struct net_loop *l = c->conn.loop;
     auth_cancel(&t->auth, &l->reader);
-    if (!net_arm(l, &c->auth_timer, l->now + RELOAD_RETRY_NS, on_recheck_timer, c))
-        close_unchecked(c, t);
+    net_arm(l, &c->auth_timer, l->now + RELOAD_RETRY_NS, on_recheck_timer, c);
     free(t);
 }
 
@@ -498,11 +497,11 @@ static void attempt_login(struct client *c, struct auth_attempt *t)
     slice name = auth_guessed_name(accounts_now(&c->host->accounts), &t->request);
     t->entry = (struct login_entry){.done = retry_login_after_delay, .ctx = t};
     if (!guesses_must_wait(&c->host->guesses, c->ip, name, l->now) ||
-        auth_has_bearer(accounts_now(&c->host->accounts), &t->request) ||
-        !login_queue_delay(&client_loop(c)->logins, l, &t->entry)) {
+        auth_has_bearer(accounts_now(&c->host->accounts), &t->request)) {
         run_attempt(c, t);
         return;
     }
+    login_queue_delay(&client_loop(c)->logins, l, &t->entry);
     t->client = c;
     t->loop = l;
     t->parked = true;

@@ -531,7 +531,8 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
                                 .expires = now + (timeout + INT64_C(999999999)) / NS_PER_SECOND};
     put_claims(q, g);
     const struct env_job job = {.work = sign_request_job, .done = publish_request, .ctx = q};
-    if (net_arm(q->loop, &q->timer, q->loop->now + timeout, on_timeout, q) && env_job(q->loop->el, &job) >= 0)
+    net_arm(q->loop, &q->timer, q->loop->now + timeout, on_timeout, q);
+    if (env_job(q->loop->el, &job) >= 0)
         return true;
     q->done = client_callout_ignore;
     refuse_overloaded(q);

@@ -67,8 +67,7 @@ static void on_leave(void *ctx)
     if (cl->leaving == NULL)
         return;
     struct net_loop *l = cl->leaving->client->conn.loop;
-    if (!net_arm(l, &cl->leave_timer, l->now, on_leave, cl))
-        leave_some(cl, SIZE_MAX);
+    net_arm(l, &cl->leave_timer, l->now, on_leave, cl);
 }
 
 void client_loop_stop(struct client_loop *cl)
@@ -86,10 +85,7 @@ static bool begin_leaving(struct client *c)
     struct leaving *set = l->stopping ? NULL : malloc(sizeof *set);
     if (set == NULL)
         return false;
-    if (!net_arm(l, &cl->leave_timer, l->now, on_leave, cl)) {
-        free(set);
-        return false;
-    }
+    net_arm(l, &cl->leave_timer, l->now, on_leave, cl);
     *set = (struct leaving){
         .client = c, .account = account_ref(c->principal.account), .subs = c->subs, .shadows = c->shadows};
     c->shadows = (struct shadows){.peer = NULL};

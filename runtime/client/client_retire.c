@@ -53,9 +53,8 @@ static bool on_reply(struct internal_sub *box, const struct internal_msg *m)
     int64_t silence_ends = l->now + c->rtt + SILENT_NS;
     (void)m;
     r->has_reply = true;
-    /* Moving a timer needs no memory. */
-    (void)net_arm(l, &r->timer, silence_ends < c->retired_at + ACTIVE_NS ? silence_ends : l->now, close_now,
-                  r);
+
+    net_arm(l, &r->timer, silence_ends < c->retired_at + ACTIVE_NS ? silence_ends : l->now, close_now, r);
     return true;
 }
 
@@ -85,8 +84,10 @@ static void watch_reply(struct client *c, slice reply)
     r->account = account_ref(c->principal.account);
     r->sub = internal_sub_subscribe(&r->box, r->account, reply, SLICE_EMPTY, 0);
     c->last_request = r;
-    if (r->sub == NULL || !net_arm(l, &r->timer, l->now + REPLY_NS, close_now, r))
+    if (r->sub == NULL)
         client_forget_last_request(c);
+    else
+        net_arm(l, &r->timer, l->now + REPLY_NS, close_now, r);
 }
 
 /* Returns whether the publish is a request whose reply the server waits for before it closes the client. A

@@ -37,8 +37,10 @@ static void end_period(void *host)
 static void begin_period(struct net_task *task, struct net_loop *l)
 {
     struct client_host *h = CONTAINER_OF(task, struct client_host, log_summary.task);
-    if (l->stopping || !net_arm(l, &h->log_summary.timer, l->now + PERIOD_NS, end_period, h))
+    if (l->stopping)
         log_suppressed_counts(h);
+    else
+        net_arm(l, &h->log_summary.timer, l->now + PERIOD_NS, end_period, h);
 }
 
 /* Has the first loop write the summary in a second, unless it will do that already. */

@@ -116,22 +116,23 @@ static void end_delays(void *ctx)
     net_enter(q->loop);
     while (q->delayed.oldest != NULL) {
         int64_t due = q->delayed.oldest->since + GUESS_DELAY_NS;
-        if (due > q->loop->now && net_arm(q->loop, &q->delay, due, end_delays, q))
+        if (due > q->loop->now) {
+            net_arm(q->loop, &q->delay, due, end_delays, q);
             return;
+        }
         end_first_delay(q);
     }
 }
 
-bool login_queue_delay(struct login_queue *q, struct net_loop *loop, struct login_entry *e)
+void login_queue_delay(struct login_queue *q, struct net_loop *loop, struct login_entry *e)
 {
     q->loop = loop;
-    if (q->delayed.oldest == NULL && !net_arm(loop, &q->delay, loop->now + GUESS_DELAY_NS, end_delays, q))
-        return false;
+    if (q->delayed.oldest == NULL)
+        net_arm(loop, &q->delay, loop->now + GUESS_DELAY_NS, end_delays, q);
     e->since = loop->now;
     e->newer = NULL;
     *(q->delayed.oldest != NULL ? &q->delayed.newest->newer : &q->delayed.oldest) = e;
     q->delayed.newest = e;
-    return true;
 }
 
 void login_queue_stop(struct login_queue *q)

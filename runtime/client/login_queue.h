@@ -62,9 +62,8 @@ struct login_queue {
 };
 
 void login_queue_add(struct login_queue *q, struct net_loop *loop, struct login_entry *e);
-/* Calls the entry's `done` after GUESS_DELAY_NS (guesses.h), without running a check. Returns false on
- * allocation failure, and the entry is then not queued. */
-bool login_queue_delay(struct login_queue *q, struct net_loop *loop, struct login_entry *e);
+/* Calls the entry's `done` after GUESS_DELAY_NS (guesses.h), without running a check. */
+void login_queue_delay(struct login_queue *q, struct net_loop *loop, struct login_entry *e);
 /* Calls `done` for the entries that still wait. Their connections must have closed. */
 void login_queue_stop(struct login_queue *q);
 

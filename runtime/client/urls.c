@@ -99,7 +99,9 @@ bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluste
     atomic_store_explicit(&h->urls, new, memory_order_release);
     if (old != NULL)
         epoch_retire(r, &old->dead, free_set);
-    return changed == 0 || net_gather(h->loops, notify_loop_clients, NULL, &changes[changed]) == 0;
+    if (changed != 0)
+        net_gather(h->loops, notify_loop_clients, NULL, &changes[changed]);
+    return true;
 }
 
 static void set_info_urls(const struct client_url_list *list, bool lame_duck, struct codec_json_strings *out)

@@ -372,7 +372,10 @@ static inline void delivery_begin_read(struct delivery *d)
  * holds more. Returns whether it did. */
 static inline bool delivery_yields(const struct delivery *d, struct net_conn *c, slice unread)
 {
-    return d->offers > DELIVERY_OFFERS_PER_READ && unread.len > 0 && net_conn_pause(c, c->loop->now);
+    if (d->offers <= DELIVERY_OFFERS_PER_READ || unread.len <= 0)
+        return false;
+    net_conn_pause(c, c->loop->now);
+    return true;
 }
 
 /* Returns whether a message on `subject` must be passed to host->screen. */

@@ -322,8 +322,7 @@ static void arm_sweep(struct net_task *task, struct net_loop *l)
 {
     struct imports *im = CONTAINER_OF(task, struct imports, arm);
     im->sweeper = l;
-    if (!net_arm(l, &im->timer, l->now + IMPORT_SWEEP_MS * INT64_C(1000000), sweep, im))
-        atomic_store(&im->sweeping, false); /* the next request tries again */
+    net_arm(l, &im->timer, l->now + IMPORT_SWEEP_MS * INT64_C(1000000), sweep, im);
 }
 
 void imports_sweep_soon(struct imports *im, struct delivery *d)

@@ -440,7 +440,8 @@ bool fabric_accounts_changed(struct fabric *f)
     }
     bool routes = atomic_load(&f->routes) != NULL;
     pthread_mutex_unlock(&f->lock);
-    ok &= !routes || net_gather(f->options.params.loops, follow_accounts, NULL, f) >= 0;
+    if (routes)
+        net_gather(f->options.params.loops, follow_accounts, NULL, f);
     if (!ok)
         log_err(f->options.params.log,
                 "out of memory: interest of other servers in new accounts is not served");
@@ -479,7 +480,7 @@ struct fabric *fabric_new(const struct fabric_options *o)
     make_cluster_name(f);
     f->listener = net_listener_new(o->params.loops, &handler, f);
     atomic_init(&f->permissions, route_permissions_new(o->import, o->export));
-    if (f->listener != NULL && atomic_load(&f->own) != NULL && atomic_load(&f->permissions) != NULL &&
+    if (atomic_load(&f->own) != NULL && atomic_load(&f->permissions) != NULL &&
         fabric_set_login(f, &o->login) && fabric_set_address(f, o->info.host, o->info.port, o->advertised))
         return f;
     fabric_free(f, NULL); /* there are no accounts yet */

@@ -169,9 +169,10 @@ static void check_end(void *ctx)
     e->idle = progressed ? 0 : e->idle + (waited < END_POLL_MAX ? waited : END_POLL_MAX);
     e->open = open < e->open ? open : e->open;
     e->checked_at = e->loop->now;
-    if (open > 0 && e->idle < (h->alone ? END_TIMEOUT_ALONE : END_TIMEOUT) &&
-        net_arm(e->loop, &e->timer, e->loop->now + END_POLL, check_end, h))
+    if (open > 0 && e->idle < (h->alone ? END_TIMEOUT_ALONE : END_TIMEOUT)) {
+        net_arm(e->loop, &e->timer, e->loop->now + END_POLL, check_end, h);
         return;
+    }
     if (open > 0)
         log_wrn(h->clients->log,
                 "Stopping before %u MQTT sessions, wills and messages are stored. Their wills can be "

@@ -1,6 +1,7 @@
 #include "net/await.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <stdlib.h>
 
@@ -53,7 +54,7 @@ static void check(void *ctx)
     struct await *a = ctx;
     if (only_stalled_loops_remain(a))
         finish(a);
-    else /* If the timer cannot be armed, only the probes end the wait. */
+    else
         net_arm(a->here, &a->timer, a->here->now + CHECK_EVERY_NS, check, a);
 }
 
@@ -80,11 +81,7 @@ static void probe_arrived(struct net_task *task, struct net_loop *l)
 /* A loop that is stalled already gets no probe, so that repeated requests do not pile up in its inbox. */
 void net_await(struct net_loop *here, struct net_loop *first, unsigned count, net_await_fn done, void *ctx)
 {
-    struct await *a = calloc(1, sizeof *a + count * sizeof a->probes[0]);
-    if (a == NULL) {
-        done(ctx, false);
-        return;
-    }
+    struct await *a = must_calloc(1, sizeof *a + count * sizeof a->probes[0]);
     *a = (struct await){.here = here, .done = done, .ctx = ctx};
     for (unsigned i = 0; i < count; i++) {
         if (net_loop_stalled(&first[i]))
@@ -128,11 +125,7 @@ static void await_workers(void *ctx, bool stalled)
 
 void net_await_all(struct net_loop *here, net_await_fn done, void *ctx)
 {
-    struct await_all *all = malloc(sizeof *all);
-    if (all == NULL) {
-        done(ctx, false);
-        return;
-    }
+    struct await_all *all = must_malloc(sizeof *all);
     *all = (struct await_all){.here = here, .done = done, .ctx = ctx};
     net_await(here, here->group->loops, here->group->count, await_workers, all);
 }

@@ -17,8 +17,7 @@ bool net_loop_stalled(const struct net_loop *l);
 typedef void (*net_await_fn)(void *ctx, bool stalled);
 
 /* [here, online] Calls `done` once on `here`, after each of `count` consecutive loops has run the tasks that
- * were posted to it before, or is stalled. `done` may run before this returns. On allocation failure it runs
- * at once, with `stalled` false. */
+ * were posted to it before, or is stalled. `done` may run before this returns. */
 void net_await(struct net_loop *here, struct net_loop *first, unsigned count, net_await_fn done, void *ctx);
 
 /* [here, online] Like net_await, for all loops of `here`'s group, which serves connections, and then twice

@@ -364,16 +364,14 @@ static void on_pause_end(void *conn)
     net_conn_resume(conn);
 }
 
-bool net_conn_pause(struct net_conn *c, int64_t until)
+void net_conn_pause(struct net_conn *c, int64_t until)
 {
     bool paused = net_timer_armed(&c->pause_timer);
     if (c->closing)
-        return true;
-    if (!net_arm(c->loop, &c->pause_timer, until > c->loop->now ? until : c->loop->now + 1, on_pause_end, c))
-        return false;
+        return;
+    net_arm(c->loop, &c->pause_timer, until > c->loop->now ? until : c->loop->now + 1, on_pause_end, c);
     if (!paused)
         net_conn_park(c);
-    return true;
 }
 
 void net_conn_end_pause(struct net_conn *c)

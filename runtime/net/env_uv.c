@@ -1,6 +1,7 @@
 #include "net/env_uv.h"
 
 #include "base/c_locale.h"
+#include "base/must.h"
 #include "base/thread_name.h"
 #include "base/blocking.h"
 #include "base/container_of.h"
@@ -241,9 +242,7 @@ static int init_uv_loop(uv_loop_t *loop)
 
 static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *ctx, struct env_loop **out)
 {
-    struct real_loop *l = calloc(1, sizeof *l);
-    if (l == NULL)
-        return -ENOMEM;
+    struct real_loop *l = must_calloc(1, sizeof *l);
     l->base.ops = &real_ops;
     l->env = CONTAINER_OF(e, struct real_env, base);
     l->handler = *h;
@@ -375,9 +374,7 @@ static int listening_socket_for(const struct env_addr *a, int backlog)
 static int real_listen(struct env_loop *l, const struct env_addr *a, int backlog, void (*acceptable)(void *),
                        void *ctx, struct env_listener **out)
 {
-    struct real_listener *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return -ENOMEM;
+    struct real_listener *s = must_calloc(1, sizeof *s);
     s->fd = listening_socket_for(a, backlog);
     int rc = s->fd < 0 ? s->fd : uv_poll_init(&loop_of(l)->uv, &s->poll, s->fd);
     if (rc < 0) {
@@ -424,26 +421,23 @@ static void send_at_once(int fd, const struct env_addr *peer)
         setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", strlen("reno"));
 }
 
-static int pipe_of_fd(int fd, struct env_pipe **out)
+static void pipe_of_fd(int fd, struct env_pipe **out)
 {
-    struct real_pipe *p = calloc(1, sizeof *p);
-    if (p == NULL) {
-        close(fd);
-        return -ENOMEM;
-    }
+    struct real_pipe *p = must_calloc(1, sizeof *p);
     int on = 1;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     p->base.ops = &real_ops;
     p->fd = fd;
     *out = &p->base;
-    return 0;
 }
 
 int env_uv_adopt(int fd, struct env_pipe **out)
 {
     int on = 1;
-    if (ioctl(fd, FIONBIO, &on) == 0)
-        return pipe_of_fd(fd, out);
+    if (ioctl(fd, FIONBIO, &on) == 0) {
+        pipe_of_fd(fd, out);
+        return 0;
+    }
     int err = errno;
     close(fd);
     return -err;
@@ -482,7 +476,8 @@ static int real_accept(struct env_listener *s, struct env_pipe **out)
     if (fd < 0)
         return errno == EWOULDBLOCK ? -EAGAIN : -errno;
     send_at_once(fd, &peer);
-    return pipe_of_fd(fd, out);
+    pipe_of_fd(fd, out);
+    return 0;
 }
 
 static void real_listener_pause(struct env_listener *s, bool paused)
@@ -531,7 +526,8 @@ static int real_connect(struct env *e, const struct env_addr *a, struct env_pipe
         close(fd);
         return -err;
     }
-    return pipe_of_fd(fd, out);
+    pipe_of_fd(fd, out);
+    return 0;
 }
 
 static void on_ready(uv_poll_t *h, int status, int events);
@@ -714,9 +710,7 @@ static void aside_done(uv_async_t *back)
 
 static int start_aside(struct real_loop *r, const struct env_job *job, atomic_int *count)
 {
-    struct real_aside *a = calloc(1, sizeof *a);
-    if (a == NULL)
-        return -ENOMEM;
+    struct real_aside *a = must_calloc(1, sizeof *a);
     a->job = *job;
     a->count = count;
     int rc = uv_async_init(&r->uv, &a->back, aside_done);
@@ -780,8 +774,8 @@ static void pooled_job_done(uv_async_t *back)
 static int job_in_pool(struct real_loop *r, struct job_queue *queue, int max, const struct env_job *job)
 {
     bool room = atomic_fetch_add(&queue->count, 1) < max;
-    struct pooled_job *j = room ? calloc(1, sizeof *j) : NULL;
-    int rc = !room ? -EAGAIN : j == NULL ? -ENOMEM : uv_async_init(&r->uv, &j->back, pooled_job_done);
+    struct pooled_job *j = room ? must_calloc(1, sizeof *j) : NULL;
+    int rc = !room ? -EAGAIN : uv_async_init(&r->uv, &j->back, pooled_job_done);
     if (j == NULL || rc < 0) {
         atomic_fetch_sub(&queue->count, 1);
         free(j);
@@ -921,17 +915,11 @@ static size_t descriptors_for_files(void)
 
 struct env *env_uv_new(void)
 {
-    struct real_env *e = calloc(1, sizeof *e);
-    if (e == NULL)
-        return NULL;
+    struct real_env *e = must_calloc(1, sizeof *e);
     e->compute.pool = job_pool_new("midge-compute", COMPUTE_THREADS);
     e->disk.pool = job_pool_new("midge-disk", DISK_THREADS);
     e->waits.pool = job_pool_new("midge-wait", WAITS_MAX);
     e->base.disk = e->descriptors = descriptors_new(disk_posix(), descriptors_for_files());
-    if (e->compute.pool == NULL || e->disk.pool == NULL || e->waits.pool == NULL || e->base.disk == NULL) {
-        env_uv_free(&e->base);
-        return NULL;
-    }
     descriptors_wait_with(e->descriptors, uv_sleep);
     e->base.ops = &real_ops;
     return &e->base;

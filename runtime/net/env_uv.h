@@ -6,7 +6,6 @@
 
 #include "base/env.h"
 
-/* NULL when out of memory. */
 struct env *env_uv_new(void);
 void env_uv_free(struct env *e);
 

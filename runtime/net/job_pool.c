@@ -1,6 +1,7 @@
 #include "net/job_pool.h"
 
 #include "base/c_locale.h"
+#include "base/must.h"
 #include "base/thread_name.h"
 
 #include <pthread.h>
@@ -24,9 +25,7 @@ struct job_pool {
 
 struct job_pool *job_pool_new(const char *name, unsigned threads_max)
 {
-    struct job_pool *p = calloc(1, sizeof *p);
-    if (p == NULL)
-        return NULL;
+    struct job_pool *p = must_calloc(1, sizeof *p);
     pthread_mutex_init(&p->lock, NULL);
     pthread_condattr_t monotonic;
     pthread_condattr_init(&monotonic);

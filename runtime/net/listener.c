@@ -1,6 +1,7 @@
 #include "net/listener.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -71,12 +72,7 @@ static void on_acceptable(void *ctx)
             return;
         }
         s->sleep_ms = 0;
-        struct handover *h = malloc(sizeof *h);
-        if (h == NULL) {
-            env_pipe_close(pipe, true);
-            s->handler.trouble(-ENOMEM, 0, s->ctx);
-            return;
-        }
+        struct handover *h = must_malloc(sizeof *h);
         *h = (struct handover){.task = {.fn = take_over}, .listener = s, .pipe = pipe};
         net_post(&s->group->loops[s->next_loop], &h->task);
         s->next_loop = (s->next_loop + 1) % s->group->count;
@@ -85,9 +81,7 @@ static void on_acceptable(void *ctx)
 
 struct net_listener *net_listener_new(struct net_loops *g, const struct net_listener_handler *h, void *ctx)
 {
-    struct net_listener *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct net_listener *s = must_calloc(1, sizeof *s);
     s->group = g;
     s->handler = *h;
     s->ctx = ctx;

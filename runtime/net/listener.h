@@ -20,7 +20,6 @@ struct net_listener_handler {
     bool vital; /* It goes on accepting after clients have taken their share of the descriptors. */
 };
 
-/* [any] NULL when out of memory. */
 struct net_listener *net_listener_new(struct net_loops *g, const struct net_listener_handler *h, void *ctx);
 /* [first loop] Listen: 0 or -errno. *bound is the real address, with the port that the system chose for port
  * 0. */

@@ -1,5 +1,6 @@
 #include "net/loop.h"
 
+#include "base/must.h"
 #include "base/thread_name.h"
 #include "base/turn_work.h"
 #include "base/container_of.h"
@@ -211,13 +212,12 @@ static void arm_env(struct net_loop *l)
     env_loop_arm(l->el, net_timers_next(&l->timers));
 }
 
-bool net_arm(struct net_loop *l, struct net_timer *t, int64_t at, void (*fn)(void *ctx), void *ctx)
+void net_arm(struct net_loop *l, struct net_timer *t, int64_t at, void (*fn)(void *ctx), void *ctx)
 {
     int64_t before = net_timers_next(&l->timers);
-    bool ok = net_timer_arm(&l->timers, t, at, fn, ctx);
+    net_timer_arm(&l->timers, t, at, fn, ctx);
     if (net_timers_next(&l->timers) != before)
         arm_env(l);
-    return ok;
 }
 
 void net_disarm(struct net_loop *l, struct net_timer *t)
@@ -327,8 +327,8 @@ static int loop_open(struct net_loops *g, unsigned index)
     atomic_init(&l->inbox, NULL);
     atomic_init(&l->foreign, NULL);
     l->rbuf_size = g->config.served == NULL ? RBUF_SIZE : 0;
-    if (l->rbuf_size > 0 && (l->rbuf = malloc(l->rbuf_size)) == NULL)
-        return -ENOMEM;
+    if (l->rbuf_size > 0)
+        l->rbuf = must_malloc(l->rbuf_size);
     epoch_reader_join(&l->reader, g->config.epochs);
     l->reader.owner = l;
     return env_loop_new(g->env, &loop_handler, l, &l->el);
@@ -347,11 +347,7 @@ static void loop_close(struct net_loop *l)
 struct net_loops *net_loops_new(struct env *env, const struct net_loops_config *config, int *err)
 {
     size_t size = sizeof(struct net_loops) + config->count * sizeof(struct net_loop);
-    struct net_loops *g = aligned_alloc(alignof(struct net_loops), size); /* readers fill cache lines */
-    if (g == NULL) {
-        *err = -ENOMEM;
-        return NULL;
-    }
+    struct net_loops *g = must_aligned(alignof(struct net_loops), size); /* readers fill cache lines */
     memset(g, 0, size);
     g->env = env;
     g->config = *config;
@@ -424,8 +420,7 @@ void net_loops_stop_after(struct net_loops *g, void (*each)(struct net_loop *l, 
     g->stopped = true;
     g->last_call = each;
     g->last_ctx = ctx;
-    if (net_gather(net_workers(g), make_last_call, post_stops, g) < 0)
-        post_stops(g);
+    net_gather(net_workers(g), make_last_call, post_stops, g);
 }
 
 void net_loops_join(struct net_loops *g)
@@ -517,12 +512,10 @@ static void gather_run(struct net_task *task, struct net_loop *l)
     free(g);
 }
 
-int net_gather(struct net_loops *loops, void (*each)(struct net_loop *l, void *ctx), void (*done)(void *ctx),
-               void *ctx)
+void net_gather(struct net_loops *loops, void (*each)(struct net_loop *l, void *ctx), void (*done)(void *ctx),
+                void *ctx)
 {
-    struct gather *g = malloc(sizeof *g + loops->count * sizeof g->tasks[0]);
-    if (g == NULL)
-        return -ENOMEM;
+    struct gather *g = must_malloc(sizeof *g + loops->count * sizeof g->tasks[0]);
     atomic_init(&g->left, loops->count);
     g->each = each;
     g->done = done;
@@ -533,5 +526,4 @@ int net_gather(struct net_loops *loops, void (*each)(struct net_loop *l, void *c
     /* The last post may free g before this loop ends: count by what the group says. */
     for (unsigned i = 0, n = loops->count; i < n; i++)
         net_post(&loops->loops[i], &g->tasks[i].task);
-    return 0;
 }

@@ -146,12 +146,11 @@ void net_conn_gone(struct net_loop *l);
 void net_enter(struct net_loop *l);
 
 /* [loop] The loop's timers. */
-bool net_arm(struct net_loop *l, struct net_timer *t, int64_t at, void (*fn)(void *ctx), void *ctx);
+void net_arm(struct net_loop *l, struct net_timer *t, int64_t at, void (*fn)(void *ctx), void *ctx);
 void net_disarm(struct net_loop *l, struct net_timer *t);
 
-/* Barrier and gather: run `each` once on every loop, then `done` on the loop that finishes last. [any]
- * -ENOMEM when nothing was started. */
-int net_gather(struct net_loops *g, void (*each)(struct net_loop *l, void *ctx), void (*done)(void *ctx),
-               void *ctx);
+/* Barrier and gather: run `each` once on every loop, then `done` on the loop that finishes last. [any] */
+void net_gather(struct net_loops *g, void (*each)(struct net_loop *l, void *ctx), void (*done)(void *ctx),
+                void *ctx);
 
 #endif

@@ -83,8 +83,10 @@ static void close_largest(struct net_loop *l, void *ctx)
 static void on_largest_found(void *ctx)
 {
     struct memory_watch *w = ctx;
-    if (atomic_load(&w->largest) == 0 || net_gather(w->loops, close_largest, end_round, w) < 0)
+    if (atomic_load(&w->largest) == 0)
         end_round(w);
+    else
+        net_gather(w->loops, close_largest, end_round, w);
 }
 
 /* Measures the memory again first, because the alarm may have come from pages that the last round has
@@ -98,9 +100,10 @@ static void begin_round(struct net_task *task, struct net_loop *l)
     memory_budget_refresh(b);
     atomic_store(&w->largest, 0);
     atomic_store(&w->excess, memory_budget_excess(b));
-    if (memory_budget_pressure_on(b, MEMORY_OUTBOXES) != MEMORY_EXHAUSTED ||
-        net_gather(w->loops, find_largest, on_largest_found, w) < 0)
+    if (memory_budget_pressure_on(b, MEMORY_OUTBOXES) != MEMORY_EXHAUSTED)
         end_round(w);
+    else
+        net_gather(w->loops, find_largest, on_largest_found, w);
 }
 
 /* [any] The caller may hold the lock of an outbox. */

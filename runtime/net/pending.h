@@ -22,10 +22,10 @@ static inline void pending_begin(struct table *t, struct pending *p, slice key)
     table_put(t, &p->item, key);
 }
 
-/* Sets or moves the timeout, which gets the request as its context. Returns false on allocation failure. */
-static inline bool pending_arm(struct pending *p, struct net_loop *l, int64_t at, void (*on_timeout)(void *))
+/* Sets or moves the timeout, which gets the request as its context. */
+static inline void pending_arm(struct pending *p, struct net_loop *l, int64_t at, void (*on_timeout)(void *))
 {
-    return net_arm(l, &p->timer, at, on_timeout, p);
+    net_arm(l, &p->timer, at, on_timeout, p);
 }
 
 /* Returns the request that waits under this key, or NULL. */

@@ -17,14 +17,14 @@ void net_timers_free(struct net_timers *t)
     net_timer_heap_free(&t->heap);
 }
 
-bool net_timer_arm(struct net_timers *t, struct net_timer *timer, int64_t at, void (*fn)(void *ctx),
+void net_timer_arm(struct net_timers *t, struct net_timer *timer, int64_t at, void (*fn)(void *ctx),
                    void *ctx)
 {
     net_timer_disarm(t, timer);
     timer->at = at;
     timer->fn = fn;
     timer->ctx = ctx;
-    return net_timer_heap_push(&t->heap, timer);
+    net_timer_heap_must_push(&t->heap, timer);
 }
 
 void net_timer_disarm(struct net_timers *t, struct net_timer *timer)

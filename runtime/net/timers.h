@@ -26,8 +26,8 @@ struct net_timers {
 
 void net_timers_free(struct net_timers *t);
 
-/* Arm (or move) a timer. false when out of memory: it is then not armed. */
-bool net_timer_arm(struct net_timers *t, struct net_timer *timer, int64_t at, void (*fn)(void *ctx),
+/* Arms or moves a timer. */
+void net_timer_arm(struct net_timers *t, struct net_timer *timer, int64_t at, void (*fn)(void *ctx),
                    void *ctx);
 void net_timer_disarm(struct net_timers *t, struct net_timer *timer);
 

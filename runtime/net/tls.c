@@ -3,6 +3,7 @@
 #include "net/tls_private.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -104,15 +105,13 @@ static bool ask_for(SSL *ssl, const char *server)
 static struct net_tls *session_new(struct net_conn *c, struct net_tls_context *ctx, slice first,
                                    const char *server)
 {
-    struct net_tls *t = calloc(1, sizeof *t);
-    if (t == NULL)
-        return NULL;
+    struct net_tls *t = must_calloc(1, sizeof *t);
     t->conn = c;
     t->ctx = ctx = net_tls_newest(ctx);
     t->ssl = SSL_new(ctx->ssl);
     BIO *bio = BIO_new(ctx->bio);
-    t->first = first.len > 0 ? malloc(first.len) : NULL;
-    t->server = server != NULL ? strdup(server) : NULL;
+    t->first = first.len > 0 ? must_malloc(first.len) : NULL;
+    t->server = server != NULL ? must_strdup(server) : NULL;
     if (t->ssl == NULL || bio == NULL || (first.len > 0 && t->first == NULL) ||
         (server != NULL && (t->server == NULL || !ask_for(t->ssl, server)))) {
         BIO_free(bio);
@@ -127,12 +126,13 @@ static struct net_tls *session_new(struct net_conn *c, struct net_tls_context *c
     BIO_set_init(bio, 1);
     SSL_set_bio(t->ssl, bio, bio);
     bool asks = ctx->judge.judge != NULL, called = server != NULL;
-    if ((asks && ctx->judge.staples && called &&
-         SSL_set_tlsext_status_type(t->ssl, TLSEXT_STATUSTYPE_ocsp) != 1) ||
-        (asks && c != NULL && !(ctx->judge.staples && called) && !tls_aside_begin(t))) {
+    if (asks && ctx->judge.staples && called &&
+        SSL_set_tlsext_status_type(t->ssl, TLSEXT_STATUSTYPE_ocsp) != 1) {
         net_tls_free(t);
         return NULL;
     }
+    if (asks && c != NULL && !(ctx->judge.staples && called))
+        tls_aside_begin(t);
     if (server != NULL) {
         SSL_set_connect_state(t->ssl);
         SSL_set_verify(t->ssl, ctx->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
@@ -332,7 +332,7 @@ const char *net_tls_cipher(const struct net_tls *t)
 static slice der_of(const X509 *cert)
 {
     int len = cert == NULL ? 0 : i2d_X509(cert, NULL);
-    uint8_t *der = len > 0 ? malloc((size_t)len) : NULL, *end = der;
+    uint8_t *der = len > 0 ? must_malloc((size_t)len) : NULL, *end = der;
     if (der == NULL)
         return SLICE_EMPTY;
     return slice_make(der, (size_t)i2d_X509(cert, &end));

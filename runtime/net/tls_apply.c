@@ -1,5 +1,6 @@
 #include "net/tls_apply.h"
 
+#include "base/must.h"
 #include "net/tls_private.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -13,7 +14,7 @@ static int verify(X509_STORE_CTX *store, void *arg)
         return 0;
     bool pinned = tls_pins_allow(t->ctx, X509_STORE_CTX_get0_cert(store));
     free(t->refusal);
-    t->refusal = pinned ? NULL : strdup("certificate not pinned");
+    t->refusal = pinned ? NULL : must_strdup("certificate not pinned");
     X509_STORE_CTX_set_error(store, pinned ? X509_V_OK : X509_V_ERR_CERT_REJECTED);
     return pinned;
 }
@@ -48,14 +49,10 @@ struct net_tls *net_tls_apply(struct net_tls_context *ctx, SSL_CTX *ssl, struct 
                               char *err, size_t err_size)
 {
     assert(!ctx->judge.staples);
-    struct net_tls *t = calloc(1, sizeof *t);
-    if (t == NULL) {
-        snprintf(err, err_size, "out of memory");
-        return NULL;
-    }
+    struct net_tls *t = must_calloc(1, sizeof *t);
     t->ctx = net_tls_newest(ctx);
     t->transport.env = env;
-    t->server = strdup(server);
+    t->server = must_strdup(server);
     if (configure(t, ssl, err, err_size))
         return t;
     net_tls_free(t);

@@ -1,5 +1,7 @@
 #include "net/tls_private.h"
 
+#include "base/must.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,10 +21,9 @@ struct tls_aside {
     char err[NET_TLS_ERROR_MAX];
 };
 
-bool tls_aside_begin(struct net_tls *t)
+void tls_aside_begin(struct net_tls *t)
 {
-    t->aside = calloc(1, sizeof *t->aside);
-    return t->aside != NULL;
+    t->aside = must_calloc(1, sizeof *t->aside);
 }
 
 static void free_aside(struct net_tls *t)

@@ -1,4 +1,5 @@
 #include "net/pem.h"
+#include "base/must.h"
 #include "net/tls_private.h"
 #include "net/tls_name.h"
 #include "net/tls_verify.h"
@@ -89,8 +90,8 @@ static bool load_pair(SSL_CTX *ssl, const struct net_tls_pair *p, char *err, siz
 
 static bool load_pairs(struct net_tls_context *ctx, const struct net_tls_config *c, char *err, size_t size)
 {
-    ctx->pairs = calloc(c->pair_count, sizeof(SSL_CTX *));
-    for (; ctx->pairs != NULL && ctx->pair_count < c->pair_count; ctx->pair_count++) {
+    ctx->pairs = must_calloc(c->pair_count, sizeof(SSL_CTX *));
+    for (; ctx->pair_count < c->pair_count; ctx->pair_count++) {
         SSL_CTX *ssl = SSL_CTX_new(TLS_server_method());
         if (ssl == NULL)
             break;
@@ -171,15 +172,14 @@ static int select_certificate(SSL *ssl, void *arg)
                                 chain_of(pair), 1);
 }
 
-static bool copy_pins(struct net_tls_context *ctx, const struct net_tls_config *c)
+static void copy_pins(struct net_tls_context *ctx, const struct net_tls_config *c)
 {
-    if (c->pin_count > 0 && (ctx->pins = calloc(c->pin_count, sizeof *ctx->pins)) == NULL)
-        return false;
+    if (c->pin_count > 0)
+        ctx->pins = must_calloc(c->pin_count, sizeof *ctx->pins);
     for (; ctx->pin_count < c->pin_count; ctx->pin_count++) {
         slice pin = c->pins[ctx->pin_count];
         snprintf(ctx->pins[ctx->pin_count], sizeof *ctx->pins, "%.*s", (int)pin.len, (const char *)pin.ptr);
     }
-    return true;
 }
 
 bool tls_set_protocol(struct net_tls_context *ctx, SSL_CTX *ssl, char *err, size_t size)
@@ -204,14 +204,13 @@ bool tls_set_protocol(struct net_tls_context *ctx, SSL_CTX *ssl, char *err, size
     return SSL_CTX_set1_groups_list(ssl, ctx->curves) == 1 || fail(err, size, "setting curves", ctx->curves);
 }
 
-static bool copy_protocol(struct net_tls_context *ctx, const struct net_tls_config *c)
+static void copy_protocol(struct net_tls_context *ctx, const struct net_tls_config *c)
 {
     ctx->security = SSL_CTX_get_security_callback(ctx->ssl);
     ctx->min_version = c->min_version == 13 ? TLS1_3_VERSION : TLS1_2_VERSION;
-    ctx->ciphers = strdup(c->ciphers != NULL ? c->ciphers : CIPHERS);
-    ctx->ciphersuites = strdup(c->ciphersuites != NULL ? c->ciphersuites : CIPHERSUITES);
-    ctx->curves = strdup(c->curves != NULL ? c->curves : net_tls_default_groups());
-    return ctx->ciphers != NULL && ctx->ciphersuites != NULL && ctx->curves != NULL;
+    ctx->ciphers = must_strdup(c->ciphers != NULL ? c->ciphers : CIPHERS);
+    ctx->ciphersuites = must_strdup(c->ciphersuites != NULL ? c->ciphersuites : CIPHERSUITES);
+    ctx->curves = must_strdup(c->curves != NULL ? c->curves : net_tls_default_groups());
 }
 
 static bool configure(struct net_tls_context *ctx, const struct net_tls_config *c, char *err, size_t size)
@@ -222,10 +221,12 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
      * session that required a client certificate. */
     static const unsigned char sessions[] = "midge";
     if (SSL_CTX_set_session_id_context(ssl, sessions, sizeof sessions - 1) != 1 ||
-        (c->verify && !tls_ticket_check_expiry(ctx)) || !copy_pins(ctx, c) || !copy_protocol(ctx, c)) {
+        (c->verify && !tls_ticket_check_expiry(ctx))) {
         net_tls_last_error(err, size, "out of memory");
         return false;
     }
+    copy_pins(ctx, c);
+    copy_protocol(ctx, c);
     if (!tls_set_protocol(ctx, ssl, err, size))
         return false;
     if (c->pair_count == 1) {
@@ -248,13 +249,7 @@ static bool configure(struct net_tls_context *ctx, const struct net_tls_config *
 
 struct net_tls_context *net_tls_context_new(const struct net_tls_config *config, char *err, size_t err_size)
 {
-    struct net_tls_context *ctx = calloc(1, sizeof *ctx);
-    if (ctx == NULL) {
-        if (config->judge != NULL && config->judge->free != NULL)
-            config->judge->free(config->judge->ctx);
-        snprintf(err, err_size, "out of memory");
-        return NULL;
-    }
+    struct net_tls_context *ctx = must_calloc(1, sizeof *ctx);
     atomic_init(&ctx->refs, 1);
     pthread_mutex_init(&ctx->roots, NULL);
     pthread_mutex_init(&ctx->renewing, NULL);

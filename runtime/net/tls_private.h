@@ -81,7 +81,7 @@ enum net_tls_step net_tls_shake(struct net_tls *t, char *err, size_t err_size);
 
 /* tls_aside.c: a handshake whose peer check may be slow. OpenSSL then runs in jobs, on copies of the input
  * and output. Only the loop reads and writes the socket. */
-bool tls_aside_begin(struct net_tls *t); /* false: out of memory */
+void tls_aside_begin(struct net_tls *t);
 enum net_tls_step tls_aside_handshake(struct net_tls *t, char *err, size_t err_size);
 bool tls_aside_write(struct tls_aside *a, slice bytes);
 /* Call it when the connection closes. Returns true if a job is still running, whose completion then frees the

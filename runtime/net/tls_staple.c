@@ -1,5 +1,7 @@
 #include "net/tls_private.h"
 
+#include "base/must.h"
+
 #include <openssl/err.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -13,9 +15,7 @@ struct net_staple {
 
 struct net_staple *net_staple_new(void)
 {
-    struct net_staple *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct net_staple *s = must_calloc(1, sizeof *s);
     atomic_init(&s->refs, 1);
     pthread_mutex_init(&s->lock, NULL);
     return s;
@@ -104,6 +104,6 @@ bool tls_run_peer_check(struct net_tls *t, const STACK_OF(X509) * chain, slice s
     if (j->judge == NULL || j->judge(j->ctx, chain, t->server != NULL, staple, err, sizeof err))
         return true;
     free(t->refusal);
-    t->refusal = strdup(err);
+    t->refusal = must_strdup(err);
     return false;
 }

@@ -1,6 +1,7 @@
 #include "net/tls_verify.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "base/time_text.h"
 #include "net/pem.h"
 #include "net/tls_private.h"
@@ -88,7 +89,7 @@ static void record_refusal(struct net_tls *t, X509_STORE_CTX *store, int error)
     BIO_write(out, "", 1);
     char *text;
     if (BIO_get_mem_data(out, &text) > 0 && t->refusal == NULL)
-        t->refusal = strdup(text);
+        t->refusal = must_strdup(text);
     BIO_free(out);
 }
 
@@ -453,15 +454,14 @@ static int by_digest(const void *a, const void *b)
 static bool list_authorities(struct net_tls_context *ctx)
 {
     STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx->ssl));
-    ctx->authorities = calloc((size_t)sk_X509_OBJECT_num(objects) + 1, sizeof *ctx->authorities);
-    for (int i = 0; ctx->authorities != NULL && i < sk_X509_OBJECT_num(objects); i++) {
+    ctx->authorities = must_calloc((size_t)sk_X509_OBJECT_num(objects) + 1, sizeof *ctx->authorities);
+    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
         const X509 *x = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
         if (x != NULL && X509_digest(x, EVP_sha256(), ctx->authorities[ctx->authority_count++], NULL) != 1)
             return false;
     }
-    if (ctx->authorities != NULL)
-        qsort(ctx->authorities, ctx->authority_count, sizeof *ctx->authorities, by_digest);
-    return ctx->authorities != NULL;
+    qsort(ctx->authorities, ctx->authority_count, sizeof *ctx->authorities, by_digest);
+    return true;
 }
 
 bool net_tls_trust(struct net_tls_context *ctx, const char *ca_file)

@@ -323,13 +323,14 @@ static void timer_due(void *ctx)
 {
     struct raft_group *g = ctx;
     struct net_loop *l = g->shard->loop;
-    if (is_behind_its_messages(g) && net_arm(l, &g->timer, l->now + LAG_ALLOWED, timer_due, g))
+    if (is_behind_its_messages(g)) {
+        net_arm(l, &g->timer, l->now + LAG_ALLOWED, timer_due, g);
         return;
+    }
     raft_node_tick(g->node, now_of(g->shard), env_wall_ns(g->shard->loop->env));
 }
 
-/* Rounded up, so that the engine is never woken before its time. Without memory for the timer the group is
- * deaf to time until the next thing that it does arms it again. */
+/* Rounded up, so that the engine is never woken before its time. */
 static void on_arm(void *ctx, int64_t deadline)
 {
     struct raft_group *g = ctx;

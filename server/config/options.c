@@ -41,7 +41,7 @@ static bool read_config(struct opt_reader *r, const char *path)
 {
     struct arena *tree = arena_new(0);
     slice error = SLICE_LIT("out of memory");
-    struct cfg_value *root = tree == NULL ? NULL : cfg_parse_file(r->src, path, tree, &error);
+    struct cfg_value *root = cfg_parse_file(r->src, path, tree, &error);
     if (root == NULL) {
         r->report->bare = true;
         options_report_add(r->report, &r->report->errors, error);
@@ -178,7 +178,7 @@ struct options *options_load(const struct flags *flags, const struct cfg_source 
                              struct options_report *report)
 {
     struct arena *arena = arena_new(0);
-    struct options *o = arena == NULL ? NULL : arena_alloc(arena, sizeof *o);
+    struct options *o = arena_alloc(arena, sizeof *o);
     if (o == NULL) {
         options_report_add(report, &report->errors, SLICE_LIT("out of memory"));
         arena_free(arena);

@@ -133,8 +133,6 @@ static slice fault_of_inboxes(const struct options *o)
     struct arena *arena = arena_new(0);
     struct table inboxes = {.count = 0};
     slice fault = SLICE_EMPTY;
-    if (arena == NULL)
-        return fault;
     for (const struct user_config *u = o->users; u < end; u++) {
         for (size_t i = 0; i < count_entries(u); i++) {
             const slice key = inbox_key(arena, u, i);

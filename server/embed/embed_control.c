@@ -224,7 +224,8 @@ void *embed_control(void *server)
     struct run r = {.s = s, .env = env_uv_new()};
     struct midge_error error = {"out of memory"};
     enum midge_status status = MIDGE_FAILED;
-    if (r.env != NULL && embed_log_open(&r.log, r.env, s->log_fn, s->log_user)) {
+    if (r.env != NULL) {
+        embed_log_open(&r.log, r.env, s->log_fn, s->log_user);
         status = run_server(&r, &error);
         embed_log_close(&r.log);
         if (error.text[0] == '\0')

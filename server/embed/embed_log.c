@@ -1,6 +1,7 @@
 #include "server/embed/embed_log.h"
 
 #include "base/log_fields.h"
+#include "base/must.h"
 #include "server/process/log_open.h"
 
 #include <stdio.h>
@@ -16,7 +17,8 @@ static void forward_log_line(void *ctx, enum log_level level, const struct log_n
     pthread_mutex_lock(&l->lock);
     if (level == LOG_FTL && l->fatal.text[0] == '\0')
         snprintf(l->fatal.text, sizeof l->fatal.text, "%.*s", LOG_SLICE(text));
-    if (l->configured != NULL)
+    /* The line of a failed allocation reaches that log directly. */
+    if (l->configured != NULL && !must_is_failing())
         log_text_about(l->configured, level, *names, text);
     pthread_mutex_unlock(&l->lock);
     if (l->callback == NULL)
@@ -26,23 +28,23 @@ static void forward_log_line(void *ctx, enum log_level level, const struct log_n
     in_callback = false;
 }
 
-bool embed_log_open(struct embed_log *l, struct env *env, midge_log_fn *callback, void *user)
+void embed_log_open(struct embed_log *l, struct env *env, midge_log_fn *callback, void *user)
 {
     *l = (struct embed_log){.lines = log_new(env), .callback = callback, .user = user, .env = env};
-    if (l->lines == NULL || !log_to_names_fn(l->lines, forward_log_line, l)) {
-        log_free(l->lines);
-        return false;
-    }
+
+    log_to_names_fn(l->lines, forward_log_line, l);
     pthread_mutex_init(&l->lock, NULL);
-    return true;
+    log_subscribe_to_failure(l->lines);
 }
 
 static struct log *open_destination(struct env *env, const struct options *o, char *err)
 {
     struct log *log = log_new(env);
-    snprintf(err, LOG_ERROR_MAX, "cannot open the log: out of memory or threads");
-    if (log != NULL && log_open(log, o, "midge", err) && log_start_writer(log))
+    snprintf(err, LOG_ERROR_MAX, "cannot open the log: cannot create its thread");
+    if (log_open(log, o, "midge", err) && log_start_writer(log)) {
+        log_subscribe_to_failure(log);
         return log;
+    }
     log_free(log);
     return NULL;
 }

@@ -22,8 +22,8 @@ struct embed_log {
     struct midge_error fatal; /* The first fatal line. */
 };
 
-/* Returns false when memory has run out; the log then needs no closing. `callback` may be NULL. */
-bool embed_log_open(struct embed_log *l, struct env *env, midge_log_fn *callback, void *user);
+/* `callback` may be NULL. */
+void embed_log_open(struct embed_log *l, struct env *env, midge_log_fn *callback, void *user);
 /* Applies the levels and the destination of these options. Returns false with a sentence in `err`
  * (LOG_ERROR_MAX bytes) if the destination cannot be opened; the previous one then stays. */
 bool embed_log_configure(struct embed_log *l, const struct options *o, char *err);

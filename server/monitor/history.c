@@ -60,8 +60,7 @@ static void on_timer(void *ctx)
     surveyor_note_routes(h->monitor->surveyor);
     if (h->monitor->jetstream != NULL && !h->measuring)
         h->measuring = env_job(h->loop->el, &job) == 0;
-    if (!net_arm(h->loop, &h->timer, h->loop->now + HISTORY_STEP_NS, on_timer, h))
-        log_err(h->monitor->config.host->log, "out of memory: the dashboard's history has stopped");
+    net_arm(h->loop, &h->timer, h->loop->now + HISTORY_STEP_NS, on_timer, h);
 }
 
 struct history *history_new(struct monitor *m)
@@ -71,10 +70,8 @@ struct history *history_new(struct monitor *m)
         return NULL;
     h->monitor = m;
     h->loop = &m->config.host->loops->loops[0];
-    if (net_arm(h->loop, &h->timer, h->loop->now + FIRST_STEP_NS, on_timer, h))
-        return h;
-    free(h);
-    return NULL;
+    net_arm(h->loop, &h->timer, h->loop->now + FIRST_STEP_NS, on_timer, h);
+    return h;
 }
 
 void history_stop(struct history *h)

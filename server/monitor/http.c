@@ -80,11 +80,9 @@ static void on_timeout(void *ctx)
     net_conn_close(&c->conn, 0);
 }
 
-/* Arms the connection's timer, or closes the connection if that fails. */
 static void arm(struct http_conn *c, int64_t ns, void (*fn)(void *ctx))
 {
-    if (!net_arm(c->conn.loop, &c->timer, c->conn.loop->now + ns, fn, c))
-        net_conn_close(&c->conn, 0);
+    net_arm(c->conn.loop, &c->timer, c->conn.loop->now + ns, fn, c);
 }
 
 /* Schedules `fn` after a growing poll interval, so that it can check again whether the output is written. The
@@ -543,10 +541,7 @@ struct http_server *http_server_new(const struct http_config *config)
         return NULL;
     s->config = *config;
     s->listener = net_listener_new(config->loops, &listener, s);
-    if (s->listener != NULL)
-        return s;
-    free(s);
-    return NULL;
+    return s;
 }
 
 int http_server_listen(struct http_server *s, const struct env_addr *addr, struct env_addr *bound)

@@ -93,8 +93,7 @@ struct jsz *jsz_new(struct view_request *a, const struct jsz_options *which)
 {
     struct jsz *z = calloc(1, sizeof *z);
     struct arena *arena = arena_new(0);
-    if (z == NULL || arena == NULL) {
-        free(z);
+    if (z == NULL) {
         arena_free(arena);
         view_fail(a, a->home, 500, "out of memory");
         return NULL;

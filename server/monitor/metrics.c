@@ -435,7 +435,7 @@ static void scrape(struct view_request *a, const char *trailer)
         return;
     }
     struct arena *arena = arena_new(0);
-    struct scrape *s = arena == NULL ? NULL : arena_alloc(arena, sizeof *s);
+    struct scrape *s = arena_alloc(arena, sizeof *s);
     char *name = s == NULL ? NULL : arena_alloc(arena, PREFIX_MAX + 1);
     if (name != NULL) {
         const struct client_settings *settings = client_settings(a->monitor->config.host);

@@ -85,7 +85,7 @@ void metrics_put_leafs(const struct metrics *m, slice leafz)
 {
     struct arena *arena = arena_new(0);
     struct leafz_row z;
-    if (arena != NULL && jsz_read_json(arena, &leafz_table, leafz, &z)) {
+    if (jsz_read_json(arena, &leafz_table, leafz, &z)) {
         size_t shown = z.leafs.count < METRICS_LINKS ? z.leafs.count : METRICS_LINKS;
         put_leaf_rows(m, z.leafs.items, shown);
         metrics_put_number(m, "leafz_omitted_connections", "Leaf node connections without series.",
@@ -205,7 +205,7 @@ static bool put_gateways(const struct metrics *m, struct arena *arena, slice jso
 void metrics_put_gateways(const struct metrics *m, slice gatewayz)
 {
     struct arena *arena = arena_new(0);
-    if (arena == NULL || !put_gateways(m, arena, gatewayz))
+    if (!put_gateways(m, arena, gatewayz))
         mark_output_failed(m);
     arena_free(arena);
 }

@@ -63,7 +63,7 @@ void metrics_put_problems(const struct metrics *m, slice healthz)
 {
     struct arena *arena = arena_new(0);
     struct health_row health;
-    if (arena != NULL && problem_rows_read(arena, healthz, &health))
+    if (problem_rows_read(arena, healthz, &health))
         put_problem_series(m, &health);
     else
         codec_out_room(&m->text->out, TEXT_MAX + 1); /* Marks the output as failed. */

@@ -441,12 +441,10 @@ struct monitor *monitor_new(const struct monitor_config *config)
     m->start_mono = m->cpu_at = env_mono_ns(env);
     atomic_init(&m->loaded, m->start);
     m->arena = arena_new(0);
-    if (m->arena != NULL) {
-        m->base = base_path(m->arena, options_of(m));
-        m->stepper = arena_array(m->arena, config->loops, sizeof *m->stepper);
-        if (!arena_failed(m->arena))
-            return m;
-    }
+    m->base = base_path(m->arena, options_of(m));
+    m->stepper = arena_array(m->arena, config->loops, sizeof *m->stepper);
+    if (!arena_failed(m->arena))
+        return m;
     monitor_free(m);
     return NULL;
 }

@@ -85,8 +85,7 @@ static void arm_scan_timer(struct monitor *m, int64_t due)
     int64_t soonest = l->now + SCAN_INTERVAL_MIN_NS, latest = l->now + PROBLEM_SCAN_EVERY_NS;
     if (m->problems.is_stopped)
         return;
-    if (!net_arm(l, &m->problems.timer, due < soonest ? soonest : due > latest ? latest : due, on_timer, m))
-        log_err(m->config.host->log, "out of memory: problems are found only by health checks now");
+    net_arm(l, &m->problems.timer, due < soonest ? soonest : due > latest ? latest : due, on_timer, m);
 }
 
 static void record_results(struct net_task *task, struct net_loop *l)

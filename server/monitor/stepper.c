@@ -30,8 +30,10 @@ static void on_turn(void *ctx);
 
 static void schedule(struct stepper *p, int64_t at)
 {
-    if (p->ended || !net_arm(p->loop, &p->timer, at, on_turn, p))
+    if (p->ended)
         run_all_to_completion(p);
+    else
+        net_arm(p->loop, &p->timer, at, on_turn, p);
 }
 
 static void on_turn(void *ctx)
@@ -72,8 +74,8 @@ static void queue_due_items(struct stepper *p, int64_t now)
             at = &w->next;
         }
     }
-    if (p->later != NULL && !net_arm(p->loop, &p->clock, next, on_delayed_item_due, p))
-        queue_due_items(p, INT64_MAX); /* If no timer can be allocated, the items start early. */
+    if (p->later != NULL)
+        net_arm(p->loop, &p->clock, next, on_delayed_item_due, p);
 }
 
 static void on_delayed_item_due(void *ctx)

@@ -146,8 +146,8 @@ static void end_round(struct surveyor *s, bool succeeded)
     s->waiters = NULL;
     drop_last_survey(s);
     s->renew_at = s->loop->now + pause;
-    if (succeeded && !s->stopped &&
-        net_arm(s->loop, &s->expiry, s->renew_at + GRACE_NS, drop_last_survey, s)) {
+    if (succeeded && !s->stopped) {
+        net_arm(s->loop, &s->expiry, s->renew_at + GRACE_NS, drop_last_survey, s);
         atomic_fetch_add(&survey->refs, 1);
         s->last = survey;
     }
@@ -285,11 +285,11 @@ static void start_querying(void *ctx)
     survey->time = env_wall_ns(s->loop->env);
     survey->at = s->loop->now;
     if (s->loop->stopping || !survey_list_servers(survey, s->monitor, &s->routes, s->request != NULL) ||
-        (s->replies = calloc(survey->server_count, sizeof *s->replies)) == NULL ||
-        !net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, end_querying, s)) {
+        (s->replies = calloc(survey->server_count, sizeof *s->replies)) == NULL) {
         end_round(s, false);
         return;
     }
+    net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, end_querying, s);
     s->phase = QUERYING;
     s->outstanding = 1; /* This extra count keeps the phase open until all requests are sent. */
     for (size_t i = 0; i < survey->server_count; i++) {
@@ -324,7 +324,7 @@ static void start_round(struct surveyor *s)
 {
     const struct js_node *node = s->monitor->jetstream;
     struct arena *arena = arena_new(0);
-    s->next = arena == NULL ? NULL : arena_alloc(arena, sizeof *s->next);
+    s->next = arena_alloc(arena, sizeof *s->next);
     if (s->next == NULL) {
         arena_free(arena);
         end_round(s, false);
@@ -337,9 +337,10 @@ static void start_round(struct surveyor *s)
     s->round++;
     net_disarm(s->loop, &s->expiry); /* The last survey must not expire now. end_round will replace it. */
     s->phase = COPYING;
-    if (s->next->clustered && !s->copy_in_flight &&
-        net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, start_querying, s) &&
-        survey_copy_table(s->monitor, !s->next->local_only, on_assignments_copied, s))
+    bool copies = s->next->clustered && !s->copy_in_flight;
+    if (copies)
+        net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, start_querying, s);
+    if (copies && survey_copy_table(s->monitor, !s->next->local_only, on_assignments_copied, s))
         s->copy_in_flight = true;
     else
         start_querying(s);

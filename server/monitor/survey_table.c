@@ -101,7 +101,7 @@ bool survey_copy_table(struct monitor *m, bool assignments, void (*done)(void *c
                        void *ctx)
 {
     struct arena *arena = arena_new(0);
-    struct survey_table *t = arena == NULL ? NULL : arena_alloc(arena, sizeof *t);
+    struct survey_table *t = arena_alloc(arena, sizeof *t);
     struct copying *c = t == NULL ? NULL : malloc(sizeof *c);
     if (c == NULL) {
         arena_free(arena);

@@ -356,11 +356,11 @@ bool staple_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *
 {
     struct staple_watch *w = calloc(1, sizeof *w);
     *out = NULL;
-    if (w == NULL || (w->staple = net_staple_new()) == NULL) {
-        free(w);
+    if (w == NULL) {
         snprintf(err, err_size, "out of memory");
         return false;
     }
+    w->staple = net_staple_new();
     w->owner = o;
     w->purpose = purpose;
     w->file = strndup((const char *)t->certs[0].cert_file.ptr, t->certs[0].cert_file.len);

@@ -87,7 +87,7 @@ static struct ring *find_ring(const struct service *s, const struct oidc_issuer 
 static struct ring *new_ring(struct service *s, const struct oidc_issuer *issuer, slice directory)
 {
     struct arena *arena = arena_new(0);
-    struct ring *r = arena == NULL ? NULL : arena_alloc(arena, sizeof *r);
+    struct ring *r = arena_alloc(arena, sizeof *r);
     if (r != NULL) {
         r->service = s;
         r->arena = arena;
@@ -246,9 +246,9 @@ static void start_due_fetches(void *ctx)
         }
         next = !r->fetching && r->due < next ? r->due : next;
     }
-    /* If the timer cannot be armed, the next token with an unknown key tries again. */
-    if (next != INT64_MAX && !net_arm(s->loop, &s->timer, next, start_due_fetches, s))
-        log_err(s->log, "out of memory: the keys of the OIDC issuers are not renewed");
+
+    if (next != INT64_MAX)
+        net_arm(s->loop, &s->timer, next, start_due_fetches, s);
     pthread_mutex_unlock(&s->lock);
 }
 

@@ -80,7 +80,7 @@ struct oidc_keys *oidc_load_keys(slice directory, const struct oidc_issuer *issu
     const char *why;
     slice text;
     bool opened;
-    if (arena != NULL && path_of(directory, issuer, path) &&
+    if (path_of(directory, issuer, path) &&
         cfg_source_system.read(cfg_source_system.ctx, path, OIDC_KEY_SET_MAX + LINE_BYTES, arena, &text,
                                &opened) >= 0 &&
         slice_starts(text, SLICE_LIT(FORMAT))) {

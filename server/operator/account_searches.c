@@ -207,8 +207,7 @@ void account_search_finish(struct account_search *q)
     q->state = SEARCH_FETCHED;
     q->next = s->fetched;
     s->fetched = q;
-    if (!net_arm(s->loop, &s->review, s->loop->now, review, s))
-        review(s);
+    net_arm(s->loop, &s->review, s->loop->now, review, s);
 }
 
 /* ---- requests ---- */

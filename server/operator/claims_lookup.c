@@ -87,8 +87,10 @@ void claims_look_up(struct account_source *s, struct account_search *q)
     l->silent = claims_request_jwt(c, slice_str(q->account));
     /* A cache that reaches no other resolver knows nothing about the account, so its clients retry. */
     q->busy |= l->silent == 0 && c->resolver.kind == OPT_RESOLVER_CACHE;
-    if (l->silent == 0 || !pending_arm(&l->pending, c->loop, l->deadline, on_timeout))
+    if (l->silent == 0)
         account_search_finish(end_lookup(l));
+    else
+        pending_arm(&l->pending, c->loop, l->deadline, on_timeout);
 }
 
 static void on_empty_reply(struct claims_lookup *l)
@@ -96,8 +98,7 @@ static void on_empty_reply(struct claims_lookup *l)
     struct net_loop *loop = l->claims->loop;
     if (l->silent == 0 || --l->silent > 0 || loop->now + STRAGGLERS_NS >= l->deadline)
         return;
-    if (!pending_arm(&l->pending, loop, loop->now + STRAGGLERS_NS, on_timeout))
-        account_search_finish(end_lookup(l));
+    pending_arm(&l->pending, loop, loop->now + STRAGGLERS_NS, on_timeout);
 }
 
 /* Handles a reply, whose subject ends in an account, CLAIMS_PACK_INBOX or CLAIMS_DELETIONS_INBOX. A JWT is

@@ -26,8 +26,7 @@ static void begin_round(void *ctx);
 
 static void arm(struct claims *c, int64_t wait, void (*fn)(void *))
 {
-    if (!net_arm(c->loop, &c->refresh, c->loop->now + wait, fn, c))
-        log_err(c->host->log, "out of memory: account JWTs are not refreshed until the next reload");
+    net_arm(c->loop, &c->refresh, c->loop->now + wait, fn, c);
 }
 
 static void request_batch(void *ctx)

@@ -164,7 +164,7 @@ static int write_ports(const char *path, const struct files_port *ports, size_t 
 {
     enum { CONTENT_MAX = 64 * 1024 };
     struct arena *arena = arena_new(0);
-    uint8_t *buf = arena == NULL ? NULL : arena_alloc(arena, CONTENT_MAX);
+    uint8_t *buf = arena_alloc(arena, CONTENT_MAX);
     struct codec_out out = codec_out_on(buf, CONTENT_MAX);
     *what = "write";
     int rc = buf == NULL ? -ENOMEM : put_ports(&out, ports, count, arena);
@@ -182,7 +182,7 @@ bool ports_file_write(const char *dir, const char *program, int pid, const struc
     char why[ERRTEXT_MAX];
     const char *what = "open";
     struct arena *arena = arena_new(0);
-    slice name = arena == NULL ? SLICE_EMPTY : arena_printf(arena, "%s/%s_%d.ports", dir, program, pid);
+    slice name = arena_printf(arena, "%s/%s_%d.ports", dir, program, pid);
     name = name.len == 0 ? name : path_clean(arena, name);
     bool fits = name.len > 0 && name.len < DISK_PATH_MAX;
     snprintf(path, DISK_PATH_MAX, "%.*s", fits ? (int)name.len : 0, (const char *)name.ptr);

@@ -531,7 +531,7 @@ struct bucket *s3_open(const struct s3_config *config)
 {
     static const struct bucket_ops ops = {s3_put, s3_get, s3_remove, s3_list, s3_cancel, s3_free, s3_create};
     struct arena *arena = arena_new(0);
-    struct s3 *s = arena != NULL ? arena_array(arena, 1, sizeof *s) : NULL;
+    struct s3 *s = arena_array(arena, 1, sizeof *s);
     if (s == NULL) {
         arena_free(arena);
         return NULL;

@@ -101,10 +101,7 @@ static void find_client(struct system *s, const struct internal_msg *l, bool kic
     f->answer = p;
     f->cid = t.cid;
     f->kick = kick;
-    if (net_gather(s->config.host->loops, search_loop, searched, f) < 0) {
-        system_respond_error(p, 500, SLICE_LIT("out of memory"));
-        free(f);
-    }
+    net_gather(s->config.host->loops, search_loop, searched, f);
 }
 
 /* ---- RELOAD ---- */

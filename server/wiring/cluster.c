@@ -220,7 +220,7 @@ void server_cluster_reload(struct fabric *f, const struct options *o, const stru
     struct arena *a = arena_new(0);
     struct compression packs = {0};
     const struct peer_login login = login_of(o, a);
-    bool ok = a != NULL && opt_route_compression(&c->compression, &packs, a) == NULL;
+    bool ok = opt_route_compression(&c->compression, &packs, a) == NULL;
     const struct codec_permission *import = ok && p != NULL ? route_permissions_of(&p->publish, a) : NULL;
     const struct codec_permission *export = ok && p != NULL ? route_permissions_of(&p->subscribe, a) : NULL;
     ok = ok && !arena_failed(a) && fabric_set_permissions(f, import, export) && fabric_set_login(f, &login) &&

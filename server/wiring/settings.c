@@ -368,8 +368,7 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
     };
     struct arena *arena = arena_new(0);
     struct accounts *t = NULL;
-    if (arena != NULL &&
-        (jwt_accounts == NULL ||
+    if ((jwt_accounts == NULL ||
          jwt_account_set_describe(jwt_accounts, env_wall_ns(h->env) / NS_PER_SECOND, arena, &config)) &&
         jetstream_map_domain(o, &config, arena))
         t = accounts_new(&config, old, r, err, SETTINGS_ERROR_MAX);

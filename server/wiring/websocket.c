@@ -191,9 +191,7 @@ int websocket_server_listen(struct websocket_server *s, const struct options *o)
         return 0;
     uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
     s->listener = net_listener_new(s->clients->loops, &handler, s);
-    int err = s->listener == NULL
-                  ? -ENOMEM
-                  : net_addr_to_listen(s->clients->env, (const char *)l->host.ptr, port, &addr);
+    int err = net_addr_to_listen(s->clients->env, (const char *)l->host.ptr, port, &addr);
     if (err == 0)
         err = net_listener_open(s->listener, &addr, &bound);
     if (err < 0) {

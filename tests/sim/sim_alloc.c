@@ -1,5 +1,6 @@
 #include "sim/sim_alloc.h"
 
+#include "base/must.h"
 #include "sim/sim_heap.h"
 
 #include <dlfcn.h>
@@ -15,7 +16,8 @@ static struct {
     const struct sim_host *host;
     uint64_t left; /* allocations up to and including the one that fails; 0: none fails */
     bool failed;
-    bool nested; /* in a static program, the calls inside the C library are wrapped too */
+    unsigned must_depth; /* > 0 inside a function of base/must.h */
+    bool nested;         /* in a static program, the calls inside the C library are wrapped too */
     uint64_t count;
     int64_t live;
     uintptr_t frames[FRAMES_MAX];
@@ -73,7 +75,7 @@ __attribute__((noinline)) static void sim_alloc_note_failure(void)
 static bool fails(void)
 {
     const struct sim_host *user = sim_heap_user();
-    if (user == NULL)
+    if (user == NULL || state.must_depth > 0)
         return false;
     state.count++;
     if (state.left == 0 || (state.host != NULL && state.host != user) || --state.left > 0)
@@ -105,11 +107,31 @@ WRAP(reallocarray, (void *p, size_t count, size_t size), (p, count, size), p)
 WRAP(strdup, (const char *text), (text), NULL)
 WRAP(strndup, (const char *text, size_t len), (text, len), NULL)
 
+/* Defines the wrapper of a function of base/must.h, whose allocations neither count nor fail. */
+#define WRAP_MUST(name, parameters, arguments) \
+    void *__real_##name parameters;            \
+    void *__wrap_##name parameters;            \
+    void *__wrap_##name parameters             \
+    {                                          \
+        state.must_depth++;                    \
+        void *block = __real_##name arguments; \
+        state.must_depth--;                    \
+        return block;                          \
+    }
+
+WRAP_MUST(must_malloc, (size_t size), (size))
+WRAP_MUST(must_calloc, (size_t count, size_t size), (count, size))
+WRAP_MUST(must_realloc, (void *p, size_t size), (p, size))
+WRAP_MUST(must_aligned, (size_t alignment, size_t size), (alignment, size))
+WRAP_MUST(must_strdup, (const char *text), (text))
+WRAP_MUST(must_text, (const void *bytes, size_t len), (bytes, len))
+
 void __real_free(void *p);
 void __wrap_free(void *p);
 int __real_vasprintf(char **out, const char *format, va_list args);
 int __wrap_vasprintf(char **out, const char *format, va_list args);
 int __wrap_asprintf(char **out, const char *format, ...);
+char *__wrap_must_printf(const char *format, ...);
 
 void __wrap_free(void *p)
 {
@@ -124,6 +146,19 @@ int __wrap_vasprintf(char **out, const char *format, va_list args)
     state.nested = false;
     state.live += len >= 0;
     return len;
+}
+
+char *__wrap_must_printf(const char *format, ...)
+{
+    char *text = NULL;
+    va_list args;
+    va_start(args, format);
+    state.must_depth++;
+    if (__wrap_vasprintf(&text, format, args) < 0)
+        must_fail(0);
+    state.must_depth--;
+    va_end(args);
+    return text;
 }
 
 int __wrap_asprintf(char **out, const char *format, ...)

@@ -5,8 +5,9 @@
  *
  * An allocation is a server's if midge's code makes it in a turn or job of that server (sim_server.h), or
  * while sim_server_try creates the server. Those of the simulator, the clients, the test and shared libraries
- * never fail. A failure may end a start, so cancel it before any start other than sim_server_try.
- * Single-threaded; the state belongs to the process and not to a world. */
+ * never fail. Neither do those of base/must.h, which would end the process, and they are not counted. A
+ * failure may end a start, so cancel it before any start other than sim_server_try. Single-threaded; the
+ * state belongs to the process and not to a world. */
 #ifndef SIM_ALLOC_H
 #define SIM_ALLOC_H
 

@@ -184,8 +184,7 @@ static const char no_memory[] = "out of memory, or the key set has too many valu
 static struct oidc_keys *new_set(size_t room, int64_t now)
 {
     struct arena *arena = arena_new(0);
-    struct oidc_keys *set =
-        arena == NULL ? NULL : arena_alloc(arena, sizeof *set + room * sizeof set->keys[0]);
+    struct oidc_keys *set = arena_alloc(arena, sizeof *set + room * sizeof set->keys[0]);
     if (set == NULL) {
         arena_free(arena);
         return NULL;
@@ -230,7 +229,7 @@ struct oidc_keys *oidc_keys_read(slice json, int64_t now, const char **why)
         return NULL;
     }
     struct arena *scratch = arena_new(TREE_MAX);
-    *why = scratch == NULL ? no_memory : read_set(json, now, scratch, &set);
+    *why = read_set(json, now, scratch, &set);
     arena_free(scratch);
     ERR_clear_error();
     if (*why == NULL)

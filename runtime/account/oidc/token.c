@@ -125,7 +125,7 @@ slice oidc_find_token(slice text)
 struct oidc_token *oidc_token_new(slice text, const struct oidc_issuer *issuer, struct oidc_keys *keys)
 {
     struct arena *arena = arena_new(0);
-    struct oidc_token *t = arena == NULL ? NULL : arena_alloc(arena, sizeof *t);
+    struct oidc_token *t = arena_alloc(arena, sizeof *t);
     /* The copy keeps one byte beyond the limit, so that the job can detect a token that is too long. */
     if (t != NULL)
         *t = (struct oidc_token){.arena = arena,

@@ -163,8 +163,7 @@ static void own_id_changed(struct net_loop *l, void *ctx)
 
 static void on_each_loop(struct gateways *gs, void (*fn)(struct net_loop *, void *))
 {
-    if (net_gather(gs->options.params.loops, fn, NULL, gs) < 0)
-        log_err(gs->options.params.log, "out of memory: open gateways are not checked against a cluster ID");
+    net_gather(gs->options.params.loops, fn, NULL, gs);
 }
 
 /* ---- changes ---- */

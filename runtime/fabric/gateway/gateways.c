@@ -172,8 +172,7 @@ static void update_accounts_on_loop(struct net_loop *l, void *ctx)
 
 void gateways_accounts_changed(struct gateways *gs)
 {
-    if (net_gather(gs->options.params.loops, update_accounts_on_loop, NULL, gs) < 0)
-        log_err(gs->options.params.log, "out of memory: other clusters are not notified of new accounts");
+    net_gather(gs->options.params.loops, update_accounts_on_loop, NULL, gs);
 }
 
 void gateways_send_urls(struct gateways *gs, struct touched *t)
@@ -216,10 +215,6 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
     atomic_init(&gs->next_gid, 1);
     pthread_mutex_init(&gs->lock, NULL);
     gs->listener = net_listener_new(o->params.loops, &handler, gs);
-    if (gs->listener == NULL) {
-        gateways_free(gs);
-        return NULL;
-    }
     o->params.delivery->gateways = gateways_optimistic;
     o->params.delivery->gateways_ctx = gs;
     atomic_store(&o->params.delivery->gateways_open_by, INT64_MAX);

@@ -476,11 +476,12 @@ void leaf_authenticate(struct leaf *f, struct leaf_check *c)
     env_random(f->link.params->env, &c->request.seed, sizeof c->request.seed);
     f->check = c;
     c->entry = (struct login_entry){.done = end_delay, .ctx = c};
-    if (guesses_must_wait(guesses_of(f), f->link.ip, guessed_name(c), c->loop->now) &&
-        login_queue_delay(&client_loop_of(c->loop)->logins, c->loop, &c->entry))
+    if (guesses_must_wait(guesses_of(f), f->link.ip, guessed_name(c), c->loop->now)) {
+        login_queue_delay(&client_loop_of(c->loop)->logins, c->loop, &c->entry);
         net_conn_park(&f->link.conn);
-    else
+    } else {
         run_check(c, false);
+    }
 }
 
 /* A connection that this server dialled has no login here: it lasts as long as its local account. */

@@ -131,7 +131,7 @@ struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *f
                                      .needless = leaf_next_attempt,
                                      .connected = leaf_dialled};
     n->listener = net_listener_new(o->params.loops, &handler, n);
-    if (!replace_inbound_state(n, &o->inbound) || n->listener == NULL) {
+    if (!replace_inbound_state(n, &o->inbound)) {
         leaf_nodes_free(n);
         return NULL;
     }

@@ -150,10 +150,9 @@ static bool extend_grants_to_domain(struct leaf_rules *r, slice domain)
 struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
 {
     struct leaf_rules *r = calloc(1, sizeof *r);
-    if (r == NULL || (r->arena = arena_new(0)) == NULL) {
-        free(r);
+    if (r == NULL)
         return NULL;
-    }
+    r->arena = arena_new(0);
     r->hub_knows_queues = c->hub_knows_queues;
     r->same_domain = c->same_domain;
     r->checks_deliveries = c->checks_deliveries;

@@ -76,8 +76,8 @@ static void pause_reading(struct link *l, int64_t cost)
         (l->peer.kind != DELIVERY_LEAF && earned_at - now > PAUSE_RESERVE * TIME_PER_PAUSE))
         return;
     l->pauses_earned_at = earned_at;
-    /* If the pause fails, the stream refuses the messages that do not fit. */
-    (void)net_conn_pause(&l->conn, now + pause);
+
+    net_conn_pause(&l->conn, now + pause);
 }
 
 void link_report_pace(struct link *l, struct delivery *d, slice account, slice subject)

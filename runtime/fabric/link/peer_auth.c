@@ -139,7 +139,9 @@ void peer_authenticate(struct link *l, slice json, void (*check_login)(struct li
     struct client_loop *clients = client_loop_of(c->loop);
     c->delay = (struct login_entry){.done = end_delay, .ctx = c};
     bool waits = guesses_must_wait(&clients->host->guesses, l->ip, c->connect.user, c->loop->now);
-    if ((waits && login_queue_delay(&clients->logins, c->loop, &c->delay)) || start_job(c))
+    if (waits)
+        login_queue_delay(&clients->logins, c->loop, &c->delay);
+    if (waits || start_job(c))
         net_conn_park(&l->conn);
     else
         report_auth_result(c);

@@ -138,11 +138,11 @@ static struct route_account *add_account(struct route *r, slice name)
         a->name = slice_make(a->text, name.len);
         a->subs.seed = r->seed;
     }
-    if (a == NULL || !names_put(&r->accounts, a->name, a)) {
-        free(a);
+    if (a == NULL) {
         link_no_memory_here(&r->link);
         return NULL;
     }
+    names_put(&r->accounts, a->name, a);
     bind_account(r, a, account);
     return a;
 }

@@ -62,10 +62,8 @@ struct account_node *meta_node_account(struct names *accounts, slice name)
     if (a == NULL)
         return NULL;
     a->name = copy;
-    if (names_put(accounts, a->name, a))
-        return a;
-    free(a);
-    return NULL;
+    names_put(accounts, a->name, a);
+    return a;
 }
 
 struct stream_node *meta_node_stream(struct account_node *a, slice name)
@@ -79,10 +77,8 @@ struct stream_node *meta_node_stream(struct account_node *a, slice name)
         return NULL;
     s->shown.name = copy;
     s->shown.account = a->name;
-    if (names_put(&a->streams, s->shown.name, s))
-        return s;
-    free(s);
-    return NULL;
+    names_put(&a->streams, s->shown.name, s);
+    return s;
 }
 
 struct consumer_node *meta_node_consumer(struct stream_node *s, slice name)
@@ -95,10 +91,8 @@ struct consumer_node *meta_node_consumer(struct stream_node *s, slice name)
     if (c == NULL)
         return NULL;
     c->shown.name = copy;
-    if (names_put(&s->shown.consumers, c->shown.name, c))
-        return c;
-    free(c);
-    return NULL;
+    names_put(&s->shown.consumers, c->shown.name, c);
+    return c;
 }
 
 void meta_node_drop_consumer(struct stream_node *s, struct consumer_node *c)

@@ -60,12 +60,8 @@ bool catalog_account_set(struct catalog *m, slice name, const struct catalog_lim
         a->meta = m;
         a->name = slice_make(memcpy(a + 1, slice_ptr(name), name.len), name.len);
         pthread_mutex_lock(&m->lock);
-        bool added = names_put(&m->accounts, a->name, a);
+        names_put(&m->accounts, a->name, a);
         pthread_mutex_unlock(&m->lock);
-        if (!added) {
-            free(a);
-            return false;
-        }
     }
     a->limits = *limits;
     return true;

@@ -24,10 +24,11 @@ struct catalog_consumer *catalog_consumer_load(struct catalog_stream *s, slice n
         c->name = slice_make(memcpy(c + 1, slice_ptr(name), name.len), name.len);
     catalog_count(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
-    bool ok = c != NULL && (why != NULL || offline == NULL) && catalog_consumer(s, name) == NULL &&
-              names_put(&s->consumers, c->name, c);
-    if (ok)
+    bool ok = c != NULL && (why != NULL || offline == NULL) && catalog_consumer(s, name) == NULL;
+    if (ok) {
+        names_put(&s->consumers, c->name, c);
         c->config = *config;
+    }
     pthread_mutex_unlock(&s->account->meta->lock);
     catalog_count(s, 1);
     if (!ok) {

@@ -143,10 +143,11 @@ static bool enter(struct catalog_account *a, struct catalog_stream *s, const str
     s->account = a;
     s->config = *c;
     pthread_mutex_lock(&a->meta->lock);
-    bool ok =
-        subject_owners_reserve(&a->subject_owners, c->subjects.count) && names_put(&a->streams, s->name, s);
-    if (ok)
+    bool ok = subject_owners_reserve(&a->subject_owners, c->subjects.count);
+    if (ok) {
+        names_put(&a->streams, s->name, s);
         index_stream(s);
+    }
     pthread_mutex_unlock(&a->meta->lock);
     return ok;
 }

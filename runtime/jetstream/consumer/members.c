@@ -20,8 +20,10 @@ struct member {
 static struct member *add_member(struct consumer *c, slice reply)
 {
     struct member *m = calloc(1, sizeof *m + reply.len);
-    if (m != NULL && names_put(&c->members, slice_make(memcpy(m->reply, reply.ptr, reply.len), reply.len), m))
+    if (m != NULL) {
+        names_put(&c->members, slice_make(memcpy(m->reply, reply.ptr, reply.len), reply.len), m);
         return m;
+    }
     free(m);
     return NULL;
 }

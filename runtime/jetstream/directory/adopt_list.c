@@ -49,7 +49,7 @@ static slice take_account(slice *entry)
     return account;
 }
 
-bool adopt_list_next(slice *rest, struct adopt_group *g)
+void adopt_list_next(slice *rest, struct adopt_group *g)
 {
     assert(rest->len > 0);
     const slice all = *rest;
@@ -64,10 +64,9 @@ bool adopt_list_next(slice *rest, struct adopt_group *g)
         g->account = account;
         g->stream = stream;
         g->has_stream |= entry.len == 0;
-        if (entry.len > 0 && names_get(&g->consumers, entry) == NULL && !names_put(&g->consumers, entry, g))
-            return false;
+        if (entry.len > 0 && names_get(&g->consumers, entry) == NULL)
+            names_put(&g->consumers, entry, g);
     }
-    return true;
 }
 
 /* ---- the index ---- */

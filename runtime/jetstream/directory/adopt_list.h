@@ -32,9 +32,9 @@ enum store_rc adopt_list_add_stream(const struct store_root *, const struct asse
 /* Appends the entries of all streams in the store and of their consumers. Streams with several replicas are
  * included only if `replicas` is set. */
 enum store_rc adopt_list_scan(const struct store_root *, bool replicas, struct byte_buf *list);
-/* Takes the first stream's entries off `*rest`, which must not be empty. Returns false on allocation failure.
- * The caller frees `consumers.items` in either case. */
-bool adopt_list_next(slice *rest, struct adopt_group *);
+/* Takes the first stream's entries off `*rest`, which must not be empty. The caller frees `consumers.items`
+ * in either case. */
+void adopt_list_next(slice *rest, struct adopt_group *);
 
 /* A lookup of the entries of a list, into which it points. A zeroed index is empty. */
 struct adopt_index {

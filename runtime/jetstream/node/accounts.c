@@ -175,8 +175,10 @@ static void closed(struct js_goal *g)
     struct js_account *a = g->account;
     if (g->want == JS_WANT_REMOVED && g->result == JS_GOAL_ENDED)
         js_api_stream_deleted(a->node->api, a->account->name, g->name, js_node_wall(a->node));
-    if (g->dormant != NULL && names_put(&a->dormant, g->dormant->config.name, g->dormant))
+    if (g->dormant != NULL) {
+        names_put(&a->dormant, g->dormant->config.name, g->dormant);
         g->dormant = NULL;
+    }
     if (g->dormant != NULL)
         log_err(a->node->options.log, "out of memory: stream '%.*s > %.*s' loses what it has in memory",
                 LOG_SLICE(a->account->name), LOG_SLICE(g->name));
@@ -345,12 +347,13 @@ static struct js_account *add(struct js_node *n, struct account *account)
         return NULL;
     slice name = slice_make(memcpy(a->name, account->name.ptr, account->name.len), account->name.len);
     a->enqueue_sub = js_enqueue_sub_new(&a->box);
-    if (a->enqueue_sub == NULL || !names_put(&n->accounts_by_name, name, a)) {
+    if (a->enqueue_sub == NULL) {
         if (a->enqueue_sub != NULL)
             sub_free(a->enqueue_sub);
         free(a);
         return NULL;
     }
+    names_put(&n->accounts_by_name, name, a);
     a->node = n;
     a->name_len = name.len;
     a->ingress = (struct delivery_service){.take = on_request, .takes_runs = allows_runs};

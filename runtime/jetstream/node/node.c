@@ -199,8 +199,6 @@ static bool make_shards(struct js_node *n)
 static bool keep_options(struct js_node *n, const struct js_node_options *o)
 {
     struct arena *arena = n->arena = arena_new(0);
-    if (arena == NULL)
-        return false;
     n->options = *o;
     atomic_init(&n->max_memory, o->max_memory);
     atomic_init(&n->max_storage, o->max_storage);
@@ -312,8 +310,7 @@ void js_node_start(struct js_node *n, js_ready_fn ready, void *ctx)
 {
     n->ready = ready;
     n->ready_ctx = ctx;
-    if (net_gather(n->options.loops, begin_shard, all_begun, n) != 0)
-        ready(ctx, "out of memory");
+    net_gather(n->options.loops, begin_shard, all_begun, n);
 }
 
 void js_node_start_late(struct js_node *n, js_ready_fn ready, void *ctx)
@@ -343,10 +340,7 @@ void js_node_lame_duck(struct js_node *n)
     if (n->cluster == NULL)
         return;
     atomic_fetch_add(&n->handovers, 1);
-    if (net_gather(n->options.loops, hand_over, on_handover_begun, n) == 0)
-        return;
-    on_handover_begun(n);
-    log_err(n->options.log, "out of memory: streams are led here until the server stops");
+    net_gather(n->options.loops, hand_over, on_handover_begun, n);
 }
 
 static void withdraw_gets(struct net_loop *l, void *ctx)
@@ -360,8 +354,8 @@ static void withdraw_gets(struct net_loop *l, void *ctx)
 
 void js_node_prepare_stop(struct js_node *n)
 {
-    if (n->cluster != NULL) /* After an allocation failure, the last direct gets time out. */
-        (void)net_gather(n->options.loops, withdraw_gets, NULL, n);
+    if (n->cluster != NULL)
+        net_gather(n->options.loops, withdraw_gets, NULL, n);
     js_node_lame_duck(n);
 }
 
@@ -382,8 +376,10 @@ void js_node_flush_tiers(struct js_node *n)
     struct tier_service_stats stats;
     tier_service_stats(n->options.tier, &stats);
     tier_service_count_flush(n->options.tier, 1);
-    if (!stats.configured || net_gather(n->options.loops, flush_tiers, flushes_begun, n) != 0)
+    if (!stats.configured)
         flushes_begun(n);
+    else
+        net_gather(n->options.loops, flush_tiers, flushes_begun, n);
 }
 
 bool js_node_is_flushing(const struct js_node *n)

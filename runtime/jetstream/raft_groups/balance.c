@@ -130,7 +130,7 @@ void js_balance_read(struct js_cluster *c, const struct js_report *r)
     if (r->turn != c->self || !atomic_load(&c->balance.on))
         return;
     atomic_store(&c->balance.turn_until, now_of(c) + TURN_LASTS);
-    (void)js_fitness_review(c); /* If the review cannot start, the turn passes unused. */
+    js_fitness_review(c);
 }
 
 /* ---- the server whose turn it is ---- */

@@ -283,9 +283,9 @@ static void on_reviewed(void *ctx)
     (void)ctx;
 }
 
-bool js_fitness_review(struct js_cluster *c)
+void js_fitness_review(struct js_cluster *c)
 {
-    return net_gather(c->options.loops, c->options.review, on_reviewed, c->options.meta_ctx) == 0;
+    net_gather(c->options.loops, c->options.review, on_reviewed, c->options.meta_ctx);
 }
 
 void js_fitness_check(struct js_cluster *c)
@@ -312,5 +312,6 @@ void js_fitness_check(struct js_cluster *c)
     publish(c, r);
     store_report(c, c->self, r);
     /* One more review follows the last report, and ends the delays of elections. */
-    f->has_reported = !js_fitness_review(c) || !empty;
+    js_fitness_review(c);
+    f->has_reported = !empty;
 }

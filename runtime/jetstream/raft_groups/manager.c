@@ -170,9 +170,8 @@ static void try_to_come_online(void *ctx)
         if (c->meta.group != NULL)
             js_restarts_note_start(c);
         atomic_store(&c->online, true);
-        if (net_gather(o->loops, bring_loop_online, NULL, c) == 0)
-            return;
-        atomic_store(&c->online, false);
+        net_gather(o->loops, bring_loop_online, NULL, c);
+        return;
     }
     net_arm(c->api_loop, &c->look, c->api_loop->now + ONLINE_CHECK_NS, try_to_come_online, c);
 }
@@ -219,8 +218,6 @@ void js_cluster_linked(struct js_cluster *c, slice server_name, bool there)
 static bool keep_options(struct js_cluster *c, const struct js_cluster_options *o)
 {
     struct arena *arena = c->arena = arena_new(0);
-    if (arena == NULL)
-        return false;
     c->options = *o;
     c->options.dir = (const char *)arena_copy(arena, slice_str(o->dir)).ptr;
     c->options.server = arena_copy(arena, o->server);

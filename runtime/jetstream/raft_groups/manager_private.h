@@ -211,8 +211,8 @@ struct js_balance {
 void js_fitness_check(struct js_cluster *);
 /* Takes another server's report. */
 void js_fitness_receive(struct js_cluster *, slice body);
-/* Has every loop review its groups. Returns false on allocation failure. */
-bool js_fitness_review(struct js_cluster *);
+/* Has every loop review its groups. */
+void js_fitness_review(struct js_cluster *);
 /* [shard] Returns whether that member can serve the group. */
 bool js_group_member_can_serve(const struct js_cluster *, const struct raft_group *, raft_id);
 /* [shard] Returns whether another member can serve the group. If this server leads, that member must also be

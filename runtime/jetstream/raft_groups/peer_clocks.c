@@ -78,8 +78,7 @@ static void hand_over(struct js_cluster *c, int64_t median)
         if (has_usable_clock(c, &all->list[i]) && agree(all->list[i].clock, median))
             h->ids[h->to.count++] = all->list[i].id;
     }
-    if (net_gather(c->options.loops, hand_over_on_loop, free, h) != 0)
-        free(h);
+    net_gather(c->options.loops, hand_over_on_loop, free, h);
 }
 
 /* ---- the check ---- */
@@ -191,8 +190,7 @@ void js_clocks_check(struct js_cluster *c)
     bool was_known = js_cluster_time(c, own).known;
     int64_t median = compare(c, own, &count);
     if (!was_known && js_cluster_time(c, own).known && c->options.time_is_known != NULL)
-        (void)net_gather(c->options.loops, c->options.time_is_known, notified,
-                         c->options.meta_ctx); /* On failure the shards notice it at their next tick. */
+        net_gather(c->options.loops, c->options.time_is_known, notified, c->options.meta_ctx);
     else if (js_clocks_differ(c) && count > 2 && !agree(own, median))
         hand_over(c, median);
 }

@@ -120,8 +120,7 @@ static void recheck_on_loop(struct net_loop *l, void *ctx)
 
 void js_traffic_recheck(struct js_cluster *c)
 {
-    if (net_gather(c->options.loops, recheck_on_loop, NULL, c) != 0)
-        log_err(c->options.log, "out of memory: raft traffic stays in its current accounts");
+    net_gather(c->options.loops, recheck_on_loop, NULL, c);
 }
 
 struct account *js_group_account(const struct js_cluster *c, const struct raft_group *g)

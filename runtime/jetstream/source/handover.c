@@ -124,8 +124,10 @@ static struct handover *open_handover(struct sourcing *s, slice origin)
         return NULL;
     *h = (struct handover){.origin = js_out(), .waits = true};
     codec_out_put(&h->origin, origin);
-    if (codec_out_ok(&h->origin) && names_put(&s->handovers, codec_out_slice(&h->origin), h))
+    if (codec_out_ok(&h->origin)) {
+        names_put(&s->handovers, codec_out_slice(&h->origin), h);
         return h;
+    }
     free_handover(h);
     return NULL;
 }

@@ -206,8 +206,10 @@ static struct upstream *add(struct sourcing *s, const struct stream_source *c, s
 {
     size_t slot;
     struct upstream *in = find_free_slot(s, &slot) ? make_upstream(s, c, name, slot) : NULL;
-    if (in != NULL && names_put(&s->by_name, codec_out_slice(&in->name), in))
+    if (in != NULL) {
+        names_put(&s->by_name, codec_out_slice(&in->name), in);
         return s->slots[slot] = in;
+    }
     free_upstream(in);
     return NULL;
 }

@@ -25,9 +25,10 @@ static bool collect(void *ctx, slice subject, struct subject_entry *entry)
         return false;
     }
     uint8_t *copy = malloc(subject.len + 1);
-    if (copy != NULL &&
-        names_put(c->found, slice_make(memcpy(copy, slice_ptr(subject), subject.len), subject.len), copy))
+    if (copy != NULL) {
+        names_put(c->found, slice_make(memcpy(copy, slice_ptr(subject), subject.len), subject.len), copy);
         return true;
+    }
     free(copy);
     c->rc = STORE_NO_MEMORY;
     return false;

@@ -42,8 +42,8 @@ static void on_tick(void *ctx);
 static void await_tick(struct mqtt_host *h)
 {
     struct net_loop *l = loop_of(h);
-    bool armed = net_arm(l, &h->clock.timer, l->now + (h->alone ? TICK_ALONE : TICK), on_tick, h);
-    h->clock.late_from = armed && !h->alone ? l->now + TICK + TICK_SLACK : 0;
+    net_arm(l, &h->clock.timer, l->now + (h->alone ? TICK_ALONE : TICK), on_tick, h);
+    h->clock.late_from = !h->alone ? l->now + TICK + TICK_SLACK : 0;
 }
 
 static void on_tick(void *ctx)

@@ -375,8 +375,10 @@ static bool defers_refusal(struct mqtt_pending_request *call, const struct mqtt_
     if (!is_refusal || call->error.len > 0)
         return is_refusal;
     buf_slice(&call->error, r->data);
-    return call->error.len > 0 &&
-           net_arm(call->loop, &call->timer, call->loop->now + REFUSAL_DEFERRAL, on_timer, call);
+    if (call->error.len <= 0)
+        return false;
+    net_arm(call->loop, &call->timer, call->loop->now + REFUSAL_DEFERRAL, on_timer, call);
+    return true;
 }
 
 /* Returns whether the reply is complete. After a lost part the request is repeated. */
@@ -642,11 +644,8 @@ static struct mqtt_pending_request *new_pending_request(const struct mqtt_pendin
     call->hdr = bytes_keep(&at, keeps ? m->hdr : SLICE_EMPTY);
     call->data = bytes_keep(&at, keeps ? m->data : SLICE_EMPTY);
     call->asked = env_mono_ns(call->loop->env); /* The turn may have begun long ago. */
-    if (call->retry_timeout > 0 &&
-        !net_arm(call->loop, &call->timer, call->asked + call->retry_timeout, on_timer, call)) {
-        free(call);
-        return NULL;
-    }
+    if (call->retry_timeout > 0)
+        net_arm(call->loop, &call->timer, call->asked + call->retry_timeout, on_timer, call);
     table_put(&table_of(call)->open, &call->link, slice_make(&call->id, sizeof call->id));
     if (call->handle != NULL)
         *call->handle = call;

@@ -689,8 +689,8 @@ bool mqtt_wait_for_peers(struct client *c, const struct codec_mqtt_publish *p)
     bool waits = text == NULL ||
                  mqtt_awaits_peers(c, slice_make(text, mqtt_subject_of(topic, false, text)), p->properties);
     free(text);
-    if (waits && !net_conn_pause(&c->conn, c->conn.loop->now + MQTT_VERDICT_POLL))
-        mqtt_fail(c, "out of memory");
+    if (waits)
+        net_conn_pause(&c->conn, c->conn.loop->now + MQTT_VERDICT_POLL);
     return waits;
 }
 

@@ -96,9 +96,9 @@ static void check_missed_retained_values(void *ctx)
     }
     if (!goes_on)
         mqtt_crossing_end(s);
-    else
-        ok = ok && net_arm(s->loop, &mqtt_of(s->client)->crossing->timer, s->loop->now + CHECK_INTERVAL_NS,
-                           check_missed_retained_values, s);
+    else if (ok)
+        net_arm(s->loop, &mqtt_of(s->client)->crossing->timer, s->loop->now + CHECK_INTERVAL_NS,
+                check_missed_retained_values, s);
     if (!ok)
         mqtt_fail(s->client, "out of memory");
 }
@@ -114,12 +114,11 @@ void mqtt_crossing_watch(struct mqtt_session *s, struct mqtt_filter *f)
     if (is_running)
         return;
     struct mqtt_crossing *x = calloc(1, sizeof *x);
-    if (x == NULL ||
-        !net_arm(s->loop, &x->timer, s->loop->now + CHECK_INTERVAL_NS, check_missed_retained_values, s)) {
-        free(x);
+    if (x == NULL) {
         mqtt_fail(s->client, "out of memory");
         return;
     }
+    net_arm(s->loop, &x->timer, s->loop->now + CHECK_INTERVAL_NS, check_missed_retained_values, s);
     x->seed = s->account->host->seed;
     attach(s->client, x);
 }

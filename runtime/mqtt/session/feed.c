@@ -224,8 +224,8 @@ static void on_timer(void *ctx)
 void mqtt_feed_retry(struct mqtt_feed *f, int64_t delay)
 {
     struct mqtt_session *s = f->session;
-    if (!s->closed && s->client != NULL && !net_arm(s->loop, &f->timer, s->loop->now + delay, on_timer, f))
-        mqtt_fail(s->client, "out of memory");
+    if (!s->closed && s->client != NULL)
+        net_arm(s->loop, &f->timer, s->loop->now + delay, on_timer, f);
 }
 
 void mqtt_feed_request_ended(struct mqtt_feed *f, bool ok)

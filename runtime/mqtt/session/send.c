@@ -24,8 +24,7 @@ static void on_wake_timer(void *ctx)
 
 static void wake_at(struct mqtt_session *s, int64_t at)
 {
-    if (!net_arm(s->loop, &s->queue.wake_timer, at, on_wake_timer, s))
-        mqtt_fail(s->client, "out of memory");
+    net_arm(s->loop, &s->queue.wake_timer, at, on_wake_timer, s);
 }
 
 uint32_t mqtt_window_room(const struct mqtt_session *s, size_t publishes)

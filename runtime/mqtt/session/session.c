@@ -161,8 +161,7 @@ void mqtt_session_after(struct mqtt_session *s, int64_t delay, mqtt_step *step)
     if (s->closed)
         return;
     s->next = step;
-    if (!net_arm(s->loop, &s->timer, s->loop->now + delay, on_timer, s))
-        mqtt_fail(s->client, "out of memory");
+    net_arm(s->loop, &s->timer, s->loop->now + delay, on_timer, s);
 }
 
 void mqtt_session_hold(struct mqtt_session *s)

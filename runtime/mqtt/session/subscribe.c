@@ -524,7 +524,6 @@ void mqtt_batch_start(struct client *c, slice unread)
     if (b->has_started)
         return;
     b->has_started = true;
-    (void)net_arm(s->loop, &b->timer, s->loop->now + PING_DELAY, on_batch_timer,
-                  s); /* If the timer cannot be armed, pings wait for the end of the batch. */
+    net_arm(s->loop, &b->timer, s->loop->now + PING_DELAY, on_batch_timer, s);
     mqtt_session_then(s, b->type == CODEC_MQTT_SUBSCRIBE ? save_filters : save_removals);
 }

@@ -60,14 +60,17 @@ bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish
 {
     struct mqtt *m = mqtt_of(c);
     int64_t now = c->conn.loop->now;
-    if (p->qos == 0 && p->retain && m->greeted && mqtt_writes_are_many(m->session))
+    if (p->qos == 0 && p->retain && m->greeted && mqtt_writes_are_many(m->session)) {
         /* QoS 0 has no acknowledgement that would slow this publisher down. */
-        return net_conn_pause(&c->conn, now + 10 * WAIT_POLL);
+        net_conn_pause(&c->conn, now + 10 * WAIT_POLL);
+        return true;
+    }
     if (p->qos == 0 || !m->greeted || now < m->may_wait_at)
         return false;
     int64_t waited = m->waits_since == 0 ? 0 : now - m->waits_since;
     if (atomic_load_explicit(&m->account->subscribing, memory_order_relaxed) > 0 && waited < WAIT_MAX &&
-        has_subscriber(c, p->topic, is_subscribing) && net_conn_pause(&c->conn, now + WAIT_POLL)) {
+        has_subscriber(c, p->topic, is_subscribing)) {
+        net_conn_pause(&c->conn, now + WAIT_POLL);
         m->waits_since = now - waited;
         return true;
     }

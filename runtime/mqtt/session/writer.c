@@ -293,16 +293,16 @@ static bool reply_is_overdue(const struct mqtt_writer *w)
     return writer_now(w) - w->tried_at >= most;
 }
 
-static bool arm_timer(struct mqtt_writer *w)
+static void arm_timer(struct mqtt_writer *w)
 {
-    return net_arm(w->session->loop, &w->timer, writer_now(w) + SILENCE / 4, on_timer, w);
+    net_arm(w->session->loop, &w->timer, writer_now(w) + SILENCE / 4, on_timer, w);
 }
 
 static void on_timer(void *ctx)
 {
     struct mqtt_writer *w = ctx;
     char text[MQTT_ERROR_MAX], after[CODEC_DURATION_TEXT];
-    (void)arm_timer(w); /* A timer that has just fired needs no allocation. */
+    arm_timer(w);
     if (mqtt_admission_progress(w->first->call) > w->progress_at)
         w->progress_at = w->tried_at = mqtt_admission_progress(w->first->call);
     if (w->pause != NULL ||
@@ -325,10 +325,8 @@ static struct mqtt_writer *new_writer(struct mqtt_session *s)
     if (s->publisher == 0)
         env_random(s->loop->env, &s->publisher, sizeof s->publisher);
     *w = (struct mqtt_writer){.session = s, .progress_at = s->loop->now, .tried_at = s->loop->now};
-    if (arm_timer(w))
-        return w;
-    free(w);
-    return NULL;
+    arm_timer(w);
+    return w;
 }
 
 bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, mqtt_written_fn *fn,

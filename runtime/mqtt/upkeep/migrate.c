@@ -152,8 +152,10 @@ static void end_round(struct mqtt_migration *g)
         log_inf(log, "Transfer of %zu MQTT session streams done!", g->moved);
     if (g->failed)
         log_wrn(log, "Failed to transfer all MQTT session streams, will try again in 5s");
-    if (!g->failed || !net_arm(g->loop, &g->timer, g->loop->now + RETRY_DELAY, on_retry_timer, g))
+    if (!g->failed)
         mqtt_migration_free(a);
+    else
+        net_arm(g->loop, &g->timer, g->loop->now + RETRY_DELAY, on_retry_timer, g);
     if (done != NULL)
         done(a);
 }

@@ -109,7 +109,7 @@ void run_permissions(void)
     struct permissions_config p = {.seed = 0};
     struct grant *grants = cli_alloc(count * sizeof *grants);
     struct arena *arena = arena_new(0);
-    if (arena == NULL || !grants_expand(grants, read_grants(grants), &p, arena))
+    if (!grants_expand(grants, read_grants(grants), &p, arena))
         cli_fail(CLI_FAILED, "out of memory");
     print_permissions(&p);
     arena_free(arena);

@@ -29,7 +29,7 @@ static __attribute__((noreturn)) void refuse_unknown_issuer(const struct oidc_co
     struct arena *arena = arena_new(0);
     slice json, names = SLICE_EMPTY;
     cli_split(&text, '.');
-    bool is_jwt = arena != NULL && oidc_decode(cli_split(&text, '.'), arena, &json);
+    bool is_jwt = oidc_decode(cli_split(&text, '.'), arena, &json);
     slice name = is_jwt ? cli_copy(oidc_string(oidc_document_read(json, arena), "iss")) : SLICE_EMPTY;
     arena_free(arena);
     if (name.len == 0)

@@ -361,7 +361,7 @@ static slice with_grants(slice nats, const struct call *c)
     struct permissions_config p = {.subscribe.allow = {&inbox, inbox.subject.len > 0}};
     struct grant *grants = kept(calloc(count, sizeof *grants));
     struct arena *arena = arena_new(0);
-    if (grants == NULL || arena == NULL || !grants_expand(grants, read_grants(c, grants), &p, arena))
+    if (grants == NULL || !grants_expand(grants, read_grants(c, grants), &p, arena))
         die("out of memory");
     nats = with_allowed(nats, "pub", &p.publish.allow, 0);
     nats = with_allowed(nats, "sub", &p.subscribe.allow, inbox.subject.len > 0);

@@ -66,7 +66,7 @@ static void a_start_opens_no_listener_afterwards(void)
                                     .program = "midge",
                                     .done = on_done,
                                     .ctx = &ended};
-    CU_ASSERT_TRUE_FATAL(log_to_fn(c.log, expect_no_warning, NULL));
+    log_to_fn(c.log, expect_no_warning, NULL);
     struct server *s = server_new(&c, err);
     CU_ASSERT_PTR_NOT_NULL_FATAL(s);
     server_start(s);

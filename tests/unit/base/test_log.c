@@ -127,7 +127,7 @@ static void test_levels(void)
     struct clock_env w = world();
     struct log *l = log_new(&w.env);
     struct kept k = {0};
-    CU_ASSERT_TRUE_FATAL(log_to_fn(l, keep, &k));
+    log_to_fn(l, keep, &k);
     log_inf(l, "Server is ready %d", 1);
     CU_ASSERT_STRING_EQUAL(k.text, "Server is ready 1");
     CU_ASSERT_EQUAL(k.level, LOG_INF);

@@ -382,7 +382,7 @@ static void test_gather(void)
     struct gathering g = {0};
     sem_init(&g.done, 0, 0);
     world_open(4, 1000);
-    CU_ASSERT_EQUAL(net_gather(loops, gather_each, gather_done, &g), 0);
+    net_gather(loops, gather_each, gather_done, &g);
     sem_wait(&g.done);
     CU_ASSERT_EQUAL(atomic_load(&g.seen), 15);
     world_close();

@@ -54,10 +54,7 @@ static struct awaited_account *start_account_fetch(struct js_clustered *c, slice
         return NULL;
     memcpy(a->wish.account, account.ptr, account.len);
     a->clustered = c;
-    if (!names_put(&c->accounts->fetching, slice_make(a->wish.account, account.len), a)) {
-        free(a);
-        return NULL;
-    }
+    names_put(&c->accounts->fetching, slice_make(a->wish.account, account.len), a);
     if (accounts_fetch(accounts_of(c), account, &a->wish, c->node->api_loop, on_fetched))
         return a;
     release_held_requests(c, a, false);
@@ -103,8 +100,11 @@ static void keep_requesting(struct js_clustered *c, slice account)
     uint8_t *name = malloc(account.len);
     if (name != NULL)
         memcpy(name, account.ptr, account.len);
-    if (name == NULL || !names_put(&c->accounts->unresolved, slice_make(name, account.len), name))
-        free(name); /* the next request or assignment of the account tries again */
+    if (name == NULL)
+        free(name);
+    else
+        names_put(&c->accounts->unresolved, slice_make(name, account.len),
+                  name); /* the next request or assignment of the account tries again */
     if (c->accounts->timer.slot == 0)
         js_node_arm(c->node, &c->accounts->timer, ACCOUNTS_RETRY_NS, retry_unresolved_accounts, c);
 }

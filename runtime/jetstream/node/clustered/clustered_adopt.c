@@ -226,12 +226,9 @@ static enum store_rc advance_list(struct js_clustered *c, struct progress *p)
     const struct clustered_adoption *d = c->adoption;
     for (slice rest = buf_view(&d->list); rest.len > 0;) {
         struct adopt_group g;
-        bool read = adopt_list_next(&rest, &g);
-        if (read)
-            advance_adoption(c, &g, p);
+        adopt_list_next(&rest, &g);
+        advance_adoption(c, &g, p);
         free(g.consumers.items);
-        if (!read)
-            return STORE_NO_MEMORY;
     }
     return !p->left.failed && p->left.len == d->list.len ? STORE_OK : replace_list(c, &p->left);
 }

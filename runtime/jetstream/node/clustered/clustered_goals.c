@@ -271,8 +271,6 @@ static bool describe_goal(const struct js_clustered *c, struct js_goal *g, const
     g->advises = g->client != NULL || (!g->shared && !again);
     g->reopens = again && k == NULL;
     g->own.arena = arena_new(0);
-    if (g->own.arena == NULL)
-        return false;
     if (!group_has_log(group_of(m)))
         g->group = arena_copy(g->own.arena, group_of(m)->name);
     return (k != NULL ? describe_consumer : describe_stream)(c, g, m, fresh) && !arena_failed(g->own.arena);

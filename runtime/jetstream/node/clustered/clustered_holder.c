@@ -60,9 +60,11 @@ bool js_holder_confirm_loss(struct js_clustered *c, const struct stream_assignme
     if (js_holder_accepts_loss(c, s))
         return true;
     char *name = malloc(group.len + 1);
-    if (name != NULL && names_put(&c->holder->given_up,
-                                  slice_make(memcpy(name, slice_ptr(group), group.len), group.len), name))
+    if (name != NULL) {
+        names_put(&c->holder->given_up, slice_make(memcpy(name, slice_ptr(group), group.len), group.len),
+                  name);
         return true;
+    }
     free(name);
     return false;
 }

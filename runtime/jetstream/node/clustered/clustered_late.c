@@ -192,10 +192,8 @@ static struct late_origin *origin_of(struct js_clustered *c, raft_id id)
     o->clustered = c;
     o->id = id;
     memcpy(o->name, name, sizeof name);
-    if (names_put(&c->late->origins, slice_str(o->name), o))
-        return o;
-    free(o);
-    return NULL;
+    names_put(&c->late->origins, slice_str(o->name), o);
+    return o;
 }
 
 /* ---- requests ---- */

@@ -412,11 +412,13 @@ void js_clustered_keep_unrestored(struct js_account *a, slice stream, int64_t cr
         return;
     slice group = s->now->group.name;
     char *name = malloc(group.len + 1);
-    if (name != NULL && names_put(&c->restored->unrestored,
-                                  slice_make(memcpy(name, slice_ptr(group), group.len), group.len), name))
+    if (name != NULL) {
+        names_put(&c->restored->unrestored, slice_make(memcpy(name, slice_ptr(group), group.len), group.len),
+                  name);
         js_clustered_run_again(c, s);
-    else
+    } else {
         free(name);
+    }
 }
 
 /* ---- assignments that wait for their name ---- */

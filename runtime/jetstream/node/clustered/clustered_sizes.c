@@ -32,12 +32,11 @@ void js_sizes_note(struct js_clustered *c, uint64_t stream, uint64_t bytes)
         free(names_take(&c->sizes, key_of(&stream)));
         return;
     }
-    if (is_new &&
-        (c->sizes.count == SIZES_MAX || !names_reserve(&c->sizes) || (s = malloc(sizeof *s)) == NULL))
+    if (is_new && (c->sizes.count == SIZES_MAX || (s = malloc(sizeof *s)) == NULL))
         return;
     *s = (struct stream_size){.stream = stream, .bytes = bytes};
     if (is_new)
-        (void)names_put(&c->sizes, key_of(&s->stream), s); /* The room is reserved. */
+        names_put(&c->sizes, key_of(&s->stream), s);
 }
 
 bool js_sizes_receive(struct js_clustered *c, slice what, slice body)

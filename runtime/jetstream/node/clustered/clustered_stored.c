@@ -373,8 +373,8 @@ bool js_stored_open(struct js_clustered *c)
     d->had_log = files_path(path, dir, "_meta_/peers.idx") && root_has(r, path);
     for (size_t i = 0; i < d->groups.count; i++) {
         char *name = d->groups.names[i];
-        if (d->groups.is_dir[i] && !names_put(&d->unnamed, slice_str(name), name))
-            return false;
+        if (d->groups.is_dir[i])
+            names_put(&d->unnamed, slice_str(name), name);
     }
     return true;
 }

@@ -70,11 +70,9 @@ static void take_report(struct js_clustered *c, slice key, slice body)
         return;
     struct report *r = names_get(&c->usage->reports, key);
     if (r == NULL) {
-        if (c->usage->reports.count == REPORTS_MAX || !names_reserve(&c->usage->reports) ||
-            (r = calloc(1, sizeof *r + key.len)) == NULL)
+        if (c->usage->reports.count == REPORTS_MAX || (r = calloc(1, sizeof *r + key.len)) == NULL)
             return;
-        (void)names_put(&c->usage->reports, slice_make(memcpy(r->key, key.ptr, key.len), key.len),
-                        r); /* The room is reserved. */
+        names_put(&c->usage->reports, slice_make(memcpy(r->key, key.ptr, key.len), key.len), r);
     }
     r->usage = usage;
     struct js_account *a = js_account_find(c->node, slice_first(key, key.len - 9));

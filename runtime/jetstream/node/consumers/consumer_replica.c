@@ -359,8 +359,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
 {
     JS_ASSERT_OWNER(h->shard);
     struct consumer_replica *r = calloc(1, sizeof *r + group_member_room(c));
-    if (r == NULL || name.len >= sizeof r->name || !names_reserve(&h->consumers.members) ||
-        !consumer_config_copy(&r->config, config)) {
+    if (r == NULL || name.len >= sizeof r->name || !consumer_config_copy(&r->config, config)) {
         free(r);
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
@@ -395,7 +394,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     r->stored_index = js_group_state(r->member.group).pindex;
     r->next = h->consumers.replicas;
     h->consumers.replicas = r;
-    (void)names_put(&h->consumers.members, slice_str(r->name), r); /* The room is reserved. */
+    names_put(&h->consumers.members, slice_str(r->name), r);
     consumer_replica_wake(r);
     return true;
 }

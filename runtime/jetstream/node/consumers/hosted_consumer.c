@@ -735,8 +735,8 @@ void hosted_consumer_prepare(struct hosted_stream *s, slice name, const struct c
         /* This subject ends with the consumer's name, and lives as long as the subscription, so it can hold
          * the key. */
         slice pulls = sub_subject(c->subs[TAG_PULL]);
-        if (names_put(&s->consumers.prepared, slice_from(pulls, pulls.len - name.len), c))
-            return;
+        names_put(&s->consumers.prepared, slice_from(pulls, pulls.len - name.len), c);
+        return;
     }
     hosted_consumer_close(c, CONSUMER_SHUTDOWN);
 }
@@ -792,9 +792,8 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
                                                  consumer_store_is_created(c->instance.state));
     if (ok && consumer_instance_set_initial_state(&c->instance, s, from->initial, why) &&
         start_engine(c, name, config, created, from->replica != NULL ? from->state : c->instance.state,
-                     why) &&
-        (names_put(&s->consumers.hosted, consumer_name(c->engine), c) ||
-         js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES))) {
+                     why)) {
+        names_put(&s->consumers.hosted, consumer_name(c->engine), c);
         if (c->early.queue.first != NULL)
             early_pulls_release(c);
         return c;

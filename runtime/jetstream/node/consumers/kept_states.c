@@ -30,9 +30,10 @@ static bool keep(struct hosted_stream *h, const struct hosted_consumer *hosted)
     k->may_move = hosted_consumer_may_move(hosted);
     memcpy(k->name, name.ptr, name.len);
     hosted_states_forget(h, name);
-    if (consumer_state_copy(&k->state, consumer_store_state(consumer_state_store(c))) &&
-        names_put(&h->consumers.kept_states, slice_make(k->name, name.len), k))
+    if (consumer_state_copy(&k->state, consumer_store_state(consumer_state_store(c)))) {
+        names_put(&h->consumers.kept_states, slice_make(k->name, name.len), k);
         return true;
+    }
     free_state(k);
     return false;
 }

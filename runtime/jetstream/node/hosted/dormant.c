@@ -39,12 +39,13 @@ struct store *dormant_take_store(struct dormant_stream *d)
 bool dormant_put_log(struct dormant_stream *d, slice group, struct raft_group *g)
 {
     struct dormant_log *l = calloc(1, sizeof *l + group.len);
-    if (l == NULL || !names_reserve(&d->logs) || (l->log = raft_node_copy_log(raft_group_node(g))) == NULL) {
+    if (l == NULL || (l->log = raft_node_copy_log(raft_group_node(g))) == NULL) {
         free(l);
         return false;
     }
     dormant_drop_log(d, group);
-    return names_put(&d->logs, slice_make(memcpy(l->group, slice_ptr(group), group.len), group.len), l);
+    names_put(&d->logs, slice_make(memcpy(l->group, slice_ptr(group), group.len), group.len), l);
+    return true;
 }
 
 struct raft_log *dormant_log(const struct dormant_stream *d, slice group)

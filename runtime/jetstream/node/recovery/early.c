@@ -25,14 +25,13 @@ static void add(struct js_account *a, slice name)
         free(e);
         return;
     }
-    bool wanted =
-        e->start.config.num_replicas <= 1 && slice_eq(e->start.config.name, name) && names_reserve(&a->early);
+    bool wanted = e->start.config.num_replicas <= 1 && slice_eq(e->start.config.name, name);
     struct hosted_stream *h = wanted ? hosted_stream_new(js_node_next_shard(a->node), a, name) : NULL;
     if (h == NULL) {
         free_early(e);
         return;
     }
-    (void)names_put(&a->early, e->start.config.name, e); /* The room is reserved. */
+    names_put(&a->early, e->start.config.name, e);
     e->start.goal = (struct js_goal){
         .stream = h, .created = created, .consumers = stored_read_consumers(js_stored(a), name)};
     js_start_subscribe(&e->start);

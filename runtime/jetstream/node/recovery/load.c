@@ -399,8 +399,7 @@ bool js_load_restored_again(const struct js_account *a, const struct stream_conf
 static void recovery(struct js_loader *l, const struct catalog_stream *m, struct found_consumer *consumers)
 {
     struct recovery *t = calloc(1, sizeof *t);
-    bool ok = t != NULL && !l->no_memory && names_reserve(&l->account->streams) &&
-              stream_config_copy(&t->start.config, &m->config);
+    bool ok = t != NULL && !l->no_memory && stream_config_copy(&t->start.config, &m->config);
     /* An earlier, failed attempt may have left a closed stream. */
     struct hosted_stream *closed = names_get(&l->account->streams, m->name);
     struct hosted_stream *h = !ok ? NULL
@@ -417,7 +416,7 @@ static void recovery(struct js_loader *l, const struct catalog_stream *m, struct
         return;
     }
     if (h != closed)
-        (void)names_put(&l->account->streams, slice_str(h->name), h); /* The room is reserved. */
+        names_put(&l->account->streams, slice_str(h->name), h);
     t->start.open = run_open;
     t->node = l->node;
     t->account = l->account;

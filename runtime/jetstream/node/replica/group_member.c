@@ -329,8 +329,10 @@ void js_node_allow_leadership(struct js_node *n, slice account, bool on)
         *p = (struct permission){.node = n, .on = on, .account = {(uint8_t *)(p + 1), account.len}};
         memcpy(p + 1, account.ptr, account.len);
     }
-    if (p != NULL && net_gather(n->options.loops, apply_permission_on_loop, free, p) == 0)
+    if (p != NULL) {
+        net_gather(n->options.loops, apply_permission_on_loop, free, p);
         return;
+    }
     free(p);
     log_err(n->options.log, "out of memory: leadership of the streams of account %.*s is unchanged",
             LOG_SLICE(account));

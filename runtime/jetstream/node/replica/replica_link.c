@@ -11,8 +11,8 @@ void replica_link_subscribe(void *ctx, slice subject, bool on)
         js_unsubscribe(&r->box, r->system, &sub, 1);
     if (!on || sub != NULL)
         return;
-    if (names_reserve(&r->subs) && js_subscribe(&r->box, r->system, &sub, 0, "%.*s", ROOT_TEXT(subject))) {
-        (void)names_put(&r->subs, sub_subject(sub), sub);
+    if (js_subscribe(&r->box, r->system, &sub, 0, "%.*s", ROOT_TEXT(subject))) {
+        names_put(&r->subs, sub_subject(sub), sub);
         return;
     }
     snprintf(r->unsubscribed, sizeof r->unsubscribed, "%.*s", ROOT_TEXT(subject));

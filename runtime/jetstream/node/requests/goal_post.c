@@ -48,8 +48,6 @@ static bool ends_stream(const struct js_goal *g)
 static struct hosted_stream *add_stream(const struct js_goal *g, struct js_account *a,
                                         struct hosted_stream *ending)
 {
-    if (!names_reserve(&a->streams))
-        return NULL;
     struct hosted_stream *h = js_early_take(a, g);
     assert(h == NULL || ending == NULL);
     if (h == NULL)
@@ -60,7 +58,7 @@ static struct hosted_stream *add_stream(const struct js_goal *g, struct js_accou
         names_take(&a->streams, g->name);
         hosted_stream_start_after(h, ending);
     }
-    (void)names_put(&a->streams, slice_str(h->name), h); /* The room is reserved. */
+    names_put(&a->streams, slice_str(h->name), h);
     return h;
 }
 

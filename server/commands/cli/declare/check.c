@@ -15,8 +15,7 @@ void item_index(struct names *index, const char *name, struct item *item)
 {
     if (names_get(index, slice_str(name)) != NULL)
         item_refuse(item, SLICE_EMPTY, SLICE_LIT("it is declared twice"));
-    if (!names_put(index, slice_str(name), item))
-        cli_fail(CLI_FAILED, "out of memory");
+    names_put(index, slice_str(name), item);
 }
 
 bool item_is_changed(const struct item *item)

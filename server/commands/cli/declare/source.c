@@ -151,8 +151,8 @@ const struct cfg_value *source_parse(const char *path)
 {
     const char *shown = strcmp(path, "-") == 0 ? "(standard input)" : path;
     slice error = SLICE_EMPTY;
-    if (arena == NULL && (arena = arena_new(0)) == NULL)
-        cli_fail(CLI_FAILED, "out of memory");
+    if (arena == NULL)
+        arena = arena_new(0);
     slice text = text_of(path, shown);
     if (text.len == 0) /* A failed export leaves an empty file. */
         cli_fail(CLI_USAGE, "%s is empty", shown);
