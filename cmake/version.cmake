@@ -1,4 +1,4 @@
-# Gives the server its own version and commit (server/version.h).
+# Gives the server its own version and commit (server/process/version.h).
 #
 # The commit is looked up at every build and linked into the program alone, so that a new commit does not link all tests
 # again. A source tarball has it in commit.txt, which `git archive` fills in.
@@ -13,7 +13,7 @@ if(CMAKE_SCRIPT_MODE_FILE) # cmake -DSOURCE=DIR -DOUT=FILE -P version.cmake
         set(commit unknown)
     endif()
     file(CONFIGURE OUTPUT ${OUT} @ONLY
-        CONTENT "#include \"server/version.h\"\nconst char *version_commit(void)\n{\n    return \"@commit@\";\n}\n")
+        CONTENT "#include \"server/process/version.h\"\nconst char *version_commit(void)\n{\n    return \"@commit@\";\n}\n")
     return()
 endif()
 
@@ -22,4 +22,4 @@ add_custom_target(commit BYPRODUCTS ${commit_source} VERBATIM
     COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -DOUT=${commit_source} -P ${CMAKE_CURRENT_LIST_FILE}
     COMMENT "Looking up the commit")
 target_sources(midge PRIVATE ${commit_source})
-set_property(SOURCE server/version.c PROPERTY COMPILE_DEFINITIONS MIDGE_VERSION="${PROJECT_VERSION}")
+set_property(SOURCE server/process/version.c PROPERTY COMPILE_DEFINITIONS MIDGE_VERSION="${PROJECT_VERSION}")

@@ -12,12 +12,12 @@
 #include "tier/service.h"
 #include "jetstream/node/view.h"
 #include "server/system/advisories.h"
-#include "server/evict.h"
+#include "server/wiring/evict.h"
 #include "net/env_uv.h"
 #include "server/process/files.h"
 #include "server/process/processors.h"
 #include "server/wiring/link_settings.h"
-#include "server/version.h"
+#include "server/process/version.h"
 #include "store/format/hash.h"
 #include "base/size.h"
 
@@ -345,8 +345,9 @@ struct import_set *server_make_accounts(struct server *s, const struct options *
 {
     if (!jwt_accounts_prepare(s->jwt_accounts, o, jwt_accounts, err))
         return NULL;
-    struct accounts *table = settings_accounts(o, &s->host, slot_count(s), &s->last_account_id, old,
-                                               &s->control, *jwt_accounts, err);
+    struct accounts *table =
+        settings_accounts(o, &s->host, slot_count(s), &s->last_account_id, old, &s->control,
+                          (struct settings_jwts){jwt_account_set_describe, *jwt_accounts}, err);
     struct import_set *set = table == NULL ? NULL : imports_prepare(&s->imports, table, &s->control);
     if (table != NULL && set == NULL) {
         accounts_free(table, &s->control);

@@ -2,8 +2,9 @@
 """Checks who includes and who calls whom in runtime/ and server/: layers.py [ROOT]
 
 Layers. A directory of runtime/ may include headers of its own and of the directories that stand before it in LAYERS.
-The parts of runtime/jetstream, of its node and of runtime/mqtt are ordered in the same way. Nothing includes server/ or
-tests/. All parts of the node and of MQTT may include their INTERFACES to the server, which several parts implement.
+The parts of runtime/fabric, of runtime/jetstream, of its node and of runtime/mqtt are ordered in the same way, and the
+parts of server/ follow them. Nothing includes tests/. Lower parts may include the INTERFACES, which several parts
+implement.
 
 The parts of the file store, FILE_STORE, are ordered only among themselves, because store/ and store/file/ call each
 other. Other code may include only those of their headers that do not bring in FILE_STORE_TYPES.
@@ -22,10 +23,11 @@ import pathlib
 import re
 import sys
 
-# Lowest first. A subdirectory that is not listed belongs to its parent.
+# Lowest first. A subdirectory that is not listed belongs to its parent, but each of server/ must be listed.
 LAYERS = (
     "include", "codec", "base", "net", "interest", "identity", "account", "store", "tier", "raft", "delivery",
-    "websocket", "client", "fabric", "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
+    "websocket", "client", "fabric/link", "fabric/route", "fabric/gateway", "fabric/leaf", "fabric",
+    "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
     "jetstream/mqtt_queues", "jetstream/catalog", "jetstream/api", "jetstream/directory", "jetstream/raft_groups",
     "jetstream/group_log", "jetstream/assignments",
     "jetstream/node/core", "jetstream/node/handover", "jetstream/node/hosted", "jetstream/node/replica",
@@ -33,6 +35,11 @@ LAYERS = (
     "jetstream/node/requests", "jetstream/node/clustered", "jetstream/node",
     "mqtt/format", "mqtt/core", "mqtt/retained", "mqtt/session", "mqtt/publish", "mqtt/upkeep", "mqtt/connection",
     "mqtt",
+    *(f"server/{part}" for part in ("process", "heap", "http_client", "s3", "oidc", "config", "console", "ocsp",
+                                    "wiring", "operator", "monitor", "system")),
+    "server",
+    *(f"server/commands/{part}" for part in ("decode", "store", "cli", "creds")),
+    "server/embed", "server/static",
 )
 FILE_STORE = (*(f"store/file/{part}" for part in ("state", "load", "query", "write", "change", "recovery")),
               "store/file")
@@ -40,27 +47,36 @@ FILE_STORE_TYPES = "store/file/state/types.h"
 INCLUDE = re.compile(r'\s*#\s*include\s+["<]([^">]+)[">]')
 PRIVATE = "_private.h"
 INTERFACES = {"jetstream/node/node.h": "jetstream/node/core", "jetstream/node/view.h": "jetstream/node/core",
-              "mqtt/mqtt.h": "mqtt/core"}
+              "mqtt/mqtt.h": "mqtt/core", "fabric/fabric.h": "fabric/route", "fabric/view.h": "fabric/route",
+              "server/commands/cli/table.h": "server/config"}
 NOT_CODE = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'""", re.DOTALL)
 # clang-format begins a definition in the first column, and puts a function's opening brace on its own line.
 # A name without a prefix is skipped, because parameters have such names too.
-DEFINITION = re.compile(r"^(static )?(?:\w[^\n;{}=(]*[ *])?([a-z]\w*_\w+)(?:\([^;{}]*\)\n\{|(?:\[\w*\])* =)",
-                        re.MULTILINE)
+DEFINITION = re.compile(r"^(static )?(?:__attribute__\(\(\w+\)\) )?(?:\w[^\n;{}=(]*[ *])?([a-z]\w*_\w+)"
+                        r"(?:\([^;{}]*\)\n\{|(?:\[\w*\])* =)", re.MULTILINE)
 GENERATOR = re.compile(r"^[A-Z_]+\((\w+)", re.MULTILINE)  # a macro that defines static functions with that prefix
 # A call or a declaration, or a name of INTERFACES. The address of any other function needs a declaration.
 USE = re.compile(r"(?<![.\w])(?<!->)(?:\w+(?=\()|js_(?:node|view)_\w+)")
 
 
+def path_of(name: str, runtime: pathlib.Path) -> pathlib.Path:
+    """Returns the place of an entry of LAYERS or INTERFACES."""
+    return (runtime.parent if name.startswith("server") else runtime) / name
+
+
 @functools.cache
 def layer_of(path: pathlib.Path, runtime: pathlib.Path, order: tuple[str, ...] = LAYERS) -> str | None:
     """Returns the innermost entry of `order` that contains the file, or None."""
-    return next((layer for layer in order if path.is_relative_to(runtime / layer)), None)
+    inside = [layer for layer in order if path.is_relative_to(path_of(layer, runtime))]
+    layer = max(inside, key=len, default=None)
+    return None if layer == "server" and path.parent != path_of(layer, runtime) else layer
 
 
 @functools.cache
 def layer_of_header(path: pathlib.Path, runtime: pathlib.Path) -> str | None:
     """Returns the lowest layer that may include the header, or None."""
-    return next((layer for name, layer in INTERFACES.items() if path == runtime / name), layer_of(path, runtime))
+    interface = (layer for name, layer in INTERFACES.items() if path == path_of(name, runtime))
+    return next(interface, layer_of(path, runtime))
 
 
 @functools.cache
@@ -168,8 +184,8 @@ def check_private(path: pathlib.Path, root: pathlib.Path) -> list[str]:
 def main() -> int:
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
     runtime, server = (sorted((root / top).rglob("*.[ch]")) for top in ("runtime", "server"))
-    findings = [line for path in runtime for line in check_layers(path, root)]
-    findings += check_calls(runtime, root, LAYERS) + check_calls(runtime, root, FILE_STORE)
+    findings = [line for path in runtime + server for line in check_layers(path, root)]
+    findings += check_calls(runtime + server, root, LAYERS) + check_calls(runtime, root, FILE_STORE)
     findings += [line for path in runtime + server for line in check_file_store(path, root)]
     findings += [line for path in runtime + server for line in check_private(path, root)]
     for line in findings:

@@ -132,14 +132,10 @@ void codec_client_payload_taken(struct codec_client *p, size_t n)
 /* Consumes the line of a message, and its payload too if all of that has arrived. */
 static enum codec_rc leave_pub(struct codec_client *p, slice *in, struct codec_client_event *ev)
 {
-    size_t size = ev->pub.size, count;
+    size_t size = ev->pub.size;
     codec_line_leave(&p->line, in);
-    ev->pub.payload_complete = codec_line_trailer(*in, size, &count) == CODEC_EVENT;
-    if (ev->pub.payload_complete) {
-        ev->pub.payload = slice_make(in->ptr, size);
-        codec_line_advance(&p->line, in, size + 2);
-    } else {
-        ev->pub.payload = SLICE_EMPTY;
+    ev->pub.payload_complete = codec_line_take_payload(&p->line, in, size, &ev->pub.payload);
+    if (!ev->pub.payload_complete) {
         p->phase = CODEC_IN_PAYLOAD;
         p->left = size;
     }

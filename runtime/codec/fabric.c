@@ -61,23 +61,15 @@ static enum codec_rc refuse_byte(struct codec_fabric *p, slice in, size_t at, st
 
 /* ------------------------------------------------------------------------------------------------ payload */
 
-/* The payload (its first `left` bytes are *in's first) has its CRLF: CODEC_EVENT. */
-static enum codec_rc check_trailer(struct codec_fabric *p, slice in, struct codec_fabric_event *ev)
-{
-    size_t left = p->left;
-    if (in.len > left && in.ptr[left] != '\r')
-        return refuse_byte(p, in, left, ev);
-    if (in.len > left + 1 && in.ptr[left + 1] != '\n')
-        return refuse_byte(p, in, left + 1, ev);
-    ev->need = left + 2 - in.len;
-    return in.len > left + 1 ? CODEC_EVENT : CODEC_MORE;
-}
-
 static enum codec_rc next_payload(struct codec_fabric *p, slice *in, struct codec_fabric_event *ev)
 {
-    enum codec_rc rc = check_trailer(p, *in, ev);
-    if (rc != CODEC_EVENT)
-        return rc;
+    size_t count;
+    enum codec_rc rc = codec_line_trailer(*in, p->left, &count);
+    if (rc == CODEC_ERROR)
+        return refuse_byte(p, *in, count, ev);
+    ev->need = count;
+    if (rc == CODEC_MORE)
+        return CODEC_MORE;
     ev->kind = CODEC_FABRIC_PAYLOAD;
     ev->verb = CODEC_VERB_NONE;
     ev->payload = slice_first(*in, p->left);
@@ -98,15 +90,11 @@ void codec_fabric_payload_taken(struct codec_fabric *p, size_t n)
 static enum codec_rc with_payload(struct codec_fabric *p, slice *in, struct codec_fabric_event *ev)
 {
     size_t size = ev->msg.size;
-    ev->msg.payload_complete = in->len >= size + 2 && in->ptr[size] == '\r' && in->ptr[size + 1] == '\n';
-    if (ev->msg.payload_complete) {
-        ev->msg.payload = slice_make(in->ptr, size);
-        codec_line_advance(&p->line, in, size + 2);
-        return CODEC_EVENT;
+    ev->msg.payload_complete = codec_line_take_payload(&p->line, in, size, &ev->msg.payload);
+    if (!ev->msg.payload_complete) {
+        p->phase = CODEC_IN_PAYLOAD;
+        p->left = size;
     }
-    ev->msg.payload = SLICE_EMPTY;
-    p->phase = CODEC_IN_PAYLOAD;
-    p->left = size;
     return CODEC_EVENT;
 }
 

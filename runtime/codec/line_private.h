@@ -131,4 +131,18 @@ static inline void codec_line_leave(struct codec_line *ln, slice *in)
     ln->odd = false;
 }
 
+/* Consumes the payload after a complete line if all of it has arrived with its CRLF, and returns whether it
+ * has. Otherwise `*payload` is empty. */
+static inline bool codec_line_take_payload(struct codec_line *ln, slice *in, size_t size, slice *payload)
+{
+    size_t count;
+    if (codec_line_trailer(*in, size, &count) != CODEC_EVENT) {
+        *payload = SLICE_EMPTY;
+        return false;
+    }
+    *payload = slice_make(in->ptr, size);
+    codec_line_advance(ln, in, size + 2);
+    return true;
+}
+
 #endif

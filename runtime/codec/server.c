@@ -72,16 +72,12 @@ void codec_server_payload_taken(struct codec_server *p, size_t n)
 /* The line is complete and *in stands behind it: bring the payload along when it is there, too. */
 static enum codec_rc with_payload(struct codec_server *p, slice *in, struct codec_server_event *ev)
 {
-    size_t size = ev->msg.size, count;
-    ev->msg.payload_complete = codec_line_trailer(*in, size, &count) == CODEC_EVENT;
-    if (ev->msg.payload_complete) {
-        ev->msg.payload = slice_make(in->ptr, size);
-        codec_line_advance(&p->line, in, size + 2);
-        return CODEC_EVENT;
+    size_t size = ev->msg.size;
+    ev->msg.payload_complete = codec_line_take_payload(&p->line, in, size, &ev->msg.payload);
+    if (!ev->msg.payload_complete) {
+        p->phase = CODEC_IN_PAYLOAD;
+        p->left = size;
     }
-    ev->msg.payload = SLICE_EMPTY;
-    p->phase = CODEC_IN_PAYLOAD;
-    p->left = size;
     return CODEC_EVENT;
 }
 

@@ -1,6 +1,7 @@
 /* The Nats-Request-Info header, which names the requester to the exporter of a service. JetStream and the
  * system services act on it, so a request never crosses an import with a header that its publisher wrote. */
 #include "delivery/import_private.h"
+#include "base/header_lines.h"
 #include "delivery/targets.h"
 
 #include <midge/headers.h>
@@ -76,27 +77,16 @@ static void build_request_info(const struct delivery *d, const struct origin *fr
     }
 }
 
-/* Takes the next line off `rest`, without its end. A bare LF ends a line, as it does for client libraries. */
-static slice next_line(slice *rest)
-{
-    const uint8_t *lf = rest->len == 0 ? NULL : memchr(rest->ptr, '\n', rest->len);
-    slice line = lf == NULL ? *rest : slice_first(*rest, (size_t)(lf - rest->ptr));
-    *rest = slice_from(*rest, line.len + 1);
-    if (line.len > 0 && line.ptr[line.len - 1] == '\r')
-        line.len--;
-    return line;
-}
-
 /* Copies the block without its empty line, any Nats-Request-Info line, and any response topic, which would
  * name a subject of the exporter's account. Every line that is copied
  * ends in CR LF whatever the publisher sent, so that the header appended next starts a line of its own. */
 static void put_other_headers(struct codec_out *out, slice block)
 {
-    slice version = next_line(&block);
+    slice version = header_lines_next(&block);
     codec_out_put(out, slice_starts(version, SLICE_LIT("NATS/1.0")) ? version : SLICE_LIT("NATS/1.0"));
     codec_out_put(out, SLICE_LIT("\r\n"));
     while (block.len > 0) {
-        slice line = next_line(&block);
+        slice line = header_lines_next(&block);
         if (line.len == 0 || slice_starts(line, SLICE_LIT(CLIENT_INFO_HEADER ":")) ||
             slice_starts(line, SLICE_LIT(TARGETS_RESPONSE_TOPIC ":")))
             continue;

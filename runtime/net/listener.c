@@ -1,5 +1,6 @@
 #include "net/listener.h"
 
+#include "net/addr.h"
 #include "base/container_of.h"
 #include "base/must.h"
 
@@ -97,6 +98,15 @@ int net_listener_open(struct net_listener *s, const struct env_addr *addr, struc
     }
     s->socket->vital = s->handler.vital;
     return env_listener_addr(s->socket, bound);
+}
+
+int net_listener_open_host(struct net_listener *s, struct env *env, const char *host, uint16_t port)
+{
+    struct env_addr addr, bound;
+    int err = net_addr_to_listen(env, host, port, &addr);
+    if (err == 0)
+        err = net_listener_open(s, &addr, &bound);
+    return err < 0 ? err : net_addr_port(&bound);
 }
 
 void net_listener_rest(struct net_listener *s)

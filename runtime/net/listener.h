@@ -24,6 +24,9 @@ struct net_listener *net_listener_new(struct net_loops *g, const struct net_list
 /* [first loop] Listen: 0 or -errno. *bound is the real address, with the port that the system chose for port
  * 0. */
 int net_listener_open(struct net_listener *s, const struct env_addr *addr, struct env_addr *bound);
+/* [first loop] Looks `host` up, and listens there. Returns the port, which the system chooses for 0, or
+ * -errno. */
+int net_listener_open_host(struct net_listener *s, struct env *env, const char *host, uint16_t port);
 /* [first loop] Take no more: who connects waits in the kernel's queue until it is closed. */
 void net_listener_rest(struct net_listener *s);
 /* [first loop] Stop listening. Connections on their way to a loop are still handed over. false: it was

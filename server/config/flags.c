@@ -1,5 +1,5 @@
 #include "server/config/flags.h"
-#include "server/process/tools.h"
+#include "server/config/tools.h"
 #include "base/arena.h"
 #include "server/config/options_read_private.h"
 #include <errno.h>

@@ -498,4 +498,10 @@ bool options_auth_required(const struct options *o);
 /* True when a configured password or token is not a bcrypt hash. */
 bool options_plaintext_passwords(const struct options *o);
 
+/* Returns the name of the system account, also where the configuration names none. */
+static inline slice options_system_account(const struct options *o)
+{
+    return o->system_account.len > 0 ? o->system_account : SLICE_LIT(OPTIONS_SYSTEM_ACCOUNT);
+}
+
 #endif

@@ -1,8 +1,53 @@
-/* The block jetstream.tier. server/wiring/tier.c checks its keys against each other. */
+/* The block jetstream.tier. */
 #include "server/config/options_jetstream_private.h"
-#include "server/wiring/tier.h"
+#include "server/config/options_tier.h"
 
 #include <midge/duration.h>
+#include <stdlib.h>
+
+struct s3_config opt_tier_s3(struct env *env, const struct opt_tier *o)
+{
+    return (struct s3_config){.env = env,
+                              .url = o->url,
+                              .endpoint = o->endpoint,
+                              .region = o->region,
+                              .address_style = o->address_style,
+                              .ca_file = o->ca_file,
+                              .access_key = o->access_key,
+                              .secret_key = o->secret_key,
+                              .session_token = o->session_token,
+                              .encryption = o->server_side_encryption,
+                              .kms_key_id = o->kms_key_id,
+                              .instance_credentials = o->instance_credentials,
+                              .proxies = http_proxies_from_environment(),
+                              .variable = getenv};
+}
+
+bool opt_tier_is_directory(const struct opt_tier *o)
+{
+    return slice_starts(o->url, SLICE_LIT(TIER_FILE_SCHEME "/"));
+}
+
+/* Returns NULL, or a static text that says what is wrong with the block. */
+static const char *tier_check_options(const struct opt_tier *o)
+{
+    const struct s3_config s3 = opt_tier_s3(NULL, o);
+    if (!o->given)
+        return NULL;
+    if (o->has_cache && o->cache < 0)
+        return "cache must not be negative";
+    if (o->subject_cache < 0 || o->subject_cache > (int64_t)2 * TIER_SUBJECT_CACHE)
+        return "subject_cache must be from 0 to 8MB";
+    if (o->deletion_grace_ns < 0)
+        return "deletion_grace must not be negative";
+    if (opt_tier_is_directory(o) && o->server_side_encryption.len + o->kms_key_id.len > 0)
+        return "a file:// url has no server-side encryption";
+    if (opt_tier_is_directory(o))
+        return o->endpoint.len > 0 ? "a file:// url has no endpoint" : NULL;
+    return slice_starts(o->url, SLICE_LIT("s3://"))
+               ? s3_config_check(&s3)
+               : "url must be \"s3://BUCKET/PREFIX\" or \"file:///DIRECTORY\"";
+}
 
 static bool set_cache(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {

@@ -1,12 +1,13 @@
 /* Go's checks over several options, in its order; the first that fails is the answer. */
 #include "base/arena.h"
-#include "server/wiring/jetstream.h"
 #include "server/config/options.h"
 #include "server/config/options_compression.h"
 #include "server/config/options_gateway_private.h"
 #include "server/config/options_leafnodes_private.h"
 #include "server/config/options_listener_private.h"
 #include <midge/duration.h>
+#include <midge/nkeys.h>
+#include <midge/subject.h>
 
 static const char *keep(slice text)
 {
@@ -152,12 +153,62 @@ static const char *check_http_login(const struct options *o)
     return NULL;
 }
 
+static const char *check_domain_account(const struct options *o, const struct opt_pair *p)
+{
+    if (opt_operator_mode(&o->operator))
+        return codec_nkey_is(p->key, CODEC_NKEY_ACCOUNT)
+                   ? NULL
+                   : keep(arena_printf(
+                         o->arena,
+                         "default_js_domain contains account name \"%.*s\", which is not a valid "
+                         "public account nkey",
+                         LOG_SLICE(p->key)));
+    bool known = slice_eq_str(p->key, OPTIONS_GLOBAL_ACCOUNT) || slice_eq_str(p->key, OPTIONS_SYSTEM_ACCOUNT);
+    for (size_t i = 0; i < o->account_count; i++) {
+        if (!slice_eq(o->accounts[i].name, p->key))
+            continue;
+        known = true;
+        if (o->accounts[i].jetstream.enabled && p->value.len > 0)
+            return keep(arena_printf(
+                o->arena, "default_js_domain contains account name \"%.*s\" with enabled JetStream",
+                LOG_SLICE(p->key)));
+    }
+    return known ? NULL
+                 : keep(arena_printf(
+                       o->arena,
+                       "in non operator mode, `default_js_domain` references non existing account "
+                       "\"%.*s\"",
+                       LOG_SLICE(p->key)));
+}
+
+static const char *check_default_domains(const struct options *o)
+{
+    const struct opt_pairs *d = &o->default_domains;
+    slice system = options_system_account(o);
+    const char *wrong = NULL;
+    for (size_t i = 0; wrong == NULL && i < d->count; i++)
+        wrong = check_domain_account(o, &d->items[i]);
+    for (size_t i = 0; wrong == NULL && i < d->count; i++) {
+        const struct opt_pair *p = &d->items[i];
+        slice api = arena_printf(o->arena, "$JS.%.*s.API.>", LOG_SLICE(p->value));
+        if (slice_eq(p->key, system))
+            wrong = keep(arena_printf(o->arena, "system account \"%.*s\" can not be in default_js_domain",
+                                      LOG_SLICE(p->key)));
+        else if (p->value.len > 0 &&
+                 (!codec_subject_is_subscription(api) || memchr(p->value.ptr, ' ', p->value.len) != NULL))
+            wrong = keep(arena_printf(
+                o->arena, "default_js_domain contains account \"%.*s\" with invalid domain name \"%.*s\"",
+                LOG_SLICE(p->key), LOG_SLICE(p->value)));
+    }
+    return wrong;
+}
+
 const char *options_check(const struct options *o)
 {
     static const char *(*const checks[])(const struct options *) = {
         check_lame_duck,    check_payload,        check_server_name,
         opt_operator_check, opt_check_leafnodes,  opt_check_gateway_leafs,
-        check_no_auth_user, check_system_account, opt_check_default_domains,
+        check_no_auth_user, check_system_account, check_default_domains,
         check_domain,       opt_check_gateway,    check_cluster,
         opt_check_mqtt,     check_jetstream,      opt_check_websocket,
         check_ocsp,         check_http_login,     opt_check_hardening,

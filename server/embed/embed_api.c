@@ -6,7 +6,7 @@
 #include "net/env_uv.h"
 #include "server/embed/embed_log.h"
 #include "server/process/host_setup.h"
-#include "server/version.h"
+#include "server/process/version.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -2,7 +2,7 @@
 
 #include "base/log_fields.h"
 #include "base/must.h"
-#include "server/process/log_open.h"
+#include "server/wiring/log_open.h"
 
 #include <stdio.h>
 

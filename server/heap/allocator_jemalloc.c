@@ -1,6 +1,6 @@
 /* jemalloc returns a page after it has been free for a while, and does that on a thread of its own. */
 #include "server/heap/allocator.h"
-#include "server/monitor/heap.h"
+#include "server/heap/heap.h"
 
 #include <jemalloc/jemalloc.h>
 #include <stdbool.h>

@@ -2,7 +2,7 @@
  * libraries return free pages automatically and have nothing to tune. */
 #include "server/heap/allocator.h"
 #include "server/heap/trim_plan.h"
-#include "server/monitor/heap.h"
+#include "server/heap/heap.h"
 
 #include <stdlib.h>
 #include <time.h>

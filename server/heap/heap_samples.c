@@ -1,9 +1,9 @@
 /* Wraps the allocator's malloc, calloc, realloc and free, to sample allocations for heap profiles
- * (server/monitor/heap.h). */
-#include "server/monitor/heap.h"
+ * (server/heap/heap.h). */
+#include "server/heap/heap.h"
 
 #include "base/bulk_alloc.h"
-#include "server/monitor/backtrace.h"
+#include "server/heap/backtrace.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -1,6 +1,6 @@
 /* /expvarz and /debug/vars: the command line and the memory use of the process. */
 #include "server/monitor/view_request.h"
-#include "server/monitor/heap.h"
+#include "server/heap/heap.h"
 
 static void put_memory(struct codec_json_writer *w)
 {

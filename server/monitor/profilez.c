@@ -1,7 +1,7 @@
 /* Profiles of the running server: the request PROFILEZ, /debug/pprof/ of the profiling port, and /stacksz. */
 #include "base/container_of.h"
 #include "server/monitor/view_request.h"
-#include "server/monitor/heap.h"
+#include "server/heap/heap.h"
 #include "server/monitor/profile.h"
 #include "server/monitor/stacks.h"
 

@@ -1,5 +1,5 @@
 /* The profiling port (`prof_port`), which serves `go tool pprof http://HOST:PORT/debug/pprof/profile`. */
-#include "server/monitor/heap.h"
+#include "server/heap/heap.h"
 #include "server/monitor/view_request.h"
 #include "server/monitor/http.h"
 

@@ -1,6 +1,6 @@
 #include "server/monitor/stacks.h"
 
-#include "server/monitor/backtrace.h"
+#include "server/heap/backtrace.h"
 #include "base/open_directory.h"
 
 #include <dirent.h>

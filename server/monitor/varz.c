@@ -12,7 +12,7 @@
 #include "server/monitor/listeners.h"
 #include "server/monitor/subsz.h"
 #include "server/process/processors.h"
-#include "server/version.h"
+#include "server/process/version.h"
 
 #include <stdio.h>
 

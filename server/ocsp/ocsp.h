@@ -13,7 +13,7 @@
 #define SERVER_OCSP_H
 
 #include "server/ocsp/ocsp_cache.h"
-#include "server/system/server_info.h"
+#include "server/config/server_info.h"
 
 struct ocsp;
 

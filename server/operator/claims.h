@@ -10,7 +10,7 @@
 #define SERVER_CLAIMS_H
 
 #include "delivery/internal_sub.h"
-#include "server/system/server_info.h"
+#include "server/config/server_info.h"
 #include "server/operator/jwt_accounts.h"
 
 struct claims;

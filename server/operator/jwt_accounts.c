@@ -389,9 +389,9 @@ static bool publish(struct jwt_accounts *t, struct jwt_account_set *s)
     char err[SETTINGS_ERROR_MAX] = "out of memory";
     struct client_host *h = t->config.host;
     epoch_enter(&t->reader);
-    struct accounts *table =
-        settings_accounts(settings_options(client_settings(h)), h, t->config.slots, t->config.last_account_id,
-                          accounts_now(&h->accounts), &t->reader, s, err);
+    struct accounts *table = settings_accounts(
+        settings_options(client_settings(h)), h, t->config.slots, t->config.last_account_id,
+        accounts_now(&h->accounts), &t->reader, (struct settings_jwts){jwt_account_set_describe, s}, err);
     struct import_set *imports = table == NULL ? NULL : imports_prepare(t->config.imports, table, &t->reader);
     if (imports != NULL)
         imports_publish(t->config.imports, imports, h->loops);

@@ -1,5 +1,5 @@
 /* Runs the tools that are linked into a static build. cmake/static.cmake renames the main of each. */
-#include "server/process/tools.h"
+#include "server/config/tools.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #ifndef SERVER_ADVISORIES_H
 #define SERVER_ADVISORIES_H
 
-#include "server/system/server_info.h"
+#include "server/config/server_info.h"
 
 /* Installs the reporting callback in server->host. Call it before the loops start; `server` must outlive
  * them. */

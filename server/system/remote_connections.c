@@ -1,6 +1,6 @@
 /* An account's connection limits apply to all servers together, so each server publishes its counts, and
  * records those of the others here. */
-#include "server/evict.h"
+#include "server/wiring/evict.h"
 #include "base/json_alloc.h"
 #include "server/config/options.h"
 #include "server/system/system_private.h"

@@ -11,7 +11,7 @@
 
 #include "delivery/internal_sub.h"
 #include "server/monitor/monitor.h"
-#include "server/system/server_info.h"
+#include "server/config/server_info.h"
 
 struct system;
 

@@ -10,7 +10,7 @@
 #define SERVER_USER_INFO_H
 
 #include "delivery/delivery.h"
-#include "server/system/server_info.h"
+#include "server/config/server_info.h"
 
 #define USER_INFO_WITH_PROBLEMS "{\"midge_problems\":true}"
 

@@ -33,8 +33,5 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
  * this server's domain, and to it for default_js_domain. Configured mappings take precedence. The additions
  * live in the arena. Returns false on allocation failure. */
 bool jetstream_map_domain(const struct options *o, struct accounts_config *config, struct arena *arena);
-/* Validates default_js_domain. Returns NULL, or the Go server's error text, which lives as long as the
- * options. */
-const char *opt_check_default_domains(const struct options *o);
 
 #endif

@@ -1,7 +1,6 @@
 /* The subject mappings that give accounts access to JetStream by domain name (docs/spec/fabric.md 5.12). */
 #include "server/wiring/jetstream.h"
 
-#include <midge/nkeys.h>
 #include <midge/subject.h>
 #include <string.h>
 
@@ -52,17 +51,12 @@ static bool add_domain(struct mappings *m, slice domain, bool other, struct aren
     return !arena_failed(arena);
 }
 
-static slice system_account(const struct options *o)
-{
-    return o->system_account.len > 0 ? o->system_account : SLICE_LIT(OPTIONS_SYSTEM_ACCOUNT);
-}
-
 /* Returns whether $G has JetStream, which it does if the configuration has no accounts besides the system
  * account. */
 static bool global_has_jetstream(const struct options *o)
 {
     for (size_t i = 0; i < o->account_count; i++) {
-        if (!slice_eq(o->accounts[i].name, system_account(o)))
+        if (!slice_eq(o->accounts[i].name, options_system_account(o)))
             return false;
     }
     return true;
@@ -96,7 +90,7 @@ static bool map_account(const struct options *o, const struct account_config *a,
                         struct mappings *m, struct arena *arena)
 {
     slice account = a == NULL ? SLICE_LIT(OPTIONS_GLOBAL_ACCOUNT) : a->name;
-    slice system = system_account(o);
+    slice system = options_system_account(o);
     slice own = o->jetstream.domain, other = has_it ? SLICE_EMPTY : default_domain(o, account);
     if (other.len > 0)
         return add_domain(m, other, true, arena);
@@ -127,61 +121,4 @@ bool jetstream_map_domain(const struct options *o, struct accounts_config *confi
     }
     config->accounts = accounts;
     return true;
-}
-
-/* ---- validating default_js_domain ---- */
-
-static const char *text_or_oom_error(slice text)
-{
-    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
-}
-
-static const char *check_domain_account(const struct options *o, const struct opt_pair *p)
-{
-    if (opt_operator_mode(&o->operator))
-        return codec_nkey_is(p->key, CODEC_NKEY_ACCOUNT)
-                   ? NULL
-                   : text_or_oom_error(arena_printf(
-                         o->arena,
-                         "default_js_domain contains account name \"%.*s\", which is not a valid "
-                         "public account nkey",
-                         LOG_SLICE(p->key)));
-    bool known = slice_eq_str(p->key, OPTIONS_GLOBAL_ACCOUNT) || slice_eq_str(p->key, OPTIONS_SYSTEM_ACCOUNT);
-    for (size_t i = 0; i < o->account_count; i++) {
-        if (!slice_eq(o->accounts[i].name, p->key))
-            continue;
-        known = true;
-        if (o->accounts[i].jetstream.enabled && p->value.len > 0)
-            return text_or_oom_error(arena_printf(
-                o->arena, "default_js_domain contains account name \"%.*s\" with enabled JetStream",
-                LOG_SLICE(p->key)));
-    }
-    return known ? NULL
-                 : text_or_oom_error(arena_printf(
-                       o->arena,
-                       "in non operator mode, `default_js_domain` references non existing account "
-                       "\"%.*s\"",
-                       LOG_SLICE(p->key)));
-}
-
-const char *opt_check_default_domains(const struct options *o)
-{
-    const struct opt_pairs *d = &o->default_domains;
-    slice system = system_account(o);
-    const char *wrong = NULL;
-    for (size_t i = 0; wrong == NULL && i < d->count; i++)
-        wrong = check_domain_account(o, &d->items[i]);
-    for (size_t i = 0; wrong == NULL && i < d->count; i++) {
-        const struct opt_pair *p = &d->items[i];
-        slice api = arena_printf(o->arena, "$JS.%.*s.API.>", LOG_SLICE(p->value));
-        if (slice_eq(p->key, system))
-            wrong = text_or_oom_error(arena_printf(
-                o->arena, "system account \"%.*s\" can not be in default_js_domain", LOG_SLICE(p->key)));
-        else if (p->value.len > 0 &&
-                 (!codec_subject_is_subscription(api) || memchr(p->value.ptr, ' ', p->value.len) != NULL))
-            wrong = text_or_oom_error(arena_printf(
-                o->arena, "default_js_domain contains account \"%.*s\" with invalid domain name \"%.*s\"",
-                LOG_SLICE(p->key), LOG_SLICE(p->value)));
-    }
-    return wrong;
 }

@@ -205,24 +205,21 @@ int mqtt_server_listen(struct mqtt_server *s, const struct options *o)
 {
     static const struct net_listener_handler handler = {.accepted = on_accepted, .trouble = on_accept_error};
     const struct opt_listener *l = &o->mqtt.l;
-    struct env_addr addr, bound;
     char reason[ERRTEXT_MAX];
     uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
     s->listener = net_listener_new(s->clients->loops, &handler, s);
-    int err = net_addr_to_listen(s->clients->env, (const char *)l->host.ptr, port, &addr);
-    if (err == 0)
-        err = net_listener_open(s->listener, &addr, &bound);
-    if (err < 0) {
+    int bound = net_listener_open_host(s->listener, s->clients->env, (const char *)l->host.ptr, port);
+    if (bound < 0) {
         log_ftl(s->clients->log, "Unable to listen for MQTT connections: listen tcp %.*s:%u: bind: %s",
-                LOG_SLICE(l->host), port, errtext(err, reason));
+                LOG_SLICE(l->host), port, errtext(bound, reason));
         return -1;
     }
     log_inf(s->clients->log, "Listening for MQTT clients on %s://%.*s:%d", l->tls != NULL ? "tls" : "mqtt",
-            LOG_SLICE(l->host), net_addr_port(&bound));
+            LOG_SLICE(l->host), bound);
     if (o->mqtt.by_flag && o->jetstream.enabled && s->alone)
         mqtt_host_prepare(s->host);
     mqtt_host_start(s->host);
-    return net_addr_port(&bound);
+    return bound;
 }
 
 void mqtt_server_pause(struct mqtt_server *s)

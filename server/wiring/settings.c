@@ -6,7 +6,6 @@
 
 #include "base/arena.h"
 #include "server/wiring/jetstream.h"
-#include "server/operator/jwt_accounts.h"
 #include "base/size.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -335,7 +334,7 @@ static bool lacks_system_account(const struct options *o, const struct accounts 
 
 struct accounts *settings_accounts(const struct options *o, struct client_host *h, unsigned slots,
                                    uint64_t *last_id, struct accounts *old, struct epoch_reader *r,
-                                   struct jwt_account_set *jwt_accounts, char err[SETTINGS_ERROR_MAX])
+                                   struct settings_jwts jwts, char err[SETTINGS_ERROR_MAX])
 {
     struct accounts_config config = {
         .accounts = o->accounts,
@@ -368,8 +367,7 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
     };
     struct arena *arena = arena_new(0);
     struct accounts *t = NULL;
-    if ((jwt_accounts == NULL ||
-         jwt_account_set_describe(jwt_accounts, env_wall_ns(h->env) / NS_PER_SECOND, arena, &config)) &&
+    if ((jwts.set == NULL || jwts.describe(jwts.set, env_wall_ns(h->env) / NS_PER_SECOND, arena, &config)) &&
         jetstream_map_domain(o, &config, arena))
         t = accounts_new(&config, old, r, err, SETTINGS_ERROR_MAX);
     else

@@ -38,10 +38,15 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
 const char *settings_check(const struct options *o, char err[SETTINGS_ERROR_MAX]);
 
 struct jwt_account_set;
-/* The table of accounts and users; `old` as in accounts_new, `jwt_accounts` the accounts of operators, or
- * NULL. */
+/* Accounts that the options do not list: those of operators. */
+struct settings_jwts {
+    /* Sets the accounts, the trust and the system account of `cfg`. Returns false on allocation failure. */
+    bool (*describe)(struct jwt_account_set *, int64_t now, struct arena *, struct accounts_config *cfg);
+    struct jwt_account_set *set; /* NULL: there are none */
+};
+/* The table of accounts and users; `old` as in accounts_new. */
 struct accounts *settings_accounts(const struct options *o, struct client_host *h, unsigned slots,
                                    uint64_t *last_id, struct accounts *old, struct epoch_reader *r,
-                                   struct jwt_account_set *jwt_accounts, char err[SETTINGS_ERROR_MAX]);
+                                   struct settings_jwts jwts, char err[SETTINGS_ERROR_MAX]);
 
 #endif

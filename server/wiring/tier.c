@@ -9,70 +9,30 @@
 
 #include <unistd.h>
 
-#define FILE_SCHEME   "file://"
 #define DEFAULT_CACHE (INT64_C(1) << 30)
-
-static struct s3_config s3_config_of(struct env *env, const struct opt_tier *o)
-{
-    return (struct s3_config){.env = env,
-                              .url = o->url,
-                              .endpoint = o->endpoint,
-                              .region = o->region,
-                              .address_style = o->address_style,
-                              .ca_file = o->ca_file,
-                              .access_key = o->access_key,
-                              .secret_key = o->secret_key,
-                              .session_token = o->session_token,
-                              .encryption = o->server_side_encryption,
-                              .kms_key_id = o->kms_key_id,
-                              .instance_credentials = o->instance_credentials,
-                              .proxies = http_proxies_from_environment(),
-                              .variable = getenv};
-}
-
-static bool is_directory(const struct opt_tier *o)
-{
-    return slice_starts(o->url, SLICE_LIT(FILE_SCHEME "/"));
-}
-
-const char *tier_check_options(const struct opt_tier *o)
-{
-    const struct s3_config s3 = s3_config_of(NULL, o);
-    if (!o->given)
-        return NULL;
-    if (o->has_cache && o->cache < 0)
-        return "cache must not be negative";
-    if (o->subject_cache < 0 || o->subject_cache > (int64_t)2 * TIER_SUBJECT_CACHE)
-        return "subject_cache must be from 0 to 8MB";
-    if (o->deletion_grace_ns < 0)
-        return "deletion_grace must not be negative";
-    if (is_directory(o) && o->server_side_encryption.len + o->kms_key_id.len > 0)
-        return "a file:// url has no server-side encryption";
-    if (is_directory(o))
-        return o->endpoint.len > 0 ? "a file:// url has no endpoint" : NULL;
-    return slice_starts(o->url, SLICE_LIT("s3://"))
-               ? s3_config_check(&s3)
-               : "url must be \"s3://BUCKET/PREFIX\" or \"file:///DIRECTORY\"";
-}
 
 struct bucket *tier_open_bucket(struct env *env, const struct opt_tier *o, const char *store_dir,
                                 struct log *log)
 {
     char own[DISK_PATH_MAX];
     const char *witness = store_dir != NULL && files_path(own, store_dir, TIER_DIRECTORY) ? own : NULL;
-    struct s3_config s3 = s3_config_of(env, o);
+    struct s3_config s3 = opt_tier_s3(env, o);
     s3.caller_retries = store_dir != NULL; /* A command has no store. */
     if (env->bucket != NULL)
         return env->bucket;
-    return is_directory(o)
-               ? bucket_directory(env->disk, (const char *)o->url.ptr + strlen(FILE_SCHEME), witness, log)
+    return opt_tier_is_directory(o)
+               ? bucket_directory(env->disk, (const char *)o->url.ptr + strlen(TIER_FILE_SCHEME), witness,
+                                  log)
                : s3_open(&s3);
 }
 
 /* The cache counts toward max_file_store, and must not crowd out the streams. */
 static uint64_t cache_of(const struct opt_tier *o, int64_t max_file_store, struct log *log)
 {
-    int64_t wanted = o->has_cache ? o->cache : is_directory(o) ? 0 : DEFAULT_CACHE, most = max_file_store / 4;
+    int64_t wanted = o->has_cache               ? o->cache
+                     : opt_tier_is_directory(o) ? 0
+                                                : DEFAULT_CACHE,
+            most = max_file_store / 4;
     if (max_file_store < 0 || wanted <= most)
         return (uint64_t)wanted;
     if (o->has_cache)

@@ -3,12 +3,8 @@
 #define SERVER_WIRING_TIER_H
 
 #include "jetstream/node/node.h"
-#include "server/config/options.h"
+#include "server/config/options_tier.h"
 
-enum { TIER_SUBJECT_CACHE = 4 << 20 }; /* the default, and half of the maximum */
-
-/* Returns NULL, or a static text that says what is wrong with the block. */
-const char *tier_check_options(const struct opt_tier *);
 /* Returns the bucket of a checked block that has a URL, or NULL on allocation failure. The caller owns it.
  * `store_dir` is that of a server, or NULL for a command. */
 struct bucket *tier_open_bucket(struct env *, const struct opt_tier *, const char *store_dir, struct log *);

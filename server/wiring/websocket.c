@@ -185,27 +185,24 @@ int websocket_server_listen(struct websocket_server *s, const struct options *o)
 {
     static const struct net_listener_handler handler = {.accepted = on_accepted, .trouble = on_accept_error};
     const struct opt_listener *l = &o->websocket.l;
-    struct env_addr addr, bound;
     char reason[ERRTEXT_MAX];
     if (l->port == 0)
         return 0;
     uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
     s->listener = net_listener_new(s->clients->loops, &handler, s);
-    int err = net_addr_to_listen(s->clients->env, (const char *)l->host.ptr, port, &addr);
-    if (err == 0)
-        err = net_listener_open(s->listener, &addr, &bound);
-    if (err < 0) {
+    int bound = net_listener_open_host(s->listener, s->clients->env, (const char *)l->host.ptr, port);
+    if (bound < 0) {
         log_ftl(s->clients->log, "Unable to listen for websocket connections: listen tcp %.*s:%u: bind: %s",
-                LOG_SLICE(l->host), port, errtext(err, reason));
+                LOG_SLICE(l->host), port, errtext(bound, reason));
         return -1;
     }
     log_inf(s->clients->log, "Listening for websocket clients on %s://%.*s:%d", l->tls != NULL ? "wss" : "ws",
-            LOG_SLICE(l->host), net_addr_port(&bound));
+            LOG_SLICE(l->host), bound);
     if (l->tls == NULL && !o->websocket.by_flag)
         log_wrn(s->clients->log, "Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
     if (o->websocket.console)
-        console_announce(s->clients->log, &o->websocket, net_addr_port(&bound));
-    return check_advertise(s, o) ? net_addr_port(&bound) : -1;
+        console_announce(s->clients->log, &o->websocket, bound);
+    return check_advertise(s, o) ? bound : -1;
 }
 
 void websocket_server_leafs(struct websocket_server *s, struct leaf_nodes *leafs)

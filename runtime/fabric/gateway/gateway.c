@@ -1,7 +1,5 @@
 #include "fabric/gateway/gateway_private.h"
 
-#include "fabric/leaf/leaf_hooks.h"
-
 #include <stdlib.h>
 
 static void init(struct link *l)
@@ -80,8 +78,9 @@ void gateways_send_note(struct gateways *gs, struct touched *t, slice text)
 
 static void on_note(struct link *l, slice verb, slice words)
 {
+    struct fabric *f = ((struct gateways *)l->owner)->fabric;
     if (gateway_of(l)->registered)
-        leaf_on_note(((struct gateways *)l->owner)->fabric, l, verb, words);
+        f->events->note(f, l, verb, words);
 }
 
 static const struct link_kind kind = {.name = "Gateway",

@@ -2,8 +2,7 @@
 #include "delivery/api_guard.h"
 #include "fabric/link/frame.h"
 #include "fabric/gateway/gateway_private.h"
-#include "fabric/leaf/leaf_hooks.h"
-#include "fabric/traced.h"
+#include "fabric/link/traced.h"
 
 #include "account/loader.h"
 #include "base/duration.h"
@@ -101,7 +100,8 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
 {
     /* The leaf cluster has not seen what an import or a mapping has made of its message. */
     bool by_leaf = from->from == FROM_LEAF && !from->imported && !from->mapped;
-    slice via = by_leaf ? leaf_via(link_of_peer(from->self)) : SLICE_EMPTY;
+    struct link *leaf = by_leaf ? link_of_peer(from->self) : NULL;
+    slice via = leaf != NULL ? leaf->kind->via(leaf) : SLICE_EMPTY;
     if (to->peer->answers)
         return send_mapped_reply(d->host->gateways_ctx, d, a, to, m);
     return send_to(gateway_of(link_of_peer(to->peer)), d, a, to,
@@ -143,7 +143,7 @@ static struct route *route_to(const struct gateways *gs, slice hash, const struc
 bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct origin *from,
                                  struct account *a, struct message *m)
 {
-    if (gs == NULL || !is_mapped_reply(m->subject))
+    if (!is_mapped_reply(m->subject))
         return false;
     slice cluster = slice_make(m->subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH);
     slice server = slice_make(m->subject.ptr + MAPPED_REPLY_SERVER, MAPPED_REPLY_HASH);

@@ -1,13 +1,10 @@
-/* gateway_hooks.h: what the fabric and the routes call in the gateways. gateways.h defines the terms and the
- * threading rules. */
+/* gateway_hooks.h: what fabric.c and the leaf nodes call in the gateways. gateways.h defines the terms and
+ * the threading rules. */
 #ifndef FABRIC_GATEWAY_HOOKS_H
 #define FABRIC_GATEWAY_HOOKS_H
 
 #include "fabric/gateway/gateways.h"
 #include "fabric/route/route.h"
-
-/* gateway_cmd of INFO. */
-enum { GATEWAY_GOSSIP = 1, GATEWAY_ALL_BEGIN = 2, GATEWAY_ALL_END = 3 };
 
 /* [any] Called after accounts may have been added or pins changed. Each loop then updates its gateways. */
 void gateways_accounts_changed(struct gateways *gs);
@@ -34,7 +31,7 @@ void gateway_prefetch_adverts(const struct account_link *at, const slice *subjec
 
 /* [any loop] Returns false unless a message from a route or gateway has a mapped reply as its subject
  * (mapped_reply.h). Otherwise it forwards the message to the named server, publishes it here, or drops it if
- * it is for another cluster, and returns true. `gs` may be NULL. */
+ * it is for another cluster, and returns true. */
 bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct origin *from,
                                  struct account *a, struct message *m);
 

@@ -241,13 +241,10 @@ static void make_url(struct gateways *gs)
 int gateways_start(struct gateways *gs)
 {
     const struct gateways_options *o = &gs->options;
-    struct env_addr addr, bound;
-    int rc = net_addr_to_listen(o->params.env, o->host, o->port, &addr);
-    if (rc == 0)
-        rc = net_listener_open(gs->listener, &addr, &bound);
-    if (rc < 0)
-        return rc;
-    atomic_store(&gs->port, net_addr_port(&bound));
+    int port = net_listener_open_host(gs->listener, o->params.env, o->host, o->port);
+    if (port < 0)
+        return port;
+    atomic_store(&gs->port, port);
     log_inf(o->params.log, "Gateway name is %.*s", LOG_SLICE(o->name));
     log_inf(o->params.log, "Listening for gateways connections on %s:%d", o->host, gateways_port(gs));
     make_url(gs);

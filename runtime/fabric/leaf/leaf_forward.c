@@ -8,7 +8,7 @@
 #include "delivery/targets.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
-#include "fabric/traced.h"
+#include "fabric/link/traced.h"
 
 #include <midge/subject.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* leaf_hooks.h: what the fabric, the routes and the gateways call in the leaf nodes. leaf_nodes.h defines the
+/* leaf_hooks.h: what fabric.c calls in the leaf nodes. leaf_nodes.h defines the
  * terms and the threading rules. */
 #ifndef FABRIC_LEAF_HOOKS_H
 #define FABRIC_LEAF_HOOKS_H
@@ -25,10 +25,5 @@ void leaf_on_note(struct fabric *, struct link *from, slice verb, slice words);
 
 /* [any] Returns the URL that this server advertises to leaf nodes, or "". It lives as long as `n`. */
 const char *leaf_nodes_own_url(const struct leaf_nodes *n);
-/* [its loop] Returns the mark of a leaf link's messages on gateways (frame.h); empty if it is in no cluster.
- */
-slice leaf_via(struct link *l);
-/* [its loop] Returns whether the peer of a leaf link may publish to the subject. */
-bool leaf_peer_may_publish(struct link *l, slice subject);
 
 #endif

@@ -650,7 +650,7 @@ bool leaf_begin_interest(struct leaf *f)
 {
     struct fabric *fabric = leaf_nodes_of(f)->fabric;
     if (fabric_account(fabric, f->principal.account) == NULL)
-        fabric_accounts_changed(fabric); /* the account was loaded a moment ago */
+        fabric->events->accounts_needed(fabric); /* the account was loaded a moment ago */
     struct account_link *at = fabric_account(fabric, f->principal.account);
     if (at == NULL || at->leafs == NULL)
         return false;

@@ -153,13 +153,10 @@ static void make_url(struct leaf_nodes *n)
 static int listen_on(struct leaf_nodes *n)
 {
     const struct leaf_options *o = &n->options;
-    struct env_addr addr, bound;
-    int rc = net_addr_to_listen(o->params.env, o->host, o->port, &addr);
-    if (rc == 0)
-        rc = net_listener_open(n->listener, &addr, &bound);
-    if (rc < 0)
-        return rc;
-    atomic_store(&n->port, net_addr_port(&bound));
+    int port = net_listener_open_host(n->listener, o->params.env, o->host, o->port);
+    if (port < 0)
+        return port;
+    atomic_store(&n->port, port);
     if (!o->no_advertise)
         make_url(n);
     log_inf(o->params.log, "Listening for leafnode connections on %s:%d", o->host, leaf_nodes_port(n));
@@ -170,7 +167,7 @@ int leaf_nodes_start(struct leaf_nodes *n)
 {
     const struct leaf_options *o = &n->options;
     /* Leaf connections can register only in accounts that the fabric knows. */
-    fabric_accounts_changed(n->fabric);
+    n->fabric->events->accounts_needed(n->fabric);
     int rc = o->host == NULL ? 0 : listen_on(n);
     if (rc == 0)
         leaf_nodes_set(n, o->remotes, o->remote_count);

@@ -577,4 +577,10 @@ bool leaf_takes_size(const struct leaf *f, size_t size, size_t hdr_size);
  * a refusal. */
 bool leaf_size_fits(const struct leaf *f, size_t size, size_t hdr_size);
 
+/* [its loop] Returns the mark of a leaf link's messages on gateways (frame.h); empty if it is in no cluster.
+ */
+slice leaf_via(struct link *l);
+/* [its loop] Returns whether the peer of a leaf link may publish to the subject. */
+bool leaf_peer_may_publish(struct link *l, slice subject);
+
 #endif

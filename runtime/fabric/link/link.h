@@ -120,6 +120,10 @@ struct link_kind {
     /* Optional: returns whether on_message would publish this message of a run unchanged. `known_subject` is
      * true if this callback has already admitted the same subject to the run. */
     bool (*admits_to_run)(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
+    /* Optional: returns whether the peer may publish to the subject. Without it, the peer may. */
+    bool (*may_publish)(struct link *l, slice subject);
+    /* Optional: returns the mark that this link's messages get on gateways (frame.h). */
+    slice (*via)(struct link *l);
     void (*on_pong)(struct link *l); /* or NULL */
     /* Optional: handles a note (link_send_note) of an authenticated peer. It must ignore unknown verbs. */
     void (*on_note)(struct link *l, slice verb, slice words);

@@ -7,6 +7,62 @@
 /* The minimum size in bytes of a request that is paced when the link has a backlog. */
 enum { LINK_LARGE_REQUEST = 4096 };
 
+static inline struct link *link_of(struct net_conn *c)
+{
+    return CONTAINER_OF(c, struct link, conn);
+}
+
+/* Adds to a counter that only one thread writes, so no atomic read-modify-write is needed. */
+static inline void link_counter_add(_Atomic uint64_t *n, uint64_t more)
+{
+    atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + more, memory_order_relaxed);
+}
+
+/* Copies the current settings into the link. It runs at each read, so a reload takes effect with the peer's
+ * next PING at the latest. */
+static inline void link_follow_settings(struct link *l)
+{
+    const struct link_settings *now = link_settings_of(l->params);
+    l->parser.max_control_line = now->max_control_line;
+    l->conn.write_deadline = now->write_deadline;
+    l->late_closes = now->late_closes;
+}
+
+/* ---- link_read.c ---- */
+
+/* The connection's callbacks `bytes` and `sunk`. */
+size_t link_on_bytes(struct net_conn *conn, slice all);
+void link_on_body_filled(struct net_conn *conn);
+/* Frees the message whose payload is incomplete, if there is one. */
+void link_drop_pending(struct link *l);
+
+/* ---- link_note.c ---- */
+
+/* Returns whether `in` begins with a line that may be a note, and whose end has not arrived. */
+bool link_is_partial_note(slice in);
+/* Handles a line +OK, which may be a note. */
+void link_on_ok(struct link *l, slice line);
+
+/* ---- link_ping.c ---- */
+
+/* Schedules the first PING, or for a `silent` link its close as stale. */
+void link_begin_pinging(struct link *l);
+void link_on_pong(struct link *l);
+/* Begins the check that link_request_liveness_check has requested. */
+void link_begin_liveness_check(struct link *l);
+
+/* ---- link_compress.c ---- */
+
+/* Sets the compression level from the round-trip time. */
+void link_choose_compression(struct link *l, int64_t rtt);
+
+/* ---- link_tls.c ---- */
+
+/* The connection's callback `secured`. */
+void link_on_secured(struct net_conn *conn, const char *error);
+
+/* ---- link_pace.c ---- */
+
 /* Sends the peer the pace that delivering its message on `subject` has incurred, and clears d->pacing.
  * `account` is the name in the frame, which may be empty. */
 void link_report_pace(struct link *l, struct delivery *d, slice account, slice subject);

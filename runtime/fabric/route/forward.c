@@ -1,8 +1,8 @@
 /* Messages over a route: docs/spec/fabric.md 3.12. */
 #include "delivery/api_guard.h"
 #include "fabric/link/frame.h"
-#include "fabric/gateway/gateway_hooks.h"
-#include "fabric/traced.h"
+#include "fabric/route/route.h"
+#include "fabric/link/traced.h"
 
 #include "delivery/peers.h"
 #include "delivery/withheld.h"
@@ -225,8 +225,9 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice p
     frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);
     f.message.number = peers_take_number(&from);
     from.requeued = from.group_count > 1 && peers_is_tried_mark(from.groups[from.group_count - 1]);
+    struct gateways *gateways = fabric_of(r)->gateways;
     if (traced_begin(&t, l, d, a, &f.message) &&
-        !gateways_route_mapped_reply(fabric_of(r)->gateways, d, &from, a, &f.message))
+        (gateways == NULL || !fabric_of(r)->events->mapped_reply(gateways, d, &from, a, &f.message)))
         delivery_publish(d, &from, a, &f.message);
     traced_end(&t, d);
     frame_read_free(&f, &from);

@@ -1,5 +1,5 @@
 /* INFO and CONNECT between servers: docs/spec/fabric.md 3.4 to 3.6. */
-#include "fabric/gateway/gateway_hooks.h"
+#include "fabric/route/route.h"
 #include "base/address.h"
 #include "base/url.h"
 #include "fabric/link/peer_auth.h"
@@ -333,7 +333,7 @@ static void on_gateway_gossip(struct route *r, const struct codec_info *info)
     else if (info->gateway_cmd != GATEWAY_GOSSIP)
         link_log(&r->link, LOG_ERR, "Unknown command %u from server %s", info->gateway_cmd, r->id);
     else
-        gateways_on_route_gossip(fabric_of(r)->gateways, r, info);
+        fabric_of(r)->events->gateway_gossip(fabric_of(r)->gateways, r, info);
 }
 
 /* Handles an INFO that announces a dedicated route for an account after the peer's reload. Drops the

@@ -1,5 +1,5 @@
 /* This server's interest, as it is advertised on routes: docs/spec/fabric.md 3.10. */
-#include "fabric/leaf/leaf_hooks.h"
+#include "fabric/route/route.h"
 #include "fabric/link/interest_line.h"
 #include "interest/shared_queue.h"
 #include "fabric/link/no_memory.h"
@@ -117,7 +117,7 @@ static void replay_interest(void *ctx, struct epoch_reader *caller, slice subjec
     (void)before;
     replay_origin_interest(ctx, SLICE_EMPTY, subject, queue, after);
     if (p->at->leafs != NULL)
-        leaf_each_origin(p->at->leafs, subject, queue, replay_origin_interest, ctx);
+        p->at->fabric->events->each_leaf_origin(p->at->leafs, subject, queue, replay_origin_interest, ctx);
 }
 
 /* Advertises one page of one account's interest a turn. The walk follows the fabric's list, which only grows

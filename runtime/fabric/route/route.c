@@ -1,7 +1,6 @@
 #include "fabric/route/route.h"
 
 #include "base/duration.h"
-#include "fabric/leaf/leaf_hooks.h"
 
 #include <stdlib.h>
 
@@ -109,7 +108,7 @@ static void on_reload(struct link *l)
 static void on_note(struct link *l, slice verb, slice words)
 {
     if (route_of(l)->registered)
-        leaf_on_note(fabric_of(route_of(l)), l, verb, words);
+        fabric_of(route_of(l))->events->note(fabric_of(route_of(l)), l, verb, words);
 }
 
 static const struct link_kind kind = {.name = "Route",

@@ -1,7 +1,8 @@
 /* route.h: the state of a route (a connection to another server of the cluster) and of the fabric, shared
  * by the files below. fabric.h defines the terms and the threading rules. Gateways and leaf nodes use it too.
  *
- *     fabric.c       the set of routes; the accounts' interest hooks
+ *     route_set.c    the set of routes
+ *     route_settings.c  reloads
  *     servers.c      which servers are dialled
  *     pool.c         several connections to one server: which accounts each serves
  *     route.c        the lifecycle of a route
@@ -18,7 +19,7 @@
 #include "base/container_of.h"
 #include "client/sid_map.h"
 #include "fabric/fabric.h"
-#include "fabric/route/held_interest.h"
+#include "fabric/link/held_interest.h"
 #include "fabric/link/adverts.h"
 #include "base/names.h"
 #include "net/listener.h"
@@ -30,6 +31,9 @@
 
 /* Gossip modes: whether a server that learns of another one passes that on. */
 enum { GOSSIP_DISABLED = 1, GOSSIP_OVERRIDE = 2 };
+
+/* gateway_cmd of INFO. */
+enum { GATEWAY_GOSSIP = 1, GATEWAY_ALL_BEGIN = 2, GATEWAY_ALL_END = 3 };
 
 struct peer_check;
 struct route_login;
@@ -177,8 +181,35 @@ struct pinned_accounts {
     slice names[]; /* the texts follow */
 };
 
+struct leaf_nodes;
+struct gateways;
+
+/* The parts of the fabric call downward only: leaf nodes, gateways, routes, links. These events are the one
+ * way up. fabric.c handles them, mostly with the functions of leaf_hooks.h and gateway_hooks.h, which
+ * document them. */
+struct fabric_events {
+    /* [the route's loop] The first route to a server has opened, or the last one has closed. */
+    void (*server_changed)(struct route *, bool came);
+    /* [any loop] The cluster has a new name. */
+    void (*renamed)(struct leaf_nodes *, struct touched *);
+    /* [the link's loop] A route or gateway has received a note that links do not know. */
+    void (*note)(struct fabric *, struct link *from, slice verb, slice words);
+    /* [under the sublist's lock] A new route needs the leaf clusters that have this interest. */
+    void (*each_leaf_origin)(struct leaf_account *, slice subject, slice queue,
+                             void (*fn)(void *ctx, slice origin, slice subject, slice queue, uint64_t number),
+                             void *ctx);
+    /* [the route's loop] A route has received gossip about gateways. */
+    void (*gateway_gossip)(struct gateways *, struct route *from, const struct codec_info *);
+    /* [the route's loop] A route has received a message. Returns true if it was a gateway's mapped reply. */
+    bool (*mapped_reply)(struct gateways *, struct delivery *, struct origin *, struct account *,
+                         struct message *);
+    /* [any, online] Leaf nodes need the state of an account that may just have been loaded. */
+    bool (*accounts_needed)(struct fabric *);
+};
+
 struct fabric {
     struct fabric_options options;
+    const struct fabric_events *events;
     _Atomic(struct pinned_accounts *) own; /* The accounts that are pinned to dedicated routes. Never NULL. */
     atomic_uint pool_number;               /* grows when the pool or `own` changes */
     /* The parameters for new connections. They point into `options` or `made`. */
@@ -222,8 +253,17 @@ bool route_may_stay(struct route *r);
 /* [any] Returns whether inbound routes must authenticate, by user or certificate. */
 bool route_must_log_in(struct fabric *f);
 
-/* ---- fabric.c ---- */
+/* ---- route_settings.c ---- */
 
+/* Frees a struct own_client_urls. NULL is allowed. */
+void fabric_free_client_urls(struct epoch_node *);
+
+/* ---- route_set.c ---- */
+
+/* [under the fabric's lock] Advertises the URLs of all connected servers to the clients. */
+void fabric_advertise_urls(struct fabric *f, struct epoch_reader *r);
+/* Returns a copy in one allocation, which the caller frees as `items`. It is empty on allocation failure. */
+struct codec_json_strings fabric_copy_strings(const struct codec_json_strings *);
 /* Returns whether routes[at] is the first route to its server in the set. */
 bool route_set_is_first(const struct route_set *set, size_t at);
 

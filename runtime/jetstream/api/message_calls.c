@@ -1,43 +1,11 @@
 /* Requests that get or delete one message of a stream. */
 #include "jetstream/api/api_private.h"
+#include "jetstream/config/get_request.h"
 #include "jetstream/config/fields.h"
-
-/* The body of a message request. It has the same fields as a direct get, but this endpoint refuses
- * batches. */
-struct get_body {
-    void *memory;
-    uint64_t seq;
-    slice last_by_subj;
-    slice next_by_subj;
-    int64_t batch;
-    int64_t max_bytes;
-    struct js_time start_time;
-    bool has_start_time;
-    struct codec_json_strings multi_last;
-    uint64_t up_to_seq;
-    struct js_time up_to_time;
-    bool has_up_to_time;
-    bool no_hdr;
-};
-
-static const struct codec_json_field get_rows[] = {
-    FIELD(struct get_body, seq, CODEC_JSON_T_UINT, KEEP),
-    FIELD(struct get_body, last_by_subj, CODEC_JSON_T_STRING, KEEP),
-    FIELD(struct get_body, next_by_subj, CODEC_JSON_T_STRING, KEEP),
-    FIELD(struct get_body, batch, CODEC_JSON_T_INT, KEEP),
-    FIELD(struct get_body, max_bytes, CODEC_JSON_T_INT, KEEP),
-    FIELD_TIME(struct get_body, start_time),
-    FIELD(struct get_body, multi_last, CODEC_JSON_T_STRINGS, KEEP),
-    FIELD(struct get_body, up_to_seq, CODEC_JSON_T_UINT, KEEP),
-    FIELD_TIME(struct get_body, up_to_time),
-    FIELD(struct get_body, no_hdr, CODEC_JSON_T_BOOL, KEEP),
-};
-static const struct codec_json_table get_table =
-    CODEC_JSON_TABLE("server.JSApiMsgGetRequest", struct get_body, get_rows);
 
 /* Returns whether the request selects one message: by sequence, by time, or as the last of a subject.
  * `next_by_subj` may stand alone or accompany a sequence or a time. */
-static bool is_valid_get(const struct get_body *b)
+static bool is_valid_get(const struct get_request *b)
 {
     bool last = b->last_by_subj.len > 0, next = b->next_by_subj.len > 0;
     int ways = (b->seq > 0) + last + b->has_start_time;
@@ -57,7 +25,7 @@ static const void *read_required_body(struct js_call *call, const struct codec_j
 
 void start_msg_get(struct js_call *call)
 {
-    const struct get_body *b = read_required_body(call, &get_table);
+    const struct get_request *b = read_required_body(call, &get_request_table);
     if (b == NULL)
         return;
     if (!is_valid_get(b)) {

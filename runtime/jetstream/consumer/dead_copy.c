@@ -1,5 +1,6 @@
 #include "jetstream/consumer/dead_copy.h"
 
+#include "base/header_lines.h"
 #include "jetstream/config/copy_rules.h"
 #include "jetstream/config/errors.h"
 #include "jetstream/config/fields.h"
@@ -84,24 +85,13 @@ static bool begins(slice line, const char *prefix)
     return line.len >= len && strncasecmp((const char *)line.ptr, prefix, len) == 0;
 }
 
-/* Takes the next line off `rest`. Client libraries end a line at a bare LF, too. */
-static slice next_line(slice *rest)
-{
-    const uint8_t *lf = rest->len == 0 ? NULL : memchr(rest->ptr, '\n', rest->len);
-    slice line = lf == NULL ? *rest : slice_first(*rest, (size_t)(lf - rest->ptr));
-    *rest = slice_from(*rest, line.len + 1);
-    if (line.len > 0 && line.ptr[line.len - 1] == '\r')
-        line.len--;
-    return line;
-}
-
 static void put_original(struct codec_out *out, slice block)
 {
     /* Skips the version line, whose status would make the dead letter look like a status message of the
      * server. */
-    (void)next_line(&block);
+    (void)header_lines_next(&block);
     while (block.len > 0) {
-        slice line = next_line(&block);
+        slice line = header_lines_next(&block);
         enum copy_action action = copy_action_for(COPY_DEAD_LETTER, line, NULL);
         if (line.len == 0 || action == COPY_DROP)
             continue;
@@ -136,8 +126,8 @@ static bool make_signature(slice hdr, slice data, slice secret, char text[SIGNAT
     uint8_t mac[32];
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         put_counted(&covered, value_of(hdr, names[i]));
-    for ((void)next_line(&hdr); hdr.len > 0;) {
-        const slice line = next_line(&hdr);
+    for ((void)header_lines_next(&hdr); hdr.len > 0;) {
+        const slice line = header_lines_next(&hdr);
         if (line.len > 0 && copy_action_for(COPY_REDRIVE, line, NULL) != COPY_DROP &&
             !begins(line, "Midge-Source-Time:"))
             put_counted(&covered, line);
@@ -275,9 +265,9 @@ bool dead_copy_read(slice hdr, const struct dead_origin *o, struct dead_letter_v
 static bool put_inherited_headers(struct codec_out *out, slice block, bool restore)
 {
     bool any = false;
-    (void)next_line(&block);
+    (void)header_lines_next(&block);
     while (block.len > 0) {
-        slice line = next_line(&block), name = slice_from(line, sizeof COPY_PREFIX - 1);
+        slice line = header_lines_next(&block), name = slice_from(line, sizeof COPY_PREFIX - 1);
         if (line.len == 0 || copy_action_for(COPY_REDRIVE, line, NULL) == COPY_DROP)
             continue;
         bool prefixed =
@@ -411,6 +401,6 @@ enum dead_reply dead_copy_read_reply(slice hdr, slice data, char error[DEAD_ERRO
                                                            : DEAD_REFUSED;
     }
     if (slice_starts(hdr, status))
-        return refused(error, SLICE_EMPTY, slice_from(next_line(&hdr), status.len));
+        return refused(error, SLICE_EMPTY, slice_from(header_lines_next(&hdr), status.len));
     return read && ack.stream.len > 0 && ack.seq > 0 ? DEAD_STORED : DEAD_NOT_A_PUBACK;
 }

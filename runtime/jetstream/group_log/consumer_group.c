@@ -78,7 +78,7 @@ void consumer_group_free(struct consumer_group *g)
     entry_scratch_free(&g->room);
     seqmap_free(&g->unsent.all);
     buf_free(&g->requests);
-    buf_free(&g->out);
+    buf_free(&g->out.bytes);
     free(g);
 }
 
@@ -280,7 +280,7 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
         consumer_group_release(g, now);
     }
     save_when_due(g, now);
-    if (g->out_count > 0 || (g->log.first != NULL && !g->stopped))
+    if (g->out.count > 0 || (g->log.first != NULL && !g->stopped))
         g->sink.wake(g->sink.ctx);
 }
 

@@ -9,24 +9,15 @@
 
 /* ---- decisions ---- */
 
-/* Begins an entry in g->out with a placeholder for its length, and returns the offset for out_end. */
-static size_t out_begin(struct consumer_group *g)
-{
-    size_t at = g->out.len;
-    buf_u32(&g->out, 0);
-    return at;
-}
-
-/* Completes the entry that out_begin has begun. After an allocation failure this replica steps down, because
- * its consumer has made a decision that the log will not have. */
+/* Completes the entry that proposals_begin has begun. After an allocation failure this replica steps down,
+ * because its consumer has made a decision that the log will not have. */
 static void out_end(struct consumer_group *g, size_t at)
 {
-    if (g->out.failed) {
+    if (g->out.bytes.failed) {
         g->sink.step_down(g->sink.ctx);
         return;
     }
-    put_u32(g->out.ptr + at, (uint32_t)(g->out.len - at - 4));
-    g->out_count++;
+    proposals_end(&g->out, at);
     g->decided++;
     g->sink.wake(g->sink.ctx);
 }
@@ -49,28 +40,28 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
     const struct entry_delivery d = {e->consumer, e->stream, e->count, e->ts};
     if (!group_leads(g))
         return;
-    size_t at = out_begin(g);
+    size_t at = proposals_begin(&g->out);
     bool is_held = false;
     switch (e->kind) {
     case CONSUMER_ENTRY_DELIVERED:
-        entry_put_delivered(&g->out, &d);
+        entry_put_delivered(&g->out.bytes, &d);
         is_held = g->held != NULL && g->last_held->mark > g->decided && g->last_held->seq == e->stream;
         if (is_held)
             g->last_held->ts = e->ts;
         break;
     case CONSUMER_ENTRY_ACKED:
-        entry_put_acked(&g->out, e->consumer, e->stream);
+        entry_put_acked(&g->out.bytes, e->consumer, e->stream);
         break;
     case CONSUMER_ENTRY_SKIPPED:
-        entry_put_skip(&g->out, e->stream);
+        entry_put_skip(&g->out.bytes, e->stream);
         if (e->count > 0 || e->consumer != 0)
-            buf_u64(&g->out, e->count);
+            buf_u64(&g->out.bytes, e->count);
         if (e->consumer != 0)
-            buf_u64(&g->out, e->consumer);
+            buf_u64(&g->out.bytes, e->consumer);
         break;
     case CONSUMER_ENTRY_RESET:
-        entry_put_reset(&g->out, e->stream, SLICE_EMPTY);
-        g->out_must_sync = true;
+        entry_put_reset(&g->out.bytes, e->stream, SLICE_EMPTY);
+        g->out.must_sync = true;
         break;
     }
     out_end(g, at);
@@ -85,11 +76,11 @@ static void on_remarked(void *ctx, const struct remark *r)
     struct consumer_group *g = ctx;
     if (!group_leads(g))
         return;
-    size_t at = out_begin(g);
-    entry_put_skip(&g->out, 1);
-    buf_u64(&g->out, 0);
-    buf_u64(&g->out, 0);
-    remark_write(&g->out, r);
+    size_t at = proposals_begin(&g->out);
+    entry_put_skip(&g->out.bytes, 1);
+    buf_u64(&g->out.bytes, 0);
+    buf_u64(&g->out.bytes, 0);
+    remark_write(&g->out.bytes, r);
     out_end(g, at);
 }
 
@@ -111,7 +102,7 @@ void consumer_group_record_rules(struct consumer_group *g)
     const struct remark r = {REMARK_RULES, REMARK_ONLY, .a = g->options.rules};
     if (!group_leads(g) || remarks_get(&consumer_store_state(g->ahead)->remarks, r.kind, r.key).a == r.a)
         return;
-    g->out_must_sync = true;
+    g->out.must_sync = true;
     if (consumer_store_remark(g->ahead, &r) == STORE_OK)
         on_remarked(g, &r);
     else
@@ -123,31 +114,26 @@ static void on_waits(void *ctx, slice reply, bool waits)
     struct consumer_group *g = ctx;
     if (!group_leads(g) || (g->sink.notes_requests != NULL && !g->sink.notes_requests(g->sink.ctx)))
         return;
-    size_t at = out_begin(g);
-    entry_put_request(&g->out, reply, waits);
+    size_t at = proposals_begin(&g->out);
+    entry_put_request(&g->out.bytes, reply, waits);
     out_end(g, at);
 }
 
 void consumer_group_propose(struct consumer_group *g)
 {
-    struct byte_reader r = byte_reader_of(buf_view(&g->out));
-    size_t count = g->out_count;
+    size_t count = g->out.count;
     if (count == 0)
         return;
-    struct raft_entry *list = malloc(count * sizeof *list);
-    for (size_t i = 0; list != NULL && i < count; i++)
-        list[i] = (struct raft_entry){RAFT_NORMAL, take_bytes(&r, take_u32(&r))};
-    if (list == NULL || g->sink.propose(g->sink.ctx, g->lead.term, list, count) != RAFT_OK)
+    struct raft_entry *list = proposals_list(&g->out);
+    if (g->sink.propose(g->sink.ctx, g->lead.term, list, count) != RAFT_OK)
         g->sink.step_down(g->sink.ctx); /* The consumer has made decisions that the log will not have. */
     free(list);
-    g->out_must_sync = false;
-    g->out_count = 0;
-    g->out.len = 0;
+    proposals_clear(&g->out);
 }
 
 bool consumer_group_must_sync(const struct consumer_group *g)
 {
-    return g->out_must_sync;
+    return g->out.must_sync;
 }
 
 /* ---- held effects ---- */
@@ -251,7 +237,7 @@ void consumer_group_written(struct consumer_group *g)
 {
     if (!group_leads(g) || group_lead_is_lost(&g->lead))
         return;
-    g->written = g->decided - g->out_count;
+    g->written = g->decided - g->out.count;
     if (g->held != NULL)
         g->sink.wake(g->sink.ctx);
 }
@@ -298,8 +284,7 @@ void consumer_group_drop_uncommitted(struct consumer_group *g)
             g->held->fn(g->held->ctx, true);
         drop_held(g);
     }
-    g->out.len = 0;
-    g->out_count = 0;
+    proposals_clear(&g->out);
     g->written = 0;
     g->full = g->behind = false;
 }

@@ -4,6 +4,7 @@
 #define JETSTREAM_CLUSTER_CONSUMER_GROUP_PRIVATE_H
 
 #include "jetstream/group_log/consumer_group.h"
+#include "jetstream/group_log/proposals.h"
 #include "jetstream/group_log/entry.h"
 
 enum held_kind { HELD_MESSAGE, HELD_ANSWER, HELD_CALL, HELD_DEAD_LETTER };
@@ -48,9 +49,7 @@ struct consumer_group {
     void *real_ctx;
     uint64_t decided, committed; /* counts of entries since this replica became the leader */
     uint64_t written;            /* The number of those entries that a quorum is reported to have written. */
-    struct byte_buf out;         /* this turn's proposals, each after a u32 length */
-    size_t out_count;
-    bool out_must_sync; /* see consumer_group_must_sync */
+    struct proposals out;
     struct held *held, *last_held;
     size_t held_bytes;
     bool full;   /* deliveries are paused because too many bytes are held */

@@ -66,7 +66,7 @@ static void apply_first_seq(struct stream_group *g)
 bool stream_group_release(struct stream_group *g, int64_t now)
 {
     g->leaving = true;
-    bool idle = g->stopped || (g->out_count == 0 && g->log.first == NULL && !g->purging &&
+    bool idle = g->stopped || (g->out.count == 0 && g->log.first == NULL && !g->purging &&
                                (!group_leads(g) || g->sink.has_settled(g->sink.ctx)));
     if (idle)
         apply_first_seq(g);
@@ -75,12 +75,12 @@ bool stream_group_release(struct stream_group *g, int64_t now)
 
 bool stream_group_has_proposals(const struct stream_group *g)
 {
-    return g->out_count > 0;
+    return g->out.count > 0;
 }
 
 bool stream_group_must_sync(const struct stream_group *g)
 {
-    return g->out_must_sync;
+    return g->out.must_sync;
 }
 
 bool stream_group_is_leaving(const struct stream_group *g)
@@ -98,7 +98,7 @@ void stream_group_free(struct stream_group *g)
     buf_free(&g->batch.held);
     buf_free(&g->purge);
     buf_free(&g->missed_erases);
-    buf_free(&g->out);
+    buf_free(&g->out.bytes);
     free(g);
 }
 
@@ -183,17 +183,16 @@ static void put_entry(struct stream_group *g, struct byte_buf *b, const struct s
     }
 }
 
-/* Begins a proposal in g->out with a placeholder for its length, and sets *at for out_end. Returns false if
+/* Begins a proposal in g->out, and sets *at for out_end. Returns false if
  * this replica cannot propose now. */
 static bool out_begin(struct stream_group *g, size_t *at)
 {
     g->refusal[0] = '\0';
     if (!group_leads(g) || g->stopped || g->leaving || g->gap.count > 0)
         return false;
-    if (g->out_count == 0)
+    if (g->out.count == 0)
         g->out_from = g->next;
-    *at = g->out.len;
-    buf_u32(&g->out, 0);
+    *at = proposals_begin(&g->out);
     return true; /* out_end deals with a failed allocation. */
 }
 
@@ -202,14 +201,11 @@ static bool out_begin(struct stream_group *g, size_t *at)
  * read. */
 static bool out_end(struct stream_group *g, size_t at)
 {
-    size_t len = g->out.len - at - 4;
-    if (g->out.failed || !entry_fits(slice_make(g->out.ptr + at + 4, len), g->refusal)) {
-        g->out.len = at;
-        g->out.failed = false;
+    if (g->out.bytes.failed || !entry_fits(proposals_last(&g->out, at), g->refusal)) {
+        proposals_discard(&g->out, at);
         return false;
     }
-    put_u32(g->out.ptr + at, (uint32_t)len);
-    g->out_count++;
+    proposals_end(&g->out, at);
     g->sink.wake(g->sink.ctx);
     return true;
 }
@@ -220,9 +216,9 @@ static bool propose_one(struct stream_group *g, const struct stream_entry *e)
     size_t at;
     if (!out_begin(g, &at))
         return false;
-    g->out_must_sync |= e->kind == STREAM_PURGE || (e->kind == STREAM_REMOVE && e->erase) ||
+    g->out.must_sync |= e->kind == STREAM_PURGE || (e->kind == STREAM_REMOVE && e->erase) ||
                         (e->kind == STREAM_STORE && dead_copy_needs_sync(e->message.hdr));
-    put_entry(g, &g->out, e);
+    put_entry(g, &g->out.bytes, e);
     if (out_end(g, at))
         return true;
     g->next = next;
@@ -235,7 +231,7 @@ static void propose_gap(struct stream_group *g)
 {
     uint64_t count = g->gap.count, applied = group_state(g).last;
     g->gap.count = 0;
-    for (; count > 0 && g->out_count < GAP_A_TURN && g->gap.first <= applied + GAP_AHEAD; count--) {
+    for (; count > 0 && g->out.count < GAP_A_TURN && g->gap.first <= applied + GAP_AHEAD; count--) {
         const struct stream_entry one = {.kind = STREAM_SKIP, .seq = g->gap.first, .count = 1};
         if (!propose_one(g, &one))
             break;
@@ -276,7 +272,7 @@ static void step_down(void *ctx)
 static bool is_removing(void *ctx)
 {
     struct stream_group *g = ctx;
-    g->removal_proposed = g->removal_proposed && (g->out_count > 0 || g->log.first != NULL || g->purging ||
+    g->removal_proposed = g->removal_proposed && (g->out.count > 0 || g->log.first != NULL || g->purging ||
                                                   !g->sink.has_settled(g->sink.ctx));
     return g->removal_proposed;
 }
@@ -315,8 +311,8 @@ bool stream_group_purge(struct stream_group *g, const struct entry_purge *p)
     if (!out_begin(g, &at))
         return false;
     mine.last = g->next - g->failed;
-    g->removal_proposed = g->out_must_sync = true;
-    entry_put_purge(&g->out, &mine);
+    g->removal_proposed = g->out.must_sync = true;
+    entry_put_purge(&g->out.bytes, &mine);
     return out_end(g, at);
 }
 
@@ -326,8 +322,8 @@ bool stream_group_remove(struct stream_group *g, const struct entry_remove *r)
     if (!out_begin(g, &at))
         return false;
     g->removal_proposed |= r->seq > 0;
-    g->out_must_sync |= !r->no_erase;
-    entry_put_remove(&g->out, r);
+    g->out.must_sync |= !r->no_erase;
+    entry_put_remove(&g->out.bytes, r);
     return out_end(g, at);
 }
 
@@ -356,29 +352,22 @@ static void report_dropped_proposal(struct stream_group *g, slice bytes)
 
 static void propose_all(struct stream_group *g)
 {
-    struct byte_reader r = byte_reader_of(buf_view(&g->out));
-    size_t count = g->out_count;
+    size_t count = g->out.count;
     if (count == 0)
         return;
-    struct raft_entry *list = malloc(count * sizeof *list);
-    for (size_t i = 0; list != NULL && i < count; i++)
-        list[i] = (struct raft_entry){RAFT_NORMAL, take_bytes(&r, take_u32(&r))};
-    enum raft_rc rc = !group_leads(g) ? RAFT_NOT_LEADER
-                      : list == NULL  ? RAFT_NO_MEMORY
-                                      : g->sink.propose(g->sink.ctx, g->lead.term, list, count);
+    struct raft_entry *list = proposals_list(&g->out);
+    enum raft_rc rc =
+        !group_leads(g) ? RAFT_NOT_LEADER : g->sink.propose(g->sink.ctx, g->lead.term, list, count);
     if (rc != RAFT_OK) { /* These were the latest proposals, so their message numbers can be used again. */
         g->next = g->out_from;
         g->policy.owed = true; /* A policy entry may have been among the dropped proposals. */
-        r = byte_reader_of(buf_view(&g->out));
-        while (reader_left(&r) > 0)
-            report_dropped_proposal(g, take_bytes(&r, take_u32(&r)));
+        for (size_t i = 0; i < count; i++)
+            report_dropped_proposal(g, list[i].data);
     }
     free(list);
-    g->out_must_sync = false;
-    g->out_count = 0;
-    g->out.len = 0;
-    if (g->out.cap > OUT_KEPT)
-        buf_free(&g->out);
+    proposals_clear(&g->out);
+    if (g->out.bytes.cap > OUT_KEPT)
+        buf_free(&g->out.bytes);
     if (rc == RAFT_NO_MEMORY) /* Sources and retention repeat lost proposals only under a new leader. */
         g->sink.step_down(g->sink.ctx);
 }
@@ -436,8 +425,7 @@ static bool propose_initial_state(struct stream_group *g, bool is_synced, int64_
 /* Drops the unsent proposals, numbers the next ones from the stream's end, and tells the stream. */
 static void begin_role(struct stream_group *g, int64_t now)
 {
-    g->out_count = 0;
-    g->out.len = 0;
+    proposals_clear(&g->out);
     g->out_batch = 0;
     g->gap.count = 0;
     g->next = group_state(g).last + g->failed;
@@ -527,7 +515,7 @@ void stream_group_turn(struct stream_group *g, int64_t now)
     group_save_when_due(g, now);
     if (g->stopped && g->lead.role == GROUP_LEADER)
         group_lead_become(&g->lead, GROUP_ELECTED);
-    if (more || may_take_lead(g) || g->out_count > 0)
+    if (more || may_take_lead(g) || g->out.count > 0)
         g->sink.wake(g->sink.ctx);
 }
 

@@ -147,7 +147,7 @@ static bool propose(struct stream_group *g, int64_t now)
                                    .policy = buf_view(&bytes)};
     bool done = !bytes.failed && stream_group_remove(g, &e);
     /* An entry that only advances the time for an expiry repeats the current policy, and needs no fsync. */
-    g->out_must_sync |=
+    g->out.must_sync |=
         done && (g->policy.term != g->lead.term || g->policy.meta_index != g->policy.proposed_index);
     buf_free(&bytes);
     return done;

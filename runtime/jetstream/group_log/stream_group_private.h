@@ -4,6 +4,7 @@
 #define JETSTREAM_CLUSTER_STREAM_GROUP_PRIVATE_H
 
 #include "jetstream/group_log/committed.h"
+#include "jetstream/group_log/proposals.h"
 #include "jetstream/group_log/stream_group.h"
 #include "jetstream/stream/bulk_removal.h"
 #include "jetstream/stream/policy.h"
@@ -79,14 +80,12 @@ struct stream_group {
 
     /* Leadership. */
     struct group_lead lead;
-    bool new_leader;     /* see stream_group_new_leader */
-    bool leaving;        /* see stream_group_release */
-    uint64_t next;       /* the number of the next proposed message (clseq) */
-    struct byte_buf out; /* proposals of this turn, a u32 length before each */
-    size_t out_count;
+    bool new_leader; /* see stream_group_new_leader */
+    bool leaving;    /* see stream_group_release */
+    uint64_t next;   /* the number of the next proposed message (clseq) */
+    struct proposals out;
     uint64_t out_from; /* The value of `next` before this turn's first proposal. */
     uint64_t out_batch;
-    bool out_must_sync;          /* see stream_group_must_sync */
     char refusal[ENTRY_WHY_MAX]; /* see stream_group_refusal */
     bool one_by_one, snapshots_sources, decides;
     struct {

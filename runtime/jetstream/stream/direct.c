@@ -8,7 +8,7 @@
 #include "store/absence.h"
 #include "store/tail.h"
 
-#include "jetstream/config/fields.h"
+#include "jetstream/config/get_request.h"
 #include "jetstream/stream/direct_stale.h"
 #include "jetstream/stream/expansion.h"
 
@@ -28,41 +28,10 @@
 
 /* ---- the request ---- */
 
-struct request {
-    void *memory;
-    uint64_t seq;
-    slice last_by_subj;
-    slice next_by_subj;
-    int64_t batch;
-    int64_t max_bytes;
-    struct js_time start_time;
-    struct codec_json_strings multi_last;
-    uint64_t up_to_seq;
-    struct js_time up_to_time;
-    bool no_hdr;
-    bool has_start_time;
-    bool has_up_to_time;
-};
-
-static const struct codec_json_field request_rows[] = {
-    FIELD(struct request, seq, CODEC_JSON_T_UINT, OMIT),
-    FIELD(struct request, last_by_subj, CODEC_JSON_T_STRING, OMIT),
-    FIELD(struct request, next_by_subj, CODEC_JSON_T_STRING, OMIT),
-    FIELD(struct request, batch, CODEC_JSON_T_INT, OMIT),
-    FIELD(struct request, max_bytes, CODEC_JSON_T_INT, OMIT),
-    FIELD_TIME(struct request, start_time),
-    FIELD(struct request, multi_last, CODEC_JSON_T_STRINGS, OMIT),
-    FIELD(struct request, up_to_seq, CODEC_JSON_T_UINT, OMIT),
-    FIELD_TIME(struct request, up_to_time),
-    FIELD(struct request, no_hdr, CODEC_JSON_T_BOOL, OMIT),
-};
-static const struct codec_json_table request_table =
-    CODEC_JSON_TABLE("server.JSApiMsgGetRequest", struct request, request_rows);
-
 #define NO_SUBJECT SLICE_LIT("\r") /* a filter that no message matches */
 
 /* Returns the error status for an invalid request, or NULL for a valid one. */
-static const char *check_request(const struct request *r)
+static const char *check_request(const struct get_request *r)
 {
     bool last = r->last_by_subj.len > 0, next = r->next_by_subj.len > 0, multi = r->multi_last.count > 0;
     if (r->seq == 0 && !last && !next && !multi && !r->has_start_time)
@@ -76,7 +45,7 @@ static const char *check_request(const struct request *r)
 
 /* Validates a request that has its subject after the stream name in the API subject. That form allows no
  * other selector. Returns an error status or NULL. */
-static const char *check_subject(const struct request *r, slice subject)
+static const char *check_subject(const struct get_request *r, slice subject)
 {
     bool alone = r->seq == 0 && r->last_by_subj.len == 0 && r->next_by_subj.len == 0 && r->batch == 0 &&
                  r->multi_last.count == 0 && !r->has_start_time && r->up_to_seq == 0 && !r->has_up_to_time;
@@ -90,7 +59,7 @@ enum step { STEP_SEEK, STEP_COUNT, STEP_SEND, STEP_COUNT_AGAIN, STEP_END };
 struct direct_get {
     struct long_task task;
     struct stream *stream;
-    struct request request;
+    struct get_request request;
     enum step step;
     /* A reply is queued until its data is durable, so all later replies must be queued after it. */
     bool queued;
@@ -146,7 +115,7 @@ static bool send_with_backpressure(struct stream *s, struct direct_get *g, slice
 }
 
 /* Returns true if no crash can give a match to a request that has none. */
-static bool absence_is_durable(struct stream *s, const struct request *r)
+static bool absence_is_durable(struct stream *s, const struct get_request *r)
 {
     const slice *subject = r->last_by_subj.len > 0 ? &r->last_by_subj : &r->next_by_subj;
     if (r->multi_last.count > 0)
@@ -253,7 +222,7 @@ static enum store_rc filters_of(struct stream *s, struct direct_get *g, size_t b
 
 static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t budget)
 {
-    const struct request *r = &g->request;
+    const struct get_request *r = &g->request;
     struct store_state st;
     struct multi x = {s, g};
     uint64_t up_to = r->up_to_seq, total = 0;
@@ -306,14 +275,14 @@ static enum store_rc seek(struct stream *s, struct direct_get *g)
     return rc;
 }
 
-static bool searches_forward(const struct request *r)
+static bool searches_forward(const struct get_request *r)
 {
     return r->has_start_time || r->next_by_subj.len > 0 || r->batch > 0;
 }
 
 static enum store_rc load_next(struct stream *s, struct direct_get *g, struct store_msg *m)
 {
-    const struct request *r = &g->request;
+    const struct get_request *r = &g->request;
     enum store_rc rc;
     if (r->last_by_subj.len > 0)
         return copies_load_last(s, r->last_by_subj, m);
@@ -332,7 +301,7 @@ static enum store_rc load_next(struct stream *s, struct direct_get *g, struct st
 static enum store_rc count_pending(struct stream *s, struct direct_get *g, size_t budget)
 {
     struct store_state st;
-    const struct request *r = &g->request;
+    const struct get_request *r = &g->request;
     const struct store_filter filter =
         r->next_by_subj.len > 0 ? (struct store_filter){.subjects = &r->next_by_subj, .count = 1} : STORE_ALL;
     enum store_rc rc = store_pending_piece(s->store, filter, g->seq, false, budget, &g->cursor);
@@ -420,7 +389,7 @@ static void free_get(struct long_task *task)
     if (g->request.multi_last.count > 0)
         expansion_free(&g->expansion);
     if (g->request.memory != NULL)
-        js_document_free(&request_table, &g->request);
+        js_document_free(&get_request_table, &g->request);
     free(g);
 }
 
@@ -459,14 +428,14 @@ static bool level_is_too_high(slice hdr)
 }
 
 /* Parses and validates the request. Returns the error status to reply with, or NULL. */
-static const char *read_request(struct request *r, const struct stream_message *m, const slice *subject)
+static const char *read_request(struct get_request *r, const struct stream_message *m, const slice *subject)
 {
     if (m->hdr.len > 0 && level_is_too_high(m->hdr))
         return "412 Required Api Level";
     if (m->data.len == 0)
         return subject == NULL ? "408 Empty Request" : check_subject(r, *subject);
     struct js_failure why = {0};
-    if (!js_document_read(&request_table, r, m->data, false, &why))
+    if (!js_document_read(&get_request_table, r, m->data, false, &why))
         return why.error == JS_ERR_INSUFFICIENT_RESOURCES ? "500 Out Of Memory" : "408 Malformed Request";
     for (size_t i = 0; i < r->multi_last.count; i++) {
         if (r->multi_last.items[i].len == 0) /* To the store, an empty filter means all subjects. */

@@ -7,7 +7,7 @@
 #include "server/commands/cli/secret.h"
 #include "server/commands/cli/settings.h"
 #include "server/http_client/http_url.h"
-#include "server/version.h"
+#include "server/process/version.h"
 
 #include <midge/base64.h>
 #include <midge/connect.h>

@@ -1,5 +1,5 @@
 /* The advice about a slow disk, with an fsync that does nothing or sleeps. */
-#include "server/process/disk_advice.h"
+#include "server/wiring/disk_advice.h"
 #include "unit.h"
 
 #include <stdlib.h>

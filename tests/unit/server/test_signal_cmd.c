@@ -1,6 +1,6 @@
 /* `-sl`: who gets which signal, and Go's texts when nobody does. */
 #include "base/arena.h"
-#include "server/process/signal_cmd.h"
+#include "server/wiring/signal_cmd.h"
 #include "unit.h"
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "server/evict.h"
+#include "server/wiring/evict.h"
 
 #include "base/array.h"
 #include "client/client.h"

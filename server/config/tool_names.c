@@ -2,7 +2,7 @@
 #include "base/spelling.h"
 #include "server/commands/cli/table.h"
 #include "server/config/flags.h"
-#include "server/process/tools.h"
+#include "server/config/tools.h"
 
 #include <stdio.h>
 

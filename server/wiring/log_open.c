@@ -1,4 +1,4 @@
-#include "server/process/log_open.h"
+#include "server/wiring/log_open.h"
 
 #include "base/log_fields.h"
 

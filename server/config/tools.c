@@ -1,6 +1,6 @@
 /* Runs a tool as a sibling program, as git does: `midge decode ...` runs midge-decode from the directory of
  * this program, or else from the PATH. */
-#include "server/process/tools.h"
+#include "server/config/tools.h"
 
 #include <limits.h>
 #include <stdio.h>

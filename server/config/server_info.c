@@ -1,4 +1,4 @@
-#include "server/system/server_info.h"
+#include "server/config/server_info.h"
 
 #include "base/time_text.h"
 #include "client/urls.h"

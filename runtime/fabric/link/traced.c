@@ -1,7 +1,6 @@
-#include "fabric/traced.h"
+#include "fabric/link/traced.h"
 
 #include "account/permissions.h"
-#include "fabric/leaf/leaf_hooks.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -11,7 +10,7 @@
 static bool may_send_to(struct link *l, const struct account *a, slice dest)
 {
     return !permissions_reserved_publish(dest, a->system) &&
-           (l->kind->delivery != DELIVERY_LEAF || leaf_peer_may_publish(l, dest));
+           (l->kind->may_publish == NULL || l->kind->may_publish(l, dest));
 }
 
 /* Rewrites the headers so that no other server traces the message. Returns false on allocation failure, and

@@ -1,5 +1,5 @@
-#include "server/process/signal_cmd.h"
-#include "server/process/tools.h"
+#include "server/wiring/signal_cmd.h"
+#include "server/config/tools.h"
 #include "base/arena.h"
 #include "base/errtext.h"
 #include <dirent.h>

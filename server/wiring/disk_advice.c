@@ -1,4 +1,4 @@
-#include "server/process/disk_advice.h"
+#include "server/wiring/disk_advice.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -1,0 +1,64 @@
+/* proposals.h: the entries that a stream's or a consumer's leader has decided in this turn, until it proposes
+ * them together.
+ *
+ * A zeroed struct is empty. It belongs to the group's shard, and its owner frees `bytes`. */
+#ifndef JETSTREAM_GROUP_LOG_PROPOSALS_H
+#define JETSTREAM_GROUP_LOG_PROPOSALS_H
+
+#include "base/must.h"
+#include "raft/raft.h"
+#include "store/format/bytes.h"
+
+struct proposals {
+    struct byte_buf bytes; /* each entry follows its length as a u32 */
+    size_t count;
+    bool must_sync; /* an entry may take effect only after a quorum's fsync */
+};
+
+/* Begins an entry, which the caller then appends to `bytes`. Returns its position for the next three
+ * functions. */
+static inline size_t proposals_begin(struct proposals *p)
+{
+    size_t at = p->bytes.len;
+    buf_u32(&p->bytes, 0);
+    return at;
+}
+
+/* Returns the entry that was begun last. `bytes` must not have failed. */
+static inline slice proposals_last(const struct proposals *p, size_t at)
+{
+    return slice_from(buf_view(&p->bytes), at + 4);
+}
+
+/* Completes that entry. */
+static inline void proposals_end(struct proposals *p, size_t at)
+{
+    put_u32(p->bytes.ptr + at, (uint32_t)proposals_last(p, at).len);
+    p->count++;
+}
+
+/* Discards that entry instead, also after `bytes` has failed. */
+static inline void proposals_discard(struct proposals *p, size_t at)
+{
+    p->bytes.len = at;
+    p->bytes.failed = false;
+}
+
+/* Returns `count` entries that point into `bytes`. The caller frees the array. */
+static inline struct raft_entry *proposals_list(const struct proposals *p)
+{
+    struct byte_reader r = byte_reader_of(buf_view(&p->bytes));
+    struct raft_entry *list = must_malloc(p->count * sizeof *list);
+    for (size_t i = 0; i < p->count; i++)
+        list[i] = (struct raft_entry){RAFT_NORMAL, take_bytes(&r, take_u32(&r))};
+    return list;
+}
+
+/* Forgets all entries, and keeps the memory. */
+static inline void proposals_clear(struct proposals *p)
+{
+    p->bytes.len = p->count = 0;
+    p->must_sync = false;
+}
+
+#endif
