@@ -87,7 +87,7 @@ static void describe_message(struct block *b, const struct store_append *a, uint
                                         .expires = a->ttl_s > 0 ? msg_expires(a->ts, a->ttl_s) : 0};
     b->ttls += notes.has_ttl;
     b->schedules += notes.has_schedule;
-    places_note(b, seq, b->raw,
+    places_note(b, seq, b->raw, a->ts,
                 b->draft != NULL ? draft_add(b, &r, notes) : signature_of_subject(a->subject));
 }
 

@@ -101,7 +101,7 @@ static enum store_rc adopt_fetched_block(struct fetch *f, struct block *b)
         for (size_t i = 0; tail != NULL && i < tail->count; i++) {
             struct record r;
             if (record_peek(image_record(tail, i), tail->len - tail->offsets[i], &r) == RECORD_GOOD)
-                places_note(b, r.seq, tail->base + tail->offsets[i], signature_of_subject(r.subject));
+                places_note(b, r.seq, tail->base + tail->offsets[i], r.ts, signature_of_subject(r.subject));
         }
     }
     bool wanted = f->image || (b->compressed && b->places.piece == NULL);

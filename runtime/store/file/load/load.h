@@ -37,7 +37,11 @@ void places_take_pieces(struct block *, struct envelope_piece *, size_t count);
 /* Adds a place: the first sequence and the offset of a window, which is a part of a block that can be read
  * alone. Returns false on allocation failure, or if the sequence is too far from the first. */
 bool places_add(struct places *, uint64_t seq, uint64_t at);
+/* Drops the signatures and the timestamps of the windows, which a block with a summary does not need. */
 void places_drop_signatures(struct places *);
+/* Returns a sequence before which the block has no message at or after `ts`, or 0 if the windows have no
+ * timestamps. */
+uint64_t places_seq_from_time(const struct places *, int64_t ts);
 uint64_t place_seq(const struct places *, size_t i);
 /* Returns the index of the window that would hold the sequence. It is 0 for a sequence before the first
  * window. */
@@ -51,7 +55,7 @@ void places_learn_without_signatures(struct block *, slice plain);
  * are dropped, so no window is skipped because of its subjects. */
 void places_learn_unverified(struct block *, struct byte_buf *plain);
 /* Updates the places after a message record was appended to the block at offset `at`. */
-void places_note(struct block *, uint64_t seq, uint64_t at, struct signature subject);
+void places_note(struct block *, uint64_t seq, uint64_t at, int64_t ts, struct signature subject);
 /* Scans the block's whole plain content for tombstones (records of deleted messages), and updates the block's
  * figures about them. */
 void tombstones_learn(struct block *, slice plain);

@@ -44,18 +44,24 @@ bool places_add(struct places *p, uint64_t seq, uint64_t at)
 void places_drop_signatures(struct places *p)
 {
     buf_free(&p->signatures);
+    buf_free(&p->latest);
 }
 
-/* Adds a subject to the last window. Either all windows have a signature, or none has. */
-static void add_to_signature(struct places *p, struct signature subject)
+/* Adds a record to the last window. Either all windows have a signature and a timestamp, or none has. */
+static void add_to_signature(struct places *p, struct signature subject, int64_t ts)
 {
     if (p->records == 0 && p->signatures.len == (p->count - 1) * sizeof subject) {
         buf_bytes(&p->signatures, &subject, sizeof subject);
-        if (p->signatures.failed)
+        const int64_t before =
+            p->count > 1 ? ((const int64_t *)(const void *)p->latest.ptr)[p->count - 2] : ts;
+        buf_bytes(&p->latest, &before, sizeof before);
+        if (p->signatures.failed || p->latest.failed)
             places_drop_signatures(p);
     }
     if (p->signatures.len == 0)
         return;
+    int64_t *latest = (int64_t *)(void *)p->latest.ptr + (p->count - 1);
+    *latest = ts > *latest ? ts : *latest;
     struct signature *all = (void *)p->signatures.ptr;
     for (size_t i = 0; i < 2; i++) {
         all[p->count - 1].bits[i] |= subject.bits[i];
@@ -65,7 +71,7 @@ static void add_to_signature(struct places *p, struct signature subject)
 
 /* Counts a record in the last window, or begins the next. `subject` is NULL if the windows get no signatures.
  */
-static inline void count_record_in_window(struct block *b, uint64_t seq, uint64_t at,
+static inline void count_record_in_window(struct block *b, uint64_t seq, uint64_t at, int64_t ts,
                                           const struct signature *subject)
 {
     struct places *p = &b->places;
@@ -80,13 +86,13 @@ static inline void count_record_in_window(struct block *b, uint64_t seq, uint64_
         return;
     }
     if (subject != NULL)
-        add_to_signature(p, *subject);
+        add_to_signature(p, *subject, ts);
     p->records++;
 }
 
-void places_note(struct block *b, uint64_t seq, uint64_t at, struct signature subject)
+void places_note(struct block *b, uint64_t seq, uint64_t at, int64_t ts, struct signature subject)
 {
-    count_record_in_window(b, seq, at, &subject);
+    count_record_in_window(b, seq, at, ts, &subject);
 }
 
 static void find_places(struct block *b, slice plain, bool signs)
@@ -101,9 +107,9 @@ static void find_places(struct block *b, slice plain, bool signs)
         if (r.kind != RECORD_MESSAGE || r.seq <= last)
             continue;
         if (signs)
-            places_note(b, r.seq, at, signature_of_subject(r.subject));
+            places_note(b, r.seq, at, r.ts, signature_of_subject(r.subject));
         else
-            count_record_in_window(b, r.seq, at, NULL);
+            count_record_in_window(b, r.seq, at, r.ts, NULL);
         last = r.seq;
     }
     if (at != plain.len)
@@ -169,4 +175,20 @@ size_t place_of(const struct places *p, uint64_t seq)
             hi = mid;
     }
     return lo;
+}
+
+uint64_t places_seq_from_time(const struct places *p, int64_t ts)
+{
+    const int64_t *latest = (const void *)p->latest.ptr;
+    if (p->latest.len == 0)
+        return 0;
+    size_t lo = 0, hi = p->count - 1;
+    while (lo < hi) {
+        size_t mid = lo + (hi - lo) / 2;
+        if (latest[mid] < ts)
+            lo = mid + 1;
+        else
+            hi = mid;
+    }
+    return place_seq(p, lo);
 }

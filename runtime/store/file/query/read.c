@@ -185,14 +185,24 @@ enum store_rc fs_batch(struct store *s, struct store_filter filter, uint64_t fro
     return rc;
 }
 
-/* Returns in *from a sequence before which the block has no message at or after `ts`. If the timestamps rise,
- * bisecting finds it in a few windows. */
+/* Returns in *from a sequence before which the block has no message at or after `ts`. A block without a
+ * summary knows the timestamps of its windows. In any other, bisecting reads a few windows if the timestamps
+ * rise. */
 static enum store_rc bisect_time(struct block *b, int64_t ts, uint64_t *from)
 {
     enum { CLOSE_ENOUGH = 8 };
     struct store_msg m;
     *from = b->first;
-    if (b->first_ts >= ts || !block_open_summary(b) || b->summary->totals.backsteps > 0)
+    if (b->first_ts >= ts)
+        return STORE_OK;
+    if (!block_open_summary(b)) {
+        struct image *first;
+        const enum store_rc rc = b->places.known ? STORE_OK : block_part(b, b->first, &first);
+        const uint64_t window = b->damaged ? 0 : places_seq_from_time(&b->places, ts);
+        *from = window > *from ? window : *from;
+        return rc;
+    }
+    if (b->summary->totals.backsteps > 0)
         return STORE_OK;
     for (uint64_t high = b->last; *from + CLOSE_ENOUGH < high;) {
         uint64_t middle = *from + (high - *from) / 2, live = seqset_next_gap(&b->deleted, middle);
@@ -217,7 +227,7 @@ static enum store_rc find_time(struct block *b, int64_t ts, uint64_t *seq)
     uint64_t from;
     enum store_rc rc = bisect_time(b, ts, &from);
     while (rc == STORE_OK && from <= b->last) {
-        rc = b->summary != NULL || b->first_ts >= ts ? block_part(b, from, &m) : block_load(b, &m);
+        rc = block_part(b, from, &m);
         if (rc != STORE_OK)
             return rc;
         for (size_t i = image_lower_bound(m, from); i < m->count; i++) {

@@ -147,7 +147,9 @@ struct places {
     unsigned records; /* The number of message records in the last window. */
     bool known;
     struct byte_buf signatures; /* One signature for each window. If it is empty, any window may match. */
-    struct signature subjects;  /* The union of `signatures`. */
+    /* For each window an int64_t: the latest timestamp up to its end. Like `signatures`, it may be empty. */
+    struct byte_buf latest;
+    struct signature subjects; /* The union of `signatures`. */
     /* For a compressed block: the offsets of its pieces, or NULL if they are not known. */
     struct envelope_piece *piece;
     size_t piece_count;
