@@ -124,17 +124,23 @@ enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
     return rc == STORE_OK && !needed ? discard_block(fs, b) : rc;
 }
 
+/* Returns true if the block goes on taking appends after an ack or a delete has emptied it. A queue whose
+ * workers keep up runs empty after every job. */
+static bool stays_when_empty(const struct block *b)
+{
+    return is_last(b) && b->raw <= KEPT_EMPTY_MAX && b->fs->failure == STORE_OK;
+}
+
 /* Before a block loses its last message: if it holds the stream's last sequence, that is remembered in a new
- * block. With `may_stay` a small last block goes on taking appends instead, because a queue whose workers
- * keep up runs empty after every job. */
-static enum store_rc remember_last(struct file_store *fs, struct block *b, bool may_stay, bool *wrote)
+ * block. */
+static enum store_rc remember_last(struct file_store *fs, struct block *b, bool *wrote)
 {
     *wrote = is_last(b) || b->last == fs->last;
     if (!*wrote)
         return STORE_OK;
     uint64_t last = b->last;
     int64_t ts = last == fs->last ? fs->last_ts : b->last_ts; /* an erased record has lost its own */
-    if (is_last(b) && (!may_stay || b->raw > KEPT_EMPTY_MAX || fs->failure != STORE_OK)) {
+    if (is_last(b)) {
         enum store_rc rc = fs_new_block(fs);
         if (rc != STORE_OK)
             return rc;
@@ -150,7 +156,7 @@ enum store_rc fs_drop_empty_last(struct file_store *fs)
     if (b->msgs > 0 || b->base == UINT64_MAX || b->raw <= RECORD_MIN || b->last != fs->last ||
         (holder != NULL && block_is_live(holder, fs->last)))
         return STORE_OK;
-    enum store_rc rc = remember_last(fs, b, false, &wrote);
+    enum store_rc rc = remember_last(fs, b, &wrote);
     return rc == STORE_OK ? fs_drop_if_useless(fs, b) : rc;
 }
 
@@ -227,12 +233,12 @@ static enum store_rc record_removal(struct file_store *fs, struct block *b, uint
 {
     uint64_t before = fs->written;
     bool wrote = false;
-    enum store_rc rc =
-        b->msgs == 1 ? remember_last(fs, b, how == REMOVAL_TOMBSTONE && seq == b->last, &wrote) : STORE_OK;
+    const bool stays = b->msgs == 1 && how == REMOVAL_TOMBSTONE && stays_when_empty(b);
+    enum store_rc rc = b->msgs == 1 && !stays ? remember_last(fs, b, &wrote) : STORE_OK;
     if (rc == STORE_OK && !(wrote && b->last == seq)) {
-        if (how == REMOVAL_TOMBSTONE)
+        if (how == REMOVAL_TOMBSTONE && !stays)
             rc = record_requested(fs, b, seq, ts);
-        else if (how == REMOVAL_ERASE)
+        else if (how == REMOVAL_ERASE || stays)
             rc = fs_tombstone(fs, seq, ts);
         else if (how == REMOVAL_SUBJECT)
             rc = record_superseded(fs, seq, ts);
@@ -334,7 +340,7 @@ enum store_rc fs_drop_block_of(struct file_store *fs, struct block *b, slice sub
     if (b != fs->blocks[0])
         rc = fs_record_removals(fs);
     if (rc == STORE_OK)
-        rc = remember_last(fs, b, false, &wrote);
+        rc = remember_last(fs, b, &wrote);
     if (rc == STORE_OK)
         rc = fs_copy_needed_tombstones(b, UINT64_MAX);
     if (rc == STORE_OK && subject.len > 0)
