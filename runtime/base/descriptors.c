@@ -14,7 +14,7 @@
 
 static const struct disk_ops budgeted_ops;
 
-static struct budgeted_disk *disk_of(struct disk *d)
+struct budgeted_disk *budgeted_disk_of(struct disk *d)
 {
     return d != NULL && d->ops == &budgeted_ops ? CONTAINER_OF(d, struct budgeted_disk, base) : NULL;
 }
@@ -30,6 +30,7 @@ static struct lasting_file *file_of(struct disk_file *f)
  * it is looked up by its hash. */
 static void note_close_error(struct budgeted_disk *d, uint64_t hash, int rc)
 {
+    d->shared.has_failed = true;
     pthread_mutex_lock(&d->lock);
     for (struct table_link *l = table_first(&d->files, hash); l != NULL; l = table_next(l))
         CONTAINER_OF(l, struct lasting_file, link)->error = rc;
@@ -100,7 +101,7 @@ static int open_inner(struct disk *d, const char *path, int flags, struct disk_f
     int rc;
     do
         rc = disk_open(descriptors_inner(d), path, flags, out);
-    while (should_retry_after_emfile(disk_of(d), rc));
+    while (should_retry_after_emfile(budgeted_disk_of(d), rc));
     return rc;
 }
 
@@ -108,7 +109,7 @@ static int open_inner(struct disk *d, const char *path, int flags, struct disk_f
  * so that the caller's fsync reports that error. */
 static int budgeted_open(struct disk *d, const char *path, int flags, struct disk_file **out)
 {
-    bool inherits = (flags & DISK_DIRECT) == 0 && kept_has_error(disk_of(d), path);
+    bool inherits = (flags & DISK_DIRECT) == 0 && kept_has_error(budgeted_disk_of(d), path);
     return (inherits ? disk_open_lasting : open_inner)(d, path, flags, out);
 }
 
@@ -168,7 +169,7 @@ static bool is_unlinked(struct lasting_file *f)
 
 int disk_open_lasting(struct disk *disk, const char *path, int flags, struct disk_file **out)
 {
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     assert((flags & DISK_DIRECT) == 0);
     if (d == NULL)
         return disk_open(disk, path, flags & ~DISK_DISPOSABLE, out);
@@ -293,6 +294,8 @@ static int lasting_sync(struct disk_file *file)
     if (rc == 0)
         kept_cover(f, writes);
     int earlier = kept_take_error(f);
+    if (rc < 0 || earlier < 0)
+        d->shared.has_failed = true;
     end_call(f, false);
     return rc < 0 ? rc : earlier;
 }
@@ -370,7 +373,7 @@ static int budgeted_rename(struct disk *disk, const char *from, const char *to)
 {
     if (fence_blocks_path(disk_fence(disk), from, true))
         return -ESTALE;
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     struct disk_stat st;
     bool moves = is_lasting(d, from) || disk_stat(d->inner, from, &st) < 0 || st.is_dir;
     if (!moves && !is_lasting(d, to))
@@ -391,7 +394,7 @@ static int budgeted_unlink(struct disk *disk, const char *path)
 {
     if (fence_blocks_path(disk_fence(disk), path, true))
         return -ESTALE;
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     if (!is_lasting(d, path))
         return disk_unlink(d->inner, path);
     kept_drop(d, path); /* NFS and FUSE would keep an open file under another name. */
@@ -412,7 +415,7 @@ static int budgeted_list(struct disk *d, const char *path, disk_list_fn fn, void
     int rc;
     do
         rc = disk_list(descriptors_inner(d), path, fn, ctx);
-    while (should_retry_after_emfile(disk_of(d), rc));
+    while (should_retry_after_emfile(budgeted_disk_of(d), rc));
     return rc;
 }
 
@@ -423,7 +426,7 @@ static int budgeted_sync_dir(struct disk *d, const char *path)
     int rc;
     do
         rc = disk_sync_dir(descriptors_inner(d), path);
-    while (should_retry_after_emfile(disk_of(d), rc));
+    while (should_retry_after_emfile(budgeted_disk_of(d), rc));
     return rc;
 }
 
@@ -493,6 +496,7 @@ struct disk *descriptors_new(struct disk *inner, size_t budget)
                                 .idle = {&d->idle, &d->idle},
                                 .kept = {&d->kept, &d->kept}};
     pthread_cond_init(&d->synced, NULL);
+    pthread_mutex_init(&d->shared.running, NULL);
     pthread_mutex_init(&d->names, NULL);
     pthread_mutex_init(&d->lock, NULL);
     return &d->base;
@@ -500,16 +504,18 @@ struct disk *descriptors_new(struct disk *inner, size_t budget)
 
 void descriptors_wait_with(struct disk *disk, void (*pause)(unsigned ms))
 {
-    disk_of(disk)->pause = pause;
+    budgeted_disk_of(disk)->pause = pause;
 }
 
 void descriptors_free(struct disk *disk)
 {
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     if (d == NULL)
         return;
     assert(d->held == 0);
     kept_free(d);
+    shared_sync_in(disk, NULL);
+    pthread_mutex_destroy(&d->shared.running);
     pthread_cond_destroy(&d->synced);
     pthread_mutex_destroy(&d->names);
     pthread_mutex_destroy(&d->lock);
@@ -518,7 +524,7 @@ void descriptors_free(struct disk *disk)
 
 void descriptors_close_idle(struct disk *disk)
 {
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     if (d == NULL)
         return;
     pthread_mutex_lock(&d->lock);
@@ -532,7 +538,7 @@ void descriptors_close_idle(struct disk *disk)
 
 void descriptors_give_way(struct disk *disk, size_t most)
 {
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     if (d == NULL)
         return;
     (void)lower_budget(d, most);
@@ -541,7 +547,7 @@ void descriptors_give_way(struct disk *disk, size_t most)
 
 void descriptors_sync_with(struct disk *disk, void (*wake)(void *ctx), void *ctx)
 {
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     if (d == NULL)
         return;
     pthread_mutex_lock(&d->lock);
@@ -552,7 +558,7 @@ void descriptors_sync_with(struct disk *disk, void (*wake)(void *ctx), void *ctx
 
 void descriptors_overlap_syncs(struct disk *disk, size_t most)
 {
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     if (d == NULL)
         return;
     pthread_mutex_lock(&d->lock);
@@ -562,12 +568,12 @@ void descriptors_overlap_syncs(struct disk *disk, size_t most)
 
 bool descriptors_sync_next(struct disk *disk)
 {
-    return disk_of(disk) != NULL && kept_sync_if_due(disk_of(disk));
+    return budgeted_disk_of(disk) != NULL && kept_sync_if_due(budgeted_disk_of(disk));
 }
 
 size_t descriptors_kept(struct disk *disk)
 {
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     if (d == NULL)
         return 0;
     pthread_mutex_lock(&d->lock);
@@ -578,7 +584,7 @@ size_t descriptors_kept(struct disk *disk)
 
 size_t descriptors_held(struct disk *disk)
 {
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     if (d == NULL)
         return 0;
     pthread_mutex_lock(&d->lock);
@@ -589,12 +595,12 @@ size_t descriptors_held(struct disk *disk)
 
 struct disk *descriptors_inner(struct disk *disk)
 {
-    const struct budgeted_disk *d = disk_of(disk);
+    const struct budgeted_disk *d = budgeted_disk_of(disk);
     return d != NULL ? d->inner : disk;
 }
 
 struct fence *disk_fence(struct disk *disk)
 {
-    struct budgeted_disk *d = disk_of(disk);
+    struct budgeted_disk *d = budgeted_disk_of(disk);
     return d != NULL ? &d->fence : NULL;
 }

@@ -191,22 +191,44 @@ bool kept_has_error(struct budgeted_disk *d, const char *path)
     return found;
 }
 
+/* Returns true if a shared sync has succeeded since the file's last write. */
+static bool precedes_shared_sync(const struct lasting_file *f)
+{
+    const struct shared_sync *s = &f->disk->shared;
+    return s->passed != 0 && f->written <= s->writes && !s->has_failed;
+}
+
+/* Offers the fsyncs of all kept descriptors to a shared sync, unless one has passed the oldest already. The
+ * caller holds the lock, which is released meanwhile. */
+static void share_syncs(struct budgeted_disk *d)
+{
+    const size_t count = d->kept_count;
+    if (count < SHARED_SYNC_MIN || precedes_shared_sync(oldest(d)))
+        return;
+    pthread_mutex_unlock(&d->lock);
+    shared_sync_run(&d->base, count);
+    pthread_mutex_lock(&d->lock);
+}
+
 /* Syncs and closes the oldest kept descriptor. The caller holds the lock, which is released during the
  * fsync. */
 static void sync_oldest(struct budgeted_disk *d)
 {
     struct lasting_file *f = oldest(d);
     struct disk_file *kept = take_kept(f);
-    uint64_t writes = d->writes;
+    struct file_system *synced = precedes_shared_sync(f) ? d->shared.file_system : NULL;
+    uint64_t writes = synced != NULL ? f->written : d->writes;
     f->syncs++;
     pthread_mutex_unlock(&d->lock);
-    int rc = disk_sync(kept);
+    int rc = synced != NULL && synced->has_file(synced, kept) ? 0 : disk_sync(kept);
     (void)disk_close(kept); /* The fsync has reported what a close could. */
     pthread_mutex_lock(&d->lock);
     for (struct lasting_file *other = NULL; rc < 0 && (other = next_alias(f, other)) != NULL;)
         other->error = rc;
-    if (rc < 0)
+    if (rc < 0) {
         atomic_fetch_add(&d->failures, 1);
+        d->shared.has_failed = true;
+    }
     f->written = f->written > writes ? f->written : 0;
     f->syncs--;
     lasting_release(f);
@@ -238,7 +260,11 @@ bool kept_make_room(struct budgeted_disk *d, size_t most)
         return false;
     pthread_mutex_lock(&d->lock);
     bool syncs = d->kept_count > most;
+    if (syncs)
+        share_syncs(d);
     size_t count = d->kept_count / 4 < d->syncs_at_once ? d->kept_count / 4 : d->syncs_at_once;
+    if (count > 0 && precedes_shared_sync(oldest(d)))
+        count = 1; /* A close alone needs no threads. */
     pthread_mutex_unlock(&d->lock);
     if (syncs)
         parallel_run(sync_one, d, count);
@@ -257,6 +283,8 @@ bool kept_sync_if_due(struct budgeted_disk *d)
     pthread_mutex_lock(&d->lock);
     bool syncs = d->wake != NULL && is_sync_due(d);
     if (syncs)
+        share_syncs(d);
+    if (syncs && d->kept_count > 0)
         sync_oldest(d);
     pthread_mutex_unlock(&d->lock);
     return syncs;

@@ -1,12 +1,14 @@
 /* descriptors_private.h: what the files of a budgeted disk share.
  *
  *   descriptors.c  the calls, the names and the budget    descriptors_kept.c  descriptors that await an fsync
+ *   shared_sync.c  one sync for many files
  */
 #ifndef BASE_DESCRIPTORS_PRIVATE_H
 #define BASE_DESCRIPTORS_PRIVATE_H
 
 #include "base/descriptors.h"
 #include "base/fence.h"
+#include "base/shared_sync.h"
 #include "base/table.h"
 
 #include <pthread.h>
@@ -14,6 +16,15 @@
 
 struct ring {
     struct ring *older, *newer;
+};
+
+struct shared_sync {
+    file_system_open_fn open;
+    struct file_system *file_system; /* NULL if nothing is shared. */
+    pthread_mutex_t running;         /* It is held during a sync, and taken before the disk's `lock`. */
+    _Atomic uint64_t begun, passed;  /* The numbers of the last sync, and of the last that has succeeded. */
+    _Atomic uint64_t writes;         /* The disk's `writes` when the latter began. */
+    atomic_bool has_failed;          /* A sync of any kind has failed. */
 };
 
 /* `names` is held from before a name of a lasting file changes until `files` says so, and while such a file
@@ -47,7 +58,11 @@ struct budgeted_disk {
     size_t syncs_at_once;   /* see descriptors_overlap_syncs */
     void (*wake)(void *ctx);
     void *wake_ctx;
+    struct shared_sync shared;
 };
+
+/* Returns NULL for a disk without a budget. */
+struct budgeted_disk *budgeted_disk_of(struct disk *);
 
 struct lasting_file {
     struct disk_file base;

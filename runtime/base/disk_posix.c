@@ -3,6 +3,7 @@
 #include "base/blocking.h"
 #include "base/container_of.h"
 #include "base/must.h"
+#include "base/disk_posix_private.h"
 #include "base/open_directory.h"
 #include "base/refusal.h"
 
@@ -41,6 +42,11 @@ static const struct disk_ops posix_ops;
 static int fd_of(struct disk_file *f)
 {
     return CONTAINER_OF(f, struct posix_file, base)->fd;
+}
+
+int disk_posix_descriptor(struct disk_file *f)
+{
+    return fd_of(f);
 }
 
 static int result(int rc)

@@ -10,6 +10,7 @@
 #include "net/job_pool.h"
 #include "net/wakeup.h"
 #include "base/descriptors.h"
+#include "base/shared_sync.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -921,6 +922,7 @@ struct env *env_uv_new(void)
     e->waits.pool = job_pool_new("midge-wait", WAITS_MAX);
     e->base.disk = e->descriptors = descriptors_new(disk_posix(), descriptors_for_files());
     descriptors_wait_with(e->descriptors, uv_sleep);
+    shared_sync_with(e->descriptors, file_system_open_posix);
     e->base.ops = &real_ops;
     return &e->base;
 }

@@ -5,6 +5,7 @@
 #include "store/journal_basis.h"
 #include "store/room.h"
 #include "store/storage_private.h"
+#include "store/storage_stop.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -154,6 +155,17 @@ void storage_port_free(struct storage_port *p)
 static void run_group(struct storage *st, struct storage_job *jobs);
 static bool run_bulk_job(struct storage *st);
 
+void storage_begin_stop(struct storage_port *p)
+{
+    p->is_stopping = true;
+    p->storage->is_stopping = true;
+}
+
+bool storage_is_stopping(const struct storage_port *p)
+{
+    return p->is_stopping;
+}
+
 int storage_close(struct storage *st)
 {
     st->opt.wake_bulk = NULL;
@@ -165,6 +177,8 @@ int storage_close(struct storage *st)
         queue_push(&st->waiting, queue_take(&st->held));
     if (st->waiting.first != NULL)
         run_group(st, queue_take_all(&st->waiting));
+    storage_share_syncs(st);
+    st->is_stopping = false;
     while (storage_close_released(st) || storage_empty_trash(st)) {
     }
     storage_drop_reserve(st);
@@ -208,6 +222,33 @@ static int write_all(const struct storage_job *j)
     return 0;
 }
 
+/* Returns true if the job syncs files that were written before it, and writes nothing itself. */
+static bool only_syncs(const struct storage_job *j)
+{
+    for (size_t i = 0; i < j->write_count; i++) {
+        if (j->writes[i].len > 0)
+            return false;
+    }
+    return j->direct && j->sync && j->write_count > 0;
+}
+
+/* Returns the ticket of the writes that the job has to make durable. */
+static uint64_t ticket_of(const struct storage_job *j)
+{
+    return only_syncs(j) ? j->ticket : UINT64_MAX;
+}
+
+/* Returns how many fsyncs a shared sync would save these jobs, or 0 if one has followed the first. */
+static size_t count_shareable(const struct storage *st, const struct storage_job *j)
+{
+    size_t count = 0;
+    if (j == NULL || shared_sync_has_passed(st->opt.disk, j->ticket))
+        return 0;
+    for (; j != NULL; j = j->next)
+        count += only_syncs(j) ? j->write_count + (j->new_names != NULL) : 0;
+    return count;
+}
+
 /* The files of all jobs that want a sync, each once; *count of them. */
 static struct storage_file *group_files(struct storage_job *jobs, size_t *count)
 {
@@ -216,6 +257,7 @@ static struct storage_file *group_files(struct storage_job *jobs, size_t *count)
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
         for (size_t i = 0; j->sync && !j->in_order && j->rc == 0 && i < j->write_count; i++) {
             struct storage_file *f = j->writes[i].file;
+            f->group_ticket = f->in_group ? UINT64_MAX : ticket_of(j);
             if (f->in_group)
                 continue;
             f->in_group = true;
@@ -339,7 +381,7 @@ static void sync_each(struct storage_job *jobs, struct storage_file *files)
     }
     for (struct storage_file *f = files; f != NULL; f = f->next_dirty) {
         if (f->in_group)
-            f->rc = storage_sync_file(f);
+            f->rc = storage_sync_file_through(f, f->group_ticket);
     }
 }
 
@@ -361,7 +403,7 @@ static int finish_job(struct storage *st, struct storage_job *j)
         rc = j->writes[i].file->rc;
     if (rc == 0 && j->then != NULL)
         rc = j->then(j);
-    if (rc == 0 && j->new_names != NULL)
+    if (rc == 0 && j->new_names != NULL && !shared_sync_covers(st->opt.disk, ticket_of(j), j->new_names))
         rc = disk_sync_dir(st->opt.disk, j->new_names);
     if (rc == 0 && (j->settle || j->forget != NULL))
         rc = storage_settle(st, j);
@@ -402,6 +444,7 @@ static void deliver(struct storage *st, struct storage_job *j)
         note_applied(st, j);
     if (p != NULL) {
         bool was_empty = p->done.first == NULL;
+        j->stage = JOB_DELIVERED;
         queue_push(&p->done, j);
         pthread_cond_broadcast(&p->completed);
         if (was_empty && p->notify != NULL)
@@ -515,6 +558,8 @@ static void run_group(struct storage *st, struct storage_job *jobs)
         needs_journal |= can_journal(j);
     if (needs_journal)
         sync_by_journal(st, jobs);
+    if (st->opt.wake_bulk == NULL)
+        shared_sync_run(st->opt.disk, count_shareable(st, jobs));
     sync_each(jobs, files);
     if (st->opt.parallel)
         gather_end(&st->gather, st->requests, atomic_exchange(&st->early_requests, 0), monotonic_ns());
@@ -631,9 +676,10 @@ static bool release_held(struct storage *st)
     pthread_mutex_unlock(&st->lock);
     if (j == NULL || j->bulk_before > st->bulk_done)
         return false;
-    if (j->stage == JOB_RECREATES && storage_edits_begin(st, &j->edits) == 0)
-        j->stage = JOB_REMOVAL_SYNCED;
+    const bool is_synced = j->stage == JOB_RECREATES && storage_edits_begin(st, &j->edits) == 0;
     pthread_mutex_lock(&st->lock);
+    if (is_synced)
+        j->stage = JOB_REMOVAL_SYNCED;
     queue_push(&st->waiting, queue_take(&st->held));
     pthread_mutex_unlock(&st->lock);
     st->opt.wake(st->opt.wake_ctx);
@@ -647,9 +693,13 @@ static bool run_bulk_job(struct storage *st)
     size_t count;
     pthread_mutex_lock(&st->lock);
     struct storage_job *j = queue_take(&st->bulk);
+    /* Each job that waits syncs about a file and its directory. */
+    const size_t fsyncs = 2 * (size_t)(st->bulk_submitted - st->bulk_done);
     pthread_mutex_unlock(&st->lock);
     if (j == NULL)
         return false;
+    if (only_syncs(j) && !shared_sync_has_passed(st->opt.disk, j->ticket))
+        shared_sync_run(st->opt.disk, fsyncs);
     j->next = NULL;
     j->rc = begin_job(st, j);
     struct storage_file *files = group_files(j, &count);
@@ -683,6 +733,7 @@ void storage_submit(struct storage_port *p, struct storage_job *j)
     j->port = p;
     j->rc = 0;
     j->stage = JOB_PLAIN;
+    j->ticket = shared_sync_ticket(st->opt.disk);
     j->journaled = j->safe = false;
     bool bulk = j->direct && st->opt.wake_bulk != NULL;
     pthread_mutex_lock(&st->lock);
@@ -788,7 +839,8 @@ void storage_detach(struct storage_port *p, struct storage_job *j)
 {
     bool completed = false;
     pthread_mutex_lock(&p->storage->lock);
-    for (struct storage_job *k = queue_take_all(&p->done), *next; k != NULL; k = next) {
+    struct storage_job *k = j->stage == JOB_DELIVERED ? queue_take_all(&p->done) : NULL;
+    for (struct storage_job *next; k != NULL; k = next) {
         next = k->next;
         completed |= k == j;
         if (k != j)

@@ -250,7 +250,7 @@ static int add_path_to_segment(struct storage *st, slice path, bool changed)
     int rc = storage_list_file(st, f);
     if (changed) { /* note_edit corrects this for the edit's own path. */
         f->edited.name_only = false;
-        f->unsynced = true;
+        storage_note_unsynced(f);
     }
     storage_file_unref(f);
     return rc;
@@ -361,15 +361,19 @@ static void name_staged(const struct journal_entry *e, char staged[DISK_PATH_MAX
     snprintf(staged, DISK_PATH_MAX, "%s.tmp", path_of(e));
 }
 
+static int stage_replacement(struct storage *st, const struct journal_entry *e)
+{
+    char staged[DISK_PATH_MAX];
+    name_staged(e, staged);
+    return storage_write_at(st->opt.disk, staged, DISK_CREATE | DISK_TRUNC, 0, e->bytes);
+}
+
 /* Does the part of an edit that needs disk space, and that leaves the files' valid contents unchanged. */
 static int stage(struct storage *st, const struct journal_entry *e)
 {
-    char staged[DISK_PATH_MAX];
     struct disk *d = st->opt.disk;
-    if (journal_replaces(e)) {
-        name_staged(e, staged);
-        return storage_write_at(d, staged, DISK_CREATE | DISK_TRUNC, 0, e->bytes);
-    }
+    if (journal_replaces(e))
+        return stage_replacement(st, e);
     int rc = e->kind == JOURNAL_MKDIR ? storage_make_dir(d, path_of(e), e->offset)
              : e->kind == JOURNAL_WRITE
                  ? storage_write_at(d, path_of(e), e->offset == 0 ? DISK_CREATE : 0, e->offset, e->bytes)
@@ -423,6 +427,66 @@ static bool replaces_metadata(const struct storage_edits *l, char dir[DISK_PATH_
     return false;
 }
 
+/* ---- the small files of a stop ----
+ *
+ * A stop replaces such files for every stream and consumer that has changed. A rename over a file costs a new
+ * inode, a write to the device and the release of the old block, and so takes several times as long as a
+ * write in place. A kill cannot interrupt the write of one page, and after a power cut the replay repairs it.
+ */
+
+static bool are_small_files_of_stop(const struct storage *st, const struct storage_edits *l)
+{
+    bool are = st->is_stopping && !storage_is_scarce(st);
+    for (size_t i = 0; are && i < l->count; i++) {
+        const struct journal_entry *e = &l->items[i];
+        const slice name = path_name(e->path);
+        are = journal_replaces(e) && e->bytes.len <= DISK_PAGE &&
+              (slice_eq_str(name, "index.db") || slice_eq_str(name, "o.dat") || slice_eq_str(name, "o.log"));
+    }
+    return are;
+}
+
+/* Returns true if the file has its new content. Only a log may shrink, because its reader ignores a stale
+ * end. A file whose fsync has failed needs a new inode. */
+static bool overwrite(struct storage *st, const struct journal_entry *e)
+{
+    struct disk_file *file;
+    struct disk_stat old;
+    struct storage_file *f = storage_edited_file(st, e->path, false);
+    const bool is_suspect = f != NULL && f->edited.suspect;
+    if (f != NULL)
+        storage_file_unref(f);
+    if (is_suspect || disk_open_lasting(st->opt.disk, path_of(e), DISK_WRITE | DISK_CREATE, &file) != 0)
+        return false;
+    const bool is_written = disk_file_stat(file, &old) == 0 &&
+                            (old.size <= e->bytes.len || e->kind == JOURNAL_WRITE) &&
+                            disk_pwrite(file, e->bytes.ptr, e->bytes.len, 0) >= 0 &&
+                            (old.size <= e->bytes.len || disk_truncate(file, e->bytes.len) == 0);
+    return disk_close(file) == 0 && is_written;
+}
+
+/* An edit that fails is owed, so the journal stays unless a later attempt succeeds. */
+static int apply_in_place(struct storage *st, const struct storage_edits *l)
+{
+    int first_rc = 0;
+    pthread_mutex_lock(&st->edit_lock);
+    for (size_t i = 0; i < l->count; i++) {
+        const struct journal_entry *e = &l->items[i];
+        bool begun = true;
+        const bool is_written = overwrite(st, e);
+        int rc = is_written ? 0 : stage_replacement(st, e);
+        if (is_written || rc < 0)
+            note_edit(st, e, rc);
+        else
+            rc = put_in_place(st, e, &begun);
+        first_rc = first_rc == 0 ? rc : first_rc;
+    }
+    pthread_mutex_unlock(&st->edit_lock);
+    return first_rc;
+}
+
+/* ---- a job's edits ---- */
+
 int storage_edits_apply(struct storage *st, const struct storage_edits *l)
 {
     char dir[DISK_PATH_MAX];
@@ -430,6 +494,8 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *l)
     int rc = 0;
     if (l->count == 0)
         return 0;
+    if (are_small_files_of_stop(st, l))
+        return apply_in_place(st, l);
     pthread_mutex_lock(&st->edit_lock);
     for (size_t i = 0; rc == 0 && i < l->count; i++)
         rc = stage(st, &l->items[i]);
@@ -564,7 +630,7 @@ int storage_sync_path(struct disk *d, const char *path, bool *is_file)
     return rc == -ENOENT || rc == -ENOTDIR ? 0 : rc; /* A later edit has removed it. */
 }
 
-int storage_sync_edited(struct storage_file *f)
+int storage_sync_edited(struct storage_file *f, uint64_t ticket)
 {
     struct storage *st = f->storage;
     bool is_file;
@@ -574,7 +640,7 @@ int storage_sync_edited(struct storage_file *f)
     int rc = repairs ? repair_edited_file(f) : 0;
     pthread_mutex_unlock(&st->edit_lock);
     /* A block is synced through its own storage_file, which must be the one that sees an fsync error. */
-    if (is_done)
+    if (is_done || shared_sync_covers(st->opt.disk, ticket, f->path))
         return rc;
     rc = storage_sync_path(st->opt.disk, f->path, &is_file);
     pthread_mutex_lock(&st->edit_lock);

@@ -10,7 +10,8 @@
 
 #define SEGMENT_FILES 16384 /* A segment is also full once it names this many dirty files. */
 
-#define SYNCS_PER_STEP 64 /* The files of an old segment, or released ones, that one step syncs. */
+#define SYNCS_PER_STEP 64   /* The files of an old segment, or released ones, that one step syncs. */
+#define FILES_PER_STEP 1024 /* The files of an old segment that one step looks at. */
 /* The least time in ns between two retirements that erases cause. */
 #define ERASE_RETIRE_INTERVAL_NS INT64_C(5000000000)
 /* With this many segments, group commits wait for the oldest to retire. */
@@ -136,10 +137,25 @@ void storage_file_unref(struct storage_file *f)
     free_file(f);
 }
 
+void storage_note_unsynced(struct storage_file *f)
+{
+    const uint64_t ticket = shared_sync_ticket(f->storage->opt.disk);
+    uint64_t old = 0;
+    while (old < ticket && !atomic_compare_exchange_weak(&f->unsynced, &old, ticket)) {
+    }
+}
+
+/* Returns true if the file is dirty, and no shared sync has followed its last change. */
+static bool awaits_fsync(const struct storage_file *f)
+{
+    const uint64_t ticket = f->unsynced;
+    return ticket != 0 && !shared_sync_has_passed(f->storage->opt.disk, ticket);
+}
+
 void storage_file_add_vote(struct storage_file *f)
 {
     f->vote_unsynced = true;
-    f->unsynced = true;
+    storage_note_unsynced(f);
 }
 
 void storage_file_hold(struct storage_file *f)
@@ -159,13 +175,16 @@ static void release(struct storage_file *f, bool removed)
     if (last && listed) {
         f->next_released = st->released;
         st->released = f;
+        st->released_count++;
     }
     pthread_mutex_unlock(&st->lock);
     if (last && !listed)
         storage_file_unref(f);
-    else if (last && wake != NULL)
+    if (!last || !listed || st->is_stopping)
+        return;
+    if (wake != NULL)
         wake(st->opt.wake_ctx);
-    else if (last)
+    else
         storage_close_released(st);
 }
 
@@ -281,7 +300,7 @@ static int sync_vote(const struct storage_file *promise)
     return rc;
 }
 
-static int sync_file(struct storage_file *f)
+static int sync_file(struct storage_file *f, uint64_t ticket)
 {
     struct storage *st = f->storage;
     struct disk_stat there;
@@ -291,6 +310,8 @@ static int sync_file(struct storage_file *f)
             return rc;
         forget_suspect(st, f->dir, f->block); /* The file was deleted, so its bytes no longer matter. */
     }
+    if (shared_sync_covers(st->opt.disk, ticket, f->path))
+        return 0;
     rc = reserve_suspect(f) ? storage_sync_parent_dirs(f) : -ENOMEM;
     if (rc < 0)
         return rc;
@@ -302,28 +323,30 @@ static int sync_file(struct storage_file *f)
     return rc;
 }
 
-/* Syncs the file if it is dirty, or with `always`. The flag is cleared first, because the group commit may
+/* With the ticket 0 this syncs only a dirty file. `unsynced` is cleared first, because the group commit may
  * write to the file during the fsync. */
-static int sync_if_needed(struct storage_file *f, bool always)
+int storage_sync_file_through(struct storage_file *f, uint64_t ticket)
 {
     int rc = 0;
     pthread_mutex_lock(&f->syncing);
-    if (atomic_exchange(&f->unsynced, false) || always)
-        rc = f->dir == NULL ? storage_sync_edited(f) : f->file != NULL ? sync_file(f) : 0;
+    const uint64_t dirty = atomic_exchange(&f->unsynced, 0);
+    ticket = dirty > ticket ? dirty : ticket;
+    if (ticket != 0)
+        rc = f->dir == NULL ? storage_sync_edited(f, ticket) : f->file != NULL ? sync_file(f, ticket) : 0;
     if (rc < 0)
-        f->unsynced = true;
+        storage_note_unsynced(f);
     pthread_mutex_unlock(&f->syncing);
     return rc;
 }
 
 int storage_sync_file(struct storage_file *f)
 {
-    return sync_if_needed(f, true);
+    return storage_sync_file_through(f, UINT64_MAX);
 }
 
 int storage_sync_if_dirty(struct storage_file *f)
 {
-    return sync_if_needed(f, false);
+    return storage_sync_file_through(f, 0);
 }
 
 /* Fsyncs the directory of a removed file. Until that has succeeded, a power cut may bring the file back, and
@@ -359,31 +382,46 @@ static void close_released(void *list, void *file)
 {
     struct storage_file *f = file;
     (void)list;
-    if ((f->unsynced && (is_discarded(f) || (f->removed && sync_removal(f)))) ||
+    if ((awaits_fsync(f) && (is_discarded(f) || (f->removed && sync_removal(f)))) ||
         storage_sync_if_dirty(f) == 0) {
         pthread_mutex_lock(&f->syncing);
         struct disk_file *open = f->file;
         f->file = NULL;
-        f->unsynced = false;
+        f->unsynced = 0;
         pthread_mutex_unlock(&f->syncing);
         disk_close(open);
     }
     storage_file_unref(f);
 }
 
-/* A stop releases the files of all Raft groups at once, and each file takes several fsyncs. */
+static size_t count_released_fsyncs(const struct storage_file *f)
+{
+    size_t count = 0;
+    for (; f != NULL; f = f->next_released)
+        count += awaits_fsync(f);
+    return count;
+}
+
+/* Thousands of streams may fall idle together, and each file takes several fsyncs. */
 bool storage_close_released(struct storage *st)
 {
-    size_t count = 0, unsynced = 0, most = st->opt.parallel ? SYNCS_PER_STEP : 1;
+    size_t count = 0, most = st->opt.parallel ? SYNCS_PER_STEP : 1;
+    if (st->is_stopping)
+        return false;
     pthread_mutex_lock(&st->lock);
     struct storage_file *first = st->released, **end = &first;
     for (; *end != NULL && count < most; end = &(*end)->next_released, count++)
-        unsynced += (*end)->unsynced;
+        continue;
+    const size_t waiting = st->released_count;
+    st->released_count -= count;
     st->released = *end;
     *end = NULL;
     pthread_mutex_unlock(&st->lock);
+    if (count_released_fsyncs(first) > 0)
+        shared_sync_run(st->opt.disk, waiting);
     if (count > 0)
-        storage_in_parallel(st, &(struct storage_calls){next_released, close_released, &first}, unsynced);
+        storage_in_parallel(st, &(struct storage_calls){next_released, close_released, &first},
+                            count_released_fsyncs(first));
     return count > 0;
 }
 
@@ -541,7 +579,7 @@ bool storage_grow_ahead(struct storage *st)
 
 int storage_list_dirty(struct storage *st, struct storage_file *f)
 {
-    f->unsynced = true;
+    storage_note_unsynced(f);
     return storage_list_file(st, f);
 }
 
@@ -591,13 +629,32 @@ static void sync_file_of_step(void *ctx, void *file)
         atomic_store(&((struct sync_step *)ctx)->rc, rc);
 }
 
+/* Returns the number of fsyncs that the segment still needs. A removed file needs none. */
+static size_t count_fsyncs(const struct dirty_list *l)
+{
+    size_t count = 0;
+    for (size_t i = l->synced; i < l->count; i++)
+        count += awaits_fsync(l->files[i]) && !l->files[i]->edited.removed;
+    return count;
+}
+
+void storage_share_syncs(struct storage *st)
+{
+    size_t count = 0;
+    for (const struct dirty_list *l = st->dirty; l != NULL; l = l->next)
+        count += count_fsyncs(l);
+    shared_sync_run(st->opt.disk, count);
+}
+
 /* Syncs the next files of a segment that takes no more entries. After a failure the next call tries the same
  * files again. */
 static int sync_next_files(struct storage *st, struct dirty_list *l)
 {
     size_t count = 0, unsynced = 0, most = st->opt.parallel ? SYNCS_PER_STEP : SYNCS_PER_STEP / 4;
-    for (; l->synced + count < l->count && unsynced < most; count++)
-        unsynced += l->files[l->synced + count]->unsynced;
+    if (l->synced == 0)
+        shared_sync_run(st->opt.disk, count_fsyncs(l));
+    for (; l->synced + count < l->count && unsynced < most && count < FILES_PER_STEP; count++)
+        unsynced += awaits_fsync(l->files[l->synced + count]);
     struct sync_step s = {.files = l->files + l->synced, .left = count};
     storage_in_parallel(st, &(struct storage_calls){next_file_of_step, sync_file_of_step, &s}, unsynced);
     if (s.rc == 0)

@@ -83,9 +83,11 @@ struct storage_job {
     struct storage_job *next;          /* from here on the storage's own */
     struct storage_job *older, *newer; /* among the jobs whose edits are not applied yet */
     struct storage_port *port;         /* NULL: detached */
-    enum { JOB_PLAIN, JOB_RECREATES, JOB_REMOVAL_SYNCED } stage; /* see is_held in storage.c */
+    /* See is_held in storage.c. A job is JOB_DELIVERED when it has entered its port's completions. */
+    enum { JOB_PLAIN, JOB_RECREATES, JOB_REMOVAL_SYNCED, JOB_DELIVERED } stage;
     uint64_t group;       /* the number of the group that takes it; 0: it is held, or for the bulk thread */
     uint64_t bulk_before; /* for follows_bulk */
+    uint64_t ticket;      /* of all writes before the job (base/shared_sync.h) */
     int rc;
 };
 

@@ -16,6 +16,7 @@
 #ifndef STORE_STORAGE_PRIVATE_H
 #define STORE_STORAGE_PRIVATE_H
 
+#include "base/shared_sync.h"
 #include "base/table.h"
 #include "store/gather.h"
 #include "store/storage_hold.h"
@@ -52,11 +53,13 @@ struct storage_file {
     bool removed; /* Set by storage_file_removed. Under the lock. */
     /* Serializes the file's fsyncs, because the kernel reports a failure only once. */
     pthread_mutex_t syncing;
-    struct suspect *spare;     /* under `syncing`: the record for a failure of the next fsync */
-    atomic_bool unsynced;      /* The file has bytes that are durable only in the journal. */
+    struct suspect *spare; /* under `syncing`: the record for a failure of the next fsync */
+    /* 0, or the ticket (base/shared_sync.h) of the last change that is durable only in the journal. */
+    _Atomic uint64_t unsynced;
     atomic_bool vote_unsynced; /* tav.idx needs an fsync too. See storage_file_add_vote. */
     /* The generation of the dirty list that the file joined last. It belongs to the thread of storage_run. */
     uint64_t listed;
+    uint64_t group_ticket; /* The ticket of the writes that the running group syncs. */
     /* The file is part of the running group. This field and the next two belong to the thread that runs the
      * store's job. */
     bool in_group;
@@ -96,6 +99,7 @@ struct storage_port {
     struct job_queue done;    /* under the storage's lock */
     pthread_cond_t completed; /* each port has its own, so that a completion wakes no other port's owner */
     bool plugged, owes_wake;  /* These belong to the port's owner. See storage_plug. */
+    bool is_stopping;         /* This belongs to the port's owner too. See storage_begin_stop. */
 };
 
 struct storage {
@@ -124,6 +128,8 @@ struct storage {
     atomic_bool may_repeat;        /* see journal_may_repeat */
     struct suspect *suspects;      /* The files whose fsync has failed. Under the lock. */
     struct storage_file *released; /* under the lock: the files that only dirty lists still keep open */
+    size_t released_count;         /* under the lock */
+    atomic_bool is_stopping;       /* A port has called storage_begin_stop. */
     pthread_mutex_t claim_lock;    /* for the journal's claims */
     int64_t fence_paid_until;      /* monotonic ns; see check_fence */
     struct journal *journal;
@@ -182,8 +188,12 @@ struct storage_calls {
 /* Runs all items, about `count` of them, on several threads if that pays. Returns when all are done. */
 void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count);
 
+/* Records that the file or directory has just changed, and needs an fsync. */
+void storage_note_unsynced(struct storage_file *f);
 /* Fsyncs a file, and records a failure for storage_suspect. */
 int storage_sync_file(struct storage_file *f);
+/* Works like storage_sync_file for the writes up to a ticket, which a shared sync may have covered. */
+int storage_sync_file_through(struct storage_file *f, uint64_t ticket);
 /* Works like storage_sync_file, but skips a file that is durable already. Waits for an fsync that another
  * thread has begun. */
 int storage_sync_if_dirty(struct storage_file *f);
@@ -213,6 +223,8 @@ void storage_confirm_journal(struct storage *st);
 bool storage_retire_step(struct storage *st);
 /* [bulk thread] Syncs some files of the segment that is retiring. Returns false if there is none. */
 bool storage_sync_retiring(struct storage *st);
+/* Offers the fsyncs that all segments still need to a shared sync. */
+void storage_share_syncs(struct storage *st);
 /* Syncs the files of all segments, and retires all segments except the current one. */
 int storage_retire_all(struct storage *st);
 /* Writes ahead one chunk of the space that the current segment will need. Returns true if it did any work. */
@@ -243,8 +255,8 @@ int storage_edits_list(struct storage *st, const struct storage_edits *);
 int storage_make_dir(struct disk *, const char *path, uint64_t parents);
 /* Fsyncs a file or directory, unless it is missing. Sets *is_file if it got as far as a file's fsync. */
 int storage_sync_path(struct disk *, const char *path, bool *is_file);
-/* Makes an edited file or directory durable. The caller holds f->syncing. */
-int storage_sync_edited(struct storage_file *f);
+/* Makes the changes of an edited file or directory up to the ticket durable. The caller holds f->syncing. */
+int storage_sync_edited(struct storage_file *f, uint64_t ticket);
 /* Removes a file or a tree without an fsync, meta.inf first. */
 int storage_remove_path(struct disk *, const char *path);
 /* Syncs the file's ancestor directories whose changes only the journal holds. Without that, an fsync of the

@@ -27,6 +27,7 @@ struct replay {
     struct storage *storage;
     struct table later;   /* The paths whose earlier edits are superseded. */
     struct table changed; /* the files and directories to sync */
+    uint64_t ticket;      /* of the repeated edits (base/shared_sync.h) */
     struct named *next;   /* The next item of `changed` to sync. */
 };
 
@@ -155,8 +156,9 @@ static void sync_changed(void *ctx, void *item)
     char dir[DISK_PATH_MAX];
     bool is_file;
     snprintf(dir, sizeof dir, "%.*s", (int)storage_parent(n->item.key).len, n->path);
-    int rc = n->renew ? files_errno(files_renew_or_sync(d, n->path, dir))
-                      : storage_sync_path(d, n->path, &is_file);
+    int rc = n->renew                                    ? files_errno(files_renew_or_sync(d, n->path, dir))
+             : shared_sync_covers(d, r->ticket, n->path) ? 0
+                                                         : storage_sync_path(d, n->path, &is_file);
     n->rc = rc == -ENOENT ? 0 : rc;
 }
 
@@ -164,6 +166,8 @@ static int sync_all_changed(struct replay *r, const bool *counts)
 {
     struct storage *st = r->storage;
     int rc = 0;
+    r->ticket = shared_sync_ticket(st->opt.disk);
+    shared_sync_run(st->opt.disk, r->changed.count);
     r->next = table_item_after(&r->changed, NULL);
     storage_in_parallel(st, &(struct storage_calls){next_changed, sync_changed, r}, r->changed.count);
     r->next = table_item_after(&r->changed, NULL);

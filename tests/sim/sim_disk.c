@@ -1,6 +1,7 @@
 #include "sim/sim_disk.h"
 
 #include "base/blocking.h"
+#include "sim/sim_file_system.h"
 #include "sim/sim_heap.h"
 #include "sim/sim_tree.h"
 
@@ -18,8 +19,9 @@ struct sim_disk {
     unsigned max_open, open;
     unsigned life; /* handles of an earlier one are dead */
     bool off;
-    uint64_t cut_in; /* changing calls until the power goes; 0: never */
-    bool cutting;    /* it goes at the end of the present call */
+    bool has_write_error; /* An fsync has failed, and no sync of the file system has reported that. */
+    uint64_t cut_in;      /* changing calls until the power goes; 0: never */
+    bool cutting;         /* it goes at the end of the present call */
     struct sim_disk_rule rules[SIM_RULES_MAX];
     int rule_count;
     void (*on_call)(void *, enum sim_disk_op, const char *, uint64_t);
@@ -324,6 +326,7 @@ static int sim_sync(struct disk_file *base)
     int rc = enter_file(f, SIM_SYNC, true, 0);
     if (f->life != f->disk->life)
         return -EIO;
+    f->disk->has_write_error |= rc < 0;
     if (rc < 0)
         sim_content_sync_failed(&f->node->content, f->disk->rng);
     else
@@ -557,6 +560,57 @@ static const struct disk_ops sim_ops = {
     .lock = sim_lock,
     .space = sim_space,
 };
+
+/* ---- the whole file system ---- */
+
+struct sim_file_system {
+    struct file_system base;
+    struct sim_disk *disk;
+};
+
+static int sync_file_system(struct file_system *base, size_t)
+{
+    blocking_sync("syncfs");
+    struct sim_disk *d = ((struct sim_file_system *)base)->disk;
+    int rc = enter(d, SIM_SYNC, true, SIM_ALL_FILES, 0);
+    if (d->off)
+        return -EIO;
+    for (struct sim_node *n = d->tree.first; rc == 0 && n != NULL; n = n->next) {
+        if (!n->is_dir)
+            sim_content_sync(&n->content);
+    }
+    if (rc == 0)
+        sim_tree_sync_all(&d->tree);
+    rc = d->has_write_error ? -EIO : rc;
+    d->has_write_error = false;
+    return leave(d, rc);
+}
+
+static bool file_system_has_path(struct file_system *base, const char *path)
+{
+    struct disk_stat st;
+    return disk_stat(&((struct sim_file_system *)base)->disk->base, path, &st) == 0;
+}
+
+static bool file_system_has_file(struct file_system *, struct disk_file *)
+{
+    return true;
+}
+
+static void close_file_system(struct file_system *base)
+{
+    free(base);
+}
+
+struct file_system *sim_file_system_open(struct disk *disk, const char *)
+{
+    if (disk->ops != &sim_ops)
+        return NULL;
+    struct sim_file_system *f = sim_alloc(sizeof *f);
+    *f = (struct sim_file_system){
+        {sync_file_system, file_system_has_path, file_system_has_file, close_file_system}, disk_of(disk)};
+    return &f->base;
+}
 
 /* ---- the hand of the test ---- */
 

@@ -1,6 +1,8 @@
 #include "sim/sim_env.h"
 #include "sim/sim_world.h"
 #include "base/descriptors.h"
+#include "base/shared_sync.h"
+#include "sim/sim_file_system.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -117,6 +119,7 @@ struct sim_env *sim_env_new(struct sim_host *h, struct disk *disk)
     /* The budget is so small that every cluster exceeds it. */
     e->base.disk = disk != NULL ? descriptors_new(disk, 6) : NULL;
     sim_must(disk == NULL || e->base.disk != NULL, "out of memory");
+    shared_sync_with(e->base.disk, sim_file_system_open);
     e->base.one_thread = true;
     e->world = h->world;
     e->host = h;

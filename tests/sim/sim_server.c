@@ -249,15 +249,27 @@ void sim_server_stall(struct sim_server *s, enum sim_stall how)
     }
 }
 
+static void end_life(struct sim_server *s)
+{
+    end(s);
+    s->end_in = 0;
+    sim_run(s->deployment->world, SECOND);
+    sim_env_free(s->env);
+    s->env = NULL;
+}
+
 void sim_server_end(struct sim_server *s, enum sim_end how)
 {
     s->end_in = 0;
     if (how != SIM_END_STOP && !sim_server_is_cut_off(s))
         sim_server_cut_off(s, how);
-    end(s);
-    sim_run(s->deployment->world, SECOND);
-    sim_env_free(s->env);
-    s->env = NULL;
+    end_life(s);
+}
+
+void sim_server_stop_until(struct sim_server *s, enum sim_end how, uint64_t n)
+{
+    sim_server_end_at(s, how, n);
+    end_life(s);
 }
 
 void sim_server_again(struct sim_server *s, const char *config)

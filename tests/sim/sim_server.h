@@ -58,6 +58,9 @@ void sim_server_cut_off(struct sim_server *s, enum sim_end how);
 /* It ends (not SIM_END_STOP) in the n-th call that changes the disk, from now; 0: never. Then the disk is
  * off, and sim_server_end has to follow. */
 void sim_server_end_at(struct sim_server *s, enum sim_end how, uint64_t n);
+/* Stops the server in order, but ends it (not SIM_END_STOP) in the n-th call that changes the disk. The disk
+ * is off afterwards if the stop had that many. */
+void sim_server_stop_until(struct sim_server *s, enum sim_end how, uint64_t n);
 /* It starts again, on the same disk. */
 void sim_server_again(struct sim_server *s, const char *config);
 /* Does the same with a start that may fail. Returns false with the fatal log line; the server is then down.

@@ -464,7 +464,7 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
         fs_free(fs);
         return rc;
     }
-    fs->index_stale = true; /* also of a store that is new: a stop writes it */
+    fs->index_stale = true; /* fs_encode_index finds out whether the file is current. */
     *out = &fs->base;
     return STORE_OK;
 }
@@ -474,16 +474,19 @@ static enum store_rc fs_close(struct store *s, int64_t now)
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
     (void)now;
-    /* Also out of the journal: the next to open this folder knows nothing of what it holds. */
-    enum store_rc rc = fs->failed != STORE_OK ? fs->failed : fs_settle(fs);
+    /* Unless the server stops, the store also leaves the journal, which its next opener would not read. */
+    enum store_rc rc = fs->failed != STORE_OK ? fs->failed
+                       : fs_shares_stop(fs)   ? fs_sync_now(s)
+                                              : fs_settle(fs);
     notes_sync_later(fs);
+    /* This returns the reserved space. It changes the block's mtime, which must not be after index.db's. */
+    struct block *b = last_block(fs);
+    if (rc == STORE_OK && b->file != NULL && b->reserved > b->raw)
+        storage_file_truncate(b->file, b->raw);
     if (rc == STORE_OK)
         rc = fs_write_index(fs);
     if (rc == STORE_OK)
         rc = fs_write_side_files(fs);
-    struct block *b = last_block(fs);
-    if (rc == STORE_OK && b->file != NULL)
-        storage_file_truncate(b->file, b->raw); /* what was reserved beyond goes back */
     fs->closed = true;
     fs_free(fs);
     return rc;

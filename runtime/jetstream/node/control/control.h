@@ -82,6 +82,9 @@ bool hosted_stream_open(struct hosted_stream *, const struct stream_config *, in
 /* Closes the stream with its consumers and replica, and fails its running tasks. `destroy` also deletes the
  * files. Returns the store's result. Does nothing to a stream without an engine. */
 enum store_rc hosted_stream_close(struct hosted_stream *, bool destroy);
+/* Does the first half of that for a shard that stops, and submits the store's last writes without waiting for
+ * them. All streams then share their fsyncs. hosted_stream_close must follow in the same turn. */
+void hosted_stream_begin_stop(struct hosted_stream *);
 /* Frees a NEW or CLOSED stream once no loop can see it. The API loop must have dropped its name before, and
  * may itself release a stream that it has never posted to the shard. */
 void hosted_stream_release(struct hosted_stream *);

@@ -9,6 +9,7 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "store/dispose.h"
 #include "store/mem_store.h"
+#include "store/sync_mode.h"
 
 /* The room for direct gets in a stream's queue, in addition to the room for publishes. */
 #define GETS_MSGS  100000
@@ -234,14 +235,9 @@ static void on_queue_closed(struct internal_sub *box)
     net_post(box->mail.owner, &h->control->last);
 }
 
-enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
+/* Ends the stream's subscriptions and consumers, and makes its last changes. */
+static void begin_close(struct hosted_stream *h, bool destroy)
 {
-    JS_ASSERT_OWNER(h->shard);
-    enum store_rc rc = STORE_OK;
-    if (h->engine == NULL) {
-        replica_close(h, false); /* The engine could not be allocated. */
-        return rc;
-    }
     js_snapshots_end(h);
     js_refill_end(h);
     h->restored = NULL;
@@ -253,8 +249,6 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     js_unsubscribe(&h->box, h->account, h->subs.direct, 2);
     (void)hosted_redrive_listen(h, false, HOSTED_TAG_REDRIVE); /* unsubscribing cannot fail */
     hosted_consumers_drop_prepared(h);
-    /* The writes of the consumers and the stream then share one group commit. */
-    storage_plug(h->shard->host.port);
     if (destroy && hosted_stream_is_open(h) && h->dir != NULL && h->shard->node->clustered == NULL)
         known_streams_remove_later(&h->shard->node->root, h->shard->host.port, h->account->name,
                                    slice_str(h->name), h->shard->node->options.log);
@@ -271,6 +265,30 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     if (hosted_stream_is_open(h) && !destroy)
         hosted_checkpoint_close(h);
     hosted_stream_set_state(h, HOSTED_STREAM_CLOSING);
+}
+
+void hosted_stream_begin_stop(struct hosted_stream *h)
+{
+    JS_ASSERT_OWNER(h->shard);
+    if (h->engine == NULL)
+        return;
+    begin_close(h, false);
+    if (stream_store(h->engine) != NULL)
+        (void)store_sync_later(stream_store(h->engine)); /* The close waits for it. */
+}
+
+enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
+{
+    JS_ASSERT_OWNER(h->shard);
+    enum store_rc rc = STORE_OK;
+    if (h->engine == NULL) {
+        replica_close(h, false); /* The engine could not be allocated. */
+        return rc;
+    }
+    /* The writes of the consumers and the stream then share one group commit. */
+    storage_plug(h->shard->host.port);
+    if (h->state != HOSTED_STREAM_CLOSING)
+        begin_close(h, destroy);
     replica_close(h, destroy);
     struct store *store = stream_end(h->engine);
     if (store != NULL && h->control->keeps_store)

@@ -2,6 +2,7 @@
 #include "base/descriptors.h"
 #include "base/fence.h"
 #include "jetstream/node/control/control.h"
+#include "store/storage_stop.h"
 #include "store/subject_index.h"
 #include "jetstream/node/replica/replica.h"
 #include "tier/tier.h"
@@ -115,6 +116,9 @@ void js_shard_stop(struct js_shard *s)
     net_disarm(s->loop, &s->round);
     js_open_jobs_stop(s);
     js_task_queues_stop(s);
+    storage_begin_stop(s->host.port);
+    for (struct hosted_stream *h = s->streams; h != NULL; h = h->next)
+        hosted_stream_begin_stop(h);
     while (s->streams != NULL) {
         struct hosted_stream *h = s->streams;
         hosted_stream_close(h, false);

@@ -204,6 +204,7 @@ static enum store_rc purge_all(struct file_store *fs, uint64_t first_seq, uint64
     fs->first = last + 1;
     fs->first_ts = 0;
     fs->index_on_disk = false;
+    fs->opened_index = 0;
     work_reset(fs->works, fs->last);
     fs_changed(fs);
     if (msgs > 0 || moved)

@@ -427,6 +427,8 @@ struct file_store {
     struct seqset unrenewed; /* the blocks in doubt that a start could not copy on a full disk */
     bool lacks_marker;       /* doubt_mark has warned */
     bool index_on_disk;      /* there may be an index.db */
+    /* The hash of the plain form of the index.db that the opening has read, or 0 if that file may be gone. */
+    uint64_t opened_index;
     /* The blocks' `ttls` tell which blocks have no message with a TTL (index.db version 2 and later). */
     bool ttl_counts_known;
     bool quiet;       /* A recovery is running, so no hooks are called. */

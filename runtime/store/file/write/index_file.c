@@ -5,6 +5,7 @@
 #include "store/file/write/write.h"
 
 #include "store/format/index_db.h"
+#include "store/storage_stop.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -12,6 +13,7 @@
 #define INDEX_FILE_MAX (1ULL << 36)
 #define OPTIONAL_MAX   1000000u
 #define TEXT_MAX       64
+#define EDITED_MAX     (64u << 10) /* Writing a larger file twice takes longer than its own fsyncs. */
 
 /* ---- writing ---- */
 
@@ -128,6 +130,13 @@ enum store_rc fs_encode_index(struct file_store *fs, struct byte_buf *out)
     }
     struct byte_buf plain = {0};
     enum store_rc rc = plain_form(fs, &plain);
+    if (rc == STORE_OK && fs->index_on_disk && fs->opened_index != 0 &&
+        fs->opened_index == hash64(&fs->hash, plain.ptr, plain.len)) {
+        fs->index_stale = false;
+        buf_free(&plain);
+        return STORE_OK;
+    }
+    fs->opened_index = 0;
     if (rc == STORE_OK && fs->encrypted) {
         uint8_t nonce[CRYPT_NONCE_MAX];
         fs->host.random(fs->host.random_ctx, nonce, crypt_nonce_size(fs->meta_key.cipher));
@@ -146,15 +155,27 @@ enum store_rc fs_encode_index(struct file_store *fs, struct byte_buf *out)
     return rc;
 }
 
+enum store_rc fs_write_at_close(struct file_store *fs, const char *name, slice bytes)
+{
+    char path[DISK_PATH_MAX];
+    files_path(path, fs->msgs, name);
+    return fs_shares_stop(fs) && bytes.len <= EDITED_MAX
+               ? files_rc(storage_put_later(fs->host.port, path, bytes))
+               : files_write(fs->host.disk, path, bytes, fs->msgs);
+}
+
+bool fs_shares_stop(const struct file_store *fs)
+{
+    return storage_is_stopping(fs->host.port) && !storage_is_scarce(storage_of(fs->host.port));
+}
+
 enum store_rc fs_write_index(struct file_store *fs)
 {
     struct byte_buf out = {0};
-    char path[DISK_PATH_MAX];
     upkeep_cancel_index(fs);
-    files_path(path, fs->msgs, "index.db");
     enum store_rc rc = fs_encode_index(fs, &out);
     if (rc == STORE_OK && out.len > 0)
-        rc = files_write(fs->host.disk, path, buf_view(&out), fs->msgs);
+        rc = fs_write_at_close(fs, "index.db", buf_view(&out));
     if (rc == STORE_OK && out.len > 0) {
         fs->index_stale = false;
         fs->index_on_disk = true;
@@ -175,6 +196,7 @@ bool fs_index_is_large(const struct file_store *fs)
 void fs_drop_index(struct file_store *fs)
 {
     fs->index_stale = true;
+    fs->opened_index = 0;
     upkeep_cancel_index(fs);
     if (!fs->index_on_disk)
         return;
@@ -197,6 +219,7 @@ enum store_rc fs_drop_index_now(struct file_store *fs)
     if (fs->generation != generation)
         return fs_rollback_cause(fs);
     fs->index_stale = true;
+    fs->opened_index = 0;
     int rc = disk_unlink(fs->host.disk, path);
     if (rc == 0)
         rc = disk_sync_dir(fs->host.disk, fs->msgs);
@@ -550,6 +573,7 @@ enum store_rc fs_read_index(struct file_store *fs, uint32_t highest, struct stor
     } else if (keep) {
         rc = offer_former(fs, buf_view(&file));
     }
+    fs->opened_index = fault == NULL && fs->generation == 0 ? hash64(&fs->hash, file.ptr, file.len) : 0;
     buf_free(&file);
     if (rc != STORE_OK)
         return rc;

@@ -44,10 +44,16 @@ void fs_encode_ttls(struct file_store *fs, struct byte_buf *out)
 static enum store_rc write_ttls(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf b = {0};
+    struct byte_buf b = {0}, there = {0};
     files_path(path, fs->msgs, "thw.db");
     fs_encode_ttls(fs, &b);
-    enum store_rc rc = b.failed ? STORE_NO_MEMORY : files_write(fs->host.disk, path, buf_view(&b), fs->msgs);
+    enum store_rc rc = b.failed ? STORE_NO_MEMORY : STORE_OK;
+    const bool is_unchanged = fs->opened_index != 0 &&
+                              files_read(fs->host.disk, path, b.len, &there) == STORE_OK &&
+                              slice_eq(buf_view(&there), buf_view(&b));
+    if (rc == STORE_OK && !is_unchanged)
+        rc = fs_write_at_close(fs, "thw.db", buf_view(&b));
+    buf_free(&there);
     buf_free(&b);
     return rc;
 }

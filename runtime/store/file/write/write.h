@@ -270,6 +270,11 @@ enum store_rc fs_write_index(struct file_store *);
 /* Encodes the bytes that fs_write_index would write. There are none if the file is current, or if the store
  * had to be reloaded. */
 enum store_rc fs_encode_index(struct file_store *, struct byte_buf *out);
+/* Returns true if the server stops, and the store leaves the fsyncs of its close to the storage
+ * (store/storage_stop.h). It does not on a full disk, where the journal may fail. */
+bool fs_shares_stop(const struct file_store *);
+/* Replaces a file in msgs/ for a store that closes. The file is durable when the server has stopped. */
+enum store_rc fs_write_at_close(struct file_store *, const char *name, slice bytes);
 bool fs_index_is_large(const struct file_store *);
 /* Queues index.db as the next file to unlink. Call it before removing blocks that the file may name. */
 void fs_drop_index(struct file_store *);
