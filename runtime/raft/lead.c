@@ -58,6 +58,8 @@ uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_
     raft_send(r, RAFT_AT(RAFT_TO_APPEND), r->append_inbox, &msg)->index = end.index + 1;
     raft_want_promise(r);
     r->heartbeat_at = raft_beat_before(r->now + RAFT_HEARTBEAT);
+    if (r->must_sync == r->log.last)
+        raft_stop_deferring(r);
     return r->log.last;
 }
 
@@ -121,7 +123,8 @@ void raft_heartbeat(struct raft *r)
                                       .term = r->term,
                                       .commit = r->commit,
                                       .pterm = end.term,
-                                      .pindex = end.index}};
+                                      .pindex = end.index,
+                                      .lterm = r->deferring_term == r->term ? r->term : 0}};
     raft_send(r, RAFT_AT(RAFT_TO_APPEND), r->append_inbox, &msg);
     r->heartbeat_at = raft_beat_before(r->now + RAFT_HEARTBEAT);
 }
@@ -184,6 +187,7 @@ void raft_try_commit(struct raft *r)
         return;
     if (raft_map_term(&r->log, n) != r->term && !RAFT_BUG(RAFT_BUG_COMMIT_OLD_TERM))
         return;
+    raft_stop_deferring(r); /* The fsyncs have overtaken a member's receipt. */
     raft_lead_commit(r, n);
 }
 

@@ -199,23 +199,13 @@ static int do_compact(struct raft_node *n, const struct raft_effect *f)
     return rc == 0 ? raft_files_drop_snapshots(&n->files, raft_term_at(n->raft, f->index), f->index) : rc;
 }
 
-static void ask_for_sync(struct raft_node *n, uint64_t op)
-{
-    if (op > n->op)
-        n->op = op;
-    if (!n->told_sync && !n->defers_sync) {
-        n->told_sync = true;
-        n->host.want_sync(n->ctx);
-    }
-}
-
 static void do_save_state(struct raft_node *n, const struct raft_effect *f)
 {
     n->asked.term = f->term;
     n->asked.vote = f->peer;
     n->asked.forgot_vote = f->on;
     n->sync_vote = true;
-    ask_for_sync(n, f->op);
+    raft_node_ask_for_sync(n, f->op);
 }
 
 static void do_promise(struct raft_node *n, const struct raft_effect *f)
@@ -226,7 +216,7 @@ static void do_promise(struct raft_node *n, const struct raft_effect *f)
     }
     n->asked.forgot_log = f->on;
     n->sync_log = true;
-    ask_for_sync(n, f->op);
+    raft_node_ask_for_promise(n, f->op);
 }
 
 static bool handed_up(const struct raft_entry *e)
@@ -364,7 +354,7 @@ static int do_effect(struct raft_node *n, const struct raft_effect *f)
     case RAFT_DO_INSTALL: {
         int rc = do_install(n, f);
         if (rc == 0)
-            ask_for_sync(n, f->op);
+            raft_node_ask_for_sync(n, f->op);
         return rc;
     }
     case RAFT_DO_SAVE_STATE:
@@ -373,7 +363,7 @@ static int do_effect(struct raft_node *n, const struct raft_effect *f)
     case RAFT_DO_SAVE_PEERS: {
         int rc = raft_files_save_peers(&n->files, &f->peers);
         if (rc == 0)
-            ask_for_sync(n, f->op);
+            raft_node_ask_for_sync(n, f->op);
         return rc;
     }
     case RAFT_DO_PROMISE:
@@ -557,7 +547,7 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
     enum raft_rc rc = lacks_space ? step_without_entries(n, *e) : step(n, e, index);
     n->defers_sync = false;
     if (n->op > 0 && (e->type == RAFT_EV_TICK || raft_is_holding(n->raft)))
-        ask_for_sync(n, n->op);
+        raft_node_ask_for_promise(n, n->op);
     settle(n);
     if (rc == RAFT_NO_MEMORY && !may_be_lost(e) && !n->later.failed)
         step(n, e, NULL); /* The closed member records a setting for its reopening. */

@@ -36,6 +36,9 @@ struct raft_host {
     void (*note)(void *ctx, const struct raft_effect *note);
     void (*arm)(void *ctx, int64_t deadline);
     void (*want_sync)(void *ctx);
+    /* Optional: the host calls raft_node_sync_due within RAFT_SYNC_DEFERRAL. Without it, no sync is deferred.
+     */
+    void (*defer_sync)(void *ctx);
     void (*stored)(void *ctx, uint64_t index, const struct raft_append *ae); /* optional: for watching */
 };
 
@@ -61,6 +64,9 @@ struct raft_node_config {
     const struct raft_host *host;
     void *ctx;
 };
+
+/* Ends the deferral of a sync, and calls `want_sync` unless another sync has covered the entries. */
+void raft_node_sync_due(struct raft_node *n, int64_t now);
 
 /* Open the files and load. 0 or -errno; -ENOENT: no peers are known. */
 int raft_node_open(const struct raft_node_config *config, int64_t now, int64_t wall, struct raft_node **out);

@@ -114,8 +114,11 @@ struct raft_node {
     /* The log has entries that no sync covers yet. The first of them was written at `unsynced_since`. */
     bool has_unsynced;
     int64_t unsynced_since;
-    bool sync_was_slow; /* The last sync ended more than RAFT_FIRM_FOR after its `since`. */
-    bool defers_sync;   /* The current step does not request a sync from the host. */
+    bool sync_was_slow;  /* The last sync ended more than RAFT_FIRM_FOR after its `since`. */
+    bool sync_was_quick; /* It took no more than RAFT_SYNC_DEFERRAL. A slower disk gathers enough entries by
+                            itself. */
+    bool is_deferred;    /* The host will call raft_node_sync_due for what `op` waits for. */
+    bool defers_sync;    /* The current step does not request a sync from the host. */
     int64_t armed;
     /* The sync in progress. While `sync.out` is set, only that sync touches promise.idx and tav.idx. */
     struct sync sync;
@@ -142,6 +145,10 @@ struct raft_node {
 int raft_node_load(const struct raft_node_config *c, const struct raft_node *closed, int64_t now,
                    int64_t wall, struct raft_node **out);
 
+/* node_sync.c: asks the host for a sync that covers the engine's operation `op`. */
+void raft_node_ask_for_sync(struct raft_node *n, uint64_t op);
+/* The same for a promise, whose sync is deferred if nothing waits for it. */
+void raft_node_ask_for_promise(struct raft_node *n, uint64_t op);
 /* node_sync.c: returns true if a start after a kill would find the whole log, and its fsyncs keep up. */
 bool raft_node_is_firm(const struct raft_node *n);
 

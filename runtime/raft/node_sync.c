@@ -7,11 +7,47 @@
 #include <assert.h>
 #include <errno.h>
 
+void raft_node_ask_for_sync(struct raft_node *n, uint64_t op)
+{
+    if (op > n->op)
+        n->op = op;
+    if (n->told_sync || n->defers_sync)
+        return;
+    /* The deferral does not count as a lag of the disk, as far as it has kept its bound. */
+    if (n->is_deferred && n->has_unsynced)
+        n->unsynced_since =
+            n->now - n->unsynced_since < RAFT_SYNC_DEFERRAL ? n->now : n->unsynced_since + RAFT_SYNC_DEFERRAL;
+    n->is_deferred = false;
+    n->told_sync = true;
+    n->host.want_sync(n->ctx);
+}
+
+void raft_node_ask_for_promise(struct raft_node *n, uint64_t op)
+{
+    if (n->told_sync || n->host.defer_sync == NULL || !n->sync_was_quick || !raft_may_defer_sync(n->raft) ||
+        !raft_node_is_firm(n)) {
+        raft_node_ask_for_sync(n, op);
+        return;
+    }
+    if (op > n->op)
+        n->op = op;
+    if (!n->is_deferred)
+        n->host.defer_sync(n->ctx);
+    n->is_deferred = true;
+}
+
+void raft_node_sync_due(struct raft_node *n, int64_t now)
+{
+    n->now = now;
+    if (n->is_deferred)
+        raft_node_ask_for_sync(n, n->op);
+}
+
 bool raft_node_sync_begin(struct raft_node *n)
 {
     if (n->sync.out)
         return false;
-    n->told_sync = false;
+    n->told_sync = n->is_deferred = false;
     if (n->op == 0 || n->error != 0)
         return false;
     n->sync.out = true;
@@ -164,6 +200,7 @@ void raft_node_sync_end(struct raft_node *n, int64_t now)
     assert(n->sync.out);
     n->sync.out = false;
     n->sync_was_slow = now - n->sync.since > RAFT_FIRM_FOR;
+    n->sync_was_quick = now - n->sync.since <= RAFT_SYNC_DEFERRAL;
     if (n->port != NULL && n->sync.log)
         raft_log_sync_end(n->log);
     if (n->sync.rc != 0) {

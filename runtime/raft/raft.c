@@ -239,8 +239,10 @@ static void resubscribe(struct raft *r)
 static enum raft_rc propose(struct raft *r, const struct raft_event *e, struct raft_update *u)
 {
     enum raft_rc rc = raft_propose(r, e->term, e->entries, e->count, &u->index);
-    if (rc == RAFT_OK && e->must_sync)
+    if (rc == RAFT_OK && e->must_sync) {
         r->must_sync = r->log.last;
+        raft_stop_deferring(r);
+    }
     return rc;
 }
 
@@ -321,6 +323,7 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
         return RAFT_OK;
     case RAFT_EV_COMMIT_WRITTEN:
         r->cfg.commits_written = e->on;
+        raft_stop_deferring(r);
         return RAFT_OK;
     case RAFT_EV_HEARTBEAT:
         if (r->role != RAFT_LEADER)

@@ -62,6 +62,7 @@
 #define RAFT_HELD_MAX          65536u /* messages that wait for the disk; more are dropped (the peer asks again) */
 #define RAFT_WRITTEN_MAX       128u /* uncommitted indexes above which there is no RAFT_NOTE_WRITTEN */
 #define RAFT_FIRM_FOR          (100 * RAFT_MS) /* a firm receipt counts so long, and allows so slow an fsync */
+#define RAFT_SYNC_DEFERRAL     (10 * RAFT_MS)  /* the longest delay of an fsync that nothing waits for */
 #define RAFT_ASSIGNED_MAX      10u             /* servers of a stream or consumer, also during a move */
 #define RAFT_OTHERS_MAX        7u
 #define RAFT_INBOX_LEN         8
@@ -429,6 +430,9 @@ void raft_get_status(const struct raft *r, struct raft_status *out);
 const struct raft_assignment *raft_get_assignment(const struct raft *r);
 /* Returns true while a message or a decision waits for RAFT_EV_DURABLE. */
 bool raft_is_holding(const struct raft *r);
+/* Returns true if receipts commit the entries, so that the fsync of the log may begin RAFT_SYNC_DEFERRAL
+ * later. */
+bool raft_may_defer_sync(const struct raft *r);
 
 struct raft_peer_status {
     raft_id id;

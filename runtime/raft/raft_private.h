@@ -130,7 +130,7 @@ struct raft {
     uint32_t double_votes;     /* only ever moved by a deliberate bug */
     bool started, online, write_error, no_resources;
     bool retired; /* it is an observer only because it has committed its own removal */
-    bool observer, learner, initializing, preferred, paused, overrun, transfer_pending, stopping;
+    bool observer, learner, initializing, preferred, paused, overrun, transfer_pending;
     bool campaign_on_resume;
     bool yields; /* see RAFT_EV_YIELD */
 
@@ -164,6 +164,8 @@ struct raft {
     uint64_t op_step;    /* of this step, 0: none yet */
     bool op_emitted;
     bool state_dirty, peers_dirty, promise_wanted;
+    uint64_t
+        deferring_term; /* the term whose leader lets the members defer their fsyncs, or 0 (receipts.c) */
     struct raft_pos promise;       /* the highest ever asked for */
     struct raft_pos acknowledged;  /* the last index that the leader of that term was sent */
     struct raft_pos promise_asked; /* the log end when it was last asked for */
@@ -421,6 +423,8 @@ void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index);
  * RAFT_NOTE_WRITTEN if a quorum has the whole log. `own_is_firm` is raft_event.firm. */
 void raft_recv_receipt(struct raft *r, const struct raft_append_response *receipt, bool own_is_firm);
 /* Records the time of the entry that the leader is about to append. */
+/* Leader: ends the deferral of fsyncs, because a commit waits for them. */
+void raft_stop_deferring(struct raft *r);
 void raft_record_append_time(struct raft *r);
 
 #endif

@@ -10,6 +10,10 @@
  * member has it firmly. Each quorum then includes a member that still has the entry and refuses a candidate
  * without it, unless a whole quorum has lost power before its fsyncs. rollback.c deals with that case.
  *
+ * While receipts commit, nothing waits for an fsync, so the members may *defer* theirs for
+ * RAFT_SYNC_DEFERRAL. The leader allows that by repeating its term as the `lterm` of its heartbeats, and ends
+ * it with a plain heartbeat. A leader that knows nothing of this therefore gets its fsyncs at once.
+ *
  * A receipt does not count as contact with the peer. */
 #include "raft/raft_private.h"
 
@@ -28,6 +32,19 @@ void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index)
         .append_response = {
             .term = r->term, .index = index, .peer = r->cfg.id, .receipt = true, .firm = may_be_firm(r)}};
     raft_send(r, leader, RAFT_NOWHERE, &msg);
+}
+
+bool raft_may_defer_sync(const struct raft *r)
+{
+    return r->deferring_term == r->term && r->leader != 0 && may_be_firm(r) && !r->catchup.active;
+}
+
+void raft_stop_deferring(struct raft *r)
+{
+    if (r->role != RAFT_LEADER || r->deferring_term != r->term)
+        return;
+    r->deferring_term = 0;
+    raft_heartbeat(r);
 }
 
 void raft_record_append_time(struct raft *r)
@@ -60,8 +77,14 @@ static void commit_written(struct raft *r)
         uint64_t has = members->ids[i] == r->cfg.id ? r->log.last : p != NULL ? p->firm : 0;
         index = has < index ? has : index;
     }
-    if (index > r->commit && is_recent(r, index))
-        raft_lead_commit(r, index);
+    if (index <= r->commit || !is_recent(r, index))
+        return;
+    bool begins_deferring = r->deferring_term != r->term;
+    r->deferring_term = r->term;
+    raft_lead_commit(r, index);
+    if (begins_deferring && r->role == RAFT_LEADER &&
+        r->commit < r->log.last) /* Otherwise the commit has sent one. */
+        raft_heartbeat(r);
 }
 
 static bool quorum_has_written(const struct raft *r, uint64_t index)
@@ -79,6 +102,8 @@ void raft_recv_receipt(struct raft *r, const struct raft_append_response *receip
     struct raft_peer *p = raft_peer_of(r, receipt->peer);
     if (p == NULL || !r->leading || receipt->term != r->term || receipt->index > r->log.last)
         return;
+    if (!receipt->firm || !own_is_firm || !may_be_firm(r))
+        raft_stop_deferring(r);
     if (receipt->firm && receipt->index > p->firm && may_be_firm(r)) {
         p->firm = receipt->index;
         if (own_is_firm)

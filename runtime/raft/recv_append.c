@@ -177,6 +177,8 @@ static bool settle_leadership(struct raft *r, const struct raft_append *ae, bool
         raft_set_leader(r, ae->leader);
         raft_note(r, RAFT_NOTE_NOT_LEADER)->peer = ae->leader;
     }
+    if (ae->count == 0)
+        r->deferring_term = ae->lterm;
     raft_doubt_live_append(r, ae);
     struct raft_peer *p = raft_peer_track(r, ae->leader);
     if (p != NULL)

@@ -54,6 +54,8 @@ struct raft_group {
     struct raft_group *next_sync; /* in that list */
     bool syncing;                 /* in a batch */
     struct raft_group *next_in_batch;
+    bool defers; /* on the shard's list `deferred` */
+    struct raft_group *next_deferred;
 
     struct parcel *proposals, **proposals_end; /* gathered */
     size_t proposal_count, proposal_bytes;
@@ -77,6 +79,8 @@ struct raft_shard {
     struct raft_group *groups;
     atomic_uint group_count;
     struct group_list want_sync;
+    struct raft_group *deferred; /* the groups whose syncs wait for `sync_timer` */
+    struct net_timer sync_timer;
     struct raft_group *proposers;
     struct net_task turn; /* flush proposals, begin syncs: when the inbox has been drained */
     bool turn_posted;
@@ -353,6 +357,33 @@ static void on_want_sync(void *ctx)
     next_turn(g->shard);
 }
 
+static void deferred_syncs_due(void *ctx)
+{
+    struct raft_shard *s = ctx;
+    while (s->deferred != NULL) {
+        struct raft_group *g = s->deferred;
+        s->deferred = g->next_deferred;
+        g->defers = false;
+        raft_node_sync_due(g->node, now_of(s));
+    }
+}
+
+/* The timers of all shards fire at the same multiples of the clock, so that one write of the journal serves
+ * them. */
+static void on_defer_sync(void *ctx)
+{
+    struct raft_group *g = ctx;
+    struct raft_shard *s = g->shard;
+    int64_t period = RAFT_SYNC_DEFERRAL / s->hurry;
+    if (g->defers || g->gone)
+        return;
+    if (s->deferred == NULL)
+        net_arm(s->loop, &s->sync_timer, (s->loop->now / period + 1) * period, deferred_syncs_due, s);
+    g->defers = true;
+    g->next_deferred = s->deferred;
+    s->deferred = g;
+}
+
 /* ---- messages and proposals ---- */
 
 static struct parcel *pack(struct raft_group *g, slice subject, slice reply, slice body)
@@ -577,7 +608,8 @@ int64_t raft_shard_configure(const struct raft_shard *s, struct raft_node_config
                                           .apply_snapshot = on_apply_snapshot,
                                           .note = on_note,
                                           .arm = on_arm,
-                                          .want_sync = on_want_sync};
+                                          .want_sync = on_want_sync,
+                                          .defer_sync = on_defer_sync};
     config->host = &host;
     config->was_open = s->left_files;
     return now_of(s);
@@ -641,9 +673,12 @@ static void leave_sync_list(struct raft_group *g)
 static void on_closed(struct net_task *task, struct net_loop *loop)
 {
     struct raft_group *g = CONTAINER_OF(task, struct raft_group, close_task);
-    (void)loop;
     if (g->proposals != NULL)
         step_proposals(g);
+    if (g->defers) { /* This empties the list, so many closing groups do not search it. */
+        net_disarm(loop, &g->shard->sync_timer);
+        deferred_syncs_due(g->shard);
+    }
     if (g->wants_sync)
         leave_sync_list(g);
     g->gone = true;

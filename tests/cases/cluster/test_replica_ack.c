@@ -2,6 +2,7 @@
 #include "sim/cluster_rig.h"
 #include "sim/json_edit.h"
 #include "sim/rig_consumers.h"
+#include "sim/sim_disk.h"
 #include "unit.h"
 
 #define WRITTEN      "replica_ack: written"
@@ -193,7 +194,98 @@ static void test_other_kinds_of_stream_stay_synced(void)
     rig_close(&rig);
 }
 
+static uint64_t syncs_of(unsigned server)
+{
+    return sim_disk_counts(sim_server_disk(rig.servers[server]))->calls[SIM_SYNC];
+}
+
+static struct sim_client *client;
+
+/* Returns as soon as the reply has come, which rig_request does not. */
+static void request(const char *subject)
+{
+    sim_client_send(client, "PUB %s _R 0\r\n\r\n", subject);
+    CU_ASSERT(strstr(sim_client_expect(client, "}\r\n"), "error") == NULL);
+}
+
+static void open_with_client(const char *keys)
+{
+    open_with_stream(keys, R3);
+    CU_ASSERT(rig_lead(&rig, 0));
+    client = rig_client(&rig, 0, false);
+    sim_client_send(client, "SUB _R 9\r\n");
+}
+
+static void publish_one_by_one(int count)
+{
+    for (int i = 0; i < count; i++)
+        request("s.0");
+}
+
+static int64_t now(void)
+{
+    return sched_now(sim_server_sched(rig.servers[0]));
+}
+
+static void test_fsyncs_that_nothing_waits_for_share_a_timer(void)
+{
+    open_with_client(WRITTEN);
+    publish_one_by_one(20);
+    const uint64_t before[] = {syncs_of(0), syncs_of(1), syncs_of(2)};
+    int64_t began = now();
+    publish_one_by_one(300);
+    uint64_t periods = (uint64_t)((now() - began) / (10 * RIG_MS));
+    CU_ASSERT(periods < 100);
+    for (unsigned i = 0; i < 3; i++) {
+        uint64_t syncs = syncs_of(i) - before[i];
+        CU_ASSERT(syncs >= periods / 2 && syncs <= periods + periods / 2);
+    }
+    rig_run(&rig, 25 * RIG_MS); /* The timer also covers the last publish. */
+    for (unsigned i = 0; i < 3; i++)
+        sim_server_cut_off(rig.servers[i], SIM_END_POWER);
+    for (unsigned i = 0; i < 3; i++) {
+        sim_server_end(rig.servers[i], SIM_END_POWER);
+        rig.clients[i][0] = rig.clients[i][1] = NULL;
+    }
+    for (unsigned i = 0; i < 3; i++)
+        rig_start(&rig, i);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"messages\":325"));
+    rig_close(&rig);
+}
+
+/* Returns the mean virtual time to the reply, if each request follows `publishes` plain ones. */
+static int64_t mean_time_of(const char *subject, int publishes)
+{
+    enum { ROUNDS = 30 };
+    int64_t total = 0;
+    for (int i = 0; i < ROUNDS; i++) {
+        publish_one_by_one(publishes);
+        rig_run(&rig, 21 * RIG_MS);
+        int64_t began = now();
+        request(subject);
+        total += now() - began;
+    }
+    return total / ROUNDS;
+}
+
+static void test_what_waits_for_an_fsync_does_not_wait_for_the_timer(void)
+{
+    int64_t purge[2], without_member[2];
+    for (int written = 0; written < 2; written++) {
+        open_with_client(written ? WRITTEN : "");
+        purge[written] = mean_time_of("$JS.API.STREAM.PURGE.S", 5);
+        publish_one_by_one(5);
+        rig_kill(&rig, 2);
+        without_member[written] = mean_time_of("s.0", 1);
+        rig_close(&rig);
+    }
+    CU_ASSERT(purge[1] < purge[0] + 2 * RIG_MS);
+    CU_ASSERT(without_member[1] < without_member[0] + 2 * RIG_MS);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_fsyncs_that_nothing_waits_for_share_a_timer),
+    UNIT_TEST(test_what_waits_for_an_fsync_does_not_wait_for_the_timer),
     UNIT_TEST(test_the_stream_outranks_the_server),
     UNIT_TEST(test_a_misspelt_key_cannot_weaken_a_stream),
     UNIT_TEST(test_every_member_must_agree_and_be_there),

@@ -180,7 +180,73 @@ static void a_member_that_has_only_heard_of_a_leader_still_leaps(void)
     probe_free(p);
 }
 
+/* Returns whether the last step has sent a heartbeat that allows the deferral of fsyncs, or one that ends it.
+ */
+static bool announces(const struct probe *p, bool deferral)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        const struct raft_effect *f = &p->out[i].f;
+        if (f->type == RAFT_DO_SEND && f->msg.type == RAFT_MSG_APPEND && f->msg.append.count == 0)
+            return f->msg.append.lterm == (deferral ? 3 : 0) && raft_may_defer_sync(p->r) == deferral;
+    }
+    return false;
+}
+
+static void a_leader_lets_fsyncs_wait_only_while_receipts_commit(void)
+{
+    enum { PURGE, REMOVAL, PLAIN_RECEIPT, OWN_LAG, ACK_WITHOUT_RECEIPT, OVERTAKEN, SETTING, CAUSES };
+    const struct raft_entry purge = {RAFT_NORMAL, SLICE_LIT("purge")};
+    for (int cause = 0; cause < CAUSES; cause++) {
+        struct probe *p = written_leader_of("ABC");
+        probe_propose(p, 1);
+        commit_after(p, 'B', 6, true);
+        CU_ASSERT_FALSE(raft_may_defer_sync(p->r));
+        CU_ASSERT(commit_after(p, 'C', 5, true) == 5 && announces(p, true));
+        if (cause == PURGE)
+            probe_step(p, (struct raft_event){
+                              .type = RAFT_EV_PROPOSE, .must_sync = true, .entries = &purge, .count = 1});
+        else if (cause == REMOVAL)
+            probe_step(p, (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = probe_id('C')});
+        else if (cause == PLAIN_RECEIPT)
+            completes(p, 'C', 3, 6);
+        else if (cause == OWN_LAG)
+            commit_after(p, 'C', 6, false);
+        else if (cause == SETTING)
+            probe_step(p, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = false});
+        else
+            probe_response(p, cause == OVERTAKEN ? 'B' : 'C', 3, 6, true, PROBE_NOBODY);
+        CU_ASSERT(announces(p, false));
+        probe_free(p);
+    }
+}
+
+static void a_follower_defers_only_as_its_leader_has_allowed(void)
+{
+    const struct raft_append allows = {
+        .leader = probe_id('B'), .term = 2, .pterm = 2, .pindex = 3, .lterm = 2};
+    for (int ends = 0; ends < 2; ends++) {
+        struct probe *p =
+            probe_new(&(struct probe_setup){.members = "ABC",
+                                            .config = {.managed = true, .commits_written = true},
+                                            .stored = {.term = 2},
+                                            .terms = log_112});
+        probe_append(p, 'B', 2, 2, 3, 0, 0);
+        CU_ASSERT_FALSE(raft_may_defer_sync(p->r));
+        probe_append_entry(p, PROBE_LIVE, PROBE_NOBODY, &allows);
+        probe_append(p, 'B', 2, 2, 3, 0, 1);
+        CU_ASSERT(raft_may_defer_sync(p->r));
+        if (ends == 0)
+            probe_append(p, 'B', 2, 2, 4, 0, 0);
+        else
+            probe_append(p, 'C', 3, 2, 4, 0, 1);
+        CU_ASSERT_FALSE(raft_may_defer_sync(p->r));
+        probe_free(p);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_leader_lets_fsyncs_wait_only_while_receipts_commit),
+    UNIT_TEST(a_follower_defers_only_as_its_leader_has_allowed),
     UNIT_TEST(firm_receipts_of_all_members_commit),
     UNIT_TEST(a_firm_receipt_counts_for_100_ms),
     UNIT_TEST(receipts_do_not_pass_an_entry_that_must_be_synced),
