@@ -40,7 +40,7 @@ set(MIDGE_PLANTED_BUG_TESTS "test_.*_bugs")
 
 # The gate under ThreadSanitizer: the tests that cross threads.
 set(MIDGE_TSAN_TESTS
-    "test_(auth|blocking|delivery|embed|epoch|http_client|job_pool|mailbox|node_checks|profile|program|raft_shard|sublist)"
+    "test_(auth|blocking|delivery|embed|epoch|http_client|job_pool|lending|mailbox|node_checks|profile|program|raft_shard|sublist)"
     "test_(net_direct|net_loops|stalled_disk|store_again|store_compress|store_consumer_jobs|store_meta_threads|store_storage)"
     "client_libnats(_js)?" "client_tier_directory" "certs" "scenarios_sanitized")
 

@@ -8,6 +8,7 @@
 #include "net/busy_poll.h"
 #include "net/entropy.h"
 #include "net/job_pool.h"
+#include "net/lending.h"
 #include "net/wakeup.h"
 #include "base/descriptors.h"
 #include "base/shared_sync.h"
@@ -70,7 +71,13 @@ struct real_loop {
     uv_timer_t timer;
     uv_prepare_t turn_end;
     uv_timer_t idle_check;
-    unsigned turns; /* that have ended since `idle_check` was started */
+    unsigned turns;       /* that have ended since `idle_check` was started */
+    struct lender lender; /* of a worker */
+    int64_t woken_at;     /* a worker's: when a wake-up has begun this turn, or 0 */
+    struct borrower borrower;
+    bool wakes_workers;       /* this connection loop has woken a worker that it could have borrowed */
+    bool may_borrow;          /* it borrows the first worker that it wakes now */
+    struct real_loop *wanted; /* that worker */
     atomic_bool stopping;
     bool stopped;  /* `stop` has run */
     bool in_timer; /* the timer's handler runs */
@@ -97,6 +104,8 @@ struct real_pipe {
 };
 
 static const struct env_ops real_ops;
+
+static _Thread_local struct real_loop *own_connection_loop; /* NULL on other threads */
 
 /* ---- clocks and chance ---- */
 
@@ -163,6 +172,8 @@ static void stop_now(struct real_loop *l)
 
 static void take_wakeup(struct real_loop *l)
 {
+    if (l->handler.is_worker && l->woken_at == 0)
+        l->woken_at = lending_now();
     if (wakeup_take(&l->wakeup) && l->handler.wake != NULL)
         l->handler.wake(l->ctx);
     if (atomic_load(&l->stopping))
@@ -203,6 +214,35 @@ static void on_idle_check(uv_timer_t *t)
         l->env->on_idle();
 }
 
+/* [a borrower] `stop` is left to the worker's own thread. */
+static int run_borrowed_turn(struct lender *lender)
+{
+    struct real_loop *l = CONTAINER_OF(lender, struct real_loop, lender);
+    (void)wakeup_take(lender->wakeup);
+    l->handler.wake(l->ctx);
+    l->handler.turn_end(l->ctx);
+    l->turns += l->turns > 1;
+    uv_update_time(&l->uv);
+    return atomic_load(&l->stopping) ? 0 : uv_backend_timeout(&l->uv);
+}
+
+/* Returns false if the worker has not lent its loop. */
+static bool lend(struct real_loop *l)
+{
+    if (l->woken_at == 0 && l->lender.last_turn == 0)
+        return false;
+    int64_t now = lending_now();
+    if (l->woken_at != 0)
+        lender_record_turn(&l->lender, l->woken_at, now);
+    l->woken_at = 0;
+    if (!lender_should_lend(&l->lender, now))
+        return false;
+    uv_update_time(&l->uv);
+    lender_wait(&l->lender, uv_backend_fd(&l->uv), uv_backend_timeout(&l->uv));
+    uv_update_time(&l->uv);
+    return true;
+}
+
 /* libuv runs prepare handles right before it waits, which is the end of a turn. While an idle handle is
  * active, it only collects the events that are ready. */
 static void on_turn_end(uv_prepare_t *p)
@@ -212,10 +252,38 @@ static void on_turn_end(uv_prepare_t *p)
     l->handler.turn_end(l->ctx);
     if (l->turns++ == 1 && l->env->on_idle != NULL)
         uv_timer_start(&l->idle_check, on_idle_check, IDLE_PERIOD_MS, 0);
-    if (uv_backend_timeout(&l->uv) != 0)
+    if (atomic_load(&l->borrower.is_back))
+        uv_stop(&l->uv);
+    if (!lend(l) && uv_backend_timeout(&l->uv) != 0)
         busy_poll(&l->busy_poll, &l->env->pollers, &l->wakeup, uv_backend_fd(&l->uv));
     if (!wakeup_may_sleep(&l->wakeup))
         uv_idle_start(&l->wake_again, on_wake_again);
+}
+
+/* [the thread of the worker whose turn holds this loop's own] */
+static void stand_in(struct borrower *b)
+{
+    struct real_loop *l = CONTAINER_OF(b, struct real_loop, borrower);
+    while (!atomic_load(&b->is_back) && uv_run(&l->uv, UV_RUN_ONCE) != 0) {
+    }
+    if (!l->stopped) /* A turn must end on the thread that has begun it. */
+        l->handler.turn_end(l->ctx);
+}
+
+/* Ends the turn outside of libuv, where a stand-in can take the loop over. */
+static void end_turn_and_borrow(struct real_loop *l)
+{
+    wakeup_note_awake(&l->wakeup);
+    l->may_borrow = true;
+    l->handler.turn_end(l->ctx);
+    l->may_borrow = false;
+    struct real_loop *worker = l->wanted;
+    l->wanted = NULL;
+    if (worker == NULL)
+        return;
+    own_connection_loop = NULL;
+    lender_borrow(&worker->lender, &l->borrower);
+    own_connection_loop = l;
 }
 
 static void loop_main(void *arg)
@@ -224,7 +292,11 @@ static void loop_main(void *arg)
     struct real_loop *l = arg;
     if (l->handler.start != NULL)
         l->handler.start(l->ctx);
-    uv_run(&l->uv, UV_RUN_DEFAULT);
+    own_connection_loop = l->handler.is_worker ? NULL : l;
+    while (uv_run(&l->uv, UV_RUN_ONCE) != 0) {
+        if (l->wakes_workers && !l->stopped)
+            end_turn_and_borrow(l);
+    }
 }
 
 /* When descriptors run out in uv_loop_init, libuv leaks its epoll descriptor, or aborts if it is the first
@@ -269,12 +341,15 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
     uv_timer_init(&l->uv, &l->idle_check);
     uv_prepare_init(&l->uv, &l->turn_end);
     uv_prepare_start(&l->turn_end, on_turn_end);
+    lender_init(&l->lender, &l->wakeup, run_borrowed_turn);
+    l->borrower = (struct borrower){.wakeup = &l->wakeup, .stand_in = stand_in};
     *out = &l->base;
     rc = uv_thread_create(&l->thread, loop_main, l);
     if (rc < 0) {
         l->handler.stop = NULL; /* nothing started */
         stop_now(l);
         uv_run(&l->uv, UV_RUN_DEFAULT);
+        lender_destroy(&l->lender);
         wakeup_close(&l->wakeup);
         uv_loop_close(&l->uv);
         free(l);
@@ -284,7 +359,15 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
 
 static void real_loop_wake(struct env_loop *l)
 {
-    wakeup_send(&loop_of(l)->wakeup);
+    struct real_loop *to = loop_of(l), *self = own_connection_loop;
+    if (self != NULL && to->handler.is_worker && lender_is_open(&to->lender)) {
+        self->wakes_workers = true;
+        if (self->may_borrow && self->wanted == NULL) {
+            self->wanted = to;
+            return;
+        }
+    }
+    wakeup_send(&to->wakeup);
 }
 
 static void real_loop_arm(struct env_loop *l, int64_t mono_ns)
@@ -318,6 +401,7 @@ static void real_loop_join(struct env_loop *l)
 static void real_loop_free(struct env_loop *l)
 {
     struct real_loop *r = loop_of(l);
+    lender_destroy(&r->lender);
     wakeup_close(&r->wakeup);
     uv_loop_close(&r->uv);
     free(r);

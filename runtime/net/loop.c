@@ -303,14 +303,6 @@ static void on_stop(void *ctx)
     epoch_collect(&l->reader, EPOCH_COLLECT_TURN);
 }
 
-static const struct env_loop_handler loop_handler = {
-    .start = on_start,
-    .wake = on_wake,
-    .timer = on_timer,
-    .turn_end = on_turn_end,
-    .stop = on_stop,
-};
-
 /* ---- the group ---- */
 
 static int loop_open(struct net_loops *g, unsigned index)
@@ -331,7 +323,13 @@ static int loop_open(struct net_loops *g, unsigned index)
         l->rbuf = must_malloc(l->rbuf_size);
     epoch_reader_join(&l->reader, g->config.epochs);
     l->reader.owner = l;
-    return env_loop_new(g->env, &loop_handler, l, &l->el);
+    const struct env_loop_handler handler = {.start = on_start,
+                                             .wake = on_wake,
+                                             .timer = on_timer,
+                                             .turn_end = on_turn_end,
+                                             .stop = on_stop,
+                                             .is_worker = g->config.served != NULL};
+    return env_loop_new(g->env, &handler, l, &l->el);
 }
 
 static void loop_close(struct net_loop *l)

@@ -15,7 +15,8 @@
  * Workers. A loop that serves connections never waits for a disk, a name server or another thread. Work that
  * does runs on a second group, the first one's workers. These own no connections, but publish like any other
  * loop. Before a worker blocks (base/blocking.h) it passes on the outboxes and mailboxes that it has touched,
- * because nobody else would flush those until its turn ends. await.h waits for workers. */
+ * because nobody else would flush those until its turn ends. await.h waits for workers. A worker's turn may
+ * run on the thread of a connection loop (lending.h), so a loop keeps no state in its thread. */
 #ifndef NET_LOOP_H
 #define NET_LOOP_H
 

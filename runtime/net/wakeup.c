@@ -24,6 +24,12 @@ void wakeup_send(struct wakeup *w)
         (void)eventfd_write(w->fd, 1); /* It fails only when the counter overflows, after 2^64 writes. */
 }
 
+void wakeup_force(struct wakeup *w)
+{
+    atomic_store(&w->pending, true);
+    (void)eventfd_write(w->fd, 1);
+}
+
 bool wakeup_may_sleep(struct wakeup *w)
 {
     atomic_store(&w->asleep, true);

@@ -1,0 +1,179 @@
+#include "net/lending.h"
+
+#include "base/blocking.h"
+#include "base/duration.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <time.h>
+
+#define MS   INT64_C(1000000)
+#define TICK (LENDING_TICK_MS * MS)
+
+enum {
+    TURNS_MAX = 2, /* in a row for one borrower; the second serves what has arrived during the first */
+    WEIGHT = 16,   /* One turn moves an average by this fraction of its difference. */
+};
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+int64_t lending_now(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return t.tv_sec * NS_PER_SECOND + t.tv_nsec;
+}
+
+static int64_t deadline_of(int64_t now, int timeout_ms)
+{
+    return timeout_ms < 0 ? INT64_MAX : now + timeout_ms * MS;
+}
+
+void lender_init(struct lender *l, struct wakeup *w, int (*run)(struct lender *))
+{
+    pthread_condattr_t monotonic;
+    *l = (struct lender){.wakeup = w, .run = run, .usual_gap = 2 * TICK};
+    pthread_mutex_init(&l->lock, NULL);
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&l->changed, &monotonic);
+    pthread_condattr_destroy(&monotonic);
+}
+
+void lender_destroy(struct lender *l)
+{
+    pthread_cond_destroy(&l->changed);
+    pthread_mutex_destroy(&l->lock);
+}
+
+/* The samples are capped, so that one pause or one preempted turn does not end the lending. */
+void lender_record_turn(struct lender *l, int64_t began, int64_t now)
+{
+    l->usual_gap += (least(began - l->last_turn, 2 * TICK) - l->usual_gap) / WEIGHT;
+    l->usual_turn += (least(now - began, 5 * LENDING_TURN_NS) - l->usual_turn) / WEIGHT;
+    l->last_turn = now;
+}
+
+/* Each tick costs a wake-up, so lending must save several in that time. */
+bool lender_should_lend(const struct lender *l, int64_t now)
+{
+    return l->usual_gap < TICK / 4 && l->usual_turn < LENDING_TURN_NS && now - l->last_turn < TICK / 2;
+}
+
+/* ---- the worker's thread ---- */
+
+/* The caller holds the lock, which is released meanwhile. */
+static void stand_in(struct lender *l)
+{
+    struct borrower *b = l->borrower;
+    b->has_stand_in = true;
+    pthread_mutex_unlock(&l->lock);
+    struct blocking_policy *own = blocking_set_policy(NULL);
+    b->stand_in(b);
+    blocking_set_policy(own);
+    pthread_mutex_lock(&l->lock);
+    b->has_stand_in = false;
+    pthread_cond_broadcast(&l->changed);
+}
+
+static void take_back(struct lender *l)
+{
+    pthread_mutex_lock(&l->lock);
+    atomic_store_explicit(&l->is_open, false, memory_order_relaxed);
+    if (l->borrower != NULL) {
+        int64_t end = lending_now() + LENDING_PATIENCE_NS;
+        const struct timespec until = {.tv_sec = (time_t)(end / NS_PER_SECOND),
+                                       .tv_nsec = (long)(end % NS_PER_SECOND)};
+        int rc = 0;
+        while (l->borrower != NULL && rc != ETIMEDOUT)
+            rc = pthread_cond_timedwait(&l->changed, &l->lock, &until);
+    }
+    if (l->borrower != NULL)
+        stand_in(l);
+    while (l->borrower != NULL) /* The connection loop has ended before the turn. */
+        pthread_cond_wait(&l->changed, &l->lock);
+    pthread_mutex_unlock(&l->lock);
+}
+
+void lender_wait(struct lender *l, int epoll_fd, int timeout_ms)
+{
+    struct pollfd events = {.fd = epoll_fd, .events = POLLIN};
+    int64_t now = lending_now();
+    l->due = deadline_of(now, timeout_ms);
+    while (now < l->due && lender_should_lend(l, now) && wakeup_may_sleep(l->wakeup)) {
+        l->looks_at = least(l->due, now + TICK);
+        int wait = (int)((l->looks_at - now + MS - 1) / MS);
+        pthread_mutex_lock(&l->lock);
+        atomic_store_explicit(&l->is_open, true, memory_order_relaxed);
+        pthread_mutex_unlock(&l->lock);
+        int ready =
+            poll(&events, 1, wait); /* After an error the loop goes on to epoll_wait, as after an event. */
+        take_back(l);
+        if (ready != 0)
+            return;
+        now = lending_now();
+    }
+}
+
+/* ---- the borrower's thread ---- */
+
+static bool take(struct lender *l, struct borrower *b)
+{
+    pthread_mutex_lock(&l->lock);
+    bool is_free = lender_is_open(l) && l->borrower == NULL;
+    if (is_free)
+        l->borrower = b;
+    pthread_mutex_unlock(&l->lock);
+    return is_free;
+}
+
+static void give_back(struct lender *l, struct borrower *b)
+{
+    pthread_mutex_lock(&l->lock);
+    l->borrower = NULL;
+    if (!lender_is_open(l))
+        pthread_cond_broadcast(&l->changed);
+    if (b->has_stand_in) {
+        atomic_store(&b->is_back, true);
+        wakeup_send(b->wakeup);
+        while (b->has_stand_in)
+            pthread_cond_wait(&l->changed, &l->lock);
+        atomic_store(&b->is_back, false);
+    }
+    pthread_mutex_unlock(&l->lock);
+}
+
+/* Returns false if the worker's own thread must go on at once. */
+static bool run_turns(struct lender *l)
+{
+    for (int turns = 0; turns < TURNS_MAX; turns++) {
+        int64_t began = lending_now();
+        wakeup_note_awake(l->wakeup);
+        int timeout_ms = l->run(l);
+        int64_t now = lending_now();
+        lender_record_turn(l, began, now);
+        l->due = deadline_of(now, timeout_ms);
+        if (wakeup_may_sleep(l->wakeup))
+            return l->due + MS > l->looks_at && timeout_ms != 0; /* Timers are exact to a millisecond. */
+        if (now - began > LENDING_TURN_NS)
+            break;
+    }
+    return false;
+}
+
+void lender_borrow(struct lender *l, struct borrower *b)
+{
+    if (!take(l, b)) {
+        wakeup_send(l->wakeup);
+        return;
+    }
+    struct blocking_policy *own = blocking_set_policy(NULL);
+    bool may_sleep = run_turns(l);
+    blocking_set_policy(own);
+    give_back(l, b);
+    if (!may_sleep)
+        wakeup_force(l->wakeup);
+}
