@@ -110,7 +110,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena *arena = arena_new(0);
     struct flags flags;
     struct options_report report;
-    fuzz_check(flags_parse(3, argv, &flags, arena, &error) && options_report_init(&report));
+    fuzz_check(flags_parse(3, argv, &flags, arena, &error));
+    options_report_init(&report);
     struct options *o = options_load(&flags, &src, &report);
     fuzz_check((o == NULL) == (report.errors.count > 0));
     fuzz_check(parsed || (o == NULL && report.bare));

@@ -1,6 +1,7 @@
 #include "server/lame_duck.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "net/conn.h"
 #include <stdlib.h>
 
@@ -69,11 +70,9 @@ static void on_step(void *ctx)
         d->done(d->ctx);
         return;
     }
-    struct close_round *r = malloc(sizeof *r);
-    if (r != NULL) {
-        atomic_init(&r->left, d->per_close);
-        net_gather(d->host->loops, close_some, round_done, r);
-    }
+    struct close_round *r = must_malloc(sizeof *r);
+    atomic_init(&r->left, d->per_close);
+    net_gather(d->host->loops, close_some, round_done, r);
     schedule(d);
 }
 

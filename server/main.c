@@ -22,6 +22,7 @@
 #include "server/config/tools.h"
 #include "server/process/version.h"
 #include "base/memory_budget.h"
+#include "base/must.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -187,11 +188,7 @@ struct reload_call {
 static void ask_reload(void *ctx, void (*done)(void *arg, const char *error), void *arg)
 {
     struct program *p = ctx;
-    struct reload_call *call = malloc(sizeof *call);
-    if (call == NULL) {
-        done(arg, "out of memory");
-        return;
-    }
+    struct reload_call *call = must_malloc(sizeof *call);
     *call = (struct reload_call){.next = atomic_load(&p->calls), .done = done, .arg = arg};
     while (!atomic_compare_exchange_weak(&p->calls, &call->next, call))
         ;

@@ -19,6 +19,7 @@
 #include "server/wiring/link_settings.h"
 #include "server/process/version.h"
 #include "store/format/hash.h"
+#include "base/must.h"
 #include "base/size.h"
 
 #include <stdio.h>
@@ -398,10 +399,6 @@ static bool make_host(struct server *s, char *err)
     s->info.identity = &s->identity;
     const struct ocsp_config ocsp = {.info = &s->info, .revoked = on_revoked, .ctx = s};
     h->ocsp = ocsp_new(&ocsp);
-    if (h->ocsp == NULL) {
-        options_free(s->config.options);
-        return server_fail(err, "out of memory");
-    }
     ocsp_configure(h->ocsp, s->config.options);
     struct settings_context ctx = {
         .identity = &s->identity, .port = s->config.options->port, .ocsp = h->ocsp};
@@ -410,17 +407,13 @@ static bool make_host(struct server *s, char *err)
         return false;
     s->options = settings_options(s->settings);
     h->oidc_keys = oidc_service_new(h->env, h->log, evict_withdrawn_keys, h);
-    if (h->oidc_keys == NULL)
-        return server_fail(err, "out of memory");
     oidc_service_configure(h->oidc_keys, s->options->oidc, s->options->jetstream.store_dir);
     server_take_dial_reports(h, s->options);
     if (!link_settings_apply(h, s->settings, &s->control))
         return server_fail(err, "out of memory");
     ledger_init(&h->connections, s->options->max_connections);
     atomic_init(&h->settings, s->settings);
-    h->per_loop = calloc(loops, sizeof *h->per_loop);
-    if (h->per_loop == NULL)
-        return server_fail(err, "out of memory");
+    h->per_loop = must_calloc(loops, sizeof *h->per_loop);
     for (unsigned i = 0; i < loops; i++)
         client_loop_init(&h->per_loop[i], h);
     h->delivery = &s->delivery;
@@ -431,8 +424,7 @@ static bool make_host(struct server *s, char *err)
     s->delivery.ops[DELIVERY_ROUTE] = &route_delivery_ops;
     s->delivery.ops[DELIVERY_LEAF] = &leaf_delivery_ops;
     s->delivery.ops[DELIVERY_GATEWAY] = &gateway_delivery_ops;
-    if (!delivery_host_init(&s->delivery, h->env, loops))
-        return server_fail(err, "out of memory");
+    delivery_host_init(&s->delivery, h->env, loops);
     s->delivery.ops[DELIVERY_SERVICE_IMPORT] = &import_service_ops;
     s->delivery.ops[DELIVERY_STREAM_IMPORT] = &import_stream_ops;
     s->delivery.ops[DELIVERY_SERVICE] = &delivery_service_ops;
@@ -442,8 +434,7 @@ static bool make_host(struct server *s, char *err)
     s->delivery.captures = js_guard_captures;
     s->delivery.screen = js_screen;
     s->delivery.needs_screen = js_needs_screen;
-    if (!imports_init(&s->imports, &s->delivery, &h->accounts, s->settings->info.server_name))
-        return server_fail(err, "out of memory");
+    imports_init(&s->imports, &s->delivery, &h->accounts, s->settings->info.server_name);
     const struct jwt_accounts_config config = {.host = h,
                                                .imports = &s->imports,
                                                .epochs = &s->epochs,
@@ -453,10 +444,9 @@ static bool make_host(struct server *s, char *err)
                                                .ctx = s};
     struct jwt_account_set *jwt_accounts;
     s->jwt_accounts = jwt_accounts_new(&config);
-    struct import_set *accounts =
-        s->jwt_accounts == NULL ? NULL : server_make_accounts(s, s->options, NULL, &jwt_accounts, err);
+    struct import_set *accounts = server_make_accounts(s, s->options, NULL, &jwt_accounts, err);
     if (accounts == NULL)
-        return s->jwt_accounts == NULL ? server_fail(err, "out of memory") : false;
+        return false;
     imports_publish(&s->imports, accounts, NULL);
     jwt_accounts_commit(s->jwt_accounts, jwt_accounts);
     h->seed = s->identity.seed;
@@ -465,8 +455,6 @@ static bool make_host(struct server *s, char *err)
     s->delivery.put_server_ctx = &s->info;
     advisories_open(&s->info);
     s->claims = claims_new(h, &s->info, s->jwt_accounts);
-    if (s->claims == NULL)
-        return server_fail(err, "out of memory");
     return user_info_open(&s->user_info, &s->info, &s->control) || server_fail(err, "out of memory");
 }
 
@@ -515,16 +503,15 @@ static bool make_loops(struct server *s, char *err)
         return server_fail(err, net_loops_error(rc));
     memory_watch_start(&s->memory_watch, s->host.loops, s->config.log);
     s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
-    if (mqtt_server_is_needed(s->options) &&
-        (s->mqtt = mqtt_server_new(&s->host, s->options, &s->jetstream)) == NULL)
-        return server_fail(err, "out of memory");
+    if (mqtt_server_is_needed(s->options))
+        s->mqtt = mqtt_server_new(&s->host, s->options, &s->jetstream);
     struct mqtt_host *mqtt = s->options->mqtt.l.port != 0 ? mqtt_server_host(s->mqtt) : NULL;
     if (mqtt != NULL)
         monitor_mqtt(s->monitor, mqtt);
     else if (s->mqtt != NULL)
         s->delivery.ops[DELIVERY_MQTT] = mqtt_host_relay_ops(mqtt_server_host(s->mqtt));
     s->websocket = websocket_server_new(&s->host, mqtt);
-    return s->websocket != NULL ? true : server_fail(err, "out of memory");
+    return true;
 }
 
 static bool write_pid_file(struct server *s, char *err)
@@ -539,12 +526,12 @@ static bool write_pid_file(struct server *s, char *err)
 }
 
 /* A server may bear a cluster's name without a port for others. */
-static bool name_cluster(struct server *s, char *err)
+static void name_cluster(struct server *s)
 {
     static const struct client_places none = {0};
     slice name = s->options->cluster.name;
-    return name.len == 0 || client_set_urls(&s->host, &s->control, name, &none, &none) ||
-           server_fail(err, "out of memory");
+    if (name.len != 0)
+        client_set_urls(&s->host, &s->control, name, &none, &none);
 }
 
 /* Leaf nodes and gateways need the fabric, too: it knows the accounts. */
@@ -552,8 +539,10 @@ static bool open_fabric(struct server *s, char *err)
 {
     const struct options *o = s->options;
     bool leafs = server_leafnodes_wanted(o), gateways = server_gateways_wanted(o);
-    if (!leafs && !gateways && !server_cluster_wanted(o))
-        return name_cluster(s, err);
+    if (!leafs && !gateways && !server_cluster_wanted(o)) {
+        name_cluster(s);
+        return true;
+    }
     s->fabric = server_cluster_open(o, &s->host, &s->identity, s->jetstream, err);
     if (leafs && s->fabric != NULL)
         s->leafs = server_leafnodes_open(o, &s->host, &s->identity, s->fabric, s->jetstream, err);
@@ -613,12 +602,7 @@ static bool open_jetstream(struct server *s, char *err)
 
 struct server *server_new(const struct server_config *config, char *err)
 {
-    struct server *s = aligned_alloc(alignof(struct server), sizeof *s);
-    if (s == NULL) {
-        server_fail(err, "out of memory");
-        options_free(config->options);
-        return NULL;
-    }
+    struct server *s = must_aligned(alignof(struct server), sizeof *s);
     memset(s, 0, sizeof *s);
     s->config = *config;
     epoch_domain_init(&s->epochs);

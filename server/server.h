@@ -56,7 +56,7 @@ void server_end(struct server *s);
 bool server_reload(struct server *s, struct options *options, char *err);
 
 /* Blocks until every loop has applied the last reload, so that new accounts have their JetStream API. It is
- * for the thread that reloads, in a server with real threads. On allocation failure it does not wait. */
+ * for the thread that reloads, in a server with real threads. */
 void server_await_reload(struct server *s);
 /* Reports to monitoring that a new configuration could not be read or applied. */
 void server_reload_failed(struct server *s);
@@ -64,7 +64,7 @@ const struct options *server_options(const struct server *s);
 
 /* [any thread, until server_free] Serves a client in the same process on this pipe, which the server owns
  * from now on. Returns 0 or -ENOMEM. */
-int server_accept_in_process(struct server *s, struct env_pipe *pipe);
+void server_accept_in_process(struct server *s, struct env_pipe *pipe);
 
 /* [any] The port that clients connect to; 0 until it listens. */
 int server_port(const struct server *s);

@@ -2,6 +2,7 @@
 #include "server/server_private.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -22,15 +23,10 @@ static void take_over(struct net_task *task, struct net_loop *l)
     free(h);
 }
 
-int server_accept_in_process(struct server *s, struct env_pipe *pipe)
+void server_accept_in_process(struct server *s, struct env_pipe *pipe)
 {
-    struct handover *h = malloc(sizeof *h);
-    if (h == NULL) {
-        env_pipe_close(pipe, false);
-        return -ENOMEM;
-    }
+    struct handover *h = must_malloc(sizeof *h);
     *h = (struct handover){.task = {.fn = take_over}, .server = s, .pipe = pipe};
     /* The next connection ID spreads these clients over the loops. */
     net_post(&s->host.loops->loops[atomic_load(&s->host.next_cid) % s->config.loops], &h->task);
-    return 0;
 }

@@ -3,6 +3,7 @@
 
 #include "base/arena.h"
 #include "base/errtext.h"
+#include "base/must.h"
 #include "jetstream/node/view.h"
 #include "net/await.h"
 #include "server/wiring/evict.h"
@@ -78,9 +79,9 @@ static void renew_routes(struct server *s)
 {
     char err[SETTINGS_ERROR_MAX];
     const struct opt_tls *block = s->options->cluster.tls;
-    struct routes_task *task = s->fabric == NULL ? NULL : malloc(sizeof *task);
-    if (task == NULL)
+    if (s->fabric == NULL)
         return;
+    struct routes_task *task = must_malloc(sizeof *task);
     *task = (struct routes_task){.control = {.task = {.fn = run_routes}, .server = s}};
     if (block != NULL && fabric_tls(s->fabric) == NULL) {
         task->tls = settings_tls(s->host.ocsp, TLS_OF_ROUTES, block, err);
@@ -100,8 +101,7 @@ static void run_leafs(struct net_task *task, struct net_loop *l)
     struct server *s = ((struct control_task *)task)->server;
     const struct opt_leafnodes *b = &settings_options(client_settings(&s->host))->leafnodes;
     (void)l;
-    if (!leaf_nodes_set_inbound(s->leafs, &((struct leafs_task *)task)->inbound))
-        log_err(server_log(s), "out of memory: the leaf node listener keeps its old settings");
+    leaf_nodes_set_inbound(s->leafs, &((struct leafs_task *)task)->inbound);
     leaf_nodes_set(s->leafs, b->remotes, b->remote_count);
     free(task);
 }
@@ -132,14 +132,11 @@ static void begin_leafs(struct server *s)
 {
     const struct options *o = s->options;
     char err[SETTINGS_ERROR_MAX] = "out of memory";
-    struct first_leafs_task *task = malloc(sizeof *task);
+    struct first_leafs_task *task = must_malloc(sizeof *task);
     struct fabric *old = s->fabric,
-                  *f = old != NULL || task == NULL
-                           ? old
-                           : server_cluster_open(o, &s->host, &s->identity, s->jetstream, err);
-    struct leaf_nodes *leafs = f == NULL || task == NULL
-                                   ? NULL
-                                   : server_leafnodes_open(o, &s->host, &s->identity, f, s->jetstream, err);
+                  *f = old != NULL ? old : server_cluster_open(o, &s->host, &s->identity, s->jetstream, err);
+    struct leaf_nodes *leafs =
+        f == NULL ? NULL : server_leafnodes_open(o, &s->host, &s->identity, f, s->jetstream, err);
     if (leafs == NULL) {
         log_err(server_log(s), "Leaf nodes do not start: %s", err);
         if (f != old)
@@ -166,9 +163,7 @@ static void renew_leafs(struct server *s)
             begin_leafs(s);
         return;
     }
-    struct leafs_task *task = malloc(sizeof *task);
-    if (task == NULL)
-        return;
+    struct leafs_task *task = must_malloc(sizeof *task);
     if (!server_leafnodes_prepare(s->options, s->host.ocsp, &task->inbound, err)) {
         log_err(server_log(s), "%s", err);
         free(task);
@@ -185,12 +180,11 @@ static void run_announce(struct net_task *task, struct net_loop *l)
     free(task);
 }
 
-/* On allocation failure, the next periodic STATSZ event has the new labels. */
 static void announce_labels(struct server *s)
 {
-    struct control_task *task = s->system == NULL ? NULL : malloc(sizeof *task);
-    if (task == NULL)
+    if (s->system == NULL)
         return;
+    struct control_task *task = must_malloc(sizeof *task);
     *task = (struct control_task){.task = {.fn = run_announce}, .server = s};
     net_post(&s->host.loops->loops[0], &task->task);
 }

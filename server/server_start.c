@@ -3,6 +3,7 @@
 
 #include "base/container_of.h"
 #include "base/errtext.h"
+#include "base/must.h"
 #include "net/addr.h"
 #include "server/process/files.h"
 #include "server/operator/preloads.h"
@@ -115,11 +116,7 @@ void server_write_ports_file(struct server *s)
         if (ports[i].port != 0)
             ports[count++] = ports[i];
     }
-    s->ports_file = malloc(DISK_PATH_MAX);
-    if (s->ports_file == NULL) {
-        log_err(server_log(s), "out of memory for the ports file");
-        return;
-    }
+    s->ports_file = must_malloc(DISK_PATH_MAX);
     if (ports_file_write((const char *)s->options->ports_file_dir.ptr, s->config.program, (int)s->config.pid,
                          ports, count, s->ports_file, err))
         return;

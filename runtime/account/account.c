@@ -2,25 +2,17 @@
 #include "account/account.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <stdlib.h>
 
 struct account *account_new(slice name, slice nkey, uint64_t id, uint64_t seed, unsigned slots)
 {
     struct sublist_options opt = {.id = id, .seed = seed, .slots = slots};
-    struct account *a = calloc(1, sizeof(*a) + name.len + nkey.len);
-    if (a == NULL)
-        return NULL;
+    struct account *a = must_calloc(1, sizeof(*a) + name.len + nkey.len);
     size_t size = slots * sizeof(struct account_cell);
-    a->cells = aligned_alloc(alignof(struct account_cell), size);
+    a->cells = must_aligned(alignof(struct account_cell), size);
     a->sublist = sublist_new(&opt);
-    if (a->cells == NULL || a->sublist == NULL) {
-        if (a->sublist != NULL)
-            sublist_free(a->sublist);
-        free(a->cells);
-        free(a);
-        return NULL;
-    }
     memset(a->cells, 0, size);
     answers_init(&a->answers);
     atomic_init(&a->refs, 1);
@@ -72,9 +64,7 @@ void account_set_place(struct account *a, slice server, int64_t clients, int64_t
     while (p != NULL && !slice_eq_str(server, p->server))
         p = p->next;
     if (p == NULL) {
-        p = calloc(1, sizeof *p + server.len + 1);
-        if (p == NULL)
-            return; /* it is told of again */
+        p = must_calloc(1, sizeof *p + server.len + 1);
         memcpy(p->server, slice_ptr(server), server.len);
         p->next = a->places;
         a->places = p;

@@ -86,7 +86,7 @@ struct account {
     uint8_t bytes[]; /* private: name, nkey */
 };
 
-/* One reference is the caller's. `id` also makes it the id of the sublist. NULL when out of memory. */
+/* One reference is the caller's. `id` also makes it the id of the sublist. */
 struct account *account_new(slice name, slice nkey, uint64_t id, uint64_t seed, unsigned slots);
 
 void account_set_limits(struct account *a, const struct account_limits *limits);

@@ -6,6 +6,7 @@
 #include "account/name_index_private.h"
 #include "account/oidc/config.h"
 #include "base/container_of.h"
+#include "base/must.h"
 #include "base/name_escape.h"
 #include <midge/nkeys.h>
 #include <midge/quote.h>
@@ -123,8 +124,6 @@ static bool add_account(struct builder *b, slice name, slice nkey, const struct 
         return false;
     }
     a = a != NULL ? account_ref(a) : account_new(name, nkey, ++*b->cfg->last_id, random64(b), b->cfg->slots);
-    if (a == NULL)
-        return no_memory(b);
     t->limits[t->account_count] = *limits;
     t->accounts[t->account_count] = a;
     name_index_put(&t->account_index, a->name, t->account_count);
@@ -238,23 +237,20 @@ static struct account_config *all_configs(const struct builder *b)
 }
 
 /* Gives the table a held_sharing: that of the previous table if the inputs are equal, or else an empty one.
- * Most pushes change only limits, keys or revocations. Returns false on allocation failure. */
-static bool hold_sharing(struct builder *b, const struct sharing_config *config)
+ * Most pushes change only limits, keys or revocations. */
+static void hold_sharing(struct builder *b, const struct sharing_config *config)
 {
     slice inputs = config->lenient ? sharing_inputs(config) : SLICE_EMPTY;
     bool same = inputs.len > 0 && b->old != NULL && slice_eq(inputs, b->old->held->inputs);
-    struct held_sharing *held = same ? b->old->held : calloc(1, sizeof *held);
-    if (same || held == NULL)
+    struct held_sharing *held = same ? b->old->held : must_calloc(1, sizeof *held);
+    if (same)
         free((void *)(uintptr_t)inputs.ptr);
     else
         held->inputs = inputs;
-    if (held == NULL)
-        return false;
     atomic_fetch_add(&held->users, 1);
     atomic_fetch_add(&held->refs, 1);
     b->t->held = held;
     b->t->sharing = held->sharing;
-    return true;
 }
 
 static void drop_sharing(struct held_sharing *held)
@@ -281,8 +277,11 @@ static bool add_sharing(struct builder *b)
                                     .fault = sharing_fault,
                                     .ctx = b};
     b->err[0] = '\0';
-    bool held = all != NULL && hold_sharing(b, &config), reused = t->sharing != NULL;
-    if (held && !reused)
+    if (all == NULL)
+        return no_memory(b);
+    hold_sharing(b, &config);
+    bool reused = t->sharing != NULL;
+    if (!reused)
         t->sharing = t->held->sharing = sharing_new(&config);
     free(all);
     if (reused)
@@ -492,11 +491,7 @@ struct accounts *accounts_new(const struct accounts_config *cfg, struct accounts
                               char *err, size_t err_size)
 {
     struct builder b = {.cfg = cfg, .old = old, .err = err, .err_size = err_size};
-    struct accounts *t = calloc(1, sizeof(*t));
-    if (t == NULL) {
-        no_memory(&b);
-        return NULL;
-    }
+    struct accounts *t = must_calloc(1, sizeof(*t));
     b.t = t;
     t->generation = ++*cfg->last_id;
     t->trust = cfg->trust == NULL ? NULL : trust_ref(cfg->trust);

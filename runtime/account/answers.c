@@ -1,5 +1,6 @@
 #include "account/answers.h"
 
+#include "base/must.h"
 #include "account/account.h"
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -30,9 +31,7 @@ bool answer_id_read(slice text, uint64_t *id)
 
 struct answer *answer_new(struct account *requestor, slice reply, struct answer_grant grant)
 {
-    struct answer *a = calloc(1, sizeof *a + reply.len + grant.subject.len);
-    if (a == NULL)
-        return NULL;
+    struct answer *a = must_calloc(1, sizeof *a + reply.len + grant.subject.len);
     a->requestor = account_ref(requestor);
     if (a->requestor == NULL) {
         free(a);

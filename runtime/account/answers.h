@@ -69,8 +69,8 @@ struct answers {
 void answers_init(struct answers *t);
 void answers_free(struct answers *t); /* The table must be empty. */
 
-/* Returns a new entry, or NULL on allocation failure. `reply` and `grant` are copied. The caller holds the
- * only reference and sets the other fields. */
+/* Returns a new entry, or NULL if the requestor's account is being freed. `reply` and `grant` are copied. The
+ * caller holds the only reference and sets the other fields. */
 struct answer *answer_new(struct account *requestor, slice reply, struct answer_grant grant);
 void answer_drop(struct answer *a, struct epoch_reader *r);
 

@@ -4,6 +4,7 @@
 #include "account/certmap.h"
 #include "account/oidc/rules.h"
 #include "base/hash.h"
+#include "base/must.h"
 #include "identity/nkey.h"
 #include <crypt.h>
 #include <midge/base64.h>
@@ -153,9 +154,7 @@ bool auth_hash_matches(const char *hash, slice password)
     int cost = (hash[BCRYPT_COST_AT] - '0') * 10 + hash[BCRYPT_COST_AT + 1] - '0';
     if (cost < 4 || cost > 31)
         return false;
-    struct crypt_data *data = calloc(1, sizeof(*data));
-    if (data == NULL)
-        return false;
+    struct crypt_data *data = must_calloc(1, sizeof(*data));
     memcpy(setting, hash, sizeof(setting));
     setting[2] = 'b';
     const char *got = crypt_r(text, setting, data);
@@ -364,10 +363,7 @@ static enum auth_verdict by_token(struct auth *a, const struct accounts *t, cons
         snprintf(a->debug, sizeof a->debug, "Authentication requires a user JWT");
         return refuse(a);
     }
-    a->jwt_text = malloc(req->jwt.len + 1);
-    a->no_memory = a->jwt_text == NULL;
-    if (a->no_memory)
-        return refuse(a);
+    a->jwt_text = must_malloc(req->jwt.len + 1);
     memcpy(a->jwt_text, slice_ptr(req->jwt), req->jwt.len);
     a->token_text_len = req->jwt.len;
     a->token = sentinel == NULL ? NULL : jwt_ref(sentinel); /* unless it brings a better one */

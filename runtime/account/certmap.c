@@ -3,6 +3,7 @@
 
 #include "account/dn.h"
 #include "base/array.h"
+#include "base/must.h"
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
@@ -40,12 +41,10 @@ struct cert_identity {
 
 /* ---- candidates ---- */
 
-static bool add(struct cert_identity *id, enum cert_candidate_kind kind, slice text)
+static void add(struct cert_identity *id, enum cert_candidate_kind kind, slice text)
 {
-    if (!ARRAY_RESERVE(id->items, id->cap, id->count + 1, 8))
-        return false;
+    ARRAY_MUST_RESERVE(id->items, id->cap, id->count + 1, 8);
     id->items[id->count++] = (struct cert_candidate){kind, text};
-    return true;
 }
 
 /* The alternative names of one kind; the text is copied. */
@@ -62,8 +61,7 @@ static bool add_names(struct cert_identity *id, const GENERAL_NAMES *names, int 
             return false;
         if (text.len > 0)
             memcpy(id->bytes + id->bytes_len, text.ptr, text.len);
-        if (!add(id, kind, slice_make(id->bytes + id->bytes_len, text.len)))
-            return false;
+        add(id, kind, slice_make(id->bytes + id->bytes_len, text.len));
         id->bytes_len += text.len;
     }
     return true;
@@ -74,9 +72,9 @@ static bool add_all_names(struct cert_identity *id, X509 *cert)
     GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
     if (names == NULL)
         return true;
-    id->bytes = malloc(NAMES_BYTES_MAX);
-    bool ok = id->bytes != NULL && add_names(id, names, GEN_EMAIL, CERT_EMAIL) &&
-              add_names(id, names, GEN_DNS, CERT_DNS) && add_names(id, names, GEN_URI, CERT_URI);
+    id->bytes = must_malloc(NAMES_BYTES_MAX);
+    bool ok = add_names(id, names, GEN_EMAIL, CERT_EMAIL) && add_names(id, names, GEN_DNS, CERT_DNS) &&
+              add_names(id, names, GEN_URI, CERT_URI);
     GENERAL_NAMES_free(names);
     return ok;
 }
@@ -204,11 +202,13 @@ static bool write_subject(struct cert_identity *id)
 static bool add_subject(struct cert_identity *id)
 {
     slice full = slice_make(id->subject, id->full_len), plain = slice_make(id->subject, id->subject_len);
-    if (id->dn_known && id->dn.count > 0 && !add(id, CERT_DN, plain))
-        return false;
-    if (full.len > plain.len && !add(id, CERT_SUBJECT_DC, full))
-        return false;
-    return plain.len == 0 || add(id, CERT_SUBJECT, plain);
+    if (id->dn_known && id->dn.count > 0)
+        add(id, CERT_DN, plain);
+    if (full.len > plain.len)
+        add(id, CERT_SUBJECT_DC, full);
+    if (plain.len != 0)
+        add(id, CERT_SUBJECT, plain);
+    return true;
 }
 
 struct cert_identity *cert_identity_new(slice der)
@@ -217,9 +217,9 @@ struct cert_identity *cert_identity_new(slice der)
     if (der.len > INT32_MAX)
         return NULL;
     X509 *cert = d2i_X509(NULL, &p, (long)der.len);
-    struct cert_identity *id = calloc(1, sizeof(*id));
-    bool ok = cert != NULL && id != NULL && add_all_names(id, cert) &&
-              read_subject(id, X509_get_subject_name(cert)) && write_subject(id) && add_subject(id);
+    struct cert_identity *id = must_calloc(1, sizeof(*id));
+    bool ok = cert != NULL && add_all_names(id, cert) && read_subject(id, X509_get_subject_name(cert)) &&
+              write_subject(id) && add_subject(id);
     X509_free(cert);
     ERR_clear_error();
     if (!ok) {
@@ -259,9 +259,9 @@ slice cert_subject(const struct cert_identity *id)
 
 char *cert_name_text(const struct X509_name_st *name)
 {
-    struct cert_identity *id = calloc(1, sizeof(*id));
-    bool ok = id != NULL && read_subject(id, name) && write_subject(id);
-    char *text = ok ? strndup((const char *)id->subject, id->subject_len) : NULL;
+    struct cert_identity *id = must_calloc(1, sizeof(*id));
+    bool ok = read_subject(id, name) && write_subject(id);
+    char *text = ok ? must_text(id->subject, id->subject_len) : NULL;
     cert_identity_free(id);
     return text;
 }

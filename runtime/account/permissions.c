@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/must.h"
 #include <midge/json.h>
 #include <midge/subject.h>
 #include <assert.h>
@@ -13,12 +14,10 @@
 
 /* ---- compiling ---- */
 
-/* False when out of memory or invalid (then *bad is set). */
+/* Returns false for a pattern with too many tokens, and with *bad set for an invalid one. */
 static bool compile_list(const struct permission_list *list, struct subject_set **out, slice *bad)
 {
     *out = subject_set_new();
-    if (*out == NULL)
-        return false;
     for (size_t i = 0; i < list->count; i++) {
         const struct permission_entry *e = &list->items[i];
         if (!codec_subject_is_valid(e->subject) || (e->queue.len > 0 && !codec_subject_is_valid(e->queue))) {
@@ -37,8 +36,8 @@ static bool compile_named(const struct permission_list *list, struct subject_set
         const struct permission_entry *e = &list->items[i];
         if (e->subject.ptr[0] != '$')
             continue;
-        if (*out == NULL && (*out = subject_set_new()) == NULL)
-            return false;
+        if (*out == NULL)
+            *out = subject_set_new();
         if (subject_set_add(*out, e->subject, SLICE_EMPTY) != 0)
             return false;
     }
@@ -194,12 +193,10 @@ static struct permission_rules spelled_out(struct permission_rules rules)
 struct permissions *permissions_new(const struct permissions_config *cfg, slice *bad)
 {
     slice ignored;
-    struct permissions *p = calloc(1, sizeof(*p));
+    struct permissions *p = must_calloc(1, sizeof(*p));
     if (bad == NULL)
         bad = &ignored;
     *bad = SLICE_EMPTY;
-    if (p == NULL)
-        return NULL;
     atomic_init(&p->refs, 1);
     p->responses = cfg->responses;
     p->max_responses = or_default(cfg->max_responses, PERMISSIONS_RESPONSES_DEFAULT);
@@ -361,9 +358,7 @@ bool permissions_publish(const struct permissions *p, struct permissions_cache *
     if (cache == NULL || subject.len > CACHE_SUBJECT_MAX || subject.len == 0)
         return permissions_publish_static(p, subject);
     if (*cache == NULL)
-        *cache = calloc(1, sizeof(**cache));
-    if (*cache == NULL) /* slower, not wrong */
-        return permissions_publish_static(p, subject);
+        *cache = must_calloc(1, sizeof(**cache));
     uint64_t hash = hash_bytes(subject, 1);
     struct cache_entry *e = &(*cache)->entry[hash % CACHE_ENTRIES];
     if (e->hash == hash && slice_eq(slice_make(e->subject, e->subject_len), subject))

@@ -136,8 +136,7 @@ bool permissions_tracks_replies(const struct permissions *p);
 
 /* [any, under the connection's lock] A message with this reply subject is delivered to the connection: unless
  * it may publish there anyway, the reply is opened to it. Each further request with the same reply subject
- * adds its own allowance and restarts the time. `now` is monotonic. On allocation failure the reply
- * subject is not opened. */
+ * adds its own allowance and restarts the time. `now` is monotonic. */
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now);
 

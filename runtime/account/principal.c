@@ -5,6 +5,7 @@
 #include "account/reply_prefix.h"
 #include "account/share.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "identity/trust.h"
 
 #include <errno.h>
@@ -106,7 +107,7 @@ void principal_set_limits(struct principal *p, int64_t server_payload, uint32_t 
 
 /* ---- rate limits ---- */
 
-bool principal_set_rate(struct principal *p, struct net_conn *c, const struct accounts *t,
+void principal_set_rate(struct principal *p, struct net_conn *c, const struct accounts *t,
                         const struct principal_user *user)
 {
     const struct login *login = principal_login(p);
@@ -132,15 +133,13 @@ bool principal_set_rate(struct principal *p, struct net_conn *c, const struct ac
             u.rate = rate_limit_within(&u.rate, fallback);
     }
     bool changed;
-    if (!rate_gate_set(&p->rate, &p->account->rates, u.name, &u.rate, &account, c->loop->now, &changed))
-        return false;
+    rate_gate_set(&p->rate, &p->account->rates, u.name, &u.rate, &account, c->loop->now, &changed);
     if (!changed)
-        return true;
+        return;
     outbox_lock(&c->out);
     p->limited = p->rate != NULL;
     outbox_unlock(&c->out);
     net_conn_end_pause(c);
-    return true;
 }
 
 void principal_end_rate(struct principal *p)
@@ -241,22 +240,17 @@ static void arm_expiry_timer(struct principal_login *l, struct net_loop *loop, s
             l);
 }
 
-bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
+void principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
                            principal_expired_fn expired, void *ctx)
 {
     principal_end_login(p, c->loop);
     if (login->user == NULL && login->oidc_rule == 0)
-        return true;
-    p->login = malloc(sizeof *p->login);
-    if (p->login == NULL) {
-        login_drop(login);
-        return false;
-    }
+        return;
+    p->login = must_malloc(sizeof *p->login);
     *p->login =
         (struct principal_login){.login = *login, .principal = p, .conn = c, .expired = expired, .ctx = ctx};
     *login = (struct login){.user = NULL};
     arm_expiry_timer(p->login, c->loop, env);
-    return true;
 }
 
 /* ---- review ---- */

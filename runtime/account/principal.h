@@ -86,8 +86,8 @@ struct principal_user {
 
 /* [online] Sets the rate limits of a principal that has an account, and ends the connection's pause if they
  * have changed. `user` counts only if it logged in without a JWT, and may then be NULL for an anonymous one.
- * Returns false on allocation failure: the connection must then be closed. */
-bool principal_set_rate(struct principal *p, struct net_conn *c, const struct accounts *t,
+ */
+void principal_set_rate(struct principal *p, struct net_conn *c, const struct accounts *t,
                         const struct principal_user *user);
 /* Removes the rate limits. Call it before the principal leaves its account. */
 void principal_end_rate(struct principal *p);
@@ -114,8 +114,8 @@ typedef void (*principal_expired_fn)(void *ctx, bool account);
 
 /* Takes over the login, in place of the one before, and calls `expired` on the loop when its time is over. In
  * the last second, the input that a rate limit holds passes on credit. A login without a user JWT or an OIDC
- * rule only ends the one before. Returns false on allocation failure: the connection must then be closed. */
-bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
+ * rule only ends the one before. */
+void principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
                            principal_expired_fn expired, void *ctx);
 void principal_end_login(struct principal *p, struct net_loop *loop);
 /* Returns the login, or NULL if the connection logged in without a JWT. */

@@ -1,6 +1,7 @@
 #include "account/rate.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -108,7 +109,7 @@ static bool keep_if_used(void *now, struct table_link *link)
     return false;
 }
 
-/* Returns the user's bucket with one more gate, or NULL on allocation failure. The lock is held. */
+/* Returns the user's bucket with one more gate. The lock is held. */
 static struct user_bucket *join_user(struct rate_buckets *b, slice name, int64_t now)
 {
     struct user_bucket *u = table_get(&b->users, name);
@@ -116,9 +117,7 @@ static struct user_bucket *join_user(struct rate_buckets *b, slice name, int64_t
         size_t budget = SWEEP_BUDGET;
         if (table_sweep_some(&b->users, &b->sweep, &budget, keep_if_used, &now))
             b->sweep = 0;
-        u = calloc(1, sizeof *u + name.len);
-        if (u == NULL)
-            return NULL;
+        u = must_calloc(1, sizeof *u + name.len);
         table_put(&b->users, &u->item, slice_make(memcpy(u->name, name.ptr, name.len), name.len));
     }
     u->gates++;
@@ -149,18 +148,15 @@ static bool same_limit(const struct rate_limit *a, const struct rate_limit *b)
 }
 
 /* Attaches the gate to that user's bucket, or to its own for an empty name. The lock is held. */
-static bool change_user(struct rate_gate *g, slice name, int64_t now)
+static void change_user(struct rate_gate *g, slice name, int64_t now)
 {
     struct user_bucket *u = name.len == 0 ? NULL : join_user(g->buckets, name, now);
-    if (name.len > 0 && u == NULL)
-        return false;
     if (g->user != NULL)
         g->user->gates--;
     g->user = u;
-    return true;
 }
 
-bool rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
+void rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
                    const struct rate_limit *user_limit, const struct rate_limit *account_limit, int64_t now,
                    bool *changed)
 {
@@ -168,18 +164,16 @@ bool rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
     struct rate_gate *g = *gate;
     *changed = false;
     if (g == NULL && !rate_limit_applies(user_limit) && !rate_limit_applies(account_limit))
-        return true;
+        return;
     if (g == NULL) {
-        g = calloc(1, sizeof *g);
-        if (g == NULL)
-            return false;
+        g = must_calloc(1, sizeof *g);
         g->buckets = b;
         *gate = g;
     }
     assert(g->buckets == b);
     latch_take(&b->lock);
     const struct user_bucket *before = g->user;
-    bool ok = change_user(g, rate_limit_applies(user_limit) ? user : SLICE_EMPTY, now);
+    change_user(g, rate_limit_applies(user_limit) ? user : SLICE_EMPTY, now);
     *changed = g->user != before;
     for (unsigned level = 0; level < LEVELS; level++) {
         if (same_limit(&g->limits[level], limits[level]))
@@ -199,7 +193,6 @@ bool rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
         rate_gate_free(g);
         *gate = NULL;
     }
-    return ok;
 }
 
 void rate_gate_free(struct rate_gate *g)

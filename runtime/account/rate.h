@@ -59,8 +59,8 @@ struct rate_gate;
 
 /* Sets a connection's limits. Creates *gate, or frees it and stores NULL if neither limit applies. An empty
  * `user` gives the connection a bucket of its own. After a change the message that waits is judged again, and
- * *changed is true. Returns false on allocation failure: the connection must then be closed. */
-bool rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
+ * *changed is true. */
+void rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
                    const struct rate_limit *user_limit, const struct rate_limit *account_limit, int64_t now,
                    bool *changed);
 /* Frees the gate, and refunds the reservation of a waiting message. NULL is allowed. */

@@ -2,6 +2,7 @@
 #include "account/permissions_private.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <stdlib.h>
 
@@ -109,9 +110,7 @@ void permissions_note_reply(const struct permissions *p, struct permissions_repl
     prune(p, r, now);
     if (r->table.count == 0) /* The records can outlive these permissions. */
         r->table.seed = p->seed;
-    e = malloc(sizeof(*e) + reply.len);
-    if (e == NULL)
-        return;
+    e = must_malloc(sizeof(*e) + reply.len);
     *e = (struct permissions_reply){.since = now, .len = reply.len};
     memcpy(e->subject, reply.ptr, reply.len);
     table_add(&r->table, &e->link, table_hash(&r->table, reply));

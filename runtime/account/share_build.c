@@ -6,6 +6,7 @@
 #include "account/share.h"
 #include "base/arena.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "base/name_escape.h"
 #include "interest/transform.h"
 #include <midge/quote.h>
@@ -584,7 +585,7 @@ static void build(struct builder *b)
 
 struct sharing *sharing_new(const struct sharing_config *cfg)
 {
-    struct builder b = {.cfg = cfg, .table = calloc(1, sizeof *b.table), .arena = arena_new(0)};
+    struct builder b = {.cfg = cfg, .table = must_calloc(1, sizeof *b.table), .arena = arena_new(0)};
     if (b.table != NULL)
         b.table->arena = b.arena;
     if (b.table != NULL && b.arena != NULL)

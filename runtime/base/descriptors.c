@@ -180,7 +180,7 @@ int disk_open_lasting(struct disk *disk, const char *path, int flags, struct dis
                                .flags = flags & (DISK_READ | DISK_WRITE | DISK_DISPOSABLE),
                                .calls = 1};
     struct disk_file *opened = NULL;
-    int rc = f->path == NULL ? -ENOMEM : open_inner(disk, path, flags & ~DISK_DISPOSABLE, &opened);
+    int rc = open_inner(disk, path, flags & ~DISK_DISPOSABLE, &opened);
     if (rc < 0) {
         free(f->path);
         free(f);
@@ -333,8 +333,7 @@ struct move {
 };
 
 /* A table_sweep callback. Returns true for a file that the rename does not affect. Any other file gets its
- * new path and joins the move's list. On allocation failure it gets an empty path, so that its writes and its
- * next fsync fail. */
+ * new path and joins the move's list. */
 static bool update_path_if_moved(void *ctx, struct table_link *link)
 {
     struct move *m = ctx;
@@ -342,9 +341,7 @@ static bool update_path_if_moved(void *ctx, struct table_link *link)
     size_t len = strlen(m->from);
     if (strncmp(f->path, m->from, len) != 0 || (f->path[len] != '\0' && f->path[len] != '/'))
         return true;
-    size_t size = strlen(m->to) + strlen(f->path + len) + 1;
-    char *path = must_malloc(size);
-    snprintf(path, size, "%s%s", m->to, f->path + len);
+    char *path = must_printf("%s%s", m->to, f->path + len);
     free(f->path);
     f->path = path;
     f->moved = m->first;

@@ -14,8 +14,8 @@
 struct zone;
 
 /* Loads a zone by its IANA name from the directory in $ZONEINFO or from the system's usual ones. "UTC" needs
- * no file; "Local" and the empty name mean the machine's own zone. Returns NULL when the name is unknown, the
- * file is damaged or larger than 256 KiB, or allocation fails. */
+ * no file; "Local" and the empty name mean the machine's own zone. Returns NULL when the name is unknown, or
+ * the file is damaged or larger than 256 KiB. */
 struct zone *zone_load(slice name);
 /* Parses the bytes of a zone file of version 2 or later; they are not kept. Returns NULL as zone_load does.
  */

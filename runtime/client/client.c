@@ -3,6 +3,7 @@
 #include "client/closed.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "client/log_peers.h"
 #include "net/addr.h"
 #include "websocket/websocket.h"
@@ -205,8 +206,6 @@ static void remember(struct client *c)
     if (c->conn.loop->stopping || c->host->closed == NULL)
         return;
     struct client_view *v = client_view_new(c);
-    if (v == NULL)
-        return; /* no memory: then it is not shown */
     client_view_add_subs(v, c, &at);
     v->stop = v->start + v->uptime;
     closed_ring_add(c->host->closed, v);
@@ -324,7 +323,7 @@ static void describe_peer(struct client *c)
     c->port = net_addr_port(&peer);
 }
 
-static bool make_label(struct client *c, slice forwarded)
+static void make_label(struct client *c, slice forwarded)
 {
     static const char *const names[] = {[CLIENT_PLAIN] = "cid",
                                         [CLIENT_WEBSOCKET] = "wid",
@@ -340,8 +339,7 @@ static bool make_label(struct client *c, slice forwarded)
              v6 ? "[" : "", c->ip, v6 ? "]" : "", c->port, names[c->kind], (unsigned long long)c->cid);
     if (c->in_process)
         snprintf(text, sizeof text, "pipe - cid:%llu", (unsigned long long)c->cid);
-    c->label = strdup(text);
-    return c->label != NULL;
+    c->label = must_strdup(text);
 }
 
 /* Returns the bytes by which the first CONNECT may exceed max_control_line. */
@@ -386,37 +384,26 @@ static void init(struct client *c, struct client_host *h)
     describe_peer(c);
 }
 
-struct client *client_new(struct client_host *h)
+struct client *client_new(void)
 {
     size_t size = (sizeof(struct client) + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN; /* a multiple */
-    struct client *c = aligned_alloc(OUTBOX_ALIGN, size);
-    if (c == NULL)
-        log_err(h->log, "out of memory for a client connection");
-    else
-        memset(c, 0, size);
+    struct client *c = must_aligned(OUTBOX_ALIGN, size);
+    memset(c, 0, size);
     return c;
 }
 
-bool client_begin(struct client *c, struct client_host *h, enum client_kind kind, slice forwarded)
+void client_begin(struct client *c, struct client_host *h, enum client_kind kind, slice forwarded)
 {
     c->kind = (uint8_t)kind;
     init(c, h);
-    if (!make_label(c, forwarded)) {
-        net_conn_close_now(&c->conn, true);
-        return false;
-    }
+    make_label(c, forwarded);
     counter_add(&client_loop(c)->counters.total, 1);
     client_log(c, LOG_DBG, "Client connection created");
-    return true;
 }
 
 static void accept_pipe(struct client_host *h, struct net_loop *l, struct env_pipe *pipe, bool in_process)
 {
-    struct client *c = client_new(h);
-    if (c == NULL) {
-        env_pipe_close(pipe, true);
-        return;
-    }
+    struct client *c = client_new();
     int rc = net_conn_init(&c->conn, l, pipe, &client_handler, client_settings(h)->max_pending);
     if (rc < 0) {
         log_err(h->log, "client connection: %s", strerror(-rc));
@@ -424,8 +411,8 @@ static void accept_pipe(struct client_host *h, struct net_loop *l, struct env_pi
         return;
     }
     c->in_process = in_process;
-    if (client_begin(c, h, CLIENT_PLAIN, SLICE_EMPTY))
-        client_begin_transport(c);
+    client_begin(c, h, CLIENT_PLAIN, SLICE_EMPTY);
+    client_begin_transport(c);
 }
 
 void client_accept(struct client_host *h, struct net_loop *l, struct env_pipe *pipe)
@@ -445,8 +432,8 @@ void client_started(struct client *c)
     if (own != NULL && own->auth_timeout > 0)
         timeout = own->auth_timeout;
     c->stage = STAGE_OPEN;
-    if (!c->auth_required && !client_set_rate(c, NULL)) /* it may publish without a CONNECT */
-        return;
+    if (!c->auth_required) /* It may publish without a CONNECT. */
+        client_set_rate(c, NULL);
     if (c->auth_required)
         net_arm(c->conn.loop, &c->auth_timer, c->conn.loop->now + timeout, client_auth_timeout, c);
     else if (c->speech != NULL) /* MQTT has no PING that would find a dead socket before its CONNECT. */

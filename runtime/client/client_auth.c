@@ -5,6 +5,7 @@
 #include "client/client_view.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -67,13 +68,9 @@ bool client_bind(struct client *c, struct account *account, struct permissions *
     return true;
 }
 
-bool client_set_rate(struct client *c, const struct principal_user *user)
+void client_set_rate(struct client *c, const struct principal_user *user)
 {
-    if (principal_set_rate(&c->principal, &c->conn, accounts_now(&c->host->accounts), user))
-        return true;
-    client_log(c, LOG_ERR, "out of memory");
-    client_close(c, CLOSE_AUTH);
-    return false;
+    principal_set_rate(&c->principal, &c->conn, accounts_now(&c->host->accounts), user);
 }
 
 /* ---- what is checked ---- */
@@ -120,13 +117,13 @@ static void apply_callout_result(struct client *c, struct auth_attempt *t, struc
         o.user = r->name;
         o.nkey = o.auth_token = SLICE_EMPTY;
     }
-    a->no_memory = !client_keep_options(c, &o);
-    a->account = a->no_memory ? NULL : account_ref(r->account);
+    client_keep_options(c, &o);
+    a->account = account_ref(r->account);
     a->permissions = r->permissions;
     a->login = r->login;
     a->verdict = AUTH_OK;
     a->generation = accounts_generation(accounts_now(&c->host->accounts));
-    if (a->account == NULL) /* An allocation has failed, or the account has just been removed. */
+    if (a->account == NULL) /* The account has just been removed. */
         auth_cancel(a, &c->conn.loop->reader);
 }
 
@@ -456,12 +453,7 @@ void client_auth_cancel(struct client *c)
 
 static struct auth_attempt *new_attempt(struct client *c)
 {
-    struct auth_attempt *t = calloc(1, sizeof *t);
-    if (t == NULL) {
-        client_log(c, LOG_ERR, "out of memory");
-        client_close(c, CLOSE_AUTH);
-        return NULL;
-    }
+    struct auth_attempt *t = must_calloc(1, sizeof *t);
     static const unsigned types[] = {[CLIENT_PLAIN] = ACCOUNT_CONN_STANDARD,
                                      [CLIENT_WEBSOCKET] = ACCOUNT_CONN_WEBSOCKET,
                                      [CLIENT_MQTT] = ACCOUNT_CONN_MQTT,
@@ -512,8 +504,6 @@ static void attempt_login(struct client *c, struct auth_attempt *t)
 void client_authenticate(struct client *c, bool first_connect)
 {
     struct auth_attempt *t = new_attempt(c);
-    if (t == NULL)
-        return;
     t->first_connect = first_connect;
     attempt_login(c, t);
 }
@@ -521,14 +511,7 @@ void client_authenticate(struct client *c, bool first_connect)
 void client_login_again(struct client *c, const struct codec_connect *said)
 {
     struct auth_attempt *t = new_attempt(c);
-    if (t == NULL)
-        return;
-    if (!client_keep_options(c, said)) {
-        free(t);
-        client_log(c, LOG_ERR, "out of memory");
-        client_close(c, CLOSE_PROTOCOL);
-        return;
-    }
+    client_keep_options(c, said);
     t->again = true;
     attempt_login(c, t);
 }
@@ -566,8 +549,6 @@ static void recheck(struct client *c)
     if (review != PRINCIPAL_AUTHENTICATE)
         return;
     struct auth_attempt *again = new_attempt(c);
-    if (again == NULL)
-        return;
     again->reload = true;
     again->request.only_oidc = principal_oidc_login(&c->principal) != NULL;
     again->request.login = accounts_trust(t) == NULL ? NULL : client_login_of(c);
@@ -612,8 +593,6 @@ bool client_gate(struct client *c, slice in)
     if (in.ptr[0] == 'C' || in.ptr[0] == 'c')
         return true;
     struct auth_attempt *t = new_attempt(c);
-    if (t == NULL)
-        return false;
     t->from_verb = true;
     t->request.no_connect = true;
     run_attempt(c, t);

@@ -16,6 +16,7 @@
 #include "identity/xkey.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <errno.h>
 #include <midge/base64.h>
@@ -310,19 +311,17 @@ static void put_options(struct codec_json_writer *w, const struct codec_connect 
 static void put_certificate(struct codec_json_writer *w, slice der)
 {
     size_t n = codec_base64_size(der.len, CODEC_BASE64_STD), at = 0;
-    uint8_t *text = malloc(n + n / 64 + 64), *coded = malloc(n);
-    if (text != NULL && coded != NULL) {
-        codec_base64_encode(der, CODEC_BASE64_STD, coded);
-        at = (size_t)sprintf((char *)text, "-----BEGIN CERTIFICATE-----\n");
-        for (size_t i = 0; i < n; i += 64) {
-            size_t len = n - i < 64 ? n - i : 64;
-            memcpy(text + at, coded + i, len);
-            at += len;
-            text[at++] = '\n';
-        }
-        at += (size_t)sprintf((char *)text + at, "-----END CERTIFICATE-----\n");
-        codec_json_string(w, slice_make(text, at));
+    uint8_t *text = must_malloc(n + n / 64 + 64), *coded = must_malloc(n);
+    codec_base64_encode(der, CODEC_BASE64_STD, coded);
+    at = (size_t)sprintf((char *)text, "-----BEGIN CERTIFICATE-----\n");
+    for (size_t i = 0; i < n; i += 64) {
+        size_t len = n - i < 64 ? n - i : 64;
+        memcpy(text + at, coded + i, len);
+        at += len;
+        text[at++] = '\n';
     }
+    at += (size_t)sprintf((char *)text + at, "-----END CERTIFICATE-----\n");
+    codec_json_string(w, slice_make(text, at));
     free(text);
     free(coded);
 }
@@ -425,8 +424,8 @@ static void publish_request(void *ctx)
 static struct client_callouts *callouts_on(struct client_host *h, struct net_loop *l)
 {
     struct client_loop *cl = l->user;
-    if (cl->callouts == NULL &&
-        (cl->callouts = aligned_alloc(alignof(struct client_callouts), sizeof *cl->callouts)) != NULL) {
+    if (cl->callouts == NULL) {
+        cl->callouts = must_aligned(alignof(struct client_callouts), sizeof *cl->callouts);
         memset(cl->callouts, 0, sizeof *cl->callouts);
         internal_sub_init(&cl->callouts->box, delivery_on(h->delivery, l), CALLOUTS_MAX, RESPONSE_QUEUE_BYTES,
                           on_internal_msg);
@@ -461,7 +460,7 @@ static struct callout *new_callout(const struct callout_guest *g, const struct c
                 LOG_SLICE(config->account));
         return NULL;
     }
-    struct callout *q = all == NULL || all->closed ? NULL : calloc(1, sizeof *q);
+    struct callout *q = all->closed ? NULL : must_calloc(1, sizeof *q);
     struct callout_config *copy = q == NULL ? NULL : callout_copy(config);
     account = copy == NULL ? NULL : account_ref(account);
     if (account == NULL) {

@@ -1,5 +1,6 @@
 /* CONNECT: what a client says of itself, and what follows from that at once. Who it is: client_auth.c. */
 #include "account/oidc/token.h"
+#include "base/must.h"
 #include "client/client_private.h"
 #include "client/client_view.h"
 
@@ -25,14 +26,12 @@ struct codec_connect client_options_so_far(const struct client *c)
     return c->options != NULL ? c->options->connect : o;
 }
 
-bool client_keep_options(struct client *c, const struct codec_connect *o)
+void client_keep_options(struct client *c, const struct codec_connect *o)
 {
     struct codec_arena size = codec_arena_on(NULL, 0);
     struct codec_connect measured;
     codec_connect_copy(&measured, o, &size);
-    struct client_options *kept = malloc(sizeof *kept + size.used);
-    if (kept == NULL)
-        return false;
+    struct client_options *kept = must_malloc(sizeof *kept + size.used);
     struct codec_arena arena = codec_arena_on(kept->strings, size.used);
     codec_connect_copy(&kept->connect, o, &arena);
     struct client_options *before = c->options;
@@ -40,18 +39,17 @@ bool client_keep_options(struct client *c, const struct codec_connect *o)
     c->options = kept;
     outbox_unlock(&c->conn.out);
     free(before);
-    return true;
 }
 
 /* Keeps the client's own credentials. An OIDC token in place of the user's name becomes the token, because
  * logs and monitoring show names. */
-static bool keep_credentials(struct client *c, struct codec_connect o)
+static void keep_credentials(struct client *c, struct codec_connect o)
 {
     if (oidc_issuer_of(accounts_oidc(accounts_now(&c->host->accounts)), o.user) != NULL) {
         o.auth_token = o.user;
         o.user = SLICE_EMPTY;
     }
-    return client_keep_options(c, &o);
+    client_keep_options(c, &o);
 }
 
 /* Read `json` over what earlier CONNECTs said. false with Go's sentence about the JSON. */
@@ -59,16 +57,14 @@ static bool read_options(struct client *c, slice json, char why[CODEC_JSON_ERROR
 {
     struct codec_connect next = client_options_so_far(c);
     size_t room = 4 * json.len + 1024;
-    uint8_t *scratch = malloc(room);
-    struct codec_arena arena = codec_arena_on(scratch, scratch == NULL ? 0 : room);
+    uint8_t *scratch = must_malloc(room);
+    struct codec_arena arena = codec_arena_on(scratch, room);
     struct codec_json_error error;
     bool ok = codec_connect_read(&next, json, &arena, &error);
-    if (!ok) {
+    if (!ok)
         codec_json_error_text(&error, json, why);
-    } else if (!keep_credentials(c, client_with_cookies(c, next))) {
-        snprintf(why, CODEC_JSON_ERROR_MAX, "out of memory");
-        ok = false;
-    }
+    else
+        keep_credentials(c, client_with_cookies(c, next));
     free(scratch);
     return ok;
 }
@@ -121,11 +117,7 @@ void client_connect(struct client *c, slice json)
 void client_login(struct client *c, const struct codec_connect *said)
 {
     net_disarm(c->conn.loop, &c->auth_timer);
-    if (!keep_credentials(c, *said)) {
-        client_log(c, LOG_ERR, "out of memory");
-        client_close(c, CLOSE_PROTOCOL);
-        return;
-    }
+    keep_credentials(c, *said);
     c->connected = true;
     apply_options(c);
     client_extend_label(c);

@@ -1,6 +1,7 @@
 #include "client/client_principal.h"
 #include "client/client_private.h"
 #include "base/memory_budget.h"
+#include "base/must.h"
 #include "delivery/run.h"
 
 #include <midge/info.h>
@@ -22,9 +23,7 @@ static slice moved(slice s, const uint8_t *from, const uint8_t *to)
 /* Keep the line: the read buffer will move. */
 static struct pending_pub *keep_line(const struct codec_client_pub *pub)
 {
-    struct pending_pub *p = malloc(sizeof *p + pub->line.len);
-    if (p == NULL)
-        return NULL;
+    struct pending_pub *p = must_malloc(sizeof *p + pub->line.len);
     const uint8_t *from = pub->line.ptr;
     p->body = NULL;
     p->skip = false;
@@ -58,10 +57,6 @@ static __attribute__((noinline)) void begin_pending(struct client *c, const stru
                                                     slice *in)
 {
     c->pending = keep_line(pub);
-    if (c->pending == NULL) {
-        out_of_memory(c);
-        return;
-    }
     if (pub->size < SINK_MIN)
         return;
     struct body *b = body_new((size_t)pub->size + 2);
@@ -178,11 +173,7 @@ static void on_info(struct client *c, slice json)
     struct codec_json_error error;
     char why[CODEC_JSON_ERROR_MAX];
     size_t room = 4 * json.len + 1024;
-    void *strings = malloc(room);
-    if (strings == NULL) {
-        out_of_memory(c);
-        return;
-    }
+    void *strings = must_malloc(room);
     struct codec_arena arena = codec_arena_on(strings, room);
     if (!codec_info_read(&info, json, &arena, &error)) {
         codec_json_error_text(&error, json, why);

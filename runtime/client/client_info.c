@@ -1,4 +1,5 @@
 #include "client/client_private.h"
+#include "base/must.h"
 #include "client/urls.h"
 
 #include <stdlib.h>
@@ -93,12 +94,7 @@ static void add_permissions(const struct client *c, struct codec_out *out)
 void client_send_info(struct client *c, enum client_info_kind kind)
 {
     struct codec_info info = client_settings(c->host)->info;
-    uint8_t *buf = malloc(INFO_MAX);
-    if (buf == NULL) {
-        client_log(c, LOG_ERR, "out of memory");
-        client_close(c, CLOSE_WRITE);
-        return;
-    }
+    uint8_t *buf = must_malloc(INFO_MAX);
     info.ldm = kind == INFO_LAME_DUCK;
     client_urls_fill(c->host, info.ldm, &info);
     fill(c, &info, kind);

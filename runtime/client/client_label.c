@@ -1,5 +1,6 @@
 /* Extends a client's label in the log with details from its CONNECT. */
 #include "client/client_private.h"
+#include "base/must.h"
 #include "client/client_view.h"
 
 #include <midge/quote.h>
@@ -75,7 +76,7 @@ void client_extend_label(struct client *c)
         codec_quote(&out, parts[i]);
     }
     codec_out_byte(&out, '\0');
-    char *label = codec_out_ok(&out) ? strdup((const char *)text) : NULL;
+    char *label = codec_out_ok(&out) ? must_strdup((const char *)text) : NULL;
     if (label == NULL)
         /* On failure the short label stays, which identifies the client well enough. */
         return;

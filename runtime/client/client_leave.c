@@ -1,5 +1,7 @@
 #include "client/client_private.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 /* All subscriptions of a connection go when it ends, and when it says CONNECT again. A few are taken out of
@@ -82,9 +84,9 @@ static bool begin_leaving(struct client *c)
 {
     struct client_loop *cl = client_loop(c);
     struct net_loop *l = c->conn.loop;
-    struct leaving *set = l->stopping ? NULL : malloc(sizeof *set);
-    if (set == NULL)
+    if (l->stopping)
         return false;
+    struct leaving *set = must_malloc(sizeof *set);
     net_arm(l, &cl->leave_timer, l->now, on_leave, cl);
     *set = (struct leaving){
         .client = c, .account = account_ref(c->principal.account), .subs = c->subs, .shadows = c->shadows};

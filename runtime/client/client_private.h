@@ -108,8 +108,8 @@ enum client_info_kind {
 void client_send_info(struct client *c, enum client_info_kind kind);
 
 /* client_connect.c: what it says of itself */
-/* Copies them into a block of their own, in place of the ones before. false without memory. */
-bool client_keep_options(struct client *c, const struct codec_connect *o);
+/* Copies them into a block of their own, in place of the ones before. */
+void client_keep_options(struct client *c, const struct codec_connect *o);
 void client_connect(struct client *c, slice json);
 /* client_label.c */
 void client_extend_label(struct client *c);
@@ -123,9 +123,8 @@ void client_unbind(struct client *c);
 void client_identity(struct client *c, char text[AUTH_NOTE_MAX]);
 void client_settings_changed(struct client *c);
 bool client_bind(struct client *c, struct account *account, struct permissions *perms);
-/* Applies the rate limits of its account and user (principal_set_rate). Returns false when it has closed the
- * client. */
-bool client_set_rate(struct client *c, const struct principal_user *user);
+/* Applies the rate limits of its account and user (principal_set_rate). */
+void client_set_rate(struct client *c, const struct principal_user *user);
 
 /* client_callout.c */
 void client_callout_ignore(void *ctx, struct client_callout_result *r);

@@ -180,10 +180,10 @@ void client_log_parts(struct client *c, enum log_level level, const slice *parts
 /* For modules that accept connections themselves (client.c). client_new returns NULL on allocation
  * failure. */
 extern const struct net_conn_handler client_handler;
-struct client *client_new(struct client_host *h);
-/* Gives a client whose connection is established its ID and label. Returns false if it closed the client.
+struct client *client_new(void);
+/* Gives a client whose connection is established its ID and label.
  * `forwarded` is the original client's address as a proxy reports it, or empty. */
-bool client_begin(struct client *c, struct client_host *h, enum client_kind kind, slice forwarded);
+void client_begin(struct client *c, struct client_host *h, enum client_kind kind, slice forwarded);
 /* Starts a client on an upgraded connection (client_tls.c): sends INFO, counts it against max_connections,
  * reads its certificate, and starts parsing. */
 void client_begin_upgraded(struct client *c);

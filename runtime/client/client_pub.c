@@ -9,6 +9,7 @@
 #include "delivery/targets.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -32,8 +33,10 @@ static __attribute__((noinline)) void send_no_responders(struct client *c, slice
     struct sub *sub = own_sub_for(c, reply);
     char hdr[512], *longer = NULL;
     size_t room = sizeof "NATS/1.0 503\r\nNats-Subject: \r\n\r\n" + subject.len;
-    if (sub == NULL || (room > sizeof hdr && (longer = malloc(room)) == NULL))
+    if (sub == NULL)
         return;
+    if (room > sizeof hdr)
+        longer = must_malloc(room);
     struct codec_out out = codec_out_on(longer != NULL ? longer : hdr, room);
     codec_out_put(&out, SLICE_LIT("NATS/1.0 503\r\nNats-Subject: "));
     codec_out_put(&out, subject);

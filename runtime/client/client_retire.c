@@ -6,6 +6,7 @@
  * soon as they have the reply, before they could notice a close, and would then wait for their timeout. So
  * the connection closes only after a short silence, unless the client has had none for ACTIVE_NS. */
 #include "client/client_private.h"
+#include "base/must.h"
 #include "delivery/internal_sub.h"
 
 #include <stdlib.h>
@@ -71,14 +72,12 @@ void client_forget_last_request(struct client *c)
     internal_sub_free(&r->box, NULL);
 }
 
-/* Subscribes to the reply subject of the client's last request. On allocation failure the request passes
+/* Subscribes to the reply subject of the client's last request. If that is invalid, the request passes
  * unwatched. */
 static void watch_reply(struct client *c, slice reply)
 {
     struct net_loop *l = c->conn.loop;
-    struct last_request *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return;
+    struct last_request *r = must_calloc(1, sizeof *r);
     internal_sub_init(&r->box, client_delivery(c), 1, SIZE_MAX, on_reply);
     r->client = c;
     r->account = account_ref(c->principal.account);

@@ -119,10 +119,7 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
         sub->flags |= CLIENT_SUB_FILTERED;
         warn_if_wide(c, sub);
     }
-    if (!sid_map_insert(&c->subs, sub)) {
-        sub_free(sub);
-        return -ENOMEM;
-    }
+    sid_map_insert(&c->subs, sub);
     int rc = sublist_insert(c->principal.account->sublist, &c->conn.loop->reader, sub);
     if (rc < 0) {
         sid_map_remove(&c->subs, sub);

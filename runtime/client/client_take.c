@@ -1,5 +1,6 @@
 /* Delivers messages to a client's subscriptions. Everything here runs on the publisher's loop. */
 #include "account/grants.h"
+#include "base/must.h"
 #include "client/client_private.h"
 #include "client/client_principal.h"
 #include "delivery/msg_trace.h"
@@ -16,13 +17,9 @@ static void queue_expired_sub(struct client *to, struct sub *sub)
 {
     if (to->expired_count == to->expired_cap) {
         uint32_t cap = to->expired_cap == 0 ? 4 : 2 * to->expired_cap;
-        struct sub **list = realloc(to->expired, cap * sizeof(struct sub *));
-        if (list == NULL) {
-            to->expired_lost = true;
-        } else {
-            to->expired = list;
-            to->expired_cap = cap;
-        }
+        struct sub **list = must_realloc(to->expired, cap * sizeof(struct sub *));
+        to->expired = list;
+        to->expired_cap = cap;
     }
     if (to->expired_count < to->expired_cap)
         to->expired[to->expired_count++] = sub;

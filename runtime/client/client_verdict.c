@@ -1,5 +1,6 @@
 /* Acts on the result of a client's authentication: admits the client, or refuses and closes it. */
 #include "client/client_attempt.h"
+#include "base/must.h"
 #include "client/client_view.h"
 #include "client/log_peers.h"
 
@@ -101,21 +102,21 @@ static void set_user_from_oidc_token(slice user, struct codec_connect *o)
 }
 
 /* Stores the user that the check has selected in the client's options, so that the log, a later CONNECT
- * without a user, and a reload all use it. Returns false on allocation failure. */
-static bool adopt_identity(struct client *c, const struct auth *a)
+ * without a user, and a reload all use it. */
+static void adopt_identity(struct client *c, const struct auth *a)
 {
     struct codec_connect o = client_options_so_far(c);
     client_fill_implicit_user(a, &o);
     if (a->reason == AUTH_OIDC)
         set_user_from_oidc_token(auth_oidc_user(a), &o);
-    return (a->unnamed == NULL && a->reason != AUTH_OIDC) || client_keep_options(c, &o);
+    if (a->unnamed != NULL || a->reason == AUTH_OIDC)
+        client_keep_options(c, &o);
 }
 
-static bool keep_proxy(struct client *c, const struct auth *a)
+static void keep_proxy(struct client *c, const struct auth *a)
 {
     if (a->proxy[0] != '\0' && c->proxy == NULL)
-        c->proxy = strdup(a->proxy);
-    return a->proxy[0] == '\0' || c->proxy != NULL;
+        c->proxy = must_strdup(a->proxy);
 }
 
 /* After a reload, drops the subscriptions that are no longer allowed, and closes the client if the rest
@@ -195,8 +196,7 @@ static bool is_in_callout_account(const struct client *c)
 void client_apply_account_changes(struct client *c)
 {
     c->no_callout = is_in_callout_account(c);
-    if (!client_set_rate(c, NULL))
-        return;
+    client_set_rate(c, NULL);
     if (accounts_trust(accounts_now(&c->host->accounts)) != NULL)
         client_follow_streams(c); /* The account's JWT is unchanged, so the limits are too. */
     else
@@ -246,16 +246,12 @@ void client_apply_auth_result(struct client *c, struct auth_attempt *t)
         auth_cancel(&t->auth, &c->conn.loop->reader);
         return;
     }
-    bool known = adopt_identity(c, &t->auth) && keep_proxy(c, &t->auth) &&
-                 principal_begin_login(&c->principal, &c->conn, c->host->env, &t->auth.login, on_expired, c);
+    adopt_identity(c, &t->auth);
+    keep_proxy(c, &t->auth);
+    principal_begin_login(&c->principal, &c->conn, c->host->env, &t->auth.login, on_expired, c);
     bool bound = client_bind(c, t->auth.account, t->auth.permissions);
     account_unref(t->auth.account, &c->conn.loop->reader);
     login_drop(&t->auth.login); /* This does nothing if the principal has taken over the login. */
-    if (!known) {
-        client_log(c, LOG_ERR, "out of memory");
-        client_close(c, CLOSE_AUTH);
-        return;
-    }
     if (!bound) {
         static const char full[] = "maximum account active connections exceeded";
         client_err(c, "%s", full);
@@ -267,8 +263,7 @@ void client_apply_auth_result(struct client *c, struct auth_attempt *t)
         client_log(c, LOG_ERR, "%s", full);
         return;
     }
-    if (!client_set_rate(c, &(struct principal_user){t->auth.user, t->auth.rate}))
-        return;
+    client_set_rate(c, &(struct principal_user){t->auth.user, t->auth.rate});
     c->authenticated = true;
     c->no_callout = is_in_callout_account(c);
     if (!t->from_verb && !t->again && t->request.login == NULL)

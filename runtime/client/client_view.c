@@ -1,5 +1,6 @@
 #include "client/client_view.h"
 
+#include "base/must.h"
 #include "account/oidc/rules.h"
 #include "client/client_private.h"
 #include "interest/shared_queue.h"
@@ -121,9 +122,7 @@ struct client_view *client_view_new(const struct client *c)
     struct codec_arena size = codec_arena_on(NULL, 0);
     struct client_view measured = {0};
     copy_strings(&measured, c, &size);
-    struct client_view *v = calloc(1, sizeof *v + size.used);
-    if (v == NULL)
-        return NULL;
+    struct client_view *v = must_calloc(1, sizeof *v + size.used);
     atomic_init(&v->refs, 1);
     struct codec_arena arena = codec_arena_on(v->strings, size.used);
     copy_strings(v, c, &arena);
@@ -136,7 +135,7 @@ struct client_view *client_view_new(const struct client *c)
 static struct client_cert_view *view_of_cert(slice der)
 {
     struct cert_identity *id = der.len == 0 ? NULL : cert_identity_new(der);
-    struct client_cert_view *v = id == NULL ? NULL : calloc(1, sizeof *v + cert_subject(id).len);
+    struct client_cert_view *v = id == NULL ? NULL : must_calloc(1, sizeof *v + cert_subject(id).len);
     if (v != NULL) {
         v->subject_len = cert_subject(id).len;
         memcpy(v->subject, slice_ptr(cert_subject(id)), v->subject_len);

@@ -64,8 +64,7 @@ struct client_view {
     uint8_t strings[];
 };
 
-/* [the client's loop] Returns a view without subscriptions, or NULL on allocation failure. The caller owns
- * one reference. */
+/* [the client's loop] Returns a view without subscriptions. The caller owns one reference. */
 struct client_view *client_view_new(const struct client *c);
 
 /* [the client's loop] Copies up to CLIENT_VIEW_SUBS more subscriptions into the view. The cursor *at starts

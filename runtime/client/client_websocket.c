@@ -1,5 +1,6 @@
 /* Clients that come over WebSocket. */
 #include "account/oidc/token.h"
+#include "base/must.h"
 #include "client/client_private.h"
 
 #include "websocket/upgrade.h"
@@ -17,9 +18,9 @@ static struct client_cookies *keep_cookies(const struct websocket_request *r)
     size_t size = 0;
     for (int i = 0; i < WEBSOCKET_COOKIES; i++)
         size += r->cookies[i].len;
-    struct client_cookies *k = size == 0 ? NULL : malloc(sizeof *k + size);
-    if (k == NULL)
+    if (size == 0)
         return NULL;
+    struct client_cookies *k = must_malloc(sizeof *k + size);
     struct codec_out out = codec_out_on(k->text, size);
     for (int i = 0; i < WEBSOCKET_COOKIES; i++) {
         k->values[i] = slice_make(k->text + out.len, r->cookies[i].len);
@@ -91,9 +92,7 @@ void client_queue_websocket_close(struct client *c, enum close_reason why)
 void client_accept_websocket(struct client_host *h, struct websocket_upgrade *d,
                              const struct websocket_request *r)
 {
-    struct client *c = client_new(h);
-    if (c == NULL)
-        return;
+    struct client *c = client_new();
     struct client_cookies *cookies = keep_cookies(r);
     if (!websocket_upgrade_complete(d, r, &c->conn, &client_handler, client_settings(h)->max_pending)) {
         free(cookies);
@@ -102,6 +101,6 @@ void client_accept_websocket(struct client_host *h, struct websocket_upgrade *d,
     }
     c->cookies = cookies;
     c->needs_secret = r->needs_secret;
-    if (client_begin(c, h, CLIENT_WEBSOCKET, r->forwarded))
-        client_begin_upgraded(c);
+    client_begin(c, h, CLIENT_WEBSOCKET, r->forwarded);
+    client_begin_upgraded(c);
 }

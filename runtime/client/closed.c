@@ -1,5 +1,7 @@
 #include "client/closed.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 /* The default of max_closed_clients fits, so only a ring with a higher limit ever grows. */
@@ -15,9 +17,7 @@ struct closed_ring {
 
 struct closed_ring *closed_ring_new(size_t max)
 {
-    struct closed_ring *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return NULL;
+    struct closed_ring *r = must_calloc(1, sizeof *r);
     r->max = max;
     r->cap = max < FIRST_CAP ? max : FIRST_CAP;
     if (r->cap > 0 && (r->views = calloc(r->cap, sizeof *r->views)) == NULL) {

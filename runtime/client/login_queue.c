@@ -78,7 +78,7 @@ static void start_jobs(void *ctx)
         struct login_lane *lane = &q->lanes[q->turn];
         struct login_entry *e = next_entry_to_check(lane, q->loop->now);
         if (!start_job(q, e)) {
-            /* If the timer cannot be armed, the next login or the next finished job tries again. */
+
             net_arm(q->loop, &q->retry, q->loop->now + RETRY_NS, start_jobs, q);
             return;
         }

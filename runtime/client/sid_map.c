@@ -1,6 +1,7 @@
 #include "client/sid_map.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include "base/prefetch.h"
 #include <stdlib.h>
 
@@ -50,14 +51,10 @@ static void put(struct sid_map *m, struct sub *sub, uint32_t hash)
     m->hashes[i] = hash;
 }
 
-static bool resize(struct sid_map *m, size_t count)
+static void resize(struct sid_map *m, size_t count)
 {
     struct sid_map old = *m;
-    m->slots = calloc(count, sizeof *m->slots + sizeof *m->hashes);
-    if (m->slots == NULL) {
-        *m = old;
-        return false;
-    }
+    m->slots = must_calloc(count, sizeof *m->slots + sizeof *m->hashes);
     m->hashes = (uint32_t *)(void *)(m->slots + count);
     m->mask = count - 1;
     for (size_t i = 0; old.slots != NULL && i <= old.mask; i++) {
@@ -65,17 +62,15 @@ static bool resize(struct sid_map *m, size_t count)
             put(m, old.slots[i], old.hashes[i]);
     }
     free(old.slots);
-    return true;
 }
 
-bool sid_map_insert(struct sid_map *m, struct sub *sub)
+void sid_map_insert(struct sid_map *m, struct sub *sub)
 {
     size_t size = m->slots == NULL ? 0 : m->mask + 1;
-    if (5 * (m->count + 1) > 4 * size && !resize(m, size == 0 ? MIN_SLOTS : 2 * size))
-        return false;
+    if (5 * (m->count + 1) > 4 * size)
+        resize(m, size == 0 ? MIN_SLOTS : 2 * size);
     put(m, sub, hash_of(m, sub_sid(sub)));
     m->count++;
-    return true;
 }
 
 void sid_map_remove(struct sid_map *m, struct sub *sub)

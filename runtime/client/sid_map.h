@@ -24,8 +24,8 @@ void sid_map_free(struct sid_map *m);
 struct sub *sid_map_find(const struct sid_map *m, slice sid);
 /* Prefetches the slot at which a search for `sid` starts. */
 void sid_map_prefetch(const struct sid_map *m, slice sid);
-/* The sid must not be in the map. false when out of memory. */
-bool sid_map_insert(struct sid_map *m, struct sub *sub);
+/* The sid must not be in the map. */
+void sid_map_insert(struct sid_map *m, struct sub *sub);
 void sid_map_remove(struct sid_map *m, struct sub *sub);
 /* Each subscription once, in no order: start with *at = 0; NULL at the end. The map must not change
  * meanwhile, but that the subscription just returned may be removed: then take one off *at, its slot may have

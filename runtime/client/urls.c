@@ -1,5 +1,6 @@
 #include "client/urls.h"
 
+#include "base/must.h"
 #include "client/client_private.h"
 #include "codec/bytes.h"
 
@@ -36,10 +37,8 @@ static struct client_urls *new_url_set(slice cluster, const struct client_places
     size_t plain = own->plain.count + others->plain.count;
     size_t count = plain + own->websocket.count + others->websocket.count;
     struct client_urls *u =
-        malloc(sizeof *u + count * sizeof(slice) + text_size(&own->plain) + text_size(&others->plain) +
-               text_size(&own->websocket) + text_size(&others->websocket) + cluster.len + 1);
-    if (u == NULL)
-        return NULL;
+        must_malloc(sizeof *u + count * sizeof(slice) + text_size(&own->plain) + text_size(&others->plain) +
+                    text_size(&own->websocket) + text_size(&others->websocket) + cluster.len + 1);
     uint8_t *text = (uint8_t *)&u->items[count];
     u->plain = fill_list(u->items, &text, &own->plain, &others->plain);
     u->websocket = fill_list(u->items + plain, &text, &own->websocket, &others->websocket);
@@ -80,7 +79,7 @@ static struct codec_json_strings own_urls_to_advertise(const struct codec_json_s
     return others->count == 0 && before->count == 0 ? none : *own;
 }
 
-bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluster,
+void client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluster,
                      const struct client_places *own, const struct client_places *others)
 {
     static const struct client_urls none = {0};
@@ -92,8 +91,6 @@ bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluste
         .plain = own_urls_to_advertise(&own->plain, &others->plain, &before->plain),
         .websocket = own_urls_to_advertise(&own->websocket, &others->websocket, &before->websocket)};
     struct client_urls *new = new_url_set(cluster, &told, others);
-    if (new == NULL)
-        return false;
     int changed = (same_urls(&before->plain, &new->plain) ? 0 : PLAIN) |
                   (same_urls(&before->websocket, &new->websocket) ? 0 : WEBSOCKET);
     atomic_store_explicit(&h->urls, new, memory_order_release);
@@ -101,7 +98,6 @@ bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluste
         epoch_retire(r, &old->dead, free_set);
     if (changed != 0)
         net_gather(h->loops, notify_loop_clients, NULL, &changes[changed]);
-    return true;
 }
 
 static void set_info_urls(const struct client_url_list *list, bool lame_duck, struct codec_json_strings *out)

@@ -27,9 +27,8 @@ struct client_urls {
 };
 
 /* [any, online] Replaces the advertised addresses. If they have changed, clients that support asynchronous
- * INFO get one at once. Returns false on allocation failure: then nothing has changed, or not all clients
- * were notified. */
-bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluster,
+ * INFO get one at once. */
+void client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluster,
                      const struct client_places *own, const struct client_places *others);
 /* [online] Sets the cluster name, connect_urls and ws_connect_urls of an INFO. */
 void client_urls_fill(const struct client_host *h, bool lame_duck, struct codec_info *info);

@@ -1,5 +1,6 @@
 #include "delivery/delivery.h"
 
+#include "base/must.h"
 #include "delivery/api_guard.h"
 #include "delivery/latency_remote.h"
 #include "delivery/mqtt_copy.h"
@@ -14,7 +15,7 @@
 
 /* ---- lifecycle ---- */
 
-static bool init_one(struct delivery *d, struct delivery_host *h, unsigned slot)
+static void init_one(struct delivery *d, struct delivery_host *h, unsigned slot)
 {
     *d = (struct delivery){.host = h, .slot = slot, .ops = h->ops};
     env_random(h->env, &d->rng, sizeof d->rng);
@@ -24,23 +25,18 @@ static bool init_one(struct delivery *d, struct delivery_host *h, unsigned slot)
     for (unsigned i = 0; i < DELIVERY_DEPTH_MAX; i++)
         d->levels[i].subject.grow = d->levels[i].mapped.grow = d->levels[i].hdr.grow = delivery_text_grow;
     d->scratch = sublist_scratch_new(slot);
-    return d->scratch != NULL;
 }
 
-bool delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops)
+void delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops)
 {
     h->env = env;
-    h->per_loop = calloc(loops, sizeof *h->per_loop);
+    h->per_loop = must_calloc(loops, sizeof *h->per_loop);
     h->reply_map = reply_notes_new(env, REPLY_MAP_TTL, REPLY_MAP_MAX_BYTES, &h->reply_map_count);
     h->measured = reply_notes_new(env, LATENCY_REMOTE_TTL, LATENCY_REMOTE_MAX_BYTES, &h->measured_count);
     h->peer_verdicts = reply_notes_new(env, PEER_STREAMS_TTL, PEER_STREAMS_MAX_BYTES, &h->peer_verdict_count);
-    if (h->per_loop == NULL || h->reply_map == NULL || h->measured == NULL || h->peer_verdicts == NULL)
-        return false;
     for (; h->count < loops; h->count++) {
-        if (!init_one(&h->per_loop[h->count], h, h->count))
-            return false;
+        init_one(&h->per_loop[h->count], h, h->count);
     }
-    return true;
 }
 
 void delivery_host_free(struct delivery_host *h)
@@ -82,7 +78,7 @@ uint32_t delivery_random(struct delivery *d)
 static inline const struct sublist_result *match(struct delivery *d, struct account *a, slice subject)
 {
     struct sublist_result *r = &d->levels[d->depth].result;
-    sublist_match(a->sublist, subject, d->scratch, r); /* leaves it empty when there is no memory */
+    sublist_match(a->sublist, subject, d->scratch, r);
     return r;
 }
 
@@ -92,13 +88,13 @@ const struct sublist_result *delivery_match(struct delivery *d, struct account *
 }
 
 /* Adds a peer, and optionally a queue group, to the receivers of the current message. The list is allocated
- * at its first use. Returns false on allocation failure. */
-static bool collect_peer(struct delivery *d, struct delivery_peer *to, const slice *group)
+ * at its first use. */
+static void collect_peer(struct delivery *d, struct delivery_peer *to, const slice *group)
 {
     struct peer_list **list = &d->levels[d->depth].peers;
     if (*list == NULL)
         *list = peer_list_new();
-    return *list != NULL && peer_list_add(*list, to, group);
+    peer_list_add(*list, to, group);
 }
 
 static inline bool is_remote(const struct sub *s)
@@ -344,8 +340,7 @@ static const struct sublist_group *shared_partner(const struct sublist_result *r
     return found;
 }
 
-/* Serves each NATS group and its shared subscription as one group, and marks both in `joined`. On allocation
- * failure they stay separate. */
+/* Serves each NATS group and its shared subscription as one group, and marks both in `joined`. */
 static uint32_t deliver_to_pairs(struct delivery *d, struct origin *from, const struct sublist_result *r,
                                  bool *joined, struct message *m)
 {
@@ -358,9 +353,7 @@ static uint32_t deliver_to_pairs(struct delivery *d, struct origin *from, const 
         if (mqtt_copy_exists(from, m))
             mqtt_warn(d->host, d->account, MQTT_WARN_MIXED_GROUP, m->subject);
         uint32_t count = g->count + shared->count;
-        struct sub **members = malloc(count * sizeof(struct sub *));
-        if (members == NULL)
-            continue;
+        struct sub **members = must_malloc(count * sizeof(struct sub *));
         memcpy(members, g->members, g->count * sizeof(struct sub *));
         memcpy(members + g->count, shared->members, shared->count * sizeof(struct sub *));
         n += deliver_to_group(d, from, &(struct sublist_group){g->queue, members, count}, m);
@@ -424,7 +417,7 @@ static __attribute__((noinline)) uint32_t deliver_groups(struct delivery *d, str
 {
     const struct sublist_result *r = &d->levels[d->depth].result;
     uint32_t n = 0;
-    bool *joined = has_both_kinds(r) ? calloc(r->group_count, sizeof *joined) : NULL;
+    bool *joined = has_both_kinds(r) ? must_calloc(r->group_count, sizeof *joined) : NULL;
     if (joined != NULL)
         n = deliver_to_pairs(d, from, r, joined, m);
     for (uint32_t i = 0; i < r->group_count; i++) {

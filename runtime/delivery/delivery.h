@@ -350,9 +350,9 @@ struct delivery {
     const struct targets_referral *referral;
 };
 
-/* Initializes a zeroed host for `loops` loops. Returns false on allocation failure. The caller must call
- * delivery_host_free in either case, after the loops have ended. */
-bool delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops);
+/* Initializes a zeroed host for `loops` loops. The caller must call delivery_host_free after
+ * the loops have ended. */
+void delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops);
 void delivery_host_free(struct delivery_host *h);
 
 /* [loop] Returns the delivery state of loop `l`. */
@@ -386,7 +386,7 @@ static inline bool delivery_screens(const struct delivery *d, slice subject)
 
 /* [loop, online] Publishes `m` in account `a` and returns the number of receivers that accepted it; a peer
  * counts as one. The caller has already applied mappings (delivery_map), checked permissions and called
- * message_sizes, and keeps `m`. An allocation failure counts as no receiver. */
+ * message_sizes, and keeps `m`. */
 uint32_t delivery_publish(struct delivery *d, struct origin *from, struct account *a, struct message *m);
 /* [loop, online] Like delivery_publish, from inside a `take`. Returns 0 at DELIVERY_DEPTH_MAX, which no
  * sensible configuration reaches. */
@@ -410,8 +410,8 @@ static inline enum delivery_verdict delivery_take(struct delivery *d, struct ori
     return d->ops[delivery_kind(sub)]->take(d, from, sub, m);
 }
 
-/* [loop, online] Returns the account's subscriptions that match `subject`, or an empty result on
- * allocation failure. It is valid until the next match or publish at this depth. */
+/* [loop, online] Returns the account's subscriptions that match `subject`. It is valid until the next match
+ * or publish at this depth. */
 const struct sublist_result *delivery_match(struct delivery *d, struct account *a, slice subject);
 
 /* [loop] Returns whether a message may go to another server although no subscription of that server matches.

@@ -1,5 +1,6 @@
 #include "delivery/encoding.h"
 
+#include "base/must.h"
 #include "base/s2.h"
 
 #include <limits.h>
@@ -32,8 +33,8 @@ enum encoding encoding_accepted(slice value)
 
 static size_t compress_snappy(slice text, uint8_t *to)
 {
-    struct s2_table *table = malloc(sizeof *table);
-    size_t len = table == NULL ? 0 : s2_stream_encode(table, S2_SNAPPY, text, to);
+    struct s2_table *table = must_malloc(sizeof *table);
+    size_t len = s2_stream_encode(table, S2_SNAPPY, text, to);
     free(table);
     return len;
 }

@@ -46,12 +46,12 @@ struct imports {
     size_t sweep_at;       /* the account at which the sweep resumes */
 };
 
-/* Initializes `im`. Returns false on allocation failure. */
-bool imports_init(struct imports *im, struct delivery_host *host, struct accounts_ref *accounts,
+/* Initializes `im`. */
+void imports_init(struct imports *im, struct delivery_host *host, struct accounts_ref *accounts,
                   slice server_name);
 
 /* [control thread] Inserts the import subscriptions of the new table `t`, which stay inactive until
- * imports_publish. Returns NULL on allocation failure; the caller then still owns the table. */
+ * imports_publish. Returns NULL if a subject is invalid; the caller then still owns the table. */
 struct import_set *imports_prepare(struct imports *im, struct accounts *t, struct epoch_reader *r);
 
 /* [control thread] Makes the prepared table and its imports current. The previous ones are released after

@@ -81,8 +81,8 @@ void import_cancel_pull(struct delivery *d, struct account *owner, const struct 
 void import_forward_cancel(struct delivery *d, const struct service_import *im, slice target);
 
 /* import_table.c: returns the account's response subscription, which lives as long as the account. It is
- * created for the first request, so peers learn of it before they receive that request. Returns NULL on
- * allocation failure. */
+ * created for the first request, so peers learn of it before they receive that request. Returns NULL if a
+ * subject is invalid. */
 const struct sub *imports_answers_sub(struct imports *im, struct account *a, struct epoch_reader *r);
 /* Starts the timer that expires pending responses, unless it is running. */
 void imports_sweep_soon(struct imports *im, struct delivery *d);

@@ -4,6 +4,7 @@
 #include "account/share.h"
 #include "base/container_of.h"
 #include "base/log.h"
+#include "base/must.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace.h"
 #include "delivery/targets.h"
@@ -238,9 +239,7 @@ static struct shadow_peer *use_peer(struct shadows *t, struct account *a, struct
     while (p != NULL && p->import != im)
         p = p->next;
     if (p == NULL) {
-        p = calloc(1, sizeof *p);
-        if (p == NULL)
-            return NULL;
+        p = must_calloc(1, sizeof *p);
         /* The proxy has no cluster name, so that this interest is also advertised to the leaf nodes of that
          * cluster. */
         p->peer = (struct delivery_peer){
@@ -313,9 +312,7 @@ int import_stream_exporter_subject(const struct stream_import *im, slice asked, 
 static struct shadow *make_shadow(struct shadows *t, struct account *a, struct stream_import *im,
                                   struct sub *s, slice subject)
 {
-    struct shadow *sh = calloc(1, sizeof *sh);
-    if (sh == NULL)
-        return NULL;
+    struct shadow *sh = must_calloc(1, sizeof *sh);
     *sh = (struct shadow){.original = s, .importer = a, .import = im, .keep = true};
     sh->peer = t->peer == NULL ? NULL : use_peer(t, a, im);
     void *target = t->peer == NULL ? (void *)sh : (void *)sh->peer;
@@ -336,8 +333,6 @@ static bool add_shadow(struct shadows *t, struct account *a, struct stream_impor
                        slice subject, struct epoch_reader *r)
 {
     struct shadow *sh = make_shadow(t, a, im, s, subject);
-    if (sh == NULL)
-        return false;
     if (sh->sub == NULL || sublist_insert(im->exporter->sublist, r, sh->sub) < 0) {
         if (sh->sub != NULL)
             sub_free(sh->sub);

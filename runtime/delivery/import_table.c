@@ -4,6 +4,7 @@
 
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <sodium.h>
 #include <stdlib.h>
@@ -24,14 +25,12 @@ struct import_set {
     } subs[];
 };
 
-bool imports_init(struct imports *im, struct delivery_host *host, struct accounts_ref *accounts,
+void imports_init(struct imports *im, struct delivery_host *host, struct accounts_ref *accounts,
                   slice server_name)
 {
     static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     uint8_t sum[crypto_hash_sha256_BYTES];
-    uint8_t *name = malloc(server_name.len + 1);
-    if (name == NULL)
-        return false;
+    uint8_t *name = must_malloc(server_name.len + 1);
     memcpy(name, slice_ptr(server_name), server_name.len);
     *im = (struct imports){.host = host, .accounts = accounts, .server_name = {name, server_name.len}};
     /* libsodium's hash, because initializing OpenSSL would cost 2 MiB. */
@@ -40,7 +39,6 @@ bool imports_init(struct imports *im, struct delivery_host *host, struct account
         im->server_hash[i] = digits[sum[i] % 62];
     pthread_mutex_init(&im->answering, NULL);
     host->imports = im;
-    return true;
 }
 
 /* ---- inserting the subscriptions ---- */
@@ -148,9 +146,7 @@ struct import_set *imports_prepare(struct imports *im, struct accounts *t, struc
     size_t count = 0;
     for (size_t i = 0; i < sharing->count; i++)
         count += count_subs(&sharing->shares[i]);
-    struct import_set *set = calloc(1, sizeof *set + count * sizeof set->subs[0]);
-    if (set == NULL)
-        return NULL;
+    struct import_set *set = must_calloc(1, sizeof *set + count * sizeof set->subs[0]);
     set->imports = im;
     set->table = t;
     for (size_t i = 0; !keeps_imports(im, t) && i < sharing->count; i++) {

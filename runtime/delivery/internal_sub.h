@@ -55,11 +55,11 @@ void internal_sub_init(struct internal_sub *box, struct delivery *owner, size_t 
 void internal_sub_resume(struct internal_sub *box);
 
 /* [owner] Subscribes in account `a`; the resulting messages carry `tag`. Returns the subscription, to be
- * ended with internal_sub_unsubscribe, or NULL on allocation failure. */
+ * ended with internal_sub_unsubscribe, or NULL if a subject is invalid. */
 struct sub *internal_sub_subscribe(struct internal_sub *box, struct account *a, slice subject, slice queue,
                                    uint32_t tag);
 /* [owner] Replaces a queue subscription by one that other servers do not know, so that it gets only their
- * messages in flight. Returns the new one, or the old one on allocation failure. */
+ * messages in flight. Returns the new one, or the old one if a subject is invalid. */
 struct sub *internal_sub_withdraw(struct internal_sub *box, struct account *a, struct sub *sub);
 /* [owner] Extends `sub` to the account's stream imports. Call it again after a reload. Returns false on
  * allocation failure. */

@@ -1,5 +1,7 @@
 #include "delivery/mqtt_edge.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 static enum delivery_verdict ignore(struct delivery_service *s, struct delivery *d, struct origin *from,
@@ -51,8 +53,9 @@ static void end_want(struct mqtt_want *w, struct account *a, struct epoch_reader
 struct mqtt_want *mqtt_want(struct table *wants, struct account *a, struct epoch_reader *r, slice subject)
 {
     struct mqtt_want *w = table_get(wants, subject);
-    if (w != NULL || (w = calloc(1, sizeof *w + subject.len)) == NULL)
+    if (w != NULL)
         return w;
+    w = must_calloc(1, sizeof *w + subject.len);
     slice deep = slice_eq_str(subject, "$MQTT.msgs.>")    ? SLICE_LIT("$MQTT.msgs.*.>")
                  : slice_eq_str(subject, "$MQTT.rmsgs.>") ? SLICE_LIT("$MQTT.rmsgs.*.>")
                                                           : SLICE_EMPTY;

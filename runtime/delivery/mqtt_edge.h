@@ -31,7 +31,8 @@ struct mqtt_want {
     uint8_t subject[];
 };
 
-/* Returns the want for a filter below "$MQTT.", which the first call creates. NULL: allocation failure. */
+/* Returns the want for a filter below "$MQTT.", which the first call creates. NULL if a subject is invalid.
+ */
 struct mqtt_want *mqtt_want(struct table *wants, struct account *a, struct epoch_reader *r, slice subject);
 /* Returns whether the subscription is that of a want in any table. */
 bool mqtt_is_want(const struct sub *sub);
@@ -52,7 +53,7 @@ struct mqtt_relay_hook {
 
 /* Adds the hook for the lifetime of the account. Its subscription makes leaf nodes, and no other servers,
  * send the stored messages, even while their stream has no leader. A hook without `offer` sees none. Returns
- * false on allocation failure. */
+ * false if a subject is invalid. */
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epoch_reader *r);
 /* [loop] Returns whether the account has a hook. */
 bool mqtt_relay_exists(struct delivery *d, struct account *a);

@@ -1,5 +1,6 @@
 /* The parts of a trace that other loops supply. The loop that ends the last part publishes the trace. */
 #include "delivery/event.h"
+#include "base/must.h"
 #include "delivery/msg_trace.h"
 
 #include <stdatomic.h>
@@ -45,7 +46,7 @@ struct msg_trace_part *msg_trace_part_new(struct msg_trace *t)
 {
     if (t->rest == NULL)
         t->rest = rest_new(&t->start);
-    struct msg_trace_part *p = t->rest == NULL ? NULL : calloc(1, sizeof *p);
+    struct msg_trace_part *p = t->rest == NULL ? NULL : must_calloc(1, sizeof *p);
     if (p == NULL)
         return NULL;
     p->rest = t->rest;

@@ -1,5 +1,6 @@
 #include "delivery/peers.h"
 
+#include "base/must.h"
 #include "delivery/mapped_reply.h"
 #include "delivery/mqtt_copy.h"
 
@@ -122,7 +123,7 @@ struct peer_list {
 
 struct peer_list *peer_list_new(void)
 {
-    return calloc(1, sizeof(struct peer_list));
+    return must_calloc(1, sizeof(struct peer_list));
 }
 
 void peer_list_free(struct peer_list *p)
@@ -147,15 +148,12 @@ static uint32_t place(const struct peer_list *p, const struct delivery_peer *pee
     return at;
 }
 
-static bool grow_entries(struct peer_list *p)
+static void grow_entries(struct peer_list *p)
 {
     uint32_t cap = p->cap == 0 ? 16 : 2 * p->cap;
-    struct entry *entries = realloc(p->entries, cap * sizeof *entries);
-    if (entries != NULL)
-        p->entries = entries;
-    uint32_t *table = entries == NULL ? NULL : calloc(2 * (size_t)cap, sizeof *table);
-    if (table == NULL)
-        return false;
+    struct entry *entries = must_realloc(p->entries, cap * sizeof *entries);
+    p->entries = entries;
+    uint32_t *table = must_calloc(2 * (size_t)cap, sizeof *table);
     free(p->table);
     p->table = table;
     p->cap = cap;
@@ -163,27 +161,22 @@ static bool grow_entries(struct peer_list *p)
         entries[i].place = place(p, entries[i].peer);
         table[entries[i].place] = i + 1;
     }
-    return true;
 }
 
-static bool grow_chosen(struct peer_list *p)
+static void grow_chosen(struct peer_list *p)
 {
     uint32_t cap = p->chosen_cap == 0 ? 16 : 2 * p->chosen_cap;
-    struct chosen *chosen = realloc(p->chosen, cap * sizeof *chosen);
-    if (chosen != NULL)
-        p->chosen = chosen;
-    slice *names = chosen == NULL ? NULL : realloc(p->names, cap * sizeof *names);
-    if (names == NULL)
-        return false;
+    struct chosen *chosen = must_realloc(p->chosen, cap * sizeof *chosen);
+    p->chosen = chosen;
+    slice *names = must_realloc(p->names, cap * sizeof *names);
     p->names = names;
     p->chosen_cap = cap;
-    return true;
 }
 
 static struct entry *entry_of(struct peer_list *p, struct delivery_peer *peer)
 {
-    if (p->count == p->cap && !grow_entries(p))
-        return NULL;
+    if (p->count == p->cap)
+        grow_entries(p);
     uint32_t at = place(p, peer);
     if (p->table[at] == 0) {
         p->entries[p->count] = (struct entry){.peer = peer, .place = at, .first = NONE, .last = NONE};
@@ -192,17 +185,15 @@ static struct entry *entry_of(struct peer_list *p, struct delivery_peer *peer)
     return &p->entries[p->table[at] - 1];
 }
 
-bool peer_list_add(struct peer_list *p, struct delivery_peer *to, const slice *group)
+void peer_list_add(struct peer_list *p, struct delivery_peer *to, const slice *group)
 {
     struct entry *e = entry_of(p, to);
-    if (e == NULL)
-        return false;
     if (group == NULL) {
         e->plain = true;
-        return true;
+        return;
     }
-    if (p->chosen_count == p->chosen_cap && !grow_chosen(p))
-        return false;
+    if (p->chosen_count == p->chosen_cap)
+        grow_chosen(p);
     uint32_t at = p->chosen_count++;
     p->chosen[at] = (struct chosen){*group, NONE};
     if (e->last == NONE)
@@ -210,7 +201,6 @@ bool peer_list_add(struct peer_list *p, struct delivery_peer *to, const slice *g
     else
         p->chosen[e->last].next = at;
     e->last = at;
-    return true;
 }
 
 uint32_t peer_list_send(struct peer_list *p, struct delivery *d, struct origin *from, struct account *a,

@@ -58,14 +58,14 @@ bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to
  * message. */
 struct peer_list;
 
-/* Returns an empty list, or NULL on allocation failure. */
+/* Returns an empty list. */
 struct peer_list *peer_list_new(void);
 /* Frees the list. NULL is allowed. */
 void peer_list_free(struct peer_list *p);
 
 /* Adds `to` for plain interest (`group` is NULL) or as the chosen member of a queue group, whose name must
- * stay valid until peer_list_send. Returns false on allocation failure. */
-bool peer_list_add(struct peer_list *p, struct delivery_peer *to, const slice *group);
+ * stay valid until peer_list_send. */
+void peer_list_add(struct peer_list *p, struct delivery_peer *to, const slice *group);
 
 /* Sends the message to each connection and empties the list. Returns the number that accepted it. */
 uint32_t peer_list_send(struct peer_list *p, struct delivery *d, struct origin *from, struct account *a,

@@ -1,6 +1,7 @@
 #include "delivery/reply_notes.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -38,9 +39,7 @@ struct reply_notes {
 
 struct reply_notes *reply_notes_new(struct env *env, int64_t life, size_t room, _Atomic uint64_t *count)
 {
-    struct reply_notes *n = calloc(1, sizeof *n);
-    if (n == NULL)
-        return NULL;
+    struct reply_notes *n = must_calloc(1, sizeof *n);
     n->count = count;
     n->life = life;
     n->room = room / STRIPES;
@@ -109,9 +108,9 @@ static struct note *new_note(const struct reply_notes *n, const struct reply_key
                              uint64_t hash)
 {
     size_t size = size_of(key->reply, value);
-    struct note *y = size > n->room ? NULL : malloc(size);
-    if (y == NULL)
+    if (size > n->room)
         return NULL;
+    struct note *y = must_malloc(size);
     *y = (struct note){.hash = hash, .key = *key, .value = {y->bytes + key->reply.len, value.len}};
     memcpy(y->bytes, slice_ptr(key->reply), key->reply.len);
     memcpy(y->bytes + key->reply.len, slice_ptr(value), value.len);

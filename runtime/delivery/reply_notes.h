@@ -23,12 +23,11 @@ struct reply_key {
 };
 
 /* Creates a table with a TTL of `life` ns and at most `room` bytes, beyond which the oldest notes are
- * evicted. `*count` tracks the number of notes and may be shared between tables. Returns NULL on
- * allocation failure. */
+ * evicted. `*count` tracks the number of notes and may be shared between tables. */
 struct reply_notes *reply_notes_new(struct env *env, int64_t life, size_t room, _Atomic uint64_t *count);
 void reply_notes_free(struct reply_notes *n); /* NULL is allowed */
 
-/* Adds a note. It is silently dropped on allocation failure or if it needs more than 1/16 of `room`. */
+/* Adds a note. It is silently dropped if it needs more than 1/16 of `room`. */
 void reply_notes_put(struct reply_notes *n, const struct reply_key *key, slice value, int64_t now);
 
 /* Replaces the contents of `value` with the newest note for `key`. Returns false if there is none or

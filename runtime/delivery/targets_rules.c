@@ -2,6 +2,7 @@
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "base/log.h"
+#include "base/must.h"
 #include "delivery/peer_streams.h"
 #include "delivery/peers.h"
 #include "delivery/targets_private.h"
@@ -204,8 +205,8 @@ static bool goes_only_to(const struct targets_check *c, const struct delivery_pe
     struct delivery *d = c->delivery;
     d->depth++;
     const struct sublist_result *r = delivery_match(d, c->principal->account, c->subject);
-    bool does = r->plain_count + r->group_count > 0 && /* An allocation failure also gives no subscriber. */
-                are_clients_or_beyond(c, r->plain, r->plain_count, peer);
+    bool does =
+        r->plain_count + r->group_count > 0 && are_clients_or_beyond(c, r->plain, r->plain_count, peer);
     for (uint32_t i = 0; does && i < r->group_count; i++)
         does = are_clients_or_beyond(c, r->groups[i].members, r->groups[i].count, peer);
     d->depth--;
@@ -376,8 +377,9 @@ static bool note_replies(struct targets_check *c, slice text, char wildcard, uin
                                         (h->captures(h, p->account->name, pattern) != DELIVERY_NOT_CAPTURED
                                              ? 1u << DELIVERY_ROUTE
                                              : 0));
-    if (p->reply_memo != NULL || (p->reply_memo = malloc(sizeof memo)) != NULL)
-        *p->reply_memo = memo;
+    if (p->reply_memo == NULL)
+        p->reply_memo = must_malloc(sizeof memo);
+    *p->reply_memo = memo;
     return true;
 }
 

@@ -1,6 +1,7 @@
 /* Creates the fabric, and connects its parts: it passes the accounts' interest, and the events of routes, to
  * gateways and leaf nodes. */
 #include "fabric/gateway/gateway_hooks.h"
+#include "base/must.h"
 #include "fabric/leaf/leaf_hooks.h"
 
 #include <errno.h>
@@ -66,19 +67,13 @@ static void install_sublist_hooks(struct account_link *link)
     link->gateways_know = true;
 }
 
-/* Changes nothing and returns false on allocation failure. The caller holds the fabric's lock. */
-static bool add_account(struct fabric *f, struct account *a)
+/* The caller holds the fabric's lock. */
+static void add_account(struct fabric *f, struct account *a)
 {
-    struct account_link *link = malloc(sizeof *link);
+    struct account_link *link = must_malloc(sizeof *link);
     struct leaf_account *leafs = f->leafs == NULL ? NULL : leaf_account_new(f->options.params.env);
     struct gateway_account *gateways =
         f->gateways == NULL ? NULL : gateway_account_new(f->options.params.env);
-    if (link == NULL || (f->leafs != NULL && leafs == NULL) || (f->gateways != NULL && gateways == NULL)) {
-        gateway_account_free(gateways);
-        leaf_account_free(leafs);
-        free(link);
-        return false;
-    }
     *link = (struct account_link){
         .next = f->links, .fabric = f, .account = account_ref(a), .leafs = leafs, .gateways = gateways};
     atomic_init(&link->dedicated, pool_is_dedicated(f, a->name));
@@ -86,19 +81,15 @@ static bool add_account(struct fabric *f, struct account *a)
     f->links = link;
     atomic_store(&a->link, link);
     install_sublist_hooks(link);
-    return true;
 }
 
-/* Starts leaf node tracking for an account that existed before leaf nodes were configured. Returns false on
- * allocation failure. */
-static bool watch_for_leafs(struct account_link *link)
+/* Starts leaf node tracking for an account that existed before leaf nodes were configured. */
+static void watch_for_leafs(struct account_link *link)
 {
     if (link->fabric->leafs == NULL || link->leafs != NULL)
-        return true;
+        return;
     link->leafs = leaf_account_new(link->fabric->options.params.env);
-    if (link->leafs != NULL)
-        sublist_set_remote(link->account->sublist, remote_changed);
-    return link->leafs != NULL;
+    sublist_set_remote(link->account->sublist, remote_changed);
 }
 
 static void follow_accounts(struct net_loop *l, void *ctx)
@@ -111,26 +102,24 @@ static void follow_accounts(struct net_loop *l, void *ctx)
     }
 }
 
-bool fabric_accounts_changed(struct fabric *f)
+void fabric_accounts_changed(struct fabric *f)
 {
-    bool ok = true;
     const struct accounts *t = accounts_now(f->options.params.accounts);
     pthread_mutex_lock(&f->lock);
     for (size_t i = 0; accounts_at(t, i) != NULL; i++) {
         struct account *a = accounts_at(t, i);
         struct account_link *link = atomic_load(&a->link);
-        ok &= link != NULL ? watch_for_leafs(link) : add_account(f, a);
+        if (link != NULL)
+            watch_for_leafs(link);
+        else
+            add_account(f, a);
     }
     bool routes = atomic_load(&f->routes) != NULL;
     pthread_mutex_unlock(&f->lock);
     if (routes)
         net_gather(f->options.params.loops, follow_accounts, NULL, f);
-    if (!ok)
-        log_err(f->options.params.log,
-                "out of memory: interest of other servers in new accounts is not served");
     if (f->gateways != NULL)
         gateways_accounts_changed(f->gateways);
-    return ok;
 }
 
 /* ---- the events of lower parts ---- */
@@ -198,11 +187,7 @@ struct fabric *fabric_new(const struct fabric_options *o)
 {
     static const struct net_listener_handler handler = {
         .accepted = route_accept, .trouble = on_accept_error, .vital = true};
-    struct fabric *f = calloc(1, sizeof *f);
-    if (f == NULL) {
-        net_tls_context_drop(o->params.tls);
-        return NULL;
-    }
+    struct fabric *f = must_calloc(1, sizeof *f);
     f->options = *o;
     f->events = &events;
     f->compression = o->params.compression;
@@ -215,9 +200,11 @@ struct fabric *fabric_new(const struct fabric_options *o)
     make_cluster_name(f);
     f->listener = net_listener_new(o->params.loops, &handler, f);
     atomic_init(&f->permissions, route_permissions_new(o->import, o->export));
-    if (atomic_load(&f->own) != NULL && atomic_load(&f->permissions) != NULL &&
-        fabric_set_login(f, &o->login) && fabric_set_address(f, o->info.host, o->info.port, o->advertised))
+    if (atomic_load(&f->permissions) != NULL) {
+        fabric_set_login(f, &o->login);
+        fabric_set_address(f, o->info.host, o->info.port, o->advertised);
         return f;
+    }
     fabric_free(f, NULL); /* there are no accounts yet */
     return NULL;
 }
@@ -225,8 +212,8 @@ struct fabric *fabric_new(const struct fabric_options *o)
 int fabric_start(struct fabric *f, const struct client_places *urls)
 {
     const struct fabric_options *o = &f->options;
-    if (!fabric_accounts_changed(f) || !fabric_set_client_urls(f, urls, !o->no_advertise))
-        return -ENOMEM;
+    fabric_accounts_changed(f);
+    fabric_set_client_urls(f, urls, !o->no_advertise);
     if (o->host != NULL) {
         int port = net_listener_open_host(f->listener, o->params.env, o->host, o->port);
         if (port < 0)

@@ -67,16 +67,15 @@ void fabric_stop(struct fabric *);
  * allowed. */
 void fabric_free(struct fabric *, struct epoch_reader *r);
 
-/* [any, online] Starts to advertise and serve the interest of accounts that have been added. Logs an
- * allocation failure, and returns false then. */
-bool fabric_accounts_changed(struct fabric *);
+/* [any, online] Starts to advertise and serve the interest of accounts that have been added. */
+void fabric_accounts_changed(struct fabric *);
 
 /* [first loop] Replaces the configured route URLs. Does nothing after fabric_stop. */
 void fabric_set_urls(struct fabric *, const struct fabric_url *urls, size_t count);
 
 /* [first loop] Replaces the credentials required of inbound routes. Accepted routes that no longer qualify
  * get an authorization error and are closed. Dialled routes stay. */
-bool fabric_set_login(struct fabric *, const struct peer_login *asked);
+void fabric_set_login(struct fabric *, const struct peer_login *asked);
 
 /* [first loop] Renames the cluster. An empty or unchanged name is ignored. */
 void fabric_set_cluster(struct fabric *, slice name);
@@ -89,19 +88,19 @@ void fabric_set_compression(struct fabric *, const struct compression *);
 
 /* [first loop] Changes the pool size and the pinned accounts. Routes that no longer fit are closed; the
  * next fabric_set_urls dials their replacements. */
-bool fabric_set_pool(struct fabric *, unsigned size, const slice *accounts, size_t count);
+void fabric_set_pool(struct fabric *, unsigned size, const slice *accounts, size_t count);
 
 /* [first loop] Changes TLS for new connections; open ones stay. `tls` may be NULL, and `name` is the
  * `tls_name` of struct link_params. Takes over the reference to `tls`, even on failure. */
-bool fabric_set_tls(struct fabric *, struct net_tls_context *tls, slice name);
+void fabric_set_tls(struct fabric *, struct net_tls_context *tls, slice name);
 
 /* [first loop] Copies this server's client URLs, and turns their exchange on or off (the inverse of
  * `no_advertise`). Clients get a change at once, and peers after fabric_renew_routes. */
-bool fabric_set_client_urls(struct fabric *, const struct client_places *urls, bool advertises);
+void fabric_set_client_urls(struct fabric *, const struct client_places *urls, bool advertises);
 
 /* [first loop] Sets the route address announced to servers that connect from now on. A `port` of 0 means
  * the listen port. */
-bool fabric_set_address(struct fabric *, slice host, int64_t port, bool advertised);
+void fabric_set_address(struct fabric *, slice host, int64_t port, bool advertised);
 /* [first loop] Changes the options `backoff` and `retries`. */
 void fabric_set_dialling(struct fabric *, bool backoff, unsigned retries);
 /* [first loop] Makes each route apply the reloaded settings on its own loop. */

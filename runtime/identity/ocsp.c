@@ -1,5 +1,7 @@
 #include "identity/ocsp.h"
 
+#include "base/must.h"
+
 #include <openssl/err.h>
 #include <openssl/ocsp.h>
 #include <openssl/x509v3.h>
@@ -28,7 +30,7 @@ slice ocsp_request_der(X509 *cert, X509 *issuer)
     }
     uint8_t *der = NULL;
     int len = i2d_OCSP_REQUEST(req, &der);
-    uint8_t *own = len > 0 ? malloc((size_t)len) : NULL;
+    uint8_t *own = len > 0 ? must_malloc((size_t)len) : NULL;
     if (own != NULL)
         memcpy(own, der, (size_t)len);
     OPENSSL_free(der);
@@ -170,7 +172,7 @@ char *ocsp_responder(X509 *cert, int i)
     for (int at = 0; found == NULL && at < sk_OPENSSL_STRING_num(urls); at++) {
         const char *url = sk_OPENSSL_STRING_value(urls, at);
         if (is_http_url(url) && i-- == 0)
-            found = strdup(url);
+            found = must_strdup(url);
     }
     X509_email_free(urls);
     return found;

@@ -1,5 +1,6 @@
 #include "identity/trust_count.h"
 
+#include "base/must.h"
 #include "identity/check.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,10 +56,8 @@ static void add_operator(struct trust *t, const struct jwt *o)
 
 struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
 {
-    struct trust *t = calloc(1, sizeof *t);
+    struct trust *t = must_calloc(1, sizeof *t);
     snprintf(err, JWT_ERROR_MAX, "out of memory");
-    if (t == NULL)
-        return NULL;
     atomic_init(&t->refs, 1);
     t->keys = calloc(count_keys(cfg) + 1, sizeof *t->keys);
     t->pinned = calloc(cfg->pinned_count + 1, sizeof *t->pinned);

@@ -1,6 +1,8 @@
 /* Extendible hashing: rebuild, split, merge. The layout stands in the header. */
 #include "interest/dirhash.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,9 +35,7 @@ static void dir_free(struct epoch_node *node)
 static struct dirhash_page *page_new(uint32_t groups, uint8_t depth, uint64_t prefix)
 {
     size_t size = sizeof(struct dirhash_page) + groups * sizeof(struct dirhash_group);
-    struct dirhash_page *p = aligned_alloc(64, size);
-    if (p == NULL)
-        return NULL;
+    struct dirhash_page *p = must_aligned(64, size);
     memset(p, 0, size);
     p->prefix = prefix;
     p->groups = groups;
@@ -47,27 +47,20 @@ static struct dirhash_page *page_new(uint32_t groups, uint8_t depth, uint64_t pr
 
 static struct dirhash_dir *dir_new(uint8_t depth)
 {
-    struct dirhash_dir *d = calloc(1, sizeof(*d) + (sizeof(d->page[0]) << depth));
-    if (d != NULL)
-        d->depth = depth;
+    struct dirhash_dir *d = must_calloc(1, sizeof(*d) + (sizeof(d->page[0]) << depth));
+    d->depth = depth;
     return d;
 }
 
-bool dirhash_init(struct dirhash *h, uint64_t (*hash_of)(uint64_t))
+void dirhash_init(struct dirhash *h, uint64_t (*hash_of)(uint64_t))
 {
     struct dirhash_dir *d = dir_new(0);
     struct dirhash_page *p = page_new(1, 0, 0);
-    if (d == NULL || p == NULL) {
-        free(d);
-        free(p);
-        return false;
-    }
     d->deepest = 1;
     atomic_init(&d->page[0], p);
     atomic_init(&h->dir, d);
     h->hash_of = hash_of;
     h->count = 0;
-    return true;
 }
 
 void dirhash_close(struct dirhash *h)
@@ -165,29 +158,23 @@ static void deal_one(void *ctx, uint64_t entry)
 }
 
 /* Replaces a page by one of `groups` groups, without the removed slots. */
-static bool page_rebuild(struct dirhash *h, struct epoch_reader *r, struct dirhash_page *p, uint32_t groups)
+static void page_rebuild(struct dirhash *h, struct epoch_reader *r, struct dirhash_page *p, uint32_t groups)
 {
     struct dirhash_page *q = page_new(groups, p->depth, p->prefix);
-    if (q == NULL)
-        return false;
     struct deal deal = {.h = h, .to = {q, q}, .bit = 64};
     page_each(p, deal_one, &deal);
     dir_set(atomic_load_explicit(&h->dir, memory_order_relaxed), q);
     epoch_retire(r, &p->dead, page_free);
-    return true;
 }
 
-static bool dir_double(struct dirhash *h, struct epoch_reader *r)
+static void dir_double(struct dirhash *h, struct epoch_reader *r)
 {
     struct dirhash_dir *d = atomic_load_explicit(&h->dir, memory_order_relaxed);
     struct dirhash_dir *e = dir_new((uint8_t)(d->depth + 1));
-    if (e == NULL)
-        return false;
     for (size_t i = 0; i < (size_t)1 << e->depth; i++)
         atomic_init(&e->page[i], atomic_load_explicit(&d->page[i / 2], memory_order_relaxed));
     atomic_store_explicit(&h->dir, e, memory_order_release);
     epoch_retire(r, &d->dead, dir_free);
-    return true;
 }
 
 struct tally {
@@ -211,21 +198,16 @@ static struct dirhash_page *half_new(const struct tally *t, const struct dirhash
     return page_new(groups, (uint8_t)(p->depth + 1), p->prefix | (uint64_t)half << t->bit);
 }
 
-static bool page_split(struct dirhash *h, struct epoch_reader *r, struct dirhash_page *p)
+static void page_split(struct dirhash *h, struct epoch_reader *r, struct dirhash_page *p)
 {
     struct dirhash_dir *d = atomic_load_explicit(&h->dir, memory_order_relaxed);
     struct tally tally = {.h = h, .bit = (uint8_t)(63 - p->depth)};
     struct deal deal = {.h = h, .bit = tally.bit};
-    if (p->depth == d->depth && !dir_double(h, r))
-        return false;
+    if (p->depth == d->depth)
+        dir_double(h, r);
     page_each(p, tally_one, &tally);
     for (unsigned half = 0; half < 2; half++)
         deal.to[half] = half_new(&tally, p, half);
-    if (deal.to[0] == NULL || deal.to[1] == NULL) {
-        free(deal.to[0]);
-        free(deal.to[1]);
-        return false;
-    }
     page_each(p, deal_one, &deal);
     d = atomic_load_explicit(&h->dir, memory_order_relaxed);
     dir_set(d, deal.to[0]);
@@ -233,7 +215,6 @@ static bool page_split(struct dirhash *h, struct epoch_reader *r, struct dirhash
     if (deal.to[0]->depth == d->depth)
         d->deepest += 2;
     epoch_retire(r, &p->dead, page_free);
-    return true;
 }
 
 /* May the page be split? The directory never gets longer than the number of entries: hashes that are equal
@@ -246,23 +227,20 @@ static bool may_split(const struct dirhash *h, const struct dirhash_page *p)
     return p->depth < d->depth || (size_t)2 << d->depth <= h->count;
 }
 
-bool dirhash_reserve(struct dirhash *h, struct epoch_reader *r, uint64_t hash)
+void dirhash_reserve(struct dirhash *h, struct epoch_reader *r, uint64_t hash)
 {
     for (;;) {
         struct dirhash_page *p = dirhash_page_of(h, hash);
         uint32_t cap = capacity(p->groups);
-        bool ok;
         if (p->taken < cap)
-            return true;
+            return;
         page_prefetch(p);
         if (p->live < cap - cap / 4) /* a quarter of it is removed slots */
-            ok = page_rebuild(h, r, p, p->groups);
+            page_rebuild(h, r, p, p->groups);
         else if (may_split(h, p))
-            ok = page_split(h, r, p);
+            page_split(h, r, p);
         else
-            ok = page_rebuild(h, r, p, p->groups * 2);
-        if (!ok)
-            return false;
+            page_rebuild(h, r, p, p->groups * 2);
     }
 }
 
@@ -284,8 +262,6 @@ static void dir_halve(struct dirhash *h, struct epoch_reader *r)
     if (d->depth == 0 || d->deepest > 0)
         return;
     struct dirhash_dir *e = dir_new((uint8_t)(d->depth - 1));
-    if (e == NULL)
-        return; /* a longer directory than needed is no fault */
     for (size_t i = 0; i < (size_t)1 << e->depth; i++) {
         struct dirhash_page *p = atomic_load_explicit(&d->page[i * 2], memory_order_relaxed);
         atomic_init(&e->page[i], p);
@@ -306,8 +282,6 @@ static void page_merge(struct dirhash *h, struct epoch_reader *r, struct dirhash
             return;
         uint64_t prefix = p->prefix & q->prefix;
         struct dirhash_page *m = page_new(DIRHASH_PAGE_GROUPS, (uint8_t)(p->depth - 1), prefix);
-        if (m == NULL)
-            return; /* two pages where one would do are no fault */
         struct deal deal = {.h = h, .to = {m, m}, .bit = 64};
         page_prefetch(p);
         page_prefetch(q);

@@ -51,8 +51,7 @@ struct dirhash {
     size_t count;
 };
 
-/* False when out of memory. */
-bool dirhash_init(struct dirhash *h, uint64_t (*hash_of)(uint64_t entry));
+void dirhash_init(struct dirhash *h, uint64_t (*hash_of)(uint64_t entry));
 
 /* Frees pages and directory at once, not what the entries point to. No reader may be left. */
 void dirhash_close(struct dirhash *h);
@@ -127,8 +126,8 @@ static inline uint64_t dirhash_next(struct dirhash_pos *pos)
 
 /* ---- writers, under the owner's lock ---- */
 
-/* Make room for one more entry of this hash. False when out of memory; nothing has changed then. */
-bool dirhash_reserve(struct dirhash *h, struct epoch_reader *r, uint64_t hash);
+/* Make room for one more entry of this hash. */
+void dirhash_reserve(struct dirhash *h, struct epoch_reader *r, uint64_t hash);
 
 /* Add; room was reserved. */
 void dirhash_put(struct dirhash *h, uint64_t hash, uint64_t entry);

@@ -2,6 +2,7 @@
 #include "interest/sublist_private.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include "codec/bytes.h"
 #include <assert.h>
 #include <errno.h>
@@ -90,9 +91,8 @@ struct sublist_scratch {
 struct sublist_scratch *sublist_scratch_new(unsigned slot)
 {
     assert(slot < SUBLIST_SLOTS_MAX);
-    struct sublist_scratch *sc = calloc(1, sizeof(*sc));
-    if (sc != NULL)
-        sc->slot = slot;
+    struct sublist_scratch *sc = must_calloc(1, sizeof(*sc));
+    sc->slot = slot;
     return sc;
 }
 
@@ -124,29 +124,23 @@ void sublist_result_free(struct sublist_result *res)
     *res = (struct sublist_result){0};
 }
 
-static bool grow(void **array, uint32_t *cap, uint64_t need, size_t size)
+static void grow(void **array, uint32_t *cap, uint64_t need, size_t size)
 {
     if (need <= *cap)
-        return true;
+        return;
     uint64_t cap2 = need < ARRAY_MIN ? ARRAY_MIN : need + need / 2;
     if (cap2 > UINT32_MAX || cap2 > SIZE_MAX / size)
-        return false;
-    void *p = realloc(*array, (size_t)cap2 * size);
-    if (p == NULL)
-        return false;
-    *array = p;
+        must_fail(0);
+    *array = must_realloc(*array, (size_t)cap2 * size);
     *cap = (uint32_t)cap2;
-    return true;
 }
 
-static bool push_word(struct sublist_scratch *sc, uint64_t word)
+static void push_word(struct sublist_scratch *sc, uint64_t word)
 {
     if (word == 0)
-        return true;
-    if (!grow((void **)&sc->words, &sc->word_cap, (uint64_t)sc->word_count + 1, sizeof(*sc->words)))
-        return false;
+        return;
+    grow((void **)&sc->words, &sc->word_cap, (uint64_t)sc->word_count + 1, sizeof(*sc->words));
     sc->words[sc->word_count++] = word;
-    return true;
 }
 
 /* ---- patterns, cached ---- */
@@ -290,8 +284,8 @@ static void describe_walk(struct last_walk *last, const struct tree_walk *w, sli
     last->tokens = count_tokens(slice_from(slice_first(subject, to), from));
 }
 
-/* Fills sc->walk and sc->last for a subject without empty tokens. Returns false on allocation failure. */
-static bool walk(struct sublist *sl, slice subject, struct sublist_scratch *sc)
+/* Fills sc->walk and sc->last for a subject without empty tokens. */
+static void walk(struct sublist *sl, slice subject, struct sublist_scratch *sc)
 {
     struct last_walk *last = &sc->last;
     slice first = first_token(subject);
@@ -299,52 +293,45 @@ static bool walk(struct sublist *sl, slice subject, struct sublist_scratch *sc)
     last->stamp = (struct stamp){.list_id = sl->id, .stripe = sublist_stripe(sl, first)};
     last->stamp.stripe_gen = atomic_load_explicit(&sl->stripe_gen[last->stamp.stripe], memory_order_acquire);
     last->stamp.any_gen = atomic_load_explicit(&sl->any_gen, memory_order_acquire);
-    if (!tree_walk(&sl->patterns, subject, &sc->walk))
-        return false;
+    tree_walk(&sl->patterns, subject, &sc->walk);
     describe_walk(last, &sc->walk, subject, first.len);
-    return true;
 }
 
-/* Collects the words of matching patterns into sc->words, without the cache. Returns 1, or 0 for a subject
- * with an empty token, or -ENOMEM. */
-static inline int walk_patterns(struct sublist *sl, slice subject, struct sublist_scratch *sc)
+/* Collects the words of matching patterns into sc->words, without the cache. Returns false for a subject with
+ * an empty token. */
+static inline bool walk_patterns(struct sublist *sl, slice subject, struct sublist_scratch *sc)
 {
     if (!is_like_last_walk(&sc->last, subject) || !is_current(&sc->last.stamp, sl)) {
         if (count_tokens(subject) == 0)
-            return 0;
-        if (!walk(sl, subject, sc))
-            return -ENOMEM;
+            return false;
+        walk(sl, subject, sc);
     }
     for (size_t i = 0; i < sc->walk.found_count; i++) {
-        if (!push_word(sc, atomic_load_explicit(&sc->walk.found[i]->word, memory_order_acquire)))
-            return -ENOMEM;
+        push_word(sc, atomic_load_explicit(&sc->walk.found[i]->word, memory_order_acquire));
     }
-    return 1;
+    return true;
 }
 
-/* Collects the words of matching patterns into sc->words. -ENOMEM, else whether it was a hit. */
-static int match_patterns(struct sublist *sl, slice subject, uint64_t hash, struct sublist_scratch *sc)
+/* Collects the words of matching patterns into sc->words. Returns whether the cache had them. */
+static bool match_patterns(struct sublist *sl, slice subject, uint64_t hash, struct sublist_scratch *sc)
 {
     uint64_t key = hash ^ sl->id;
     struct cache_set *set = cache_set(sc, key);
     struct cached **place = cache_find(set, key), *c = place == NULL ? NULL : *place;
     if (c != NULL && slice_eq(cached_subject(c), subject) && is_current(&c->stamp, sl)) {
         for (uint32_t i = 0; i < c->count; i++) {
-            if (!push_word(sc, atomic_load_explicit(&c->nodes[i]->word, memory_order_acquire)))
-                return -ENOMEM;
+            push_word(sc, atomic_load_explicit(&c->nodes[i]->word, memory_order_acquire));
         }
-        return 1;
+        return true;
     }
-    int rc = walk_patterns(sl, subject, sc);
-    if (rc <= 0)
-        return rc;
-    if (sc->walk.found_count > CACHED_PATTERNS_MAX || subject.len > CACHED_SUBJECT_MAX)
-        return 0;
+    if (!walk_patterns(sl, subject, sc) || sc->walk.found_count > CACHED_PATTERNS_MAX ||
+        subject.len > CACHED_SUBJECT_MAX)
+        return false;
     if (place == NULL)
         place = cache_admit(set, key);
     if (place != NULL)
         cache_fill(sc, place, subject);
-    return 0;
+    return false;
 }
 
 /* ---- the result ---- */
@@ -360,55 +347,49 @@ static uint32_t copy_vec(struct subvec *v, uint32_t used, struct sub **to, uint3
     return at;
 }
 
-static bool plain_vec(struct sublist_result *res, struct subvec *v)
+static void plain_vec(struct sublist_result *res, struct subvec *v)
 {
     uint32_t used = v == NULL ? 0 : atomic_load_explicit(&v->used, memory_order_acquire);
-    if (!grow((void **)&res->plain, &res->plain_cap, (uint64_t)res->plain_count + used, sizeof(struct sub *)))
-        return false;
+    grow((void **)&res->plain, &res->plain_cap, (uint64_t)res->plain_count + used, sizeof(struct sub *));
     res->plain_count = copy_vec(v, used, res->plain, res->plain_count);
-    return true;
 }
 
-static bool plain_sub(struct sublist_result *res, struct sub *s)
+static void plain_sub(struct sublist_result *res, struct sub *s)
 {
-    if (!grow((void **)&res->plain, &res->plain_cap, (uint64_t)res->plain_count + 1, sizeof(struct sub *)))
-        return false;
+    grow((void **)&res->plain, &res->plain_cap, (uint64_t)res->plain_count + 1, sizeof(struct sub *));
     res->plain[res->plain_count++] = s;
-    return true;
 }
 
-static bool push_part(struct sublist_scratch *sc, struct part part)
+static void push_part(struct sublist_scratch *sc, struct part part)
 {
-    if (!grow((void **)&sc->parts, &sc->part_cap, (uint64_t)sc->part_count + 1, sizeof(*sc->parts)))
-        return false;
+    grow((void **)&sc->parts, &sc->part_cap, (uint64_t)sc->part_count + 1, sizeof(*sc->parts));
     sc->parts[sc->part_count++] = part;
-    return true;
 }
 
 /* Plain subs of a word go to the result, those of queue groups become parts. */
-static bool take_word(const struct sublist *sl, struct sublist_scratch *sc, uint64_t word,
+static void take_word(const struct sublist *sl, struct sublist_scratch *sc, uint64_t word,
                       struct sublist_result *res)
 {
     if (!word_is_set(word)) {
         struct sub *s = word_sub(word);
-        if (!sub_has_queue(s))
-            return plain_sub(res, s);
-        return push_part(
-            sc, (struct part){.sub = s, .name = sub_queue(s), .hash = hash_bytes(sub_queue(s), sl->seed)});
+        if (sub_has_queue(s))
+            push_part(sc, (struct part){
+                              .sub = s, .name = sub_queue(s), .hash = hash_bytes(sub_queue(s), sl->seed)});
+        else
+            plain_sub(res, s);
+        return;
     }
     struct set *set = word_set(word);
-    if (!plain_vec(res, atomic_load_explicit(&set->plain, memory_order_acquire)))
-        return false;
+    plain_vec(res, atomic_load_explicit(&set->plain, memory_order_acquire));
     struct groupvec *v = atomic_load_explicit(&set->groups, memory_order_acquire);
     for (uint32_t i = 0; v != NULL && i < v->count; i++) {
         struct group *g = v->at[i];
         struct part part = {.vec = atomic_load_explicit(&g->members, memory_order_acquire),
                             .name = slice_make(g->name, g->name_len),
                             .hash = g->hash};
-        if (part.vec != NULL && !push_part(sc, part))
-            return false;
+        if (part.vec != NULL)
+            push_part(sc, part);
     }
-    return true;
 }
 
 static bool same_group(const struct sublist_scratch *sc, const struct sublist_result *res, uint32_t group,
@@ -418,23 +399,20 @@ static bool same_group(const struct sublist_scratch *sc, const struct sublist_re
 }
 
 /* Enters the newest group into the index; all of them when it is the first to need one or the index grows. */
-static bool index_groups(struct sublist_scratch *sc, const struct sublist_result *res)
+static void index_groups(struct sublist_scratch *sc, const struct sublist_result *res)
 {
     if (res->group_count * 2 < sc->index_cap && res->group_count > LINEAR_GROUPS + 1) {
         uint32_t at = (uint32_t)sc->chains[res->group_count - 1].hash & (sc->index_cap - 1);
         while (sc->index[at] != 0)
             at = (at + 1) & (sc->index_cap - 1);
         sc->index[at] = res->group_count;
-        return true;
+        return;
     }
     uint32_t cap = sc->index_cap < 64 ? 64 : sc->index_cap;
     while (cap <= res->group_count * 2)
         cap *= 2;
     if (cap != sc->index_cap) {
-        uint32_t *p = realloc(sc->index, cap * sizeof(*p));
-        if (p == NULL)
-            return false;
-        sc->index = p;
+        sc->index = must_realloc(sc->index, cap * sizeof *sc->index);
         sc->index_cap = cap;
     }
     memset(sc->index, 0, cap * sizeof(*sc->index));
@@ -444,7 +422,6 @@ static bool index_groups(struct sublist_scratch *sc, const struct sublist_result
             at = (at + 1) & (cap - 1);
         sc->index[at] = g + 1;
     }
-    return true;
 }
 
 /* The group of the result that a part belongs to; group_count when it is new. */
@@ -466,7 +443,7 @@ static uint32_t find_group(const struct sublist_scratch *sc, const struct sublis
 }
 
 /* Sorts the parts into groups by name. */
-static bool make_groups(struct sublist_scratch *sc, struct sublist_result *res)
+static void make_groups(struct sublist_scratch *sc, struct sublist_result *res)
 {
     for (uint32_t i = 0; i < sc->part_count; i++) {
         struct part *p = &sc->parts[i];
@@ -476,56 +453,55 @@ static bool make_groups(struct sublist_scratch *sc, struct sublist_result *res)
             sc->chains[g].last = i + 1;
             continue;
         }
-        if (!grow((void **)&res->groups, &res->group_cap, (uint64_t)g + 1, sizeof(*res->groups)) ||
-            !grow((void **)&sc->chains, &sc->chain_cap, (uint64_t)g + 1, sizeof(*sc->chains)))
-            return false;
+        grow((void **)&res->groups, &res->group_cap, (uint64_t)g + 1, sizeof(*res->groups));
+        grow((void **)&sc->chains, &sc->chain_cap, (uint64_t)g + 1, sizeof(*sc->chains));
         res->groups[g] = (struct sublist_group){.queue = p->name};
         sc->chains[g] = (struct chain){.first = i + 1, .last = i + 1, .hash = p->hash};
         res->group_count++;
-        if (res->group_count > LINEAR_GROUPS && !index_groups(sc, res))
-            return false;
+        if (res->group_count > LINEAR_GROUPS)
+            index_groups(sc, res);
     }
-    return true;
 }
 
-static bool push_member(struct sublist_result *res, uint32_t *total, struct sub *s)
+static void push_member(struct sublist_result *res, uint32_t *total, struct sub *s)
 {
-    if (!grow((void **)&res->members, &res->member_cap, (uint64_t)*total + s->weight, sizeof(struct sub *)))
-        return false;
-    for (uint32_t i = 0; i < s->weight; i++)
+    enum {
+        WEIGHTED_MAX = 1 << 20
+    }; /* Peers choose the weights, so beyond this many places they do not count. */
+    const uint32_t places = *total < WEIGHTED_MAX ? s->weight : 1;
+    grow((void **)&res->members, &res->member_cap, (uint64_t)*total + places, sizeof(struct sub *));
+    for (uint32_t i = 0; i < places; i++)
         res->members[(*total)++] = s;
-    return true;
 }
 
-static bool push_members(struct sublist_result *res, uint32_t *total, const struct part *p)
+static void push_members(struct sublist_result *res, uint32_t *total, const struct part *p)
 {
-    if (p->vec == NULL)
-        return push_member(res, total, p->sub);
+    if (p->vec == NULL) {
+        push_member(res, total, p->sub);
+        return;
+    }
     uint32_t used = atomic_load_explicit(&p->vec->used, memory_order_acquire);
     if (!atomic_load_explicit(&p->vec->weighted, memory_order_relaxed)) {
-        if (!grow((void **)&res->members, &res->member_cap, (uint64_t)*total + used, sizeof(struct sub *)))
-            return false;
+        grow((void **)&res->members, &res->member_cap, (uint64_t)*total + used, sizeof(struct sub *));
         *total = copy_vec(p->vec, used, res->members, *total);
-        return true;
+        return;
     }
     for (uint32_t i = 0; i < used; i++) {
         struct sub *s = atomic_load_explicit(&p->vec->at[i], memory_order_acquire);
-        if (s != NULL && !push_member(res, total, s))
-            return false;
+        if (s != NULL)
+            push_member(res, total, s);
     }
-    return true;
 }
 
 /* Lays the members of each group side by side, drops groups that emptied meanwhile, and at last, when the
  * array moves no more, lets the groups point into it. */
-static bool fill_groups(struct sublist_scratch *sc, struct sublist_result *res)
+static void fill_groups(struct sublist_scratch *sc, struct sublist_result *res)
 {
     uint32_t total = 0, kept = 0;
     for (uint32_t g = 0; g < res->group_count; g++) {
         uint32_t start = total;
         for (uint32_t i = sc->chains[g].first; i != 0; i = sc->parts[i - 1].next) {
-            if (!push_members(res, &total, &sc->parts[i - 1]))
-                return false;
+            push_members(res, &total, &sc->parts[i - 1]);
         }
         if (total > start) {
             res->groups[kept].queue = res->groups[g].queue;
@@ -535,17 +511,18 @@ static bool fill_groups(struct sublist_scratch *sc, struct sublist_result *res)
     res->group_count = kept;
     for (uint32_t g = 0, at = 0; g < kept; at += res->groups[g++].count)
         res->groups[g].members = res->members + at;
-    return true;
 }
 
-static bool build(const struct sublist *sl, struct sublist_scratch *sc, struct sublist_result *res)
+static void build(const struct sublist *sl, struct sublist_scratch *sc, struct sublist_result *res)
 {
     sc->part_count = 0;
     for (uint32_t i = 0; i < sc->word_count; i++) {
-        if (!take_word(sl, sc, sc->words[i], res))
-            return false;
+        take_word(sl, sc, sc->words[i], res);
     }
-    return sc->part_count == 0 || (make_groups(sc, res) && fill_groups(sc, res));
+    if (sc->part_count != 0) {
+        make_groups(sc, res);
+        fill_groups(sc, res);
+    }
 }
 
 static void count_match(struct sublist_cell *c, bool hit, uint64_t fanout)
@@ -586,38 +563,33 @@ static void remember(struct sublist_result *res, const struct sublist *sl, slice
     memcpy(res->made_subject, subject.ptr, subject.len);
 }
 
-static __attribute__((noinline)) int match_anew(struct sublist *sl, slice subject, struct sublist_scratch *sc,
-                                                struct sublist_result *res)
+static __attribute__((noinline)) void match_anew(struct sublist *sl, slice subject,
+                                                 struct sublist_scratch *sc, struct sublist_result *res)
 {
     struct dirhash_pos pos;
     uint64_t changes = atomic_load(&sl->changes);
     uint64_t hash = sublist_hash(sl, subject);
-    int hit = 1;
+    bool hit = true;
     res->made_id = 0;
     res->plain_count = 0;
     res->group_count = 0;
     sc->word_count = 0;
-    bool ok = push_word(sc, sublist_literal(sl, subject, hash, &pos));
-    if (ok && atomic_load_explicit(&sl->pattern_subs, memory_order_acquire) > 0)
+    push_word(sc, sublist_literal(sl, subject, hash, &pos));
+    if (atomic_load_explicit(&sl->pattern_subs, memory_order_acquire) > 0)
         hit = match_patterns(sl, subject, hash, sc);
-    if (!ok || hit < 0 || !build(sl, sc, res)) {
-        res->plain_count = 0;
-        res->group_count = 0;
-        return -ENOMEM;
-    }
-    if (hit == 1) /* else the cache must see it again */
+    build(sl, sc, res);
+    if (hit) /* else the cache must see it again */
         remember(res, sl, subject, changes);
-    count_match(&sl->cells[sc->slot], hit == 1, (uint64_t)res->plain_count + res->group_count);
-    return 0;
+    count_match(&sl->cells[sc->slot], hit, (uint64_t)res->plain_count + res->group_count);
 }
 
-int sublist_match(struct sublist *sl, slice subject, struct sublist_scratch *sc, struct sublist_result *res)
+void sublist_match(struct sublist *sl, slice subject, struct sublist_scratch *sc, struct sublist_result *res)
 {
     assert(sc->slot < sl->slots);
-    if (!made_for(res, sl, subject))
-        return match_anew(sl, subject, sc, res);
-    count_again(&sl->cells[sc->slot], (uint64_t)res->plain_count + res->group_count);
-    return 0;
+    if (made_for(res, sl, subject))
+        count_again(&sl->cells[sc->slot], (uint64_t)res->plain_count + res->group_count);
+    else
+        match_anew(sl, subject, sc, res);
 }
 
 static inline bool has_literal(const struct sublist *sl, slice subject)
@@ -637,8 +609,7 @@ bool sublist_match_pattern_only(struct sublist *sl, slice subject, struct sublis
     res->made_id = 0;
     res->plain_count = 0;
     res->group_count = 0;
-    if (!build(sl, sc, res))
-        return false;
+    build(sl, sc, res);
     count_match(&sl->cells[sc->slot], false, (uint64_t)res->plain_count + res->group_count);
     return true;
 }
@@ -651,8 +622,7 @@ bool sublist_matches_alike(const struct sublist *sl, slice subject, const struct
 bool sublist_has_interest(struct sublist *sl, slice subject, struct sublist_scratch *sc)
 {
     struct sublist_result *res = &sc->own;
-    if (sublist_match(sl, subject, sc, res) != 0)
-        return true; /* not known: rather a message in vain than one lost */
+    sublist_match(sl, subject, sc, res);
     for (uint32_t i = 0; i < res->plain_count; i++) {
         if (!sub_closed(res->plain[i]))
             return true;

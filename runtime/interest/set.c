@@ -2,6 +2,7 @@
 #include "interest/set.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -21,9 +22,8 @@ static struct subvec *vec_of(_Atomic(struct subvec *) *ref)
 
 static struct subvec *vec_new(uint32_t cap)
 {
-    struct subvec *v = calloc(1, sizeof(*v) + cap * sizeof(v->at[0]));
-    if (v != NULL)
-        v->cap = cap;
+    struct subvec *v = must_calloc(1, sizeof(*v) + cap * sizeof(v->at[0]));
+    v->cap = cap;
     return v;
 }
 
@@ -39,11 +39,9 @@ static void vec_put(struct subvec *v, struct sub *s)
 }
 
 /* Replaces the array by one without holes. */
-static bool vec_rebuild(_Atomic(struct subvec *) *ref, uint32_t cap, struct epoch_reader *r)
+static void vec_rebuild(_Atomic(struct subvec *) *ref, uint32_t cap, struct epoch_reader *r)
 {
     struct subvec *old = vec_of(ref), *v = vec_new(cap);
-    if (v == NULL)
-        return false;
     uint32_t used = atomic_load_explicit(&old->used, memory_order_relaxed);
     for (uint32_t i = 0; i < used; i++) {
         struct sub *s = atomic_load_explicit(&old->at[i], memory_order_relaxed);
@@ -52,27 +50,24 @@ static bool vec_rebuild(_Atomic(struct subvec *) *ref, uint32_t cap, struct epoc
     }
     atomic_store_explicit(ref, v, memory_order_release);
     epoch_retire(r, &old->dead, node_free);
-    return true;
 }
 
-static bool vec_add(_Atomic(struct subvec *) *ref, struct sub *s, struct epoch_reader *r)
+static void vec_add(_Atomic(struct subvec *) *ref, struct sub *s, struct epoch_reader *r)
 {
     struct subvec *v = vec_of(ref);
     if (v == NULL) {
         v = vec_new(VEC_MIN);
-        if (v == NULL)
-            return false;
         vec_put(v, s);
         atomic_store_explicit(ref, v, memory_order_release);
-        return true;
+        return;
     }
     if (atomic_load_explicit(&v->used, memory_order_relaxed) == v->cap) {
-        if (v->live > UINT32_MAX / 4 || !vec_rebuild(ref, v->live * 2 + VEC_MIN, r))
-            return false;
+        if (v->live > UINT32_MAX / 4)
+            must_fail(0);
+        vec_rebuild(ref, v->live * 2 + VEC_MIN, r);
         v = vec_of(ref);
     }
     vec_put(v, s);
-    return true;
 }
 
 static void vec_remove(_Atomic(struct subvec *) *ref, struct sub *s, struct epoch_reader *r)
@@ -84,8 +79,7 @@ static void vec_remove(_Atomic(struct subvec *) *ref, struct sub *s, struct epoc
         atomic_store_explicit(ref, NULL, memory_order_release);
         epoch_retire(r, &v->dead, node_free);
     } else if (v->cap > 2 * VEC_MIN && v->live < v->cap / 4) {
-        /* when there is no memory for it the large one simply stays */
-        (void)vec_rebuild(ref, v->live * 2, r);
+        vec_rebuild(ref, v->live * 2, r);
     }
 }
 
@@ -107,14 +101,12 @@ static struct groupvec *groups_of(struct set *set)
 }
 
 /* Replaces the array of groups by one with `add` and without `drop` (either may be NULL). */
-static bool groups_change(struct set *set, struct group *add, struct group *drop, struct epoch_reader *r)
+static void groups_change(struct set *set, struct group *add, struct group *drop, struct epoch_reader *r)
 {
     struct groupvec *old = groups_of(set), *v = NULL;
     uint32_t count = (old == NULL ? 0 : old->count) + (add != NULL) - (drop != NULL);
     if (count > 0) {
-        v = malloc(sizeof(*v) + count * sizeof(struct group *));
-        if (v == NULL)
-            return false;
+        v = must_malloc(sizeof(*v) + count * sizeof(struct group *));
         v->count = 0;
         for (uint32_t i = 0; old != NULL && i < old->count; i++) {
             if (old->at[i] != drop)
@@ -126,7 +118,6 @@ static bool groups_change(struct set *set, struct group *add, struct group *drop
     atomic_store_explicit(&set->groups, v, memory_order_release);
     if (old != NULL)
         epoch_retire(r, &old->dead, node_free);
-    return true;
 }
 
 static struct group *group_find(struct set *set, slice name, uint64_t hash)
@@ -152,49 +143,41 @@ static struct group *group_of(struct set *set, struct sub *s)
     return v->at[i];
 }
 
-static bool group_add(struct set *set, struct sub *s, uint64_t seed, struct epoch_reader *r,
+static void group_add(struct set *set, struct sub *s, uint64_t seed, struct epoch_reader *r,
                       struct group **out)
 {
     slice name = sub_queue(s);
     uint64_t hash = hash_bytes(name, seed);
     struct group *g = group_find(set, name, hash);
-    *out = g;
-    if (g != NULL)
-        return vec_add(&g->members, s, r);
-    g = calloc(1, sizeof(*g) + name.len);
-    if (g == NULL)
-        return false;
-    g->hash = hash;
-    g->name_len = (uint32_t)name.len;
-    memcpy(g->name, name.ptr, name.len);
-    if (!vec_add(&g->members, s, r) || !groups_change(set, g, NULL, r)) {
-        free(vec_of(&g->members));
-        free(g);
-        return false;
+    if (g == NULL) {
+        g = must_calloc(1, sizeof(*g) + name.len);
+        g->hash = hash;
+        g->name_len = (uint32_t)name.len;
+        memcpy(g->name, name.ptr, name.len);
+        vec_add(&g->members, s, r);
+        groups_change(set, g, NULL, r);
+    } else {
+        vec_add(&g->members, s, r);
     }
     *out = g;
-    return true;
 }
 
 /* ---- sets ---- */
 
-static bool set_add(struct set *set, struct sub *s, uint64_t seed, struct epoch_reader *r,
+static void set_add(struct set *set, struct sub *s, uint64_t seed, struct epoch_reader *r,
                     struct word_change *change)
 {
     uint64_t *local = &set->local;
     if (!sub_has_queue(s)) {
-        if (!vec_add(&set->plain, s, r))
-            return false;
+        vec_add(&set->plain, s, r);
     } else {
         struct group *g;
-        if (!group_add(set, s, seed, r, &g))
-            return false;
+        group_add(set, s, seed, r, &g);
         local = &g->local;
     }
     change->before = *local;
     *local += s->link.at.local;
     change->after = *local;
-    return true;
 }
 
 static void set_free_now(struct set *set)
@@ -211,39 +194,26 @@ static void set_free_now(struct set *set)
 
 static struct set *set_new(struct sub *first, uint64_t seed, struct epoch_reader *r)
 {
-    struct set *set = calloc(1, sizeof(*set) + first->subject_len);
+    struct set *set = must_calloc(1, sizeof(*set) + first->subject_len);
     struct word_change ignored;
-    if (set == NULL)
-        return NULL;
     set->hash = first->link.at.hash;
     set->subject_len = first->subject_len;
     memcpy(set->subject, first->bytes, first->subject_len);
-    if (!set_add(set, first, seed, r, &ignored)) {
-        free(set);
-        return NULL;
-    }
+    set_add(set, first, seed, r, &ignored);
     return set;
 }
 
-bool word_add(uint64_t *word, struct sub *s, uint64_t seed, struct epoch_reader *r,
+void word_add(uint64_t *word, struct sub *s, uint64_t seed, struct epoch_reader *r,
               struct word_change *change)
 {
     if (*word == 0) {
         *change = (struct word_change){0, s->link.at.local};
         *word = word_of_sub(s);
-        return true;
+        return;
     }
-    if (word_is_set(*word))
-        return set_add(word_set(*word), s, seed, r, change);
-    struct set *set = set_new(word_sub(*word), seed, r);
-    if (set == NULL)
-        return false;
-    if (!set_add(set, s, seed, r, change)) {
-        set_free_now(set);
-        return false;
-    }
+    struct set *set = word_is_set(*word) ? word_set(*word) : set_new(word_sub(*word), seed, r);
+    set_add(set, s, seed, r, change);
     *word = word_of_set(set);
-    return true;
 }
 
 void word_remove(uint64_t *word, struct sub *s, struct epoch_reader *r, struct word_change *change)
@@ -261,9 +231,10 @@ void word_remove(uint64_t *word, struct sub *s, struct epoch_reader *r, struct w
     *local -= s->link.at.local;
     change->after = *local;
     vec_remove(g == NULL ? &set->plain : &g->members, s, r);
-    /* An empty group may stay when there is no memory for the shorter array: readers skip it. */
-    if (g != NULL && vec_of(&g->members) == NULL && groups_change(set, NULL, g, r))
+    if (g != NULL && vec_of(&g->members) == NULL) {
+        groups_change(set, NULL, g, r);
         epoch_retire(r, &g->dead, node_free);
+    }
     if (vec_of(&set->plain) == NULL && groups_of(set) == NULL)
         *word = 0;
 }

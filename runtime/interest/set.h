@@ -94,9 +94,8 @@ struct word_change {
 };
 
 /* Adds `s` to `*word`, which then holds what is to be published in its place (often the same). link.at.hash
- * and link.at.local of the sub are set; `seed` is for the names of queues. False when out of memory, and
- * then nothing changed. */
-bool word_add(uint64_t *word, struct sub *s, uint64_t seed, struct epoch_reader *r,
+ * and link.at.local of the sub are set; `seed` is for the names of queues. */
+void word_add(uint64_t *word, struct sub *s, uint64_t seed, struct epoch_reader *r,
               struct word_change *change);
 
 /* Takes `s` out of `*word`; retires neither it nor a set that is empty now: `*word` is then 0, and the caller

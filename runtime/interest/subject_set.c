@@ -1,6 +1,7 @@
 /* A tree of tokens that is only ever added to. */
 #include "interest/subject_set.h"
 
+#include "base/must.h"
 #include "interest/shared_queue.h"
 #include "interest/token.h"
 #include <assert.h>
@@ -43,9 +44,7 @@ struct subject_set {
 
 static struct node *node_new(slice token)
 {
-    struct node *n = calloc(1, sizeof(*n) + token.len);
-    if (n == NULL)
-        return NULL;
+    struct node *n = must_calloc(1, sizeof(*n) + token.len);
     n->token_len = token.len;
     if (token.len > 0)
         memcpy(n->token, token.ptr, token.len);
@@ -87,14 +86,10 @@ static struct node *child_make(struct node *n, slice token)
         return n->children[at];
     if ((n->count & (n->count - 1)) == 0) { /* full at each power of two */
         size_t cap = n->count == 0 ? 1 : n->count * 2;
-        struct node **p = realloc(n->children, cap * sizeof(struct node *));
-        if (p == NULL)
-            return NULL;
+        struct node **p = must_realloc(n->children, cap * sizeof(struct node *));
         n->children = p;
     }
     struct node *child = node_new(token);
-    if (child == NULL)
-        return NULL;
     memmove(n->children + at + 1, n->children + at, (n->count - at) * sizeof(struct node *));
     n->children[at] = child;
     n->count++;
@@ -132,13 +127,8 @@ static void tree_free(struct node *list)
 
 struct subject_set *subject_set_new(void)
 {
-    struct subject_set *set = calloc(1, sizeof(*set));
+    struct subject_set *set = must_calloc(1, sizeof(*set));
     struct node *root = node_new(SLICE_EMPTY);
-    if (set == NULL || root == NULL) {
-        free(set);
-        free(root);
-        return NULL;
-    }
     set->root = root;
     return set;
 }
@@ -156,27 +146,22 @@ void subject_set_free(struct subject_set *set)
     free(set);
 }
 
-static bool ends_add(struct ends *e, slice queue)
+static void ends_add(struct ends *e, slice queue)
 {
     if (queue.len == 0) {
         e->plain = true;
-        return true;
+        return;
     }
-    struct queue_entry *q = malloc(sizeof(*q) + queue.len);
-    if (q == NULL)
-        return false;
+    struct queue_entry *q = must_malloc(sizeof(*q) + queue.len);
     q->len = queue.len;
     memcpy(q->name, queue.ptr, queue.len);
     q->next = e->queues;
     e->queues = q;
-    return true;
 }
 
-static bool list_add(struct subject_set *set, slice pattern, slice queue)
+static void list_add(struct subject_set *set, slice pattern, slice queue)
 {
-    struct entry *e = malloc(sizeof(*e) + pattern.len + queue.len);
-    if (e == NULL)
-        return false;
+    struct entry *e = must_malloc(sizeof(*e) + pattern.len + queue.len);
     e->subject_len = pattern.len;
     e->queue_len = queue.len;
     memcpy(e->bytes, pattern.ptr, pattern.len);
@@ -184,7 +169,6 @@ static bool list_add(struct subject_set *set, slice pattern, slice queue)
         memcpy(e->bytes + pattern.len, queue.ptr, queue.len);
     e->next = set->entries;
     set->entries = e;
-    return true;
 }
 
 int subject_set_add(struct subject_set *set, slice pattern, slice queue)
@@ -195,13 +179,13 @@ int subject_set_add(struct subject_set *set, slice pattern, slice queue)
     struct codec_subject shape = codec_subject_scan(pattern);
     if (shape.empty_token || shape.after_gt || shape.tokens > SUBJECT_SET_TOKENS_MAX)
         return -EINVAL;
-    while (n != NULL && codec_subject_token(&left, &token)) {
+    while (codec_subject_token(&left, &token)) {
         rest = token_is_gt(token); /* the last one, then */
         if (!rest)
             n = child_make(n, token);
     }
-    if (n == NULL || !list_add(set, pattern, queue) || !ends_add(rest ? &n->rest : &n->here, queue))
-        return -ENOMEM;
+    list_add(set, pattern, queue);
+    ends_add(rest ? &n->rest : &n->here, queue);
     return 0;
 }
 

@@ -16,12 +16,11 @@ enum {
 
 struct subject_set;
 
-/* NULL when out of memory. */
 struct subject_set *subject_set_new(void);
 void subject_set_free(struct subject_set *set);
 
 /* Adds a pattern, copied. 0, -EINVAL when it is no valid subscription subject or has too many
- * tokens, -ENOMEM. */
+ * tokens. */
 int subject_set_add(struct subject_set *set, slice pattern, slice queue);
 
 struct subject_set_hit {

@@ -1,5 +1,6 @@
 /* The sublist: what changes it. */
 #include "interest/sublist_private.h"
+#include "base/must.h"
 #include "codec/bytes.h"
 
 #include <assert.h>
@@ -16,9 +17,7 @@ struct sub *sub_new(slice subject, slice queue, slice sid, struct sub_target *ta
     size_t need = offsetof(struct sub, bytes) + subject.len + sid.len;
     if (queue.len > 0)
         need += sizeof queue_len + queue.len;
-    struct sub *s = malloc(need < sizeof(*s) ? sizeof(*s) : need);
-    if (s == NULL)
-        return NULL;
+    struct sub *s = must_malloc(need < sizeof(*s) ? sizeof(*s) : need);
     s->link.at.hash = 0;
     s->link.at.index = 0;
     s->link.at.local = 0;
@@ -59,24 +58,15 @@ struct sublist *sublist_new(const struct sublist_options *opt)
 {
     assert(opt->id != 0 && opt->slots > 0 && opt->slots <= SUBLIST_SLOTS_MAX);
     size_t size = sizeof(struct sublist) + opt->slots * sizeof(struct sublist_cell);
-    struct sublist *sl = aligned_alloc(64, (size + 63) / 64 * 64);
-    if (sl == NULL)
-        return NULL;
+    struct sublist *sl = must_aligned(64, (size + 63) / 64 * 64);
     memset(sl, 0, size);
     sl->id = opt->id;
     sl->seed = opt->seed;
     sl->edge = opt->edge;
     sl->edge_ctx = opt->edge_ctx;
     sl->slots = opt->slots;
-    if (!dirhash_init(&sl->literals, word_hash)) {
-        free(sl);
-        return NULL;
-    }
-    if (!tree_init(&sl->patterns, hash_fold(opt->seed, opt->seed ^ 0xe7037ed1a0b428dbU))) {
-        dirhash_close(&sl->literals);
-        free(sl);
-        return NULL;
-    }
+    dirhash_init(&sl->literals, word_hash);
+    tree_init(&sl->patterns, hash_fold(opt->seed, opt->seed ^ 0xe7037ed1a0b428dbU));
     return sl;
 }
 
@@ -138,44 +128,33 @@ static void tell(struct sublist *sl, struct epoch_reader *r, const struct sub *s
         sublist_watches_tell(sl, s, came);
 }
 
-static bool insert_literal(struct sublist *sl, struct epoch_reader *r, struct sub *s,
+static void insert_literal(struct sublist *sl, struct epoch_reader *r, struct sub *s,
                            struct word_change *change)
 {
     struct dirhash_pos pos;
     uint64_t hash = s->link.at.hash;
     uint64_t old = sublist_literal(sl, sub_subject(s), hash, &pos), word = old;
     atomic_fetch_or(&sl->literal_lengths, sublist_length_bit(sub_subject(s)));
-    if (old == 0 && !dirhash_reserve(&sl->literals, r, hash))
-        return false;
-    if (!word_add(&word, s, sl->seed, r, change))
-        return false;
+    if (old == 0)
+        dirhash_reserve(&sl->literals, r, hash);
+    word_add(&word, s, sl->seed, r, change);
     if (old == 0)
         dirhash_put(&sl->literals, hash, word);
     else if (word != old)
         dirhash_replace(&pos, word);
-    return true;
 }
 
-static bool insert_pattern(struct sublist *sl, struct epoch_reader *r, struct sub *s,
+static void insert_pattern(struct sublist *sl, struct epoch_reader *r, struct sub *s,
                            struct word_change *change)
 {
     struct tree_node *n = tree_make(&sl->patterns, r, sub_subject(s));
-    if (n == NULL) { /* it has pruned the nodes that it had linked */
-        pattern_changed(sl, sub_subject(s));
-        return false;
-    }
     uint64_t old = atomic_load_explicit(&n->word, memory_order_relaxed), word = old;
-    if (!word_add(&word, s, sl->seed, r, change)) {
-        tree_prune(&sl->patterns, r, n);
-        pattern_changed(sl, sub_subject(s));
-        return false;
-    }
+    word_add(&word, s, sl->seed, r, change);
     if (word != old)
         atomic_store_explicit(&n->word, word, memory_order_release);
     add_relaxed(&sl->pattern_subs, 1);
     if (old == 0)
         pattern_changed(sl, sub_subject(s));
-    return true;
 }
 
 int sublist_insert(struct sublist *sl, struct epoch_reader *r, struct sub *s)
@@ -189,11 +168,13 @@ int sublist_insert(struct sublist *sl, struct epoch_reader *r, struct sub *s)
     s->link.at.local = (s->flags & SUB_REMOTE) != 0 ? 0 : sub_has_queue(s) ? s->weight : 1;
     s->link.at.pattern = shape.wildcards > 0;
     latch_take(&sl->lock);
-    bool ok = s->link.at.pattern ? insert_pattern(sl, r, s, &change) : insert_literal(sl, r, s, &change);
-    if (ok)
-        tell(sl, r, s, &change, true);
+    if (s->link.at.pattern)
+        insert_pattern(sl, r, s, &change);
+    else
+        insert_literal(sl, r, s, &change);
+    tell(sl, r, s, &change, true);
     latch_release(&sl->lock);
-    return ok ? 0 : -ENOMEM;
+    return 0;
 }
 
 static void remove_literal(struct sublist *sl, struct epoch_reader *r, struct sub *s,

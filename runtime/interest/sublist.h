@@ -75,8 +75,8 @@ struct sub {
     uint8_t bytes[]; /* subject, sid; of a member the length of the queue's name (uint32_t) and the name */
 };
 
-/* A new subscription, in no sublist yet; queue may be empty. NULL when out of memory or when a length is
- * above SUB_LEN_MAX. The target is not touched. */
+/* A new subscription, in no sublist yet; queue may be empty. Returns NULL if a length is above SUB_LEN_MAX.
+ * The target is not touched. */
 struct sub *sub_new(slice subject, slice queue, slice sid, struct sub_target *target);
 
 /* Of a subscription that was never inserted, or whose insert failed. */
@@ -146,7 +146,6 @@ struct sublist_options {
     void *edge_ctx;
 };
 
-/* NULL when out of memory. */
 struct sublist *sublist_new(const struct sublist_options *opt);
 
 /* Frees it with everything that is still in it, at once: no reader may be left (retire an account by epoch
@@ -173,7 +172,7 @@ bool sublist_replay_step(struct sublist *sl, struct sublist_scan *scan, struct e
                          sublist_edge_fn fn, void *ctx);
 
 /* [any] Add. `r` is the caller's epoch record (structures that grow retire their old parts). 0, -EINVAL for
- * a subject that is no valid subscription, -ENOMEM. On success the sublist owns the memory of `s` until
+ * a subject that is no valid subscription. On success the sublist owns the memory of `s` until
  * sublist_remove. A sub that was removed is never inserted again. O(tokens). */
 int sublist_insert(struct sublist *sl, struct epoch_reader *r, struct sub *s);
 
@@ -220,7 +219,7 @@ struct sublist_result {
 void sublist_result_free(struct sublist_result *res);
 
 /* A loop's own memory for matching: cache and stacks, shared by all accounts. `slot` numbers the loops from
- * 0. NULL when out of memory. */
+ * 0. */
 struct sublist_scratch *sublist_scratch_new(unsigned slot);
 void sublist_scratch_free(struct sublist_scratch *sc);
 
@@ -232,11 +231,11 @@ uint64_t sublist_scratch_cached(const struct sublist_scratch *sc);
  * published is matched by the pattern `foo.*`, not by `foo.bar`). A subject with an empty token matches
  * nothing. Subs with the same queue name on different patterns form one group. No order is promised. The
  * subs may be used until epoch_leave, the arrays until the next match into the same result; neither the
- * arrays nor the counts may be changed. 0 or -ENOMEM (the result is then empty). */
-int sublist_match(struct sublist *sl, slice subject, struct sublist_scratch *sc, struct sublist_result *res);
+ * arrays nor the counts may be changed. */
+void sublist_match(struct sublist *sl, slice subject, struct sublist_scratch *sc, struct sublist_result *res);
 
-/* Does what sublist_match does, for a valid subject without a literal subscription. For any other, and on
- * allocation failure, it returns false and leaves the result unusable until the next match. */
+/* Does what sublist_match does, for a valid subject without a literal subscription. For any other, it returns
+ * false and leaves the result unusable until the next match. */
 bool sublist_match_pattern_only(struct sublist *sl, slice subject, struct sublist_scratch *sc,
                                 struct sublist_result *res);
 /* Returns true only if the result of that call is also right for this subject. The scratch must not have been
@@ -289,13 +288,13 @@ struct sublist_watch;
 
 /* [any] Watch a literal subject: subscriptions on exactly this one count, not patterns that match it; plain
  * ones, or with a non-empty `queue` the members of that group. `*now` gets the present state, `fn` every
- * change after it. NULL when out of memory or when the subject is no valid literal.
+ * change after it. NULL when the subject is no valid literal.
  * A sub that was only marked closed counts until it is removed. */
 struct sublist_watch *sublist_watch_new(struct sublist *sl, slice subject, slice queue, sublist_watch_fn fn,
                                         void *ctx, bool *now);
 
 /* [any] Calls `fn` with true after each subscription that is added, whatever its subject. Every subscription
- * pays for such a watch, so keep it briefly. Returns NULL on allocation failure. */
+ * pays for such a watch, so keep it briefly. */
 struct sublist_watch *sublist_watch_additions(struct sublist *sl, sublist_watch_fn fn, void *ctx);
 
 /* [any] After it returns `fn` is not called any more. */

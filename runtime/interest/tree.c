@@ -2,6 +2,7 @@
 #include "interest/tree.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include "codec/bytes.h"
 #include "interest/token.h"
 #include <stdlib.h>
@@ -30,9 +31,7 @@ static void node_free(struct epoch_node *node)
 
 static struct tree_node *node_new(struct tree *t, struct tree_node *parent, slice token, uint64_t hash)
 {
-    struct tree_node *n = calloc(1, sizeof(*n) + token.len);
-    if (n == NULL)
-        return NULL;
+    struct tree_node *n = must_calloc(1, sizeof(*n) + token.len);
     n->parent = parent;
     n->id = ++t->last_id;
     n->hash = hash;
@@ -43,17 +42,11 @@ static struct tree_node *node_new(struct tree *t, struct tree_node *parent, slic
     return n;
 }
 
-bool tree_init(struct tree *t, uint64_t seed)
+void tree_init(struct tree *t, uint64_t seed)
 {
     *t = (struct tree){.seed = seed};
     t->root = node_new(t, NULL, SLICE_EMPTY, 0);
-    if (t->root == NULL)
-        return false;
-    if (!dirhash_init(&t->edges, entry_hash)) {
-        free(t->root);
-        return false;
-    }
-    return true;
+    dirhash_init(&t->edges, entry_hash);
 }
 
 static uint64_t edge_hash(const struct tree *t, const struct tree_node *parent, slice token)
@@ -106,10 +99,8 @@ static struct tree_node *child_make(struct tree *t, struct epoch_reader *r, stru
     if (n != NULL)
         return n;
     n = node_new(t, parent, token, edge_hash(t, parent, token));
-    if (n == NULL || (n->kind == TREE_TOKEN && !dirhash_reserve(&t->edges, r, n->hash))) {
-        free(n);
-        return NULL;
-    }
+    if (n->kind == TREE_TOKEN)
+        dirhash_reserve(&t->edges, r, n->hash);
     if (n->kind == TREE_TOKEN) {
         atomic_fetch_add(&parent->literals, 1);
         dirhash_put(&t->edges, n->hash, (uint64_t)(uintptr_t)n);
@@ -132,14 +123,8 @@ struct tree_node *tree_make(struct tree *t, struct epoch_reader *r, slice patter
 {
     struct tree_node *n = t->root;
     slice rest = pattern, token;
-    while (codec_subject_token(&rest, &token)) {
-        struct tree_node *child = child_make(t, r, n, token);
-        if (child == NULL) {
-            tree_prune(t, r, n);
-            return NULL;
-        }
-        n = child;
-    }
+    while (codec_subject_token(&rest, &token))
+        n = child_make(t, r, n, token);
     return n;
 }
 
@@ -176,45 +161,37 @@ void tree_walk_free(struct tree_walk *w)
     *w = (struct tree_walk){0};
 }
 
-static bool grow(void **array, size_t *cap, size_t need, size_t size)
+static void grow(void **array, size_t *cap, size_t need, size_t size)
 {
     if (need <= *cap)
-        return true;
+        return;
     size_t cap2 = need < WALK_MIN ? WALK_MIN : need * 2;
-    void *p = realloc(*array, cap2 * size);
-    if (p == NULL)
-        return false;
-    *array = p;
+    *array = must_realloc(*array, cap2 * size);
     *cap = cap2;
-    return true;
 }
 
-static bool walk_found(struct tree_walk *w, struct tree_node *n)
+static void walk_found(struct tree_walk *w, struct tree_node *n)
 {
-    if (!grow((void **)&w->found, &w->found_cap, w->found_count + 1, sizeof(struct tree_node *)))
-        return false;
+    grow((void **)&w->found, &w->found_cap, w->found_count + 1, sizeof(struct tree_node *));
     w->found[w->found_count++] = n;
-    return true;
 }
 
-static bool walk_push(struct tree_walk *w, size_t *depth, struct tree_node *n, size_t at)
+static void walk_push(struct tree_walk *w, size_t *depth, struct tree_node *n, size_t at)
 {
-    if (!grow((void **)&w->stack, &w->stack_cap, *depth + 1, sizeof(*w->stack)))
-        return false;
+    grow((void **)&w->stack, &w->stack_cap, *depth + 1, sizeof(*w->stack));
     w->stack[(*depth)++] = (struct tree_step){n, at};
-    return true;
 }
 
 /* Follows one path until the subject or the path ends. Where a literal token and `*` both match, it takes the
  * literal one and leaves the other on the stack. */
-static bool walk_path(const struct tree *t, slice subject, struct tree_walk *w, size_t *depth,
+static void walk_path(const struct tree *t, slice subject, struct tree_walk *w, size_t *depth,
                       struct tree_step step)
 {
     struct tree_node *n = step.node;
     for (size_t at = step.at; n != NULL && at <= subject.len;) {
         struct tree_node *star = node_of(&n->star), *gt = node_of(&n->gt);
-        if (gt != NULL && !walk_found(w, gt))
-            return false;
+        if (gt != NULL)
+            walk_found(w, gt);
         slice rest = slice_from(subject, at);
         const uint8_t *dot = rest.len == 0 ? NULL : memchr(rest.ptr, '.', rest.len);
         slice token = dot == NULL ? rest : slice_first(rest, (size_t)(dot - rest.ptr));
@@ -229,23 +206,23 @@ static bool walk_path(const struct tree *t, slice subject, struct tree_walk *w, 
         }
         if (n == NULL)
             n = star;
-        else if (star != NULL && !walk_push(w, depth, star, at))
-            return false;
+        else if (star != NULL)
+            walk_push(w, depth, star, at);
     }
-    return n == NULL || walk_found(w, n);
+    if (n != NULL)
+        walk_found(w, n);
 }
 
-bool tree_walk(const struct tree *t, slice subject, struct tree_walk *w)
+void tree_walk(const struct tree *t, slice subject, struct tree_walk *w)
 {
     size_t depth = 0;
     w->found_count = w->compared = 0;
     w->compared_bytes = 0;
-    for (struct tree_step step = {t->root, 0}; walk_path(t, subject, w, &depth, step);
-         step = w->stack[--depth]) {
-        if (depth == 0)
-            return true;
+    walk_path(t, subject, w, &depth, (struct tree_step){t->root, 0});
+    while (depth > 0) {
+        const struct tree_step step = w->stack[--depth];
+        walk_path(t, subject, w, &depth, step);
     }
-    return false;
 }
 
 /* ---- all words ---- */

@@ -34,7 +34,7 @@ struct tree {
     uint64_t last_id;
 };
 
-bool tree_init(struct tree *t, uint64_t seed);
+void tree_init(struct tree *t, uint64_t seed);
 
 /* Frees nodes and the words in them at once. */
 void tree_close(struct tree *t);
@@ -42,7 +42,7 @@ void tree_close(struct tree *t);
 /* The node of a valid pattern, NULL when there is none. */
 struct tree_node *tree_find(struct tree *t, slice pattern);
 
-/* The same, made where it is missing; NULL when out of memory. A node that gets no word must be pruned. */
+/* The same, made where it is missing. A node that gets no word must be pruned. */
 struct tree_node *tree_make(struct tree *t, struct epoch_reader *r, slice pattern);
 
 /* Takes out the node and those above it that hold nothing and lead to nothing. */
@@ -64,9 +64,9 @@ struct tree_walk {
 
 void tree_walk_free(struct tree_walk *w);
 
-/* All nodes whose patterns match a subject without empty tokens. False when out of memory. The nodes stay
+/* All nodes whose patterns match a subject without empty tokens. The nodes stay
  * until epoch_leave. */
-bool tree_walk(const struct tree *t, slice subject, struct tree_walk *w);
+void tree_walk(const struct tree *t, slice subject, struct tree_walk *w);
 
 /* One bounded step over all non-zero words, in the way of dirhash_walk. */
 bool tree_each(const struct tree *t, uint64_t *next, void (*fn)(void *ctx, uint64_t word), void *ctx);

@@ -3,6 +3,8 @@
  * what a subscription costs must not grow with them. */
 #include "interest/sublist_private.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 static slice watch_subject(const struct sublist_watch *w)
@@ -49,9 +51,7 @@ struct sublist_watch *sublist_watch_new(struct sublist *sl, slice subject, slice
 {
     if (!codec_subject_is_literal(subject) || subject.len > SUB_LEN_MAX || queue.len > SUB_LEN_MAX)
         return NULL;
-    struct sublist_watch *w = calloc(1, sizeof(*w) + subject.len + queue.len);
-    if (w == NULL)
-        return NULL;
+    struct sublist_watch *w = must_calloc(1, sizeof(*w) + subject.len + queue.len);
     uint64_t hash = sublist_hash(sl, subject);
     w->fn = fn;
     w->ctx = ctx;
@@ -73,9 +73,7 @@ struct sublist_watch *sublist_watch_new(struct sublist *sl, slice subject, slice
 /* Such a watch has the empty subject, which no subscription has. */
 struct sublist_watch *sublist_watch_additions(struct sublist *sl, sublist_watch_fn fn, void *ctx)
 {
-    struct sublist_watch *w = calloc(1, sizeof(*w));
-    if (w == NULL)
-        return NULL;
+    struct sublist_watch *w = must_calloc(1, sizeof(*w));
     w->fn = fn;
     w->ctx = ctx;
     latch_take(&sl->lock);

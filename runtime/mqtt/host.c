@@ -1,4 +1,5 @@
 #include "base/container_of.h"
+#include "base/must.h"
 #include "delivery/mqtt_forward.h"
 #include "mqtt/core/clock.h"
 #include "mqtt/upkeep/reaper.h"
@@ -57,9 +58,7 @@ const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h)
 
 struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_settings *settings)
 {
-    struct mqtt_host *h = calloc(1, sizeof *h);
-    if (h == NULL)
-        return NULL;
+    struct mqtt_host *h = must_calloc(1, sizeof *h);
     h->clients = clients;
     h->events = &events;
     h->start = env_wall_ns(clients->env);
@@ -80,13 +79,8 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     atomic_init(&h->api_timeout, settings->api_timeout);
     atomic_init(&h->ack_wait, settings->ack_wait);
     pthread_mutex_init(&h->lock, NULL);
-    h->server_reference =
-        strndup((const char *)slice_ptr(settings->server_reference), settings->server_reference.len);
-    h->domain = strndup((const char *)slice_ptr(settings->domain), settings->domain.len);
-    if (h->server_reference == NULL || h->domain == NULL) {
-        mqtt_host_free(h, NULL);
-        return NULL;
-    }
+    h->server_reference = must_text(slice_ptr(settings->server_reference), settings->server_reference.len);
+    h->domain = must_text(slice_ptr(settings->domain), settings->domain.len);
     mqtt_hash(client_settings(clients)->info.server_name, h->node);
     return h;
 }

@@ -77,7 +77,7 @@ struct mqtt_settings {
     slice server_reference;
 };
 
-/* Creates the host, or returns NULL on allocation failure. `clients` must outlive it. */
+/* Creates the host. `clients` must outlive it. */
 struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_settings *settings);
 /* Frees the host after the loops have ended. `r` is the calling thread's epoch reader. `h` may be NULL. */
 void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r);

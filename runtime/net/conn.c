@@ -377,7 +377,7 @@ void net_conn_pause(struct net_conn *c, int64_t until)
 void net_conn_end_pause(struct net_conn *c)
 {
     if (net_timer_armed(&c->pause_timer))
-        net_conn_pause(c, c->loop->now); /* moving a timer needs no memory */
+        net_conn_pause(c, c->loop->now);
 }
 
 void net_conn_sink(struct net_conn *c, struct body *b, size_t at)

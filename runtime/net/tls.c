@@ -110,16 +110,13 @@ static struct net_tls *session_new(struct net_conn *c, struct net_tls_context *c
     t->ctx = ctx = net_tls_newest(ctx);
     t->ssl = SSL_new(ctx->ssl);
     BIO *bio = BIO_new(ctx->bio);
-    t->first = first.len > 0 ? must_malloc(first.len) : NULL;
+    t->first = first.len > 0 ? (uint8_t *)must_text(first.ptr, first.len) : NULL;
     t->server = server != NULL ? must_strdup(server) : NULL;
-    if (t->ssl == NULL || bio == NULL || (first.len > 0 && t->first == NULL) ||
-        (server != NULL && (t->server == NULL || !ask_for(t->ssl, server)))) {
+    if (t->ssl == NULL || bio == NULL || (server != NULL && !ask_for(t->ssl, server))) {
         BIO_free(bio);
         net_tls_free(t);
         return NULL;
     }
-    if (first.len > 0)
-        memcpy(t->first, first.ptr, first.len);
     t->first_len = first.len;
     SSL_set_app_data(t->ssl, t);
     BIO_set_data(bio, t);

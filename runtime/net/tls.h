@@ -19,7 +19,7 @@ struct net_tls_pair {
 /* An OCSP answer in DER that a server shows beside its certificate, replaced while contexts use it. Counted;
  * any thread. */
 struct net_staple;
-struct net_staple *net_staple_new(void); /* empty: nothing is shown. NULL: out of memory */
+struct net_staple *net_staple_new(void); /* empty: nothing is shown */
 struct net_staple *net_staple_ref(struct net_staple *s);
 void net_staple_drop(struct net_staple *s); /* NULL is allowed */
 bool net_staple_set(struct net_staple *s, slice der);

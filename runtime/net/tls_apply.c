@@ -37,8 +37,7 @@ static bool configure(struct net_tls *t, SSL_CTX *ssl, char *err, size_t err_siz
     SSL_CTX_set_cert_verify_callback(ssl, verify, t);
     /* The library that runs the session may still change the ordinary certificate store, so the shared
      * authorities go into the separate verify store. */
-    if (t->server != NULL && copy_certificate(t->ctx, ssl) &&
-        SSL_CTX_set1_param(ssl, SSL_CTX_get0_param(t->ctx->ssl)) == 1 &&
+    if (copy_certificate(t->ctx, ssl) && SSL_CTX_set1_param(ssl, SSL_CTX_get0_param(t->ctx->ssl)) == 1 &&
         SSL_CTX_set1_verify_cert_store(ssl, SSL_CTX_get_cert_store(t->ctx->ssl)) == 1)
         return true;
     net_tls_last_error(err, err_size, "out of memory");

@@ -218,9 +218,10 @@ int raft_files_sync_names(const struct raft_files *f)
     return rc == 0 ? disk_sync_dir(f->disk, parent) : rc;
 }
 
-int raft_files_use_keys(struct raft_files *f, const struct raft_log_keys *keys, slice group)
+void raft_files_use_keys(struct raft_files *f, const struct raft_log_keys *keys, slice group)
 {
-    return keys == NULL || keys->key.len == 0 ? 0 : raft_log_keyring_new(keys, group, &f->keys);
+    if (keys != NULL && keys->key.len > 0)
+        raft_log_keyring_new(keys, group, &f->keys);
 }
 
 void raft_files_close(struct raft_files *f)

@@ -64,7 +64,7 @@ int raft_files_create(struct raft_files *f, struct disk *disk, const char *dir, 
 /* Makes the name of the directory durable, and the names in it. */
 int raft_files_sync_names(const struct raft_files *f);
 /* Makes the open files seal and unseal their snapshots, unless `keys` is NULL or has no key. */
-int raft_files_use_keys(struct raft_files *f, const struct raft_log_keys *keys, slice group);
+void raft_files_use_keys(struct raft_files *f, const struct raft_log_keys *keys, slice group);
 void raft_files_close(struct raft_files *f);
 
 /* Term and vote as far as they can be trusted, and the promise. For a folder that only the Go server wrote

@@ -1,6 +1,8 @@
 /* From what the disk held to a member. */
 #include "raft/raft_private.h"
 
+#include "base/must.h"
+
 static struct raft_peers bounded(struct raft_peers peers)
 {
     if (peers.count > RAFT_PEERS_MAX)
@@ -8,21 +10,18 @@ static struct raft_peers bounded(struct raft_peers peers)
     return peers;
 }
 
-static bool load_members(struct raft *r, const struct raft_stored *s)
+static void load_members(struct raft *r, const struct raft_stored *s)
 {
     struct raft_peers peers = bounded(s->peers), roster = bounded(s->roster);
-    if (!raft_members_reserve(&r->members, peers.count + 1u) || !raft_roster_reserve(r, roster.count))
-        return false;
+    raft_members_reserve(&r->members, peers.count + 1u);
+    raft_roster_reserve(r, roster.count);
     raft_members_reset(&r->members, s->snapshot_index, &peers);
     raft_roster_set(r, &roster);
-    return true;
 }
 
 struct raft *raft_new(const struct raft_config *config, const struct raft_stored *s)
 {
-    struct raft *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return NULL;
+    struct raft *r = must_calloc(1, sizeof *r);
     r->cfg = *config;
     r->rng = config->seed;
     r->now = s->now;
@@ -51,10 +50,7 @@ struct raft *raft_new(const struct raft_config *config, const struct raft_stored
     r->rescue_until = RAFT_NEVER;
     r->election_at = r->heartbeat_at = r->quorum_check_at = RAFT_NEVER;
     r->resend_vote_at = r->stream_check_at = r->probe_at = RAFT_NEVER;
-    if (!load_members(r, s)) {
-        raft_free(r);
-        return NULL;
-    }
+    load_members(r, s);
     return r;
 }
 
@@ -65,8 +61,7 @@ enum raft_rc raft_load(struct raft *r, const struct raft_append *ae)
     if (ae->pindex != end.index || ae->pterm != end.term || ae->term < end.term || ae->count == 0)
         return RAFT_CORRUPT;
     struct raft_msg msg = {.type = RAFT_MSG_APPEND, .append = *ae};
-    if (!raft_out_reserve(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .msg = &msg}))
-        return RAFT_NO_MEMORY;
+    raft_out_reserve(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .msg = &msg});
     raft_out_begin(r);
     raft_map_push(&r->log, ae->term, raft_append_size(ae->entries, ae->count));
     raft_take_special(r, r->log.last, ae, false);

@@ -7,6 +7,7 @@
 #include "raft/log_files_private.h"
 
 #include "base/array.h"
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "base/container_of.h"
 #include "store/files.h"
@@ -54,13 +55,11 @@ void log_close_files(struct file_log *l)
     close_other(l);
 }
 
-int log_push_block(struct file_log *l, struct block b)
+void log_push_block(struct file_log *l, struct block b)
 {
-    if (!ARRAY_RESERVE(l->blocks, l->block_cap, l->block_count + 1, 4))
-        return -ENOMEM;
+    ARRAY_MUST_RESERVE(l->blocks, l->block_cap, l->block_count + 1, 4);
     /* There is room now: NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */
     l->blocks[l->block_count++] = b;
-    return 0;
 }
 
 int log_push_place(struct file_log *l, struct place p)
@@ -186,7 +185,9 @@ static int new_block(struct file_log *l)
     rc = make_key(l, &b);
     if (rc == 0 && l->port != NULL)
         rc = l->edits->error;
-    return rc == 0 ? log_push_block(l, b) : rc;
+    if (rc == 0)
+        log_push_block(l, b);
+    return rc;
 }
 
 static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
@@ -536,17 +537,6 @@ static void file_close(struct raft_log *base)
 
 /* ---- opening ---- */
 
-static char *copy_text(const char *s, size_t n, const char *tail)
-{
-    size_t m = strlen(tail);
-    char *c = malloc(n + m + 1);
-    if (c != NULL) {
-        memcpy(c, s, n);
-        memcpy(c + n, tail, m + 1);
-    }
-    return c;
-}
-
 int raft_log_open_files(const struct raft_log_files *config, struct raft_log **out, bool *damaged)
 {
     static const struct raft_log_ops ops = {.append = file_append,
@@ -560,22 +550,19 @@ int raft_log_open_files(const struct raft_log_files *config, struct raft_log **o
                                             .sync_more = file_sync_more,
                                             .sync_end = file_sync_end,
                                             .close = file_close};
-    struct file_log *l = calloc(1, sizeof *l);
+    struct file_log *l = must_calloc(1, sizeof *l);
     *damaged = false;
-    if (l == NULL)
-        return -ENOMEM;
     l->base = (struct raft_log){.ops = &ops, .first = config->base + 1, .last = config->base};
     l->disk = config->disk;
     l->block_size = config->block_size;
     l->journaled = config->port != NULL;
-    l->dir = copy_text(config->dir, strlen(config->dir), "/msgs");
-    l->group = copy_text((const char *)config->group.ptr, config->group.len, "");
-    l->folder = copy_text(config->dir, strlen(config->dir), "");
-    int rc = l->dir == NULL || l->group == NULL || l->folder == NULL ? -ENOMEM : 0;
-    if (rc == 0)
-        rc = raft_log_keyring_new(config->keys, config->group, &l->keyring);
+    l->dir = must_printf("%s/msgs", config->dir);
+    l->group = must_text(config->group.ptr, config->group.len);
+    l->folder = must_strdup(config->dir);
+    raft_log_keyring_new(config->keys, config->group, &l->keyring);
     l->next_number = 1;
-    if (rc == 0 && !config->is_new)
+    int rc = 0;
+    if (!config->is_new)
         rc = log_files_load(l, config->dir, damaged);
     if (rc != 0) {
         file_close(&l->base);

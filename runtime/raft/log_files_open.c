@@ -8,7 +8,6 @@
 
 struct listing {
     struct file_log *l;
-    int rc;
 };
 
 static int note_block(void *ctx, const char *name, bool is_dir)
@@ -22,8 +21,8 @@ static int note_block(void *ctx, const char *name, bool is_dir)
         return 0;
     struct block b = {.number = (uint32_t)number,
                       .sums = hash_key_block(slice_str(w->l->group), (uint32_t)number)};
-    w->rc = log_push_block(w->l, b);
-    return w->rc;
+    log_push_block(w->l, b);
+    return 0;
 }
 
 static int by_number(const void *a, const void *b)
@@ -208,14 +207,14 @@ static int open_dir(struct file_log *l, const char *group_dir)
     int rc = disk_mkdir(l->disk, l->dir);
     if (rc != 0 && rc != -EEXIST)
         return rc;
-    struct listing w = {l, 0};
+    struct listing w = {l};
     rc = disk_list(l->disk, l->dir, note_block, &w);
     /* Or a power cut takes the folder with all that is going to be synced in it. (A process that was killed
      * may have made it a moment ago.) */
-    if (rc == 0 && w.rc == 0 && l->block_count == 0)
+    if (rc == 0 && l->block_count == 0)
         rc = disk_sync_dir(l->disk, group_dir);
-    if (rc != 0 || w.rc != 0)
-        return w.rc != 0 ? w.rc : rc;
+    if (rc != 0)
+        return rc;
     if (l->block_count > 1)
         qsort(l->blocks, l->block_count, sizeof *l->blocks, by_number);
     l->next_number = l->block_count > 0 ? last_block(l)->number + 1 : 1;

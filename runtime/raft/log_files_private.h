@@ -78,7 +78,7 @@ static inline bool log_is_entry(const struct record *r)
 }
 
 /* To the end of the blocks, and of the entries. */
-int log_push_block(struct file_log *l, struct block b);
+void log_push_block(struct file_log *l, struct block b);
 int log_push_place(struct file_log *l, struct place p);
 /* With its files. */
 int log_remove_block(struct file_log *l, size_t i);

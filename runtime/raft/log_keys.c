@@ -1,5 +1,6 @@
 #include "raft/log_keys.h"
 
+#include "base/must.h"
 #include "store/files.h"
 #include "store/keyring.h"
 #include "codec/bytes.h"
@@ -16,14 +17,12 @@ struct raft_log_keyring {
     uint8_t text[]; /* key, previous key, group */
 };
 
-int raft_log_keyring_new(const struct raft_log_keys *keys, slice group, struct raft_log_keyring **out)
+void raft_log_keyring_new(const struct raft_log_keys *keys, slice group, struct raft_log_keyring **out)
 {
     static const struct raft_log_keys none;
     const struct raft_log_keys *c = keys == NULL ? &none : keys;
     size_t len = c->key.len + c->prev_key.len + group.len;
-    struct raft_log_keyring *k = calloc(1, sizeof *k + len);
-    if (k == NULL)
-        return -ENOMEM;
+    struct raft_log_keyring *k = must_calloc(1, sizeof *k + len);
     uint8_t *at = k->text;
     k->len = len;
     k->keys.cipher = STORE_CIPHER_CHACHA;
@@ -33,7 +32,6 @@ int raft_log_keyring_new(const struct raft_log_keys *keys, slice group, struct r
     k->random = c->random;
     k->random_ctx = c->random_ctx;
     *out = k;
-    return 0;
 }
 
 void raft_log_keyring_free(struct raft_log_keyring *k)

@@ -20,7 +20,7 @@ struct raft_block_key {
 struct raft_log_keyring; /* copies of what is configured */
 
 /* keys NULL: the log is not encrypted. *out is never NULL on success. */
-int raft_log_keyring_new(const struct raft_log_keys *keys, slice group, struct raft_log_keyring **out);
+void raft_log_keyring_new(const struct raft_log_keys *keys, slice group, struct raft_log_keyring **out);
 void raft_log_keyring_free(struct raft_log_keyring *k);
 
 /* The key of the block whose key file would be `path`. Reads it. */

@@ -1,6 +1,7 @@
 #include "raft/log_map.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -13,32 +14,25 @@ void raft_map_free(struct raft_map *m)
     *m = (struct raft_map){0};
 }
 
-static bool grow_sizes(struct raft_map *m, size_t need)
+static void grow_sizes(struct raft_map *m, size_t need)
 {
     size_t cap = m->size_cap == 0 ? 16 : m->size_cap;
-    while (cap < need) {
-        if (cap > SIZE_MAX / 2 / sizeof *m->sizes)
-            return false;
+    while (cap < need)
         cap *= 2;
-    }
     if (cap == m->size_cap)
-        return true;
-    uint32_t *grown = malloc(cap * sizeof *grown);
-    if (grown == NULL)
-        return false;
+        return;
+    uint32_t *grown = must_malloc(cap * sizeof *grown);
     for (uint64_t i = m->base_index + 1; i <= m->last; i++)
         grown[i & (cap - 1)] = m->sizes[i & (m->size_cap - 1)];
     free(m->sizes);
     m->sizes = grown;
     m->size_cap = cap;
-    return true;
 }
 
-bool raft_map_reserve(struct raft_map *m, size_t n)
+void raft_map_reserve(struct raft_map *m, size_t n)
 {
-    if (!grow_sizes(m, raft_map_count(m) + n))
-        return false;
-    return ARRAY_RESERVE(m->runs, m->run_cap, m->run_count + n, 1);
+    grow_sizes(m, raft_map_count(m) + n);
+    ARRAY_MUST_RESERVE(m->runs, m->run_cap, m->run_count + n, 1);
 }
 
 void raft_map_push(struct raft_map *m, uint64_t term, uint32_t size)

@@ -25,8 +25,8 @@ struct raft_map {
 };
 
 void raft_map_free(struct raft_map *m);
-/* Room for n more entries: false without memory. */
-bool raft_map_reserve(struct raft_map *m, size_t n);
+/* Room for n more entries. */
+void raft_map_reserve(struct raft_map *m, size_t n);
 /* Append the entry last + 1; room was reserved. */
 void raft_map_push(struct raft_map *m, uint64_t term, uint32_t size);
 /* Entries above `last` go; last >= base_index. */

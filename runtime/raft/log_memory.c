@@ -2,6 +2,7 @@
 #include "raft/log.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -99,7 +100,7 @@ static void memory_close(struct raft_log *base)
     free(l);
 }
 
-int raft_log_open_memory(uint64_t index, struct raft_log **out)
+void raft_log_open_memory(uint64_t index, struct raft_log **out)
 {
     static const struct raft_log_ops ops = {.append = memory_append,
                                             .truncate = memory_truncate,
@@ -109,18 +110,16 @@ int raft_log_open_memory(uint64_t index, struct raft_log **out)
                                             .sync_begin = memory_sync_begin,
                                             .sync_run = memory_sync_run,
                                             .close = memory_close};
-    struct memory_log *l = calloc(1, sizeof *l);
-    if (l == NULL)
-        return -ENOMEM;
+    struct memory_log *l = must_calloc(1, sizeof *l);
     l->base = (struct raft_log){.ops = &ops, .first = index + 1, .last = index};
     *out = &l->base;
-    return 0;
 }
 
 int raft_log_copy(struct raft_log *from, struct raft_log **out)
 {
     struct raft_log *to = NULL;
-    int rc = raft_log_open_memory(from->first - 1, &to);
+    raft_log_open_memory(from->first - 1, &to);
+    int rc = 0;
     for (uint64_t i = from->first; rc == 0 && i <= from->last; i++) {
         slice body;
         rc = raft_log_read(from, i, &body);

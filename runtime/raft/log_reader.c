@@ -15,10 +15,10 @@ int raft_log_reader_open(struct raft_log_reader *r, struct disk *disk, const cha
     if (rc != 0)
         return rc;
     rc = raft_files_open(&files, disk, dir, group, &fresh);
-    if (rc == 0)
-        rc = raft_files_use_keys(&files, keys, group);
-    if (rc == 0)
+    if (rc == 0) {
+        raft_files_use_keys(&files, keys, group);
         rc = raft_files_load_snapshot(&files, UINT64_MAX, &s, ids);
+    }
     raft_files_close(&files);
     if (rc == 0)
         r->snapshot = (struct raft_snapshot_file){.index = s.index, .data = s.data, .bytes = s.bytes};

@@ -14,11 +14,10 @@ void raft_members_free(struct raft_members *m)
     *m = (struct raft_members){0};
 }
 
-bool raft_members_reserve(struct raft_members *m, size_t n)
+void raft_members_reserve(struct raft_members *m, size_t n)
 {
-    if (!ARRAY_RESERVE(m->list, m->cap, m->count + 1, 4))
-        return false;
-    return ARRAY_RESERVE(m->spare, m->spare_cap, n, 1);
+    ARRAY_MUST_RESERVE(m->list, m->cap, m->count + 1, 4);
+    ARRAY_MUST_RESERVE(m->spare, m->spare_cap, n, 1);
 }
 
 const struct raft_membership *raft_members_at(const struct raft_members *m, uint64_t index)

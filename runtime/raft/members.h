@@ -27,7 +27,7 @@ struct raft_members {
 
 void raft_members_free(struct raft_members *m);
 /* Room for one more membership of up to n ids. */
-bool raft_members_reserve(struct raft_members *m, size_t n);
+void raft_members_reserve(struct raft_members *m, size_t n);
 
 static inline const struct raft_membership *raft_members_now(const struct raft_members *m)
 {

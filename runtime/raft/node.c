@@ -1,6 +1,7 @@
 #include "raft/node_private.h"
 #include "raft/replay.h"
 
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "store/room.h"
 #include "store/storage_hold.h"
@@ -147,11 +148,9 @@ static void do_send_log(struct raft_node *n, const struct raft_effect *f)
 static void do_send_snapshot(struct raft_node *n, const struct raft_effect *f)
 {
     struct raft_snapshot_file s;
-    raft_id *ids = malloc(RAFT_PEERS_MAX * sizeof *ids);
-    uint8_t *peers = malloc(10 + RAFT_PEERS_MAX * sizeof *ids);
-    int rc = ids == NULL || peers == NULL
-                 ? -ENOMEM
-                 : raft_files_load_snapshot(&n->files, f->msg.append.pindex, &s, ids);
+    raft_id *ids = must_malloc(RAFT_PEERS_MAX * sizeof *ids);
+    uint8_t *peers = must_malloc(10 + RAFT_PEERS_MAX * sizeof *ids);
+    int rc = raft_files_load_snapshot(&n->files, f->msg.append.pindex, &s, ids);
     if (rc == 0) {
         struct raft_entry entries[2] = {
             {RAFT_SNAPSHOT, s.data},
@@ -294,8 +293,8 @@ static int do_apply_snapshot(struct raft_node *n, const struct raft_effect *f)
     struct raft_snapshot_file s;
     if (f->index <= n->upper.skip_through)
         return 0;
-    raft_id *ids = malloc(RAFT_PEERS_MAX * sizeof *ids);
-    int rc = ids == NULL ? -ENOMEM : raft_files_load_snapshot(&n->files, f->index, &s, ids);
+    raft_id *ids = must_malloc(RAFT_PEERS_MAX * sizeof *ids);
+    int rc = raft_files_load_snapshot(&n->files, f->index, &s, ids);
     if (rc == 0) {
         n->host.apply_snapshot(n->ctx, f->index, s.data);
         rc = note_handed(n, f->index);
@@ -430,18 +429,12 @@ void raft_node_fail(struct raft_node *n, int error)
     n->later.failed = true;
 }
 
-/* Returns true if the event's sender repeats it. */
-static bool may_be_lost(const struct raft_event *e)
-{
-    return e->type == RAFT_EV_MESSAGE || e->type == RAFT_EV_FORWARDED;
-}
-
 static enum raft_rc step(struct raft_node *n, const struct raft_event *e, uint64_t *index)
 {
     struct raft_update u;
     n->busy = true;
     enum raft_rc rc = raft_step(n->raft, e, &u);
-    int error = rc == RAFT_NO_MEMORY && !may_be_lost(e) ? -ENOMEM : 0;
+    int error = 0;
     for (size_t i = 0; i < u.count; i++) {
         if (error == 0)
             error = do_effect(n, &u.effects[i]);
@@ -449,7 +442,7 @@ static enum raft_rc step(struct raft_node *n, const struct raft_event *e, uint64
             do_effect(n, &u.effects[i]);
     }
     drop_appended(n);
-    if (n->upper.skip_through > 0 && rc != RAFT_NO_MEMORY)
+    if (n->upper.skip_through > 0)
         repeat_report(n);
     if (error == 0 && n->keep_commit)
         error = save_commit(n);
@@ -474,11 +467,7 @@ static void settle(struct raft_node *n)
         struct raft_event e = {.now = n->now};
         if (l.failed) {
             e.type = RAFT_EV_DISK_FAILED;
-            if (step(n, &e, NULL) == RAFT_NO_MEMORY) { /* The next event or this tick closes the member. */
-                n->armed = n->now + 100 * RAFT_MS;
-                n->host.arm(n->ctx, n->armed);
-                return;
-            }
+            step(n, &e, NULL);
         }
         if (l.missing > 0) {
             e.type = RAFT_EV_DAMAGED;
@@ -539,8 +528,6 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
         n->config.raft.commits_written = e->on;
     if (n->later.failed)
         settle(n);
-    if (n->later.failed)
-        return RAFT_NO_MEMORY;
     /* What a new group saves at its start shares the sync of its first vote. */
     n->defers_sync = e->type == RAFT_EV_START && n->files.names_lag;
     bool lacks_space = e->type == RAFT_EV_MESSAGE && exhausts_disk(n, e->msg);
@@ -549,8 +536,6 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
     if (n->op > 0 && (e->type == RAFT_EV_TICK || raft_is_holding(n->raft)))
         raft_node_ask_for_promise(n, n->op);
     settle(n);
-    if (rc == RAFT_NO_MEMORY && !may_be_lost(e) && !n->later.failed)
-        step(n, e, NULL); /* The closed member records a setting for its reopening. */
     return rc;
 }
 
@@ -647,8 +632,10 @@ static int open_log(struct raft_node *n, const struct raft_node_config *c, uint6
     bool damaged;       /* the promise tells whether that matters */
     if (n->log != NULL) /* in memory, from before a reopening */
         return raft_log_compact(n->log, base);
-    if (c->raft.volatile_log)
-        return raft_log_open_memory(base, &n->log);
+    if (c->raft.volatile_log) {
+        raft_log_open_memory(base, &n->log);
+        return 0;
+    }
     struct raft_log_files files = {.disk = c->disk,
                                    .dir = c->dir,
                                    .group = c->group,
@@ -802,13 +789,8 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     if (c->group.len > RAFT_GROUP_MAX)
         return -ENAMETOOLONG;
-    struct raft_node *n = calloc(1, sizeof *n);
-    raft_id *ids = malloc(sizeof *ids * 2 * RAFT_PEERS_MAX);
-    if (n == NULL || ids == NULL) {
-        free(n);
-        free(ids);
-        return -ENOMEM;
-    }
+    struct raft_node *n = must_calloc(1, sizeof *n);
+    raft_id *ids = must_malloc(sizeof *ids * 2 * RAFT_PEERS_MAX);
     bool shares_log = closed != NULL && closed->volatile_log;
     n->log = shares_log ? closed->log : NULL;
     n->config = *c;
@@ -825,7 +807,7 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
     struct raft_stored stored = {.now = now};
     int rc = open_files(&n->files, c, &fresh);
     if (rc == 0)
-        rc = raft_files_use_keys(&n->files, c->keys, c->group);
+        raft_files_use_keys(&n->files, c->keys, c->group);
     n->port = c->port;
     n->files.port = c->port;
     n->files.is_read_early = !c->raft.managed;
@@ -839,10 +821,10 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
         rc = discard_state(n, closed->next_members, &stored);
     if (rc == 0 && c->port != NULL && !n->files.journaled)
         rc = raft_files_prepare_journal(&n->files);
-    if (rc == 0 && (n->raft = raft_new(&c->raft, &stored)) == NULL)
-        rc = -ENOMEM;
-    if (rc == 0)
+    if (rc == 0) {
+        n->raft = raft_new(&c->raft, &stored);
         rc = load_log(n);
+    }
     free(ids);
     if (rc != 0) {
         n->log = shares_log ? NULL : n->log;

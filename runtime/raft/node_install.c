@@ -5,6 +5,7 @@
  * has only committed entries, so a start may also use one that the engine never saw. */
 #include "raft/node_private.h"
 
+#include "base/must.h"
 #include "raft/install.h"
 
 #include <stdlib.h>
@@ -13,8 +14,8 @@ static bool start_saving(struct raft_node *n, const struct raft_append *ae)
 {
     struct raft_snapshot_file s = {.term = ae->pterm, .index = ae->pindex, .data = ae->entries[0].data};
     struct draft d = {.is_leaders = true};
-    raft_id *ids = malloc(RAFT_PEERS_MAX * sizeof *ids);
-    bool ok = ids != NULL && raft_peers_decode(ae->entries[1].data, &s.peers, ids) &&
+    raft_id *ids = must_malloc(RAFT_PEERS_MAX * sizeof *ids);
+    bool ok = raft_peers_decode(ae->entries[1].data, &s.peers, ids) &&
               raft_files_draft_snapshot(&n->files, &s, &d.file) == 0;
     free(ids);
     if (ok)

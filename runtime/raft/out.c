@@ -6,6 +6,7 @@
 #include "raft/raft_private.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 enum {
     EFFECTS_FIXED = 64, /* more than any single event causes apart from what is counted below */
@@ -13,55 +14,30 @@ enum {
     OWN_PER_STEP = 8,
 };
 
-static bool reserve_effects(struct raft *r, size_t need)
-{
-    return ARRAY_RESERVE(r->effects, r->effect_cap, need, 1);
-}
-
-static bool reserve_held(struct raft *r)
+static void reserve_held(struct raft *r)
 {
     if (r->held_cap - r->held_count >= HELD_PER_STEP)
-        return true;
+        return;
     size_t cap = r->held_cap == 0 ? (size_t)2 * HELD_PER_STEP : 2 * r->held_cap;
-    struct raft_held *grown = malloc(cap * sizeof *grown);
-    if (grown == NULL)
-        return false;
+    struct raft_held *grown = must_malloc(cap * sizeof *grown);
     for (size_t i = 0; i < r->held_count; i++)
         grown[i] = r->held[(r->held_first + i) & (r->held_cap - 1)];
     free(r->held);
     r->held = grown;
     r->held_first = 0;
     r->held_cap = cap;
-    return true;
 }
 
-static bool reserve_ids(struct raft *r, size_t n)
-{
-    return ARRAY_RESERVE(r->ids, r->ids_cap, n, 1);
-}
-
-static bool reserve_own(struct raft *r, size_t bytes)
+static void reserve_own(struct raft *r, size_t bytes)
 {
     if (r->own == NULL) {
-        r->own = calloc(OWN_PER_STEP, sizeof *r->own);
-        if (r->own == NULL)
-            return false;
+        r->own = must_calloc(OWN_PER_STEP, sizeof *r->own);
         r->own_cap = OWN_PER_STEP;
     }
-    if (bytes <= r->arena_cap)
-        return true;
-    uint8_t *grown = realloc(r->arena, bytes);
-    if (grown == NULL)
-        return false;
-    r->arena = grown;
-    r->arena_cap = bytes;
-    return true;
-}
-
-static bool reserve_peers(struct raft *r, size_t ids)
-{
-    size_t need = r->peer_count + ids + 2;
-    return ARRAY_RESERVE(r->peers, r->peer_cap, need, 1);
+    if (bytes > r->arena_cap) {
+        r->arena = must_realloc(r->arena, bytes);
+        r->arena_cap = bytes;
+    }
 }
 
 /* The largest membership that an event can bring. */
@@ -80,16 +56,20 @@ static size_t ids_in(const struct raft_event *e)
     return most < RAFT_PEERS_MAX ? most : RAFT_PEERS_MAX;
 }
 
-bool raft_out_reserve(struct raft *r, const struct raft_event *e)
+void raft_out_reserve(struct raft *r, const struct raft_event *e)
 {
     size_t members = r->members.count > 0 ? raft_members_now(&r->members)->count : 0;
     size_t ids = ids_in(e) > members ? ids_in(e) : members;
     size_t batches = raft_batches(e->entries, e->count);
     size_t effects = EFFECTS_FIXED + 2 * r->peer_count + r->held_count + 2 * batches;
-    return reserve_effects(r, effects) && reserve_held(r) && reserve_ids(r, ids + 1) &&
-           reserve_own(r, OWN_PER_STEP * (16 + 8 * (ids + 2))) && reserve_peers(r, ids) &&
-           raft_members_reserve(&r->members, ids + 2) && raft_roster_reserve(r, ids + 2) &&
-           raft_map_reserve(&r->log, batches + OWN_PER_STEP);
+    ARRAY_MUST_RESERVE(r->effects, r->effect_cap, effects, 1);
+    ARRAY_MUST_RESERVE(r->ids, r->ids_cap, ids + 1, 1);
+    ARRAY_MUST_RESERVE(r->peers, r->peer_cap, r->peer_count + ids + 2, 1);
+    reserve_held(r);
+    reserve_own(r, OWN_PER_STEP * (16 + 8 * (ids + 2)));
+    raft_members_reserve(&r->members, ids + 2);
+    raft_roster_reserve(r, ids + 2);
+    raft_map_reserve(&r->log, batches + OWN_PER_STEP);
 }
 
 void raft_out_begin(struct raft *r)

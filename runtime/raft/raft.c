@@ -372,8 +372,7 @@ static void record_setting(struct raft *r, const struct raft_event *e)
 enum raft_rc raft_step(struct raft *r, const struct raft_event *e, struct raft_update *u)
 {
     *u = (struct raft_update){.deadline = raft_deadline(r)};
-    if (!raft_out_reserve(r, e))
-        return RAFT_NO_MEMORY;
+    raft_out_reserve(r, e);
     if (e->now > r->now)
         r->now = e->now;
     uint64_t term = r->term;

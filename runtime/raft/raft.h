@@ -27,9 +27,7 @@
  * Ownership. Slices in an event need to live until raft_step returns. Effects and all they point to (into the
  * event, or into the engine) live until the next call on the same engine. An engine belongs to one thread at
  * a time. Times are nanoseconds of a monotonic clock.
- *
- * Memory. raft_step first reserves what it may need; when that fails it returns RAFT_NO_MEMORY and nothing
- * has changed. */
+ */
 #ifndef RAFT_RAFT_H
 #define RAFT_RAFT_H
 
@@ -94,7 +92,7 @@ enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER, RAFT_CLOSED };
 /* Answers to an event. */
 enum raft_rc {
     RAFT_OK,
-    RAFT_NO_MEMORY,          /* nothing has changed */
+    RAFT_NO_MEMORY,          /* Only the layers above the engine return it. */
     RAFT_NOT_LEADER,         /* also: the leader was overrun and has stepped down */
     RAFT_ALREADY_LEADER,     /* a leader cannot be paused */
     RAFT_CHANGE_IN_PROGRESS, /* one membership change at a time */
@@ -390,7 +388,6 @@ struct raft_stored {
 
 struct raft;
 
-/* NULL without memory. */
 struct raft *raft_new(const struct raft_config *config, const struct raft_stored *stored);
 void raft_free(struct raft *r);
 

@@ -213,7 +213,7 @@ struct raft {
 };
 
 /* ---- out.c */
-bool raft_out_reserve(struct raft *r, const struct raft_event *e);
+void raft_out_reserve(struct raft *r, const struct raft_event *e);
 void raft_out_begin(struct raft *r);
 void raft_out_end(struct raft *r, struct raft_update *u);
 struct raft_effect *raft_emit(struct raft *r, enum raft_effect_type type);
@@ -399,7 +399,7 @@ void raft_boot_log_seen(struct raft *r, raft_id holder);
 bool raft_boot_barred(const struct raft *r);
 
 /* ---- roster.c */
-bool raft_roster_reserve(struct raft *r, size_t count);
+void raft_roster_reserve(struct raft *r, size_t count);
 void raft_roster_set(struct raft *r, const struct raft_peers *peers); /* room was reserved */
 bool raft_roster_remove(struct raft *r, raft_id id);  /* on an operator's word; was it there? */
 bool raft_roster_has_more(const struct raft *r);      /* than the membership in effect */

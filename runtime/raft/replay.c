@@ -57,7 +57,9 @@ static int put_run(struct replay *r, const struct journal_entry *e)
         rc = n < 0 ? (int)n : 0;
     }
     disk_close(f);
-    return rc == 0 && !seqset_insert(&r->touched, e->block) ? -ENOMEM : rc;
+    if (rc == 0)
+        seqset_insert(&r->touched, e->block);
+    return rc;
 }
 
 static int put_entry(void *ctx, const struct journal_entry *e)

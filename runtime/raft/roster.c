@@ -8,9 +8,9 @@
 
 #include "base/array.h"
 
-bool raft_roster_reserve(struct raft *r, size_t count)
+void raft_roster_reserve(struct raft *r, size_t count)
 {
-    return ARRAY_RESERVE(r->roster.ids, r->roster.cap, count, 1);
+    ARRAY_MUST_RESERVE(r->roster.ids, r->roster.cap, count, 1);
 }
 
 void raft_roster_set(struct raft *r, const struct raft_peers *peers)

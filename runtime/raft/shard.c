@@ -1,5 +1,6 @@
 #include "raft/shard.h"
 
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "base/container_of.h"
 #include "store/files.h"
@@ -498,14 +499,8 @@ static void take_turn(struct net_task *task, struct net_loop *loop)
 struct raft_shard *raft_shard_new(const struct raft_shard_config *c)
 {
     unsigned batches = c->storage == NULL ? 0 : c->storage->count;
-    struct raft_shard *s = calloc(1, sizeof *s + batches * sizeof s->batches[0]);
-    if (s == NULL)
-        return NULL;
-    s->entries = malloc(RAFT_SHARD_GATHER_ENTRIES * sizeof *s->entries);
-    if (s->entries == NULL) {
-        free(s);
-        return NULL;
-    }
+    struct raft_shard *s = must_calloc(1, sizeof *s + batches * sizeof s->batches[0]);
+    s->entries = must_malloc(RAFT_SHARD_GATHER_ENTRIES * sizeof *s->entries);
     s->loop = c->loop;
     s->transport = *c->transport;
     s->transport_ctx = c->transport_ctx;
@@ -622,18 +617,16 @@ int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,
     struct raft_node *node;
     int64_t now = raft_shard_configure(s, &c);
     int rc = raft_node_open(&c, now, env_wall_ns(s->loop->env), &node);
-    return rc == 0 ? raft_group_start(s, config, node, upper, upper_ctx, out) : rc;
+    if (rc == 0)
+        raft_group_start(s, config, node, upper, upper_ctx, out);
+    return rc;
 }
 
-int raft_group_start(struct raft_shard *s, const struct raft_node_config *config, struct raft_node *node,
-                     const struct raft_upper *upper, void *upper_ctx, struct raft_group **out)
+void raft_group_start(struct raft_shard *s, const struct raft_node_config *config, struct raft_node *node,
+                      const struct raft_upper *upper, void *upper_ctx, struct raft_group **out)
 {
-    struct raft_group *g = calloc(1, sizeof *g);
-    if (g == NULL || (g->dir = strdup(config->dir)) == NULL) {
-        raft_node_close(node);
-        free(g);
-        return -ENOMEM;
-    }
+    struct raft_group *g = must_calloc(1, sizeof *g);
+    g->dir = must_strdup(config->dir);
     g->shard = s;
     g->node = node;
     g->disk = config->disk;
@@ -655,7 +648,6 @@ int raft_group_start(struct raft_shard *s, const struct raft_node_config *config
     if (s->leaves)
         raft_node_event(g->node, &(struct raft_event){.type = RAFT_EV_OBSERVER, .now = now_of(s), .on = true},
                         NULL);
-    return 0;
 }
 
 static void leave_sync_list(struct raft_group *g)

@@ -64,7 +64,6 @@ struct raft_shard_config {
     unsigned hurry; /* how many seconds pass for the engine in a real one: 1; tests let it run faster */
 };
 
-/* [any] NULL without memory. */
 struct raft_shard *raft_shard_new(const struct raft_shard_config *config);
 /* [shard] Before a stop: hand over what we lead, and lead no more, nor what is opened from now on. The peers
  * hear of it as soon as the transport has sent it. */
@@ -92,8 +91,8 @@ int raft_group_open(struct raft_shard *s, const struct raft_node_config *config,
  * `config`, and returns the time for raft_node_open. raft_group_start takes the node over, even if it fails.
  */
 int64_t raft_shard_configure(const struct raft_shard *s, struct raft_node_config *config);
-int raft_group_start(struct raft_shard *s, const struct raft_node_config *config, struct raft_node *node,
-                     const struct raft_upper *upper, void *upper_ctx, struct raft_group **out);
+void raft_group_start(struct raft_shard *s, const struct raft_node_config *config, struct raft_node *node,
+                      const struct raft_upper *upper, void *upper_ctx, struct raft_group **out);
 /* [shard] Close it: it is freed when its last sync is done and what was posted to it has been dropped; then
  * `closed` is called, if there is one. With `remove` its folder goes, too; rc tells whether all of it did. */
 void raft_group_close(struct raft_group *g, bool remove, void (*closed)(void *ctx, enum store_rc rc),

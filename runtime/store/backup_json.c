@@ -344,7 +344,6 @@ static bool take_pending_value(void *ctx, const struct codec_json_token *key, en
 
 struct state_parts {
     struct consumer_state *state;
-    bool no_memory;
 };
 
 static bool take_pending(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
@@ -357,9 +356,6 @@ static bool take_pending(void *ctx, const struct codec_json_token *key, enum cod
         return false;
     struct state_parts *p = ctx;
     struct seqmap_entry *e = seqmap_put(&p->state->pending, seq);
-    p->no_memory = e == NULL;
-    if (e == NULL)
-        return false;
     e->a = got.a;
     e->b = got.b;
     return true;
@@ -374,10 +370,8 @@ static bool take_redelivered(void *ctx, const struct codec_json_token *key, enum
         return false;
     struct state_parts *p = ctx;
     struct seqmap_entry *e = seqmap_put(&p->state->redelivered, seq);
-    p->no_memory = e == NULL;
-    if (e != NULL)
-        e->a = count;
-    return e != NULL;
+    e->a = count;
+    return true;
 }
 
 static bool take_consumer_state(void *ctx, const struct codec_json_token *key, enum codec_json_event first,
@@ -448,7 +442,7 @@ enum store_rc backup_get_consumer(slice json, slice *config, struct consumer_sta
     state->skipped_through = p.skipped_through;
     state->filters = p.filters;
     if (!each_member(p.state, take_consumer_state, &parts))
-        return parts.no_memory ? STORE_NO_MEMORY : STORE_CORRUPT;
+        return STORE_CORRUPT;
     enum store_rc rc = backup_get_remarks(p.remarks, &state->remarks);
     return rc != STORE_OK || consumer_state_check(&none, state, false, why, sizeof why) == NULL
                ? rc

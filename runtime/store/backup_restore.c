@@ -1,5 +1,6 @@
 /* Restoring a backup: unpacked, stored aside, moved into place. */
 #include "store/backup_json.h"
+#include "base/must.h"
 #include "store/backup_read.h"
 #include "store/backup_tar.h"
 
@@ -340,9 +341,7 @@ static enum store_rc take_tar(void *ctx, slice bytes)
 
 enum store_rc restore_new(const struct restore_options *o, struct restore **out)
 {
-    struct restore *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return STORE_NO_MEMORY;
+    struct restore *r = must_calloc(1, sizeof *r);
     r->opt = *o;
     r->reader.sink = (struct backup_sink){r, take_state, take_consumer, take_message, take_removed, take_tar};
     r->disk = o->store.host->disk;

@@ -1,6 +1,7 @@
 /* Writing a backup. */
 #include "store/backup_json.h"
 
+#include "base/must.h"
 #include "store/format/hash.h"
 #include "store/backup_read.h"
 
@@ -46,9 +47,7 @@ struct backup {
 enum store_rc backup_new(struct store *s, const struct backup_consumer *consumers, size_t count, int64_t now,
                          struct backup **out)
 {
-    struct backup *b = calloc(1, sizeof *b);
-    if (b == NULL)
-        return STORE_NO_MEMORY;
+    struct backup *b = must_calloc(1, sizeof *b);
     b->store = s;
     b->consumers = consumers;
     b->count = count;

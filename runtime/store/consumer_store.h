@@ -66,7 +66,7 @@ enum store_rc consumer_store_remark(struct consumer_store *, const struct remark
 void consumer_store_note_activity(struct consumer_store *, bool ack, int64_t now);
 void consumer_store_raise_floor(struct consumer_store *);
 void consumer_store_forget(struct consumer_store *, uint64_t sseq);
-bool consumer_store_track_again(struct consumer_store *, const struct consumer_tracked *);
+void consumer_store_track_again(struct consumer_store *, const struct consumer_tracked *);
 void consumer_store_set_lasts_through(struct consumer_store *, uint64_t sseq);
 /* Sets consumer_state.filters. */
 void consumer_store_set_filters(struct consumer_store *, uint64_t digest);

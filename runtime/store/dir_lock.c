@@ -1,5 +1,6 @@
 #include "store/dir_lock.h"
 
+#include "base/must.h"
 #include "store/files.h"
 
 /* Opens the path and locks it. Returns 0 with *out NULL if the file system cannot lock it, or a system call
@@ -36,8 +37,8 @@ int dir_lock_take(struct dir_lock *l, struct disk *d, const char *dir)
         rc = open_locked(d, path, DISK_WRITE | DISK_CREATE, &l->file);
     if (files_full(files_rc(rc))) /* the server must start, so that streams can be deleted */
         rc = 0;
-    if (rc == 0 && (l->path = strdup(path)) == NULL)
-        rc = -ENOMEM;
+    if (rc == 0)
+        l->path = must_strdup(path);
     if (rc < 0)
         dir_lock_release(l);
     return rc;

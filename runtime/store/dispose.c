@@ -1,6 +1,7 @@
 #include "store/dispose.h"
 
 #include "base/env.h"
+#include "base/must.h"
 #include "base/turn_work.h"
 #include "store/file_store.h"
 #include "store/subject_index.h"
@@ -30,7 +31,7 @@ static void on_done(void *ctx)
 
 static void free_by_job(struct remains r, struct env_loop *loop)
 {
-    struct remains *copy = loop != NULL ? malloc(sizeof *copy) : NULL;
+    struct remains *copy = loop != NULL ? must_malloc(sizeof *copy) : NULL;
     if (copy == NULL) {
         free_remains(&r);
         return;

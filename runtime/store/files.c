@@ -1,5 +1,6 @@
 #include "store/files.h"
 
+#include "base/must.h"
 #include "base/refusal.h"
 
 #include "base/sync_exemption.h"
@@ -342,11 +343,10 @@ static int note_name(void *ctx, const char *name, bool is_dir)
         l->cap = cap;
         l->failed = false;
     }
-    l->names[l->count] = strdup(name);
+    l->names[l->count] = must_strdup(name);
     l->is_dir[l->count] = is_dir;
-    l->failed = l->names[l->count] == NULL;
-    l->count += !l->failed;
-    return l->failed;
+    l->count++;
+    return 0;
 }
 
 enum store_rc files_list_dir(struct disk *d, const char *dir, struct files_list *l)

@@ -1,6 +1,7 @@
 #include "store/journal.h"
 
 #include "base/array.h"
+#include "base/must.h"
 #include "store/appender.h"
 #include "store/files.h"
 #include "store/format/hash.h"
@@ -432,14 +433,12 @@ static int drop_leftovers(struct journal *j)
 int journal_open(struct disk *d, const char *dir, uint64_t segment_bytes, struct journal **out)
 {
     struct files_list names;
-    struct journal *j = calloc(1, sizeof *j);
-    if (j == NULL)
-        return -ENOMEM;
+    struct journal *j = must_calloc(1, sizeof *j);
     j->disk = d;
-    j->dir = strdup(dir);
+    j->dir = must_strdup(dir);
     j->segment_bytes = segment_bytes;
-    int rc = j->dir == NULL ? -ENOMEM : 0;
-    enum store_rc listed = rc == 0 ? files_list_dir(d, dir, &names) : STORE_NO_MEMORY;
+    int rc = 0;
+    enum store_rc listed = files_list_dir(d, dir, &names);
     if (listed == STORE_OK) {
         rc = load_leftovers(j, &names);
         files_free_list(&names);

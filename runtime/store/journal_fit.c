@@ -2,6 +2,7 @@
  * verdicts exclude. */
 #include "store/journal_fit_private.h"
 
+#include "base/must.h"
 #include "store/files.h"
 #include "store/storage_private.h"
 
@@ -76,16 +77,13 @@ int fit_stat(struct fit *f, slice dir, const char *name, struct disk_stat *out)
 
 /* ---- the index ---- */
 
-/* Returns the path's record, which it adds if need be, or NULL on allocation failure. */
+/* Returns the path's record, which it adds if need be. */
 static struct fit_path *add_path(struct fit *f, slice path)
 {
     struct fit_path *p = table_get(&f->paths, path);
     if (p != NULL)
         return p;
-    if ((p = malloc(sizeof *p)) == NULL) {
-        f->rc = -ENOMEM;
-        return NULL;
-    }
+    p = must_malloc(sizeof *p);
     *p = (struct fit_path){
         .first = NO_EDIT, .last = NO_EDIT, .boundary = NO_EDIT, .verdict = {.claims_below = ALL_CLAIMS}};
     table_put(&f->paths, &p->item, path);
@@ -97,7 +95,7 @@ static void note_block_removal(struct fit *f, slice block)
     char name[32];
     struct disk_stat there;
     struct fit_path *dir = add_path(f, storage_parent(storage_parent(block)));
-    if (dir == NULL || dir->item.key.len == 0)
+    if (dir->item.key.len == 0)
         return;
     snprintf(name, sizeof name, "msgs/%u.blk", path_number(block, ".blk"));
     dir->has_block_removal = true;

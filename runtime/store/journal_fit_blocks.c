@@ -53,7 +53,7 @@ static void set_replayed_size(struct seqmap_entry *block, uint64_t size)
     block->a = size;
 }
 
-/* Returns the block's entry, or NULL on allocation failure. */
+/* Returns the block's entry. */
 static struct seqmap_entry *block_of(struct stream_survey *s, uint32_t number)
 {
     char name[32];
@@ -61,10 +61,7 @@ static struct seqmap_entry *block_of(struct stream_survey *s, uint32_t number)
     struct seqmap_entry *b = seqmap_get(&s->blocks, number);
     if (b != NULL)
         return b;
-    if ((b = seqmap_put(&s->blocks, number)) == NULL) {
-        s->fit->rc = -ENOMEM;
-        return NULL;
-    }
+    b = seqmap_put(&s->blocks, number);
     snprintf(name, sizeof name, "msgs/%u.blk", number);
     int rc = fit_stat(s->fit, s->dir, name, &there);
     size_t last = fit_history(s->fit, s->dir, name).last;
@@ -188,7 +185,7 @@ bool fit_check_blocks(struct fit *f, const struct fit_path *dir, struct verdict 
 static bool is_missing(struct stream_survey *s, uint32_t number)
 {
     const struct seqmap_entry *b = block_of(s, number);
-    return b != NULL && !has_any(b, BLOCK_EXISTS | BLOCK_UNREADABLE);
+    return !has_any(b, BLOCK_EXISTS | BLOCK_UNREADABLE);
 }
 
 static int note_claimed_file(void *ctx, const struct journal_entry *e)

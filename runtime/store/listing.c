@@ -66,8 +66,8 @@ static bool note_missing(const struct visit *v, slice subject, const struct subj
         l->missing_first = UINT64_MAX;
     }
     l->missing_first = e->first < l->missing_first ? e->first : l->missing_first;
-    return l->missing != NULL && (subject_index_find(l->missing, subject) != NULL ||
-                                  subject_index_put(l->missing, subject, &(struct subject_entry){.msgs = 1}));
+    return subject_index_find(l->missing, subject) != NULL ||
+           subject_index_put(l->missing, subject, &(struct subject_entry){.msgs = 1});
 }
 
 static bool note_last(void *ctx, slice subject, struct subject_entry *e)
@@ -83,7 +83,9 @@ static bool note_last(void *ctx, slice subject, struct subject_entry *e)
     }
     l->learned = false;
     bool known = !e->last_bound && e->last <= l->through;
-    v->no_memory = known ? !seqset_insert(&l->seqs, e->last) : !note_missing(v, subject, e);
+    if (known)
+        seqset_insert(&l->seqs, e->last);
+    v->no_memory = !known && !note_missing(v, subject, e);
     return !v->no_memory;
 }
 
@@ -148,8 +150,7 @@ static enum store_rc read_below(struct store *s, struct store_filter f, const st
 
 static enum store_rc add_found_message(struct store_lasts *l, const struct store_msg *m)
 {
-    if (!seqset_insert(&l->seqs, m->seq))
-        return STORE_NO_MEMORY;
+    seqset_insert(&l->seqs, m->seq);
     subject_index_remove(l->missing, m->subject, m->seq);
     return STORE_OK;
 }

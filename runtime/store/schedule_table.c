@@ -1,6 +1,7 @@
 #include "store/schedule_table.h"
 
 #include "base/heap.h"
+#include "base/must.h"
 #include "base/table.h"
 
 #include <stdlib.h>
@@ -88,9 +89,7 @@ static struct entry *insert(struct schedule_table *t, slice subject)
 {
     if (subject.len > UINT16_MAX || !waiting_reserve(&t->waiting, t->entries.count + 1))
         return NULL;
-    struct entry *e = malloc(sizeof *e + subject.len);
-    if (e == NULL)
-        return NULL;
+    struct entry *e = must_malloc(sizeof *e + subject.len);
     *e = (struct entry){.place = NOT_WAITING, .len = (uint16_t)subject.len};
     if (subject.len > 0)
         memcpy(e->subject, subject.ptr, subject.len);
@@ -109,9 +108,8 @@ static void erase(struct schedule_table *t, struct entry *e)
 
 struct schedule_table *schedule_table_new(const uint8_t seed[16])
 {
-    struct schedule_table *t = calloc(1, sizeof *t);
-    if (t != NULL)
-        t->entries.seed = hash_fold(hash_load64(seed), hash_load64(seed + 8) | 1);
+    struct schedule_table *t = must_calloc(1, sizeof *t);
+    t->entries.seed = hash_fold(hash_load64(seed), hash_load64(seed + 8) | 1);
     return t;
 }
 

@@ -29,7 +29,7 @@ struct schedule_message {
     bool purge;      /* Nats-Schedule-Next is "purge" */
 };
 
-/* NULL when out of memory. `seed` keys the hash of the subjects. */
+/* `seed` keys the hash of the subjects. */
 struct schedule_table *schedule_table_new(const uint8_t seed[16]);
 void schedule_table_free(struct schedule_table *);
 size_t schedule_table_count(const struct schedule_table *);

@@ -1,5 +1,6 @@
 #include "store/source_table.h"
 
+#include "base/must.h"
 #include "store/msg_ttl.h"
 
 #include <stdlib.h>
@@ -94,7 +95,7 @@ static bool has_key(const struct source_table *t, size_t i, const struct source_
 
 struct source_table *source_table_new(const slice *names, size_t count)
 {
-    struct source_table *t = count > SOURCE_MAX ? NULL : calloc(1, sizeof *t);
+    struct source_table *t = count > SOURCE_MAX ? NULL : must_calloc(1, sizeof *t);
     if (t == NULL)
         return NULL;
     t->all = calloc(count > 0 ? count : 1, sizeof t->all[0]);

@@ -1,6 +1,7 @@
 #include "base/fence.h"
 #include "base/blocking.h"
 #include "base/env.h"
+#include "base/must.h"
 #include "store/files.h"
 #include "store/journal_basis.h"
 #include "store/room.h"
@@ -65,15 +66,12 @@ void storage_warn(const struct storage *st, const char *fmt, ...)
 
 int storage_open(const struct storage_options *opt, struct storage **out)
 {
-    struct storage *st = calloc(1, sizeof *st);
-    if (st == NULL)
-        return -ENOMEM;
+    struct storage *st = must_calloc(1, sizeof *st);
     st->opt = *opt;
     if (st->opt.journal_bytes == 0)
         st->opt.journal_bytes = SEGMENT_BYTES;
-    st->dir = strdup(opt->dir);
-    int rc =
-        st->dir == NULL ? -ENOMEM : journal_open(opt->disk, opt->dir, st->opt.journal_bytes, &st->journal);
+    st->dir = must_strdup(opt->dir);
+    int rc = journal_open(opt->disk, opt->dir, st->opt.journal_bytes, &st->journal);
     if (rc == 0) {
         journal_continue_after(st->journal, opt->last_generation);
         storage_drop_reserve(st); /* The replay may need the space. */
@@ -136,9 +134,7 @@ enum storage_origin storage_origin(const struct storage *st)
 
 struct storage_port *storage_port_new(struct storage *st, void (*notify)(void *ctx), void *ctx)
 {
-    struct storage_port *p = calloc(1, sizeof *p);
-    if (p == NULL)
-        return NULL;
+    struct storage_port *p = must_calloc(1, sizeof *p);
     *p = (struct storage_port){.storage = st, .notify = notify, .ctx = ctx};
     queue_init(&p->done);
     pthread_cond_init(&p->completed, NULL);
@@ -365,7 +361,7 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
             j->rc = write_all(j);
         j->journaled = rc == 0;
         for (size_t i = 0; j->rc == 0 && i < j->write_count; i++)
-            j->rc = storage_list_dirty(st, j->writes[i].file);
+            storage_list_dirty(st, j->writes[i].file);
         if (rc < 0 && j->edits.count > 0 && !writes_late(j)) {
             j->rc = storage_edits_without_journal(st, j, rc);
             j->journaled = j->rc == 0;

@@ -125,9 +125,6 @@ int storage_write_at(struct disk *d, const char *path, int flags, uint64_t at, s
 {
     struct disk_file *f;
     int rc = disk_open_lasting(d, path, DISK_WRITE | flags, &f);
-    if (rc ==
-        -ENOMEM) /* The journal has the edit already, so applying it matters more than keeping it open. */
-        rc = disk_open(d, path, DISK_WRITE | (flags & ~DISK_DISPOSABLE), &f);
     if (rc < 0)
         return rc;
     ssize_t n = bytes.len > 0 ? disk_pwrite(f, bytes.ptr, bytes.len, at) : 0;
@@ -247,13 +244,13 @@ static int add_path_to_segment(struct storage *st, slice path, bool changed)
     if (f == NULL)
         return -ENOMEM;
     f->edited.in_journal = true;
-    int rc = storage_list_file(st, f);
+    storage_list_file(st, f);
     if (changed) { /* note_edit corrects this for the edit's own path. */
         f->edited.name_only = false;
         storage_note_unsynced(f);
     }
     storage_file_unref(f);
-    return rc;
+    return 0;
 }
 
 /* Lists the edit's path and the directories above it, up to the journal's. The first `changed` of them need

@@ -3,6 +3,7 @@
 #include "base/descriptors.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -48,19 +49,16 @@ bool storage_full_path(const struct storage *st, slice path, char out[DISK_PATH_
 static struct suspect *new_suspect(const char *dir, uint32_t block)
 {
     size_t len = strlen(dir) + 1;
-    struct suspect *s = malloc(sizeof *s + len);
-    if (s != NULL) {
-        s->block = block;
-        memcpy(s->dir, dir, len);
-    }
+    struct suspect *s = must_malloc(sizeof *s + len);
+    s->block = block;
+    memcpy(s->dir, dir, len);
     return s;
 }
 
-static bool reserve_suspect(struct storage_file *f)
+static void reserve_suspect(struct storage_file *f)
 {
     if (f->spare == NULL)
         f->spare = new_suspect(f->dir, f->block);
-    return f->spare != NULL;
 }
 
 static void free_file(struct storage_file *f)
@@ -76,21 +74,18 @@ static void free_file(struct storage_file *f)
 int storage_file_open(struct storage_port *p, const char *dir, uint32_t block, bool create,
                       struct storage_file **out)
 {
-    struct storage_file *f = calloc(1, sizeof *f);
+    struct storage_file *f = must_calloc(1, sizeof *f);
     char path[DISK_PATH_MAX];
-    if (f == NULL)
-        return -ENOMEM;
     int n = block > 0 ? snprintf(path, sizeof path, "%s/msgs/%u.blk", dir, block)
                       : snprintf(path, sizeof path, "%s/promise.idx", dir);
     f->storage = p->storage;
     f->block = block;
     f->owners = f->refs = 1;
     pthread_mutex_init(&f->syncing, NULL);
-    f->dir = strdup(storage_relative(p->storage, dir));
-    f->path = strdup(path);
-    int rc = f->dir == NULL || f->path == NULL || !reserve_suspect(f) ? -ENOMEM
-             : n < 0 || n >= DISK_PATH_MAX                            ? -ENAMETOOLONG
-                                                                      : 0;
+    f->dir = must_strdup(storage_relative(p->storage, dir));
+    f->path = must_strdup(path);
+    reserve_suspect(f);
+    int rc = n < 0 || n >= DISK_PATH_MAX ? -ENAMETOOLONG : 0;
     if (rc == 0)
         rc = disk_open_lasting(p->storage->opt.disk, path, DISK_WRITE | (create ? DISK_CREATE : 0), &f->file);
     if (rc < 0) {
@@ -105,16 +100,12 @@ struct storage_file *storage_edited_file(struct storage *st, slice path, bool cr
 {
     pthread_mutex_lock(&st->lock);
     struct storage_file *f = table_get(&st->edited, path);
-    if (f == NULL && create && (f = calloc(1, sizeof *f)) != NULL) {
+    if (f == NULL && create) {
+        f = must_calloc(1, sizeof *f);
         f->storage = st;
-        f->path = strndup((const char *)path.ptr, path.len);
+        f->path = must_text(path.ptr, path.len);
         pthread_mutex_init(&f->syncing, NULL);
-        if (f->path != NULL) {
-            table_put(&st->edited, &f->edited.item, slice_str(f->path));
-        } else {
-            free_file(f);
-            f = NULL;
-        }
+        table_put(&st->edited, &f->edited.item, slice_str(f->path));
     }
     if (f != NULL)
         f->refs++;
@@ -275,8 +266,6 @@ void storage_renewed(struct storage_port *p, const char *dir, uint32_t block)
 int storage_sync_own(const struct storage_port *p, const char *dir, uint32_t block, struct disk_file *f)
 {
     struct suspect *spare = new_suspect(storage_relative(p->storage, dir), block);
-    if (spare == NULL)
-        return -ENOMEM;
     int rc = disk_sync(f);
     if (rc < 0)
         note_suspect(p->storage, &spare, rc);
@@ -312,7 +301,8 @@ static int sync_file(struct storage_file *f, uint64_t ticket)
     }
     if (shared_sync_covers(st->opt.disk, ticket, f->path))
         return 0;
-    rc = reserve_suspect(f) ? storage_sync_parent_dirs(f) : -ENOMEM;
+    reserve_suspect(f);
+    rc = storage_sync_parent_dirs(f);
     if (rc < 0)
         return rc;
     rc = disk_sync(f->file);
@@ -451,9 +441,7 @@ void storage_confirm_journal(struct storage *st)
 /* Starts a new journal segment, with an empty list of dirty files. */
 static int begin_segment(struct storage *st)
 {
-    struct dirty_list *l = calloc(1, sizeof *l), *last = present_list(st);
-    if (l == NULL)
-        return -ENOMEM;
+    struct dirty_list *l = must_calloc(1, sizeof *l), *last = present_list(st);
     confirm_last_group(st);
     int rc = journal_roll(st->journal);
     if (rc < 0) {
@@ -577,25 +565,23 @@ bool storage_grow_ahead(struct storage *st)
     return rc > 0;
 }
 
-int storage_list_dirty(struct storage *st, struct storage_file *f)
+void storage_list_dirty(struct storage *st, struct storage_file *f)
 {
     storage_note_unsynced(f);
-    return storage_list_file(st, f);
+    storage_list_file(st, f);
 }
 
-int storage_list_file(struct storage *st, struct storage_file *f)
+void storage_list_file(struct storage *st, struct storage_file *f)
 {
     struct dirty_list *l = present_list(st);
     if (l == NULL || f->listed == l->generation)
-        return 0;
-    if (!ARRAY_RESERVE(l->files, l->cap, l->count + 1, 64))
-        return -ENOMEM;
+        return;
+    ARRAY_MUST_RESERVE(l->files, l->cap, l->count + 1, 64);
     pthread_mutex_lock(&st->lock);
     f->refs++;
     pthread_mutex_unlock(&st->lock);
     f->listed = l->generation;
     l->files[l->count++] = f;
-    return 0;
 }
 
 /* Returns true if the oldest segment takes no more entries and should be retired now. Usually that waits

@@ -10,6 +10,7 @@
  *   msgs/index.db     when it stops; this counts if a block that the journal creates is gone, and in a
  *                     Raft group, where midge has no such file */
 #include "store/files.h"
+#include "base/must.h"
 #include "store/journal_basis.h"
 #include "store/storage_private.h"
 
@@ -33,13 +34,9 @@ struct survey {
     int rc;
 };
 
-static struct seen *add_seen_path(struct survey *s, struct table *t, slice path)
+static struct seen *add_seen_path(struct table *t, slice path)
 {
-    struct seen *f = calloc(1, sizeof *f + path.len + 1);
-    if (f == NULL) {
-        s->rc = -ENOMEM;
-        return NULL;
-    }
+    struct seen *f = must_calloc(1, sizeof *f + path.len + 1);
     memcpy(f->path, path.ptr, path.len);
     table_put(t, &f->item, slice_make(f->path, path.len));
     return f;
@@ -95,9 +92,7 @@ static void check_file(struct survey *s, slice dir, const char *name)
     int n = snprintf(path, sizeof path, "%.*s/%s", (int)dir.len, (const char *)dir.ptr, name);
     if (n < 0 || n >= DISK_PATH_MAX || table_get(&s->files, slice_str(path)) != NULL)
         return;
-    struct seen *f = add_seen_path(s, &s->files, slice_str(path));
-    if (f == NULL)
-        return;
+    struct seen *f = add_seen_path(&s->files, slice_str(path));
     f->dir_len = dir.len;
     f->foreign =
         stat_of(s, f->item.key, &there) && !there.is_dir && there.size > 0 && there.mtime_ns > s->ended;
@@ -162,11 +157,13 @@ static void list_directories(struct survey *s, struct table *dirs)
     for (struct seen *f = table_item_after(&s->files, NULL); s->rc == 0 && f != NULL;
          f = table_item_after(&s->files, &f->item)) {
         slice dir = slice_make(f->path, f->dir_len);
-        if (f->foreign && table_get(dirs, dir) == NULL && add_seen_path(s, dirs, dir) != NULL)
+        if (f->foreign && table_get(dirs, dir) == NULL) {
+            add_seen_path(dirs, dir);
             storage_warn(s->storage,
                          "JetStream skips the journal's changes of \"%.*s\", because another server has "
                          "written %s there since",
                          (int)dir.len, f->path, f->path + dir.len + 1);
+        }
     }
 }
 

@@ -2,6 +2,7 @@
  * file is in docs/internals/file-formats.md. */
 #include "store/storage_hold.h"
 
+#include "base/must.h"
 #include "base/refusal.h"
 #include "store/files.h"
 #include "store/format/hash.h"
@@ -96,13 +97,9 @@ int storage_hold(struct storage *st, const bool *counts, slice path, int rc)
         return 0;
     const slice deleted = deleted_dir_containing(st, counts, owner, path),
                 dir = deleted.len > 0 ? deleted : owner;
-    struct storage_hold *grown = realloc(st->holds, (st->hold_count + 1) * sizeof *grown);
-    if (grown == NULL)
-        return -ENOMEM;
+    struct storage_hold *grown = must_realloc(st->holds, (st->hold_count + 1) * sizeof *grown);
     st->holds = grown;
-    char *copy = strndup((const char *)dir.ptr, dir.len);
-    if (copy == NULL)
-        return -ENOMEM;
+    char *copy = must_text(dir.ptr, dir.len);
     st->holds[st->hold_count] = (struct storage_hold){slice_str(copy), rc, deleted.len > 0};
     warn_of(st, &st->holds[st->hold_count++]);
     return 0;

@@ -199,7 +199,7 @@ int storage_sync_file_through(struct storage_file *f, uint64_t ticket);
 int storage_sync_if_dirty(struct storage_file *f);
 void storage_file_unref(struct storage_file *f);
 /* [any thread] Returns the record of an edited path, with a reference, or NULL if there is none. With
- * `create` a missing record is created, and NULL means allocation failure. */
+ * `create` a missing record is created. */
 struct storage_file *storage_edited_file(struct storage *st, slice path, bool create);
 /* [bulk thread, if there is one] Makes one released file durable and closes it, or many if fsyncs may
  * overlap. Otherwise a deleted file would keep its disk space until its segment is retired, which may be
@@ -207,10 +207,10 @@ struct storage_file *storage_edited_file(struct storage *st, slice path, bool cr
 bool storage_close_released(struct storage *st);
 /* Marks the file as dirty and adds it to the current segment's list, so that it is synced before that segment
  * is retired. */
-int storage_list_dirty(struct storage *st, struct storage_file *f);
+void storage_list_dirty(struct storage *st, struct storage_file *f);
 /* Adds the file to the current segment's list without marking it as dirty. Without a segment it does
  * nothing. */
-int storage_list_file(struct storage *st, struct storage_file *f);
+void storage_list_file(struct storage *st, struct storage_file *f);
 /* Ensures that a segment can take entries. It begins a new one if the current one is full or broken. */
 int storage_ready_segment(struct storage *st);
 /* Begins a new segment if storage_tick has decided to drop the existing ones. */

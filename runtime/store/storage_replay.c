@@ -3,6 +3,7 @@
  * Superseded edits are not repeated: a later entry may have replaced the file, removed it or a directory
  * above it, or declared it durable. Every file that gets bytes is replaced by a copy, because the page cache
  * may show bytes whose fsync has failed. A crash during the replay only repeats it. */
+#include "base/must.h"
 #include "base/refusal.h"
 #include "store/files.h"
 #include "store/journal_basis.h"
@@ -31,11 +32,12 @@ struct replay {
     struct named *next;   /* The next item of `changed` to sync. */
 };
 
-/* Returns the path's item, which it adds if need be, or NULL on allocation failure. */
+/* Returns the path's item, which it adds if need be. */
 static struct named *find_or_add_path(struct table *t, slice path)
 {
     struct named *n = table_get(t, path);
-    if (n == NULL && (n = calloc(1, sizeof *n + path.len + 1)) != NULL) {
+    if (n == NULL) {
+        n = must_calloc(1, sizeof *n + path.len + 1);
         memcpy(n->path, slice_ptr(path), path.len);
         table_put(t, &n->item, slice_make(n->path, path.len));
     }
@@ -55,8 +57,8 @@ static bool is_cancelled(const struct replay *r, slice path)
 }
 
 /* Sets counts[i] for the edits that have to be repeated. */
-static int choose_edits_to_repeat(struct replay *r, const struct journal_entry *edits, size_t count,
-                                  bool *counts)
+static void choose_edits_to_repeat(struct replay *r, const struct journal_entry *edits, size_t count,
+                                   bool *counts)
 {
     for (size_t i = count; i-- > 0;) {
         const struct journal_entry *e = &edits[i];
@@ -64,11 +66,8 @@ static int choose_edits_to_repeat(struct replay *r, const struct journal_entry *
         if (e->kind == JOURNAL_BASIS || (e->kind == JOURNAL_WRITE && e->offset > 0))
             continue;
         struct named *n = find_or_add_path(&r->later, e->path);
-        if (n == NULL)
-            return -ENOMEM;
         n->cancels_tree |= e->kind != JOURNAL_PUT && e->kind != JOURNAL_WRITE;
     }
-    return 0;
 }
 
 /* The block in a copied store may still be sealed with the key that the journal replaces. So that key stays
@@ -107,18 +106,15 @@ static int replace_file(struct disk *d, const char *path, slice bytes)
     return files_errno(rc);
 }
 
-static int note_changed(struct replay *r, const struct journal_entry *e, slice path)
+static void note_changed(struct replay *r, const struct journal_entry *e, slice path)
 {
     uint64_t levels = e->kind == JOURNAL_MKDIR && e->offset <= STORAGE_PARENTS_MAX ? 2 + e->offset : 2;
     for (uint64_t i = 0; i < levels && path.len > 0; i++, path = storage_parent(path)) {
         if (i == 0 && e->kind == JOURNAL_WRITE && e->bytes.len == 0)
             continue; /* The block's store syncs its bytes. */
         struct named *n = find_or_add_path(&r->changed, path);
-        if (n == NULL)
-            return -ENOMEM;
         n->renew |= i == 0 && e->kind == JOURNAL_WRITE && e->bytes.len > 0;
     }
-    return 0;
 }
 
 /* An edit whose directory is missing is skipped: an operator has deleted that, or its disk is not mounted. A
@@ -136,7 +132,10 @@ static int repeat_edit(struct replay *r, const struct journal_entry *e)
                  : storage_write_at(d, path, e->offset == 0 ? DISK_CREATE : 0, e->offset, e->bytes);
     if (rc == -ENOENT || rc == -ENOTDIR)
         return 0;
-    return rc < 0 ? rc : note_changed(r, e, slice_str(path));
+    if (rc < 0)
+        return rc;
+    note_changed(r, e, slice_str(path));
+    return 0;
 }
 
 static void *next_changed(void *ctx)
@@ -276,9 +275,10 @@ static int replay(struct storage *st, slice held)
     const struct journal_entry *edits = journal_edits(st->journal, &count);
     struct replay r = {.storage = st};
     bool *counts = malloc((count + 1) * sizeof *counts);
-    int rc = counts == NULL ? -ENOMEM : choose_edits_to_repeat(&r, edits, count, counts);
-    const int skipped = rc == 0 ? compare_with_files(st, counts) : rc;
-    rc = skipped < 0 ? skipped : 0;
+    if (counts != NULL)
+        choose_edits_to_repeat(&r, edits, count, counts);
+    const int skipped = counts != NULL ? compare_with_files(st, counts) : -ENOMEM;
+    int rc = skipped < 0 ? skipped : 0;
     for (size_t i = 0; rc == 0 && st->opt.keep_directory != NULL && i < count; i++) {
         if (counts[i] && removes_other_directory(st, edits, i))
             rc = storage_hold(st, counts, edits[i].path,
@@ -322,7 +322,9 @@ size_t storage_count_new_stores(struct disk *d, const char *dir)
         return 0;
     const struct journal_entry *edits = journal_edits(j, &count);
     bool *counts = malloc((count + 1) * sizeof *counts);
-    bool chosen = counts != NULL && choose_edits_to_repeat(&r, edits, count, counts) == 0;
+    bool chosen = counts != NULL;
+    if (chosen)
+        choose_edits_to_repeat(&r, edits, count, counts);
     for (size_t i = 0; chosen && i < count; i++)
         stores += counts[i] && edits[i].kind == JOURNAL_MKDIR && edits[i].offset == STORAGE_PARENTS_MAX;
     free(counts);

@@ -1,6 +1,7 @@
 /* Unlinks the blocks of a large deleted store one at a time, so that no group commit waits for them. The
  * directory is called ".STREAM" meanwhile. Every start removes directories with such a name. */
 #include "store/files.h"
+#include "base/must.h"
 #include "store/storage_private.h"
 
 #include <stdio.h>
@@ -25,9 +26,9 @@ void storage_move_to_trash(struct storage *st, const char *dir)
 {
     const char *slash = strrchr(dir, '/');
     struct disk_stat there;
-    struct trash *t = slash == NULL || storage_is_scarce(st) ? NULL : calloc(1, sizeof *t);
-    if (t == NULL)
+    if (slash == NULL || storage_is_scarce(st))
         return;
+    struct trash *t = must_calloc(1, sizeof *t);
     int n = snprintf(t->dir, sizeof t->dir, "%.*s/.%s", (int)(slash - dir), dir, slash + 1);
     pthread_mutex_lock(&st->edit_lock);
     bool moved = (size_t)n < sizeof t->dir && disk_stat(st->opt.disk, t->dir, &there) != 0 &&

@@ -1,5 +1,6 @@
 #include "store/subject_index.h"
 #include "base/heap.h"
+#include "base/must.h"
 #include "base/prefetch.h"
 #include "base/table_bulk.h"
 #include "codec/bytes.h"
@@ -182,17 +183,15 @@ uint64_t subject_index_next(struct subject_index *x, slice subject, uint64_t fro
 
 struct subject_index *subject_index_new(const uint8_t seed[16])
 {
-    struct subject_index *x = calloc(1, sizeof *x);
-    if (x != NULL)
-        x->items.seed = hash_load64(seed) ^ hash_fold(hash_load64(seed + 8), 0x9e3779b97f4a7c15U);
+    struct subject_index *x = must_calloc(1, sizeof *x);
+    x->items.seed = hash_load64(seed) ^ hash_fold(hash_load64(seed + 8), 0x9e3779b97f4a7c15U);
     return x;
 }
 
 struct subject_index *subject_index_new_like(const struct subject_index *other)
 {
-    struct subject_index *x = calloc(1, sizeof *x);
-    if (x != NULL)
-        x->items.seed = other->items.seed;
+    struct subject_index *x = must_calloc(1, sizeof *x);
+    x->items.seed = other->items.seed;
     return x;
 }
 
@@ -264,18 +263,13 @@ static struct subject_item *insert_at(struct subject_index *x, struct subject_ga
 {
     if (subject.len > UINT16_MAX)
         return NULL;
-    struct subject_item *it = malloc(subject_item_size(subject.len));
-    if (it == NULL)
-        return NULL;
+    struct subject_item *it = must_malloc(subject_item_size(subject.len));
     it->entry = *entry;
     it->len = (uint16_t)subject.len;
     it->dots = (uint16_t)subject_dots(subject);
     if (subject.len > 0)
         memcpy(it->bytes, subject.ptr, subject.len);
-    if (!subject_tree_insert(&x->tree, gap, it)) {
-        free(it);
-        return NULL;
-    }
+    subject_tree_insert(&x->tree, gap, it);
     x->item_memory += subject_chunk(subject_item_size(it->len));
     return it;
 }

@@ -41,7 +41,7 @@ static inline void subject_entry_count(struct subject_entry *e, uint64_t seq, ui
     e->last = seq;
 }
 
-/* NULL when out of memory. `seed` keys the hash. */
+/* `seed` keys the hash. */
 struct subject_index *subject_index_new(const uint8_t seed[16]);
 /* The same, with the seed of another index. */
 struct subject_index *subject_index_new_like(const struct subject_index *);

@@ -2,6 +2,7 @@
 #include "store/subject_tree.h"
 #include "store/subject_memory.h"
 
+#include "base/must.h"
 #include "base/turn_work.h"
 #include "base/prefetch.h"
 
@@ -38,9 +39,8 @@ static size_t node_size(bool is_leaf)
 
 static struct subject_node *node_new(bool is_leaf)
 {
-    struct subject_node *n = calloc(1, node_size(is_leaf));
-    if (n != NULL)
-        n->is_leaf = is_leaf;
+    struct subject_node *n = must_calloc(1, node_size(is_leaf));
+    n->is_leaf = is_leaf;
     return n;
 }
 
@@ -297,7 +297,7 @@ struct spares {
     uint32_t count, used;
 };
 
-static bool get_spares(const struct subject_node *leaf, struct spares *s)
+static void get_spares(const struct subject_node *leaf, struct spares *s)
 {
     bool root_full = true;
     for (const struct subject_node *n = leaf; n != NULL && root_full; n = n->parent) {
@@ -307,12 +307,6 @@ static bool get_spares(const struct subject_node *leaf, struct spares *s)
     }
     if (root_full)
         s->node[s->count++] = node_new(false);
-    bool ok = true;
-    for (uint32_t i = 0; i < s->count; i++)
-        ok = ok && s->node[i] != NULL;
-    for (uint32_t i = 0; !ok && i < s->count; i++)
-        free(s->node[i]);
-    return ok;
 }
 
 static struct subject_node *use_spare(struct subject_tree *t, struct spares *s)
@@ -399,19 +393,16 @@ struct subject_gap subject_tree_gap(const struct subject_tree *t, slice subject,
     return gap;
 }
 
-bool subject_tree_insert(struct subject_tree *t, struct subject_gap gap, struct subject_item *it)
+void subject_tree_insert(struct subject_tree *t, struct subject_gap gap, struct subject_item *it)
 {
     if (t->root == NULL) {
         t->root = node_new(true);
-        if (t->root == NULL)
-            return false;
         t->memory += subject_chunk(node_size(true));
         t->root->min_dots = UINT16_MAX;
     }
     struct subject_node *leaf = gap.leaf != NULL ? gap.leaf : t->root;
     struct spares spares = {0};
-    if (!get_spares(leaf, &spares))
-        return false;
+    get_spares(leaf, &spares);
     uint32_t i = gap.i;
     struct newcomer new = {.item = it};
     struct subject_node *n = leaf;
@@ -436,7 +427,6 @@ bool subject_tree_insert(struct subject_tree *t, struct subject_gap gap, struct 
     }
     if (it->leaf->item[0] == it)
         fix_low(it->leaf);
-    return true;
 }
 
 /* ---- removing ---- */

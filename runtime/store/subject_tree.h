@@ -64,8 +64,8 @@ struct subject_gap {
 };
 /* Needs no search if the subject is that of `near`, or belongs directly after it. `near` may be NULL. */
 struct subject_gap subject_tree_gap(const struct subject_tree *t, slice subject, struct subject_item *near);
-/* Adds an item whose subject is not there yet; its msgs count. Returns false on allocation failure. */
-bool subject_tree_insert(struct subject_tree *t, struct subject_gap, struct subject_item *it);
+/* Adds an item whose subject is not there yet; its msgs count. */
+void subject_tree_insert(struct subject_tree *t, struct subject_gap, struct subject_item *it);
 /* Take it out; the caller frees it. */
 void subject_tree_remove(struct subject_tree *t, struct subject_item *it);
 /* Free all nodes; the items are the caller's. */

@@ -4,6 +4,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/mounts.h"
+#include "base/must.h"
 #include "store/files.h"
 
 #include <stdarg.h>
@@ -257,9 +258,7 @@ struct bucket *bucket_directory(struct disk *disk, const char *dir, const char *
     size_t len = strlen(dir);
     while (len > 1 && dir[len - 1] == '/')
         len--;
-    struct directory *d = calloc(1, sizeof *d + len + 1);
-    if (d == NULL)
-        return NULL;
+    struct directory *d = must_calloc(1, sizeof *d + len + 1);
     d->base.ops = &ops;
     d->disk = disk;
     d->log = log;

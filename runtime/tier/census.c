@@ -4,6 +4,7 @@
  * removing messages. */
 #include "tier/tier_private.h"
 
+#include "base/must.h"
 #include "base/turn_work.h"
 
 #define CENSUS_TTL_NS (30 * NS_PER_SECOND)
@@ -51,14 +52,15 @@ void census_sweep(struct tier *t, bool all)
     }
 }
 
-/* Returns the filter's census, which it creates if need be, or NULL on allocation failure. */
+/* Returns the filter's census, which it creates if need be. */
 static struct census *census_of(struct tier *t, slice filter)
 {
     struct census *c = t->censuses;
     filter = filter.len > 0 ? filter : SLICE_LIT(">");
     while (c != NULL && !slice_eq(c->filter, filter))
         c = c->next;
-    if (c == NULL && (c = calloc(1, sizeof *c + filter.len)) != NULL) {
+    if (c == NULL) {
+        c = must_calloc(1, sizeof *c + filter.len);
         c->filter = slice_make(memcpy(c->text, filter.ptr, filter.len), filter.len);
         c->next = t->censuses;
         t->censuses = c;
@@ -145,8 +147,8 @@ static enum store_rc complete_census(struct tier *t, struct census *c, bool any_
     }
     uint8_t seed[16] = {0};
     put_u64(seed, m->subjects.seed);
-    if (c->remote == NULL && (c->remote = subject_index_new(seed)) == NULL)
-        return STORE_NO_MEMORY;
+    if (c->remote == NULL)
+        c->remote = subject_index_new(seed);
     for (size_t i = manifest_position(m, c->through + 1); (s = remote_at(t, i)) != NULL; i++) {
         enum store_rc rc = has_room(t, c) ? add_segment(t, c, s, f) : STORE_TOO_MANY;
         if (rc == STORE_AGAIN)
@@ -164,7 +166,7 @@ static enum store_rc complete_census(struct tier *t, struct census *c, bool any_
 enum store_rc census_remote(struct tier *t, slice filter, struct subject_index **out)
 {
     struct census *c = census_of(t, filter);
-    enum store_rc rc = c != NULL ? complete_census(t, c, true) : STORE_NO_MEMORY;
+    enum store_rc rc = complete_census(t, c, true);
     *out = rc == STORE_OK ? c->remote : NULL;
     return rc;
 }
@@ -176,7 +178,7 @@ static enum store_rc add_local(struct tier *t, struct census *c)
     subject_index_free(c->all);
     c->all = subject_index_new_like(c->remote);
     c->reports = t->reports;
-    bool ok = c->all != NULL;
+    bool ok = true;
     for (size_t i = 0; ok && i < 2 && parts[i] != NULL; i++) {
         struct subject_loader loader = {.index = c->all};
         ok = subject_index_match(parts[i], &c->filter, 1, add_entry, &loader);
@@ -200,8 +202,6 @@ enum store_rc tier_index_for(struct store *s, slice filter, bool counts, bool be
         return *out == NULL && m->remote_msgs > 0 ? STORE_NO_MEMORY : STORE_OK;
     }
     struct census *c = census_of(t, filter);
-    if (c == NULL)
-        return STORE_NO_MEMORY;
     enum store_rc rc = begins || c->all == NULL ? complete_census(t, c, false) : STORE_OK;
     if (rc == STORE_OK && (c->all == NULL || (begins && c->reports != t->reports)))
         rc = add_local(t, c);

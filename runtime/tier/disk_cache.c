@@ -5,6 +5,7 @@
  * The cache yields to writes: it takes at most half of what the streams leave of max_file_store and of the
  * file system. A job checks that every second. */
 #include "store/files.h"
+#include "base/must.h"
 #include "tier/service_private.h"
 
 #include <inttypes.h>
@@ -136,7 +137,7 @@ static void add_to_cache(struct tier_service *s, struct part_id id, slice bytes)
     pthread_mutex_lock(&s->lock);
     uint64_t file = s->cache.emptied && bytes.len <= cache_capacity(s) ? ++s->cache.files : 0;
     pthread_mutex_unlock(&s->lock);
-    struct cached_part *p = file != 0 ? malloc(sizeof *p) : NULL, *gone = p;
+    struct cached_part *p = file != 0 ? must_malloc(sizeof *p) : NULL, *gone = p;
     if (p == NULL)
         return;
     *p = (struct cached_part){.id = id, .file = file, .bytes = disk_whole_pages(bytes.len)};

@@ -1,6 +1,7 @@
 #include "tier/fold.h"
 
 #include "base/crc32c.h"
+#include "base/must.h"
 #include "store/subject_index.h"
 
 #include <assert.h>
@@ -69,14 +70,12 @@ struct tier_ends *fold_next_ends(const struct manifest *m, const struct tier_end
     return e;
 }
 
-static bool widen_ends(struct manifest *m, slice subject, struct store_range r, bool unsure)
+static void widen_ends(struct manifest *m, slice subject, struct store_range r, bool unsure)
 {
     struct folding *f = &m->folding;
     struct tier_ends *e = table_get(&f->ends, subject);
     if (e == NULL) {
-        e = calloc(1, sizeof *e + subject.len);
-        if (e == NULL)
-            return false;
+        e = must_calloc(1, sizeof *e + subject.len);
         e->first = r.first;
         put_item(m, &f->ends, &e->item, e->text, subject);
         f->ends_size += ENTRY_COST + subject.len;
@@ -85,7 +84,6 @@ static bool widen_ends(struct manifest *m, slice subject, struct store_range r, 
     e->unsure = r.last >= e->last ? unsure : e->unsure;
     e->last = max_u64(e->last, r.last);
     f->has_unsure |= unsure;
-    return true;
 }
 
 void fold_set_exact_last(struct manifest *m, struct tier_ends *e, uint64_t last)
@@ -468,9 +466,8 @@ static bool fold(struct manifest *m, struct tier_segment *s, size_t budget)
     for (const struct tier_row *row = s->rows; row < s->rows + s->row_count; row++) {
         slice subject = row->subject->item.key;
         widen_shape(f, subject);
-        if (row->msgs > 0 && fold_tracks(m, subject) &&
-            !widen_ends(m, subject, (struct store_range){row->first, row->last}, false))
-            return false;
+        if (row->msgs > 0 && fold_tracks(m, subject))
+            widen_ends(m, subject, (struct store_range){row->first, row->last}, false);
     }
     manifest_retire_rows(m, s);
     fold_enter(m, s, msgs, bytes);
@@ -537,11 +534,12 @@ static bool take_entries(struct manifest *m, struct byte_reader *r, struct table
         uint64_t rest = take_at_most(r, 2 * (STORE_SEQUENCE_MAX + 1 - first) + 1), last = first + rest / 2;
         bool is_cut = t != &m->folding.ends, flag = rest % 2 != 0;
         r->bad |= first == 0 || (!is_cut && text.len > STORE_SUBJECT_MAX);
-        if (is_cut ? !fold_reserve_cut(m, text)
-                   : !widen_ends(m, text, (struct store_range){first, last}, flag))
-            return false;
-        if (is_cut)
+        if (!is_cut)
+            widen_ends(m, text, (struct store_range){first, last}, flag);
+        else if (fold_reserve_cut(m, text))
             add_cut(m, t, text, first, last, flag);
+        else
+            return false;
     }
     return true;
 }

@@ -1,14 +1,13 @@
 #include "tier/frozen.h"
 
+#include "base/must.h"
 #include "tier/fold.h"
 #include "tier/record.h"
 
 struct frozen *frozen_new(struct manifest *m)
 {
     struct byte_buf bytes = {0};
-    struct frozen *f = malloc(sizeof *f);
-    if (f == NULL)
-        return NULL;
+    struct frozen *f = must_malloc(sizeof *f);
     *f = (struct frozen){.manifest.subjects.seed = m->subjects.seed,
                          .of = m->version,
                          .known = m->pending.version != 0 ? m->pending.version - 1 : m->version};
@@ -51,12 +50,11 @@ void frozen_add(struct frozen **f, struct tier_object name, uint64_t from, slice
 
 /* `midge tier prune` deletes every object up to a checkpoint's version that the checkpoint does not name. So
  * the frozen manifest gets a version below that of any rewritten segment that it does not list. */
-bool frozen_take_lineage(struct frozen *f, const struct manifest *live)
+void frozen_take_lineage(struct frozen *f, const struct manifest *live)
 {
     struct manifest *m = &f->manifest;
     m->garbage_count = 0;
-    if (!manifest_reserve(m, live->garbage_count))
-        return false;
+    manifest_reserve(m, live->garbage_count);
     for (size_t i = 0; i < live->garbage_count; i++) {
         if (live->garbage[i].since > f->of) /* The copy may still have this object as a segment. */
             continue;
@@ -68,5 +66,4 @@ bool frozen_take_lineage(struct frozen *f, const struct manifest *live)
     m->checkpoint = live->checkpoint;
     m->pending = live->pending;
     m->pending_more = live->pending_more;
-    return true;
 }

@@ -29,7 +29,7 @@ void frozen_drop(struct frozen **frozen);
  * fold_next. */
 void frozen_add(struct frozen **, struct tier_object, uint64_t from, slice fields, size_t budget);
 /* Prepares the copy for a checkpoint: gives it the live manifest's garbage, checkpoint and pending objects.
- * Returns false on allocation failure. */
-bool frozen_take_lineage(struct frozen *, const struct manifest *live);
+ */
+void frozen_take_lineage(struct frozen *, const struct manifest *live);
 
 #endif

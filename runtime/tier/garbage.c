@@ -12,6 +12,8 @@
  * original of a clone can object (claim.h). */
 #include "tier/tier_private.h"
 
+#include "base/must.h"
+
 #define SECOND_DELETION_ROUND_NS (30 * NS_PER_SECOND)
 /* The interval between checks of the garbage. The bucket may fill, or a reload may shorten the grace
  * period. */
@@ -144,11 +146,11 @@ static void start_deletion(struct tier *t)
             batch.items[batch.count++].position = i;
         }
     }
-    struct deletion *d = batch.count > 0 ? malloc(sizeof *d) : NULL;
-    if (d == NULL) {
-        tier_record_outcome(t, TIER_DELETING, batch.count > 0 ? store_rc_text(STORE_NO_MEMORY) : NULL);
+    if (batch.count == 0) {
+        tier_record_outcome(t, TIER_DELETING, NULL);
         return;
     }
+    struct deletion *d = must_malloc(sizeof *d);
     *d = batch;
     d->claim = tier_claim(t);
     t->deleting = true;

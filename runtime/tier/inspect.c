@@ -3,6 +3,8 @@
  * messages. */
 #include "tier/tier_private.h"
 
+#include "base/must.h"
+
 enum { BATCH = 32 };
 
 struct inspection {
@@ -85,11 +87,7 @@ size_t tier_inspect(struct tier *t, size_t from, size_t to, int64_t since)
         tier_record_outcome(t, TIER_INSPECTING, NULL);
     if (from == to || t->inspecting || !tier_is_time(t, t->troubles[TIER_INSPECTING].backoff.retry_at))
         return from;
-    struct inspection *x = malloc(sizeof *x);
-    if (x == NULL) {
-        tier_record_outcome(t, TIER_INSPECTING, store_rc_text(STORE_NO_MEMORY));
-        return from;
-    }
+    struct inspection *x = must_malloc(sizeof *x);
     *x = (struct inspection){.job = {.work = find_objects, .done = inspection_done}};
     memcpy(x->prefix, m->prefix, sizeof x->prefix);
     for (size_t i = from; i < to && x->count < BATCH; i++) {

@@ -1,5 +1,6 @@
 #include "tier/intake.h"
 
+#include "base/must.h"
 #include "store/files.h"
 #include "tier/tier_private.h"
 
@@ -136,9 +137,7 @@ struct restore_outlet *tier_intake_new(struct tier_service *s, slice account, sl
                                        bool compress)
 {
     uint64_t random[2];
-    struct intake *in = malloc(sizeof *in);
-    if (in == NULL)
-        return NULL;
+    struct intake *in = must_malloc(sizeof *in);
     env_random(s->env, random, sizeof random);
     *in = (struct intake){{take_message, remove_range, finish_intake},
                           s,

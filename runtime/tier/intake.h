@@ -9,7 +9,7 @@
 #include "store/backup.h"
 #include "tier/service.h"
 
-/* Creates an intake, or returns NULL on allocation failure. It borrows the strings. `dir` is the directory
+/* Creates an intake. It borrows the strings. `dir` is the directory
  * that the stream will have. */
 struct restore_outlet *tier_intake_new(struct tier_service *, slice account, slice stream, const char *dir,
                                        bool compress);

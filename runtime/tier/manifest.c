@@ -1,5 +1,6 @@
 /* The segments of a manifest, their counts, and the removal of messages from them. */
 #include "store/format/record.h"
+#include "base/must.h"
 #include "store/subject_index.h"
 #include "tier/fold.h"
 
@@ -216,9 +217,7 @@ struct tier_subject *manifest_intern(struct manifest *m, slice text)
 {
     struct tier_subject *subject = table_get(&m->subjects, text);
     if (subject == NULL) {
-        subject = calloc(1, sizeof *subject + text.len);
-        if (subject == NULL)
-            return NULL;
+        subject = must_calloc(1, sizeof *subject + text.len);
         subject->low = UINT64_MAX;
         table_put(&m->subjects, &subject->item,
                   slice_make(memcpy(subject->text, slice_ptr(text), text.len), text.len));
@@ -274,16 +273,13 @@ void manifest_free(struct manifest *m)
     *m = (struct manifest){0};
 }
 
-bool manifest_reserve(struct manifest *m, size_t more)
+void manifest_reserve(struct manifest *m, size_t more)
 {
-    struct tier_segment **segments = realloc(m->segments, (m->count + 1) * sizeof(struct tier_segment *));
-    if (segments == NULL)
-        return false;
+    struct tier_segment **segments =
+        must_realloc(m->segments, (m->count + 1) * sizeof(struct tier_segment *));
     m->segments = segments;
-    struct tier_garbage *garbage = realloc(m->garbage, (m->garbage_count + more + 1) * sizeof *garbage);
-    if (garbage != NULL)
-        m->garbage = garbage;
-    return garbage != NULL;
+    struct tier_garbage *garbage = must_realloc(m->garbage, (m->garbage_count + more + 1) * sizeof *garbage);
+    m->garbage = garbage;
 }
 
 static size_t cost_of(const struct tier_segment *s)

@@ -256,7 +256,7 @@ bool segment_may_have(const struct tier_segment *, uint64_t seq);
 /* Returns the size of a message as the file store counts it. */
 uint32_t tier_message_size(size_t subject, size_t hdr, size_t data);
 
-/* Returns the subject with one more reference, for a row. Returns NULL on allocation failure. */
+/* Returns the subject with one more reference, for a row. */
 struct tier_subject *manifest_intern(struct manifest *, slice subject);
 /* Frees a segment's rows, and changes no count. */
 void manifest_free_rows(struct manifest *, struct tier_segment *);
@@ -265,8 +265,8 @@ void manifest_retire_rows(struct manifest *, struct tier_segment *);
 void manifest_set_stale(struct manifest *, struct tier_segment *, bool stale);
 /* Frees a segment that is not in the list. It may be NULL. */
 void manifest_free_segment(struct manifest *, struct tier_segment *);
-/* Makes room for one more segment and so much more garbage. Returns false on allocation failure. */
-bool manifest_reserve(struct manifest *, size_t garbage);
+/* Makes room for one more segment and so much more garbage. */
+void manifest_reserve(struct manifest *, size_t garbage);
 /* Inserts a segment whose range is free, and takes ownership of it. This function and the next three need
  * room from manifest_reserve. */
 void manifest_insert(struct manifest *, struct tier_segment *);

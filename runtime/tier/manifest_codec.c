@@ -2,6 +2,8 @@
  * refer to it by number. Rows without messages are left out. */
 #include "tier/fold.h"
 
+#include "base/must.h"
+
 #include <assert.h>
 
 enum { STALE = 1, ERASED = 2, SHORTENED = 4, HIDES = 8, FOLDED = 16, SUMMARY = 32, ERASURES = 64 };
@@ -265,10 +267,8 @@ static bool take_segment(struct decoder *d, struct tier_segment *s)
 
 static enum store_rc decode_segment(struct decoder *d, struct tier_segment **out)
 {
-    struct tier_segment *s = calloc(1, sizeof *s);
-    enum store_rc rc = s == NULL || !take_segment(d, s) ? STORE_NO_MEMORY
-                       : d->r->bad                      ? STORE_BAD_STATE
-                                                        : STORE_OK;
+    struct tier_segment *s = must_calloc(1, sizeof *s);
+    enum store_rc rc = !take_segment(d, s) ? STORE_NO_MEMORY : d->r->bad ? STORE_BAD_STATE : STORE_OK;
     *out = rc == STORE_OK ? s : NULL;
     if (rc != STORE_OK)
         manifest_free_segment(d->manifest, s);

@@ -1,5 +1,6 @@
 #include "tier/members.h"
 
+#include "base/must.h"
 #include "tier/tier_private.h"
 
 #include <inttypes.h>
@@ -99,11 +100,7 @@ void tier_members_turn(struct tier *t)
     if (m->share_bucket || m->checking || m->ids.len == 0 ||
         !tier_is_time(t, t->troubles[TIER_SHARING].backoff.retry_at))
         return;
-    struct member_check *c = malloc(sizeof *c + m->ids.len);
-    if (c == NULL) {
-        tier_record_outcome(t, TIER_SHARING, store_rc_text(STORE_NO_MEMORY));
-        return;
-    }
+    struct member_check *c = must_malloc(sizeof *c + m->ids.len);
     *c = (struct member_check){{.work = find_markers, .done = check_done},
                                .count = m->ids.len / sizeof c->ids[0]};
     memcpy(c->ids, m->ids.ptr, m->ids.len);

@@ -8,6 +8,7 @@
  * 4. Some pages of its summary are downloaded, or the index if it has no summary. */
 #include "tier/tier_private.h"
 
+#include "base/must.h"
 #include "base/turn_work.h"
 
 #define TALLIES_KEPT      (60 * NS_PER_SECOND)
@@ -216,9 +217,7 @@ static enum store_rc tally(struct tier *t, struct tier_segment *s, struct store_
     if (kept == NULL) {
         if (t->tallies.count == TALLIES_MAX)
             table_free_items(&t->tallies);
-        kept = malloc(sizeof *kept);
-        if (kept == NULL)
-            return STORE_NO_MEMORY;
+        kept = must_malloc(sizeof *kept);
         kept->key = key;
         table_put(&t->tallies, &kept->item, slice_make(&kept->key, sizeof key));
     }

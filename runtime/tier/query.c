@@ -270,7 +270,7 @@ struct subject_index *tier_index(struct store *s)
     if (t->merged != NULL)
         return t->merged;
     t->merged = subject_index_new_like(local);
-    bool ok = t->merged != NULL && subject_index_match(local, NULL, 0, put_merged, t);
+    bool ok = subject_index_match(local, NULL, 0, put_merged, t);
     for (const struct tier_subject *r = table_item_after(&t->manifest.subjects, NULL); ok && r != NULL;
          r = table_item_after(&t->manifest.subjects, &r->item))
         ok = r->remote_msgs == 0 || subject_index_find(local, r->item.key) != NULL ||

@@ -2,6 +2,7 @@
  * the manifest of a checkpoint, and downloads nothing else. A stream whose tier is turned off recalls its
  * messages, newest first, through the Raft log. */
 #include "store/prepend.h"
+#include "base/must.h"
 #include "tier/tier_private.h"
 
 /* ---- recovery ---- */
@@ -37,8 +38,7 @@ static bool build_adopted_manifest(struct adoption *a, struct checkpoint *c)
 {
     struct manifest *m = &c->manifest;
     struct tier_segment *s;
-    if (!manifest_reserve(m, 3 + TIER_RUN_MAX))
-        return false;
+    manifest_reserve(m, 3 + TIER_RUN_MAX);
     memcpy(m->prefix, a->claim.prefix, sizeof m->prefix);
     manifest_discard(m, &m->checkpoint, false);
     m->checkpoint = a->origin.checkpoint;
@@ -114,11 +114,7 @@ void tier_adopt_step(struct tier *t)
 {
     if (t->adopting || !tier_may_propose(t) || !tier_is_time(t, t->troubles[TIER_READING].backoff.retry_at))
         return;
-    struct adoption *a = malloc(sizeof *a);
-    if (a == NULL) {
-        tier_record_outcome(t, TIER_READING, store_rc_text(STORE_NO_MEMORY));
-        return;
-    }
+    struct adoption *a = must_malloc(sizeof *a);
     *a = (struct adoption){{.work = fetch_checkpoint, .done = checkpoint_fetched},
                            .origin = t->settings.origin,
                            .read_only = t->settings.read_only || atomic_load(&t->service->read_only),
@@ -221,9 +217,11 @@ static void propose_next_recall(struct tier *t)
     if (t->leading.recall != NULL && t->leading.recall->evicted != m->evicted)
         tier_recall_abandon(t);
     struct recall *r = t->leading.recall;
-    if (r == NULL && (r = t->leading.recall = calloc(1, sizeof *r)) != NULL)
+    if (r == NULL) {
+        r = t->leading.recall = must_calloc(1, sizeof *r);
         *r = (struct recall){.evicted = m->evicted, .from = m->evicted + 1};
-    enum store_rc rc = r != NULL ? gather_recall_messages(t, r) : STORE_NO_MEMORY;
+    }
+    enum store_rc rc = gather_recall_messages(t, r);
     if (rc != STORE_OK && rc != STORE_AGAIN)
         tier_record_outcome(t, TIER_SAVING, store_rc_text(rc));
     if (rc != STORE_OK)

@@ -431,8 +431,8 @@ enum store_rc tier_record_apply(struct manifest *m, struct tier_record record)
     };
     bool numbered = record.kind >= TIER_BEGIN;
     assert(kinds[record.kind].apply != NULL); /* tier_record_open checks the kind. */
-    if (numbered && !manifest_reserve(m, 2 + TIER_RUN_MAX + (kinds[record.kind].drops ? m->count : 0)))
-        return STORE_NO_MEMORY;
+    if (numbered)
+        manifest_reserve(m, 2 + TIER_RUN_MAX + (kinds[record.kind].drops ? m->count : 0));
     enum store_rc rc = kinds[record.kind].apply(m, &record.fields);
     m->version += numbered && rc == STORE_OK;
     return rc;

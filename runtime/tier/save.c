@@ -5,6 +5,7 @@
  *
  * The tier's durable watermark counts the local store's changes and the manifest's removals together. */
 #include "store/files.h"
+#include "base/must.h"
 #include "tier/tier_private.h"
 
 enum {
@@ -216,11 +217,7 @@ void tier_save_turn(struct tier *t)
     struct store_progress p;
     if (v->batch == NULL && tier_is_time(t, v->due) &&
         tier_is_time(t, t->troubles[TIER_SAVING].backoff.retry_at)) {
-        struct save_batch *b = malloc(sizeof *b);
-        if (b == NULL) {
-            tier_record_outcome(t, TIER_SAVING, store_rc_text(STORE_NO_MEMORY));
-            return;
-        }
+        struct save_batch *b = must_malloc(sizeof *b);
         fill_batch(t, b);
         b->job.done = batch_done;
     }

@@ -2,6 +2,7 @@
  * job. */
 #include "tier/segment_private.h"
 
+#include "base/must.h"
 #include "store/msg_ttl.h"
 
 #include <assert.h>
@@ -88,7 +89,7 @@ static bool make_summary(struct writer *w)
         return true;
     struct summary_keys keys = segment_summary_keys(&w->builder->layout);
     struct summary_builder *b = summary_builder_new(w->builder->scratch.subjects.seed);
-    bool ok = b != NULL;
+    bool ok = true;
     for (const struct head *h = w->heads; ok && h < w->end; h++) {
         const struct record r = {RECORD_MESSAGE, message_size_of(h), h->seq, h->ts,
                                  .subject = h->subject->item.key};
@@ -245,7 +246,7 @@ static bool put_object(struct writer *w)
 bool segment_finish(struct segment_builder *b, struct byte_buf *object, struct byte_buf *description)
 {
     assert(b->msgs > 0 && object->ptr == NULL);
-    struct writer *w = b->heads.failed || b->bodies.failed ? NULL : calloc(1, sizeof *w);
+    struct writer *w = b->heads.failed || b->bodies.failed ? NULL : must_calloc(1, sizeof *w);
     if (w == NULL)
         return false;
     w->builder = b;

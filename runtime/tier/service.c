@@ -1,5 +1,7 @@
 #include "tier/service_private.h"
 
+#include "base/must.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -329,9 +331,7 @@ struct tier_service *tier_service_new(struct env *env, struct log *log, const ch
                                       _Atomic int64_t *disk_limit)
 {
     size_t size = strlen(store_dir) + sizeof DIRECTORY;
-    struct tier_service *s = calloc(1, sizeof *s + size);
-    if (s == NULL)
-        return NULL;
+    struct tier_service *s = must_calloc(1, sizeof *s + size);
     s->env = env;
     s->log = log;
     s->keys = keys;
@@ -348,16 +348,12 @@ struct tier_service *tier_service_new(struct env *env, struct log *log, const ch
     return s;
 }
 
-bool tier_service_configure(struct tier_service *s, struct bucket *bucket,
+void tier_service_configure(struct tier_service *s, struct bucket *bucket,
                             const struct tier_service_settings *settings)
 {
     struct shared_bucket *next = NULL;
     if (bucket != NULL) {
-        next = malloc(sizeof *next);
-        if (next == NULL) {
-            bucket->ops->free(bucket);
-            return false;
-        }
+        next = must_malloc(sizeof *next);
         place_keep_identity(s);
         next->bucket = bucket;
         atomic_init(&next->users, 1);
@@ -375,7 +371,6 @@ bool tier_service_configure(struct tier_service *s, struct bucket *bucket,
     pthread_mutex_unlock(&s->lock);
     cancel(old);
     release(old);
-    return true;
 }
 
 void tier_service_stop(struct tier_service *s)

@@ -18,8 +18,7 @@ struct tier;
 struct tier_service;
 
 /* Copies the path, and borrows the rest. `disk_used` counts the bytes of the server's file streams. The
- * service takes off what only the bucket holds, and adds its cache. `disk_limit` is max_file_store. Returns
- * NULL on allocation failure. */
+ * service takes off what only the bucket holds, and adds its cache. `disk_limit` is max_file_store. */
 struct tier_service *tier_service_new(struct env *, struct log *, const char *store_dir, struct store_keys,
                                       _Atomic int64_t *disk_used, _Atomic int64_t *disk_limit);
 
@@ -32,8 +31,8 @@ struct tier_service_settings {
     bool read_only;
 };
 /* [control thread] Takes over a bucket, or NULL, in place of the previous one. The next tick checks it and
- * logs the result. Returns false on allocation failure, and then frees the new bucket. */
-bool tier_service_configure(struct tier_service *, struct bucket *, const struct tier_service_settings *);
+ * logs the result. */
+void tier_service_configure(struct tier_service *, struct bucket *, const struct tier_service_settings *);
 /* Starts the background work that is due. Call it about once a second, on any loops. */
 void tier_service_tick(struct tier_service *, struct env_loop *);
 /* Returns whether this server has no bucket, or the last two checks of it have failed. */

@@ -3,6 +3,8 @@
  * look only for the two markers of a clone. The commands take-over and skip are carried out here too. */
 #include "tier/tier_private.h"
 
+#include "base/must.h"
+
 #define AUDIT_PAUSE             (100 * TIER_MS) /* The delay of the next audit after a refusal. */
 #define FULL_AUDIT_INTERVAL_MAX (3600 * NS_PER_SECOND)
 #define DISPUTED_PROBLEM_TEXT   "keeps all objects in its tier, because " CLAIM_DISPUTE_TEXT
@@ -92,11 +94,7 @@ uint64_t tier_owner_token(const struct tier *t)
 
 static void start_audit_job(struct tier *t, struct tier_job job, const struct tier_segment *s)
 {
-    struct audit *a = malloc(sizeof *a);
-    if (a == NULL) {
-        tier_record_outcome(t, TIER_CLAIMING, store_rc_text(STORE_NO_MEMORY));
-        return;
-    }
+    struct audit *a = must_malloc(sizeof *a);
     *a = (struct audit){job, tier_claim(t), t->manifest.version, t->manifest.checkpoint,
                         .pending = t->manifest.pending};
     if (s != NULL) {

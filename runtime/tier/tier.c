@@ -1,5 +1,6 @@
 /* The lifecycle of a tier, its turns and jobs, and the changes that it reports to its owner. */
 #include "store/files.h"
+#include "base/must.h"
 #include "store/save_meta.h"
 #include "tier/tier_private.h"
 
@@ -270,9 +271,7 @@ static slice copy_text(char **to, slice text)
 
 static struct tier *tier_new(const struct tier_options *o)
 {
-    struct tier *t = calloc(1, sizeof *t + strlen(o->host.dir) + o->account.len + o->stream.len + 3);
-    if (t == NULL)
-        return NULL;
+    struct tier *t = must_calloc(1, sizeof *t + strlen(o->host.dir) + o->account.len + o->stream.len + 3);
     char *texts = t->texts;
     t->wrapper = (struct store_wrapper){{&tier_store_ops, STORE_FILE}, tier_index_for};
     t->place = PLACE_OWN;
@@ -344,8 +343,6 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct tier *t = *out = tier_new(o);
-    if (t == NULL)
-        return STORE_NO_MEMORY;
     enum store_rc rc = tier_load(t);
     if (rc != STORE_OK)
         tier_log(t, 3, "cannot read \"%s/" TIER_FILE "\": %s", o->host.dir,

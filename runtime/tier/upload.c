@@ -8,6 +8,7 @@
  * A backlog goes in a *run* of segments, which one TIER_BEGIN names. They are gathered and recorded in order,
  * and put in parallel. */
 #include "base/crc32c.h"
+#include "base/must.h"
 #include "store/format/crypt.h"
 #include "tier/tier_private.h"
 
@@ -218,12 +219,7 @@ static struct upload *upload_new(struct tier *t, enum tier_record_kind kind, uin
         tier_turn_in(t, UPLOAD_RETRY_NS);
         return NULL;
     }
-    struct upload *u = calloc(1, sizeof *u);
-    if (u == NULL) {
-        ledger_release(&t->service->uploads, (int64_t)size);
-        tier_record_outcome(t, TIER_UPLOADING, store_rc_text(STORE_NO_MEMORY));
-        return NULL;
-    }
+    struct upload *u = must_calloc(1, sizeof *u);
     u->kind = kind;
     u->size = size;
     u->run_began = t->view.now;
@@ -392,7 +388,8 @@ void upload_start_checkpoint(struct tier *t, bool always)
     if (frozen != NULL)
         frozen->is_news = false;
     if (u != NULL) {
-        u->checkpoint.failed = frozen != NULL && !frozen_take_lineage(frozen, &t->manifest);
+        if (frozen != NULL)
+            frozen_take_lineage(frozen, &t->manifest);
         encode_checkpoint(t, m, buf_view(&config), &u->checkpoint);
         u->checkpoint.failed |= config.failed;
         buf_uv(&u->fields, frozen != NULL ? frozen->of : m->version);

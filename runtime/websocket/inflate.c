@@ -2,6 +2,8 @@
  * size therefore costs one inflater and one read's worth of input; limits on packets are the reader's. */
 #include "websocket/layer_private.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 #define NO_MEMORY "out of memory"
@@ -25,8 +27,8 @@ static z_stream *borrow_inflater(struct websocket_loop *l)
         inflateReset(z); /* no context takeover */
         return z;
     }
-    z = calloc(1, sizeof *z);
-    if (z != NULL && inflateInit2(z, -MAX_WBITS) == Z_OK)
+    z = must_calloc(1, sizeof *z);
+    if (inflateInit2(z, -MAX_WBITS) == Z_OK)
         return z;
     free(z);
     return NULL;

@@ -1,6 +1,7 @@
 #include "websocket/layer_private.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <errno.h>
 #include <codec/utf8.h>
@@ -60,9 +61,7 @@ static void destroy(struct net_layer *layer)
 
 struct websocket_loop *websocket_loop_new(void)
 {
-    struct websocket_loop *l = malloc(sizeof *l);
-    if (l == NULL)
-        return NULL;
+    struct websocket_loop *l = must_malloc(sizeof *l);
     l->deflate = (z_stream){.next_in = NULL};
     l->spare_inflater = NULL;
     l->plain_len = l->packed_len = 0;
@@ -327,9 +326,7 @@ struct net_layer *websocket_new(struct websocket_loop *l, const struct websocket
 {
     static const struct net_layer_ops ops = {
         .read = layer_read, .pending = layer_pending, .wrap = websocket_wrap, .free = destroy};
-    struct websocket *w = calloc(1, sizeof *w);
-    if (w == NULL)
-        return NULL;
+    struct websocket *w = must_calloc(1, sizeof *w);
     w->layer.ops = &ops;
     w->shared = l;
     w->params = *params;

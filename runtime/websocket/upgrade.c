@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "base/time_text.h"
 #include "net/addr.h"
 
@@ -167,8 +168,8 @@ bool websocket_upgrade_complete(struct websocket_upgrade *d, const struct websoc
 {
     const struct websocket_upgrade_config *config = d->host->config(d->host->ctx);
     struct websocket_loop **shared = &d->host->loops[d->conn.loop->index];
-    uint8_t *answer = malloc(RESPONSE_MAX);
-    size_t n = answer == NULL ? 0 : websocket_write_response(r, &config->s, answer, RESPONSE_MAX);
+    uint8_t *answer = must_malloc(RESPONSE_MAX);
+    size_t n = websocket_write_response(r, &config->s, answer, RESPONSE_MAX);
     if (*shared == NULL)
         *shared = websocket_loop_new();
     struct websocket_params params = r->params;
@@ -250,12 +251,7 @@ void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l
                                                     .free = on_free};
     const struct websocket_upgrade_config *config = h->config(h->ctx);
     size_t size = (sizeof(struct websocket_upgrade) + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN;
-    struct websocket_upgrade *d = aligned_alloc(OUTBOX_ALIGN, size);
-    if (d == NULL) {
-        log_err(h->log, "out of memory for a websocket connection");
-        env_pipe_close(pipe, true);
-        return;
-    }
+    struct websocket_upgrade *d = must_aligned(OUTBOX_ALIGN, size);
     memset(d, 0, size);
     int rc = net_conn_init(&d->conn, l, pipe, &handler, MAX_PENDING);
     if (rc < 0) {

@@ -31,8 +31,7 @@ struct websocket_params {
     struct env *dials;
 };
 
-/* Creates the layer and copies `params`. The connection owns it after net_conn_layer. Returns NULL on
- * allocation failure. */
+/* Creates the layer and copies `params`. The connection owns it after net_conn_layer. */
 struct net_layer *websocket_new(struct websocket_loop *l, const struct websocket_params *params);
 
 /* Copies bytes that were read after the handshake into the layer's input. Returns false on allocation

@@ -1,10 +1,9 @@
 #include "server/config/options_report.h"
 #include "base/arena.h"
 
-bool options_report_init(struct options_report *r)
+void options_report_init(struct options_report *r)
 {
     *r = (struct options_report){.arena = arena_new(0)};
-    return r->arena != NULL;
 }
 
 void options_report_done(struct options_report *r)

@@ -24,8 +24,7 @@ struct options_report {
     bool bare; /* the file could not be read or parsed: the one error stands alone */
 };
 
-/* false: out of memory. */
-bool options_report_init(struct options_report *r);
+void options_report_init(struct options_report *r);
 void options_report_done(struct options_report *r);
 
 /* A copy of text goes to one of the two lists. */

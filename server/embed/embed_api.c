@@ -316,10 +316,10 @@ static int connect_pair(struct server *core)
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return -errno;
     int rc = env_uv_adopt(ends[1], &pipe);
-    if (rc == 0)
-        rc = server_accept_in_process(core, pipe);
-    if (rc == 0)
+    if (rc == 0) {
+        server_accept_in_process(core, pipe);
         return ends[0];
+    }
     close(ends[0]);
     return rc;
 }

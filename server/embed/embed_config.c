@@ -51,8 +51,7 @@ struct options *embed_config_load(const char *text, const char *path, struct log
     flags.values[FLAG_CONFIG].set = true;
     flags.values[FLAG_CONFIG].text = slice_str(path);
     snprintf(error->text, sizeof error->text, "out of memory");
-    if (!options_report_init(&report))
-        return NULL;
+    options_report_init(&report);
     struct options *options = options_load(&flags, &source, &report);
     const char *wrong = options == NULL ? NULL : options_check(options);
     if (options == NULL) {

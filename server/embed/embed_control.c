@@ -2,6 +2,7 @@
 #include "server/embed/embed_private.h"
 
 #include "base/c_locale.h"
+#include "base/must.h"
 #include "base/thread_name.h"
 #include "net/env_uv.h"
 #include "server/embed/embed_config.h"
@@ -67,11 +68,7 @@ static void on_done(void *ctx, int exit_code)
 static void on_reload_request(void *ctx, void (*reply)(void *arg, const char *error), void *arg)
 {
     struct midge_server *s = ((struct run *)ctx)->s;
-    struct embed_request *request = malloc(sizeof *request);
-    if (request == NULL) {
-        reply(arg, "out of memory");
-        return;
-    }
+    struct embed_request *request = must_malloc(sizeof *request);
     *request = (struct embed_request){.kind = EMBED_RELOAD, .reply = reply, .reply_arg = arg};
     pthread_mutex_lock(&s->lock);
     bool closing = s->phase == EMBED_CLOSING;

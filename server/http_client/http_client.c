@@ -1,4 +1,5 @@
 #include "delivery/delivery.h"
+#include "base/must.h"
 #include "server/http_client/http_private.h"
 
 #include <stdlib.h>
@@ -15,7 +16,7 @@ static bool fail(char error[HTTP_ERROR_MAX], const char *context, const char *re
 
 struct http_connection *http_connection_new(void)
 {
-    return calloc(1, sizeof(struct http_connection));
+    return must_calloc(1, sizeof(struct http_connection));
 }
 
 static bool create_handles(struct http_connection *c, char error[HTTP_ERROR_MAX])

@@ -48,7 +48,6 @@ uint8_t *http_fetch(const struct http_request *request, size_t *len, char error[
 /* A connection to one server that stays open between requests. One thread uses it at a time. */
 struct http_connection;
 
-/* Returns NULL on allocation failure. */
 struct http_connection *http_connection_new(void);
 void http_connection_free(struct http_connection *); /* NULL is allowed */
 

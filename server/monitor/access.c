@@ -2,6 +2,7 @@
 
 #include "account/auth.h"
 #include "base/container_of.h"
+#include "base/must.h"
 #include "server/monitor/foreign_pages.h"
 #include "server/monitor/view_request.h"
 #include "server/monitor/http.h"
@@ -216,9 +217,9 @@ static bool step_attempt(struct work *w, struct net_loop *l)
 static void start_attempt(struct monitor *m, struct http_request *r, const struct options *o,
                           void (*serve)(struct monitor *m, struct http_request *r))
 {
-    struct attempt *t = calloc(1, sizeof *t);
+    struct attempt *t = must_calloc(1, sizeof *t);
     pthread_mutex_lock(&m->access.lock);
-    bool admitted = t != NULL && m->access.waiting < ACCESS_WAITING_MAX;
+    bool admitted = m->access.waiting < ACCESS_WAITING_MAX;
     m->access.waiting += admitted;
     pthread_mutex_unlock(&m->access.lock);
     if (!admitted) {
@@ -286,11 +287,11 @@ void access_check(struct monitor *m, struct http_request *r,
     }
     bool waits = r->authorization.len > 0 &&
                  guesses_must_wait(&m->config.host->guesses, GUESS_COUNT_KEY, SLICE_EMPTY, l->now);
-    struct attempt *t = waits ? malloc(sizeof *t) : NULL;
-    if (t == NULL) {
+    if (!waits) {
         check_credentials(m, r, serve);
         return;
     }
+    struct attempt *t = must_malloc(sizeof *t);
     *t = (struct attempt){
         .work = {.step = check_after_guess_delay}, .monitor = m, .request = r, .serve = serve};
     stepper_add_at(&m->stepper[l->slot], &t->work, l->now + GUESS_DELAY_NS);

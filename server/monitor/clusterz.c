@@ -3,6 +3,7 @@
  * The reply is written in a job from the shared survey. Its size does not depend on how many streams and
  * consumers there are. docs/monitoring.md lists the parameters. */
 #include "base/container_of.h"
+#include "base/must.h"
 #include "server/monitor/history.h"
 #include "server/monitor/survey_problems.h"
 
@@ -309,11 +310,7 @@ static void read_query(struct query *q, void *into)
 void view_clusterz(struct view_request *a)
 {
     static const struct view_option_parser options = {.query = read_query}; /* it is served over HTTP only */
-    struct clusterz *z = calloc(1, sizeof *z);
-    if (z == NULL) {
-        view_fail(a, a->home, 500, "out of memory");
-        return;
-    }
+    struct clusterz *z = must_calloc(1, sizeof *z);
     if (!view_read_options(a, &options, z)) {
         free(z);
         return;

@@ -1,5 +1,6 @@
 #include "server/monitor/connz_private.h"
 
+#include "base/must.h"
 #include "client/closed.h"
 
 #include <stdlib.h>
@@ -95,11 +96,7 @@ static void reply_unknown_account(struct view_request *a, const struct connz_opt
 
 static void start_connz(struct view_request *a)
 {
-    struct connz *z = calloc(1, sizeof *z);
-    if (z == NULL) {
-        view_fail(a, a->home, 500, "out of memory");
-        return;
-    }
+    struct connz *z = must_calloc(1, sizeof *z);
     z->ask = a;
     z->now = env_wall_ns(a->monitor->config.host->env);
     z->options = *(const struct connz_options *)a->view_options;

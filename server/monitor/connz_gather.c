@@ -7,6 +7,7 @@
 #include "server/monitor/stepper.h"
 
 #include "base/heap.h"
+#include "base/must.h"
 
 #include <stdlib.h>
 
@@ -220,11 +221,7 @@ void connz_gather(struct connz *z, void (*done)(struct connz *z, struct net_loop
 {
     struct view_request *a = z->ask;
     struct net_loops *loops = a->monitor->config.host->loops;
-    struct gathering *g = calloc(1, sizeof *g + loops->count * sizeof g->parts[0]);
-    if (g == NULL) {
-        done(z, a->home);
-        return;
-    }
+    struct gathering *g = must_calloc(1, sizeof *g + loops->count * sizeof g->parts[0]);
     /* The sum cannot overflow, because both are non-negative int64 values. */
     uint64_t want = (uint64_t)z->options.offset + (uint64_t)z->options.limit;
     g->z = z;

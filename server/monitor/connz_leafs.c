@@ -1,6 +1,7 @@
 /* Leaf nodes and hubs among the connections: docs/spec/monitoring-events.md 7.3. */
 #include "server/monitor/connz_private.h"
 
+#include "base/must.h"
 #include "fabric/view.h"
 #include "codec/bytes.h"
 #include <midge/subject.h>
@@ -37,8 +38,7 @@ static void add_subjects(struct client_view *v, const struct leaf_view *l, uint8
     }
 }
 
-/* Returns a client view that describes a leaf node connection, or NULL on allocation failure. The caller owns
- * it. */
+/* Returns a client view that describes a leaf node connection. The caller owns it. */
 static struct client_view *view_of(const struct connz *z, const struct leaf_view *l)
 {
     const struct connz_options *o = &z->options;
@@ -53,9 +53,7 @@ static struct client_view *view_of(const struct connz *z, const struct leaf_view
     slice tags = slice_str(l->tags == NULL ? "" : l->tags);
     size_t room = tags.len + tag.len + proxy.len + jwt.len + issuer.len + name.len + ip.len + user.len +
                   version.len + l->account.len + (subs ? l->subjects.len : 0);
-    struct client_view *v = calloc(1, sizeof *v + room);
-    if (v == NULL)
-        return NULL;
+    struct client_view *v = must_calloc(1, sizeof *v + room);
     uint8_t *text = v->strings;
     atomic_init(&v->refs, 1);
     v->leaf = true;

@@ -63,7 +63,7 @@ bool connz_passes_filters(const struct connz_options *o, uint64_t cid, slice use
 int64_t connz_rank(enum connz_sort order, const struct client_view *v, int64_t now);
 
 /* [the request's home loop] Collects the open clients into z->views and z->total, and then calls `done` on
- * some loop. An allocation failure leaves the list incomplete. */
+ * some loop. */
 void connz_gather(struct connz *z, void (*done)(struct connz *z, struct net_loop *here));
 
 /* [any loop] Adds the matching leaf node connections. */

@@ -59,8 +59,7 @@ static void collect_gateway_view(void *ctx, const struct gateway_view *v)
     struct gatewayz *z = ctx;
     if (z->options.name.len > 0 && !slice_eq(z->options.name, v->cluster))
         return;
-    if (!ARRAY_RESERVE(z->views, z->cap, z->count + 1, 16))
-        return;
+    ARRAY_MUST_RESERVE(z->views, z->cap, z->count + 1, 16);
     z->views[z->count++] = *v;
 }
 

@@ -3,6 +3,7 @@
 #include "server/monitor/view_request.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include "base/size.h"
 #include "jetstream/node/view.h"
 #include "server/monitor/problem_text.h"
@@ -361,17 +362,13 @@ void view_healthz(struct view_request *a)
     enum problem_depth depth = o.js_enabled || o.js_enabled_only || o.js_server_only ? SCAN_SERVER
                                : o.js_meta_only && is_clustered                      ? SCAN_MEMBER
                                                                                      : SCAN_ALL;
-    struct search *s = malloc(sizeof *s);
-    if (s != NULL)
-        *s = (struct search){.ask = a,
-                             .options = o,
-                             .depth = depth,
-                             .is_clustered = is_clustered,
-                             .list = {.grow = delivery_text_grow}};
+    struct search *s = must_malloc(sizeof *s);
+    *s = (struct search){.ask = a,
+                         .options = o,
+                         .depth = depth,
+                         .is_clustered = is_clustered,
+                         .list = {.grow = delivery_text_grow}};
     const struct problem_observer observer = {
         depth, {on_finding, s}, check_named_items_exist, on_scanned, a->home};
-    if (s == NULL || !problem_scan(a->monitor, &observer)) {
-        free(s);
-        view_fail(a, a->home, 500, "out of memory");
-    }
+    problem_scan(a->monitor, &observer);
 }

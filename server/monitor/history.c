@@ -1,5 +1,6 @@
 #include "server/monitor/history.h"
 
+#include "base/must.h"
 #include "jetstream/node/view.h"
 #include "server/monitor/survey.h"
 #include "server/monitor/varz.h"
@@ -65,9 +66,7 @@ static void on_timer(void *ctx)
 
 struct history *history_new(struct monitor *m)
 {
-    struct history *h = calloc(1, sizeof *h);
-    if (h == NULL)
-        return NULL;
+    struct history *h = must_calloc(1, sizeof *h);
     h->monitor = m;
     h->loop = &m->config.host->loops->loops[0];
     net_arm(h->loop, &h->timer, h->loop->now + FIRST_STEP_NS, on_timer, h);

@@ -27,7 +27,7 @@ struct history_samples {
 struct monitor;
 struct history;
 
-/* Starts sampling. Returns NULL on allocation failure. */
+/* Starts sampling. */
 struct history *history_new(struct monitor *m);
 /* Both accept NULL. Call history_free only after the loops are joined. */
 void history_stop(struct history *h);

@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "base/time_text.h"
 #include "base/url.h"
 #include "net/addr.h"
@@ -261,11 +262,7 @@ static void on_request_line(struct http_conn *c, const struct codec_http_event *
     c->request = (struct http_request){.head = slice_eq_str(e->start.method, "HEAD"),
                                        .on_loopback = atomic_load(&c->server->on_loopback),
                                        .is_secure = c->conn.tls != NULL};
-    c->target = malloc(e->start.target.len + 1);
-    if (c->target == NULL) {
-        net_conn_close(&c->conn, 0);
-        return;
-    }
+    c->target = must_malloc(e->start.target.len + 1);
     memcpy(c->target, e->start.target.ptr, e->start.target.len);
     split_target(c, e->start.target.len);
 }
@@ -283,18 +280,14 @@ static void dispatch_request(void *ctx)
     c->server->config.answer(&c->request, c->server->config.ctx);
 }
 
-/* Keeps the first value of a header in *copy, and points *field at it. An allocation failure closes the
- * connection. */
-static void keep_header(struct http_conn *c, slice value, uint8_t **copy, slice *field)
+/* Keeps the first value of a header in *copy, and points *field at it. */
+static void keep_header(slice value, uint8_t **copy, slice *field)
 {
     value = slice_first(value, HTTP_AUTHORIZATION_MAX);
     if (*copy != NULL || value.len == 0)
         return;
-    *copy = malloc(value.len);
-    if (*copy == NULL)
-        net_conn_close(&c->conn, 0);
-    else
-        *field = slice_make(memcpy(*copy, value.ptr, value.len), value.len);
+    *copy = must_malloc(value.len);
+    *field = slice_make(memcpy(*copy, value.ptr, value.len), value.len);
 }
 
 /* Returns whether an Accept header names OpenMetrics with a weight above 0. */
@@ -325,11 +318,11 @@ static void on_header(struct http_conn *c, slice name, slice value)
 {
     struct http_request *r = &c->request;
     if (is_named(name, "authorization"))
-        keep_header(c, value, &c->authorization, &r->authorization);
+        keep_header(value, &c->authorization, &r->authorization);
     else if (is_named(name, "origin"))
-        keep_header(c, value, &c->origin, &r->origin);
+        keep_header(value, &c->origin, &r->origin);
     else if (is_named(name, "host"))
-        keep_header(c, value, &c->host, &r->host);
+        keep_header(value, &c->host, &r->host);
     else if (is_named(name, "accept") && value.len > 0)
         r->openmetrics = accepts_openmetrics(value);
     r->by_browser |= is_named(name, "accept-language") || is_named(name, "sec-fetch-site") ||
@@ -488,11 +481,7 @@ static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
 {
     struct http_server *s = ctx;
     size_t size = (sizeof(struct http_conn) + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN;
-    struct http_conn *c = aligned_alloc(OUTBOX_ALIGN, size);
-    if (c == NULL) {
-        env_pipe_close(pipe, true);
-        return;
-    }
+    struct http_conn *c = must_aligned(OUTBOX_ALIGN, size);
     memset(c, 0, size);
     if (net_conn_init(&c->conn, l, pipe, &handler, SIZE_MAX / 4) < 0) {
         free(c);
@@ -506,9 +495,7 @@ static void on_accepted(struct net_loop *l, struct env_pipe *pipe, void *ctx)
     bool full = atomic_fetch_add(&s->conns, 1) >= HTTP_CONNS_MAX;
     struct net_tls_context *tls = s->config.tls == NULL ? NULL : s->config.tls(s->config.ctx);
     arm(c, REQUEST_NS, on_timeout);
-    if (c->conn.closing) {
-        net_tls_context_drop(tls);
-    } else if (full && tls != NULL) {
+    if (full && tls != NULL) {
         net_tls_context_drop(tls);
         net_conn_close(&c->conn, 0);
     } else if (full) {
@@ -536,9 +523,7 @@ struct http_server *http_server_new(const struct http_config *config)
 {
     static const struct net_listener_handler listener = {
         .accepted = on_accepted, .trouble = on_accept_error, .vital = true};
-    struct http_server *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct http_server *s = must_calloc(1, sizeof *s);
     s->config = *config;
     s->listener = net_listener_new(config->loops, &listener, s);
     return s;

@@ -55,7 +55,7 @@ struct http_config {
     void *ctx;
 };
 
-/* Creates a server with a copy of `config`. Returns NULL on allocation failure. */
+/* Creates a server with a copy of `config`. */
 struct http_server *http_server_new(const struct http_config *config);
 /* [first loop] Starts listening, and stores the bound address in *bound. Returns 0 or -errno. */
 int http_server_listen(struct http_server *s, const struct env_addr *addr, struct env_addr *bound);

@@ -1,6 +1,7 @@
 #include "server/monitor/jsz.h"
 
 #include "base/arena.h"
+#include "base/must.h"
 #include "server/monitor/stall.h"
 
 #include <stdlib.h>
@@ -91,13 +92,8 @@ static void on_gathered(struct jsz *z, struct net_loop *here)
 
 struct jsz *jsz_new(struct view_request *a, const struct jsz_options *which)
 {
-    struct jsz *z = calloc(1, sizeof *z);
+    struct jsz *z = must_calloc(1, sizeof *z);
     struct arena *arena = arena_new(0);
-    if (z == NULL) {
-        arena_free(arena);
-        view_fail(a, a->home, 500, "out of memory");
-        return NULL;
-    }
     z->ask = a;
     z->arena = arena;
     z->node = a->monitor->jetstream;
@@ -109,8 +105,7 @@ struct jsz *jsz_new(struct view_request *a, const struct jsz_options *which)
 static void start_jsz(struct view_request *a)
 {
     struct jsz *z = jsz_new(a, a->view_options);
-    if (z != NULL)
-        jsz_gather(z, on_gathered);
+    jsz_gather(z, on_gathered);
 }
 
 static void start_jsz_as_heavy_request(struct view_request *a)

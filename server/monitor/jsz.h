@@ -51,8 +51,7 @@ struct jsz {
     uint64_t unserved;
 };
 
-/* Creates the state for a request, with a copy of the options. On allocation failure it ends the request and
- * returns NULL. */
+/* Creates the state for a request, with a copy of the options. */
 struct jsz *jsz_new(struct view_request *a, const struct jsz_options *which);
 /* [the request's home loop] Collects what the options select, and then calls `done` on some loop. The server
  * must have JetStream. */
@@ -65,7 +64,7 @@ void jsz_write(struct jsz *z);
 void jsz_free(struct jsz *z);
 
 /* [a->home] Adds up the accounts on the API loop, and then calls `done` on the home loop with totals that are
- * valid during the call. They are NULL without JetStream or on allocation failure. While the API loop is
+ * valid during the call. They are NULL without JetStream. While the API loop is
  * stalled, they are the previous totals, without the meta group. */
 void jsz_sum(struct view_request *a, void (*done)(struct view_request *a, const struct jsz_stats *stats));
 

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/container_of.h"
 #include "jetstream/raft_groups/manager.h"
+#include "base/must.h"
 #include "base/size.h"
 #include "server/monitor/stall.h"
 
@@ -37,9 +38,7 @@ static struct jsz_stream *new_stream_json(const struct jsz *z, struct hosted_str
                                           const struct js_stream_view *v)
 {
     const struct jsz_options *o = &z->options;
-    struct jsz_stream *d = calloc(1, sizeof *d + v->account.len + v->name.len);
-    if (d == NULL)
-        return NULL;
+    struct jsz_stream *d = must_calloc(1, sizeof *d + v->account.len + v->name.len);
     *d = (struct jsz_stream){.account = slice_make(d->bytes, v->account.len),
                              .name = slice_make(d->bytes + v->account.len, v->name.len)};
     memcpy(d->bytes, v->account.ptr, v->account.len);
@@ -128,8 +127,9 @@ static void describe_meta(const struct view_request *a, struct jsz_stats *s, uns
     const struct js_cluster *c = js_node_cluster(a->monitor->jetstream);
     s->ha_assets = c == NULL ? 0 : js_cluster_groups(c);
     s->clock_ahead = c == NULL ? 0 : js_cluster_clock_ahead(c);
-    if (c == NULL || js_cluster_meta(c) == NULL || (s->meta = malloc(sizeof *s->meta)) == NULL)
+    if (c == NULL || js_cluster_meta(c) == NULL)
         return;
+    s->meta = must_malloc(sizeof *s->meta);
     text_init(s->meta);
     struct codec_json_writer w = codec_json_writer_on(&s->meta->out);
     w.indent = a->json.indent;
@@ -173,8 +173,7 @@ static void add_account(void *ctx, const struct js_account_view *a)
 {
     struct jsz *z = ctx;
     add_stats(&z->stats, a);
-    if (!ARRAY_RESERVE(z->accounts, z->account_room, z->account_count + 1, 64))
-        return; /* On allocation failure the account is counted, but not listed. */
+    ARRAY_MUST_RESERVE(z->accounts, z->account_room, z->account_count + 1, 64);
     z->accounts[z->account_count] = *a;
     z->accounts[z->account_count].tag = arena_copy(z->arena, a->tag);
     z->accounts[z->account_count++].name = arena_copy(z->arena, a->name);
@@ -251,11 +250,7 @@ static void list_accounts_on_api_loop(struct net_task *task, struct net_loop *l)
 void jsz_gather(struct jsz *z, void (*done)(struct jsz *z, struct net_loop *here))
 {
     unsigned count = js_view_options(z->node)->loops->count;
-    struct gathering *g = calloc(1, sizeof *g + count * sizeof g->parts[0]);
-    if (g == NULL) {
-        done(z, z->ask->home);
-        return;
-    }
+    struct gathering *g = must_calloc(1, sizeof *g + count * sizeof g->parts[0]);
     g->task.fn = list_accounts_on_api_loop;
     g->z = z;
     g->done = done;
@@ -299,10 +294,10 @@ static void add_sum(void *ctx, const struct js_account_view *a)
 static void cache_totals(struct monitor *m, const struct jsz_stats *stats)
 {
     pthread_mutex_lock(&m->lock);
-    if (m->last_sums != NULL || (m->last_sums = malloc(sizeof *m->last_sums)) != NULL) {
-        *m->last_sums = *stats;
-        m->last_sums->meta = NULL;
-    }
+    if (m->last_sums == NULL)
+        m->last_sums = must_malloc(sizeof *m->last_sums);
+    *m->last_sums = *stats;
+    m->last_sums->meta = NULL;
     pthread_mutex_unlock(&m->lock);
 }
 
@@ -349,11 +344,11 @@ static void begin_sum(struct view_request *a)
 void jsz_sum(struct view_request *a, void (*done)(struct view_request *a, const struct jsz_stats *stats))
 {
     const struct js_node *node = a->monitor->jetstream;
-    struct summing *s = node == NULL ? NULL : calloc(1, sizeof *s);
-    if (s == NULL) {
+    if (node == NULL) {
         done(a, NULL);
         return;
     }
+    struct summing *s = must_calloc(1, sizeof *s);
     *s = (struct summing){.task = {.fn = sum_accounts_on_api_loop},
                           .ask = a,
                           .node = node,

@@ -343,10 +343,7 @@ static void gather_jetstream(struct view_request *a)
         .accounts = true, .streams = true, .consumers = true, .config = true, .raft = true, .limit = -1};
     struct scrape *s = a->view_options;
     s->jsz = jsz_new(a, &all);
-    if (s->jsz != NULL)
-        jsz_gather(s->jsz, on_jetstream);
-    else
-        free_scrape(s); /* jsz_new has ended the request */
+    jsz_gather(s->jsz, on_jetstream); /* jsz_new has ended the request */
 }
 
 static void finish_with_jetstream(struct view_request *a)

@@ -7,6 +7,7 @@
 #include "server/monitor/survey.h"
 #include "server/wiring/settings.h"
 #include "base/arena.h"
+#include "base/must.h"
 #include "base/path.h"
 
 #include "base/errtext.h"
@@ -315,11 +316,7 @@ bool monitor_listen(struct monitor *m)
                                  .ctx = m};
     m->http = http_server_new(&config);
     m->surveyor = surveyor_new(m);
-    m->history = m->surveyor == NULL ? NULL : history_new(m);
-    if (m->http == NULL || m->history == NULL) {
-        log_ftl(log_of(m), "Can't start monitoring: out of memory");
-        return false;
-    }
+    m->history = history_new(m);
     return listen_on(m, o, o->http_port != 0 ? o->http_port : o->https_port);
 }
 
@@ -429,9 +426,7 @@ static slice base_path(struct arena *arena, const struct options *o)
 
 struct monitor *monitor_new(const struct monitor_config *config)
 {
-    struct monitor *m = calloc(1, sizeof *m);
-    if (m == NULL)
-        return NULL;
+    struct monitor *m = must_calloc(1, sizeof *m);
     pthread_mutex_init(&m->lock, NULL);
     access_init(&m->access);
     problem_book_init(&m->problems.book);

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "base/log_fields.h"
+#include "base/must.h"
 #include "server/monitor/problem_text.h"
 #include "server/monitor/put.h"
 
@@ -35,9 +36,9 @@ static slice copy_slice_to(uint8_t **at, slice s)
     return copy;
 }
 
-static bool reserve(struct problem_list *l, size_t count)
+static void reserve(struct problem_list *l, size_t count)
 {
-    return ARRAY_RESERVE(l->records, l->room, count, 1);
+    ARRAY_MUST_RESERVE(l->records, l->room, count, 1);
 }
 
 void problem_list_add(struct problem_list *l, const struct finding *f, bool of_jetstream)
@@ -45,11 +46,8 @@ void problem_list_add(struct problem_list *l, const struct finding *f, bool of_j
     if (l->has_failed || l->found[f->problem]++ >= PROBLEM_ITEMS_MAX)
         return;
     size_t size = f->account.len + f->stream.len + f->consumer.len + f->subject.len + f->detail.len;
-    struct problem_record *r = reserve(l, l->count + 1) ? malloc(sizeof *r + size) : NULL;
-    if (r == NULL) {
-        l->has_failed = true;
-        return;
-    }
+    reserve(l, l->count + 1);
+    struct problem_record *r = must_malloc(sizeof *r + size);
     uint8_t *at = r->bytes;
     *r = (struct problem_record){.finding = *f, .of_jetstream = of_jetstream};
     r->finding.account = copy_slice_to(&at, f->account);
@@ -219,10 +217,11 @@ int64_t problem_book_update(struct problem_book *b, struct problem_list *fresh, 
 {
     struct problem_list merged = {0};
     int64_t due = INT64_MAX;
-    if (fresh->has_failed || !reserve(&merged, b->list.count + fresh->count)) {
+    if (fresh->has_failed) {
         problem_list_free(fresh);
         return due;
     }
+    reserve(&merged, b->list.count + fresh->count);
     if (fresh->count > 1)
         qsort(fresh->records, fresh->count, sizeof(struct problem_record *), by_finding);
     memcpy(merged.found, has_jetstream ? fresh->found : b->list.found, sizeof merged.found);

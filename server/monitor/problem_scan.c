@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "jetstream/node/view_problems.h"
 #include "net/await.h"
 #include "server/monitor/stall.h"
@@ -207,14 +208,11 @@ static void begin_scan_on_first_loop(struct net_task *task, struct net_loop *l)
         net_await(l, api->group->loops, api->group->count, on_stall_checked, s);
 }
 
-bool problem_scan(struct monitor *m, const struct problem_observer *observer)
+void problem_scan(struct monitor *m, const struct problem_observer *observer)
 {
-    struct scan *s = malloc(sizeof *s);
-    if (s == NULL)
-        return false;
+    struct scan *s = must_malloc(sizeof *s);
     *s = (struct scan){.monitor = m, .observer = *observer, .sink = {on_finding, s}};
     continue_on_loop(s, first_loop(m), begin_scan_on_first_loop);
-    return true;
 }
 
 /* Starts a periodic scan. The timer is armed again before the scan too, because a scan can hang on a loop
@@ -225,8 +223,7 @@ static void on_timer(void *ctx)
     bool serves = healthz_ok(m);
     arm_scan_timer(m, serves ? INT64_MAX : 0);
     if (serves)
-        /* After an allocation failure, the timer tries again later. */
-        (void)problem_scan(m, &(struct problem_observer){.depth = SCAN_ALL});
+        problem_scan(m, &(struct problem_observer){.depth = SCAN_ALL});
 }
 
 void problem_watch_start(struct monitor *m)

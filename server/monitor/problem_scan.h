@@ -49,8 +49,8 @@ struct problem_observer {
     struct net_loop *home;
 };
 
-/* [any loop] Starts a scan, and copies the observer. Returns false on allocation failure. */
-bool problem_scan(struct monitor *, const struct problem_observer *);
+/* [any loop] Starts a scan, and copies the observer. */
+void problem_scan(struct monitor *, const struct problem_observer *);
 
 /* [first loop] These start and stop the timer. */
 void problem_watch_start(struct monitor *);

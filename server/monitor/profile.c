@@ -1,5 +1,6 @@
 #include "server/monitor/profile.h"
 
+#include "base/must.h"
 #include "base/table.h"
 #include "server/monitor/symbols.h"
 #include <inttypes.h>
@@ -38,17 +39,18 @@ enum {
 
 /* ---- numbers ---- */
 
-/* Returns the id of an address, or 0 on allocation failure. Sets *is_new if the address had none before. */
+/* Returns the id of an address. Sets *is_new if the address had none before. */
 static uint32_t id_of_address(struct table *numbers, uint64_t address, bool *is_new)
 {
     struct number *n = table_get(numbers, slice_make(&address, sizeof address));
     *is_new = false;
-    if (n == NULL && (n = malloc(sizeof *n)) != NULL) {
+    if (n == NULL) {
+        n = must_malloc(sizeof *n);
         *n = (struct number){.address = address, .id = (uint32_t)numbers->count + 1};
         table_put(numbers, &n->item, slice_make(&n->address, sizeof n->address));
         *is_new = true;
     }
-    return n == NULL ? 0 : n->id;
+    return n->id;
 }
 
 /* ---- protocol buffers ---- */
@@ -181,17 +183,11 @@ static void release(struct profile *p)
 
 struct profile *profile_new(const struct profile_kind *kind, bool text)
 {
-    struct profile *p = calloc(1, sizeof *p);
-    if (p == NULL)
-        return NULL;
+    struct profile *p = must_calloc(1, sizeof *p);
     p->kind = *kind;
     p->text = text;
     text_init(&p->out);
     p->symbols = symbols_new();
-    if (p->symbols == NULL) {
-        release(p);
-        return NULL;
-    }
     if (text) {
         for (unsigned i = 0; i < kind->value_count; i++)
             text_printf(&p->out, "%s/%s ", kind->values[i].type, kind->values[i].unit);

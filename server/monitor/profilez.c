@@ -6,6 +6,7 @@
 #include "server/monitor/stacks.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <midge/base64.h>
 #include <midge/duration.h>
@@ -99,10 +100,6 @@ static bool write_profile(const struct row *row, bool text, int64_t began, struc
         stacks = stacks_take(); /* This is called even if `p` is NULL, because it ends the recording. */
     else if (row->source == SOURCE_THREADS)
         stacks_of_threads(&stacks);
-    if (p == NULL) {
-        stacks_free(&stacks);
-        return false;
-    }
     add_stacks(p, row, &stacks);
     if (row->source == SOURCE_HEAP)
         add_heap(p);
@@ -168,11 +165,7 @@ static void refuse(struct view_request *a, int status, const char *why)
 static void start_profile(struct view_request *a, const struct row *row, const struct profilez_options *o)
 {
     struct net_loop *l = a->home;
-    struct profilez *z = malloc(sizeof *z);
-    if (z == NULL) {
-        refuse(a, 500, "out of memory");
-        return;
-    }
+    struct profilez *z = must_malloc(sizeof *z);
     *z = (struct profilez){
         .work.step = end_recording, .ask = a, .row = row, .text = o->debug > 0, .began = l->now};
     if (a->form == MONITOR_QUERY)

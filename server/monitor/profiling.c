@@ -110,8 +110,6 @@ bool profiling_listen(struct monitor *m, struct net_tls_context *(*tls)(void *mo
                                  .answer = on_request,
                                  .ctx = m};
     m->profiling = http_server_new(&config);
-    if (m->profiling == NULL)
-        return cannot_listen(m, ": out of memory");
     if (heap_samples != NULL)
         /* With a profiling port, heap sampling starts at once, so that profiles include early allocations. */
         heap_samples(NULL, 0);

@@ -1,6 +1,7 @@
 /* /raftz: the Raft groups of one account of which this server is a member. Each loop writes the JSON of its
  * own groups, one stream in each step. */
 #include "base/container_of.h"
+#include "base/must.h"
 #include "server/monitor/view_request.h"
 #include "server/monitor/stepper.h"
 
@@ -116,10 +117,9 @@ static void add_group(void *ctx, slice name, const struct raft_group *group)
 {
     struct part *p = ctx;
     const struct raftz *z = p->z;
-    bool wanted = z->options.group.len == 0 || slice_eq(z->options.group, name);
-    struct group *g = wanted ? malloc(sizeof *g + name.len) : NULL;
-    if (g == NULL)
+    if (z->options.group.len > 0 && !slice_eq(z->options.group, name))
         return;
+    struct group *g = must_malloc(sizeof *g + name.len);
     memcpy(g->bytes, slice_ptr(name), name.len);
     g->name = slice_make(g->bytes, name.len);
     text_init(&g->document);
@@ -175,11 +175,7 @@ static void start_on_api_loop(struct net_task *task, struct net_loop *l)
 static void start_raftz(struct view_request *a)
 {
     unsigned count = net_workers(a->home->group)->count;
-    struct raftz *z = calloc(1, sizeof *z + count * sizeof z->parts[0]);
-    if (z == NULL) {
-        view_fail(a, a->home, 500, "out of memory");
-        return;
-    }
+    struct raftz *z = must_calloc(1, sizeof *z + count * sizeof z->parts[0]);
     z->task.fn = start_on_api_loop;
     z->ask = a;
     z->node = a->monitor->jetstream;

@@ -1,6 +1,7 @@
 #include "server/monitor/remote_subs.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 #include "base/table.h"
 
 #include <stdlib.h>
@@ -52,9 +53,7 @@ static struct list *find_list(const struct remote_subs *w, uint64_t connection, 
 
 static struct list *add_list(struct remote_subs *w, uint64_t connection, uint64_t account)
 {
-    struct list *l = malloc(sizeof *l);
-    if (l == NULL)
-        return NULL;
+    struct list *l = must_malloc(sizeof *l);
     *l = (struct list){.connection = connection, .account = account, .text = {.grow = delivery_text_grow}};
     table_add(&w->lists, &l->link, hash_of(w, connection, account));
     l->json = codec_json_writer_on(&l->text);
@@ -94,10 +93,6 @@ static void on_sub(void *ctx, struct sub *s)
     struct list *l = find_list(w, p->number, account);
     if (l == NULL)
         l = add_list(w, p->number, account);
-    if (l == NULL) {
-        w->failed = true;
-        return;
-    }
     size_t before = l->text.len;
     if (w->options->detail)
         put_detail(w, l, s);
@@ -200,11 +195,7 @@ static bool on_step(struct work *work, struct net_loop *l)
 
 static void start_subscription_scan(struct view_request *a)
 {
-    struct remote_subs *w = malloc(sizeof *w);
-    if (w == NULL) {
-        view_fail(a, a->home, 500, "out of memory");
-        return;
-    }
+    struct remote_subs *w = must_malloc(sizeof *w);
     *w = (struct remote_subs){
         .work = {.step = on_step}, .ask = a, .options = a->view_options, .sid = {.grow = delivery_text_grow}};
     w->end = &w->first;

@@ -1,5 +1,7 @@
 #include "server/monitor/sending.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 static void queue_body_bytes(struct sending *s, struct net_conn *c, size_t len)
@@ -49,16 +51,14 @@ static void on_drop_job_done(void *ctx)
 
 static void drop_in_job(struct sending *s, struct net_conn *c)
 {
-    struct body_release *g = malloc(sizeof *g);
+    struct body_release *g = must_malloc(sizeof *g);
     struct env_job job = {.work = drop_body_job, .done = on_drop_job_done, .ctx = g};
-    if (g != NULL) {
-        g->body = s->body;
-        if (env_job(c->loop->el, &job) == 0) {
-            s->body = NULL;
-            return;
-        }
-        free(g);
+    g->body = s->body;
+    if (env_job(c->loop->el, &job) == 0) {
+        s->body = NULL;
+        return;
     }
+    free(g);
     sending_drop(s);
 }
 

@@ -1,5 +1,6 @@
 #include "server/monitor/stall.h"
 
+#include "base/must.h"
 #include "jetstream/node/view.h"
 #include "net/await.h"
 
@@ -22,11 +23,11 @@ void stall_check(struct view_request *a, enum stall_scope scope, void (*running)
                  void (*stalled)(struct view_request *a))
 {
     const struct js_node *node = a->monitor->jetstream;
-    struct check *c = node == NULL ? NULL : malloc(sizeof *c);
-    if (c == NULL) {
+    if (node == NULL) {
         running(a);
         return;
     }
+    struct check *c = must_malloc(sizeof *c);
     struct net_loop *api = js_view_api_loop(node);
     *c = (struct check){.ask = a, .running = running, .stalled = stalled};
     if (scope == STALL_API_LOOP)

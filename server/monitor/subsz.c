@@ -3,6 +3,7 @@
 #include "server/monitor/subsz.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 #include "client/client_view.h"
 #include <midge/subject.h>
 
@@ -209,11 +210,7 @@ static bool on_step(struct work *work, struct net_loop *l)
 
 static void start_subsz(struct view_request *a)
 {
-    struct subsz *s = calloc(1, sizeof *s);
-    if (s == NULL) {
-        view_fail(a, a->home, 500, "out of memory");
-        return;
-    }
+    struct subsz *s = must_calloc(1, sizeof *s);
     s->work.step = on_step;
     s->ask = a;
     s->options = *(const struct subsz_options *)a->view_options;

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <assert.h>
 #include <math.h>
@@ -254,9 +255,7 @@ static void send_request(struct surveyor *s, size_t server, enum survey_request 
         s->request(s->request_ctx, slice_str(subject), slice_str(token), options);
         return;
     }
-    struct local_request *r = malloc(sizeof *r);
-    if (r == NULL)
-        return; /* The request then times out. */
+    struct local_request *r = must_malloc(sizeof *r);
     *r = (struct local_request){s, s->round, what};
     monitor_run(
         s->monitor, s->loop,
@@ -284,11 +283,11 @@ static void start_querying(void *ctx)
     surveyor_note_routes(s);
     survey->time = env_wall_ns(s->loop->env);
     survey->at = s->loop->now;
-    if (s->loop->stopping || !survey_list_servers(survey, s->monitor, &s->routes, s->request != NULL) ||
-        (s->replies = calloc(survey->server_count, sizeof *s->replies)) == NULL) {
+    if (s->loop->stopping || !survey_list_servers(survey, s->monitor, &s->routes, s->request != NULL)) {
         end_round(s, false);
         return;
     }
+    s->replies = must_calloc(survey->server_count, sizeof *s->replies);
     net_arm(s->loop, &s->deadline, s->loop->now + SURVEY_TIMEOUT_NS, end_querying, s);
     s->phase = QUERYING;
     s->outstanding = 1; /* This extra count keeps the phase open until all requests are sent. */
@@ -390,9 +389,7 @@ void monitor_peer_requests(struct monitor *m, monitor_request_fn fn, void *ctx)
 
 struct surveyor *surveyor_new(struct monitor *m)
 {
-    struct surveyor *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct surveyor *s = must_calloc(1, sizeof *s);
     s->work.step = start_merging;
     s->monitor = m;
     s->loop = &m->config.host->loops->loops[0];

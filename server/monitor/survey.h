@@ -187,8 +187,7 @@ struct survey_waiter {
     void (*done)(struct survey_waiter *w, struct survey *s);
 };
 
-/* Creates the surveyor, which runs the surveys and caches the last one. Returns NULL on allocation
- * failure. */
+/* Creates the surveyor, which runs the surveys and caches the last one. */
 struct surveyor *surveyor_new(struct monitor *m);
 /* Both accept NULL. surveyor_stop completes the waiters. Call surveyor_free only after the loops are
  * joined. */

@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "fabric/view.h"
 #include "jetstream/raft_groups/manager.h"
 
@@ -48,12 +49,10 @@ static struct survey_route *make_entry(struct survey_routes *all, const struct r
         if (!all->list[i].connected)
             offline = &all->list[i];
     }
-    struct survey_route *grown =
-        all->count == SURVEY_SERVERS_MAX ? NULL : realloc(all->list, (all->count + 1) * sizeof *grown);
-    if (grown == NULL)
+    if (all->count == SURVEY_SERVERS_MAX)
         return offline;
-    all->list = grown;
-    return &grown[all->count++];
+    all->list = must_realloc(all->list, (all->count + 1) * sizeof *all->list);
+    return &all->list[all->count++];
 }
 
 static void note_route(void *ctx, const struct route_view *v)

@@ -3,6 +3,7 @@
 
 #include "base/arena.h"
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <stdlib.h>
 
@@ -102,7 +103,7 @@ bool survey_copy_table(struct monitor *m, bool assignments, void (*done)(void *c
 {
     struct arena *arena = arena_new(0);
     struct survey_table *t = arena_alloc(arena, sizeof *t);
-    struct copying *c = t == NULL ? NULL : malloc(sizeof *c);
+    struct copying *c = t == NULL ? NULL : must_malloc(sizeof *c);
     if (c == NULL) {
         arena_free(arena);
         return false;

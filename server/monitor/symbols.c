@@ -1,5 +1,7 @@
 #include "server/monitor/symbols.h"
 
+#include "base/must.h"
+
 #include <dlfcn.h>
 #include <elf.h>
 #include <fcntl.h>
@@ -104,9 +106,7 @@ static void map_program(struct symbols *s)
 
 struct symbols *symbols_new(void)
 {
-    struct symbols *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct symbols *s = must_calloc(1, sizeof *s);
     dl_iterate_phdr(store_load_address, &s->base);
     map_program(s);
     if (s->file == NULL)

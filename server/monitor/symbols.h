@@ -16,7 +16,7 @@ struct symbol {
     uint64_t begins;
 };
 
-/* Loads the symbol table; without one, only libraries are resolved. Returns NULL on allocation failure. */
+/* Loads the symbol table; without one, only libraries are resolved. */
 struct symbols *symbols_new(void);
 /* Frees the table. NULL is allowed. */
 void symbols_free(struct symbols *s);

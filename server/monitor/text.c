@@ -1,6 +1,7 @@
 #include "server/monitor/text.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -39,8 +40,10 @@ void text_free(struct text *t)
 struct body *text_body(struct text *t)
 {
     struct body *b = t->body;
-    if (!codec_out_ok(&t->out) || (b == NULL && (b = malloc(sizeof *b)) == NULL))
+    if (!codec_out_ok(&t->out))
         return NULL;
+    if (b == NULL)
+        b = must_malloc(sizeof *b);
     atomic_init(&b->refs, 1);
     b->len = t->out.len;
     t->body = NULL;

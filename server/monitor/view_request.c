@@ -1,6 +1,7 @@
 #include "server/monitor/view_request.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -233,12 +234,7 @@ static bool begin_writing(struct work *work, struct net_loop *l)
 
 void view_end_in_job(struct view_request *a, struct net_loop *here, void (*write)(void *ctx), void *ctx)
 {
-    struct writing *w = malloc(sizeof *w);
-    if (w == NULL) {
-        write(ctx);
-        view_fail(a, here, 500, "out of memory");
-        return;
-    }
+    struct writing *w = must_malloc(sizeof *w);
     *w =
         (struct writing){.work = {.step = begin_writing}, .ask = a, .loop = here, .write = write, .ctx = ctx};
     stepper_add(&a->monitor->stepper[here->slot], &w->work);

@@ -2,6 +2,7 @@
 
 #include "account/certmap.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include <midge/base64.h>
@@ -15,7 +16,7 @@
 char *ocsp_subject(X509 *cert)
 {
     char *text = cert_name_text(X509_get_subject_name(cert));
-    return text != NULL ? text : strdup("?");
+    return text != NULL ? text : must_strdup("?");
 }
 
 bool ocsp_key(X509 *cert, char key[OCSP_KEY_CHARS + 1])
@@ -78,7 +79,7 @@ slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t
     size_t len = 0;
     int asked = 0;
     for (char *url; answer == NULL && question.len > 0; free(url)) {
-        url = ask->url == NULL ? ocsp_responder(ask->cert, asked) : asked == 0 ? strdup(ask->url) : NULL;
+        url = ask->url == NULL ? ocsp_responder(ask->cert, asked) : asked == 0 ? must_strdup(ask->url) : NULL;
         if (url == NULL)
             break;
         answer = query_responder(o, ask, url, question, &len, why);
@@ -96,7 +97,7 @@ slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t
 
 static char *copy_of(slice s)
 {
-    return s.len == 0 ? NULL : strndup((const char *)s.ptr, s.len);
+    return s.len == 0 ? NULL : must_text(s.ptr, s.len);
 }
 
 void ocsp_configure(struct ocsp *o, const struct options *options)
@@ -130,10 +131,7 @@ bool ocsp_setup_tls(struct ocsp *o, enum tls_purpose purpose, const struct opt_t
     bool staples = peers && staple != NULL;
     bool verifies_peers = purpose != TLS_OF_MONITORING && t->ocsp_peer.verify;
     if (staples || verifies_peers) {
-        if (!peer_verifier_new(o, purpose, &t->ocsp_peer, staples, judge)) {
-            snprintf(err, err_size, "out of memory");
-            return false;
-        }
+        peer_verifier_new(o, purpose, &t->ocsp_peer, staples, judge);
         config->judge = judge;
     }
     return true;
@@ -144,13 +142,8 @@ bool ocsp_setup_tls(struct ocsp *o, enum tls_purpose purpose, const struct opt_t
 struct ocsp *ocsp_new(const struct ocsp_config *config)
 {
     struct client_host *h = config->info->host;
-    struct ocsp *o = calloc(1, sizeof *o);
+    struct ocsp *o = must_calloc(1, sizeof *o);
     struct ocsp_cache *cache = ocsp_cache_new(h->env, h->log);
-    if (o == NULL || cache == NULL) {
-        free(o);
-        ocsp_cache_free(cache);
-        return NULL;
-    }
     o->config = *config;
     o->env = h->env;
     o->log = h->log;

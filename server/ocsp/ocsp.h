@@ -36,7 +36,7 @@ struct ocsp_config {
     void *ctx;
 };
 
-/* Returns NULL on allocation failure. config->info must outlive the result. */
+/* config->info must outlive the result. */
 struct ocsp *ocsp_new(const struct ocsp_config *config);
 /* Saves the cache and frees `o`, after all its TLS contexts are gone. NULL is allowed. */
 void ocsp_free(struct ocsp *o);

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/errtext.h"
 #include "base/make_path.h"
+#include "base/must.h"
 #include "base/s2.h"
 #include "base/time_text.h"
 #include "delivery/delivery.h"
@@ -126,7 +127,7 @@ void ocsp_cache_put(struct ocsp_cache *c, const char *key, const char *subject, 
 {
     if (!ocsp_cache_is_on(c))
         return;
-    struct entry e = {.status = a->status, .len = der.len, .subject = strdup(subject)};
+    struct entry e = {.status = a->status, .len = der.len, .subject = must_strdup(subject)};
     snprintf(e.key, sizeof e.key, "%s", key);
     time_text(env_wall_ns(c->env) / NS_PER_SECOND * NS_PER_SECOND, e.cached_at);
     snprintf(e.expires, sizeof e.expires, NEVER);
@@ -307,10 +308,8 @@ static void write_entry(struct codec_json_writer *w, struct s2_table *table, con
 
 static bool make_text(struct ocsp_cache *c, struct codec_out *out)
 {
-    struct s2_table *table = malloc(sizeof *table);
+    struct s2_table *table = must_malloc(sizeof *table);
     struct codec_json_writer w = codec_json_writer_on(out);
-    if (table == NULL)
-        return false;
     w.indent = 1;
     codec_json_object(&w);
     pthread_mutex_lock(&c->lock);
@@ -376,9 +375,7 @@ void ocsp_cache_save(struct ocsp_cache *c)
 
 struct ocsp_cache *ocsp_cache_new(struct env *env, struct log *log)
 {
-    struct ocsp_cache *c = calloc(1, sizeof *c);
-    if (c == NULL)
-        return NULL;
+    struct ocsp_cache *c = must_calloc(1, sizeof *c);
     c->env = env;
     c->log = log;
     pthread_mutex_init(&c->lock, NULL);

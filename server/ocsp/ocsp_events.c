@@ -2,6 +2,7 @@
  * section 20). */
 #include "account/certmap.h"
 #include "base/container_of.h"
+#include "base/must.h"
 #include "delivery/event.h"
 #include "server/ocsp/ocsp_private.h"
 #include <midge/base64.h>
@@ -29,15 +30,15 @@ static void put_certificate(struct codec_json_writer *w, const char *key, X509 *
     int len = i2d_X509(cert, &der);
     codec_json_key(w, slice_str(key));
     codec_json_object(w);
-    if (subject != NULL && subject[0] != '\0')
+    if (subject[0] != '\0')
         codec_json_put_string(w, "subject", slice_str(subject));
     if (issuer != NULL && issuer[0] != '\0')
         codec_json_put_string(w, "issuer", slice_str(issuer));
     if (ocsp_key(cert, print))
         codec_json_put_string(w, "fingerprint", slice_str(print));
     size_t n = codec_base64_size(len > 0 ? (size_t)len : 0, CODEC_BASE64_STD);
-    uint8_t *text = malloc(n + 1);
-    if (text != NULL && len > 0) {
+    uint8_t *text = must_malloc(n + 1);
+    if (len > 0) {
         codec_base64_encode(slice_make(der, (size_t)len), CODEC_BASE64_STD, text);
         codec_json_put_string(w, "raw", slice_make(text, n));
     }
@@ -88,11 +89,7 @@ static void post_advisory(struct ocsp *o, const char *kind, X509 *peer, X509 *li
     size_t len = strlen(reason) + 1;
     if (o->loop == NULL) /* The resolver's first request comes before the loops run. */
         return;
-    struct news *n = malloc(sizeof *n + len);
-    if (n == NULL) {
-        log_err(o->log, "out of memory: the event for a refused certificate is not sent");
-        return;
-    }
+    struct news *n = must_malloc(sizeof *n + len);
     *n = (struct news){.task = {.fn = publish_advisory}, .ocsp = o, .kind = kind, .peer = peer, .link = link};
     memcpy(n->reason, reason, len);
     X509_up_ref(peer);

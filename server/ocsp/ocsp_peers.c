@@ -3,6 +3,7 @@
 #include "server/ocsp/ocsp_private.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -229,20 +230,17 @@ static void free_peers(void *ctx)
     free(p);
 }
 
-bool peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
+void peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
                        bool staples, struct net_tls_judge *out)
 {
-    struct peers *p = calloc(1, sizeof *p);
-    if (p == NULL)
-        return false;
+    struct peers *p = must_calloc(1, sizeof *p);
     *p = (struct peers){.ocsp = o, .purpose = purpose, .rules = *rules};
     if (staples) {
         p->rules = (struct opt_ocsp_peer){.verify = true, .timeout_s = 2, .skew_s = 30, .ttl_s = 3600};
-        p->url = o->url == NULL ? NULL : strdup(o->url);
+        p->url = o->url == NULL ? NULL : must_strdup(o->url);
     }
     *out = (struct net_tls_judge){.judge = staples ? verify_peer_server : verify_chain,
                                   .free = free_peers,
                                   .ctx = p,
                                   .staples = staples};
-    return true;
 }

@@ -30,7 +30,7 @@ struct ocsp {
     _Atomic int64_t save_ns;
 };
 
-/* Returns the certificate's subject for the log, which the caller frees, or NULL on allocation failure. */
+/* Returns the certificate's subject for the log, which the caller frees. */
 char *ocsp_subject(X509 *cert);
 
 /* A query about `cert`. It goes to `url` or, if that is NULL, to each responder that the certificate names.
@@ -58,9 +58,8 @@ void staples_free(struct ocsp *o);
 void staples_arm(struct ocsp *o);
 
 /* ocsp_peers.c: fills `out` with a verifier of peer certificates, which the TLS context frees. With
- * `staples`, for routes and gateways, a dialled peer must send a staple and `rules` is ignored. Returns false
- * on allocation failure. */
-bool peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
+ * `staples`, for routes and gateways, a dialled peer must send a staple and `rules` is ignored. */
+void peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
                        bool staples, struct net_tls_judge *out);
 
 /* ocsp_events.c: [any thread] these make the first loop publish an advisory about a rejected peer, and about

@@ -6,6 +6,7 @@
 #include "net/pem.h"
 
 #include "base/make_path.h"
+#include "base/must.h"
 #include "base/time_text.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -119,7 +120,7 @@ static bool check_issuer(struct staple_watch *w, char *err, size_t err_size)
     if (X509_check_ca(w->issuer) != 0)
         return true;
     char *name = ocsp_subject(w->issuer);
-    snprintf(err, err_size, "%s invalid ca basic constraints: is not ca", name == NULL ? "" : name);
+    snprintf(err, err_size, "%s invalid ca basic constraints: is not ca", name);
     free(name);
     return false;
 }
@@ -354,18 +355,14 @@ static void start_watch(struct ocsp *o, struct staple_watch *w)
 bool staple_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_tls *t, struct net_staple **out,
                 char *err, size_t err_size)
 {
-    struct staple_watch *w = calloc(1, sizeof *w);
+    struct staple_watch *w = must_calloc(1, sizeof *w);
     *out = NULL;
-    if (w == NULL) {
-        snprintf(err, err_size, "out of memory");
-        return false;
-    }
     w->staple = net_staple_new();
     w->owner = o;
     w->purpose = purpose;
-    w->file = strndup((const char *)t->certs[0].cert_file.ptr, t->certs[0].cert_file.len);
-    w->url = o->url == NULL ? NULL : strdup(o->url);
-    bool ok = w->file != NULL && read_certificates(w, t, err, err_size);
+    w->file = must_text(t->certs[0].cert_file.ptr, t->certs[0].cert_file.len);
+    w->url = o->url == NULL ? NULL : must_strdup(o->url);
+    bool ok = read_certificates(w, t, err, err_size);
     if (ok && purpose == TLS_OF_MONITORING) {
         *out = find_same(o, w->cert);
     } else if (ok && is_wanted(o, w)) {
@@ -393,12 +390,12 @@ static void run_arm(struct net_task *task, struct net_loop *l)
 
 static void arm_soon(struct ocsp *o)
 {
+    if (o->loop == NULL)
+        return;
     struct arm_task {
         struct net_task task;
         struct ocsp *o;
-    } *t = o->loop == NULL ? NULL : malloc(sizeof *t);
-    if (t == NULL)
-        return;
+    } *t = must_malloc(sizeof *t);
     t->task = (struct net_task){.fn = run_arm};
     t->o = o;
     net_post(o->loop, &t->task);

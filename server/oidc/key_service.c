@@ -4,6 +4,7 @@
 #include "base/container_of.h"
 #include "base/duration.h"
 #include "base/errtext.h"
+#include "base/must.h"
 #include "server/oidc/fetch.h"
 #include "server/oidc/saved_keys.h"
 
@@ -335,9 +336,7 @@ static bool renew(struct oidc_key_source *source, const struct oidc_issuer *issu
 struct oidc_key_source *oidc_service_new(struct env *env, struct log *log, void (*keys_changed)(void *ctx),
                                          void *ctx)
 {
-    struct service *s = malloc(sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct service *s = must_malloc(sizeof *s);
     *s = (struct service){.source = {.keys = keys_of, .renew = renew},
                           .env = env,
                           .log = log,

@@ -19,7 +19,7 @@
 #include "base/log.h"
 #include "net/loop.h"
 
-/* Creates the service, or returns NULL on allocation failure. The first loop calls `keys_changed` if the
+/* Creates the service. The first loop calls `keys_changed` if the
  * first fetch after a reload returns keys that differ from those kept across the reload. */
 struct oidc_key_source *oidc_service_new(struct env *env, struct log *log, void (*keys_changed)(void *ctx),
                                          void *ctx);

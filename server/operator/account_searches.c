@@ -1,5 +1,6 @@
 #include "server/operator/account_searches_private.h"
 
+#include "base/must.h"
 #include "server/operator/jwt_account_set_private.h"
 
 #include <assert.h>
@@ -143,9 +144,7 @@ static struct account_search *new_search(struct account_searches *s, slice accou
     if (s->running >= ACCOUNT_SEARCHES_MAX / (need == NEED_LOGIN ? 1 : 2) ||
         (background && s->background == ACCOUNT_SEARCHES_BACKGROUND_MAX))
         return NULL;
-    struct account_search *q = calloc(1, sizeof *q);
-    if (q == NULL)
-        return NULL;
+    struct account_search *q = must_calloc(1, sizeof *q);
     assert(account.len == CODEC_NKEY_PUBLIC);
     if (s->all.count == 0)
         env_random(s->host->env, &s->all.seed, sizeof s->all.seed);

@@ -1,6 +1,7 @@
 #include "server/operator/claims_private.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "delivery/event.h"
 #include "net/await.h"
 #include <stdio.h>
@@ -201,13 +202,11 @@ static void on_expiry(void *ctx)
 {
     struct claims *c = ctx;
     int64_t wait = EXPIRY_S * NS_PER_SECOND, ttl = c->resolver.ttl_ns / 2;
-    struct jwt_account_task *task = calloc(1, sizeof *task);
-    if (task != NULL) {
-        task->run = run_expiry;
-        task->done = free_task;
-        if (!jwt_accounts_submit(c->jwt_accounts, task))
-            free(task);
-    }
+    struct jwt_account_task *task = must_calloc(1, sizeof *task);
+    task->run = run_expiry;
+    task->done = free_task;
+    if (!jwt_accounts_submit(c->jwt_accounts, task))
+        free(task);
     wait = ttl > 0 && ttl < wait ? ttl : wait;
     net_arm(c->loop, &c->expiry, c->loop->now + (wait < NS_PER_SECOND / 10 ? NS_PER_SECOND / 10 : wait),
             on_expiry, c);
@@ -245,15 +244,13 @@ static void send_sync(struct jwt_account_task *task)
 static void on_sync(void *ctx)
 {
     struct claims *c = ctx;
-    struct sync *s = calloc(1, sizeof *s);
+    struct sync *s = must_calloc(1, sizeof *s);
     int64_t wait = c->resolver.interval_ns > 0 ? c->resolver.interval_ns : 60 * NS_PER_SECOND;
     c->sync_retry = 4 * c->sync_retry < wait ? 4 * c->sync_retry : 0;
     wait = c->sync_retry > 0 ? c->sync_retry : wait;
-    if (s != NULL) {
-        *s = (struct sync){.task = {.run = run_sync, .done = send_sync}, .claims = c};
-        if (!jwt_accounts_submit(c->jwt_accounts, &s->task))
-            free(s);
-    }
+    *s = (struct sync){.task = {.run = run_sync, .done = send_sync}, .claims = c};
+    if (!jwt_accounts_submit(c->jwt_accounts, &s->task))
+        free(s);
     net_arm(c->loop, &c->sync, c->loop->now + (wait < NS_PER_SECOND / 10 ? NS_PER_SECOND / 10 : wait),
             on_sync, c);
 }
@@ -289,9 +286,7 @@ static void on_peer_joined(void *ctx)
 struct claims *claims_new(struct client_host *host, struct server_info *info,
                           struct jwt_accounts *jwt_accounts)
 {
-    struct claims *c = aligned_alloc(alignof(struct claims), sizeof *c);
-    if (c == NULL)
-        return NULL;
+    struct claims *c = must_aligned(alignof(struct claims), sizeof *c);
     memset(c, 0, sizeof *c);
     c->host = host;
     c->catch_up.fn = catch_up;
@@ -302,7 +297,7 @@ struct claims *claims_new(struct client_host *host, struct server_info *info,
     return c;
 }
 
-/* Keeps exactly the subscriptions that this kind of resolver needs. Returns false when out of memory. */
+/* Keeps exactly the subscriptions that this kind of resolver needs. Returns false if a subject is invalid. */
 static bool subscribe(struct claims *c)
 {
     enum { ALL = 1, FOLDER = 2, FULL = 4 };

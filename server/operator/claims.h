@@ -15,7 +15,7 @@
 
 struct claims;
 
-/* [control thread] Returns NULL on allocation failure. The arguments must outlive the result. */
+/* [control thread] The arguments must outlive the result. */
 struct claims *claims_new(struct client_host *host, struct server_info *info,
                           struct jwt_accounts *jwt_accounts);
 /* [first loop] Starts serving. It subscribes only in operator mode with a system account. */

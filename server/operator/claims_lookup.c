@@ -3,6 +3,7 @@
 #include "server/operator/resolver_url.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "net/pending.h"
 
 #include <stdio.h>
@@ -76,11 +77,7 @@ uint32_t claims_request_jwt(struct claims *c, slice account)
 void claims_look_up(struct account_source *s, struct account_search *q)
 {
     struct claims *c = CONTAINER_OF(s, struct claims, source);
-    struct claims_lookup *l = calloc(1, sizeof *l);
-    if (l == NULL) {
-        finish_busy(q);
-        return;
-    }
+    struct claims_lookup *l = must_calloc(1, sizeof *l);
     int64_t wait = c->resolver.timeout_ns > 0 ? c->resolver.timeout_ns : TIMEOUT_NS;
     *l = (struct claims_lookup){.claims = c, .search = q, .deadline = c->loop->now + wait};
     pending_begin(&c->lookups, &l->pending, slice_str(q->account));
@@ -158,7 +155,7 @@ static void fetched(void *ctx)
 static void start_fetch(struct claims *c, struct account_search *q)
 {
     struct url_resolver *resolver = c->loop->stopping ? NULL : jwt_accounts_url_resolver(c->jwt_accounts);
-    struct claims_fetch *f = resolver == NULL ? NULL : calloc(1, sizeof *f);
+    struct claims_fetch *f = resolver == NULL ? NULL : must_calloc(1, sizeof *f);
     const struct env_job job = {.work = fetch, .done = fetched, .ctx = f, .waits = true};
     if (f != NULL)
         *f = (struct claims_fetch){.claims = c, .search = q, .need = q->need, .resolver = resolver};

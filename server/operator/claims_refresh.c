@@ -4,6 +4,8 @@
  * loaded account, REFRESH_BATCH at a time; a full resolver gets those by its own synchronization. */
 #include "server/operator/claims_private.h"
 
+#include "base/must.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -106,10 +108,9 @@ static void request_deletions(struct jwt_account_task *task)
 static void begin_round(void *ctx)
 {
     struct claims *c = ctx;
-    struct refresh *r = calloc(1, sizeof *r);
-    if (r != NULL)
-        *r = (struct refresh){.task = {.run = hash_deletions, .done = request_deletions}, .claims = c};
-    if (r != NULL && jwt_accounts_submit(c->jwt_accounts, &r->task))
+    struct refresh *r = must_calloc(1, sizeof *r);
+    *r = (struct refresh){.task = {.run = hash_deletions, .done = request_deletions}, .claims = c};
+    if (jwt_accounts_submit(c->jwt_accounts, &r->task))
         return;
     free(r);
     retry_round(c);

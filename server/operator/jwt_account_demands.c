@@ -1,6 +1,7 @@
 #include "server/operator/jwt_account_demands_private.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 #include "base/table.h"
 
 #include <assert.h>
@@ -84,8 +85,9 @@ static struct demand *find_or_add(struct jwt_account_demands *d, slice account, 
     d->seeded = true;
     sweep(d, now);
     struct demand *e = table_get(&d->demands, account);
-    if (e != NULL || d->demands.count == JWT_ACCOUNT_DEMANDS_MAX || (e = calloc(1, sizeof *e)) == NULL)
+    if (e != NULL || d->demands.count == JWT_ACCOUNT_DEMANDS_MAX)
         return e;
+    e = must_calloc(1, sizeof *e);
     e->set = d;
     e->pause = PAUSE_FIRST;
     e->retry_at = now;
@@ -137,9 +139,7 @@ void jwt_account_demands_run_on(struct jwt_account_demands *d, struct net_loop *
 
 struct jwt_account_demands *jwt_account_demands_new(struct env *env, struct account_loader *loader)
 {
-    struct jwt_account_demands *d = calloc(1, sizeof *d);
-    if (d == NULL)
-        return NULL;
+    struct jwt_account_demands *d = must_calloc(1, sizeof *d);
     d->env = env;
     d->loader = loader;
     pthread_mutex_init(&d->lock, NULL);

@@ -2,6 +2,7 @@
 
 #include "account/claimed.h"
 #include "base/array.h"
+#include "base/must.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -39,21 +40,19 @@ bool jwt_account_set_is_usable(const struct jwt_account_set *s, slice account, i
     return t != NULL && (t->expires <= 0 || now < t->expires);
 }
 
-static bool put(struct jwt_account_set *s, struct jwt *t)
+static void put(struct jwt_account_set *s, struct jwt *t)
 {
     bool found;
     size_t at = find_index(s, t->subject, &found);
     if (found) {
         jwt_unref(s->list[at]);
         s->list[at] = jwt_ref(t);
-        return true;
+        return;
     }
-    if (!ARRAY_RESERVE(s->list, s->room, s->count + 1, 16))
-        return false;
+    ARRAY_MUST_RESERVE(s->list, s->room, s->count + 1, 16);
     memmove(&s->list[at + 1], &s->list[at], (s->count - at) * sizeof *s->list);
     s->list[at] = jwt_ref(t);
     s->count++;
-    return true;
 }
 
 bool jwt_account_set_remove(struct jwt_account_set *s, slice account)
@@ -83,10 +82,7 @@ struct jwt_account_set *jwt_account_set_new(const struct options *o, struct log 
                                         .pinned_count = op->pinned_count,
                                         .system_account = o->system_account,
                                         .sentinel = op->sentinel};
-    struct jwt_account_set *s = calloc(1, sizeof *s);
-    snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
-    if (s == NULL)
-        return NULL;
+    struct jwt_account_set *s = must_calloc(1, sizeof *s);
     s->log = log;
     snprintf(s->system, sizeof s->system, "%.*s", LOG_SLICE(o->system_account));
     s->trust = trust_new(&config, why);
@@ -99,9 +95,9 @@ struct jwt_account_set *jwt_account_set_new(const struct options *o, struct log 
 
 struct jwt_account_set *jwt_account_set_copy(const struct jwt_account_set *s)
 {
-    struct jwt_account_set *c = malloc(sizeof *c);
+    struct jwt_account_set *c = must_malloc(sizeof *c);
     struct jwt **list = malloc((s->count + 16) * sizeof *list);
-    if (c == NULL || list == NULL) {
+    if (list == NULL) {
         free(c);
         free(list);
         return NULL;
@@ -136,7 +132,8 @@ const char *jwt_account_set_put(struct jwt_account_set *s, struct jwt *t, int64_
         return why;
     if (slice_eq_str(t->subject, s->system))
         s->bootstrapping = false;
-    return put(s, t) ? NULL : "out of memory";
+    put(s, t);
+    return NULL;
 }
 
 static const char *take(struct jwt_account_set *s, struct jwt *t, slice account, int64_t now)
@@ -169,17 +166,15 @@ struct waiting {
     size_t count, room;
 };
 
-static bool queue_missing_exporters(struct waiting *w, const struct jwt_account_set *s, const struct jwt *t)
+static void queue_missing_exporters(struct waiting *w, const struct jwt_account_set *s, const struct jwt *t)
 {
     const struct claim_import *im = t->account.imports.items;
     for (size_t i = 0; i < t->account.imports.count; i++) {
         if (jwt_account_set_find(s, im[i].account) != NULL)
             continue;
-        if (!ARRAY_RESERVE(w->list, w->room, w->count + 1, 64))
-            return false;
+        ARRAY_MUST_RESERVE(w->list, w->room, w->count + 1, 64);
         w->list[w->count++] = im[i].account; /* The name points into a JWT that the set holds. */
     }
-    return true;
 }
 
 bool jwt_account_set_imports_from(const struct jwt_account_set *s, slice account)
@@ -199,11 +194,12 @@ void jwt_account_set_load_exporters(struct jwt_account_set *s, struct resolver *
     char err[RESOLVER_ERROR_MAX];
     struct waiting w = {.list = NULL};
     const struct jwt *t = jwt_account_set_find(s, account);
-    bool ok = t != NULL && queue_missing_exporters(&w, s, t);
-    while (ok && w.count > 0) {
+    if (t != NULL)
+        queue_missing_exporters(&w, s, t);
+    while (w.count > 0) {
         slice next = w.list[--w.count];
         if (jwt_account_set_find(s, next) == NULL && load_one(s, r, next, now, err) == NULL)
-            ok = queue_missing_exporters(&w, s, jwt_account_set_find(s, next));
+            queue_missing_exporters(&w, s, jwt_account_set_find(s, next));
     }
     free(w.list);
 }

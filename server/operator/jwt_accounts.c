@@ -6,6 +6,7 @@
 #include "identity/check.h"
 #include "identity/trust_count.h"
 #include "base/errtext.h"
+#include "base/must.h"
 #include "server/operator/account_searches_private.h"
 #include "server/operator/resolver_url.h"
 #include "server/operator/jwt_account_demands_private.h"
@@ -506,7 +507,7 @@ static void on_loops_updated(void *ctx, bool stalled)
 static void answer(struct jwt_accounts *t, struct account_load_request *w)
 {
     bool wait = w != NULL && w->found && t->loop != NULL && !t->loop->stopping;
-    struct granted *g = wait ? malloc(sizeof *g) : NULL;
+    struct granted *g = wait ? must_malloc(sizeof *g) : NULL;
     if (g != NULL) {
         *g = (struct granted){t, w};
         net_await_all(t->loop, on_loops_updated, g);
@@ -737,16 +738,10 @@ void jwt_accounts_stop(struct jwt_accounts *t)
 
 struct jwt_accounts *jwt_accounts_new(const struct jwt_accounts_config *cfg)
 {
-    struct jwt_accounts *t = aligned_alloc(alignof(struct jwt_accounts), sizeof *t);
-    if (t == NULL)
-        return NULL;
+    struct jwt_accounts *t = must_aligned(alignof(struct jwt_accounts), sizeof *t);
     memset(t, 0, sizeof *t);
     t->loader = (struct account_loader){.fetch = fetch, .demand = demand, .is_gone = is_gone};
     t->demands = jwt_account_demands_new(cfg->host->env, &t->loader);
-    if (t->demands == NULL) {
-        free(t);
-        return NULL;
-    }
     t->config = *cfg;
     t->last = &t->first;
     t->last_task = &t->tasks;

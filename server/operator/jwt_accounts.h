@@ -37,7 +37,7 @@ struct jwt_accounts_config {
     void *ctx;
 };
 
-/* [control thread] Creates the loader and installs it in cfg->host. Returns NULL on allocation failure. */
+/* [control thread] Creates the loader and installs it in cfg->host. */
 struct jwt_accounts *jwt_accounts_new(const struct jwt_accounts_config *cfg);
 /* Frees the loader after the loops have ended. NULL is allowed. */
 void jwt_accounts_free(struct jwt_accounts *t);

@@ -4,6 +4,7 @@
 #include "base/array.h"
 #include "base/duration.h"
 #include "base/errtext.h"
+#include "base/must.h"
 #include "delivery/event.h"
 #include "server/process/parallel_for.h"
 #include "store/files.h"
@@ -63,9 +64,9 @@ static struct kept *find(const struct resolver *r, slice account)
     return found ? &r->list[at] : NULL;
 }
 
-static bool reserve(struct resolver *r, size_t count)
+static void reserve(struct resolver *r, size_t count)
 {
-    return ARRAY_RESERVE(r->list, r->room, count, 1);
+    ARRAY_MUST_RESERVE(r->list, r->room, count, 1);
 }
 
 static struct kept *add(struct resolver *r, slice account)
@@ -74,8 +75,7 @@ static struct kept *add(struct resolver *r, slice account)
     size_t at = find_index(r, account, &found);
     if (found)
         return &r->list[at];
-    if (!reserve(r, r->count + 1))
-        return NULL;
+    reserve(r, r->count + 1);
     memmove(&r->list[at + 1], &r->list[at], (r->count - at) * sizeof *r->list);
     r->count++;
     r->list[at] = (struct kept){.expires = 0};
@@ -99,19 +99,14 @@ static void describe(struct kept *k, const struct jwt *t)
 }
 
 /* Adds or updates the index entry of a JWT. Takes over the reference to `text`, which is NULL for a JWT in a
- * file. Returns false on allocation failure. */
-static bool index_jwt(struct resolver *r, const struct jwt *t, struct jwt_text *text, int64_t now)
+ * file. */
+static void index_jwt(struct resolver *r, const struct jwt *t, struct jwt_text *text, int64_t now)
 {
     struct kept *k = add(r, t->subject);
-    if (k == NULL) {
-        jwt_text_unref(text);
-        return false;
-    }
     jwt_text_unref(k->text);
     k->text = text;
     describe(k, t);
     k->used = now;
-    return true;
 }
 
 /* ---- files ---- */
@@ -234,8 +229,9 @@ bool resolver_keeps(const struct resolver *r, const struct jwt *t)
 static bool index_file(struct resolver *r, slice account, int64_t now)
 {
     struct jwt *t = NULL;
-    bool ok =
-        find(r, account) != NULL || (read_jwt(r, account, &t) && (t == NULL || index_jwt(r, t, NULL, now)));
+    bool ok = find(r, account) != NULL || read_jwt(r, account, &t);
+    if (ok && t != NULL)
+        index_jwt(r, t, NULL, now);
     jwt_unref(t);
     return ok;
 }
@@ -254,10 +250,15 @@ static const char *save(struct resolver *r, slice text, struct jwt_text *kept, c
         return "jwt store is full";
     if (is_dir_resolver(r) && write_file(r, t->subject, ".jwt", text) < 0)
         return "the file could not be written";
-    if (is_dir_resolver(r))
-        return index_jwt(r, t, NULL, now) ? NULL : "out of memory";
+    if (is_dir_resolver(r)) {
+        index_jwt(r, t, NULL, now);
+        return NULL;
+    }
     kept = kept != NULL ? jwt_text_ref(kept) : jwt_text_new(text);
-    return kept != NULL && index_jwt(r, t, kept, now) ? NULL : "out of memory";
+    if (kept == NULL)
+        return "out of memory";
+    index_jwt(r, t, kept, now);
+    return NULL;
 }
 
 const char *resolver_save(struct resolver *r, slice text, const struct jwt *t, bool merge, int64_t now)
@@ -360,7 +361,6 @@ static int by_account(const void *a, const void *b)
 
 struct scan {
     struct resolver *r;
-    bool is_short; /* An allocation has failed. */
 };
 
 /* Adds an index entry for a file KEY.jwt in the directory. The file is read later. */
@@ -370,9 +370,7 @@ static int on_file(void *ctx, const char *name, bool is_dir)
     struct resolver *r = s->r;
     if (is_dir || strlen(name) != CODEC_NKEY_PUBLIC + 4 || strcmp(name + CODEC_NKEY_PUBLIC, ".jwt") != 0)
         return 0;
-    s->is_short = !reserve(r, r->count + 1);
-    if (s->is_short)
-        return 1;
+    reserve(r, r->count + 1);
     struct kept *k = &r->list[r->count++];
     *k = (struct kept){.expires = 0};
     memcpy(k->account, name, CODEC_NKEY_PUBLIC);
@@ -397,8 +395,8 @@ static int index_directory(struct resolver *r, int64_t now)
     struct scan s = {.r = r};
     int rc = disk_list(r->disk, r->dir, on_file, &s);
     size_t all = r->count;
-    if (rc < 0 || s.is_short)
-        return rc < 0 ? rc : -ENOMEM;
+    if (rc < 0)
+        return rc;
     parallel_for(all, read_index_entry, r);
     r->count = 0;
     for (size_t i = 0; i < all; i++) {
@@ -449,17 +447,12 @@ static const char *save_preload(struct resolver *r, const struct opt_preload *p,
 struct resolver *resolver_open(const struct opt_operator *o, struct disk *disk, int64_t now,
                                char err[RESOLVER_ERROR_MAX])
 {
-    struct resolver *r = calloc(1, sizeof *r);
-    if (r == NULL) {
-        snprintf(err, RESOLVER_ERROR_MAX, "out of memory");
-        return NULL;
-    }
+    struct resolver *r = must_calloc(1, sizeof *r);
     r->o = o->resolver;
     r->o.limit = r->o.limit == 0 && r->o.kind == OPT_RESOLVER_CACHE ? CACHE_LIMIT : r->o.limit;
     r->disk = disk;
     bool ok = !is_dir_resolver(r) || open_resolver_dir(r, now, err);
     if (ok)
-        /* This is only an optimization: a failure is reported when a preload is saved. */
         reserve(r, r->count + o->preload_count);
     for (size_t i = 0; ok && i < o->preload_count; i++) {
         const char *why = save_preload(r, &o->preloads[i], now);

@@ -1,5 +1,6 @@
 #include "server/operator/resolver_url.h"
 
+#include "base/must.h"
 #include "base/url.h"
 #include "server/http_client/http_client.h"
 #include <midge/quote.h>
@@ -21,11 +22,7 @@ struct url_resolver {
 struct url_resolver *url_resolver_new(struct env *env, struct ocsp *ocsp, const struct opt_resolver *options,
                                       char err[SETTINGS_ERROR_MAX])
 {
-    struct url_resolver *r = calloc(1, sizeof *r + options->url.len + 1);
-    if (r == NULL) {
-        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
-        return NULL;
-    }
+    struct url_resolver *r = must_calloc(1, sizeof *r + options->url.len + 1);
     atomic_init(&r->refs, 1);
     r->env = env;
     memcpy(r->url, slice_ptr(options->url), options->url.len);

@@ -3,6 +3,7 @@
 #include "server/system/system_private.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 #include "client/client.h"
 #include "delivery/client_info.h"
 #include "interest/shared_queue.h"
@@ -92,8 +93,8 @@ static void find_client(struct system *s, const struct internal_msg *l, bool kic
     }
     if (!system_filter_matches(s, FILTERS, l->data, text))
         return;
-    struct search *f = calloc(1, sizeof *f);
-    struct pending_response *p = f == NULL ? NULL : pending_new(s, l);
+    struct search *f = must_calloc(1, sizeof *f);
+    struct pending_response *p = pending_new(s, l);
     if (p == NULL) {
         free(f);
         return;
@@ -130,15 +131,15 @@ static void reloaded(void *arg, const char *error)
 {
     struct reloading *r = arg;
     r->has_failed = error != NULL;
-    r->error = error == NULL ? NULL : strdup(error);
+    r->error = error == NULL ? NULL : must_strdup(error);
     r->back.fn = end_reload;
     net_post(r->answer->system->loop, &r->back);
 }
 
 static void reload(struct system *s, const struct internal_msg *l)
 {
-    struct reloading *r = calloc(1, sizeof *r);
-    struct pending_response *p = r == NULL ? NULL : pending_new(s, l);
+    struct reloading *r = must_calloc(1, sizeof *r);
+    struct pending_response *p = pending_new(s, l);
     if (p == NULL) {
         free(r);
         return;

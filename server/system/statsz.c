@@ -5,6 +5,7 @@
 
 #include "base/duration.h"
 #include "server/process/processors.h"
+#include "base/must.h"
 #include "base/time_text.h"
 #include "server/monitor/varz.h"
 
@@ -264,9 +265,7 @@ static void on_varz(void *ctx, const struct monitor_result *a)
 
 static void send_statsz(struct system *s, slice to)
 {
-    struct telling *t = malloc(sizeof *t + to.len);
-    if (t == NULL)
-        return;
+    struct telling *t = must_malloc(sizeof *t + to.len);
     *t = (struct telling){s, to.len};
     memcpy(t->to, to.ptr, to.len);
     const struct monitor_query q = {.view = MONITOR_VARZ, .form = MONITOR_JSON, .done = on_varz, .ctx = t};

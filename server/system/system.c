@@ -1,6 +1,7 @@
 #include "server/system/system_private.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 #include "base/name_escape.h"
 #include "delivery/import.h"
 #include "delivery/latency_remote.h"
@@ -127,10 +128,10 @@ static bool is_known(const struct message *m)
 
 struct pending_response *pending_new(struct system *s, const struct internal_msg *l)
 {
-    struct pending_response *p = l->reply.len == 0 ? NULL : malloc(sizeof *p + l->reply.len);
-    slice accepted = SLICE_EMPTY;
-    if (p == NULL)
+    if (l->reply.len == 0)
         return NULL;
+    struct pending_response *p = must_malloc(sizeof *p + l->reply.len);
+    slice accepted = SLICE_EMPTY;
     *p = (struct pending_response){
         .system = s, .text = {.grow = delivery_text_grow}, .reply = slice_make(p->bytes, l->reply.len)};
     memcpy(p->bytes, l->reply.ptr, l->reply.len);
@@ -302,9 +303,7 @@ static bool serve_monitor(struct system *s)
 
 struct system *system_new(const struct system_config *config)
 {
-    struct system *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct system *s = must_calloc(1, sizeof *s);
     s->config = *config;
     return s;
 }

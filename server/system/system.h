@@ -26,7 +26,7 @@ struct system_config {
     void *ctx;
 };
 
-/* Creates the service before the loops run. Returns NULL on allocation failure. */
+/* Creates the service before the loops run. */
 struct system *system_new(const struct system_config *);
 /* [first loop] Subscribes to the requests, and starts the periodic STATSZ and connection events. Returns
  * false after it has logged an allocation failure, which ends the start. */

@@ -177,15 +177,17 @@ static unsigned pool_size(const struct opt_cluster *c)
 
 /* Applies the reloaded TLS settings to the routes. `tls` is a new context, whose reference is taken over, or
  * NULL if the routes have one already. */
-static bool reload_route_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
+static void reload_route_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
 {
     if (c->tls == NULL) { /* A later reload may have turned TLS off again. */
         net_tls_context_drop(tls);
-        return fabric_set_tls(f, NULL, SLICE_EMPTY);
+        fabric_set_tls(f, NULL, SLICE_EMPTY);
+        return;
     }
     if (tls == NULL && fabric_tls(f) != NULL)
         tls = net_tls_context_ref(fabric_tls(f));
-    return tls == NULL || fabric_set_tls(f, tls, first_name(c));
+    if (tls != NULL)
+        fabric_set_tls(f, tls, first_name(c));
 }
 
 /* Finds the address that other servers should dial: `advertise` if it is set, and otherwise the listen host
@@ -203,8 +205,10 @@ static bool update_route_address(struct fabric *f, const struct options *o, stru
 {
     slice host;
     int64_t port;
-    return find_address(o, a, &host, &port) == NULL &&
-           fabric_set_address(f, host, port, o->cluster.advertise.len > 0);
+    if (find_address(o, a, &host, &port) != NULL)
+        return false;
+    fabric_set_address(f, host, port, o->cluster.advertise.len > 0);
+    return true;
 }
 
 static unsigned retries(const struct opt_cluster *c)
@@ -223,20 +227,23 @@ void server_cluster_reload(struct fabric *f, const struct options *o, const stru
     bool ok = opt_route_compression(&c->compression, &packs, a) == NULL;
     const struct codec_permission *import = ok && p != NULL ? route_permissions_of(&p->publish, a) : NULL;
     const struct codec_permission *export = ok && p != NULL ? route_permissions_of(&p->subscribe, a) : NULL;
-    ok = ok && !arena_failed(a) && fabric_set_permissions(f, import, export) && fabric_set_login(f, &login) &&
-         update_route_address(f, o, a);
+    ok = ok && !arena_failed(a) && fabric_set_permissions(f, import, export);
+    if (ok) {
+        fabric_set_login(f, &login);
+        ok = update_route_address(f, o, a);
+    }
     if (ok)
         fabric_set_compression(f, &packs);
     else
         log_err(log, "out of memory: routes do not follow the new configuration");
     arena_free(a);
     fabric_set_cluster(f, c->name);
-    if (!fabric_set_pool(f, pool_size(c), c->accounts.items, c->accounts.count))
-        log_err(log, "out of memory: routes keep their old pool and accounts");
-    if (!reload_route_tls(f, c, tls))
-        log_err(log, "out of memory: routes keep their old TLS settings");
-    if (urls == NULL || !fabric_set_client_urls(f, urls, !c->no_advertise))
+    fabric_set_pool(f, pool_size(c), c->accounts.items, c->accounts.count);
+    reload_route_tls(f, c, tls);
+    if (urls == NULL)
         log_err(log, "out of memory: clients and routes keep this server's old addresses");
+    else
+        fabric_set_client_urls(f, urls, !c->no_advertise);
     fabric_set_dialling(f, c->connect_backoff, retries(c));
     fabric_renew_routes(f); /* The reload may have changed the pinned certificates. */
     fabric_set_urls(f, c->routes, c->route_count);

@@ -1,6 +1,7 @@
 #include "server/wiring/evict.h"
 
 #include "base/array.h"
+#include "base/must.h"
 #include "client/client.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include <pthread.h>
@@ -38,13 +39,9 @@ static void on_end(void *ctx)
 
 static void start_eviction(const struct eviction *what)
 {
-    struct eviction *eviction = calloc(1, sizeof *eviction);
-    if (eviction != NULL) {
-        *eviction = *what;
-        net_gather(eviction->host->loops, on_loop, on_end, eviction);
-        return;
-    }
-    log_err(what->host->log, "out of memory: live connections are not checked against the new configuration");
+    struct eviction *eviction = must_calloc(1, sizeof *eviction);
+    *eviction = *what;
+    net_gather(eviction->host->loops, on_loop, on_end, eviction);
 }
 
 void evict_excess(struct client_host *h)
@@ -108,8 +105,7 @@ static bool collect_client_number(struct client *c, void *ctx)
     uint64_t number = client_number_in(c, n->account);
     if (number == 0)
         return true;
-    if (!ARRAY_RESERVE(n->numbers, n->room, n->count + 1, 64))
-        return false;
+    ARRAY_MUST_RESERVE(n->numbers, n->room, n->count + 1, 64);
     n->numbers[n->count++] = number;
     return true;
 }
@@ -169,9 +165,9 @@ void evict_account(struct client_host *h, const struct account *a)
 {
     int64_t excess = excess_of(&a->connections);
     excess -= leaf_nodes_evict(a);
-    struct newest *n = excess > 0 ? calloc(1, sizeof *n) : NULL;
-    if (n == NULL)
+    if (excess <= 0)
         return;
+    struct newest *n = must_calloc(1, sizeof *n);
     *n = (struct newest){.host = h, .account = a->id, .excess = (size_t)excess};
     pthread_mutex_init(&n->lock, NULL);
     net_gather(h->loops, collect_client_numbers, on_numbers_collected, n);

@@ -105,7 +105,5 @@ struct gateways *server_gateways_open(const struct options *o, struct client_hos
     if (!set_address(o, &go, err) || !create_tls_contexts(b, h->ocsp, &go, err))
         return NULL;
     struct gateways *gs = gateways_new(&go, fabric);
-    if (gs == NULL)
-        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
     return gs;
 }

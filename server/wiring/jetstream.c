@@ -279,6 +279,5 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         log_wrn(log, "The server will not start with this configuration: a member of a JetStream cluster "
                      "needs routes, or a leaf node remote for the system account");
     tier_follow_options(now, &js->tier, limits.max_storage);
-    if (!js_node_limit(n, &limits))
-        log_err(log, "out of memory: JetStream keeps its old limits");
+    js_node_limit(n, &limits);
 }

@@ -198,7 +198,5 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
         return NULL;
     }
     struct leaf_nodes *n = leaf_nodes_new(&lo, fabric);
-    if (n == NULL)
-        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
     return n;
 }

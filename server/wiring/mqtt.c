@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/errtext.h"
+#include "base/must.h"
 #include "jetstream/node/view.h"
 #include "jetstream/raft_groups/peer_clocks.h"
 #include "net/addr.h"
@@ -168,18 +169,13 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
 struct mqtt_server *mqtt_server_new(struct client_host *h, const struct options *o,
                                     struct js_node *_Atomic const *jetstream)
 {
-    struct mqtt_server *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct mqtt_server *s = must_calloc(1, sizeof *s);
     const struct mqtt_settings settings = settings_of(s, o);
     s->jetstream = jetstream;
     s->clients = h;
     s->alone = settings.alone;
     s->host = mqtt_host_new(h, &settings);
-    if (s->host != NULL)
-        return s;
-    free(s);
-    return NULL;
+    return s;
 }
 
 struct mqtt_host *mqtt_server_host(struct mqtt_server *s)

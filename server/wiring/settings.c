@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "server/wiring/jetstream.h"
+#include "base/must.h"
 #include "base/size.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -230,12 +231,7 @@ static bool take_leaf_rates(struct client_settings *s, const struct options *o, 
 struct client_settings *settings_new(struct options *o, const struct settings_context *ctx,
                                      char err[SETTINGS_ERROR_MAX])
 {
-    struct client_settings *s = calloc(1, sizeof *s);
-    if (s == NULL) {
-        snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
-        options_free(o);
-        return NULL;
-    }
+    struct client_settings *s = must_calloc(1, sizeof *s);
     s->owner = o;
     s->max_payload = o->max_payload;
     s->max_pending = size_clamp(o->max_pending);

@@ -49,8 +49,10 @@ void tier_follow_options(const struct js_node_options *node, const struct opt_ti
                                                    o->deletion_grace_ns, o->read_only};
     if (node->clustering.on)
         tier_service_set_member(node->tier, js_peer_id(node->server));
-    if ((o->given && bucket == NULL) || !tier_service_configure(node->tier, bucket, &settings))
+    if (o->given && bucket == NULL)
         log_err(node->log, "out of memory: JetStream cannot set up its tier");
+    else
+        tier_service_configure(node->tier, bucket, &settings);
 }
 
 void tier_locate(const struct js_node_options *node, slice server_name)

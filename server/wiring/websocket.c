@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 #include "base/errtext.h"
+#include "base/must.h"
 #include "client/log_peers.h"
 #include "client/client.h"
 #include "fabric/leaf/leaf_nodes.h"
@@ -40,10 +41,10 @@ static slice header_lines(const struct options *o)
 struct websocket_upgrade_config *websocket_config_new(const struct options *o, struct net_tls_context *tls)
 {
     const struct opt_websocket *w = &o->websocket;
-    struct websocket_upgrade_config *c = calloc(1, sizeof *c);
+    struct websocket_upgrade_config *c = must_calloc(1, sizeof *c);
     struct websocket_origin *origins = calloc(w->origins.count + 1, sizeof *origins);
     const struct websocket_site *site = w->console ? console_site(o) : NULL;
-    if (c == NULL || origins == NULL || (w->console && site == NULL)) {
+    if (origins == NULL || (w->console && site == NULL)) {
         free(c);
         free(origins);
         return NULL;
@@ -167,9 +168,7 @@ static bool check_advertise(const struct websocket_server *s, const struct optio
 
 struct websocket_server *websocket_server_new(struct client_host *h, struct mqtt_host *mqtt)
 {
-    struct websocket_server *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct websocket_server *s = must_calloc(1, sizeof *s);
     s->clients = h;
     s->mqtt = mqtt;
     s->upgrade = (struct websocket_upgrade_host){.log = h->log,

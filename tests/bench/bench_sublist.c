@@ -96,8 +96,7 @@ static double match_ns(struct bench *b, unsigned subjects, double *fanout)
                 epoch_leave(&b->r);
                 epoch_enter(&b->r);
             }
-            if (sublist_match(b->sl, s[i % subjects], b->sc, &b->res) != 0)
-                exit(1);
+            sublist_match(b->sl, s[i % subjects], b->sc, &b->res);
             found += b->res.plain_count + b->res.group_count;
         }
         t = (now_s() - t) * 1e9 / MATCHES;
@@ -199,8 +198,7 @@ static void bench_matches(void)
     for (unsigned i = 0; i < 100000; i++) {
         snprintf(text, sizeof(text), "dev.%u.x.state", i);
         epoch_enter(&b.r);
-        if (sublist_match(b.sl, slice_str(text), b.sc, &b.res) != 0)
-            exit(1);
+        sublist_match(b.sl, slice_str(text), b.sc, &b.res);
         epoch_leave(&b.r);
         fanout += b.res.plain_count;
     }

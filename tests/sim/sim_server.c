@@ -57,8 +57,7 @@ static struct options *read_options(const char *config, struct options_report *r
     flags.values[FLAG_CONFIG].set = true;
     flags.values[FLAG_CONFIG].text = SLICE_LIT("sim.conf");
     struct cfg_source src = {.read = read_config, .variable = no_variable, .ctx = (void *)(uintptr_t)config};
-    if (!options_report_init(report))
-        sim_die("out of memory");
+    options_report_init(report);
     return options_load(&flags, &src, report);
 }
 

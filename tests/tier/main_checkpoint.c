@@ -12,8 +12,10 @@ enum { DESCRIBED = 100, BUDGET = 4 << 20 };
 static void repeat_last(struct manifest *m)
 {
     struct tier_segment *s = malloc(sizeof *s);
-    if (s == NULL || !m->segments[m->count - 1]->folded || !manifest_reserve(m, 0))
+    if (s == NULL || !m->segments[m->count - 1]->folded)
         abort();
+    else
+        manifest_reserve(m, 0);
     *s = *m->segments[m->count - 1];
     s->object.version = ++m->version;
     s->first = s->oldest = m->uploaded + 1;

@@ -5,6 +5,7 @@
  * GATEWAY_ALL_END. The interest includes local clients, the cluster's other servers and leaf nodes, but not
  * other clusters. */
 #include "fabric/gateway/gateway_private.h"
+#include "base/must.h"
 #include "fabric/gateway/gateway_view.h"
 #include "fabric/link/interest_line.h"
 #include "fabric/link/no_memory.h"
@@ -29,20 +30,18 @@ static enum stage stage_of(const struct gateway *g, const struct account_link *a
     return (enum stage)adverts_get(&g->adverts, &key);
 }
 
-/* Stores an advertised value, and returns true if it has changed. An allocation failure closes the link. */
-static bool record(struct gateway *g, struct touched *t, const struct adverts_key *key, uint64_t value)
+/* Stores an advertised value, and returns true if it has changed. */
+static bool record(struct gateway *g, const struct adverts_key *key, uint64_t value)
 {
     uint64_t before;
-    if (adverts_set(&g->adverts, key, value, &before))
-        return before != value;
-    link_no_memory(&g->link, t);
-    return false;
+    adverts_set(&g->adverts, key, value, &before);
+    return before != value;
 }
 
-static bool set_stage(struct gateway *g, struct touched *t, const struct account_link *at, enum stage stage)
+static bool set_stage(struct gateway *g, const struct account_link *at, enum stage stage)
 {
     const struct adverts_key key = stage_key(at);
-    return record(g, t, &key, stage);
+    return record(g, &key, stage);
 }
 
 /* ---- lines ---- */
@@ -83,13 +82,13 @@ static void advertise_locked(struct gateway *g, struct touched *t, const struct 
 {
     enum stage stage = stage_of(g, at);
     const struct adverts_key key = {at->account->id, subject, queue, SLICE_EMPTY};
-    bool back = stage == NOBODY && wanted && set_stage(g, t, at, ALL);
+    bool back = stage == NOBODY && wanted && set_stage(g, at, ALL);
     if (back) { /* The peer dropped the account at the A-, so this one subject is now its whole interest. */
         if (queue.len == 0)
             write_account(g, t, at->account->name, true);
         write_command(g, t, at->account->name, GATEWAY_ALL_BEGIN);
     }
-    if ((back || stage == ALL || (stage == GROUPS && queue.len > 0)) && record(g, t, &key, wanted))
+    if ((back || stage == ALL || (stage == GROUPS && queue.len > 0)) && record(g, &key, wanted))
         write_interest(g, t, at->account->name, subject, queue, wanted);
     if (back)
         write_command(g, t, at->account->name, GATEWAY_ALL_END);
@@ -160,17 +159,15 @@ void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller
         return;
     uint64_t before = adverts_get(&a->others, &key);
     uint64_t after = came ? before + 1 : before > 0 ? before - 1 : 0;
-    if (!adverts_set(&a->others, &key, after, &before))
-        link_no_memory_for_sub(sub, caller, at->fabric->options.params.log);
-    else if ((before > 0) != (after > 0) && local == 0)
+    adverts_set(&a->others, &key, after, &before);
+    if ((before > 0) != (after > 0) && local == 0)
         advertise_to_all_inbound(at, caller, key.subject, key.queue, after > 0);
 }
 
 struct gateway_account *gateway_account_new(struct env *env)
 {
-    struct gateway_account *a = calloc(1, sizeof *a);
-    if (a != NULL)
-        env_random(env, &a->others.table.seed, sizeof a->others.table.seed);
+    struct gateway_account *a = must_calloc(1, sizeof *a);
+    env_random(env, &a->others.table.seed, sizeof a->others.table.seed);
     return a;
 }
 
@@ -203,7 +200,7 @@ static bool enter_account(struct gateway *g)
     if (accounts_find(accounts_now(g->link.params->accounts), name) != at->account)
         return false; /* a reload has removed it */
     pthread_mutex_lock(&g->lock);
-    bool enter = stage_of(g, at) < stage && set_stage(g, &g->link.conn.loop->touched, at, stage);
+    bool enter = stage_of(g, at) < stage && set_stage(g, at, stage);
     if (enter && g->replay_plain)
         write_command(g, &g->link.conn.loop->touched, name, GATEWAY_ALL_BEGIN);
     pthread_mutex_unlock(&g->lock);
@@ -316,14 +313,15 @@ void gateway_send_no_interest(struct gateway *g, slice account, const struct acc
 {
     const struct adverts_key stranger = {0, account, SLICE_EMPTY, SLICE_EMPTY};
     uint64_t before = 0;
-    bool tell;
+    bool tell = false;
     pthread_mutex_lock(&g->lock);
     if (at != NULL) {
-        tell =
-            stage_of(g, at) == ALL && is_empty(at) && set_stage(g, &g->link.conn.loop->touched, at, NOBODY);
+        tell = stage_of(g, at) == ALL && is_empty(at) && set_stage(g, at, NOBODY);
     } else {
-        tell = (g->strangers < UNKNOWN_ACCOUNTS_MAX || adverts_get(&g->adverts, &stranger) > 0) &&
-               adverts_set(&g->adverts, &stranger, 1, &before) && before == 0;
+        if (g->strangers < UNKNOWN_ACCOUNTS_MAX || adverts_get(&g->adverts, &stranger) > 0) {
+            adverts_set(&g->adverts, &stranger, 1, &before);
+            tell = before == 0;
+        }
         g->strangers += tell;
     }
     if (tell)

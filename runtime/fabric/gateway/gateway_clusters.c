@@ -3,6 +3,7 @@
 
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,9 +32,7 @@ static void add_url(struct gateway_cluster *c, slice text, const struct fabric_u
     struct fabric_url url = {.port = 0};
     if (find_url(c, text) != NULL || (configured == NULL && !dial_read_address(text, &url.host, &url.port)))
         return;
-    struct gateway_url *u = calloc(1, sizeof *u + text.len + 1);
-    if (u == NULL)
-        return; /* Later gossip will bring the URL again. */
+    struct gateway_url *u = must_calloc(1, sizeof *u + text.len + 1);
     memcpy(u->text, text.ptr, text.len);
     u->configured = configured != NULL;
     if (configured != NULL)
@@ -86,7 +85,7 @@ static bool copy_urls(struct gateways *gs, struct gateway_cluster *c)
     pthread_mutex_lock(&gs->lock);
     for (const struct gateway_url *u = c->known; u != NULL; u = u->next, count++)
         bytes += u->url.host.len;
-    struct fabric_url *urls = count == 0 ? NULL : malloc(count * sizeof *urls + bytes);
+    struct fabric_url *urls = count == 0 ? NULL : must_malloc(count * sizeof *urls + bytes);
     char *text = urls == NULL ? NULL : (char *)(urls + count);
     size_t n = 0;
     for (const struct gateway_url *u = c->known; urls != NULL && u != NULL; u = u->next, n++) {
@@ -201,9 +200,7 @@ static void prune(struct gateways *gs)
 
 static struct gateway_cluster *new_cluster(struct gateways *gs, slice name)
 {
-    struct gateway_cluster *c = calloc(1, sizeof *c);
-    if (c == NULL)
-        return NULL;
+    struct gateway_cluster *c = must_calloc(1, sizeof *c);
     snprintf(c->name, sizeof c->name, "%.*s", LOG_SLICE(name));
     c->hash = gateway_hash_of(name);
     c->params = link_params_copy(&gs->options.params);
@@ -214,10 +211,6 @@ static struct gateway_cluster *new_cluster(struct gateways *gs, slice name)
 static void add_configured(struct gateways *gs, const struct gateway_remote *remote)
 {
     struct gateway_cluster *c = new_cluster(gs, remote->name);
-    if (c == NULL) {
-        log_err(gs->options.params.log, "out of memory for a gateway");
-        return;
-    }
     c->explicit = true;
     if (remote->tls_timeout > 0)
         c->params.auth_timeout = remote->tls_timeout; /* on a dialled link it covers only TLS */
@@ -325,10 +318,8 @@ void clusters_discovered(struct gateways *gs, const struct codec_info *info)
         info->gateway.len >= ROUTE_NAME)
         return;
     struct gateway_cluster *c = new_cluster(gs, info->gateway);
-    for (size_t i = 0; c != NULL && i < info->gateway_urls.count; i++)
+    for (size_t i = 0; i < info->gateway_urls.count; i++)
         add_url(c, info->gateway_urls.items[i], NULL);
-    if (c == NULL)
-        return; /* Later gossip about the cluster will retry. */
     if (c->known == NULL) {
         free_cluster(&c->dead);
         return;
@@ -346,9 +337,9 @@ void clusters_each(struct gateways *gs, const struct codec_info *like,
         size_t count = 0;
         for (const struct gateway_url *u = c->known; u != NULL; u = u->next)
             count++;
-        slice *items = c->dial.over || count == 0 ? NULL : malloc(count * sizeof *items);
-        if (items == NULL)
+        if (c->dial.over || count == 0)
             continue;
+        slice *items = must_malloc(count * sizeof *items);
         info.gateway = slice_str(c->name);
         info.gateway_urls.items = items;
         for (const struct gateway_url *u = c->known; u != NULL; u = u->next)

@@ -73,7 +73,8 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_RMSG,
                                    .msg = {.account = a->name}};
     struct frame_texts texts;
-    bool sent = frame_fill(&e, &texts, to, marks, m) && link_send(&g->link, d, &e, m);
+    frame_fill(&e, &texts, to, marks, m);
+    bool sent = link_send(&g->link, d, &e, m);
     frame_texts_free(&texts);
     free(reply.ptr);
     if (sent)
@@ -192,8 +193,7 @@ void gateway_on_message(struct link *l, const struct codec_fabric_msg *in, slice
         gateway_send_no_interest(g, in->account, NULL);
         return;
     }
-    if (!frame_read(&f, &from, in, payload, body))
-        return;
+    frame_read(&f, &from, in, payload, body);
     frame_count_in(d, a, ACCOUNT_GATEWAYS, &f.message);
     if (traced_begin(&t, l, d, a, &f.message) && !gateways_route_mapped_reply(gs, d, &from, a, &f.message) &&
         delivery_publish(d, &from, a, &f.message) == 0)

@@ -1,6 +1,7 @@
 /* The INFO and CONNECT handshake between clusters, and later INFO updates and commands: docs/spec/fabric.md
  * 4.3 to 4.6. */
 #include "fabric/gateway/gateway_private.h"
+#include "base/must.h"
 #include "fabric/link/peer_auth.h"
 #include "fabric/link/no_memory.h"
 
@@ -23,7 +24,7 @@ static struct codec_json_strings own_urls(struct gateways *gs)
 {
     const struct route_set *set = atomic_load_explicit(&gs->fabric->routes, memory_order_acquire);
     size_t count = set == NULL ? 0 : set->count;
-    struct codec_json_strings urls = {.items = malloc((count + 1) * sizeof(slice))};
+    struct codec_json_strings urls = {.items = must_malloc((count + 1) * sizeof(slice))};
     if (urls.items == NULL)
         return urls;
     urls.items[urls.count++] = slice_str(gs->url);
@@ -144,7 +145,7 @@ static void on_first_inbound_info(struct gateway *g, const struct codec_info *in
     store_peer_info(g, info);
     copy_text(g->name, sizeof g->name, info->gateway);
     if (!gateways_register(g)) {
-        link_close(&g->link, "Read Error"); /* allocation failure */
+        link_close(&g->link, "Read Error");
         return;
     }
     link_log(&g->link, LOG_INF, "Inbound gateway connection from \"%s\" (%s) registered", g->name, g->id);
@@ -257,11 +258,11 @@ void gateway_on_info(struct link *l, slice json)
     if (!g->registered && !link_stays_pinned(l)) /* A reload checks only the registered connections. */
         return;
     size_t room = STRINGS(json);
-    void *strings = malloc(room);
-    struct codec_arena arena = codec_arena_on(strings, strings == NULL ? 0 : room);
+    void *strings = must_malloc(room);
+    struct codec_arena arena = codec_arena_on(strings, room);
     struct codec_info info = {0};
     struct codec_json_error error;
-    if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
+    if (!codec_info_read(&info, json, &arena, &error))
         link_close(l, "Protocol Violation");
     else if (gateway_outbound(g))
         on_outbound_info(g, &info);

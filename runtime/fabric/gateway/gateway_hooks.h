@@ -18,7 +18,7 @@ void gateways_gossip_to_route(struct gateways *gs, struct route *to, struct touc
 /* [the route's loop] Handles gossip about another cluster, or about the peer's JetStream cluster ID. */
 void gateways_on_route_gossip(struct gateways *gs, struct route *from, const struct codec_info *info);
 
-/* Returns an empty state for gateway_account_free to free, or NULL on allocation failure. */
+/* Returns an empty state for gateway_account_free to free. */
 struct gateway_account *gateway_account_new(struct env *env);
 void gateway_account_free(struct gateway_account *a);
 /* The sublists' hooks for local and remote subscriptions. They advertise changes on inbound gateways. */

@@ -6,6 +6,7 @@
  * others are sent (gateways_optimistic). */
 #include "fabric/gateway/gateway_private.h"
 
+#include "base/must.h"
 #include "account/loader.h"
 #include "fabric/link/interest_key.h"
 #include "fabric/link/no_memory.h"
@@ -27,8 +28,8 @@ static struct account *account_of(const struct gateway *g, slice name)
     return accounts_find(accounts_now(g->link.params->accounts), name);
 }
 
-/* Returns the account's record, and creates it if needed. Returns NULL on allocation failure, or if no more
- * unloaded accounts can be held. The caller holds the gateway's lock. */
+/* Returns the account's record, and creates it if needed. Returns NULL if no more unloaded accounts can be
+ * held. The caller holds the gateway's lock. */
 static struct remote_interest *find_or_add(struct gateway *g, slice account, enum interest_mode mode)
 {
     struct remote_interest *h = find(g, account);
@@ -37,10 +38,7 @@ static struct remote_interest *find_or_add(struct gateway *g, slice account, enu
     struct account *loaded = account_of(g, account);
     if (loaded == NULL && !held_has_room(&g->link, &g->held, account))
         return NULL;
-    if ((h = calloc(1, sizeof *h + account.len)) == NULL) {
-        link_no_memory_here(&g->link);
-        return NULL;
-    }
+    h = must_calloc(1, sizeof *h + account.len);
     g->held.names += loaded == NULL;
     h->mode = mode;
     h->misses.table.seed = g->subs.seed;
@@ -100,11 +98,9 @@ static void add(struct gateway *g, struct remote_interest *h, struct sub *sub)
 {
     if (sub == NULL)
         return;
-    if (!sid_map_insert(&g->subs, sub)) {
-        sub_free(sub);
-        link_no_memory_here(&g->link);
-    } else if (h->account != NULL ? sublist_insert(h->account->sublist, &g->link.conn.loop->reader, sub) >= 0
-                                  : held_add(&g->link, &g->held, &h->held, name_of(h), sub)) {
+    sid_map_insert(&g->subs, sub);
+    if (h->account != NULL ? sublist_insert(h->account->sublist, &g->link.conn.loop->reader, sub) >= 0
+                           : held_add(&g->link, &g->held, &h->held, name_of(h), sub)) {
         count(g, h, sub_queue(sub), 1);
     } else {
         sid_map_remove(&g->subs, sub);
@@ -138,15 +134,13 @@ static void apply_interest_line(struct gateway *g, struct remote_interest *h,
     struct interest_key made;
     interest_key_make(&made, CODEC_GATEWAY, in);
     const slice key = made.text;
-    struct sub *known = key.len == 0 ? NULL : sid_map_find(&g->subs, key);
+    struct sub *known = sid_map_find(&g->subs, key);
     /* Held interest serves the first local login. An account that only other clusters use is not fetched, as
      * its JWT would then spread to every resolver, unless its interest comes near the bounds. */
     if (gained && h->account == NULL &&
         (h->held.bytes > HELD_ACCOUNT_MAX / 8 || g->held.bytes > HELD_TOTAL_MAX / 4))
         accounts_lookup(g->link.params->accounts, in->account);
-    if (key.len == 0)
-        link_no_memory_here(&g->link);
-    else if (gained && known == NULL)
+    if (gained && known == NULL)
         add(g, h, make_sub(g, in->subject, in->queue, key));
     else if (!gained && known != NULL)
         drop(g, h, known);
@@ -289,11 +283,7 @@ void gateway_rebind_accounts(struct gateway *g)
 {
     const struct accounts *t = accounts_now(g->link.params->accounts);
     size_t moving = mark_moves(g, t), copied = 0, at = 0;
-    struct sub **copies = calloc(moving + 1, sizeof(struct sub *));
-    if (copies == NULL) {
-        link_close(&g->link, "Read Error");
-        return;
-    }
+    struct sub **copies = must_calloc(moving + 1, sizeof(struct sub *));
     for (struct sub *sub; copied < moving && (sub = sid_map_next(&g->subs, &at)) != NULL;) {
         struct remote_interest *h = record_of_sub(g, sub);
         if (!h->moves)

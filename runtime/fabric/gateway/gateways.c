@@ -1,5 +1,7 @@
 #include "fabric/gateway/gateway_private.h"
 
+#include "base/must.h"
+
 #include <errno.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -44,22 +46,15 @@ static void publish_set(struct gateways *gs, struct gateway_set *set, struct gat
         epoch_retire(r, &old->dead, free_set);
 }
 
-/* Adds the gateway to the set, and reserves the set that a removal will need. Returns false, and changes
- * nothing, on allocation failure. The caller holds the lock. */
-static bool add_to_set(struct gateways *gs, struct gateway *g)
+/* Adds the gateway to the set, and reserves the set that a removal will need. The caller holds the lock. */
+static void add_to_set(struct gateways *gs, struct gateway *g)
 {
     const struct gateway_set *old = atomic_load_explicit(&gs->set, memory_order_relaxed);
     size_t size = sizeof *old + ((old == NULL ? 0 : old->count) + 1) * sizeof(struct gateway *);
-    struct gateway_set *set = malloc(size), *spare = malloc(size);
-    if (set == NULL || spare == NULL) {
-        free(set);
-        free(spare);
-        return false;
-    }
+    struct gateway_set *set = must_malloc(size), *spare = must_malloc(size);
     spare->next_spare = gs->spares;
     gs->spares = spare;
     publish_set(gs, set, g, NULL, &g->link.conn.loop->reader);
-    return true;
 }
 
 static bool has_outbound(const struct gateway_set *set, const char *name)
@@ -100,7 +95,9 @@ bool gateways_register(struct gateway *g)
     struct gateways *gs = gateways_of(g);
     pthread_mutex_lock(&gs->lock);
     const struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
-    g->registered = !(gateway_outbound(g) && has_outbound(set, g->name)) && add_to_set(gs, g);
+    g->registered = !(gateway_outbound(g) && has_outbound(set, g->name));
+    if (g->registered)
+        add_to_set(gs, g);
     if (gateway_outbound(g) && reaches_all_configured(gs))
         atomic_store(&gs->options.params.delivery->gateways_open_by, 0);
     pthread_mutex_unlock(&gs->lock);
@@ -136,17 +133,11 @@ static void subscribe_mapped_replies(struct gateways *gs, struct account_link *a
         return;
     struct sub *sub = sub_new(SLICE_LIT(MAPPED_REPLY_PREFIX ">"), SLICE_EMPTY, SLICE_EMPTY,
                               (struct sub_target *)&gs->answers);
-    if (sub != NULL) {
-        delivery_set_kind(sub, DELIVERY_ROUTE);
-        sub->flags |= SUB_REMOTE;
-        at->gateways->answers = sublist_insert(at->account->sublist, r, sub) >= 0;
-        if (!at->gateways->answers)
-            sub_free(sub);
-    }
-    if (!at->gateways->answers)
-        log_err(gs->options.params.log,
-                "out of memory: account '%.*s' cannot reply to other clusters until the next reload",
-                LOG_SLICE(at->account->name));
+    assert(sub != NULL);
+    delivery_set_kind(sub, DELIVERY_ROUTE);
+    sub->flags |= SUB_REMOTE;
+    at->gateways->answers = sublist_insert(at->account->sublist, r, sub) >= 0;
+    assert(at->gateways->answers);
 }
 
 static void update_accounts_on_loop(struct net_loop *l, void *ctx)
@@ -198,9 +189,7 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
 {
     static const struct net_listener_handler handler = {.accepted = gateway_accept,
                                                         .trouble = on_accept_error};
-    struct gateways *gs = calloc(1, sizeof *gs + (1 + o->remote_count) * sizeof gs->tls[0]);
-    if (gs == NULL)
-        return NULL;
+    struct gateways *gs = must_calloc(1, sizeof *gs + (1 + o->remote_count) * sizeof gs->tls[0]);
     gs->options = *o;
     gs->options.params.tls = NULL;
     gs->secured = o->params;

@@ -44,8 +44,8 @@ struct gateways_options {
     struct codec_info info; /* this server's INFO; a port of 0 means the listen port */
 };
 
-/* Creates the gateways and attaches them to the fabric. They take ownership of the TLS contexts. Create
- * them before fabric_start and free them before fabric_free. Returns NULL on allocation failure. */
+/* Creates the gateways and attaches them to the fabric. They take ownership of the TLS contexts. Create them
+ * before fabric_start and free them before fabric_free. */
 struct gateways *gateways_new(const struct gateways_options *, struct fabric *);
 /* [first loop] Starts listening, and dialling one second later. Call it before fabric_start. Returns 0 or
  * -errno. */

@@ -3,6 +3,7 @@
  * (docs/spec/fabric.md 5.12). */
 #include "fabric/leaf/leaf_private.h"
 
+#include "base/must.h"
 #include "delivery/client_info.h"
 
 #include <midge/headers.h>
@@ -24,9 +25,7 @@ static struct leaf_alias **find(struct leaf_nodes *n, slice ours)
 
 static struct leaf_alias *make(slice ours, slice theirs)
 {
-    struct leaf_alias *a = malloc(sizeof *a + ours.len + theirs.len);
-    if (a == NULL)
-        return NULL;
+    struct leaf_alias *a = must_malloc(sizeof *a + ours.len + theirs.len);
     memcpy(a->text, slice_ptr(ours), ours.len);
     memcpy(a->text + ours.len, slice_ptr(theirs), theirs.len);
     a->ours = slice_make(a->text, ours.len);
@@ -34,16 +33,13 @@ static struct leaf_alias *make(slice ours, slice theirs)
     return a;
 }
 
-bool leaf_learn_alias(struct leaf *f)
+void leaf_learn_alias(struct leaf *f)
 {
     struct leaf_nodes *n = leaf_nodes_of(f);
     slice ours = f->principal.account->name, theirs = slice_str(f->remote_account);
     if (theirs.len == 0)
-        return true;
-    bool same = slice_eq(ours, theirs);
-    struct leaf_alias *now = same ? NULL : make(ours, theirs);
-    if (now == NULL && !same)
-        return false;
+        return;
+    struct leaf_alias *now = slice_eq(ours, theirs) ? NULL : make(ours, theirs);
     pthread_mutex_lock(&n->alias_lock);
     struct leaf_alias **at = find(n, ours), *old = *at;
     if (old != NULL)
@@ -55,7 +51,6 @@ bool leaf_learn_alias(struct leaf *f)
     atomic_store(&n->has_aliases, n->aliases != NULL);
     pthread_mutex_unlock(&n->alias_lock);
     free(old);
-    return true;
 }
 
 void leaf_aliases_free(struct leaf_nodes *n)

@@ -3,6 +3,7 @@
 #include "account/certmap.h"
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "client/callout_ask.h"
 #include "fabric/leaf/leaf_private.h"
 #include "websocket/upgrade.h"
@@ -91,10 +92,10 @@ static void store_jwt_details(struct leaf *f, const struct leaf_check *c)
     const struct login *login = &c->auth.login;
     if (c->again || login->user == NULL || login->called_out)
         return;
-    f->issuer = strndup((const char *)slice_ptr(login->user->issuer), login->user->issuer.len);
+    f->issuer = must_text(slice_ptr(login->user->issuer), login->user->issuer.len);
     f->tags = tags_as_json(&login->user->tags);
     if (!login->bearer) /* A bearer JWT is a secret, because it is enough to log in. */
-        f->jwt = strndup((const char *)slice_ptr(said->jwt), said->jwt.len);
+        f->jwt = must_text(slice_ptr(said->jwt), said->jwt.len);
 }
 
 /* Applies changed permissions. A peer filters messages and interest by the permissions that it received in

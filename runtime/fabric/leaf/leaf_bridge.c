@@ -121,7 +121,7 @@ static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
     leaf_advertise_own(f, greeting_subject(f, room));
 }
 
-/* Returns false on allocation failure. */
+/* Returns false if a subject is invalid. */
 static bool subscribe(struct leaf *f, size_t which, slice subject, slice queue)
 {
     if (f->bridge.subs[which] != NULL)

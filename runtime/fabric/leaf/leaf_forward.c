@@ -106,9 +106,9 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
         d->referral != NULL && d->referral->to == to->peer ? d->referral : NULL};
     struct delivery_frame marked = *to;
     struct leaf_import_marks imports;
-    known = leaf_mark_imports(d, f, m->subject, &marked, &imports) && known;
-    bool sent = frame_fill(&e, &texts, &marked, marks, m) && known && leaf_peer_takes_size(f, m) &&
-                link_send(&f->link, d, &e, m);
+    leaf_mark_imports(d, f, m->subject, &marked, &imports);
+    frame_fill(&e, &texts, &marked, marks, m);
+    bool sent = known && leaf_peer_takes_size(f, m) && link_send(&f->link, d, &e, m);
     frame_texts_free(&texts);
     free(imports.groups);
     if (sent)
@@ -444,8 +444,9 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     struct frame_message m;
     struct placeholder room;
     struct traced t;
-    if (f->at == NULL || !frame_read(&m, &from, in, payload, body))
+    if (f->at == NULL)
         return;
+    frame_read(&m, &from, in, payload, body);
     m.message.number = l->peer.spoke ? peers_take_number(&from) : 0;
     if (!admit(f, &m.message, &room) || leaf_mqtt_take(f, d, &from, &m.message)) {
         frame_read_free(&m, &from);

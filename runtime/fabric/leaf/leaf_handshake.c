@@ -5,6 +5,7 @@
 #include "fabric/link/no_memory.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -281,11 +282,10 @@ void leaf_on_connect(struct link *l, slice json)
 {
     struct leaf *f = leaf_of(l);
     size_t room = STRINGS(json);
-    struct leaf_check *check = calloc(1, sizeof *check + room);
-    struct codec_arena arena =
-        codec_arena_on(check == NULL ? NULL : check->strings, check == NULL ? 0 : room);
+    struct leaf_check *check = must_calloc(1, sizeof *check + room);
+    struct codec_arena arena = codec_arena_on(check->strings, room);
     struct codec_json_error error;
-    if (check == NULL || l->dial != NULL || !codec_leaf_connect_read(&check->connect, json, &arena, &error))
+    if (l->dial != NULL || !codec_leaf_connect_read(&check->connect, json, &arena, &error))
         link_close(l, "Protocol Violation");
     else if (l->received_connect && check->connect.name.len > 0)
         link_refuse(l, LEAF_DUPLICATE, LEAF_DUPLICATE);
@@ -306,13 +306,13 @@ void leaf_on_connect(struct link *l, slice json)
 static void finish_solicited_handshake(struct leaf *f, const struct codec_info *info)
 {
     copy_text(f->remote_account, sizeof f->remote_account, info->remote_account);
-    bool known = leaf_learn_alias(f);
+    leaf_learn_alias(f);
     net_disarm(f->link.conn.loop, &f->hub_timer);
     link_authenticated(&f->link);
     link_may_ping(&f->link);
     if (atomic_load(&f->principal.account->system))
         link_report_joined(&f->link);
-    if (!known || !leaf_set_rules(f, info, NULL, info->domain))
+    if (!leaf_set_rules(f, info, NULL, info->domain))
         link_close(&f->link, "Protocol Violation");
     else if (!leaf_begin_interest(f))
         link_close(&f->link, "Missing Account");
@@ -472,15 +472,15 @@ static void handle_info(struct leaf *f, const struct codec_info *info)
 void leaf_on_info(struct link *l, slice json)
 {
     size_t room = STRINGS(json);
-    void *strings = malloc(room);
-    struct codec_arena arena = codec_arena_on(strings, strings == NULL ? 0 : room);
+    void *strings = must_malloc(room);
+    struct codec_arena arena = codec_arena_on(strings, room);
     struct codec_info info = {0};
     struct codec_json_error error;
     if (leaf_of(l)->peer_is_midge && leaf_of(l)->at == NULL) {
         leaf_take_max_payload(leaf_of(l), json);
         leaf_mqtt_take_site(leaf_of(l), json);
     }
-    if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
+    if (!codec_info_read(&info, json, &arena, &error))
         link_close(l, "Protocol Violation");
     else
         handle_info(leaf_of(l), &info);

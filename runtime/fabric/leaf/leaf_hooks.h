@@ -6,7 +6,7 @@
 #include "fabric/leaf/leaf_nodes.h"
 #include "fabric/route/route.h"
 
-/* Returns an empty state for leaf_account_free to free, or NULL on allocation failure. */
+/* Returns an empty state for leaf_account_free to free. */
 struct leaf_account *leaf_account_new(struct env *env);
 void leaf_account_free(struct leaf_account *a);
 /* [under the sublist's lock] Calls `fn` for each leaf cluster ("_": no cluster) with this interest, with

@@ -12,6 +12,7 @@
 
 #include "account/share.h"
 #include "base/hash.h"
+#include "base/must.h"
 #include "delivery/import.h"
 #include "delivery/import_stream.h"
 #include "delivery/peers.h"
@@ -88,14 +89,14 @@ static void mark_service(struct marking *m, const struct service_import *im, sli
     free(text.ptr);
 }
 
-bool leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
+void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
                        struct leaf_import_marks *room)
 {
     const struct passed_imports *passed = d->passed;
     struct marking m = {f, room, 0};
     room->groups = NULL;
     if (passed == NULL || f->link.header_allowance == 0)
-        return true;
+        return;
     if (passed->exporter != NULL)
         m.count += mark_of(f, passed->exporter, passed->subject, true, room->texts[0]).len > 0;
     for (size_t i = 0; i < passed->service_count; i++) {
@@ -106,15 +107,12 @@ bool leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, 
     }
     const size_t count = m.count;
     if (count == 0)
-        return true;
-    room->groups = malloc((to->group_count + count) * sizeof *room->groups);
-    if (room->groups == NULL)
-        return false;
+        return;
+    room->groups = must_malloc((to->group_count + count) * sizeof *room->groups);
     for (size_t i = 0; i < to->group_count + count; i++)
         room->groups[i] = i < to->group_count ? to->groups[i] : slice_str(room->texts[i - to->group_count]);
     to->groups = room->groups;
     to->group_count += count;
-    return true;
 }
 
 /* ---- from the peer ---- */

@@ -11,6 +11,7 @@
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include "fabric/link/interest_key.h"
 #include "fabric/link/interest_line.h"
 #include "fabric/link/no_memory.h"
@@ -88,13 +89,10 @@ static uint64_t hash_of_address(const struct leaf_account *a, const struct sub *
     return table_hash_u64(&a->later_subs, (uint64_t)(uintptr_t)sub);
 }
 
-/* Returns false on allocation failure. */
-static bool add_remote_sub(struct leaf_account *a, const struct sub *sub, unsigned kind)
+static void add_remote_sub(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
-    struct remote_sub *w = malloc(sizeof *w), *head = first_remote_sub(table_for(a, kind), hash);
-    if (w == NULL)
-        return false;
+    struct remote_sub *w = must_malloc(sizeof *w), *head = first_remote_sub(table_for(a, kind), hash);
     *w = (struct remote_sub){.sub = sub, .kind = kind, .previous = head};
     if (head == NULL) {
         table_add(table_for(a, kind), &w->link, hash);
@@ -106,7 +104,6 @@ static bool add_remote_sub(struct leaf_account *a, const struct sub *sub, unsign
         table_add(&a->later_subs, &w->link, hash_of_address(a, sub));
     }
     count_interest(sub, 1);
-    return true;
 }
 
 static struct remote_sub *find_later_remote_sub(const struct leaf_account *a, const struct sub *sub)
@@ -142,10 +139,8 @@ static void remove_remote_sub(struct leaf_account *a, const struct sub *sub, uns
 struct leaf_account *leaf_account_new(struct env *env)
 {
     static const char letters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    struct leaf_account *a = calloc(1, sizeof *a);
+    struct leaf_account *a = must_calloc(1, sizeof *a);
     uint8_t random[22];
-    if (a == NULL)
-        return NULL;
     pthread_mutex_init(&a->lock, NULL);
     env_random(env, random, sizeof random);
     env_random(env, &a->server_subs.seed, sizeof a->server_subs.seed);
@@ -183,8 +178,7 @@ static void catalog_update(struct leaf_account *a, slice subject, slice queue, u
         local > 0 ? NULL : first_remote_sub(&a->server_subs, hash_of(a, subject, queue));
     while (w != NULL && !has_subject_and_queue(w, subject, queue))
         w = next_remote_sub(w);
-    if (!adverts_set(&a->catalog.subjects, &key, local > 0 || w != NULL ? local + 1 : 0, &before))
-        a->catalog.lossy = true;
+    adverts_set(&a->catalog.subjects, &key, local > 0 || w != NULL ? local + 1 : 0, &before);
 }
 
 static void catalog_release(struct leaf_catalog *c)
@@ -288,8 +282,8 @@ struct tally {
 /* With fewer remote subscriptions than this, they are walked for each connection instead. */
 enum { TALLY_FROM = 8 };
 
-/* Sums up the subject's remote subscriptions. Returns false if there are few, or on allocation failure. The
- * caller frees `by_owner` in any case. */
+/* Sums up the subject's remote subscriptions. Returns false if there are few. The caller frees `by_owner` in
+ * any case. */
 static bool make_tally(const struct leaf_account *a, slice subject, slice queue, struct tally *t)
 {
     uint64_t hash = hash_of(a, subject, queue), before;
@@ -307,8 +301,7 @@ static bool make_tally(const struct leaf_account *a, slice subject, slice queue,
         const struct adverts_key owner = owner_of(w->sub);
         uint64_t members = queue.len > 0 ? w->sub->weight : 1;
         t->all[w->kind] += members;
-        if (!adverts_set(&t->by_owner, &owner, adverts_get(&t->by_owner, &owner) + members, &before))
-            return false;
+        adverts_set(&t->by_owner, &owner, adverts_get(&t->by_owner, &owner) + members, &before);
     }
     return true;
 }
@@ -394,9 +387,8 @@ static void advertise(struct leaf *f, struct touched *t, slice subject, slice qu
 {
     const struct adverts_key key = {0, subject, queue, SLICE_EMPTY};
     uint64_t before;
-    if (!adverts_set(&f->adverts, &key, count, &before))
-        link_no_memory(&f->link, t);
-    else if (before != count)
+    adverts_set(&f->adverts, &key, count, &before);
+    if (before != count)
         write_line(f, t, subject, queue, count);
 }
 
@@ -513,8 +505,8 @@ void leaf_remote_changed(void *ctx, struct epoch_reader *caller, const struct su
     pthread_mutex_lock(&a->lock);
     if (!came)
         remove_remote_sub(a, sub, kind);
-    else if (!add_remote_sub(a, sub, kind))
-        link_no_memory_for_sub(sub, caller, at->fabric->options.params.log);
+    else
+        add_remote_sub(a, sub, kind);
     if (reaches_isolated(kind))
         catalog_update(a, sub_subject(sub), sub_queue(sub), local);
     if (may_change_adverts(a, sub, kind))
@@ -721,11 +713,7 @@ static bool add_interest(struct leaf *f, const struct codec_fabric_interest *in,
     bool complete = is_link_internal_subject(in->subject) || shadows_follow(&f->shadows, a, sub, r);
     if (known != NULL)
         remove_interest(f, known);
-    if (!sid_map_insert(&f->subs, sub)) {
-        shadows_leave(&f->shadows, sub, r);
-        sublist_remove(a->sublist, r, sub);
-        return false;
-    }
+    sid_map_insert(&f->subs, sub);
     return complete;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/container_of.h"
 #include "base/errtext.h"
+#include "base/must.h"
 #include "identity/nkey.h"
 #include "identity/jwt.h"
 
@@ -40,10 +41,9 @@ void leaf_read_key(struct dial *dial)
     d->key_error = NULL;
     if (remote->creds.len == 0)
         return;
-    if (d->creds == NULL && (d->creds = malloc(FILE_MAX)) == NULL)
-        d->key_error = "out of memory";
-    else
-        d->key_error = read_file(d, (const char *)remote->creds.ptr);
+    if (d->creds == NULL)
+        d->creds = must_malloc(FILE_MAX);
+    d->key_error = read_file(d, (const char *)remote->creds.ptr);
 }
 
 void leaf_forget_key(struct leaf_dial *d)

@@ -1,5 +1,6 @@
 #include "fabric/leaf/leaf_private.h"
 
+#include "base/must.h"
 #include "websocket/websocket.h"
 
 #include <errno.h>
@@ -33,13 +34,9 @@ void leaf_inbound_state_drop(struct leaf_inbound_state *e)
     free(e);
 }
 
-static bool replace_inbound_state(struct leaf_nodes *n, const struct leaf_inbound *inbound)
+static void replace_inbound_state(struct leaf_nodes *n, const struct leaf_inbound *inbound)
 {
-    struct leaf_inbound_state *e = calloc(1, sizeof *e);
-    if (e == NULL) {
-        net_tls_context_drop(inbound->tls);
-        return false;
-    }
+    struct leaf_inbound_state *e = must_calloc(1, sizeof *e);
     e->params = link_params_copy(&n->options.params);
     e->params.tls = inbound->tls;
     e->params.compression = inbound->compression;
@@ -50,7 +47,6 @@ static bool replace_inbound_state(struct leaf_nodes *n, const struct leaf_inboun
     n->entry = e;
     pthread_mutex_unlock(&n->entry_lock);
     leaf_inbound_state_drop(old);
-    return true;
 }
 
 static void each_leaf(struct leaf_nodes *n, void (*fn)(struct link *l, struct touched *t), struct touched *t)
@@ -86,12 +82,10 @@ void leaf_nodes_loop_reloaded(struct leaf_nodes *n, struct net_loop *l)
         leaf_nodes_evict(at->account);
 }
 
-bool leaf_nodes_set_inbound(struct leaf_nodes *n, const struct leaf_inbound *inbound)
+void leaf_nodes_set_inbound(struct leaf_nodes *n, const struct leaf_inbound *inbound)
 {
-    if (!replace_inbound_state(n, inbound))
-        return false;
+    replace_inbound_state(n, inbound);
     each_leaf(n, reload_if_accepted, &n->options.params.loops->loops[0].touched);
-    return true;
 }
 
 static void leave_hub(struct link *l, struct touched *t)
@@ -110,9 +104,7 @@ void leaf_nodes_renamed(struct leaf_nodes *n, struct touched *t)
 struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *fabric)
 {
     static const struct net_listener_handler handler = {.accepted = leaf_accept, .trouble = on_accept_error};
-    struct leaf_nodes *n = calloc(1, sizeof *n);
-    if (n == NULL)
-        return NULL;
+    struct leaf_nodes *n = must_calloc(1, sizeof *n);
     n->options = *o;
     n->fabric = fabric;
     pthread_mutex_init(&n->entry_lock, NULL);
@@ -131,10 +123,7 @@ struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *f
                                      .needless = leaf_next_attempt,
                                      .connected = leaf_dialled};
     n->listener = net_listener_new(o->params.loops, &handler, n);
-    if (!replace_inbound_state(n, &o->inbound)) {
-        leaf_nodes_free(n);
-        return NULL;
-    }
+    replace_inbound_state(n, &o->inbound);
     fabric->leafs = n;
     return n;
 }

@@ -120,7 +120,7 @@ struct leaf_options {
 };
 
 /* Creates the leaf nodes and attaches them to the fabric. They take ownership of the TLS contexts. Create
- * them before fabric_start and free them before fabric_free. Returns NULL on allocation failure. */
+ * them before fabric_start and free them before fabric_free. */
 struct leaf_nodes *leaf_nodes_new(const struct leaf_options *, struct fabric *);
 /* [first loop] Starts listening and dialling. Returns 0 or -errno. */
 int leaf_nodes_start(struct leaf_nodes *);
@@ -136,9 +136,8 @@ void leaf_nodes_stop(struct leaf_nodes *);
  * and takes ownership of the TLS contexts. */
 void leaf_nodes_set(struct leaf_nodes *, const struct leaf_remote *remotes, size_t count);
 /* [first loop] Replaces the settings for inbound connections and takes ownership of the TLS context. Open
- * connections stay, unless compression must be negotiated again. Returns false on allocation failure, with
- * nothing changed. */
-bool leaf_nodes_set_inbound(struct leaf_nodes *, const struct leaf_inbound *inbound);
+ * connections stay, unless compression must be negotiated again. */
+void leaf_nodes_set_inbound(struct leaf_nodes *, const struct leaf_inbound *inbound);
 /* [loop l] Has the leaf connections of this loop reauthenticated after the accounts have changed. On the
  * first loop it also enforces each account's connection limits. */
 void leaf_nodes_loop_reloaded(struct leaf_nodes *, struct net_loop *l);

@@ -1,5 +1,7 @@
 #include "fabric/leaf/leaf_open_replies_private.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 struct leaf_open_reply {
@@ -43,10 +45,9 @@ bool leaf_open_replies_use(struct leaf_open_replies *g, slice subject, int64_t n
 
 void leaf_open_replies_add(struct leaf_open_replies *g, slice subject, int64_t now)
 {
-    struct leaf_open_reply *e =
-        leaf_open_replies_use(g, subject, now) ? NULL : malloc(sizeof *e + subject.len);
-    if (e == NULL)
+    if (leaf_open_replies_use(g, subject, now))
         return;
+    struct leaf_open_reply *e = must_malloc(sizeof *e + subject.len);
     memcpy(e->subject, subject.ptr, subject.len);
     table_put(&g->table, &e->item, slice_make(e->subject, subject.len));
     append(g, e, now);

@@ -24,7 +24,7 @@ struct leaf_open_replies {
     size_t bytes;
 };
 
-/* Opens `subject`, which is copied. On allocation failure nothing is opened. */
+/* Opens `subject`, which is copied. */
 void leaf_open_replies_add(struct leaf_open_replies *g, slice subject, int64_t now);
 /* Returns whether `subject` is open, and marks it as used. */
 bool leaf_open_replies_use(struct leaf_open_replies *g, slice subject, int64_t now);

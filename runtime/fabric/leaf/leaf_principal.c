@@ -1,6 +1,8 @@
 /* The expiry and the limits of a leaf connection (account/principal.h). */
 #include "fabric/leaf/leaf_private.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 #define SUBS_EXCEEDED "maximum subscriptions exceeded"
@@ -17,12 +19,10 @@ bool leaf_take_login(struct leaf *f, struct auth *a)
     struct link *l = &f->link;
     principal_set_permissions(&f->principal, &l->conn.out, a->permissions);
     a->permissions = NULL;
-    char *name = strndup((const char *)slice_ptr(a->user), a->user.len);
+    char *name = must_text(slice_ptr(a->user), a->user.len);
     free((void *)(uintptr_t)f->rate_user.name.ptr);
-    f->rate_user = (struct principal_user){name == NULL ? SLICE_EMPTY : slice_str(name), a->rate};
-    if (name == NULL ||
-        !principal_begin_login(&f->principal, &l->conn, l->params->env, &a->login, leaf_expired, f))
-        link_refuse(l, "Authentication Failure", "out of memory");
+    f->rate_user = (struct principal_user){slice_str(name), a->rate};
+    principal_begin_login(&f->principal, &l->conn, l->params->env, &a->login, leaf_expired, f);
     return !l->conn.closing;
 }
 
@@ -40,8 +40,7 @@ static void apply_rate(struct leaf *f)
     struct link *l = &f->link;
     if (l->dial != NULL)
         return;
-    if (!principal_set_rate(&f->principal, &l->conn, accounts_now(l->params->accounts), &f->rate_user))
-        link_refuse(l, "Authentication Failure", "out of memory");
+    principal_set_rate(&f->principal, &l->conn, accounts_now(l->params->accounts), &f->rate_user);
     l->rate_limited = f->principal.rate != NULL;
     update_rate_view(f);
 }

@@ -312,7 +312,7 @@ void leaf_remotes_free(struct leaf_nodes *n);
 /* ---- leaf_urls.c ---- */
 
 /* Sets the cluster's leaf node and WebSocket URLs in `info`. Returns their memory, which the caller frees
- * after writing the INFO, or NULL on allocation failure. */
+ * after writing the INFO. */
 void *leaf_put_urls(const struct leaf_nodes *n, struct codec_info *info);
 /* [first loop] Stores the URLs in the hub's INFO. From the next attempt on they are tried before the
  * configured ones. */
@@ -462,8 +462,8 @@ struct leaf_import_marks {
     slice *groups; /* The caller frees this. */
 };
 /* [any, online] Adds the marks of the imports that the current message has passed to the frame's groups,
- * which then point into `room`. Returns false on allocation failure. */
-bool leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
+ * which then point into `room`. */
+void leaf_mark_imports(struct delivery *d, const struct leaf *f, slice subject, struct delivery_frame *to,
                        struct leaf_import_marks *room);
 /* Implements delivery_ops.has_imported. */
 bool leaf_has_imported(const struct origin *from, const struct account *exporter, slice subject);
@@ -481,9 +481,8 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
 
 /* ---- leaf_alias.c ---- */
 
-/* Records the hub's name for the bound account. Returns false on allocation failure; the caller must then
- * close the link, because our name may mean another account there. */
-bool leaf_learn_alias(struct leaf *f);
+/* Records the hub's name for the bound account. */
+void leaf_learn_alias(struct leaf *f);
 
 /* Rewrites the account in the message's Nats-Request-Info to the hub's name for it. The new headers are in
  * `hdr`, which the caller frees. Returns false on allocation failure. */

@@ -4,6 +4,7 @@
 #include "base/arena.h"
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "identity/jwt.h"
 
 #include <stdlib.h>
@@ -143,15 +144,12 @@ static void log_restrictions(struct leaf_dial *d)
 
 static void add_hub(struct leaf_nodes *n, const struct leaf_remote *from)
 {
-    struct leaf_dial *d = calloc(1, sizeof *d);
-    if (d != NULL)
-        d->arena = arena_new(0);
-    struct fabric_url *urls =
-        d == NULL || d->arena == NULL ? NULL : arena_array(d->arena, from->url_count + 1, sizeof *urls);
+    struct leaf_dial *d = must_calloc(1, sizeof *d);
+    d->arena = arena_new(0);
+    struct fabric_url *urls = arena_array(d->arena, from->url_count + 1, sizeof *urls);
     if (urls == NULL || !copy_remote(d, from)) {
         log_err(n->options.params.log, "out of memory for a leafnode remote");
-        if (d != NULL)
-            free_dial(d);
+        free_dial(d);
         return;
     }
     memcpy(urls, d->remote.urls, from->url_count * sizeof *urls);

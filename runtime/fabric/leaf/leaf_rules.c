@@ -4,6 +4,7 @@
 #include "account/reply_prefix.h"
 #include "base/arena.h"
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include "delivery/mqtt_edge.h"
 #include <midge/headers.h>
@@ -149,9 +150,7 @@ static bool extend_grants_to_domain(struct leaf_rules *r, slice domain)
 
 struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
 {
-    struct leaf_rules *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return NULL;
+    struct leaf_rules *r = must_calloc(1, sizeof *r);
     r->arena = arena_new(0);
     r->hub_knows_queues = c->hub_knows_queues;
     r->same_domain = c->same_domain;

@@ -1,6 +1,7 @@
 /* URL discovery: a hub advertises the URLs of all servers of its cluster to its leaf nodes, and a remote
  * stores them. See docs/spec/fabric.md 5.9 and 5.13. */
 #include "fabric/leaf/leaf_private.h"
+#include "base/must.h"
 #include "codec/bytes.h"
 
 #include <stdio.h>
@@ -41,16 +42,14 @@ void *leaf_put_urls(const struct leaf_nodes *n, struct codec_info *info)
     size_t routes = set == NULL ? 0 : set->count;
     pthread_mutex_lock(&n->fabric->lock);
     struct counted ws = count_ws(set);
-    slice *items = malloc((routes + 1 + ws.items) * sizeof *items + ws.bytes);
-    if (items != NULL) {
-        info->ws_connect_urls = (struct codec_json_strings){.items = items + routes + 1};
-        put_ws(set, &info->ws_connect_urls, (uint8_t *)(items + routes + 1 + ws.items));
-    }
+    slice *items = must_malloc((routes + 1 + ws.items) * sizeof *items + ws.bytes);
+    info->ws_connect_urls = (struct codec_json_strings){.items = items + routes + 1};
+    put_ws(set, &info->ws_connect_urls, (uint8_t *)(items + routes + 1 + ws.items));
     pthread_mutex_unlock(&n->fabric->lock);
     info->leafnode_urls = (struct codec_json_strings){.items = items};
-    if (items != NULL && n->url[0] != '\0')
+    if (n->url[0] != '\0')
         items[info->leafnode_urls.count++] = slice_str(n->url);
-    for (size_t i = 0; items != NULL && i < routes; i++) {
+    for (size_t i = 0; i < routes; i++) {
         if (set->routes[i]->leaf_url[0] != '\0' && route_set_is_first(set, i))
             items[info->leafnode_urls.count++] = slice_str(set->routes[i]->leaf_url);
     }
@@ -80,7 +79,7 @@ void leaf_nodes_send_urls(struct leaf_nodes *n, struct touched *t)
     leaf_inbound_state_drop(e);
     void *urls = leaf_put_urls(n, &info);
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
-    if (urls != NULL && codec_out_ok(&out)) {
+    if (codec_out_ok(&out)) {
         for (struct account_link *at = fabric_first_link(n->fabric); at != NULL; at = at->next) {
             if (at->leafs != NULL)
                 send_to_all(at->leafs, codec_out_slice(&out), t);
@@ -123,9 +122,7 @@ void leaf_store_urls(struct leaf_dial *d, const struct codec_info *info)
         return;
     for (size_t i = 0; i < adverts->count; i++)
         bytes += adverts->items[i].len;
-    struct fabric_url *urls = malloc((adverts->count + configured) * sizeof *urls + bytes);
-    if (urls == NULL)
-        return; /* The dial continues with the URLs that it already has. */
+    struct fabric_url *urls = must_malloc((adverts->count + configured) * sizeof *urls + bytes);
     uint8_t *text = (uint8_t *)(urls + adverts->count + configured);
     size_t count = 0;
     for (size_t i = 0; i < adverts->count; i++) {

@@ -4,6 +4,7 @@
 #include "fabric/view.h"
 
 #include "base/array.h"
+#include "base/must.h"
 #include "client/closed.h"
 #include "delivery/client_info.h"
 #include "codec/bytes.h"
@@ -97,9 +98,7 @@ void leaf_record_closed(struct leaf *f)
     slice account = f->principal.account == NULL ? SLICE_EMPTY : f->principal.account->name;
     size_t room = strlen(reason) + strlen(l->ip) + strlen(f->name) + strlen(f->version) + strlen(f->user) +
                   strlen(f->proxy);
-    struct client_view *v = calloc(1, sizeof *v + room + account.len);
-    if (v == NULL)
-        return; /* On allocation failure, monitoring omits the closed connection. */
+    struct client_view *v = must_calloc(1, sizeof *v + room + account.len);
     int64_t last = atomic_load_explicit(&l->last, memory_order_relaxed);
     uint8_t *text = v->strings;
     atomic_init(&v->refs, 1);
@@ -135,9 +134,9 @@ struct views {
     size_t count, room;
 };
 
-static bool make_room(struct views *v)
+static void make_room(struct views *v)
 {
-    return ARRAY_RESERVE(v->list, v->room, v->count + 1, 16);
+    ARRAY_MUST_RESERVE(v->list, v->room, v->count + 1, 16);
 }
 
 static void fill_leaf_view(struct leaf *f, struct leaf_view *v)
@@ -156,9 +155,9 @@ static void fill_leaf_view(struct leaf *f, struct leaf_view *v)
                             .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
                             .subscriptions = f->interests,
                             .subjects = {.grow = delivery_text_grow}};
-    v->jwt = f->jwt == NULL ? NULL : strdup(f->jwt);
-    v->issuer = f->issuer == NULL ? NULL : strdup(f->issuer);
-    v->tags = f->tags == NULL ? NULL : strdup(f->tags);
+    v->jwt = f->jwt == NULL ? NULL : must_strdup(f->jwt);
+    v->issuer = f->issuer == NULL ? NULL : must_strdup(f->issuer);
+    v->tags = f->tags == NULL ? NULL : must_strdup(f->tags);
     v->started = l->started;
     v->last = atomic_load_explicit(&l->last, memory_order_relaxed);
     v->last = v->last > 0 ? v->last : l->started;
@@ -207,9 +206,8 @@ static bool add_account(struct leaf_account *a, bool subjects, struct views *v)
     bool ok = true;
     pthread_mutex_lock(&a->lock);
     for (struct leaf *f = a->leafs; ok && f != NULL; f = f->next) {
-        ok = make_room(v);
-        if (ok)
-            fill_leaf_view(f, &v->list[v->count++]);
+        make_room(v);
+        fill_leaf_view(f, &v->list[v->count++]);
     }
     if (ok && subjects && v->count > first)
         add_subjects(a, v, first);

@@ -1,5 +1,6 @@
 #include "fabric/link/adverts.h"
 
+#include "base/must.h"
 #include "interest/sublist.h"
 
 #include <assert.h>
@@ -35,11 +36,9 @@ static struct advert_entry *find(const struct adverts *t, uint64_t hash, const s
     return CONTAINER_OF(link, struct advert_entry, link);
 }
 
-static bool add(struct adverts *t, uint64_t hash, const struct adverts_key *k, uint64_t number)
+static void add(struct adverts *t, uint64_t hash, const struct adverts_key *k, uint64_t number)
 {
-    struct advert_entry *e = malloc(sizeof *e + k->subject.len + k->queue.len + k->origin.len);
-    if (e == NULL)
-        return false;
+    struct advert_entry *e = must_malloc(sizeof *e + k->subject.len + k->queue.len + k->origin.len);
     *e = (struct advert_entry){.account = k->account,
                                .number = number,
                                .subject_len = (uint32_t)k->subject.len,
@@ -51,22 +50,23 @@ static bool add(struct adverts *t, uint64_t hash, const struct adverts_key *k, u
     if (k->origin.len > 0)
         memcpy(e->bytes + k->subject.len + k->queue.len, k->origin.ptr, k->origin.len);
     table_add(&t->table, &e->link, hash);
-    return true;
 }
 
-bool adverts_set(struct adverts *t, const struct adverts_key *k, uint64_t now, uint64_t *before)
+void adverts_set(struct adverts *t, const struct adverts_key *k, uint64_t now, uint64_t *before)
 {
     uint64_t hash = hash_of(t, k);
     struct advert_entry *e = find(t, hash, k);
     *before = e == NULL ? 0 : e->number;
-    if (e == NULL)
-        return now == 0 || add(t, hash, k, now);
+    if (e == NULL) {
+        if (now != 0)
+            add(t, hash, k, now);
+        return;
+    }
     e->number = now;
     if (now == 0) {
         table_remove(&t->table, &e->link);
         free(e);
     }
-    return true;
 }
 
 uint64_t adverts_get(const struct adverts *t, const struct adverts_key *k)

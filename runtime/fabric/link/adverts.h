@@ -22,8 +22,8 @@ struct adverts_key {
 };
 
 /* Sets the key's value to `now`; 0 removes the key. The key is copied. Stores the previous value, or 0, in
- * `*before`. Returns false on allocation failure, with nothing changed. */
-bool adverts_set(struct adverts *t, const struct adverts_key *key, uint64_t now, uint64_t *before);
+ * `*before`. */
+void adverts_set(struct adverts *t, const struct adverts_key *key, uint64_t now, uint64_t *before);
 /* Returns the key's value, or 0 if it is absent. */
 uint64_t adverts_get(const struct adverts *t, const struct adverts_key *key);
 /* Prefetches the entries of plain interest in these subjects, at most SUBLIST_PREFETCH_RUN of them. */

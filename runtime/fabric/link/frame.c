@@ -1,5 +1,6 @@
 #include "fabric/link/frame.h"
 
+#include "base/must.h"
 #include "delivery/mapped_reply.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/peers.h"
@@ -9,8 +10,7 @@
 
 /* ---- to a peer ---- */
 
-/* Returns the marks and the queue group names, separated by spaces, or NULL on allocation failure. The caller
- * frees the text. */
+/* Returns the marks and the queue group names, separated by spaces. The caller frees the text. */
 static char *join(struct frame_marks marks, const slice *names, size_t count, size_t *len)
 {
     const size_t referred = marks.referral != NULL ? marks.referral->len : 0;
@@ -18,9 +18,7 @@ static char *join(struct frame_marks marks, const slice *names, size_t count, si
     char number[PEERS_NUMBER_TEXT];
     for (size_t i = 0; i < count; i++)
         need += names[i].len + 1;
-    char *text = malloc(need);
-    if (text == NULL)
-        return NULL;
+    char *text = must_malloc(need);
     memcpy(text, slice_ptr(marks.first), marks.first.len);
     *len = marks.first.len;
     if (referred > 0) {
@@ -56,9 +54,7 @@ static slice reply_for(const struct message *m, char **made)
     *made = NULL;
     if (!has_other_subject(m))
         return reply;
-    char *text = *made = malloc(reply.len + 1 + m->shown.len);
-    if (text == NULL)
-        return reply;
+    char *text = *made = must_malloc(reply.len + 1 + m->shown.len);
     if (reply.len > 0)
         memcpy(text, reply.ptr, reply.len);
     text[reply.len] = '@';
@@ -70,7 +66,7 @@ static slice reply_for(const struct message *m, char **made)
     return slice_make(text, reply.len + 1 + m->shown.len);
 }
 
-bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
+void frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
                 struct frame_marks marks, const struct message *m)
 {
     size_t len = 0, count = to->group_count + (marks.first.len > 0) + marks.unrequested +
@@ -84,7 +80,6 @@ bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const s
     e->msg.queue_count = count;
     e->msg.size = (uint32_t)message_size(m);
     e->msg.hdr_size = (uint32_t)m->hdr.len;
-    return (texts->queues != NULL || count == 0) && (texts->reply != NULL || !has_other_subject(m));
 }
 
 void frame_texts_free(struct frame_texts *texts)
@@ -111,16 +106,14 @@ static void split_reply(struct message *m)
     }
 }
 
-bool frame_read(struct frame_message *f, struct origin *from, const struct codec_fabric_msg *in,
+void frame_read(struct frame_message *f, struct origin *from, const struct codec_fabric_msg *in,
                 slice payload, struct body *body)
 {
     slice rest = in->queues;
     size_t room = sizeof f->here / sizeof f->here[0];
-    slice *groups = in->queue_count <= room ? f->here : malloc(in->queue_count * sizeof *groups);
+    slice *groups = in->queue_count <= room ? f->here : must_malloc(in->queue_count * sizeof *groups);
     from->groups = groups;
     from->group_count = 0;
-    if (groups == NULL)
-        return false;
     for (size_t i = 0; i < in->queue_count && codec_fabric_queue_next(&rest, &groups[from->group_count]);
          i++) {
         if (slice_eq(groups[from->group_count], SLICE_LIT(PEERS_UNREQUESTED)))
@@ -143,7 +136,6 @@ bool frame_read(struct frame_message *f, struct origin *from, const struct codec
         f->message.mapped_reply = slice_first(in->reply, MAPPED_REPLY_LEN + f->message.reply.len);
     if (mqtt_copy_is_announced(f->message.hdr))
         mqtt_capture_receive(from, &f->message, &f->capture);
-    return true;
 }
 
 void frame_read_free(struct frame_message *f, struct origin *from)

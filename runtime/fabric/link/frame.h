@@ -36,10 +36,10 @@ struct frame_marks {
     const struct targets_referral *referral; /* Its names follow `first`; may be NULL. */
 };
 
-/* Fills `e` with the subject, reply, marks, queue groups and sizes. The caller adds
- * the verb and the fields that its dialect puts before the subject. `e` borrows from `m` and `texts`.
- * Returns false on allocation failure. The caller must call frame_texts_free in either case. */
-bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
+/* Fills `e` with the subject, reply, marks, queue groups and sizes. The caller adds the verb and the fields
+ * that its dialect puts before the subject. `e` borrows from `m` and `texts`. The caller must call
+ * frame_texts_free in either case. */
+void frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
                 struct frame_marks marks, const struct message *m);
 /* Frees the strings after the frame has been encoded. */
 void frame_texts_free(struct frame_texts *texts);
@@ -72,8 +72,8 @@ struct frame_message {
 
 /* Builds `f` from a parsed frame and sets `groups`, `group_count`, `unrequested` and `capture` of `from`.
  * Splits a gateway reply prefix and the "@subject" suffix of a JetStream ack subject off the reply. `body` is
- * the buffer that holds the payload, or NULL; it is borrowed. Returns false on allocation failure. */
-bool frame_read(struct frame_message *f, struct origin *from, const struct codec_fabric_msg *in,
+ * the buffer that holds the payload, or NULL; it is borrowed. */
+void frame_read(struct frame_message *f, struct origin *from, const struct codec_fabric_msg *in,
                 slice payload, struct body *body);
 /* Frees the queue group list that frame_read may have allocated. */
 void frame_read_free(struct frame_message *f, struct origin *from);

@@ -1,5 +1,6 @@
 #include "fabric/link/interest_key.h"
 
+#include "base/must.h"
 #include "codec/bytes.h"
 
 #include <stdlib.h>
@@ -13,11 +14,8 @@ void interest_key_make(struct interest_key *key, enum codec_fabric_dialect diale
     size_t size = 0;
     for (size_t i = first; i < count; i++)
         size += fields[i].len + 1;
-    key->allocated = size > sizeof key->room ? malloc(size) : NULL;
-    key->text = SLICE_EMPTY;
+    key->allocated = size > sizeof key->room ? must_malloc(size) : NULL;
     uint8_t *at = size > sizeof key->room ? key->allocated : key->room;
-    if (at == NULL)
-        return;
     key->text = slice_make(at, size - 1); /* without the space after the last field */
     for (size_t i = first; i < count; i++) {
         bytes_copy(at, fields[i].ptr, fields[i].len);

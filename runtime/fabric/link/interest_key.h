@@ -10,7 +10,7 @@
 #include <midge/fabric.h>
 
 struct interest_key {
-    slice text; /* empty after an allocation failure */
+    slice text;
     uint8_t *allocated;
     uint8_t room[512];
 };

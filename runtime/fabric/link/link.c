@@ -2,6 +2,7 @@
 #include "fabric/link/link_private.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "client/host.h"
 #include "account/auth.h"
 #include "client/log_peers.h"
@@ -296,9 +297,8 @@ void link_authenticated(struct link *l)
 static struct link *make_link(const struct link_kind *kind)
 {
     size_t size = (kind->size + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN;
-    struct link *l = aligned_alloc(OUTBOX_ALIGN, size);
-    if (l != NULL)
-        memset(l, 0, size);
+    struct link *l = must_aligned(OUTBOX_ALIGN, size);
+    memset(l, 0, size);
     return l;
 }
 
@@ -340,10 +340,6 @@ bool link_begin(const struct link_kind *kind, const struct link_params *params, 
                 struct net_loop *loop, struct env_pipe *pipe, struct dial *dial)
 {
     struct link *l = make_link(kind);
-    if (l == NULL) {
-        env_pipe_close(pipe, true);
-        return false;
-    }
     if (net_conn_init(&l->conn, loop, pipe, &handler, SIZE_MAX) < 0) {
         free(l);
         return false;
@@ -356,7 +352,7 @@ bool link_begin_websocket(const struct link_kind *kind, const struct link_params
                           uint64_t number, struct websocket_upgrade *d, const struct websocket_request *r)
 {
     struct link *l = make_link(kind);
-    if (l == NULL || !websocket_upgrade_complete(d, r, &l->conn, &handler, SIZE_MAX)) {
+    if (!websocket_upgrade_complete(d, r, &l->conn, &handler, SIZE_MAX)) {
         free(l);
         return false;
     }

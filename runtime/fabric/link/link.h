@@ -210,7 +210,7 @@ struct link {
 };
 
 /* [loop l] Creates a link on `pipe`, which was accepted (`dial` is NULL) or dialled, and takes ownership
- * of the pipe. `number` is the connection id. Returns false on allocation failure; the pipe is then
+ * of the pipe. `number` is the connection id. Returns false if the loop cannot watch the pipe, which is then
  * closed. */
 bool link_begin(const struct link_kind *kind, const struct link_params *params, void *owner, uint64_t number,
                 struct net_loop *l, struct env_pipe *pipe, struct dial *dial);
@@ -256,7 +256,7 @@ void link_secure(struct link *l, struct net_tls_context *tls, slice first);
  * acceptor then calls link_start_compression before its next protocol line, the dialler after its next one.
  * Returns false if there is no compression, or if the mode is invalid, which closes the link. */
 bool link_negotiate_compression(struct link *l, slice theirs);
-/* Installs the compression layer for both directions. Closes the link on allocation failure. */
+/* Installs the compression layer for both directions. */
 void link_start_compression(struct link *l);
 /* Applies reloaded compression settings. Closes the link if both sides must negotiate again. */
 void link_update_compression(struct link *l, const struct compression *c);

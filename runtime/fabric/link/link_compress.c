@@ -36,10 +36,6 @@ void link_start_compression(struct link *l)
 {
     l->pack = s2_layer_new(atomic_load_explicit(&l->effective_compression, memory_order_relaxed) ==
                            COMPRESSION_PLAIN);
-    if (l->pack == NULL) {
-        link_close(l, "Write Error");
-        return;
-    }
     /* With WebSocket, the buffered input consists of frames, and only their contents are compressed. */
     l->input_is_compressed = l->conn.layer == NULL;
     net_conn_layer(&l->conn, l->pack);

@@ -8,6 +8,7 @@
 
 #include "base/duration.h"
 #include "base/hash.h"
+#include "base/must.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -141,12 +142,9 @@ void link_on_pace_note(struct link *l, slice words)
     if (l->peer.kind == DELIVERY_LEAF && l->dial == NULL)
         h.pace = (struct pace){0, h.pace.per_kib < SLOW_PEER_PER_KIB ? h.pace.per_kib : SLOW_PEER_PER_KIB};
     outbox_lock(&l->conn.out);
-    /* On allocation failure the pace is ignored, and the peer's stream refuses the messages that do not
-     * fit. */
     if (l->heard == NULL)
-        l->heard = calloc(1, sizeof *l->heard);
-    if (l->heard != NULL)
-        *place_for(l->heard, &h) = h;
+        l->heard = must_calloc(1, sizeof *l->heard);
+    *place_for(l->heard, &h) = h;
     outbox_unlock(&l->conn.out);
 }
 

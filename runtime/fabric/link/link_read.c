@@ -1,6 +1,7 @@
 /* Parses what the peer sends, and passes it to the link's kind. */
 #include "fabric/link/link_private.h"
 
+#include "base/must.h"
 #include "delivery/run.h"
 #include "fabric/link/s2_layer_private.h"
 
@@ -33,13 +34,10 @@ static slice rebase_slice(slice s, const uint8_t *from, const uint8_t *to)
     return s.len == 0 ? SLICE_EMPTY : slice_make(to + (s.ptr - from), s.len);
 }
 
-/* Clones the message's control line, because the read buffer will move. Returns NULL on allocation
- * failure. */
+/* Clones the message's control line, because the read buffer will move. */
 static struct link_pending *keep_line(const struct codec_fabric_msg *m)
 {
-    struct link_pending *p = malloc(sizeof *p + m->line.len);
-    if (p == NULL)
-        return NULL;
+    struct link_pending *p = must_malloc(sizeof *p + m->line.len);
     memcpy(p->text, m->line.ptr, m->line.len);
     p->body = NULL;
     p->msg = *m;
@@ -66,9 +64,9 @@ static void deliver(struct link *l, const struct codec_fabric_msg *m, slice payl
 static void begin_pending(struct link *l, const struct codec_fabric_msg *m, slice *in)
 {
     l->pending = keep_line(m);
-    if (l->pending != NULL && m->size < SINK_MIN)
+    if (m->size < SINK_MIN)
         return;
-    struct body *b = l->pending == NULL ? NULL : body_new((size_t)m->size + 2);
+    struct body *b = body_new((size_t)m->size + 2);
     if (b == NULL) {
         link_close(l, "Read Error");
         return;

@@ -1,5 +1,6 @@
 #include "fabric/link/peer_auth.h"
 
+#include "base/must.h"
 #include "account/auth.h"
 #include "account/certmap.h"
 #include "client/host.h"
@@ -121,12 +122,11 @@ void peer_authenticate(struct link *l, slice json, void (*check_login)(struct li
                        void (*on_result)(struct link *l, const struct codec_route_connect *c, bool welcome))
 {
     size_t room = 4 * json.len + 1024;
-    struct peer_check *c = calloc(1, sizeof *c + room);
-    struct codec_arena arena = codec_arena_on(c == NULL ? NULL : c->strings, c == NULL ? 0 : room);
+    struct peer_check *c = must_calloc(1, sizeof *c + room);
+    struct codec_arena arena = codec_arena_on(c->strings, room);
     struct codec_json_error error;
-    if (c != NULL)
-        c->connect.echo = true;
-    if (c == NULL || !codec_route_connect_read(&c->connect, json, &arena, &error)) {
+    c->connect.echo = true;
+    if (!codec_route_connect_read(&c->connect, json, &arena, &error)) {
         link_close(l, "Protocol Violation");
         free(c);
         return;

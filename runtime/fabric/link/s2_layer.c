@@ -1,6 +1,7 @@
 #include "fabric/link/s2_layer_private.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 #include "base/s2.h"
 
 #include <errno.h>
@@ -211,9 +212,7 @@ struct net_layer *s2_layer_new(bool plain)
 {
     static const struct net_layer_ops ops = {
         .read = layer_read, .pending = layer_pending, .wrap = layer_wrap, .free = destroy};
-    struct pack *p = calloc(1, sizeof *p);
-    if (p == NULL)
-        return NULL;
+    struct pack *p = must_calloc(1, sizeof *p);
     p->layer.ops = &ops;
     p->plain = plain;
     return &p->layer;

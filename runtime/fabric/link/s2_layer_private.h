@@ -8,9 +8,8 @@
 
 #include "net/layer.h"
 
-/* Creates the layer; the caller passes it to net_conn_layer, and the connection then owns it. With
- * `plain`, output is framed but not compressed, which suits a nearby peer. Returns NULL on allocation
- * failure. */
+/* Creates the layer; the caller passes it to net_conn_layer, and the connection then owns it. With `plain`,
+ * output is framed but not compressed, which suits a nearby peer. */
 struct net_layer *s2_layer_new(bool plain);
 /* Turns compression of later output off (`plain`) or on. The framing stays. */
 void s2_layer_set_plain(struct net_layer *layer, bool plain);

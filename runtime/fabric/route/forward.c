@@ -1,5 +1,6 @@
 /* Messages over a route: docs/spec/fabric.md 3.12. */
 #include "delivery/api_guard.h"
+#include "base/must.h"
 #include "fabric/link/frame.h"
 #include "fabric/route/route.h"
 #include "fabric/link/traced.h"
@@ -97,7 +98,8 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     const bool is_midge = atomic_load_explicit(&to->peer->requeues, memory_order_relaxed);
     const struct frame_marks marks = {mark, api_guard_needs_mark(from, m) && is_midge,
                                       is_midge && to->plain ? m->number : 0, NULL};
-    size_t waits = frame_fill(&e, &texts, to, marks, m) ? link_send(&r->link, d, &e, m) : 0;
+    frame_fill(&e, &texts, to, marks, m);
+    size_t waits = link_send(&r->link, d, &e, m);
     frame_texts_free(&texts);
     pace(from, waits, message_size(m));
     if (waits > 0)
@@ -141,9 +143,7 @@ static bool requeue(struct delivery *d, struct origin *from, struct account *a,
 {
     char own[MARK_MAX];
     struct delivery_frame marked = *to;
-    slice *groups = malloc((to->group_count + from->group_count + 1) * sizeof *groups);
-    if (groups == NULL)
-        return false;
+    slice *groups = must_malloc((to->group_count + from->group_count + 1) * sizeof *groups);
     memcpy(groups, to->groups, to->group_count * sizeof *groups);
     for (size_t i = 0; i < from->group_count; i++) {
         if (peers_is_tried_mark(from->groups[i]))
@@ -218,10 +218,9 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice p
     struct frame_message f;
     struct traced t;
     if (a == NULL ||
-        !check_route_permission(d, a, r, OWN_IMPORT, route_permissions_of(fabric_of(r))->import,
-                                in->subject) ||
-        !frame_read(&f, &from, in, payload, body))
+        !check_route_permission(d, a, r, OWN_IMPORT, route_permissions_of(fabric_of(r))->import, in->subject))
         return;
+    frame_read(&f, &from, in, payload, body);
     frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);
     f.message.number = peers_take_number(&from);
     from.requeued = from.group_count > 1 && peers_is_tried_mark(from.groups[from.group_count - 1]);

@@ -1,6 +1,7 @@
 /* INFO and CONNECT between servers: docs/spec/fabric.md 3.4 to 3.6. */
 #include "fabric/route/route.h"
 #include "base/address.h"
+#include "base/must.h"
 #include "base/url.h"
 #include "fabric/link/peer_auth.h"
 #include "fabric/link/no_memory.h"
@@ -382,11 +383,11 @@ void route_on_info(struct link *l, slice json)
 {
     struct route *r = route_of(l);
     size_t room = STRINGS(json);
-    void *strings = malloc(room);
-    struct codec_arena arena = codec_arena_on(strings, strings == NULL ? 0 : room);
+    void *strings = must_malloc(room);
+    struct codec_arena arena = codec_arena_on(strings, room);
     struct codec_info info = {0};
     struct codec_json_error error;
-    if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
+    if (!codec_info_read(&info, json, &arena, &error))
         link_close(&r->link, "Protocol Violation");
     else
         dispatch_info(r, &info);

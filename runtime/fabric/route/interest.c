@@ -44,9 +44,9 @@ static void advertise_on_route(struct route *r, struct touched *t, const struct 
     if (!route_permits_subject(route_permissions_of(fabric_of(r))->import, key->subject))
         now = 0;
     pthread_mutex_lock(&r->lock);
-    if (r->advertising && !adverts_set(&r->adverts, key, now, &before))
-        link_no_memory(&r->link, t);
-    else if (r->advertising && (before != now || (again && now > 0)))
+    if (r->advertising)
+        adverts_set(&r->adverts, key, now, &before);
+    if (r->advertising && (before != now || (again && now > 0)))
         write_line(r, t, a, key, now);
     if (r->advertising && now > 0)
         warn_of_shared_subscription(r, key->queue);

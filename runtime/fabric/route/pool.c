@@ -2,6 +2,8 @@
  * them, and messages are sent on the connection that brought the interest. */
 #include "fabric/route/route.h"
 
+#include "base/must.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -19,9 +21,7 @@ struct pinned_accounts *pool_pinned_new(const slice *accounts, size_t count)
     size_t size = count * sizeof(slice);
     for (size_t i = 0; i < count; i++)
         size += accounts[i].len;
-    struct pinned_accounts *own = malloc(sizeof *own + size);
-    if (own == NULL)
-        return NULL;
+    struct pinned_accounts *own = must_malloc(sizeof *own + size);
     uint8_t *at = (uint8_t *)(own->names + count);
     own->count = count;
     for (size_t i = 0; i < count; at += accounts[i].len, i++) {

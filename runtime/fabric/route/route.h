@@ -204,7 +204,7 @@ struct fabric_events {
     bool (*mapped_reply)(struct gateways *, struct delivery *, struct origin *, struct account *,
                          struct message *);
     /* [any, online] Leaf nodes need the state of an account that may just have been loaded. */
-    bool (*accounts_needed)(struct fabric *);
+    void (*accounts_needed)(struct fabric *);
 };
 
 struct fabric {
@@ -262,13 +262,13 @@ void fabric_free_client_urls(struct epoch_node *);
 
 /* [under the fabric's lock] Advertises the URLs of all connected servers to the clients. */
 void fabric_advertise_urls(struct fabric *f, struct epoch_reader *r);
-/* Returns a copy in one allocation, which the caller frees as `items`. It is empty on allocation failure. */
+/* Returns a copy in one allocation, which the caller frees as `items`. */
 struct codec_json_strings fabric_copy_strings(const struct codec_json_strings *);
 /* Returns whether routes[at] is the first route to its server in the set. */
 bool route_set_is_first(const struct route_set *set, size_t at);
 
 /* [its loop] Adds an authenticated route to the fabric and gossips it. Chooses the slot of a dialled
- * route. Returns false for a duplicate route or on allocation failure. */
+ * route. Returns false for a duplicate route. */
 bool fabric_register(struct route *r);
 /* [its loop] Removes the route from the fabric and updates the client URLs. */
 void fabric_unregister(struct route *r);
@@ -325,7 +325,7 @@ static inline const struct pinned_accounts *pool_pinned(const struct fabric *f)
 {
     return atomic_load_explicit(&f->own, memory_order_acquire);
 }
-/* Returns a copy of the names in one allocation, or NULL on allocation failure. */
+/* Returns a copy of the names in one allocation. */
 struct pinned_accounts *pool_pinned_new(const slice *accounts, size_t count);
 /* Returns whether the route serves an account that is still pinned. Such a route survives a pool change. */
 bool pool_route_is_pinned(const struct route *r);

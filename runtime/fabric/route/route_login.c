@@ -1,5 +1,6 @@
 /* The login that the configuration requires of inbound routes. A reload may replace it. */
 #include "fabric/link/peer_auth.h"
+#include "base/must.h"
 #include "fabric/route/route.h"
 
 #include "account/accounts.h"
@@ -26,9 +27,7 @@ static struct route_login *new_login(const struct peer_login *from)
     size_t size = from->user.len + from->password.len;
     for (size_t i = 0; i < from->host_count; i++)
         size += from->hosts[i].len;
-    struct route_login *l = malloc(sizeof *l + from->host_count * sizeof(slice) + size);
-    if (l == NULL)
-        return NULL;
+    struct route_login *l = must_malloc(sizeof *l + from->host_count * sizeof(slice) + size);
     uint8_t *at = (uint8_t *)(l->hosts + from->host_count);
     l->asked = *from;
     l->asked.user = bytes_keep(&at, from->user);
@@ -79,7 +78,7 @@ void route_check_login(struct link *l, struct peer_check *c)
     struct route *r = route_of(l);
     struct fabric *f = l->owner;
     struct route_credentials *said =
-        r->said != NULL ? NULL : malloc(sizeof *said + c->connect.user.len + c->connect.pass.len);
+        r->said != NULL ? NULL : must_malloc(sizeof *said + c->connect.user.len + c->connect.pass.len);
     if (said != NULL) {
         uint8_t *at = said->text;
         said->user = bytes_keep(&at, c->connect.user);
@@ -96,11 +95,9 @@ void route_check_login(struct link *l, struct peer_check *c)
     pthread_mutex_unlock(&f->lock);
 }
 
-bool fabric_set_login(struct fabric *f, const struct peer_login *asked)
+void fabric_set_login(struct fabric *f, const struct peer_login *asked)
 {
     struct route_login *new = new_login(asked), *old;
-    if (new == NULL)
-        return false;
     pthread_mutex_lock(&f->lock);
     old = f->login;
     if (old != NULL)
@@ -115,5 +112,4 @@ bool fabric_set_login(struct fabric *f, const struct peer_login *asked)
     }
     pthread_mutex_unlock(&f->lock);
     free(old);
-    return true;
 }

@@ -1,6 +1,8 @@
 /* The cluster's name, the set of connected routes, and the client URLs that they bring. */
 #include "fabric/route/route.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 void fabric_cluster(const struct fabric *shared, char name[ROUTE_NAME], bool *dynamic)
@@ -39,12 +41,7 @@ static struct route_set *set_with(const struct route_set *old, struct route *add
 {
     size_t count = old == NULL ? 0 : old->count, size = sizeof *old + count * sizeof(struct route *);
     size_t grown = size + sizeof(struct route *);
-    struct route_set *set = malloc(grown), *spare = malloc(size);
-    if (set == NULL || spare == NULL) {
-        free(set);
-        free(spare);
-        return NULL;
-    }
+    struct route_set *set = must_malloc(grown), *spare = must_malloc(size);
     spare->spare = old == NULL ? NULL : old->spare;
     set->spare = spare;
     for (set->count = 0; set->count < count; set->count++)
@@ -87,8 +84,7 @@ static const struct codec_json_strings *urls_of(const struct route *r, bool webs
     return websocket ? &r->urls.websocket : &r->urls.plain;
 }
 
-/* Returns the client URLs of all connected servers. The caller frees `items`, which is NULL on allocation
- * failure. */
+/* Returns the client URLs of all connected servers. The caller frees `items`. */
 static struct codec_json_strings gather_urls(const struct fabric *f, bool websocket)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_relaxed);
@@ -96,8 +92,8 @@ static struct codec_json_strings gather_urls(const struct fabric *f, bool websoc
     size_t routes = set == NULL || !atomic_load(&f->client_urls)->advertises ? 0 : set->count, count = 0;
     for (size_t i = 0; i < routes; i++)
         count += route_set_is_first(set, i) ? urls_of(set->routes[i], websocket)->count : 0;
-    all.items = malloc((count + 1) * sizeof(slice));
-    for (size_t i = 0; i < routes && all.items != NULL; i++) {
+    all.items = must_malloc((count + 1) * sizeof(slice));
+    for (size_t i = 0; i < routes; i++) {
         const struct codec_json_strings *urls = urls_of(set->routes[i], websocket);
         for (size_t k = 0; route_set_is_first(set, i) && k < urls->count; k++)
             all.items[all.count++] = urls->items[k];
@@ -111,9 +107,7 @@ void fabric_advertise_urls(struct fabric *f, struct epoch_reader *r)
     if (own == NULL) /* fabric_start calls this function again. */
         return;
     const struct client_places all = {.plain = gather_urls(f, false), .websocket = gather_urls(f, true)};
-    if (all.plain.items == NULL || all.websocket.items == NULL ||
-        !client_set_urls(f->options.clients, r, slice_str(f->cluster), &own->urls, &all))
-        log_err(f->options.params.log, "out of memory: clients are not notified of other servers");
+    client_set_urls(f->options.clients, r, slice_str(f->cluster), &own->urls, &all);
     free(all.plain.items);
     free(all.websocket.items);
 }
@@ -123,9 +117,11 @@ struct codec_json_strings fabric_copy_strings(const struct codec_json_strings *f
     size_t size = from->count * sizeof(slice);
     for (size_t i = 0; i < from->count; i++)
         size += from->items[i].len;
-    struct codec_json_strings to = {.items = from->count == 0 ? NULL : malloc(size)};
-    uint8_t *text = to.items == NULL ? NULL : (uint8_t *)(to.items + from->count);
-    for (; to.items != NULL && to.count < from->count; to.count++) {
+    if (from->count == 0)
+        return (struct codec_json_strings){};
+    struct codec_json_strings to = {.items = must_malloc(size)};
+    uint8_t *text = (uint8_t *)(to.items + from->count);
+    for (; to.count < from->count; to.count++) {
         slice s = from->items[to.count];
         if (s.len > 0)
             memcpy(text, s.ptr, s.len);

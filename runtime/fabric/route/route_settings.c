@@ -1,6 +1,7 @@
 /* Applies a reload to the routes: the fabric_set functions of fabric.h. */
 #include "fabric/route/route.h"
 
+#include "base/must.h"
 #include "codec/bytes.h"
 
 #include <stdio.h>
@@ -80,14 +81,12 @@ static void free_pinned_accounts(struct epoch_node *n)
     free(n);
 }
 
-bool fabric_set_pool(struct fabric *f, unsigned size, const slice *accounts, size_t count)
+void fabric_set_pool(struct fabric *f, unsigned size, const slice *accounts, size_t count)
 {
     struct pinned_accounts *old = atomic_load(&f->own), *own;
     if (size == pool_size(f) && same_accounts(old, accounts, count))
-        return true;
+        return;
     own = pool_pinned_new(accounts, count);
-    if (own == NULL)
-        return false;
     atomic_store(&f->pool_size, size);
     atomic_store(&f->own, own);
     stop_advertising_on_dropped_routes(f);
@@ -98,18 +97,16 @@ bool fabric_set_pool(struct fabric *f, unsigned size, const slice *accounts, siz
     atomic_fetch_add(&f->pool_number, 1);
     close_unwanted_routes(f);
     epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, free_pinned_accounts);
-    return true;
 }
 
-bool fabric_set_tls(struct fabric *f, struct net_tls_context *tls, slice name)
+void fabric_set_tls(struct fabric *f, struct net_tls_context *tls, slice name)
 {
     const struct link_params *now = atomic_load(&f->params);
-    bool same = now->tls == tls && slice_eq(now->tls_name, name);
-    struct route_params *t = same ? NULL : malloc(sizeof *t + name.len);
-    if (t == NULL) {
+    if (now->tls == tls && slice_eq(now->tls_name, name)) {
         net_tls_context_drop(tls);
-        return same;
+        return;
     }
+    struct route_params *t = must_malloc(sizeof *t + name.len);
     uint8_t *at = t->tls_name;
     t->params = link_params_copy(&f->options.params);
     t->params.tls = tls;
@@ -117,7 +114,6 @@ bool fabric_set_tls(struct fabric *f, struct net_tls_context *tls, slice name)
     t->before = f->made;
     f->made = t;
     atomic_store(&f->params, &t->params);
-    return true;
 }
 
 /* ---- the advertised addresses and the dial settings ---- */
@@ -127,18 +123,15 @@ static void free_address(struct epoch_node *n)
     free(n);
 }
 
-bool fabric_set_address(struct fabric *f, slice host, int64_t port, bool advertised)
+void fabric_set_address(struct fabric *f, slice host, int64_t port, bool advertised)
 {
-    struct route_address *old = atomic_load(&f->address), *new = malloc(sizeof *new + host.len);
-    if (new == NULL)
-        return false;
+    struct route_address *old = atomic_load(&f->address), *new = must_malloc(sizeof *new + host.len);
     uint8_t *at = new->text;
     *new = (struct route_address){.port = port, .advertised = advertised};
     new->host = bytes_keep(&at, host);
     atomic_store(&f->address, new);
     if (old != NULL)
         epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, free_address);
-    return true;
 }
 
 void fabric_set_dialling(struct fabric *f, bool backoff, unsigned retries)
@@ -165,7 +158,7 @@ void fabric_free_client_urls(struct epoch_node *n)
     free(u);
 }
 
-bool fabric_set_client_urls(struct fabric *f, const struct client_places *urls, bool advertises)
+void fabric_set_client_urls(struct fabric *f, const struct client_places *urls, bool advertises)
 {
     static const struct client_places none;
     struct epoch_reader *reader = &f->options.params.loops->loops[0].reader;
@@ -173,25 +166,19 @@ bool fabric_set_client_urls(struct fabric *f, const struct client_places *urls, 
     const struct client_places *told = advertises ? urls : &none;
     if (old != NULL && old->advertises == advertises && same_strings(&old->urls.plain, &told->plain) &&
         same_strings(&old->urls.websocket, &told->websocket))
-        return true;
-    struct own_client_urls *new = malloc(sizeof *new);
-    if (new == NULL)
-        return false;
+        return;
+    struct own_client_urls *new = must_malloc(sizeof *new);
     *new = (struct own_client_urls){.number = old == NULL ? 1 : old->number + 1,
                                     .advertises = advertises,
                                     .urls = {.plain = fabric_copy_strings(&told->plain),
                                              .websocket = fabric_copy_strings(&told->websocket)}};
-    if (new->urls.plain.count < told->plain.count || new->urls.websocket.count < told->websocket.count) {
-        fabric_free_client_urls(&new->dead);
-        return false;
-    }
+
     pthread_mutex_lock(&f->lock);
     atomic_store(&f->client_urls, new);
     fabric_advertise_urls(f, reader);
     pthread_mutex_unlock(&f->lock);
     if (old != NULL)
         epoch_retire(reader, &old->dead, fabric_free_client_urls);
-    return true;
 }
 
 void fabric_set_urls(struct fabric *f, const struct fabric_url *urls, size_t count)

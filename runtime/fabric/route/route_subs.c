@@ -5,6 +5,7 @@
  * loaded. */
 #include "fabric/route/route.h"
 
+#include "base/must.h"
 #include "account/loader.h"
 #include "fabric/link/interest_key.h"
 #include "fabric/link/no_memory.h"
@@ -80,10 +81,8 @@ static bool add_sub(struct route *r, struct route_account *a, struct sub *sub, s
         return a->account == NULL; /* held_add records what it could not hold. */
     if (known != NULL)
         remove_sub(r, a, known);
-    if (sid_map_insert(&a->subs, sub))
-        return true;
-    release(r, a, sub);
-    return false;
+    sid_map_insert(&a->subs, sub);
+    return true;
 }
 
 /* ---- accounts ---- */
@@ -132,16 +131,10 @@ static struct route_account *add_account(struct route *r, slice name)
     struct account *account = accounts_lookup(r->link.params->accounts, name);
     if (account == NULL && !held_has_room(&r->link, &r->held, name))
         return NULL;
-    struct route_account *a = calloc(1, sizeof *a + name.len);
-    if (a != NULL) {
-        memcpy(a->text, slice_ptr(name), name.len);
-        a->name = slice_make(a->text, name.len);
-        a->subs.seed = r->seed;
-    }
-    if (a == NULL) {
-        link_no_memory_here(&r->link);
-        return NULL;
-    }
+    struct route_account *a = must_calloc(1, sizeof *a + name.len);
+    memcpy(a->text, slice_ptr(name), name.len);
+    a->name = slice_make(a->text, name.len);
+    a->subs.seed = r->seed;
     names_put(&r->accounts, a->name, a);
     bind_account(r, a, account);
     return a;

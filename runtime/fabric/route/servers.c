@@ -3,6 +3,7 @@
 #include "codec/bytes.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,13 +26,11 @@ static bool needless(struct dial *d)
 
 /* ---- one server ---- */
 
-/* [any] Allocates a known server with its own copies of the strings. Returns NULL on allocation failure. */
+/* [any] Allocates a known server with its own copies of the strings. */
 static struct known_server *new_server(struct fabric *f, const struct fabric_url *url, slice account)
 {
     struct known_server *s =
-        calloc(1, sizeof *s + url->host.len + url->user.len + url->password.len + account.len);
-    if (s == NULL)
-        return NULL;
+        must_calloc(1, sizeof *s + url->host.len + url->user.len + url->password.len + account.len);
     uint8_t *at = s->text;
     s->url.host = bytes_keep(&at, url->host);
     s->url.user = bytes_keep(&at, url->user);
@@ -104,10 +103,6 @@ static bool dials_configured(const struct known_server *s, const struct fabric_u
 static void begin_explicit(struct fabric *f, const struct fabric_url *url, slice account)
 {
     struct known_server *s = new_server(f, url, account);
-    if (s == NULL) {
-        log_err(f->options.params.log, "out of memory for a route");
-        return;
-    }
     s->explicit = true;
     s->dial.tries = 0;
     add_server(f, s);
@@ -248,8 +243,6 @@ static void add_server_task(struct net_task *task, struct net_loop *l)
 
 static void post_to_first_loop(struct known_server *s)
 {
-    if (s == NULL)
-        return; /* After an allocation failure, the next gossip about that server tries again. */
     s->dial.task.fn = add_server_task;
     net_post(&s->dial.kind->loops->loops[0], &s->dial.task);
 }
@@ -286,12 +279,10 @@ void servers_add_dedicated(struct route *r)
 void servers_dial_next(struct route *r)
 {
     struct known_server *s = new_server(fabric_of(r), dial_url(r->link.dial), SLICE_EMPTY);
-    if (s != NULL) {
-        s->extra = true;
-        s->dial.prefer = r->link.dial->addr;
-        s->gossip = server_of(r->link.dial)->gossip;
-        s->explicit = route_explicit(r);
-        s->dial.tries = s->explicit ? 0 : s->dial.tries;
-    }
+    s->extra = true;
+    s->dial.prefer = r->link.dial->addr;
+    s->gossip = server_of(r->link.dial)->gossip;
+    s->explicit = route_explicit(r);
+    s->dial.tries = s->explicit ? 0 : s->dial.tries;
     post_to_first_loop(s);
 }

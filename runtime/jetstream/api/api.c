@@ -6,6 +6,7 @@
 #include "codec/bytes.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include <assert.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -21,9 +22,7 @@ struct js_api *js_api_new(const struct js_api_options *options)
     assert(options->sink.interest != NULL && options->sink.usage != NULL);
     assert(options->sink.random != NULL && options->sink.log != NULL);
     assert(!options->clustered || (options->sink.disposition != NULL && options->sink.alternates != NULL));
-    struct js_api *api = calloc(1, sizeof(*api));
-    if (api == NULL)
-        return NULL;
+    struct js_api *api = must_calloc(1, sizeof(*api));
     api->options = *options;
     if (api->options.max_inflight == 0)
         api->options.max_inflight = MAX_INFLIGHT;
@@ -209,11 +208,7 @@ void js_api_reply_applied(struct js_api *api, const struct js_api_request *r, sl
     if (call == NULL)
         return;
     if (consumer.len > 0) {
-        call->names = malloc(consumer.len);
-        if (call->names == NULL) {
-            call_drop(call);
-            return;
-        }
+        call->names = must_malloc(consumer.len);
         call->consumer = slice_make(memcpy(call->names, consumer.ptr, consumer.len), consumer.len);
     }
     const struct catalog_stream *s = call_stream(call);

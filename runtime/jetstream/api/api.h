@@ -254,7 +254,7 @@ struct js_api_options {
 
 /* ---- lifecycle and requests ---- */
 
-/* Creates the engine. Returns NULL on allocation failure. */
+/* Creates the engine. */
 struct js_api *js_api_new(const struct js_api_options *);
 /* Frees the engine, which may be NULL, and all tasks. Unfinished requests get no reply, and js_api_done
  * must not be called for their tasks. */

@@ -1,5 +1,7 @@
 /* Parses the bodies of API requests. */
 #include "jetstream/api/api_private.h"
+
+#include "base/must.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -44,12 +46,8 @@ static bool read_lenient(struct js_call *call, const struct codec_json_table *ta
 
 void *js_body_read(struct js_call *call, const struct codec_json_table *table, bool strict)
 {
-    call->body = calloc(1, table->size);
+    call->body = must_calloc(1, table->size);
     call->body_table = table;
-    if (call->body == NULL) {
-        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
-        return NULL;
-    }
     if (js_document_read(table, call->body, call->r.data, strict, &call->failure) ||
         (strict && call->api->options.lenient && read_lenient(call, table, call->body)))
         return call->body;

@@ -1,5 +1,6 @@
 /* Requests that create, update, delete, pause, unpin or describe a consumer. */
 #include "delivery/api_guard.h"
+#include "base/must.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/requester.h"
@@ -138,9 +139,8 @@ static void keep_start(struct consumer_config *c, const struct consumer_config *
     c->has_opt_start_time = old->has_opt_start_time;
 }
 
-/* Sets call->consumer to the configured name, or to a new random name if the client gave none. Returns false
- * on allocation failure. */
-static bool choose_consumer_name(struct js_call *call, const struct catalog_stream *s,
+/* Sets call->consumer to the configured name, or to a new random name if the client gave none. */
+static void choose_consumer_name(struct js_call *call, const struct catalog_stream *s,
                                  const struct consumer_config *c)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
@@ -149,10 +149,8 @@ static bool choose_consumer_name(struct js_call *call, const struct catalog_stre
     while (name.len == 0 ||
            (c->name.len == 0 && c->durable_name.len == 0 && catalog_consumer(s, name) != NULL))
         name = slice_first(js_id(sink, id), NAME8);
-    call->names = malloc(name.len);
-    if (call->names != NULL)
-        call->consumer = slice_make(memcpy(call->names, name.ptr, name.len), name.len);
-    return call->names != NULL || js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    call->names = must_malloc(name.len);
+    call->consumer = slice_make(memcpy(call->names, name.ptr, name.len), name.len);
 }
 
 /* Runs the task that creates or changes the consumer, with a clone of its configuration. Returns false on
@@ -227,8 +225,9 @@ static enum catalog_verdict put_consumer_in_catalog(struct js_call *call, struct
     adapt_sourcing(call, s, &config, name);
     if ((!uses_streams_subject(&config, &s->config) &&
          !js_screen_allows_create(call->r.client, call->r.account, &config, &call->failure)) ||
-        !check_identity(call, s, &config) || !choose_consumer_name(call, s, &config))
+        !check_identity(call, s, &config))
         return CATALOG_REFUSED;
+    choose_consumer_name(call, s, &config);
     *c = catalog_consumer(s, call->consumer);
     if (*c != NULL)
         keep_start(&config, &(*c)->config);

@@ -5,6 +5,7 @@
 #include "account/permissions.h"
 #include "account/share.h"
 #include "base/log.h"
+#include "base/must.h"
 #include "delivery/client_info.h"
 #include "delivery/delivery.h"
 #include "delivery/targets.h"
@@ -393,8 +394,9 @@ static bool loses_record(struct account *a, const struct message *m, slice recor
 static uint32_t screen_restore(struct delivery *d, struct origin *from, struct account *a,
                                const struct message *m, const struct delivery_publisher *p)
 {
-    uint8_t *text = malloc(CHECKED_MAX), *other = malloc(codec_base64_size(CHECKED_MAX, CODEC_BASE64_STD));
-    struct codec_out list = codec_out_on(text, text == NULL || other == NULL ? 0 : CHECKED_MAX);
+    uint8_t *text = must_malloc(CHECKED_MAX),
+            *other = must_malloc(codec_base64_size(CHECKED_MAX, CODEC_BASE64_STD));
+    struct codec_out list = codec_out_on(text, CHECKED_MAX);
     slice recorded = checked_before(from, m), before = read_permissions(recorded, other);
     const bool is_refused = loses_record(a, m, before);
     codec_out_byte(&list, '[');
@@ -582,10 +584,10 @@ bool js_screen_allows_restore(slice requester, struct delivery_host *h, struct a
     js_requester_checked(requester, a->name, &checked);
     slice value = codec_out_ok(&checked) ? codec_out_slice(&checked) : SLICE_EMPTY;
     const struct restored r = {h, a, c};
-    uint8_t *room = malloc(CHECKED_MAX);
+    uint8_t *room = must_malloc(CHECKED_MAX);
     const slice list = read_permissions(value, room);
     bool allowed = to.len == 0 || all_allow(list, allows_dead_letters, &r) || refuse(f, to, value);
-    if (allowed && (room == NULL || !codec_out_ok(&checked)))
+    if (allowed && !codec_out_ok(&checked))
         allowed = js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     if (allowed && c->deliver_subject.len > 0 && list.len > 0 && !all_allow(list, allows_deliveries, &r))
         allowed = js_fail_text(f, JS_ERR_CONSUMER_INVALID_POLICY,

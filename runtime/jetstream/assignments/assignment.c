@@ -1,5 +1,6 @@
 /* Parses and writes assignments and the meta group's snapshots as JSON. */
 #include "jetstream/assignments/assignment.h"
+#include "base/must.h"
 #include "base/s2.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
@@ -116,8 +117,8 @@ static const struct codec_json_table consumer_table =
 /* ---- reading ---- */
 
 /* Checks whether this server can run the configuration. Sets `*why` to an allocated reason if it has unknown
- * fields or requires a higher API level, otherwise to NULL. Returns false on allocation failure. */
-static bool check_supported(const struct js_failure *strict, const struct codec_json_map *metadata,
+ * fields or requires a higher API level, otherwise to NULL. */
+static void check_supported(const struct js_failure *strict, const struct codec_json_map *metadata,
                             char **why)
 {
     static const char prefix[] = "json: ";
@@ -132,10 +133,9 @@ static bool check_supported(const struct js_failure *strict, const struct codec_
         snprintf(text, sizeof(text), "unsupported - required API level: %.*s, current API level: %d",
                  (int)(level.len < 64 ? level.len : 64), (const char *)level.ptr, JS_API_LEVEL);
     } else {
-        return true;
+        return;
     }
-    *why = strdup(text);
-    return *why != NULL;
+    *why = must_strdup(text);
 }
 
 static void hide_secrets(struct client_info *c)
@@ -151,19 +151,15 @@ static bool read_stream_config(struct stream_assignment *a, struct js_failure *w
              ? !js_fail(why, strict.error)
              : !stream_config_read(a->stream, false, &a->config, why)))
         return false;
-    return (a->config.name.len > 0 ||
-            js_fail_text(why, JS_ERR_INVALID_JSON, "%s", "stream without a name")) &&
-           (check_supported(&strict, &a->config.metadata, &a->unsupported) ||
-            js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
+    if (a->config.name.len == 0 && !js_fail_text(why, JS_ERR_INVALID_JSON, "%s", "stream without a name"))
+        return false;
+    check_supported(&strict, &a->config.metadata, &a->unsupported);
+    return true;
 }
 
 struct stream_assignment *stream_assignment_read(slice json, struct js_failure *why)
 {
-    struct stream_assignment *a = calloc(1, sizeof(*a));
-    if (a == NULL) {
-        js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-        return NULL;
-    }
+    struct stream_assignment *a = must_calloc(1, sizeof(*a));
     a->created = js_time_at(STORE_TIME_NONE);
     if (!js_document_read(&stream_table, a, json, false, why) || !read_stream_config(a, why)) {
         stream_assignment_free(a);
@@ -181,20 +177,17 @@ static bool read_consumer_config(struct consumer_assignment *a, struct js_failur
              ? !js_fail(why, strict.error)
              : !consumer_config_read(a->consumer, false, &a->config, why)))
         return false;
-    return ((a->name.len > 0 && a->name.len <= JS_NAME_MAX && a->consumer.len > 0) ||
-            js_fail_text(why, JS_ERR_INVALID_JSON, "%s",
-                         "consumer without a possible name, or without a configuration")) &&
-           (check_supported(&strict, &a->config.metadata, &a->unsupported) ||
-            js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
+    if ((a->name.len == 0 || a->name.len > JS_NAME_MAX || a->consumer.len == 0) &&
+        !js_fail_text(why, JS_ERR_INVALID_JSON, "%s",
+                      "consumer without a possible name, or without a configuration"))
+        return false;
+    check_supported(&strict, &a->config.metadata, &a->unsupported);
+    return true;
 }
 
 static struct consumer_assignment *read_consumer(slice json, struct js_failure *why)
 {
-    struct consumer_assignment *a = calloc(1, sizeof(*a));
-    if (a == NULL) {
-        js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-        return NULL;
-    }
+    struct consumer_assignment *a = must_calloc(1, sizeof(*a));
     a->created = js_time_at(STORE_TIME_NONE);
     if (!js_document_read(&consumer_table, a, json, false, why) || !read_consumer_config(a, why)) {
         consumer_assignment_free(a);
@@ -308,9 +301,9 @@ void stream_assignment_write(struct codec_out *out, enum meta_op op, const struc
 static void compress_entry(struct codec_out *out, slice json)
 {
     size_t room = s2_stream_bound(S2_FAST, json.len);
-    struct s2_table *t = malloc(sizeof(*t));
+    struct s2_table *t = must_malloc(sizeof(*t));
     uint8_t *packed = malloc(room);
-    if (t == NULL || packed == NULL)
+    if (packed == NULL)
         fail(out);
     else
         codec_out_put(out, slice_make(packed, s2_stream_encode(t, S2_FAST, json, packed)));
@@ -426,9 +419,9 @@ bool meta_snapshot_end(struct meta_snapshot *s, uint8_t **block, size_t *len)
     *block = NULL;
     *len = 0;
     if (ok && json.len > 2) {
-        struct s2_table *t = malloc(sizeof(*t));
+        struct s2_table *t = must_malloc(sizeof(*t));
         *block = malloc(s2_block_bound(json.len));
-        ok = t != NULL && *block != NULL;
+        ok = *block != NULL;
         if (ok)
             *len = s2_block_encode(t, json, true, *block);
         free(t);

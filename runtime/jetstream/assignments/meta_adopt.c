@@ -4,6 +4,7 @@
 #include "jetstream/config/fields.h"
 #include "jetstream/catalog/catalog.h"
 
+#include "base/must.h"
 #include "base/s2.h"
 
 #include <stdlib.h>
@@ -30,10 +31,10 @@ static const struct codec_json_table delete_table = {"server.consumerAssignmentD
 /* A request with a state is a byte 1, followed by the compressed JSON. */
 static void put_compressed_request(struct codec_out *out, slice json)
 {
-    struct s2_table *t = malloc(sizeof(*t));
+    struct s2_table *t = must_malloc(sizeof(*t));
     uint8_t *packed = malloc(s2_stream_bound(S2_FAST, json.len));
     codec_out_byte(out, 1);
-    if (t != NULL && packed != NULL)
+    if (packed != NULL)
         codec_out_put(out, slice_make(packed, s2_stream_encode(t, S2_FAST, json, packed)));
     else
         out->len = out->cap + 1;

@@ -1,18 +1,18 @@
 /* The assignment table, and how entries change it. */
 #include "jetstream/assignments/meta_engine_private.h"
 
+#include "base/must.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
 /* ---- nodes ---- */
 
-/* Allocates a zeroed block of `size` bytes followed by a copy of the name, and points `*copy` at that.
- * Returns NULL on allocation failure. */
+/* Allocates a zeroed block of `size` bytes followed by a copy of the name, and points `*copy` at that. */
 static void *named_new(size_t size, slice name, slice *copy)
 {
-    uint8_t *p = calloc(1, size + name.len);
-    if (p != NULL)
-        *copy = slice_make(memcpy(p + size, slice_ptr(name), name.len), name.len);
+    uint8_t *p = must_calloc(1, size + name.len);
+    *copy = slice_make(memcpy(p + size, slice_ptr(name), name.len), name.len);
     return p;
 }
 
@@ -59,8 +59,6 @@ struct account_node *meta_node_account(struct names *accounts, slice name)
     if (a != NULL)
         return a;
     a = named_new(sizeof(*a), name, &copy);
-    if (a == NULL)
-        return NULL;
     a->name = copy;
     names_put(accounts, a->name, a);
     return a;
@@ -73,8 +71,6 @@ struct stream_node *meta_node_stream(struct account_node *a, slice name)
     if (s != NULL)
         return s;
     s = named_new(sizeof(*s), name, &copy);
-    if (s == NULL)
-        return NULL;
     s->shown.name = copy;
     s->shown.account = a->name;
     names_put(&a->streams, s->shown.name, s);
@@ -88,8 +84,6 @@ struct consumer_node *meta_node_consumer(struct stream_node *s, slice name)
     if (c != NULL)
         return c;
     c = named_new(sizeof(*c), name, &copy);
-    if (c == NULL)
-        return NULL;
     c->shown.name = copy;
     names_put(&s->shown.consumers, c->shown.name, c);
     return c;
@@ -115,46 +109,44 @@ void meta_node_drop_stream(struct names *accounts, struct stream_node *s)
     free(a);
 }
 
-/* Updates the reason why an asset is stopped. The first reason stays until the asset is removed. Returns
- * false on allocation failure. */
-static bool update_stop_reason(char **stopped, bool there, const char *unsupported)
+/* Updates the reason why an asset is stopped. The first reason stays until the asset is removed. */
+static void update_stop_reason(char **stopped, bool there, const char *unsupported)
 {
     if (!there) {
         free(*stopped);
         *stopped = NULL;
     } else if (*stopped == NULL && unsupported != NULL) {
-        *stopped = strdup(unsupported);
-        return *stopped != NULL;
+        *stopped = must_strdup(unsupported);
+        return;
     }
-    return true;
 }
 
-bool meta_node_put_stream(struct stream_node *s, struct stream_assignment *a)
+void meta_node_put_stream(struct stream_node *s, struct stream_assignment *a)
 {
     struct stream_assignment *old = stream_now(s);
     assert(a == NULL || slice_eq(a->config.name, s->shown.name));
     s->shown.now = a;
     if (old != s->reported)
         stream_assignment_free(old);
-    return update_stop_reason(&s->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
+    update_stop_reason(&s->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
 }
 
-bool meta_node_put_consumer(struct consumer_node *c, struct consumer_assignment *a)
+void meta_node_put_consumer(struct consumer_node *c, struct consumer_assignment *a)
 {
     struct consumer_assignment *old = consumer_now(c);
     assert(a == NULL || slice_eq(a->name, c->shown.name));
     c->shown.now = a;
     if (old != c->reported)
         consumer_assignment_free(old);
-    return update_stop_reason(&c->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
+    update_stop_reason(&c->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
 }
 
 /* ---- lifecycle ---- */
 
 struct meta_engine *meta_engine_new(slice self, const struct meta_sink *sink)
 {
-    struct meta_engine *e = calloc(1, sizeof(*e));
-    if (e == NULL || self.len > sizeof(e->id)) {
+    struct meta_engine *e = must_calloc(1, sizeof(*e));
+    if (self.len > sizeof(e->id)) {
         free(e);
         return NULL;
     }
@@ -163,23 +155,20 @@ struct meta_engine *meta_engine_new(slice self, const struct meta_sink *sink)
     return e;
 }
 
-static bool fork_stream(struct names *accounts, const struct stream_node *from)
+static void fork_stream(struct names *accounts, const struct stream_node *from)
 {
     struct account_node *a = meta_node_account(accounts, from->shown.account);
-    struct stream_node *to = a == NULL ? NULL : meta_node_stream(a, from->shown.name);
-    if (to == NULL || !meta_node_put_stream(to, stream_assignment_ref(stream_now(from))))
-        return false;
+    struct stream_node *to = meta_node_stream(a, from->shown.name);
+    meta_node_put_stream(to, stream_assignment_ref(stream_now(from)));
     to->reported = stream_now(to);
     for (size_t i = 0; i < from->shown.consumers.count; i++) {
         const struct consumer_node *c = consumer_node_at(from, i);
-        struct consumer_node *copy = c->shown.now == NULL ? NULL : meta_node_consumer(to, c->shown.name);
         if (c->shown.now == NULL)
             continue;
-        if (copy == NULL || !meta_node_put_consumer(copy, consumer_assignment_ref(consumer_now(c))))
-            return false;
+        struct consumer_node *copy = meta_node_consumer(to, c->shown.name);
+        meta_node_put_consumer(copy, consumer_assignment_ref(consumer_now(c)));
         copy->reported = consumer_now(copy);
     }
-    return true;
 }
 
 struct meta_engine *meta_engine_fork(const struct meta_engine *e, const struct meta_sink *sink)
@@ -190,7 +179,9 @@ struct meta_engine *meta_engine_fork(const struct meta_engine *e, const struct m
         const struct account_node *a = e->accounts.items[i].value;
         for (size_t j = 0; ok && j < a->streams.count; j++) {
             const struct stream_node *s = stream_node_at(a, j);
-            ok = s->shown.now == NULL || fork_stream(&copy->accounts, s);
+            if (s->shown.now != NULL)
+                fork_stream(&copy->accounts, s);
+            ok = true;
         }
     }
     if (ok)
@@ -236,11 +227,11 @@ static struct stream_node *find_stream(const struct meta_engine *e, slice accoun
     return a == NULL ? NULL : names_get(&a->streams, stream);
 }
 
-/* Finds or creates the stream's node. Returns NULL on allocation failure. */
+/* Finds or creates the stream's node. */
 static struct stream_node *need_stream(struct meta_engine *e, const struct stream_assignment *a)
 {
     struct account_node *account = meta_node_account(&e->accounts, client_info_owner(&a->client));
-    return account == NULL ? NULL : meta_node_stream(account, a->config.name);
+    return meta_node_stream(account, a->config.name);
 }
 
 void meta_engine_old_entries(struct meta_engine *e, bool old)
@@ -273,17 +264,14 @@ static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bo
         return true;
     }
     s = need_stream(e, a);
-    if (s == NULL) {
-        stream_assignment_free(a);
-        return false;
-    }
     const struct stream_assignment *old = s->shown.now;
     bool is_old_restore =
         a->restore_state.len > 0 && e->old_restores != 0 && js_time_ns(a->created) < e->old_restores;
     a->predates_start =
         e->old_entries || (old == NULL && is_old_restore) ||
         (old != NULL && (old->recovered || old->predates_start) && stays_member(e, &old->group, &a->group));
-    return meta_node_put_stream(s, a) && (e->staged || meta_report_stream(e, s));
+    meta_node_put_stream(s, a);
+    return e->staged || meta_report_stream(e, s);
 }
 
 /* Applies the removal of a stream. It is reported even if the table lacks the stream, which may be on disk
@@ -291,10 +279,6 @@ static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bo
 static bool remove_stream(struct meta_engine *e, struct stream_assignment *a)
 {
     struct stream_node *s = need_stream(e, a);
-    if (s == NULL) {
-        stream_assignment_free(a);
-        return false;
-    }
     for (size_t i = 0; i < s->shown.consumers.count; i++)
         meta_node_put_consumer(consumer_node_at(s, i), NULL);
     meta_node_put_stream(s, NULL);
@@ -305,8 +289,7 @@ static bool remove_stream(struct meta_engine *e, struct stream_assignment *a)
     return e->staged || meta_report_stream(e, s);
 }
 
-/* Finds or creates a consumer's node. Returns NULL on allocation failure, or with `*gone` set if its stream
- * does not exist. */
+/* Finds or creates a consumer's node. Returns NULL, with `*gone` set, if its stream does not exist. */
 static struct consumer_node *need_consumer(const struct meta_engine *e, const struct consumer_assignment *a,
                                            struct stream_node **s, bool *gone)
 {
@@ -327,7 +310,10 @@ static bool assign_consumer(struct meta_engine *e, struct consumer_assignment *a
     const struct consumer_assignment *old = c->shown.now;
     a->predates_start = e->old_entries || (old != NULL && (old->recovered || old->predates_start) &&
                                            stays_member(e, &old->group, &a->group));
-    return meta_node_put_consumer(c, a) && (e->staged || meta_report_consumer(e, s, c));
+    meta_node_put_consumer(c, a);
+    if (!e->staged)
+        meta_report_consumer(e, s, c);
+    return true;
 }
 
 static bool remove_consumer(struct meta_engine *e, struct consumer_assignment *a)
@@ -345,7 +331,9 @@ static bool remove_consumer(struct meta_engine *e, struct consumer_assignment *a
         c->removed = a;
     else
         consumer_assignment_free(a);
-    return e->staged || meta_report_consumer(e, s, c);
+    if (!e->staged)
+        meta_report_consumer(e, s, c);
+    return true;
 }
 
 static bool apply_stream(struct meta_engine *e, enum meta_op op, slice body, struct js_failure *why)

@@ -58,8 +58,8 @@ struct meta_sink {
     void (*sweep)(void *ctx);
 };
 
-/* Creates an engine with an empty table. `self` is this server's eight-character id, and is copied.
- * Returns NULL on allocation failure. */
+/* Creates an engine with an empty table. `self` is this server's eight-character id, and is copied. Returns
+ * NULL if it is longer. */
 struct meta_engine *meta_engine_new(slice self, const struct meta_sink *);
 /* Creates an engine with a copy of the table and its own sink. The meta leader applies its proposals to
  * such a copy. Both engines share the assignments, so they must use the same thread. Returns NULL on

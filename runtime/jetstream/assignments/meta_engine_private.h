@@ -78,7 +78,7 @@ static inline bool consumer_is_another(const struct consumer_assignment *a,
     return is_another(a->created, &a->group, b->created, &b->group);
 }
 
-/* Find or create a node. All return NULL on allocation failure. */
+/* Find or create a node. */
 struct account_node *meta_node_account(struct names *accounts, slice name);
 struct stream_node *meta_node_stream(struct account_node *, slice name);
 struct consumer_node *meta_node_consumer(struct stream_node *, slice name);
@@ -87,10 +87,9 @@ void meta_nodes_free(struct names *accounts);
 void meta_node_drop_consumer(struct stream_node *, struct consumer_node *);
 void meta_node_drop_stream(struct names *accounts, struct stream_node *);
 
-/* Replace the node's current assignment, and take ownership of the new one, which may be NULL. Both return
- * false if they cannot allocate `stopped`. */
-bool meta_node_put_stream(struct stream_node *, struct stream_assignment *);
-bool meta_node_put_consumer(struct consumer_node *, struct consumer_assignment *);
+/* Replace the node's current assignment, and take ownership of the new one, which may be NULL. */
+void meta_node_put_stream(struct stream_node *, struct stream_assignment *);
+void meta_node_put_consumer(struct consumer_node *, struct consumer_assignment *);
 
 /* Return false with *why or with an allocation failure. Any other cause marks the engine as failed. If it had
  * failed before, *why receives the first cause. */
@@ -100,6 +99,6 @@ bool meta_engine_no_memory(struct meta_engine *, struct js_failure *why);
 /* Report the changes of one stream or consumer to the sink. The node may be freed. Both return false on
  * allocation failure. */
 bool meta_report_stream(struct meta_engine *, struct stream_node *);
-bool meta_report_consumer(struct meta_engine *, struct stream_node *, struct consumer_node *);
+void meta_report_consumer(struct meta_engine *, struct stream_node *, struct consumer_node *);
 
 #endif

@@ -1,5 +1,6 @@
 /* The meta leader's engine: its proposals, and the placement and deletion of streams and consumers. */
 #include "jetstream/assignments/meta_lead_private.h"
+#include "base/must.h"
 #include "jetstream/config/document.h"
 
 #include <assert.h>
@@ -9,9 +10,7 @@
 
 struct meta_lead *meta_lead_new(const struct meta_lead_options *options)
 {
-    struct meta_lead *l = calloc(1, sizeof(*l));
-    if (l == NULL)
-        return NULL;
+    struct meta_lead *l = must_calloc(1, sizeof(*l));
     l->options = *options;
     l->ahead = meta_engine_fork(options->table, &options->follow);
     if (l->ahead != NULL)

@@ -1,6 +1,8 @@
 /* Starts or cancels the move of a stream to other servers, at an operator's request. */
 #include "jetstream/assignments/meta_lead_private.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -38,25 +40,21 @@ static bool find_place(struct meta_lead *l, struct placement_request *request, s
     return false;
 }
 
-/* Adds placement tags to a temporary configuration, which is not stored. The caller frees `*list`. Returns
- * false on allocation failure. */
-static bool with_tags(struct stream_config *c, const struct codec_json_strings *more, slice **list)
+/* Adds placement tags to a temporary configuration, which is not stored. The caller frees `*list`. */
+static void with_tags(struct stream_config *c, const struct codec_json_strings *more, slice **list)
 {
     const struct codec_json_strings had =
         c->has_placement ? c->placement.tags : (struct codec_json_strings){0};
     *list = NULL;
     if (more->count == 0)
-        return true;
-    *list = calloc(had.count + more->count, sizeof(slice));
-    if (*list == NULL)
-        return false;
+        return;
+    *list = must_calloc(had.count + more->count, sizeof(slice));
     for (size_t i = 0; i < had.count + more->count; i++)
         (*list)[i] = i < had.count ? had.items[i] : more->items[i - had.count];
     if (!c->has_placement)
         c->placement = (struct stream_placement){0};
     c->has_placement = true;
     c->placement.tags = (struct codec_json_strings){.count = had.count + more->count, .items = *list};
-    return true;
 }
 
 static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice leaving,
@@ -68,8 +66,7 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice
     struct peer_set stay = {0};
     struct placement_refusal why = {0};
     slice *list;
-    if (!with_tags(&config, tags, &list))
-        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    with_tags(&config, tags, &list);
     peer_set_add_all(&stay, a->group.has_desired ? &a->group.desired.peers : &a->group.peers);
     peer_set_remove(&stay, leaving);
     struct placement_request request = {

@@ -1,6 +1,8 @@
 /* Reports to the sink how the assignment table has changed since the last report. */
 #include "jetstream/assignments/meta_engine_private.h"
 
+#include "base/must.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -134,16 +136,15 @@ static void report_consumers(struct meta_engine *e, struct stream_node *s)
 
 /* ---- unsupported assets ---- */
 
-/* Stops the stream if the consumer cannot run on this server. Returns false on allocation failure. */
-static bool check_supported(struct stream_node *s, const struct consumer_node *c)
+/* Stops the stream if the consumer cannot run on this server. */
+static void check_supported(struct stream_node *s, const struct consumer_node *c)
 {
     char text[JS_NAME_MAX + 64];
     if (c->shown.stopped == NULL || s->shown.now == NULL || s->shown.stopped != NULL)
-        return true;
+        return;
     snprintf(text, sizeof(text), "stopped - unsupported consumer \"%.*s\"", (int)c->shown.name.len,
              (const char *)c->shown.name.ptr);
-    s->shown.stopped = strdup(text);
-    return s->shown.stopped != NULL;
+    s->shown.stopped = must_strdup(text);
 }
 
 /* ---- reporting a single change ---- */
@@ -174,11 +175,10 @@ bool meta_report_stream(struct meta_engine *e, struct stream_node *s)
     return true;
 }
 
-bool meta_report_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
+void meta_report_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
 {
     bool ran = s->shown.stopped == NULL;
-    if (!check_supported(s, c))
-        return false;
+    check_supported(s, c);
     if (ran && s->shown.stopped != NULL) { /* This consumer has just stopped the stream. */
         struct meta_change change = {.account = s->shown.account,
                                      .stream = s->shown.now,
@@ -189,7 +189,6 @@ bool meta_report_consumer(struct meta_engine *e, struct stream_node *s, struct c
     report_consumer_gone(e, s, c);
     report_consumer(e, s, c);
     clean_consumer(s, c);
-    return true;
 }
 
 /* ---- reporting all staged changes ---- */
@@ -206,12 +205,10 @@ static void each_stream(struct meta_engine *e, stream_step step)
     }
 }
 
-static void check_all_supported(struct meta_engine *e, struct stream_node *s)
+static void check_all_supported(struct meta_engine *, struct stream_node *s)
 {
-    for (size_t i = 0; i < s->shown.consumers.count; i++) {
-        if (!check_supported(s, consumer_node_at(s, i)))
-            meta_engine_defer(e);
-    }
+    for (size_t i = 0; i < s->shown.consumers.count; i++)
+        check_supported(s, consumer_node_at(s, i));
 }
 
 /* Reports the removed consumers of a stream that still exists. The removal of a stream covers its

@@ -11,12 +11,10 @@ static bool restore_stream(void *ctx, struct stream_assignment *a)
 {
     struct restoring *r = ctx;
     struct account_node *account = meta_node_account(&r->accounts, client_info_owner(&a->client));
-    r->last = account == NULL ? NULL : meta_node_stream(account, a->config.name);
+    r->last = meta_node_stream(account, a->config.name);
     a->recovered = true;
-    if (r->last != NULL)
-        return meta_node_put_stream(r->last, a);
-    stream_assignment_free(a);
-    return false;
+    meta_node_put_stream(r->last, a);
+    return true;
 }
 
 static bool restore_consumer(void *ctx, struct consumer_assignment *a)
@@ -24,10 +22,8 @@ static bool restore_consumer(void *ctx, struct consumer_assignment *a)
     const struct restoring *r = ctx;
     struct consumer_node *c = meta_node_consumer(r->last, a->name);
     a->recovered = true;
-    if (c != NULL)
-        return meta_node_put_consumer(c, a);
-    consumer_assignment_free(a);
-    return false;
+    meta_node_put_consumer(c, a);
+    return true;
 }
 
 static bool same_stream(const struct stream_assignment *a, const struct stream_assignment *b)
@@ -58,7 +54,7 @@ static void mark_consumer_removed(struct consumer_node *c)
 
 /* Replaces the consumers of `to` with those of the snapshot's node `from`. An unchanged assignment stays, and
  * so is not reported. */
-static bool merge_consumers(struct stream_node *to, const struct stream_node *from)
+static void merge_consumers(struct stream_node *to, const struct stream_node *from)
 {
     for (size_t i = 0; i < to->shown.consumers.count; i++) {
         struct consumer_node *c = consumer_node_at(to, i);
@@ -67,31 +63,26 @@ static bool merge_consumers(struct stream_node *to, const struct stream_node *fr
     }
     for (size_t i = 0; i < from->shown.consumers.count; i++) {
         struct consumer_node *f = consumer_node_at(from, i), *c = meta_node_consumer(to, f->shown.name);
-        if (c == NULL)
-            return false;
         if (c->shown.now != NULL && same_consumer(c->shown.now, f->shown.now))
             continue;
         struct consumer_assignment *a = consumer_now(f);
         f->shown.now = NULL;
         if (c->shown.now != NULL && consumer_is_another(c->shown.now, a))
             mark_consumer_removed(c);
-        if (!meta_node_put_consumer(c, a))
-            return false;
+        meta_node_put_consumer(c, a);
     }
-    return true;
 }
 
-static bool merge_stream(struct stream_node *to, struct stream_node *from)
+static void merge_stream(struct stream_node *to, struct stream_node *from)
 {
     if (to->shown.now == NULL || !same_stream(to->shown.now, from->shown.now)) {
         struct stream_assignment *a = stream_now(from);
         from->shown.now = NULL;
         if (to->shown.now != NULL && stream_is_another(to->shown.now, a))
             mark_stream_removed(to);
-        if (!meta_node_put_stream(to, a))
-            return false;
+        meta_node_put_stream(to, a);
     }
-    return merge_consumers(to, from);
+    merge_consumers(to, from);
 }
 
 static void forget_missing(const struct names *table, const struct names *accounts)
@@ -110,21 +101,17 @@ static void forget_missing(const struct names *table, const struct names *accoun
     }
 }
 
-static bool merge(struct meta_engine *e, const struct names *accounts)
+static void merge(struct meta_engine *e, const struct names *accounts)
 {
     forget_missing(&e->accounts, accounts);
     for (size_t i = 0; i < accounts->count; i++) {
         const struct account_node *from = accounts->items[i].value;
         struct account_node *to = meta_node_account(&e->accounts, from->name);
-        if (to == NULL)
-            return false;
         for (size_t j = 0; j < from->streams.count; j++) {
             struct stream_node *f = stream_node_at(from, j), *s = meta_node_stream(to, f->shown.name);
-            if (s == NULL || !merge_stream(s, f))
-                return false;
+            merge_stream(s, f);
         }
     }
-    return true;
 }
 
 bool meta_engine_restore(struct meta_engine *e, slice block, struct js_failure *why)
@@ -133,7 +120,9 @@ bool meta_engine_restore(struct meta_engine *e, slice block, struct js_failure *
     const struct meta_snapshot_reader reader = {&r, restore_stream, restore_consumer};
     if (e->failed)
         return meta_engine_fail(e, why);
-    bool ok = meta_snapshot_read(block, &reader, why) && merge(e, &r.accounts);
+    bool ok = meta_snapshot_read(block, &reader, why);
+    if (ok)
+        merge(e, &r.accounts);
     meta_nodes_free(&r.accounts);
     if (!ok)
         return why->error != JS_OK ? meta_engine_fail(e, why) : meta_engine_no_memory(e, why);

@@ -1,5 +1,6 @@
 #include "jetstream/assignments/placement.h"
 #include "base/letter_case.h"
+#include "base/must.h"
 #include "jetstream/config/tier_settings.h"
 
 #include <assert.h>
@@ -384,12 +385,11 @@ bool placement_choose(struct placement_state *s, const struct placement_request 
         peer_set_add(out, w->keep->ids[i]);
     if (kept >= w->replicas && kept > 0)
         return true;
-    struct candidate *list = w->cluster.len == 0 ? NULL : calloc(s->count + 1, sizeof(*list));
-    if (list == NULL) {
-        why->no_memory |= w->cluster.len > 0;
+    if (w->cluster.len == 0) {
         why->other = true;
         return false;
     }
+    struct candidate *list = must_calloc(s->count + 1, sizeof(*list));
     shuffle(s, list);
     size_t count = collect_eligible(s, w, list, &online, why);
     bool enough = count >= w->replicas - kept, quorum = online >= w->replicas / 2 + 1;
@@ -439,8 +439,6 @@ bool placement_refuse(const struct placement_refusal *r, const struct stream_con
         {r->no_tier, ", a server's configuration has no tier"},
     };
     char text[JS_FAILURE_TEXT];
-    if (r->no_memory)
-        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     struct codec_out out = codec_out_on(text, sizeof(text));
     codec_out_put(&out, SLICE_LIT("no suitable peers for placement"));
     for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {

@@ -99,7 +99,7 @@ struct placement_request {
 
 /* The reasons for which servers were rejected, collected over all attempts. Zero it first. */
 struct placement_refusal {
-    bool offline, exclude_tag, storage, unique_tag, other, no_cluster, not_midge, no_tier, no_memory;
+    bool offline, exclude_tag, storage, unique_tag, other, no_cluster, not_midge, no_tier;
     uint64_t missing, excluded; /* bit sets over the first 64 placement tags */
 };
 

@@ -2,6 +2,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "base/hash.h"
 #include "base/letter_case.h"
+#include "base/must.h"
 #include "jetstream/catalog/captures.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -9,9 +10,7 @@
 struct catalog *js_meta_new(const struct catalog_options *options)
 {
     assert(options->has_interest != NULL);
-    struct catalog *m = calloc(1, sizeof(*m));
-    if (m == NULL)
-        return NULL;
+    struct catalog *m = must_calloc(1, sizeof(*m));
     m->options = *options;
     pthread_mutex_init(&m->lock, NULL);
     return m;
@@ -50,13 +49,11 @@ struct catalog_account *catalog_account(const struct catalog *m, slice name)
     return names_get(&m->accounts, name);
 }
 
-bool catalog_account_set(struct catalog *m, slice name, const struct catalog_limits *limits)
+void catalog_account_set(struct catalog *m, slice name, const struct catalog_limits *limits)
 {
     struct catalog_account *a = catalog_account(m, name);
     if (a == NULL) {
-        a = calloc(1, sizeof(*a) + name.len);
-        if (a == NULL)
-            return false;
+        a = must_calloc(1, sizeof(*a) + name.len);
         a->meta = m;
         a->name = slice_make(memcpy(a + 1, slice_ptr(name), name.len), name.len);
         pthread_mutex_lock(&m->lock);
@@ -64,7 +61,6 @@ bool catalog_account_set(struct catalog *m, slice name, const struct catalog_lim
         pthread_mutex_unlock(&m->lock);
     }
     a->limits = *limits;
-    return true;
 }
 
 void catalog_account_drop(struct catalog *m, slice name)

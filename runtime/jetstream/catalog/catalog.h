@@ -105,7 +105,7 @@ struct catalog_consumer {
     char *offline;
 };
 
-/* Creates an empty catalog. Returns NULL on allocation failure. */
+/* Creates an empty catalog. */
 struct catalog *js_meta_new(const struct catalog_options *);
 /* Frees the catalog, which may be NULL, with all its contents. */
 void js_meta_free(struct catalog *);
@@ -117,8 +117,8 @@ void js_meta_limit(struct catalog *, const struct js_server_limits *, int64_t ma
 
 /* Returns the account, or NULL if it has no JetStream. */
 struct catalog_account *catalog_account(const struct catalog *, slice name);
-/* Adds an account or replaces its limits. Returns false on allocation failure. */
-bool catalog_account_set(struct catalog *, slice name, const struct catalog_limits *);
+/* Adds an account or replaces its limits. */
+void catalog_account_set(struct catalog *, slice name, const struct catalog_limits *);
 /* Removes and frees an account with its streams, if it exists. */
 void catalog_account_drop(struct catalog *, slice name);
 

@@ -1,5 +1,6 @@
 /* Decides on creating and updating consumers (docs/spec/jetstream-api.md 9.1). */
 #include "jetstream/config/metadata.h"
+#include "base/must.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/restored_consumer.h"
 #include <stdlib.h>
@@ -18,28 +19,20 @@ struct catalog_consumer *catalog_consumer_load(struct catalog_stream *s, slice n
                                                struct consumer_config *config, int64_t created,
                                                const char *offline)
 {
-    struct catalog_consumer *c = calloc(1, sizeof(*c) + name.len);
-    char *why = offline == NULL ? NULL : strdup(offline);
-    if (c != NULL)
-        c->name = slice_make(memcpy(c + 1, slice_ptr(name), name.len), name.len);
+    if (catalog_consumer(s, name) != NULL)
+        return NULL;
+    struct catalog_consumer *c = must_calloc(1, sizeof(*c) + name.len);
+    c->name = slice_make(memcpy(c + 1, slice_ptr(name), name.len), name.len);
     catalog_count(s, -1);
     pthread_mutex_lock(&s->account->meta->lock);
-    bool ok = c != NULL && (why != NULL || offline == NULL) && catalog_consumer(s, name) == NULL;
-    if (ok) {
-        names_put(&s->consumers, c->name, c);
-        c->config = *config;
-    }
+    names_put(&s->consumers, c->name, c);
+    c->config = *config;
     pthread_mutex_unlock(&s->account->meta->lock);
     catalog_count(s, 1);
-    if (!ok) {
-        free(c);
-        free(why);
-        return NULL;
-    }
     c->stream = s;
     c->created = created;
     c->serial = c->revision = ++s->account->meta->serials;
-    c->offline = why;
+    c->offline = offline == NULL ? NULL : must_strdup(offline);
     *config = (struct consumer_config){0};
     return c;
 }

@@ -2,6 +2,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/copies.h"
 #include "base/list.h"
+#include "base/must.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/tier_settings.h"
 #include <midge/subject.h>
@@ -155,19 +156,15 @@ static bool enter(struct catalog_account *a, struct catalog_stream *s, const str
 struct catalog_stream *catalog_stream_load(struct catalog_account *a, struct stream_config *c,
                                            int64_t created, const char *offline)
 {
-    struct catalog_stream *s = calloc(1, sizeof(*s) + c->name.len);
-    char *why = offline == NULL ? NULL : strdup(offline);
-    if (s != NULL)
-        s->name = slice_make(memcpy(s + 1, slice_ptr(c->name), c->name.len), c->name.len);
-    if (s == NULL || (why == NULL && offline != NULL) || catalog_stream(a, c->name) != NULL ||
-        !enter(a, s, c)) {
+    struct catalog_stream *s = must_calloc(1, sizeof(*s) + c->name.len);
+    s->name = slice_make(memcpy(s + 1, slice_ptr(c->name), c->name.len), c->name.len);
+    if (catalog_stream(a, c->name) != NULL || !enter(a, s, c)) {
         free(s);
-        free(why);
         return NULL;
     }
     s->created = created;
     s->serial = s->revision = ++a->meta->serials;
-    s->offline = why;
+    s->offline = offline == NULL ? NULL : must_strdup(offline);
     *c = (struct stream_config){0};
     catalog_count(s, 1);
     return s;

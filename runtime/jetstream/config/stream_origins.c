@@ -2,6 +2,7 @@
 #include "jetstream/config/check_private.h"
 #include "jetstream/config/document.h"
 #include "interest/transform.h"
+#include "base/array.h"
 #include "base/names.h"
 #include "jetstream/config/overlap.h"
 #include <midge/quote.h>
@@ -364,21 +365,13 @@ struct walk {
     struct names passed; /* The streams whose origins have been examined. */
 };
 
-static bool enqueue(struct walk *w, const struct stream_config *c)
+static void enqueue(struct walk *w, const struct stream_config *c)
 {
     if (c == NULL || names_get(&w->seen, c->name) != NULL)
-        return true;
-    if (w->count == w->cap) {
-        size_t cap = w->cap == 0 ? 16 : 2 * w->cap;
-        const struct stream_config **grown = reallocarray(w->queue, cap, sizeof(*grown));
-        if (grown == NULL)
-            return false;
-        w->queue = grown;
-        w->cap = cap;
-    }
+        return;
+    ARRAY_MUST_RESERVE(w->queue, w->cap, w->count + 1, 16);
     w->queue[w->count++] = c;
     names_put(&w->seen, c->name, w);
-    return true;
 }
 
 /* Returns whether a message on one of the stream's own subjects could pass the source's filter. */
@@ -392,15 +385,15 @@ static bool lets_through(const struct stream_config *c, const struct stream_sour
 }
 
 /* Queues the origins of one stream. Returns true if one of them has been examined before and so closes a
- * cycle. Clears `*ok` on allocation failure. */
-static bool closes_cycle(struct stream_check *k, struct walk *w, const struct stream_config *c, bool *ok)
+ * cycle. */
+static bool closes_cycle(struct stream_check *k, struct walk *w, const struct stream_config *c)
 {
     const struct stream_source *s;
-    for (size_t i = 0; *ok && (s = origin_at(c, i)) != NULL; i++) {
+    for (size_t i = 0; (s = origin_at(c, i)) != NULL; i++) {
         if (s->has_external)
             continue;
         if (names_get(&w->passed, s->name) == NULL)
-            *ok = enqueue(w, find(k, s->name));
+            enqueue(w, find(k, s->name));
         else if (c->has_mirror || lets_through(c, s))
             return true;
     }
@@ -410,17 +403,15 @@ static bool closes_cycle(struct stream_check *k, struct walk *w, const struct st
 bool check_cycles(struct stream_check *k)
 {
     struct walk w = {0};
-    bool cycle = false, ok = enqueue(&w, &k->c);
-    while (ok && !cycle && w.next < w.count) {
+    bool cycle = false;
+    enqueue(&w, &k->c);
+    while (!cycle && w.next < w.count) {
         const struct stream_config *c = w.queue[w.next++];
         names_put(&w.passed, c->name, &w);
-        ok = true;
-        cycle = closes_cycle(k, &w, c, &ok);
+        cycle = closes_cycle(k, &w, c);
     }
     free(w.queue);
     free(w.seen.items);
     free(w.passed.items);
-    if (cycle)
-        return refuse(k, "detected cycle");
-    return ok || js_fail(k->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    return !cycle || refuse(k, "detected cycle");
 }

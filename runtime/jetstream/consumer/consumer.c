@@ -1,6 +1,7 @@
 /* The lifecycle, the timer and the turn of a consumer. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/must.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/metadata.h"
 
@@ -409,9 +410,7 @@ static void resume_from_state(struct consumer *c, int64_t now)
 
 struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
 {
-    struct consumer *c = calloc(1, sizeof *c + o->name.len);
-    if (c == NULL)
-        return NULL;
+    struct consumer *c = must_calloc(1, sizeof *c + o->name.len);
     c->stream = o->stream;
     c->sink = o->sink;
     c->ctx = o->ctx;

@@ -488,11 +488,11 @@ struct redriven {
      * and the reply subject after its length. */
     struct byte_buf unconfirmed;
 };
-/* Creates c->redriven if it is missing. Returns false on allocation failure. */
-bool redriven_open(struct consumer *);
+/* Creates c->redriven if it is missing. */
+void redriven_open(struct consumer *);
 void redriven_free(struct consumer *);
-/* Fills `unseen` with all held messages. Returns false on allocation failure. */
-bool redriven_list_held(struct consumer *);
+/* Fills `unseen` with all held messages. */
+void redriven_list_held(struct consumer *);
 /* Reports that a message was acknowledged or has a new dead letter, so that the dead letter which was kept
  * for it can be deleted. */
 void redriven_finished(struct consumer *, uint64_t seq, int64_t now);

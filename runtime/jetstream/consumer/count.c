@@ -64,12 +64,13 @@ void count_one_less(struct consumer *c, uint64_t seq)
         seqmap_remove(&c->foreign, seq);
 }
 
-/* After an allocation failure the message counts until the consumer reaches it. */
 static bool note_foreign(void *ctx, uint64_t seq, slice consumer, slice subject)
 {
     struct consumer *c = ctx;
     bool is_own = !c->config.direct && !c->config.sourcing && slice_eq(consumer, name_of(c));
-    return is_own || !consumer_matches(c, subject) || seqmap_put(&c->foreign, seq) != NULL;
+    if (!is_own && consumer_matches(c, subject))
+        seqmap_put(&c->foreign, seq);
+    return true;
 }
 
 /* Adds the matches after `counted`, through the stream's last message. */

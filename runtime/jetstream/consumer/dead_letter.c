@@ -12,6 +12,7 @@
  * ones, so a message that its stream always refuses delays no other. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/must.h"
 #include "jetstream/config/document.h"
 #include "jetstream/consumer/dead_copy.h"
 
@@ -66,7 +67,8 @@ static void run_at(struct consumer *c, int64_t at)
 
 static bool begin_flight(struct dead_letters *d, uint64_t seq)
 {
-    if (seqmap_put(&d->sent, seq) != NULL && seq_queue_push(&d->flights, seq))
+    seqmap_put(&d->sent, seq);
+    if (seq_queue_push(&d->flights, seq))
         return true;
     seqmap_remove(&d->sent, seq);
     return false;
@@ -108,11 +110,12 @@ void dead_letters_free(struct consumer *c)
     c->dead = NULL;
 }
 
-static bool open_queues(struct consumer *c)
+static void open_queues(struct consumer *c)
 {
-    if (c->dead == NULL && (c->dead = calloc(1, sizeof *c->dead)) != NULL)
+    if (c->dead == NULL) {
+        c->dead = must_calloc(1, sizeof *c->dead);
         c->dead->incomplete = true;
-    return c->dead != NULL;
+    }
 }
 
 static void queue_marked(struct consumer *c)
@@ -126,7 +129,7 @@ static void queue_marked(struct consumer *c)
             !seq_queue_has(&d->flights, e->key))
             d->incomplete |= !seq_queue_push(&d->fresh, e->key);
         if (consumer_mark(e->b) == CONSUMER_EXPIRED)
-            d->incomplete |= seqmap_put(&d->undelivered, e->key) == NULL;
+            seqmap_put(&d->undelivered, e->key);
     }
 }
 
@@ -210,10 +213,11 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
     /* If the state already holds DETAILS_MAX reasons, the dead letter is sent without the client's reason. */
     detail = slice_first(detail, remarked(c, REMARK_REASON)->count < DETAILS_MAX ? DEAD_DETAIL_MAX : 0);
     (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq, .text = detail}, now);
-    if (open_queues(c) &&
-        (!seq_queue_push(&c->dead->fresh, seq) ||
-         (consumer_mark(mark) == CONSUMER_EXPIRED && seqmap_put(&c->dead->undelivered, seq) == NULL)))
+    open_queues(c);
+    if (!seq_queue_push(&c->dead->fresh, seq))
         c->dead->incomplete = true;
+    else if (consumer_mark(mark) == CONSUMER_EXPIRED)
+        seqmap_put(&c->dead->undelivered, seq);
     return true;
 }
 
@@ -533,10 +537,7 @@ static uint64_t next_to_send(struct dead_letters *d, int64_t now)
 
 void dead_letters_run(struct consumer *c, int64_t now, unsigned budget)
 {
-    if (!open_queues(c)) {
-        run_at(c, now + NS_PER_SECOND);
-        return;
-    }
+    open_queues(c);
     struct dead_letters *d = c->dead;
     if (d->incomplete)
         queue_marked(c);
@@ -578,7 +579,8 @@ static void put_oldest_delivered(struct codec_json_writer *w, const struct consu
 void dead_letters_write(struct codec_json_writer *w, struct consumer *c)
 {
     static const struct dead_letters none;
-    if (open_queues(c) && c->dead->incomplete)
+    open_queues(c);
+    if (c->dead->incomplete)
         queue_marked(c);
     const struct dead_letters *d = c->dead != NULL ? c->dead : &none;
     codec_json_key(w, SLICE_LIT("midge_dead_letter"));

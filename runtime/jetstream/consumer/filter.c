@@ -39,11 +39,7 @@ static bool stop_at_first(void *ctx, void *who)
 static bool index_matches(const struct store_filter_index *index, slice subject)
 {
     const struct consumer *c = CONTAINER_OF(index, struct consumer, filters_for_store);
-    bool failed = false, found = !filter_index_each(c->filters, subject, stop_at_first, NULL, &failed);
-    if (found || !failed)
-        return found;
-    return store_subject_matches_any(subject, c->config.filter_subjects.items,
-                                     c->config.filter_subjects.count);
+    return !filter_index_each(c->filters, subject, stop_at_first, NULL);
 }
 
 void filters_free(struct consumer *c)
@@ -63,9 +59,8 @@ void filters_index(struct consumer *c)
     c->sink->random(c->ctx, &seed, sizeof seed);
     c->filters = filter_index_new(seed);
     c->filters_for_store.matches = index_matches;
-    for (size_t i = 0; i < f.count && c->filters != NULL; i++) {
-        if (!filter_index_add(c->filters, f.subjects[i], c))
-            filters_free(c); /* without the index matching is only slower */
+    for (size_t i = 0; i < f.count; i++) {
+        filter_index_add(c->filters, f.subjects[i], c);
     }
 }
 

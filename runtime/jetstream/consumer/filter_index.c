@@ -1,5 +1,6 @@
 #include "jetstream/consumer/filter_index.h"
 
+#include "base/must.h"
 #include "base/table.h"
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -33,15 +34,9 @@ struct filter_index {
 
 struct filter_index *filter_index_new(uint64_t seed)
 {
-    struct filter_index *x = calloc(1, sizeof(*x));
-    if (x == NULL)
-        return NULL;
+    struct filter_index *x = must_calloc(1, sizeof(*x));
     x->edges.seed = seed;
-    x->root = calloc(1, sizeof(struct node));
-    if (x->root == NULL) {
-        filter_index_free(x);
-        return NULL;
-    }
+    x->root = must_calloc(1, sizeof(struct node));
     return x;
 }
 
@@ -95,9 +90,7 @@ static struct node *child(const struct filter_index *x, const struct node *paren
 
 static struct node *add_child(struct filter_index *x, struct node *parent, slice token)
 {
-    struct node *n = calloc(1, sizeof(*n) + token.len);
-    if (n == NULL)
-        return NULL;
+    struct node *n = must_calloc(1, sizeof(*n) + token.len);
     n->parent = parent;
     n->len = token.len;
     memcpy(n->token, slice_ptr(token), token.len);
@@ -124,7 +117,7 @@ static bool is_gt(slice token)
 }
 
 /* Returns the node at which a pattern ends, and sets *list to the list for that pattern's holders. With `add`
- * it creates missing nodes. Returns NULL if the node is missing, or on allocation failure. */
+ * it creates missing nodes, and otherwise returns NULL if one is missing. */
 static struct node *walk(struct filter_index *x, slice pattern, bool add, struct holder ***list)
 {
     struct node *n = x->root;
@@ -147,18 +140,13 @@ static struct node *walk(struct filter_index *x, slice pattern, bool add, struct
     return n;
 }
 
-bool filter_index_add(struct filter_index *x, slice pattern, void *owner)
+void filter_index_add(struct filter_index *x, slice pattern, void *owner)
 {
-    struct holder **list, *h = malloc(sizeof(*h));
-    struct node *n = h == NULL ? NULL : walk(x, pattern, true, &list);
-    if (n == NULL) {
-        free(h);
-        return false;
-    }
+    struct holder **list, *h = must_malloc(sizeof(*h));
+    struct node *n = walk(x, pattern, true, &list);
     *h = (struct holder){*list, owner};
     *list = h;
     n->uses++;
-    return true;
 }
 
 void filter_index_remove(struct filter_index *x, slice pattern, void *owner)
@@ -185,21 +173,18 @@ static bool call_for_owners(const struct holder *h, bool (*fn)(void *, void *), 
     return true;
 }
 
-/* Makes room for `count` nodes in both lookup lists. Returns false on allocation failure. */
-static bool reserve(struct filter_index *x, size_t count)
+/* Makes room for `count` nodes in both lookup lists. */
+static void reserve(struct filter_index *x, size_t count)
 {
     if (count <= x->room)
-        return true;
+        return;
     size_t room = count * 2 > ROOM_MIN ? count * 2 : ROOM_MIN;
-    struct node **now = realloc(x->now, room * sizeof(struct node *));
-    x->now = now != NULL ? now : x->now;
-    struct node **next = realloc(x->next, room * sizeof(struct node *));
-    x->next = next != NULL ? next : x->next;
-    if (now == NULL || next == NULL)
-        return false;
+    struct node **now = must_realloc(x->now, room * sizeof(struct node *));
+    x->now = now;
+    struct node **next = must_realloc(x->next, room * sizeof(struct node *));
+    x->next = next;
     x->room = room;
     /* cppcheck-suppress memleak; x holds both */
-    return true;
 }
 
 /* Replaces the nodes in x->now with their children that match the token, and returns the number of those
@@ -220,25 +205,18 @@ static size_t step(struct filter_index *x, size_t count, slice token)
     return n;
 }
 
-bool filter_index_each(struct filter_index *x, slice subject, bool (*fn)(void *ctx, void *owner), void *ctx,
-                       bool *failed)
+bool filter_index_each(struct filter_index *x, slice subject, bool (*fn)(void *ctx, void *owner), void *ctx)
 {
     size_t count = 1;
     slice token;
-    if (!reserve(x, 2)) {
-        *failed = true;
-        return true;
-    }
+    reserve(x, 2);
     x->now[0] = x->root;
     while (count > 0 && codec_subject_token(&subject, &token)) {
         for (size_t i = 0; i < count; i++) {
             if (!call_for_owners(x->now[i]->below, fn, ctx))
                 return false;
         }
-        if (!reserve(x, count * 2)) {
-            *failed = true;
-            return true;
-        }
+        reserve(x, count * 2);
         count = step(x, count, token);
     }
     for (size_t i = 0; i < count; i++) {

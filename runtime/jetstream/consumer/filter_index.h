@@ -10,22 +10,19 @@
 
 struct filter_index;
 
-/* Returns an empty index, or NULL on allocation failure. `seed` is a random seed for the hash. */
+/* Returns an empty index. `seed` is a random seed for the hash. */
 struct filter_index *filter_index_new(uint64_t seed);
 /* Frees the index, which may be NULL. */
 void filter_index_free(struct filter_index *);
 
 /* Adds a filter for an owner, and copies the pattern. `pattern` must be a valid subscription subject, and
- * an empty one means ">". A pair may be added only once. Returns false, with no effect, on allocation
- * failure. */
-bool filter_index_add(struct filter_index *, slice pattern, void *owner);
+ * an empty one means ">". A pair may be added only once. */
+void filter_index_add(struct filter_index *, slice pattern, void *owner);
 /* Removes a pair that was added. */
 void filter_index_remove(struct filter_index *, slice pattern, void *owner);
 
-/* Calls `fn` with the owner of each matching filter. Stops and returns false as soon as `fn` returns
- * false. `fn` must not change or search the index. Sets *failed on allocation failure, when matches may
- * have been missed. */
-bool filter_index_each(struct filter_index *, slice subject, bool (*fn)(void *ctx, void *owner), void *ctx,
-                       bool *failed);
+/* Calls `fn` with the owner of each matching filter. Stops and returns false as soon as `fn` returns false.
+ * `fn` must not change or search the index. */
+bool filter_index_each(struct filter_index *, slice subject, bool (*fn)(void *ctx, void *owner), void *ctx);
 
 #endif

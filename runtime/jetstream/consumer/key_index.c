@@ -1,5 +1,7 @@
 #include "jetstream/consumer/key_index.h"
 
+#include "base/must.h"
+
 struct key {
     struct table_link link; /* Must be the first member. Its hash is the key itself. */
     /* The sequences of the key's first and last waiting messages, or 0 if none waits. */
@@ -81,19 +83,16 @@ static bool end_change(struct key_index *x, struct key *k)
     return true;
 }
 
-static bool link_waiting(struct key_index *x, struct key *k, uint64_t seq)
+static void link_waiting(struct key_index *x, struct key *k, uint64_t seq)
 {
     assert(seq > k->last);
     struct seqmap_entry *e = seqmap_put(&x->waiting, seq);
-    if (e == NULL)
-        return false;
     e->a = k->last;
     if (k->last != 0)
         seqmap_get(&x->waiting, k->last)->b = (int64_t)seq;
     else
         k->first = seq;
     k->last = seq;
-    return true;
 }
 
 /* Returns false if the message was not waiting. */
@@ -118,15 +117,17 @@ static bool unlink_waiting(struct key_index *x, struct key *k, uint64_t seq)
 bool key_index_add(struct key_index *x, uint64_t key, uint64_t seq, bool waits)
 {
     struct key *k = find(x, key);
-    if (k == NULL && (k = calloc(1, sizeof *k)) != NULL)
+    if (k == NULL) {
+        k = must_calloc(1, sizeof *k);
         table_add(&x->keys, &k->link, key);
-    struct seqmap_entry *e = k == NULL ? NULL : seqmap_put(&x->messages, seq);
-    if (e == NULL)
-        return false;
+    }
+    struct seqmap_entry *e = seqmap_put(&x->messages, seq);
     e->a = key;
     begin_change(x, k);
     k->out += !waits;
-    return (!waits || link_waiting(x, k, seq)) && end_change(x, k);
+    if (waits)
+        link_waiting(x, k, seq);
+    return end_change(x, k);
 }
 
 bool key_index_deliver(struct key_index *x, uint64_t seq)

@@ -35,8 +35,8 @@ static bool replace_copy(void *ctx, uint64_t seq, slice consumer, slice subject)
     enum store_rc rc = store_load(store, seq, &m);
     if (rc == STORE_OK)
         rc = dead_copy_pass_back(store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
-    if (rc == STORE_OK && m.seq >= list->from && !seqset_insert(&list->seqs, m.seq))
-        rc = STORE_NO_MEMORY;
+    if (rc == STORE_OK && m.seq >= list->from)
+        seqset_insert(&list->seqs, m.seq);
     r->rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
     if (r->rc == STORE_OK && !slice_eq(consumer, name_of(r->c)))
         (void)seqset_remove(&list->seqs, seq);

@@ -6,6 +6,8 @@
  * Nothing is stored: after a change of leader or a failed allocation, the ack wait applies. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/must.h"
+
 #define MEMBER_PREFIX SLICE_LIT("$MQTT.sub.")
 #define CHECK_APART   (250 * MS)
 
@@ -19,13 +21,9 @@ struct member {
 
 static struct member *add_member(struct consumer *c, slice reply)
 {
-    struct member *m = calloc(1, sizeof *m + reply.len);
-    if (m != NULL) {
-        names_put(&c->members, slice_make(memcpy(m->reply, reply.ptr, reply.len), reply.len), m);
-        return m;
-    }
-    free(m);
-    return NULL;
+    struct member *m = must_calloc(1, sizeof *m + reply.len);
+    names_put(&c->members, slice_make(memcpy(m->reply, reply.ptr, reply.len), reply.len), m);
+    return m;
 }
 
 static void free_member(struct member *m)
@@ -48,11 +46,8 @@ void members_note_delivery(struct consumer *c, slice reply, uint64_t seq, int64_
         return;
     struct member *m = names_get(&c->members, reply);
     m = m != NULL ? m : add_member(c, reply);
-    if (m == NULL)
-        return;
     struct seqmap_entry *e = seqmap_put(&m->messages, seq);
-    if (e != NULL)
-        e->a = redeliveries_of(c, seq);
+    e->a = redeliveries_of(c, seq);
     m->has_left = false;
     if (c->timers[TIMER_MEMBERS] == CONSUMER_IDLE)
         set_timer(c, TIMER_MEMBERS, now + CHECK_APART);

@@ -10,6 +10,7 @@
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include "jetstream/consumer/key_index.h"
 
 #include <midge/headers.h>
@@ -111,13 +112,11 @@ static enum found out_of_memory(struct consumer *c, int64_t now)
     return FOUND_WAIT;
 }
 
-/* Creates an empty key index, and returns false on allocation failure. After an update that removed
- * midge.order_by, the messages that are still parked share one key without a limit. */
-static bool begin(struct consumer *c)
+/* Creates an empty key index. After an update that removed midge.order_by, the messages that are still parked
+ * share one key without a limit. */
+static void begin(struct consumer *c)
 {
-    c->order = calloc(1, sizeof *c->order);
-    if (c->order == NULL)
-        return false;
+    c->order = must_calloc(1, sizeof *c->order);
     c->sink->random(c->ctx, &c->order->seed, sizeof c->order->seed);
     /* The key of a message that has left the stream is known only by its hash. */
     const struct seqmap_entry *known = seqmap_after(remarked(c, REMARK_KEY), 0);
@@ -125,7 +124,6 @@ static bool begin(struct consumer *c)
     for (size_t i = 0; i < FREED_SLOTS && state_of(c)->delivered.consumer > 0; i++)
         c->order->freed_at[i] = consumer_store_progress(c->store).written;
     c->order->index.limit = c->settings.order_by == ORDER_BY_NOTHING ? UINT32_MAX : c->settings.per_key;
-    return true;
 }
 
 /* Drops a parked message that no longer matches the filters after an update. It is not acknowledged, because
@@ -147,8 +145,8 @@ static void record_key(struct consumer *c, uint64_t seq, uint64_t key, int64_t n
 static enum found build(struct consumer *c, int64_t now)
 {
     struct store_msg m;
-    if (c->order == NULL && !begin(c))
-        return out_of_memory(c, now);
+    if (c->order == NULL)
+        begin(c);
     struct order *o = c->order;
     const struct seqmap_entry *e = o->complete ? NULL : seqmap_after(&state_of(c)->pending, o->read_through);
     o->complete = e == NULL;

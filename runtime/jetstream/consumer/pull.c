@@ -1,6 +1,7 @@
 /* Validates and queues a pull request (semantics 13.7, jetstream-api.md 14). */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/must.h"
 #include "base/pull_cancel.h"
 #include "account/grants.h"
 
@@ -135,9 +136,7 @@ static bool admit_no_wait(struct consumer *c, const struct consumer_request *r, 
 
 static struct request *make_request(const struct codec_pull *p, slice reply, int64_t now)
 {
-    struct request *r = calloc(1, sizeof *r + reply.len + p->group.len);
-    if (r == NULL)
-        return NULL;
+    struct request *r = must_calloc(1, sizeof *r + reply.len + p->group.len);
     memcpy(r->text, slice_ptr(reply), reply.len);
     memcpy(r->text + reply.len, slice_ptr(p->group), p->group.len);
     r->reply = slice_make(r->text, reply.len);
@@ -188,7 +187,7 @@ static void queue_request(struct consumer *c, const struct consumer_request *ask
     if (!admit_no_wait(c, asked, p, now))
         return;
     struct request *r = make_request(p, asked->reply, now);
-    if (r != NULL && waiting_add(c, r)) {
+    if (waiting_add(c, r)) {
         if (!asked->late || !p->no_wait)
             await_replica(c, r, now);
         used(c, now);

@@ -19,6 +19,7 @@
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/consumer/dead_copy.h"
@@ -418,12 +419,10 @@ static void delete_letter(struct consumer *c, int64_t now)
     call_api(c, STEP_DELETE, "MSG.DELETE.", &w, now);
 }
 
-/* Begins a cleanup, which interrupts the running redrive. Returns false on allocation failure. */
-static bool begin_cleanup(struct consumer *c, int64_t now)
+/* Begins a cleanup, which interrupts the running redrive. */
+static void begin_cleanup(struct consumer *c, int64_t now)
 {
-    struct redrive *r = malloc(sizeof *r);
-    if (r == NULL)
-        return false;
+    struct redrive *r = must_malloc(sizeof *r);
     *r = (struct redrive){
         .body.end_seq = STORE_SEQUENCE_MAX, .until = CONSUMER_IDLE, .interrupted = c->redrive};
     if (r->interrupted != NULL) {
@@ -432,7 +431,6 @@ static bool begin_cleanup(struct consumer *c, int64_t now)
     }
     c->redrive = r;
     get_letter(c, now);
-    return true;
 }
 
 /* Moves on to the next dead letter. A `reason` other than NULL says why the current one could not be
@@ -443,8 +441,10 @@ static void pass_letter(struct consumer *c, const char *reason, int64_t now)
     r->left += reason != NULL;
     r->why_left = reason != NULL ? reason : r->why_left;
     r->at++;
-    if (is_cleanup(r) || c->redriven->unconfirmed.len == 0 || !begin_cleanup(c, now))
+    if (is_cleanup(r) || c->redriven->unconfirmed.len == 0)
         get_letter(c, now);
+    else
+        begin_cleanup(c, now);
 }
 
 /* ---- one letter ---- */
@@ -847,8 +847,7 @@ static void release_some(struct consumer *c, int64_t now)
 void redrive_run(struct consumer *c, int64_t now)
 {
     if (c->redrive == NULL) {
-        if (!begin_cleanup(c, now))
-            set_timer(c, TIMER_REDRIVE, now + CLEANUP_RETRY);
+        begin_cleanup(c, now);
         return;
     }
     if (c->redrive->step == STEP_UNSEEN)
@@ -881,17 +880,15 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
 {
     struct body body = {.memory = NULL};
     struct js_failure why;
-    struct redrive *r = NULL;
     if (m->reply.len == 0 || c->settings.dead_letter.len == 0) /* the API replies for such a consumer */
         return;
-    bool ok = read_body(c, m->data, &body, &why);
-    if (ok && (!redriven_open(c) || (r = malloc(sizeof *r)) == NULL))
-        js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (r == NULL) {
+    if (!read_body(c, m->data, &body, &why)) {
         send_reply(c, m->reply, release, NULL, &why, false);
         js_document_free(&body_table, &body);
         return;
     }
+    redriven_open(c);
+    struct redrive *r = must_malloc(sizeof *r);
     *r = (struct redrive){.body = body,
                           .reply = js_out(),
                           .stream = js_out(),
@@ -908,8 +905,9 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
     if (r->at != c->redriven->next_seq)
         seqmap_free(&c->redriven->unseen);
     bool begins = !release && r->at == 1 && body.end_seq == 0;
-    if ((begins && !redriven_list_held(c)) || !codec_out_ok(&r->reply) || !codec_out_ok(&r->stream) ||
-        !codec_out_ok(&r->filter))
+    if (begins)
+        redriven_list_held(c);
+    if (!codec_out_ok(&r->reply) || !codec_out_ok(&r->stream) || !codec_out_ok(&r->filter))
         redrive_free(c);
     else if (release)
         release_some(c, now);

@@ -1,13 +1,14 @@
 /* Tracks the messages that were redriven in place until they are finished (redrive.c). */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "base/must.h"
+
 #define LATE_ACKS_MAX 16384
 
-bool redriven_open(struct consumer *c)
+void redriven_open(struct consumer *c)
 {
     if (c->redriven == NULL)
-        c->redriven = calloc(1, sizeof *c->redriven);
-    return c->redriven != NULL;
+        c->redriven = must_calloc(1, sizeof *c->redriven);
 }
 
 void redriven_free(struct consumer *c)
@@ -19,14 +20,15 @@ void redriven_free(struct consumer *c)
     c->redriven = NULL;
 }
 
-bool redriven_list_held(struct consumer *c)
+void redriven_list_held(struct consumer *c)
 {
     const struct seqmap *pending = &state_of(c)->pending;
-    bool ok = redriven_open(c);
-    for (const struct seqmap_entry *e = seqmap_after(pending, 0); ok && e != NULL;
-         e = seqmap_after(pending, e->key))
-        ok = e->b != CONSUMER_HELD || seqmap_put(&c->redriven->unseen, e->key) != NULL;
-    return ok;
+    redriven_open(c);
+    for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL;
+         e = seqmap_after(pending, e->key)) {
+        if (e->b == CONSUMER_HELD)
+            seqmap_put(&c->redriven->unseen, e->key);
+    }
 }
 
 void redriven_finished(struct consumer *c, uint64_t seq, int64_t now)
@@ -79,8 +81,7 @@ bool redriven_hold_confirmation(struct consumer *c, uint64_t letter, uint64_t se
         return false;
     if (c->redrive == NULL) /* The client should not wait for the pause after a failure. */
         set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
-    if (!redriven_open(c))
-        return true;
+    redriven_open(c);
     struct byte_buf *list = &c->redriven->unconfirmed;
     buf_u64(list, letter);
     buf_u64(list, seq);

@@ -47,8 +47,6 @@ bool seq_queue_push(struct seq_queue *q, uint64_t seq)
     if (q->back - q->front == q->cap && !make_room(q))
         return false;
     struct seqmap_entry *e = seqmap_put(&q->places, seq);
-    if (e == NULL)
-        return false;
     *at(q, q->back++) = seq;
     e->a = q->back;
     return true;

@@ -240,7 +240,7 @@ void undo_removals(struct consumer *c, int64_t now)
                 c->sink->settled(c->ctx, m.sseq);
             continue;
         }
-        complete &= consumer_store_track_again(c->store, &m);
+        consumer_store_track_again(c->store, &m);
         restore_remarks(c, at, now);
         any = true;
     }

@@ -323,8 +323,9 @@ static void try_log_keys(struct key_check *k, slice system_account)
                 root_path(r, path, "%.*s/_js_/_meta_/meta.key", ROOT_TEXT(system_account)) &&
                 root_has(r, path);
     bool listed = root_path(r, dir, "%.*s/_js_/_meta_/msgs", ROOT_TEXT(system_account)) &&
-                  files_list_dir(r->disk, dir, &list) == STORE_OK &&
-                  raft_log_keyring_new(&keys, SLICE_LIT("_meta_"), &ring) == 0;
+                  files_list_dir(r->disk, dir, &list) == STORE_OK;
+    if (listed)
+        raft_log_keyring_new(&keys, SLICE_LIT("_meta_"), &ring);
     for (size_t i = 0; listed && !k->opens && i < list.count; i++) {
         char *end;
         struct raft_block_key key;

@@ -260,7 +260,7 @@ enum store_rc root_settle_edits(const struct store_root *r, const char *path)
     if (r->storage == NULL)
         return STORE_OK;
     struct storage_port *port = storage_port_new(r->storage, NULL, NULL);
-    int rc = port == NULL ? -ENOMEM : storage_settle_edits(port, path);
+    int rc = storage_settle_edits(port, path);
     storage_port_free(port);
     return files_rc(rc);
 }
@@ -376,8 +376,6 @@ enum store_rc root_replay_stream(const struct store_root *r, const struct asset_
     if (r->storage == NULL)
         return STORE_OK;
     struct storage_port *port = storage_port_new(r->storage, NULL, NULL);
-    if (port == NULL)
-        return STORE_NO_MEMORY;
     bool has_claims = storage_has_claims(port, dir);
     storage_port_free(port);
     return has_claims ? root_stream_state(r, a, &(struct store_state){0}) : STORE_OK;
@@ -405,8 +403,6 @@ enum store_rc root_replay_groups(const struct store_root *r, slice system_accoun
     if (!root_path(r, parent, "%.*s/_js_", ROOT_TEXT(system_account)))
         return STORE_INVALID;
     struct storage_port *port = storage_port_new(r->storage, NULL, NULL);
-    if (port == NULL)
-        return STORE_NO_MEMORY;
     enum store_rc rc = files_list_dir(r->disk, parent, &list);
     for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
         if (list.is_dir[i] && files_path(dir, parent, list.names[i]))
@@ -440,8 +436,6 @@ enum store_rc root_move(const struct store_root *r, const char *from, const char
 static enum store_rc drop_claims(const struct store_root *r, const char *path)
 {
     struct storage_port *port = storage_port_new(r->storage, NULL, NULL);
-    if (port == NULL)
-        return STORE_NO_MEMORY;
     int rc = storage_has_claims(port, path) ? storage_claimed(port, path) : 0;
     storage_port_free(port);
     return files_rc(rc);

@@ -1,6 +1,7 @@
 #include "jetstream/directory/stored.h"
 
 #include "base/log_fields.h"
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "jetstream/config/metadata.h"
 #include "store/consumer/state_log.h"
@@ -121,20 +122,18 @@ struct found_consumer *stored_read_consumer(struct stored_account a, const char 
     struct meta_file file = {0};
     struct js_failure why = {0};
     const slice directory = slice_str(name);
-    struct found_consumer *c = calloc(1, sizeof *c + directory.len);
+    struct found_consumer *c = must_calloc(1, sizeof *c + directory.len);
     struct hash_key key = hash_key_consumer(slice_str(stream), directory);
     int n = snprintf(context, sizeof context, "%s.%s", stream, name);
-    bool ok = c != NULL && files_path(path, dir, name) && n < (int)sizeof context &&
+    bool ok = files_path(path, dir, name) && n < (int)sizeof context &&
               load_document(a, path, &key, slice_make(context, (size_t)n), false, &file) &&
               read_consumer_document(c, slice_make(file.json.ptr, file.json.len), &why);
     if (!ok && why.error != JS_OK)
         log_wrn(a.log, "JetStream consumer in \"%s\": %s", path, why.text);
     if (a.no_memory != NULL && !ok)
-        *a.no_memory |=
-            c == NULL || file.fault_rc == STORE_NO_MEMORY || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
+        *a.no_memory |= file.fault_rc == STORE_NO_MEMORY || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
     if (a.unreadable != NULL && !ok)
-        *a.unreadable |=
-            c == NULL || files_trouble(file.fault_rc) || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
+        *a.unreadable |= files_trouble(file.fault_rc) || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
     meta_free(&file);
     /* The Go server drops the name from the file of an ephemeral consumer that it has recovered. */
     if (ok && c->name.len == 0)

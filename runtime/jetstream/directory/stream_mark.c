@@ -1,5 +1,6 @@
 #include "jetstream/directory/stream_mark.h"
 
+#include "base/must.h"
 #include "base/table.h"
 
 #include <pthread.h>
@@ -19,7 +20,6 @@ struct stream_marks {
     const struct store_root *root;
     pthread_mutex_t lock;
     struct table all;
-    bool is_incomplete; /* After an allocation failure, some mark may exist only on the disk. */
     /* These fields track MARK_AWAY and MARK_PARTIAL. `guards` counts the marks that were set, and the first
      * `durable_guards` of them are durable. `has_failed` says that a write or fsync has failed for one of the
      * rest. */
@@ -42,14 +42,11 @@ static bool path_of(const struct stream_marks *s, const char *name, char path[DI
     return root_path(s->root, path, ROOT_STAGING "/%s", name);
 }
 
-/* Returns NULL on allocation failure. */
 static struct mark *add(struct stream_marks *s, const char *name)
 {
-    struct mark *m = calloc(1, sizeof *m);
-    if (m != NULL) {
-        snprintf(m->name, sizeof m->name, "%s", name);
-        table_put(&s->all, &m->item, slice_str(m->name));
-    }
+    struct mark *m = must_calloc(1, sizeof *m);
+    snprintf(m->name, sizeof m->name, "%s", name);
+    table_put(&s->all, &m->item, slice_str(m->name));
     return m;
 }
 
@@ -57,15 +54,13 @@ enum store_rc stream_marks_open(const struct store_root *r, struct stream_marks 
 {
     char dir[DISK_PATH_MAX];
     struct files_list list = {0};
-    struct stream_marks *s = *out = calloc(1, sizeof *s);
-    if (s == NULL)
-        return STORE_NO_MEMORY;
+    struct stream_marks *s = *out = must_calloc(1, sizeof *s);
     s->root = r;
     pthread_mutex_init(&s->lock, NULL);
     enum store_rc rc = root_path(r, dir, ROOT_STAGING) ? files_list_dir(r->disk, dir, &list) : STORE_INVALID;
     for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
-        if (strlen(list.names[i]) < MARK_NAME_MAX && add(s, list.names[i]) == NULL)
-            rc = STORE_NO_MEMORY;
+        if (strlen(list.names[i]) < MARK_NAME_MAX)
+            add(s, list.names[i]);
     }
     files_free_list(&list);
     if (rc == STORE_OK || rc == STORE_NOT_FOUND)
@@ -106,9 +101,7 @@ static enum store_rc put(struct stream_marks *s, const char *name, bool guards)
     struct mark *m = table_get(&s->all, slice_str(name));
     m = m != NULL ? m : add(s, name);
     enum store_rc rc = write_file(s, name);
-    if (m != NULL)
-        note_owed(s, m, rc != STORE_OK);
-    s->is_incomplete |= m == NULL;
+    note_owed(s, m, rc != STORE_OK);
     s->guards += guards;
     s->has_failed |= guards && rc != STORE_OK;
     return rc;
@@ -118,16 +111,14 @@ static enum store_rc remove_mark(struct stream_marks *s, const char *name)
 {
     char path[DISK_PATH_MAX];
     struct mark *m = table_get(&s->all, slice_str(name));
-    if (m == NULL && !s->is_incomplete)
+    if (m == NULL)
         return STORE_OK;
     enum store_rc rc = path_of(s, name, path) ? files_rc(disk_unlink(s->root->disk, path)) : STORE_INVALID;
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         return rc;
-    if (m != NULL) {
-        note_owed(s, m, false);
-        table_drop(&s->all, &m->item);
-        free(m);
-    }
+    note_owed(s, m, false);
+    table_drop(&s->all, &m->item);
+    free(m);
     return STORE_OK;
 }
 
@@ -142,23 +133,18 @@ enum store_rc stream_mark_set(struct stream_marks *s, enum stream_mark kind, sli
     return rc;
 }
 
-bool stream_marks_read(struct stream_marks *s, slice stream, int64_t created, unsigned *marks)
+void stream_marks_read(struct stream_marks *s, slice stream, int64_t created, unsigned *marks)
 {
-    char name[MARK_NAME_MAX], path[DISK_PATH_MAX];
-    bool is_known = true;
+    char name[MARK_NAME_MAX];
     unsigned found = 0;
     pthread_mutex_lock(&s->lock);
     for (enum stream_mark kind = 0; kind < STREAM_MARKS; kind++) {
         name_of(kind, stream, created, name);
-        bool may_be_on_disk = s->is_incomplete && path_of(s, name, path) && !root_lacks(s->root, path);
-        if (table_get(&s->all, slice_str(name)) != NULL || (may_be_on_disk && root_has(s->root, path)))
+        if (table_get(&s->all, slice_str(name)) != NULL)
             found |= MARK_BIT(kind);
-        else if (may_be_on_disk)
-            is_known = false;
     }
     pthread_mutex_unlock(&s->lock);
-    *marks = is_known ? found : 0;
-    return is_known;
+    *marks = found;
 }
 
 enum store_rc stream_marks_sync(struct stream_marks *s)

@@ -3,7 +3,7 @@
  * That log has the beginning of a restore, but not its end. A mark is an empty file that is named after its
  * kind, the stream and the stream's creation time.
  *
- * The marks are read once and then kept in memory, so that a query fails only after an allocation has. One
+ * The marks are read once and then kept in memory, so a query cannot fail. One
  * that cannot be written counts all the same, and is *owed* until stream_marks_save succeeds.
  *
  * Any thread that may wait for the disk. */
@@ -34,9 +34,8 @@ void stream_marks_free(struct stream_marks *);
 /* Sets or removes a mark, without an fsync. The mark exists after any failure. */
 enum store_rc stream_mark_set(struct stream_marks *, enum stream_mark, slice stream, int64_t created,
                               bool on);
-/* Sets *marks to the MARK_BIT of each mark of the stream. Returns false, with no bit set, if an allocation
- * failure has kept some mark out of memory and the disk cannot be checked for this stream's marks. */
-bool stream_marks_read(struct stream_marks *, slice stream, int64_t created, unsigned *marks);
+/* Sets *marks to the MARK_BIT of each mark of the stream. */
+void stream_marks_read(struct stream_marks *, slice stream, int64_t created, unsigned *marks);
 /* Makes the changes of all marks that were written durable. */
 enum store_rc stream_marks_sync(struct stream_marks *);
 /* Writes the owed marks, and makes all durable. */

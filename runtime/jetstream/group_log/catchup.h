@@ -100,9 +100,8 @@ void catchup_fetch_end(struct catchup_fetch *);
 
 struct catchup_feed;
 
-/* Creates a feed that sends the requested range to `inbox`. `outstanding` limits the unacknowledged bytes
- * of all feeds of the server. The feed borrows it, the link and the stream. Returns NULL on allocation
- * failure. */
+/* Creates a feed that sends the requested range to `inbox`. `outstanding` limits the unacknowledged bytes of
+ * all feeds of the server. The feed borrows it, the link and the stream. */
 struct catchup_feed *catchup_feed_new(const struct catchup_link *, struct stream *,
                                       const struct catchup_request *, slice inbox, struct ledger *outstanding,
                                       int64_t now);

@@ -3,6 +3,7 @@
 
 #include "base/ack_window.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "jetstream/stream/history.h"
 
 #include <stdio.h>
@@ -50,9 +51,7 @@ struct catchup_feed *catchup_feed_new(const struct catchup_link *link, struct st
                                       const struct catchup_request *r, slice inbox, struct ledger *total,
                                       int64_t now)
 {
-    struct catchup_feed *f = calloc(1, sizeof *f + inbox.len);
-    if (f == NULL)
-        return NULL;
+    struct catchup_feed *f = must_calloc(1, sizeof *f + inbox.len);
     f->link = link;
     f->stream = s;
     f->total = total;

@@ -2,6 +2,7 @@
 #include "jetstream/group_log/consumer_group_private.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -13,9 +14,7 @@
 
 struct consumer_group *consumer_group_new(const struct consumer_group_options *o)
 {
-    struct consumer_group *g = calloc(1, sizeof *g);
-    if (g == NULL)
-        return NULL;
+    struct consumer_group *g = must_calloc(1, sizeof *g);
     g->options = *o;
     g->sink = o->sink;
     g->wall_offset = o->stream->wall_offset;

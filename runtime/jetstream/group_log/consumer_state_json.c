@@ -145,8 +145,6 @@ static bool read_entry(struct codec_json *p, struct seqmap *map, uint64_t seq, b
                   : first == CODEC_JSON_NUMBER && codec_json_uint64(&tok, &d.sequence)))
         return false;
     struct seqmap_entry *e = seqmap_put(map, seq);
-    if (e == NULL)
-        return false;
     e->a = d.sequence;
     e->b = d.timestamp;
     return true;

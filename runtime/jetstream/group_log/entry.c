@@ -1,6 +1,7 @@
 /* Encodes and decodes Raft entries (docs/spec/jetstream-cluster.md 5 and 6). */
 #include "jetstream/group_log/entry.h"
 
+#include "base/must.h"
 #include "base/s2.h"
 #include "jetstream/config/document.h"
 #include "raft/raft.h"
@@ -212,9 +213,9 @@ static void put_short(struct byte_buf *b, slice s)
 static void compress_entry(struct byte_buf *b, size_t from)
 {
     slice plain = slice_make(b->ptr + from, b->len - from);
-    struct s2_table *table = malloc(sizeof *table);
+    struct s2_table *table = must_malloc(sizeof *table);
     uint8_t *packed = malloc(plain.len);
-    size_t n = table != NULL && packed != NULL ? s2_block_shrink(table, plain, true, packed) : 0;
+    size_t n = packed != NULL ? s2_block_shrink(table, plain, true, packed) : 0;
     if (n > 0) {
         memcpy(b->ptr + from, packed, n);
         b->ptr[from - 1] = ENTRY_MESSAGE_COMPRESSED;

@@ -48,9 +48,8 @@ enum store_rc offline_apply_consumer(const struct store_root *r, const struct as
     if (rc != STORE_OK)
         return rc;
     struct consumer_group *g = consumer_group_new(&o);
-    rc = g != NULL ? feed_consumer(g, log) : STORE_NO_MEMORY;
-    if (g != NULL)
-        consumer_group_free(g);
+    rc = feed_consumer(g, log);
+    consumer_group_free(g);
     enum store_rc closed = consumer_store_close(o.state, now);
     return closed != STORE_OK ? closed : rc;
 }

@@ -141,8 +141,6 @@ enum store_rc offline_apply_stream(const struct store_root *r, const struct asse
                                                                  .pause = ignore_pause,
                                                                  .wake = ignore_wake},
                                                         .decides = true});
-    if (g == NULL)
-        return STORE_NO_MEMORY;
     struct ledger batches;
     struct stream_config config = *stored;
     config.retention = RETENTION_LIMITS; /* No consumer has joined, so only the log may remove messages. */

@@ -1,5 +1,6 @@
 /* The lifecycle and the rounds of the repair engine. */
 #include "jetstream/group_log/repair_private.h"
+#include "base/must.h"
 #include "jetstream/stream/loss.h"
 
 #include <inttypes.h>
@@ -47,9 +48,7 @@ static bool is_inherited(struct store *store)
 struct repair *repair_new(const struct repair_sink *sink, struct stream *s, raft_id self, slice sync,
                           uint64_t random)
 {
-    struct repair *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return NULL;
+    struct repair *r = must_calloc(1, sizeof *r);
     r->sink = *sink;
     r->stream = s;
     r->store = store_local(stream_store(s));

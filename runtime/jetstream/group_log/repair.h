@@ -79,8 +79,7 @@ struct repair_status {
 struct repair;
 
 /* Creates the engine and subscribes to repair requests. `sync` is the assignment's catch-up subject, and
- * `random` makes the inbox unique. The stream must have its store and outlive the engine. Returns NULL on
- * allocation failure. */
+ * `random` makes the inbox unique. The stream must have its store and outlive the engine. */
 struct repair *repair_new(const struct repair_sink *, struct stream *, raft_id self, slice sync,
                           uint64_t random);
 /* Unsubscribes and frees the engine. */

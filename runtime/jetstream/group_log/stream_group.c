@@ -1,5 +1,6 @@
 /* The lifecycle, proposals, leadership and turns of a stream group. */
 #include "jetstream/group_log/stream_group_private.h"
+#include "base/must.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/sync.h"
@@ -21,9 +22,7 @@ enum {
 
 struct stream_group *stream_group_new(const struct stream_group_options *o)
 {
-    struct stream_group *g = calloc(1, sizeof *g);
-    if (g == NULL)
-        return NULL;
+    struct stream_group *g = must_calloc(1, sizeof *g);
     g->sink = o->sink;
     g->link = o->link;
     g->outstanding = o->outstanding;

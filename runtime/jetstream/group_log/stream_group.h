@@ -101,7 +101,7 @@ struct stream_group_options {
     struct ledger *outstanding; /* server-wide limit on unacknowledged catch-up bytes; borrowed */
 };
 
-/* Creates a group that has no stream yet. Returns NULL on allocation failure. */
+/* Creates a group that has no stream yet. */
 struct stream_group *stream_group_new(const struct stream_group_options *);
 /* Returns the value for stream_options.log. */
 struct stream_log stream_group_log(struct stream_group *);

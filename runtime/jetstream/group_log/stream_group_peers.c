@@ -1,5 +1,6 @@
 /* Runs a stream group's catch-ups: its own fetch, and its feeds for other replicas. */
 #include "jetstream/group_log/stream_group_private.h"
+#include "base/must.h"
 #include "store/repair.h"
 
 #include <stdlib.h>
@@ -96,16 +97,13 @@ static void on_catchup_request(struct stream_group *g, slice inbox, slice body, 
             count++;
         }
     }
-    struct feed *f = count < FEEDS_MAX ? malloc(sizeof *f) : NULL;
-    if (f != NULL)
+    if (count < FEEDS_MAX) {
+        struct feed *f = must_malloc(sizeof *f);
         f->engine = catchup_feed_new(&g->link, g->stream, &r, inbox, g->outstanding, now);
-    entry_scratch_free(&room);
-    if (f == NULL || f->engine == NULL) {
-        free(f);
-        return;
+        f->next = g->feeds;
+        g->feeds = f;
     }
-    f->next = g->feeds;
-    g->feeds = f;
+    entry_scratch_free(&room);
 }
 
 bool stream_group_defers(struct stream_group *g, slice subject, slice body)

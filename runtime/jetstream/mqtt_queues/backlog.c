@@ -274,10 +274,7 @@ static bool add_match(void *matches, void *filter)
 static void index_message(struct queues *t, const struct store_msg *message, bool shared)
 {
     struct matches m = {.queues = t, .message = message, .shared = shared};
-    bool failed = false;
-    filter_index_each(t->term.filters, message->subject, add_match, &m, &failed);
-    if (failed)
-        t->state = QUEUES_STALE;
+    filter_index_each(t->term.filters, message->subject, add_match, &m);
     if (m.holder == NULL && message->seq <= t->term.orphans_through)
         stream_settled(t->stream, message->seq);
     if (m.first == NULL)

@@ -321,8 +321,10 @@ static void end_drop_round(struct queues *t)
     queues_release(t);
     if ((q != NULL && q->excess > 0) || stream_is_releasing(t->stream))
         return;
-    if (q != NULL && q->group != NULL && (q = queue_slot(t, SLICE_LIT("-barrier"))) != NULL)
+    if (q != NULL && q->group != NULL) {
+        q = queue_slot(t, SLICE_LIT("-barrier"));
         queue_watch(t, q);
+    }
     if (q != NULL)
         queue_write(t, q);
     r->awaited = stream_last_proposed(t->stream);

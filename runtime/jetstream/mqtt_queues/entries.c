@@ -104,10 +104,6 @@ static void load_entry(struct queues *t, slice name, uint64_t seq, slice data)
     struct queue_spec spec;
     struct byte_buf rules = {0};
     struct queue *q = queue_slot(t, name);
-    if (q == NULL) {
-        t->state = QUEUES_STALE;
-        return;
-    }
     queue_clear(t, q);
     if (data.len > 0 && !(queue_spec_read(data, &spec) && queue_spec_take_long_rules(&spec, &rules)) &&
         !rules.failed) {

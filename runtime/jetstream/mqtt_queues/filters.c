@@ -39,12 +39,8 @@ static bool filter_misses_search(void *search, void *filter)
 static bool holds(struct queues *t, const struct queue *q, uint64_t seq, slice subject, bool paused)
 {
     struct search s = {q, seq, subject, paused};
-    if (q->filter_count > QUEUE_FEW_FILTERS) {
-        bool failed = false,
-             found = !filter_index_each(t->term.filters, subject, filter_misses_search, &s, &failed);
-        if (!failed)
-            return found;
-    }
+    if (q->filter_count > QUEUE_FEW_FILTERS)
+        return !filter_index_each(t->term.filters, subject, filter_misses_search, &s);
     for (size_t i = 0; i < q->filter_count; i++) {
         if (codec_subject_matches(q->filters[i].subject, subject) &&
             !filter_misses_search(&s, &q->filters[i]))
@@ -85,9 +81,8 @@ static bool is_no_pin(void *unused, void *filter)
 bool queues_have_pinned(struct queues *t, uint64_t seq)
 {
     char subject[sizeof QUEUES_TOPICS QUEUES_PIN + 20];
-    bool failed = false;
     snprintf(subject, sizeof subject, QUEUES_TOPICS QUEUES_PIN "%llu", (unsigned long long)seq);
-    return !filter_index_each(t->term.filters, slice_str(subject), is_no_pin, NULL, &failed) || failed;
+    return !filter_index_each(t->term.filters, slice_str(subject), is_no_pin, NULL);
 }
 
 static int compare_spec(const void *spec, const void *filter)
@@ -197,8 +192,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
     q->rules = bytes_keep(&text, spec->rules);
     for (; q->filter_count < count; q->filter_count++) {
         q->has_paused |= all[q->filter_count].paused;
-        if (!filter_index_add(t->term.filters, all[q->filter_count].subject, &all[q->filter_count]))
-            return false;
+        filter_index_add(t->term.filters, all[q->filter_count].subject, &all[q->filter_count]);
         t->term.pins += pinned_by(&all[q->filter_count]) != 0;
     }
     return true;

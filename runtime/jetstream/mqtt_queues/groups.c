@@ -7,6 +7,7 @@
  * consumer. */
 #include "jetstream/mqtt_queues/queues_private.h"
 
+#include "base/must.h"
 #include "store/format/hash.h"
 
 bool queues_is_session_consumer(slice consumer)
@@ -40,16 +41,12 @@ void queue_note_caught_up(const struct queues *t, struct queue_group *g)
     g->level_end = stream_visible(t->stream);
 }
 
-/* Creates the queue for a consumer. After an allocation failure, the next tick tries again. */
+/* Creates the queue for a consumer. */
 static void add_group(struct queues *t, slice name, const struct holder_consumer *c)
 {
     struct queue *q = queue_slot(t, name);
-    if (q == NULL)
-        return;
     queue_watch(t, q);
-    q->group = malloc(sizeof *q->group + c->name.len);
-    if (q->group == NULL)
-        return;
+    q->group = must_malloc(sizeof *q->group + c->name.len);
     *q->group = (struct queue_group){.delivered = c->delivered,
                                      .deliveries = c->deliveries,
                                      .moved_at = t->now,

@@ -80,7 +80,7 @@ void queues_note_removal(struct queues *t, uint64_t seq, slice subject)
     if (t->state != QUEUES_SERVING || (!is_evicted && c->max_msgs_per_subject <= 0) ||
         !slice_starts(subject, SLICE_LIT(QUEUES_TOPICS)))
         return;
-    filter_index_each(t->term.filters, subject, count_loss, &loss, &failed);
+    filter_index_each(t->term.filters, subject, count_loss, &loss);
     if (!is_evicted)
         return;
     t->term.evicted = seq;

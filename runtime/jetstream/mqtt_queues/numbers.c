@@ -1,6 +1,7 @@
 #include "jetstream/mqtt_queues/numbers.h"
 
 #include "base/container_of.h"
+#include "base/must.h"
 
 #include <stdlib.h>
 
@@ -45,8 +46,9 @@ void queue_numbers_note(struct table *t, const struct queue_order *o)
 {
     struct publisher *p = (struct publisher *)table_first(t, key_of(t, o));
     if (p == NULL) {
-        if (t->count >= PUBLISHERS_MAX || (p = malloc(sizeof *p)) == NULL)
+        if (t->count >= PUBLISHERS_MAX)
             return;
+        p = must_malloc(sizeof *p);
         table_add(t, &p->link, key_of(t, o));
     }
     p->last = o->number;

@@ -1,5 +1,6 @@
 #include "jetstream/mqtt_queues/queues_private.h"
 
+#include "base/must.h"
 #include "store/format/hash.h"
 #include <stdio.h>
 
@@ -24,8 +25,9 @@ struct queue *queue_find(const struct queues *t, slice name)
 struct queue *queue_slot(struct queues *t, slice name)
 {
     struct queue *q = table_get(&t->term.queues, name);
-    if (q != NULL || (q = calloc(1, sizeof *q)) == NULL)
+    if (q != NULL)
         return q;
+    q = must_calloc(1, sizeof *q);
     q->deleted = true;
     q->behind_at = t->now;
     memcpy(q->name, name.ptr, QUEUE_NAME);
@@ -128,14 +130,13 @@ static bool is_message_needed(struct stream_holder *h, uint64_t seq, slice subje
 {
     struct queues *t = of_holder(h);
     struct store_msg m = {.seq = seq, .subject = subject};
-    bool failed = false;
     if (is_entry(subject))
         return true;
     if (t->state != QUEUES_SERVING || t->term.spares_until != 0) {
         t->kept_blindly |= t->has_entries;
         return t->has_entries;
     }
-    return !filter_index_each(t->term.filters, subject, filter_releases_message, &m, &failed) || failed ||
+    return !filter_index_each(t->term.filters, subject, filter_releases_message, &m) ||
            (t->term.pins > 0 && queues_have_pinned(t, seq));
 }
 
@@ -463,7 +464,8 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
         return follower_turn(t);
     if (t->state == QUEUES_IDLE && now < t->load_at)
         return t->load_at;
-    if (t->state == QUEUES_IDLE && (t->term.filters = filter_index_new(t->seed)) != NULL) {
+    if (t->state == QUEUES_IDLE) {
+        t->term.filters = filter_index_new(t->seed);
         t->state = QUEUES_LOADING;
         queues_begin_claim(t);
     }
@@ -488,9 +490,7 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
 struct queues *queues_new(struct stream *s, slice domain, const char address_hash[8], uint32_t store,
                           uint64_t seed, const struct queues_sink *sink)
 {
-    struct queues *t = malloc(sizeof *t);
-    if (t == NULL)
-        return NULL;
+    struct queues *t = must_malloc(sizeof *t);
     *t = (struct queues){
         .holder = {is_message_needed, overrules, on_stored, on_removed, on_interrupted, write_state, 0},
         .stream = s,

@@ -60,8 +60,7 @@ struct queues_sink {
 
 /* Creates the engine and registers it as the retention hook (struct stream_holder) of a stream that is not
  * open yet. `domain` is borrowed, `address_hash` follows QUEUES_ADDRESS, `store` is the ID by which
- * publishers' writes name this stream (struct queue_order), and `seed` is random. Returns NULL on allocation
- * failure. */
+ * publishers' writes name this stream (struct queue_order), and `seed` is random. */
 struct queues *queues_new(struct stream *, slice domain, const char address_hash[8], uint32_t store,
                           uint64_t seed, const struct queues_sink *);
 /* Frees the engine before its stream. Waiting requests get no reply. */

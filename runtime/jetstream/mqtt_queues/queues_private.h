@@ -306,7 +306,7 @@ static inline struct queue_item *queue_item_at(const struct queue *q, uint32_t i
 
 /* Returns the queue with this name, or NULL if there is none or it is deleted. */
 struct queue *queue_find(const struct queues *, slice name);
-/* Returns the queue with this name, or creates it marked as deleted. Returns NULL on allocation failure. */
+/* Returns the queue with this name, or creates it marked as deleted. */
 struct queue *queue_slot(struct queues *, slice name);
 /* Empties the queue and marks it as deleted, in memory. */
 void queue_clear(struct queues *, struct queue *);

@@ -2,6 +2,7 @@
 #include "jetstream/mqtt_queues/queues_private.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include "codec/bytes.h"
 #include "codec/sink.h"
 #include "delivery/mqtt_bridge.h"
@@ -130,8 +131,9 @@ static struct queue_link *touch_link(struct queues *t, slice inbox)
 {
     struct queue_link *l = table_get(&t->term.links, inbox);
     if (l == NULL) {
-        if (t->term.links.count >= LINKS_MAX || (l = calloc(1, sizeof *l)) == NULL)
+        if (t->term.links.count >= LINKS_MAX)
             return NULL;
+        l = must_calloc(1, sizeof *l);
         l->id = ++t->last_id;
         memcpy(l->inbox, inbox.ptr, inbox.len);
         table_put(&t->term.links, &l->item, slice_make(l->inbox, inbox.len));

@@ -11,6 +11,7 @@
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/requests/requests.h"
 #include "base/letter_case.h"
+#include "base/must.h"
 
 #include <midge/subject.h>
 
@@ -119,7 +120,8 @@ static bool set_limits(struct js_account *a, const struct account_jetstream *js)
     const struct catalog_limits limits = catalog_limits_of(js);
     atomic_store(&a->has_jetstream, true);
     account_usage_set_limits(&a->usage, &limits);
-    return catalog_account_set(a->node->meta, a->account->name, &limits);
+    catalog_account_set(a->node->meta, a->account->name, &limits);
+    return true;
 }
 
 /* Switches the account on after its stored streams were read. */
@@ -175,13 +177,9 @@ static void closed(struct js_goal *g)
     struct js_account *a = g->account;
     if (g->want == JS_WANT_REMOVED && g->result == JS_GOAL_ENDED)
         js_api_stream_deleted(a->node->api, a->account->name, g->name, js_node_wall(a->node));
-    if (g->dormant != NULL) {
-        names_put(&a->dormant, g->dormant->config.name, g->dormant);
-        g->dormant = NULL;
-    }
     if (g->dormant != NULL)
-        log_err(a->node->options.log, "out of memory: stream '%.*s > %.*s' loses what it has in memory",
-                LOG_SLICE(a->account->name), LOG_SLICE(g->name));
+        names_put(&a->dormant, g->dormant->config.name, g->dormant);
+    g->dormant = NULL;
     count_stream_closed(a, g->rc);
 }
 
@@ -193,17 +191,11 @@ static void close_all(struct js_account *a, bool destroy)
     while (a->streams.count > 0) {
         slice name = a->streams.items[a->streams.count - 1].name;
         struct js_goal *g = js_goal_new(destroy ? JS_WANT_REMOVED : JS_WANT_CLOSED, name, SLICE_EMPTY);
-        if (g != NULL) {
-            g->advises = destroy;
-            g->goes_dormant = !destroy;
-            g->why = JS_REMOVAL_DELETED;
-            g->finished = closed;
-            a->closing += js_goal_post(g, a); /* Posting the goal cannot fail for a hosted stream. */
-        } else {
-            log_err(a->node->options.log, "out of memory: JetStream stream %.*s stays open", LOG_SLICE(name));
-            /* The error keeps a purge from removing the files of the stream that stays open. */
-            a->closing_rc = STORE_NO_MEMORY;
-        }
+        g->advises = destroy;
+        g->goes_dormant = !destroy;
+        g->why = JS_REMOVAL_DELETED;
+        g->finished = closed;
+        a->closing += js_goal_post(g, a); /* Posting the goal cannot fail for a hosted stream. */
         names_take(&a->streams, name);
     }
     count_stream_closed(a, STORE_OK);
@@ -342,17 +334,9 @@ static bool apply_account_settings(struct js_account *a, struct account *account
 /* An account without JetStream has a record too, so that its requests get an error. */
 static struct js_account *add(struct js_node *n, struct account *account)
 {
-    struct js_account *a = calloc(1, sizeof *a + account->name.len);
-    if (a == NULL)
-        return NULL;
+    struct js_account *a = must_calloc(1, sizeof *a + account->name.len);
     slice name = slice_make(memcpy(a->name, account->name.ptr, account->name.len), account->name.len);
     a->enqueue_sub = js_enqueue_sub_new(&a->box);
-    if (a->enqueue_sub == NULL) {
-        if (a->enqueue_sub != NULL)
-            sub_free(a->enqueue_sub);
-        free(a);
-        return NULL;
-    }
     names_put(&n->accounts_by_name, name, a);
     a->node = n;
     a->name_len = name.len;
@@ -392,7 +376,7 @@ bool js_accounts_apply_config(struct js_node *n)
         struct js_account *a = js_account_find(n, account->name);
         if (a == NULL)
             a = add(n, account);
-        ok = a != NULL && apply_account_settings(a, account, accounts_jetstream(t, i)) && ok;
+        ok = apply_account_settings(a, account, accounts_jetstream(t, i)) && ok;
     }
     if (!ok)
         log_err(n->options.log, "out of memory for JetStream");

@@ -20,6 +20,7 @@
 #include "jetstream/node/requests/requests.h"
 #include "jetstream/raft_groups/balance.h"
 #include "tier/tier.h"
+#include "base/must.h"
 #include "base/refusal.h"
 
 #include <midge/subject.h>
@@ -134,7 +135,7 @@ static void run_start(struct net_task *task, struct net_loop *l)
 
 /* ---- lifecycle ---- */
 
-static bool make_engines(struct js_node *n)
+static void make_engines(struct js_node *n)
 {
     const struct js_node_options *o = &n->options;
     const struct catalog_options mo = {.limits = o->limits,
@@ -155,8 +156,6 @@ static bool make_engines(struct js_node *n)
                 n->dir);
     atomic_store(&n->max_ack_pending, o->limits.max_ack_pending);
     n->meta = js_meta_new(&mo);
-    if (n->meta == NULL)
-        return false;
     const struct js_api_options ao = {.meta = n->meta,
                                       .sink = {.ctx = n,
                                                .run = o->clustering.on ? js_clustered_task : api_run,
@@ -180,19 +179,16 @@ static bool make_engines(struct js_node *n)
                                       .max_inflight = o->max_requests,
                                       .max_info_inflight = o->max_infos};
     n->api = js_api_new(&ao);
-    return n->api != NULL;
 }
 
-static bool make_shards(struct js_node *n)
+static void make_shards(struct js_node *n)
 {
     /* The count is kept, because the loops are gone when the node is freed. */
     unsigned count = n->shard_count = n->options.loops->count;
-    n->shards = calloc(count, sizeof *n->shards);
-    for (unsigned i = 0; n->shards != NULL && i < count; i++) {
-        if (!js_shard_open(&n->shards[i], n, &n->options, &n->writer, i))
-            return false;
+    n->shards = must_calloc(count, sizeof *n->shards);
+    for (unsigned i = 0; i < count; i++) {
+        js_shard_open(&n->shards[i], n, &n->options, &n->writer, i);
     }
-    return n->shards != NULL;
 }
 
 /* Copies the strings of the options, because a reload frees the settings that they come from. */
@@ -212,7 +208,7 @@ static bool keep_options(struct js_node *n, const struct js_node_options *o)
     n->options.system_account = arena_copy(arena, o->system_account);
     n->options.clustering.name = arena_copy(arena, o->clustering.name);
     n->options.tier = tier_service_new(o->env, o->log, o->dir, n->options.keys, &n->storage, &n->max_storage);
-    return n->dir != NULL && n->options.tier != NULL && !arena_failed(arena);
+    return n->dir != NULL && !arena_failed(arena);
 }
 
 /* Publishes the limits that are read where they are used. Streams copy theirs in hosted_stream_reload. */
@@ -254,11 +250,9 @@ static bool open_storage(struct js_node *n, const struct js_node_options *o, cha
 
 struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ERROR_MAX])
 {
-    struct js_node *n = calloc(1, sizeof *n);
+    struct js_node *n = must_calloc(1, sizeof *n);
     struct owner_survey found = {.recorded = false};
     snprintf(err, JS_NODE_ERROR_MAX, "out of memory");
-    if (n == NULL)
-        return NULL;
     n->start.fn = run_start;
     n->on_event = js_node_on_event;
     ledger_init(&n->atomic_batches, 0);
@@ -274,9 +268,16 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
                                                .acks_written = o->clustering.acks_written,
                                                .stale_reads = o->clustering.stale_reads});
     bool ok = keep_options(n, o) && js_store_dir_open(n, err) && js_store_dir_survey(n, &found, err) &&
-              open_storage(n, o, err) && (!found.before_replay || js_store_dir_survey(n, &found, err)) &&
-              make_shards(n) && js_store_dir_claim(n, &found, err) && js_set_aside_open(n) &&
-              make_engines(n) && js_clustered_open(n);
+              open_storage(n, o, err) && (!found.before_replay || js_store_dir_survey(n, &found, err));
+    if (ok) {
+        make_shards(n);
+        ok = js_store_dir_claim(n, &found, err);
+    }
+    if (ok) {
+        js_set_aside_open(n);
+        make_engines(n);
+        ok = js_clustered_open(n);
+    }
     owner_survey_free(&found);
     if (!ok) {
         refusal_explain(err, JS_NODE_ERROR_MAX);
@@ -430,15 +431,12 @@ static void run_limit(struct net_task *task, struct net_loop *l)
     free(task);
 }
 
-bool js_node_limit(struct js_node *n, const struct js_node_limits *limits)
+void js_node_limit(struct js_node *n, const struct js_node_limits *limits)
 {
-    struct limit_task *t = malloc(sizeof *t);
-    if (t == NULL)
-        return false;
+    struct limit_task *t = must_malloc(sizeof *t);
     *t = (struct limit_task){.post = {.fn = run_limit}, .node = n, .limits = *limits};
     publish_limits(n, limits);
     net_post(n->api_loop, &t->post);
-    return true;
 }
 
 void js_node_loop_reloaded(struct js_node *n, struct net_loop *l)

@@ -126,9 +126,8 @@ struct js_node_limits {
     enum js_stale_reads stale_reads;
     bool acks_written, balances_leaders;
 };
-/* [any] Copies the limits, which the API loop applies soon. Returns false on allocation failure, and then
- * changes nothing. */
-bool js_node_limit(struct js_node *, const struct js_node_limits *);
+/* [any] Copies the limits, which the API loop applies soon. */
+void js_node_limit(struct js_node *, const struct js_node_limits *);
 
 /* [any] Reports that the first route to a server is up (`there`), or that its last one has closed. */
 void js_node_route_changed(struct js_node *, slice server_name, bool there);

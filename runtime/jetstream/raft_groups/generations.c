@@ -10,6 +10,7 @@
  * whole cluster can return to snapshots that were taken at different moments of one run. */
 #include "jetstream/raft_groups/manager_private.h"
 
+#include "base/must.h"
 #include "jetstream/directory/volume.h"
 #include "store/storage_edit.h"
 #include "store/storage_job.h"
@@ -174,8 +175,8 @@ static void on_written(struct storage_job *job, int rc)
 static bool write_own(struct js_cluster *c, uint64_t generation)
 {
     uint8_t file[OWN_SIZE];
-    struct js_generation_write *w = calloc(1, sizeof *w);
-    if (w == NULL || !own_path(c, w->path)) {
+    struct js_generation_write *w = must_calloc(1, sizeof *w);
+    if (!own_path(c, w->path)) {
         free(w);
         return false;
     }

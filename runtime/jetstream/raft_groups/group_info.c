@@ -2,6 +2,7 @@
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "base/log_fields.h"
+#include "base/must.h"
 #include "jetstream/config/js_time.h"
 
 #include <midge/duration.h>
@@ -151,10 +152,10 @@ size_t js_group_put_replicas(const struct js_cluster *c, const struct raft_group
 {
     struct raft_status s;
     js_group_status(g, &s);
-    struct replica *list = calloc(s.peers.count, sizeof *list);
-    struct replica **order = calloc(s.peers.count, sizeof(struct replica *));
+    struct replica *list = must_calloc(s.peers.count, sizeof *list);
+    struct replica **order = must_calloc(s.peers.count, sizeof(struct replica *));
     size_t count = 0;
-    for (uint32_t i = 0; list != NULL && order != NULL && i < s.peers.count; i++) {
+    for (uint32_t i = 0; i < s.peers.count; i++) {
         if (!all && s.leader != 0 && s.peers.ids[i] == c->self)
             continue;
         describe(c, g, s.peers.ids[i], &list[count]);

@@ -1,5 +1,6 @@
 #include "jetstream/raft_groups/group_load.h"
 
+#include "base/must.h"
 #include "jetstream/raft_groups/manager_private.h"
 #include "store/files.h"
 #include "store/storage.h"
@@ -30,9 +31,7 @@ struct js_group_load *js_group_load_new(struct js_cluster *c, unsigned loop, con
     size_t ids = g->peer_count * sizeof(raft_id);
     if (!c->wires[loop].open || js_cluster_is_closing_groups(c, loop))
         return NULL;
-    struct js_group_load *l = calloc(1, sizeof *l + ids + g->name.len);
-    if (l == NULL)
-        return NULL;
+    struct js_group_load *l = must_calloc(1, sizeof *l + ids + g->name.len);
     struct js_group_config copy = *g;
     copy.peers = ids == 0 ? l->peers : memcpy(l->peers, g->peers, ids);
     copy.name = slice_make(memcpy(&l->peers[g->peer_count], slice_ptr(g->name), g->name.len), g->name.len);
@@ -40,9 +39,10 @@ struct js_group_load *js_group_load_new(struct js_cluster *c, unsigned loop, con
     l->wire = &c->wires[loop];
     l->config = js_group_node_config(&copy);
     l->now = raft_shard_configure(c->shards[loop], &l->config);
-    if (js_cluster_configure_group(c, loop, &l->config, l->dir) == 0 &&
-        (l->config.opening_port = storage_port_new(storage, NULL, NULL)) != NULL)
+    if (js_cluster_configure_group(c, loop, &l->config, l->dir) == 0) {
+        l->config.opening_port = storage_port_new(storage, NULL, NULL);
         return l;
+    }
     free(l);
     return NULL;
 }

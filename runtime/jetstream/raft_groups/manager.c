@@ -1,6 +1,7 @@
 #include "jetstream/raft_groups/manager_private.h"
 #include "base/memory_budget.h"
 
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "base/arena.h"
 #include "base/container_of.h"
@@ -65,9 +66,10 @@ int js_cluster_open_group(struct js_cluster *c, unsigned loop, struct raft_node_
         rc = js_group_load_take(w, config->group, &loaded);
     if (rc == 0 && loaded == NULL)
         rc = js_cluster_make_group_parent(c, dir);
-    if (rc == 0)
-        rc = loaded != NULL ? raft_group_start(c->shards[loop], config, loaded, upper, ctx, out)
-                            : raft_group_open(c->shards[loop], config, upper, ctx, out);
+    if (rc == 0 && loaded != NULL)
+        raft_group_start(c->shards[loop], config, loaded, upper, ctx, out);
+    else if (rc == 0)
+        rc = raft_group_open(c->shards[loop], config, upper, ctx, out);
     config->dir = NULL;
     if (rc != 0)
         return rc;
@@ -97,8 +99,7 @@ int js_group_open(struct js_cluster *c, unsigned loop, const struct js_group_con
 {
     struct raft_node_config config = js_group_node_config(g);
     struct traffic *traffic = js_traffic_new(g->account, g->stream);
-    int rc =
-        traffic == NULL ? -ENOMEM : js_cluster_open_group(c, loop, &config, g->upper, g->ctx, traffic, out);
+    int rc = js_cluster_open_group(c, loop, &config, g->upper, g->ctx, traffic, out);
     if (rc != 0)
         free(traffic);
     return rc;
@@ -203,9 +204,7 @@ static void run_linked(struct net_task *task, struct net_loop *l)
 void js_cluster_linked(struct js_cluster *c, slice server_name, bool there)
 {
     for (unsigned i = 0; i < c->count; i++) {
-        struct link_task *t = malloc(sizeof *t);
-        if (t == NULL)
-            return; /* The groups notice a lost peer later, by their timeouts. */
+        struct link_task *t = must_malloc(sizeof *t);
         *t = (struct link_task){{.fn = run_linked}, c, js_peer_id(server_name), there};
         net_post(&c->options.loops->loops[i], &t->post);
     }
@@ -230,31 +229,28 @@ static bool keep_options(struct js_cluster *c, const struct js_cluster_options *
     return !arena_failed(arena);
 }
 
-static bool make_shards(struct js_cluster *c)
+static void make_shards(struct js_cluster *c)
 {
-    c->wires = calloc(c->count, sizeof *c->wires);
-    c->shards = calloc(c->count, sizeof(struct raft_shard *));
-    for (unsigned i = 0; c->wires != NULL && c->shards != NULL && i < c->count; i++) {
+    c->wires = must_calloc(c->count, sizeof *c->wires);
+    c->shards = must_calloc(c->count, sizeof(struct raft_shard *));
+    for (unsigned i = 0; i < c->count; i++) {
         const struct raft_shard_config config = {.loop = &c->options.loops->loops[i],
                                                  .transport = &js_wire_transport,
                                                  .transport_ctx = &c->wires[i]};
         c->shards[i] = raft_shard_new(&config);
-        if (c->shards[i] == NULL)
-            return false;
     }
-    return c->wires != NULL && c->shards != NULL;
 }
 
 struct js_cluster *js_cluster_new(const struct js_cluster_options *o)
 {
-    struct js_cluster *c = calloc(1, sizeof *c);
-    if (c == NULL)
-        return NULL;
+    struct js_cluster *c = must_calloc(1, sizeof *c);
     pthread_mutex_init(&c->fitness.lock, NULL);
     c->count = o->loops->count;
     c->api_loop = &o->loops->loops[c->count - 1];
     c->self = js_peer_id(o->server);
-    if (keep_options(c, o) && make_shards(c) && (c->peers = js_peers_new(c)) != NULL) {
+    if (keep_options(c, o)) {
+        make_shards(c);
+        c->peers = js_peers_new(c);
         js_hub_open(c);
         js_clocks_trust_own(c);
         return c;

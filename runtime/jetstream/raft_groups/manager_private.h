@@ -67,8 +67,7 @@ const char *js_group_explain(const struct js_cluster *, const struct raft_group 
 
 /* ---- traffic_account.c: which account carries a group's traffic ---- */
 
-/* Allocates the record for a group of that stream of the account `owner`. Returns NULL on allocation failure.
- */
+/* Allocates the record for a group of that stream of the account `owner`. */
 struct traffic *js_traffic_new(slice owner, slice stream);
 /* [its loop] Returns the js_stream_key of the group's stream, or JS_NO_STREAM for the meta group. */
 uint64_t js_traffic_stream(const struct js_wire *, const struct raft_group *);
@@ -85,10 +84,10 @@ void js_traffic_recheck(struct js_cluster *);
 
 struct peer_table;
 
-/* Creates a table that contains only this server. Returns NULL on allocation failure. */
+/* Creates a table that contains only this server. */
 struct peer_table *js_peers_new(struct js_cluster *);
-/* [API loop] Subscribes to the servers' events. Returns false on allocation failure; some subscriptions
- * may exist then. */
+/* [API loop] Subscribes to the servers' events. Returns false if a subject is invalid; some subscriptions may
+ * exist then. */
 bool js_peers_listen(struct peer_table *, struct account *system);
 void js_peers_close(struct peer_table *); /* [API loop] Unsubscribes. */
 /* Frees the table after all loops have ended. */

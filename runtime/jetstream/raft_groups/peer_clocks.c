@@ -3,6 +3,7 @@
 #include "jetstream/raft_groups/peer_clocks.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "jetstream/raft_groups/manager_private.h"
 
 #include <stdlib.h>
@@ -70,9 +71,7 @@ static void hand_over_on_loop(struct net_loop *l, void *ctx)
 static void hand_over(struct js_cluster *c, int64_t median)
 {
     const struct js_peers *all = js_cluster_peers(c);
-    struct hand_over *h = malloc(sizeof *h);
-    if (h == NULL)
-        return;
+    struct hand_over *h = must_malloc(sizeof *h);
     *h = (struct hand_over){.cluster = c, .to.ids = h->ids};
     for (size_t i = 0; i < all->count && h->to.count < CLOCKS_MAX; i++) {
         if (has_usable_clock(c, &all->list[i]) && agree(all->list[i].clock, median))

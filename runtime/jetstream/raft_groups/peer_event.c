@@ -1,6 +1,7 @@
 /* Parses the fields of the servers' STATSZ, SHUTDOWN and LAMEDUCK events that JetStream needs. */
 #include "jetstream/raft_groups/manager_private.h"
 
+#include "base/must.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/js_time.h"
 
@@ -96,9 +97,7 @@ struct peer_event *peer_event_read(slice json, bool bare)
 {
     struct js_failure ignored;
     struct bare b = {0};
-    struct peer_event *p = calloc(1, sizeof *p);
-    if (p == NULL)
-        return NULL;
+    struct peer_event *p = must_calloc(1, sizeof *p);
     bool ok = bare ? js_document_read(&bare_table, &b, json, false, &ignored)
                    : js_document_read(&whole_table, &p->doc, json, false, &ignored);
     if (bare) {

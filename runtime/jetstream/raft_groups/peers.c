@@ -3,9 +3,11 @@
 #include "base/array.h"
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/must.h"
 #include "store/format/hash.h"
 
 #include <stdio.h>
+#include <assert.h>
 #include <stdlib.h>
 
 #define CHECK_EVERY (90 * NS_PER_SECOND)
@@ -96,21 +98,17 @@ static void free_retired_event(struct epoch_node *n)
     peer_event_free(CONTAINER_OF(n, struct peer_event, dead));
 }
 
-/* Publishes a new version of the table for other loops. Returns false on allocation failure, and they then
- * keep seeing the previous version. */
-static bool publish_table(struct peer_table *b)
+/* Publishes a new version of the table for other loops. */
+static void publish_table(struct peer_table *b)
 {
     struct epoch_reader *r = &b->cluster->api_loop->reader;
-    struct shown *s = malloc(sizeof *s + b->count * sizeof s->list[0]);
-    if (s == NULL)
-        return false;
+    struct shown *s = must_malloc(sizeof *s + b->count * sizeof s->list[0]);
     for (size_t i = 0; i < b->count; i++)
         s->list[i] = b->list[i].peer;
     s->peers = (struct js_peers){.count = b->count, .list = s->list};
     struct shown *old = atomic_exchange(&b->shown, s);
     if (old != NULL)
         epoch_retire(r, &old->dead, free_retired);
-    return true;
 }
 
 /* ---- updating the table ---- */
@@ -126,8 +124,9 @@ static struct known *find(struct peer_table *b, raft_id id)
 
 static struct known *add(struct peer_table *b)
 {
-    if (b->count >= PEERS_MAX || !ARRAY_RESERVE(b->list, b->cap, b->count + 1, 8))
+    if (b->count >= PEERS_MAX)
         return NULL;
+    ARRAY_MUST_RESERVE(b->list, b->cap, b->count + 1, 8);
     b->list[b->count] = (struct known){.told = NULL};
     return &b->list[b->count++];
 }
@@ -199,13 +198,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     }
     struct known before = *k;
     *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->api_loop->now};
-    if (!publish_table(
-            b)) { /* The previous event must stay, because the published table still points into it. */
-        *k = before;
-        b->count -= before.peer.id == 0;
-        peer_event_free(told);
-        return;
-    }
+    publish_table(b);
     if (lacks_features(&peer) && !lacks_features(&before.peer))
         warn_of_peer(b, peer.name, told->doc.server.flags);
     if (before.told != NULL)
@@ -233,10 +226,9 @@ void js_peers_set_report(struct peer_table *b, raft_id id, struct js_report *rep
     }
     struct js_report *old = report_of(k);
     k->peer.report = report;
-    if (report != old && !publish_table(b)) { /* The next report, or its expiry, tries again. */
-        k->peer.report = old;
-        free(report);
-    } else if (old != NULL) {
+    if (report != old)
+        publish_table(b);
+    if (old != NULL) {
         epoch_retire(&b->cluster->api_loop->reader, &old->dead, free_retired);
     }
 }
@@ -246,10 +238,8 @@ static void set_offline(struct peer_table *b, struct known *k)
     if (k == NULL || !k->peer.online || k->peer.id == b->cluster->self)
         return;
     k->peer.online = false;
-    if (publish_table(b))
-        notify_meta(b);
-    else
-        k->peer.online = true; /* The periodic check of silent servers marks it offline later. */
+    publish_table(b);
+    notify_meta(b); /* The periodic check of silent servers marks it offline later. */
 }
 
 void js_peers_linked(struct peer_table *b, raft_id id, bool there)
@@ -262,10 +252,8 @@ void js_peers_linked(struct peer_table *b, raft_id id, bool there)
         k->peer.lame_duck &= !k->ended;
         k->ended = false;
         k->heard = b->cluster->api_loop->now;
-        if (publish_table(b))
-            notify_meta(b);
-        else
-            k->peer.online = false; /* The server's next STATSZ marks it online. */
+        publish_table(b);
+        notify_meta(b); /* The server's next STATSZ marks it online. */
     }
 }
 
@@ -277,8 +265,8 @@ static void on_shutdown_or_lame_duck(struct peer_table *b, const struct internal
     struct known *k = find(b, js_peer_id(told->doc.server.name));
     if (k != NULL && l->tag == TAG_DUCK) {
         k->peer.lame_duck = true;
-        if (publish_table(b)) /* After a failure the next STATSZ publishes the change. */
-            notify_meta(b);
+        publish_table(b);
+        notify_meta(b);
     } else if (k != NULL) {
         k->ended |= slice_eq(k->peer.server_id, told->doc.server.id);
         set_offline(b, k);
@@ -294,7 +282,7 @@ raft_id js_cluster_mark_peer(struct js_cluster *c, slice server_id, enum js_peer
         if (!slice_eq(p->server_id, server_id))
             continue;
         *(mark == JS_MARK_LEAVING ? &p->lame_duck : &p->evacuated) = true;
-        (void)publish_table(b); /* After a failure the next STATSZ publishes the change. */
+        publish_table(b); /* After a failure the next STATSZ publishes the change. */
         return p->id;
     }
     return 0;
@@ -325,14 +313,12 @@ static void check(void *ctx)
 
 /* ---- lifecycle ---- */
 
-/* Adds an entry for this server, which serves until its own STATSZ event arrives. Returns false on allocation
- * failure. */
-static bool add_self(struct peer_table *b)
+/* Adds an entry for this server, which serves until its own STATSZ event arrives. */
+static void add_self(struct peer_table *b)
 {
     const struct js_cluster_options *o = &b->cluster->options;
     struct known *k = add(b);
-    if (k == NULL)
-        return false;
+    assert(k != NULL);
     k->peer = (struct js_peer){.id = b->cluster->self,
                                .name = o->server,
                                .cluster = o->cluster,
@@ -342,7 +328,6 @@ static bool add_self(struct peer_table *b)
                                .account_nrg = true,
                                .is_midge = true};
     k->heard = env_mono_ns(o->env);
-    return true;
 }
 
 static bool listen_to_servers(struct peer_table *b)
@@ -363,14 +348,11 @@ static bool listen_to_servers(struct peer_table *b)
 
 struct peer_table *js_peers_new(struct js_cluster *c)
 {
-    struct peer_table *b = calloc(1, sizeof *b);
-    if (b == NULL)
-        return NULL;
+    struct peer_table *b = must_calloc(1, sizeof *b);
     b->cluster = c;
-    if (add_self(b) && publish_table(b))
-        return b;
-    js_peers_free(b);
-    return NULL;
+    add_self(b);
+    publish_table(b);
+    return b;
 }
 
 bool js_peers_listen(struct peer_table *b, struct account *system)

@@ -3,6 +3,7 @@
  * 2.2). All members reach the same result once they know each other. */
 #include "jetstream/raft_groups/manager_private.h"
 
+#include "base/must.h"
 #include "account/accounts.h"
 
 #include <assert.h>
@@ -19,9 +20,7 @@ struct traffic {
 
 struct traffic *js_traffic_new(slice owner, slice stream)
 {
-    struct traffic *s = calloc(1, sizeof *s + owner.len);
-    if (s == NULL)
-        return NULL;
+    struct traffic *s = must_calloc(1, sizeof *s + owner.len);
     s->stream = js_stream_key(owner, stream);
     s->len = owner.len;
     memcpy(s->owner, slice_ptr(owner), owner.len);

@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/container_of.h"
 #include "base/memory_budget.h"
+#include "base/must.h"
 #include "raft/shared_buffer.h"
 
 #include <assert.h>
@@ -55,9 +56,7 @@ static uint32_t allocate_slot(struct js_wire *w)
 {
     if (w->free == NONE) {
         uint32_t count = w->count == 0 ? 16 : 2 * w->count;
-        struct group_sub *grown = realloc(w->subs, count * sizeof *grown);
-        if (grown == NULL)
-            return NONE;
+        struct group_sub *grown = must_realloc(w->subs, count * sizeof *grown);
         w->subs = grown;
         for (; w->count < count; w->count++) {
             grown[w->count] = (struct group_sub){.next = w->free};
@@ -213,10 +212,7 @@ void js_wire_join(struct js_wire *w, struct raft_group *g)
         join(g);
         return;
     }
-    if (!ARRAY_RESERVE(w->offline, w->offline_cap, w->offline_count + 1, 8)) {
-        join(g); /* Without memory the group joins too early, which costs it one election at most. */
-        return;
-    }
+    ARRAY_MUST_RESERVE(w->offline, w->offline_cap, w->offline_count + 1, 8);
     w->offline[w->offline_count++] = g;
 }
 

@@ -11,6 +11,8 @@
  * copied. */
 #include "jetstream/source/source_private.h"
 
+#include "base/must.h"
+
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -119,9 +121,7 @@ static struct handover *open_handover(struct sourcing *s, slice origin)
         h->waits = true;
         return h;
     }
-    h = malloc(sizeof *h);
-    if (h == NULL)
-        return NULL;
+    h = must_malloc(sizeof *h);
     *h = (struct handover){.origin = js_out(), .waits = true};
     codec_out_put(&h->origin, origin);
     if (codec_out_ok(&h->origin)) {
@@ -151,9 +151,7 @@ static bool add_predecessor(struct sourcing *s, struct predecessor *p, bool comp
 bool handover_retire(const struct upstream *in, const struct stream_config *config)
 {
     struct sourcing *s = in->all;
-    struct predecessor *p = malloc(sizeof *p);
-    if (p == NULL)
-        return false;
+    struct predecessor *p = must_malloc(sizeof *p);
     *p = (struct predecessor){.name = js_out(),
                               .identity = js_out(),
                               .deletes = {js_out(), js_out()},
@@ -217,9 +215,7 @@ bool handovers_recover(struct sourcing *s)
     for (const struct fact *f = NULL; (f = facts_next(stream_facts(s->options.stream), f)) != NULL;) {
         if (f->kind != FACT_ATTACHMENT || names_get(&s->by_name, f->name) != NULL)
             continue;
-        struct predecessor *p = malloc(sizeof *p);
-        if (p == NULL)
-            return false;
+        struct predecessor *p = must_malloc(sizeof *p);
         *p = (struct predecessor){.name = js_out(), .identity = js_out(), .deletes = {js_out(), js_out()}};
         codec_out_put(&p->name, f->name);
         const struct attachment a = attachment_of(f);

@@ -1,6 +1,7 @@
 #include "jetstream/source/source_private.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -146,9 +147,7 @@ static bool make_transforms(struct upstream *in, const struct stream_source *c)
 static struct upstream *make_upstream(struct sourcing *s, const struct stream_source *c, slice name,
                                       size_t slot)
 {
-    struct upstream *in = calloc(1, sizeof *in);
-    if (in == NULL)
-        return NULL;
+    struct upstream *in = must_calloc(1, sizeof *in);
     *in = (struct upstream){.all = s,
                             .slot = (uint32_t)slot,
                             .config = c,
@@ -184,8 +183,7 @@ static struct upstream *find(const struct sourcing *s, slice name)
     return names_get(&s->by_name, name);
 }
 
-/* Sets *slot to an unused slot, and adds one if necessary. Returns false on allocation failure, or if there
- * are SLOTS_MAX slots. */
+/* Sets *slot to an unused slot, and adds one if necessary. Returns false if there are SLOTS_MAX slots. */
 static bool find_free_slot(struct sourcing *s, size_t *slot)
 {
     while (s->first_free < s->count && s->slots[s->first_free] != NULL)
@@ -193,10 +191,9 @@ static bool find_free_slot(struct sourcing *s, size_t *slot)
     *slot = s->first_free;
     if (*slot < s->count)
         return true;
-    struct upstream **more = s->count == SLOTS_MAX ? NULL : realloc(s->slots, (s->count + 1) * sizeof *more);
-    if (more == NULL)
+    if (s->count == SLOTS_MAX)
         return false;
-    s->slots = more;
+    s->slots = must_realloc(s->slots, (s->count + 1) * sizeof(struct upstream *));
     s->slots[s->count++] = NULL;
     return true;
 }
@@ -283,8 +280,8 @@ static bool track(struct sourcing *s)
 /* Returns a clone of the stream's configuration, or NULL on allocation failure. */
 static struct stream_config *copy_config(const struct stream *stream)
 {
-    struct stream_config *c = calloc(1, sizeof *c);
-    if (c != NULL && stream_config_copy(c, stream_config(stream)))
+    struct stream_config *c = must_calloc(1, sizeof *c);
+    if (stream_config_copy(c, stream_config(stream)))
         return c;
     free(c);
     return NULL;
@@ -445,9 +442,7 @@ struct sourcing *sourcing_new(const struct sourcing_options *o, int64_t now)
     assert(o->stream != NULL && o->sink.send != NULL && o->sink.subscribe != NULL &&
            o->sink.unsubscribe != NULL);
     assert(o->sink.wake_at != NULL && o->sink.random != NULL && o->sink.log != NULL);
-    struct sourcing *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct sourcing *s = must_calloc(1, sizeof *s);
     s->options = *o;
     s->losses = stream_losses(o->stream);
     s->wake_requested = STORE_TIME_NONE;

@@ -7,6 +7,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -141,13 +142,9 @@ void atomic_batches_expire(struct stream *s, int64_t now)
 
 static bool open_batch(struct stream *s, slice id, int64_t now)
 {
-    struct atomic_batch *b = NULL;
     if (s->atomic_open >= open_max(s) || !ledger_reserve(s->options.atomic_batches, 1))
         return false;
-    if ((b = calloc(1, sizeof(*b))) == NULL) {
-        ledger_release(s->options.atomic_batches, 1);
-        return false;
-    }
+    struct atomic_batch *b = must_calloc(1, sizeof(*b));
     b->id_len = id.len;
     memcpy(b->id, slice_ptr(id), id.len);
     b->touched = now;

@@ -1,6 +1,7 @@
 /* The registry of a stream's consumers, and their notifications. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/must.h"
 #include "jetstream/config/probe.h"
 
 #include "jetstream/config/consumer_settings.h"
@@ -12,10 +13,9 @@
 /* Bytes of queued removals, beyond which consumers recount their pending messages. */
 #define QUEUED_REMOVALS_MAX (1u << 20)
 
-bool registry_init(struct consumer_registry *m, uint64_t seed)
+void registry_init(struct consumer_registry *m, uint64_t seed)
 {
     m->filters = filter_index_new(seed);
-    return m->filters != NULL;
 }
 
 void registry_free(struct consumer_registry *m)
@@ -54,16 +54,12 @@ static void remove_filters(struct consumer_registry *m, const struct consumer_co
         filter_index_remove(m->filters, filter_at(c, i), who);
 }
 
-static bool add_filters(struct consumer_registry *m, const struct consumer_config *c,
+static void add_filters(struct consumer_registry *m, const struct consumer_config *c,
                         struct stream_consumer *who)
 {
     for (size_t i = 0; i < filter_count(c); i++) {
-        if (!filter_index_add(m->filters, filter_at(c, i), who)) {
-            remove_filters(m, c, i, who);
-            return false;
-        }
+        filter_index_add(m->filters, filter_at(c, i), who);
     }
-    return true;
 }
 
 /* Returns the index of the name in the sorted list, or the index at which it would be inserted. */
@@ -175,13 +171,10 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
                                              const struct stream_consumer_ops *ops, void *consumer)
 {
     struct consumer_registry *m = &s->consumer_registry;
-    struct stream_consumer **list = realloc(m->list, (m->count + 1) * sizeof(struct stream_consumer *));
-    struct stream_consumer *who = malloc(sizeof(*who));
-    m->list = list != NULL ? list : m->list;
-    if (list == NULL || who == NULL || !add_filters(m, config, who)) {
-        free(who);
-        return NULL;
-    }
+    struct stream_consumer **list = must_realloc(m->list, (m->count + 1) * sizeof(struct stream_consumer *));
+    struct stream_consumer *who = must_malloc(sizeof(*who));
+    m->list = list;
+    add_filters(m, config, who);
     *who = (struct stream_consumer){.config = config,
                                     .filter_digest = consumer_config_filter_digest(config),
                                     .ops = ops,
@@ -204,19 +197,15 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
     return who;
 }
 
-bool stream_consumer_update(struct stream *s, struct stream_consumer *who,
+void stream_consumer_update(struct stream *s, struct stream_consumer *who,
                             const struct consumer_config *config)
 {
     struct consumer_registry *m = &s->consumer_registry;
     remove_filters(m, who->config, filter_count(who->config), who);
     list_dead_letters(m, who, false);
     count_consumer(m, who->config, false);
-    bool done = add_filters(m, config, who);
-    if (!done)
-        /* Restores the old filters, in the memory that has just been freed. */
-        add_filters(m, who->config, who);
-    else
-        who->config = config;
+    add_filters(m, config, who);
+    who->config = config;
     list_dead_letters(m, who, true);
     note_invisible_messages(s, who);
     count_consumer(m, who->config, true);
@@ -224,9 +213,8 @@ bool stream_consumer_update(struct stream *s, struct stream_consumer *who,
     uint64_t digest = consumer_config_filter_digest(who->config);
     bool has_new_filters = s->config.retention == RETENTION_WORKQUEUE && digest != who->filter_digest;
     who->filter_digest = digest;
-    if (has_new_filters || (done && s->config.retention == RETENTION_INTEREST))
+    if (has_new_filters || s->config.retention == RETENTION_INTEREST)
         retention_sweep(s, 1);
-    return done;
 }
 
 static void unlink_matches(struct consumer_registry *m, const struct stream_consumer *who)
@@ -345,14 +333,11 @@ void registry_assume_stored(struct consumer_registry *m, uint64_t last)
 void registry_stored(struct consumer_registry *m, uint64_t seq, slice subject)
 {
     struct with_matches n = {m, seq};
-    bool failed = false;
     m->noted_through = seq;
     if (m->holder != NULL)
         m->holder->stored(m->holder, seq, subject);
     if (m->count > 0)
-        filter_index_each(m->filters, subject, note_new, &n, &failed);
-    if (failed)
-        note_all(&n);
+        filter_index_each(m->filters, subject, note_new, &n);
 }
 
 static bool reads_nothing(void *ctx, void *who)
@@ -363,10 +348,9 @@ static bool reads_nothing(void *ctx, void *who)
 
 bool registry_has_interest(struct consumer_registry *m, slice subject)
 {
-    bool failed = false;
     if (m->holder != NULL && m->holder->needs(m->holder, HOLDER_NEW_MESSAGE, subject))
         return true;
-    return m->count > 0 && (!filter_index_each(m->filters, subject, reads_nothing, NULL, &failed) || failed);
+    return m->count > 0 && !filter_index_each(m->filters, subject, reads_nothing, NULL);
 }
 
 static void wake(struct consumer_registry *m, uint64_t visible)
@@ -446,7 +430,7 @@ static void report_removed(struct stream *s, int64_t now)
         struct removal one = {take_u64(&r), now};
         s->view.evicted = take_u8(&r) != 0;
         s->view.removed_subject = take_bytes(&r, take_u32(&r));
-        filter_index_each(m->filters, s->view.removed_subject, notify_removed, &one, &many);
+        filter_index_each(m->filters, s->view.removed_subject, notify_removed, &one);
     }
     s->view.removed_subject = SLICE_EMPTY;
     buf_free(&gone);

@@ -82,8 +82,8 @@ struct consumer_registry {
     uint64_t early_from, early_to;
 };
 
-/* Initializes a zeroed registry. `seed` is random. Returns false on allocation failure. */
-bool registry_init(struct consumer_registry *, uint64_t seed);
+/* Initializes a zeroed registry. `seed` is random. */
+void registry_init(struct consumer_registry *, uint64_t seed);
 /* Takes a message out of `leaving`, or all of them for 0. */
 void registry_forget_leaving(struct consumer_registry *, uint64_t seq);
 /* Frees the registry. All consumers must have left. */
@@ -101,7 +101,7 @@ void registry_assume_stored(struct consumer_registry *, uint64_t last);
 /* Queues the removal of a message for registry_notify. Sequence 0 stands for a bulk removal.
  * `evicted` says that no request has caused it. */
 void registry_removed(struct consumer_registry *, uint64_t seq, slice subject, bool evicted);
-/* Returns true if a consumer's filter matches the subject, and also on allocation failure. */
+/* Returns true if a consumer's filter matches the subject. */
 bool registry_has_interest(struct consumer_registry *, slice subject);
 
 /* Calls `interrupted` of the holder, if there is one. */

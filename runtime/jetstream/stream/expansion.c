@@ -1,5 +1,7 @@
 #include "jetstream/stream/expansion.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 #define AT_ONCE_MAX 50000 /* subjects that one store call may look at */
@@ -24,14 +26,9 @@ static bool collect(void *ctx, slice subject, struct subject_entry *entry)
         c->rc = STORE_TOO_MANY;
         return false;
     }
-    uint8_t *copy = malloc(subject.len + 1);
-    if (copy != NULL) {
-        names_put(c->found, slice_make(memcpy(copy, slice_ptr(subject), subject.len), subject.len), copy);
-        return true;
-    }
-    free(copy);
-    c->rc = STORE_NO_MEMORY;
-    return false;
+    uint8_t *copy = must_malloc(subject.len + 1);
+    names_put(c->found, slice_make(memcpy(copy, slice_ptr(subject), subject.len), subject.len), copy);
+    return true;
 }
 
 static enum store_rc list_found(struct expansion *x, struct store_filter *literals)

@@ -6,6 +6,8 @@
  * leader can continue it. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/must.h"
+
 #include <inttypes.h>
 #include <midge/headers.h>
 #include <midge/quote.h>
@@ -95,18 +97,13 @@ static uint16_t first_flow(const struct stream *s, uint16_t max)
     return s->fast_open > 1 ? 1 : max < FLOW_MAX ? max : FLOW_MAX;
 }
 
-/* Opens a batch and returns its link in the list. Returns NULL if too many are open, or on allocation
- * failure. */
+/* Opens a batch and returns its link in the list. Returns NULL if too many are open. */
 static struct fast_batch **open_batch(struct stream *s, const struct fast_position *p, int64_t now)
 {
     size_t max = s->options.batches.fast_per_stream > 0 ? s->options.batches.fast_per_stream : OPEN_MAX;
     if (s->fast_open >= max || !ledger_reserve(s->options.fast_batches, 1))
         return NULL;
-    struct fast_batch *b = calloc(1, sizeof(*b));
-    if (b == NULL) {
-        ledger_release(s->options.fast_batches, 1);
-        return NULL;
-    }
+    struct fast_batch *b = must_calloc(1, sizeof(*b));
     b->id_len = p->id.len;
     memcpy(b->id, slice_ptr(p->id), p->id.len);
     b->gap_ok = p->gap_ok;

@@ -1,5 +1,7 @@
 #include "jetstream/stream/inflight.h"
 
+#include "base/must.h"
+
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -36,8 +38,10 @@ bool inflight_matches(const struct inflight *f, slice filter)
 static struct inflight_subject *get_subject(struct inflight *f, slice subject)
 {
     struct inflight_subject *s = table_get(&f->subjects, subject);
-    if (s == NULL && (s = calloc(1, sizeof *s + subject.len)) != NULL)
+    if (s == NULL) {
+        s = must_calloc(1, sizeof *s + subject.len);
         put(f, &f->subjects, &s->item, s->subject, subject);
+    }
     return s;
 }
 
@@ -107,8 +111,6 @@ static void update_growth(struct inflight *f, struct inflight_subject *s)
 bool inflight_add(struct inflight *f, const struct inflight_message *m)
 {
     struct inflight_subject *s = get_subject(f, m->subject);
-    if (s == NULL)
-        return false;
     if ((m->keep && !keep_content(s, m->hdr, m->data)) || (m->id.len > 0 && !add_id(f, m->id))) {
         if (s->msgs == 0)
             drop_subject(f, s);

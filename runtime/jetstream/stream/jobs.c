@@ -89,7 +89,6 @@ static bool does_not_await(void *ctx, void *who)
 /* A message that only stops its key has its whole dead letter, and is not spared. */
 static bool is_spared(const struct stream *s, const struct store_msg *m)
 {
-    bool failed = false;
     for (const struct stream_consumer *c = s->consumer_registry.with_dead_letters; c != NULL;
          c = c->next_with_dead_letters) {
         const struct consumer_state *state = c->ops->state(c->consumer);
@@ -99,8 +98,7 @@ static bool is_spared(const struct stream *s, const struct store_msg *m)
             return true;
     }
     return !filter_index_each(s->consumer_registry.filters, m->subject, does_not_await,
-                              &(struct unread_search){s, m->seq}, &failed) ||
-           failed;
+                              &(struct unread_search){s, m->seq});
 }
 
 bool stream_spares_job(const struct stream *s, const struct store_msg *m)

@@ -114,8 +114,8 @@ static enum store_rc replace_copies(struct stream *s, struct seqset *seqs)
             rc = dead_copy_pass_back(s->store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return rc;
-        if (rc == STORE_OK && !seqset_insert(seqs, m.seq))
-            return STORE_NO_MEMORY;
+        if (rc == STORE_OK)
+            seqset_insert(seqs, m.seq);
         (void)seqset_remove(seqs, seq);
     }
     return STORE_OK;

@@ -113,10 +113,9 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
                      .seq = seq,
                      .addressee = copies_addressee(s, seq),
                      .consumed = consumed};
-    bool failed = false;
     if (stream_may_lack_consumers(s) || (holder != NULL && holder->needs(holder, seq, subject)))
         return true;
-    if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n, &failed) || failed)
+    if (!filter_index_each(s->consumer_registry.filters, subject, does_not_need, &n))
         return true;
     if (s->config.retention == RETENTION_WORKQUEUE && !n.matched_worker &&
         s->consumer_registry.unopened[0] != '\0')
@@ -151,8 +150,6 @@ static void note_proposed_removal(struct stream *s, uint64_t seq)
     if (s->config.discard != STORE_DISCARD_NEW || store_subject_at(s->store, seq, &m.subject) != STORE_OK)
         return;
     struct seqmap_entry *e = seqmap_put(&r->leaving, seq);
-    if (e == NULL)
-        return;
     e->b = (int64_t)(hash_bytes(m.subject, s->inflight.seed) >> 1);
     store_state(s->store, &st);
     if (e->a == 0 && s->config.max_bytes > 0 && st.bytes > (uint64_t)s->config.max_bytes / 2 &&

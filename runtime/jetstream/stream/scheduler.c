@@ -349,8 +349,7 @@ void schedules_read(struct stream *s, slice bytes)
     if (!s->config.allow_msg_schedules || bytes.len == 0)
         return;
     s->schedules = schedule_table_new(s->options.hash_seed);
-    if (s->schedules != NULL && schedule_table_read(s->schedules, bytes, &fault) == STORE_OK &&
-        fault != SIDE_GOOD)
+    if (schedule_table_read(s->schedules, bytes, &fault) == STORE_OK && fault != SIDE_GOOD)
         stream_log(s, 2, "Error decoding message scheduling state: %s",
                    fault == SIDE_VERSION ? "msg scheduling: encoded version not known" : "unexpected EOF");
 }
@@ -367,9 +366,8 @@ bool schedules_write(const struct stream *s, struct byte_buf *out)
     return true;
 }
 
-/* Starts a scan of the messages that the table does not cover yet, with a new table if necessary. Returns
- * false on allocation failure. */
-static bool begin_scan(struct stream *s)
+/* Starts a scan of the messages that the table does not cover yet, with a new table if necessary. */
+static void begin_scan(struct stream *s)
 {
     struct store_state st;
     if (s->schedules_invalid) {
@@ -379,9 +377,7 @@ static bool begin_scan(struct stream *s)
     s->schedules_invalid = s->schedules_stale = false;
     if (s->schedules == NULL)
         s->schedules = schedule_table_new(s->options.hash_seed);
-    s->schedules_scan = s->schedules != NULL;
-    if (s->schedules == NULL)
-        return false;
+    s->schedules_scan = true;
     uint64_t from = schedule_table_begin(s->schedules, s->store);
     store_state(s->store, &st);
     if (from > 0 && !s->ready && s->config.storage == STORE_FILE)
@@ -390,7 +386,6 @@ static bool begin_scan(struct stream *s)
             "Message scheduling state is outdated; attempting to recover using linear scan (seq %" PRIu64
             " to %" PRIu64 ")",
             from, st.last);
-    return true;
 }
 
 enum store_rc schedules_recover(struct stream *s, int64_t now)
@@ -398,8 +393,8 @@ enum store_rc schedules_recover(struct stream *s, int64_t now)
     struct reading r = {s, now};
     if (!s->config.allow_msg_schedules)
         return STORE_OK;
-    if ((!s->schedules_scan || s->schedules_invalid || s->schedules == NULL) && !begin_scan(s))
-        return STORE_NO_MEMORY;
+    if (!s->schedules_scan || s->schedules_invalid || s->schedules == NULL)
+        begin_scan(s);
     enum store_rc rc = schedule_table_piece(s->schedules, s->store, SCAN_STEP, read_message, &r);
     s->schedules_scan = rc == STORE_MORE || rc == STORE_AGAIN;
     for (const struct fact *f = NULL; !s->schedules_scan && (f = facts_next(&s->facts, f)) != NULL;) {

@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "jetstream/stream/redriven_copies.h"
+#include "base/must.h"
 #include "base/turn_work.h"
 #include "base/sync_exemption.h"
 #include "jetstream/config/consumer_settings.h"
@@ -239,9 +240,7 @@ static void assert_required_callbacks(const struct stream_options *o)
 struct stream *stream_new(const struct stream_options *o)
 {
     assert_required_callbacks(o);
-    struct stream *s = calloc(1, sizeof(*s));
-    if (s == NULL)
-        return NULL;
+    struct stream *s = must_calloc(1, sizeof(*s));
     struct codec_out *out[BUFFERS];
     buffers_of(s, out);
     for (size_t i = 0; i < BUFFERS; i++)
@@ -255,10 +254,10 @@ struct stream *stream_new(const struct stream_options *o)
     memcpy(&s->ids.other_seed, o->hash_seed + sizeof(s->ids.seed), sizeof(s->ids.other_seed));
     s->inflight.seed = s->facts.index.seed = s->ids.seed;
     s->inflight.max_per_subject = o->config->max_msgs_per_subject;
+    registry_init(&s->consumer_registry, s->ids.seed);
     if (!stream_config_copy(&s->config, o->config) || !out_set(&s->domain, o->domain) ||
         !out_set(&s->account, o->account) || !out_set(&s->account_hash, o->account_hash) ||
-        !write_ack_head(s) || !registry_init(&s->consumer_registry, s->ids.seed) ||
-        !mappings_make(&s->mappings, &s->config)) {
+        !write_ack_head(s) || !mappings_make(&s->mappings, &s->config)) {
         stream_free(s);
         return NULL;
     }
@@ -561,14 +560,7 @@ static void maintain(struct stream *s, int64_t now)
 
 void stream_when_ready(struct stream *s, stream_done_fn fn, void *ctx)
 {
-    struct js_failure why = {0};
-    struct fetcher *list = realloc(s->fetchers, (s->fetcher_count + 1) * sizeof(*list));
-    if (list == NULL) {
-        js_fail_text(&why, JS_ERR_STREAM_STORE_FAILED, "%s", store_rc_text(STORE_NO_MEMORY));
-        fn(ctx, &why, 0);
-        return;
-    }
-    s->fetchers = list;
+    s->fetchers = must_realloc(s->fetchers, (s->fetcher_count + 1) * sizeof *s->fetchers);
     s->fetchers[s->fetcher_count++] = (struct fetcher){fn, ctx};
 }
 

@@ -150,15 +150,13 @@ const struct consumer_stream *stream_for_consumers(const struct stream *);
 
 struct stream_consumer;
 
-/* Registers a consumer and returns its handle, or NULL on allocation failure. The configuration must be
- * validated and contain the consumer's name. The stream borrows it until the consumer leaves or is
- * updated. */
+/* Registers a consumer and returns its handle. The configuration must be validated and contain the consumer's
+ * name. The stream borrows it until the consumer leaves or is updated. */
 struct stream_consumer *stream_consumer_join(struct stream *, const struct consumer_config *,
                                              const struct stream_consumer_ops *, void *consumer);
 /* Replaces the borrowed configuration; the old one must still be valid during the call. With interest
- * retention, messages that no consumer needs any more are then removed. Returns false and keeps the old
- * configuration on allocation failure. */
-bool stream_consumer_update(struct stream *, struct stream_consumer *, const struct consumer_config *);
+ * retention, messages that no consumer needs any more are then removed. */
+void stream_consumer_update(struct stream *, struct stream_consumer *, const struct consumer_config *);
 /* Unregisters a consumer and frees the handle. With `deleted`, interest retention removes the messages
  * that only this consumer needed. Pass false at shutdown, so that they stay. */
 void stream_consumer_leave(struct stream *, struct stream_consumer *, bool deleted);
@@ -468,7 +466,7 @@ struct stream_get_request {
  * delay its reply with stream_when_durable. */
 enum store_rc stream_get(struct stream *, const struct stream_get_request *, struct store_msg *m, bool *safe);
 /* Calls `fn` after the store's next completed read from disk, so that it can repeat a call that returned
- * STORE_AGAIN. On allocation failure it calls `fn` at once with the error. */
+ * STORE_AGAIN. */
 void stream_when_ready(struct stream *, stream_done_fn fn, void *ctx);
 
 /* Serves a request on $JS.API.DIRECT.GET.<stream> (semantics 15). `subject` is the part of the request's

@@ -1,6 +1,7 @@
 /* An MQTT connection: parses and dispatches its packets, checks its keep-alive, and handles its close. */
 
 #include "mqtt/connection/connection_private.h"
+#include "base/must.h"
 #include "websocket/upgrade.h"
 
 #include <errno.h>
@@ -328,12 +329,8 @@ static const struct client_speech speech = {.bytes = on_bytes,
 
 static struct client *new_client(struct mqtt_host *h)
 {
-    struct client *c = client_new(h->clients);
-    struct mqtt *m = c == NULL ? NULL : calloc(1, sizeof *m);
-    if (m == NULL) {
-        free(c);
-        return NULL;
-    }
+    struct client *c = client_new();
+    struct mqtt *m = must_calloc(1, sizeof *m);
     m->host = h;
     codec_mqtt_init(&m->parser, CODEC_MQTT_FROM_CLIENT);
     m->parser.accept_v5 = !mqtt_settings_now(h).no_v5;
@@ -352,32 +349,26 @@ static void free_client(struct client *c)
 void mqtt_accept(struct mqtt_host *h, struct net_loop *l, struct env_pipe *pipe)
 {
     struct client *c = new_client(h);
-    if (c == NULL) {
-        env_pipe_close(pipe, true);
-        return;
-    }
     int rc = net_conn_init(&c->conn, l, pipe, &client_handler, client_settings(h->clients)->max_pending);
     if (rc < 0) {
         log_err(h->clients->log, "client connection: %s", strerror(-rc));
         free_client(c);
         return;
     }
-    if (client_begin(c, h->clients, CLIENT_MQTT, SLICE_EMPTY))
-        client_begin_direct(c);
+    client_begin(c, h->clients, CLIENT_MQTT, SLICE_EMPTY);
+    client_begin_direct(c);
 }
 
 void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
                            const struct websocket_request *r)
 {
     struct client *c = new_client(h);
-    if (c == NULL)
-        return;
     if (!websocket_upgrade_complete(d, r, &c->conn, &client_handler,
                                     client_settings(h->clients)->max_pending)) {
         free_client(c);
         return;
     }
     c->needs_secret = r->needs_secret;
-    if (client_begin(c, h->clients, CLIENT_MQTT_WEBSOCKET, r->forwarded))
-        client_begin_upgraded(c);
+    client_begin(c, h->clients, CLIENT_MQTT_WEBSOCKET, r->forwarded);
+    client_begin_upgraded(c);
 }

@@ -8,6 +8,8 @@
  * later. AUTH 0 confirms the success. Until then the client keeps its previous identity. */
 
 #include "mqtt/connection/connection_private.h"
+
+#include "base/must.h"
 #include <stdlib.h>
 
 /* The options of a CONNECT, kept until the client has sent its signature. */
@@ -24,12 +26,10 @@ static slice copy(uint8_t **at, slice text)
     return slice_make(to, text.len);
 }
 
-/* Allocates an exchange with a copy of the options, or returns NULL. `who` is a public key or a JWT. */
+/* Allocates an exchange with a copy of the options. `who` is a public key or a JWT. */
 static struct mqtt_auth_exchange *new_exchange(const struct codec_connect *said, slice who)
 {
-    struct mqtt_auth_exchange *p = malloc(sizeof *p + said->name.len + who.len);
-    if (p == NULL)
-        return NULL;
+    struct mqtt_auth_exchange *p = must_malloc(sizeof *p + said->name.len + who.len);
     uint8_t *at = p->bytes;
     p->said = *said;
     p->said.name = copy(&at, said->name);
@@ -66,10 +66,7 @@ static void send_challenge(struct client *c, slice properties, const struct code
     if (!mqtt_property_find(properties, CODEC_MQTT_AUTH_DATA, &who))
         who.text = SLICE_EMPTY;
     m->exchange = new_exchange(said, who.text);
-    if (m->exchange == NULL)
-        mqtt_fail(c, "out of memory");
-    else
-        send_auth(c, MQTT_CONTINUE_AUTH, slice_str(c->nonce));
+    send_auth(c, MQTT_CONTINUE_AUTH, slice_str(c->nonce));
 }
 
 bool mqtt_auth_begin(struct client *c, const struct codec_mqtt_connect *p, const struct codec_connect *said)

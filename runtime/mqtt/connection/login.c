@@ -246,11 +246,12 @@ static void save_record(struct mqtt_session *s)
         .created = s->present && s->lifecycle.created != 0 ? s->lifecycle.created : now,
         .connected = now,
         .silence = m->host->alone ? 0 : m->keep_alive};
-    if (s->abandoned || !mqtt_record_owner(s->client, &s->lifecycle) || !mqtt_session_prepare(s)) {
+    if (s->abandoned || !mqtt_record_owner(s->client, &s->lifecycle)) {
         refuse_record(s, MQTT_UNAVAILABLE,
                       s->abandoned ? "ending the previous session failed" : "out of memory");
         return;
     }
+    mqtt_session_prepare(s);
     mqtt_session_save(s, true);
     mqtt_session_then(s, convert);
 }

@@ -160,8 +160,8 @@ void mqtt_publish_internal(struct mqtt_account *a, struct net_loop *l, slice sub
 /* [loop] Publishes a JetStream API request whose replies go to the caller's own subscription on `reply`,
  * which may be empty. */
 void mqtt_call_unawaited(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body);
-/* [loop of `r`] Subscribes `service` in the account. The account's sublist owns the result. Returns NULL on
- * allocation failure. */
+/* [loop of `r`] Subscribes `service` in the account. The account's sublist owns the result. Returns NULL if a
+ * subject is invalid. */
 struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice subject,
                            struct delivery_service *service);
 /* Writes the body of a request that deletes the message `seq` into `out`, and returns it. */
@@ -177,7 +177,7 @@ void mqtt_requests_end(struct mqtt_host *h, struct net_loop *l);
  * account's `replies` service. */
 enum delivery_verdict mqtt_take_reply(struct mqtt_account *a, struct origin *from, struct message *m);
 /* [loop of `r`] Subscribes the account's `replies` service to this server's reply subjects. The caller must
- * have set the service's `take` callback. Returns false on allocation failure. */
+ * have set the service's `take` callback. Returns false if a subject is invalid. */
 bool mqtt_requests_open(struct mqtt_account *a, struct epoch_reader *r);
 
 /* The parts of a JetStream API response or PubAck that MQTT needs. Absent members are zero. */

@@ -1,6 +1,8 @@
 /* Parses the replies of JetStream, and decides what each error means. */
 #include "mqtt/core/core.h"
 
+#include "base/must.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -183,8 +185,8 @@ bool mqtt_parse_response(const struct mqtt_reply *r, struct mqtt_js_response *a)
 {
     *a = (struct mqtt_js_response){.repeated = r->repeated};
     if (r->failed != NULL) {
-        a->memory = strdup(r->failed);
-        fail(a, a->memory != NULL ? a->memory : "out of memory");
+        a->memory = must_strdup(r->failed);
+        fail(a, a->memory);
         a->outcome = MQTT_TRANSIENT;
         return false;
     }

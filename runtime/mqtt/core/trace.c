@@ -1,5 +1,6 @@
 /* Logs MQTT packets while protocol tracing is on, in the format of docs/spec/mqtt.md, section 2. */
 #include "account/oidc/token.h"
+#include "base/must.h"
 #include "mqtt/core/core.h"
 
 #include <stdio.h>
@@ -64,12 +65,11 @@ static void put_filters(struct codec_out *out, const struct codec_mqtt_filters *
     struct codec_mqtt_filter f;
     const char *between = "[";
     while (codec_mqtt_filter_next(&rest, with_options, &f)) {
-        uint8_t *subject = malloc(MQTT_SUBJECT_ROOM(f.filter.len));
+        uint8_t *subject = must_malloc(MQTT_SUBJECT_ROOM(f.filter.len));
         put(out, between);
         codec_out_put(out, f.filter);
         put(out, " (");
-        if (subject != NULL)
-            codec_out_put(out, slice_make(subject, mqtt_subject_of(f.filter, true, subject)));
+        codec_out_put(out, slice_make(subject, mqtt_subject_of(f.filter, true, subject)));
         put(out, ")");
         if (with_options)
             put_number(out, " QoS=", f.qos);

@@ -1,6 +1,7 @@
 #include "mqtt/format/alias.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include <stdlib.h>
 
 /* The lengths of topics that get an alias. A shorter topic saves nothing, and a longer one is too large to
@@ -14,17 +15,15 @@ struct mqtt_aliases {
     } slots[MQTT_ALIASES];
 };
 
-bool mqtt_alias_set(struct mqtt_aliases **table, uint32_t alias, slice text)
+void mqtt_alias_set(struct mqtt_aliases **table, uint32_t alias, slice text)
 {
-    if (*table == NULL && (*table = calloc(1, sizeof **table)) == NULL)
-        return false;
-    char *copy = malloc(text.len), **at = &(*table)->slots[alias - 1].text;
-    if (copy != NULL)
-        memcpy(copy, text.ptr, text.len);
+    if (*table == NULL)
+        *table = must_calloc(1, sizeof **table);
+    char *copy = must_malloc(text.len), **at = &(*table)->slots[alias - 1].text;
+    memcpy(copy, text.ptr, text.len);
     free(*at);
     *at = copy;
-    (*table)->slots[alias - 1].len = copy == NULL ? 0 : text.len;
-    return copy != NULL;
+    (*table)->slots[alias - 1].len = text.len;
 }
 
 slice mqtt_alias_get(const struct mqtt_aliases *table, uint32_t alias)
@@ -44,7 +43,9 @@ uint16_t mqtt_alias_choose(struct mqtt_aliases **table, uint32_t most, slice tex
     /* Topics with the same hash share an alias, and the latest one holds it. */
     uint16_t alias = (uint16_t)(1 + hash_bytes(text, 0) % most);
     *known = slice_eq(mqtt_alias_get(*table, alias), text);
-    return *known || mqtt_alias_set(table, alias, text) ? alias : 0;
+    if (!*known)
+        mqtt_alias_set(table, alias, text);
+    return alias;
 }
 
 void mqtt_aliases_free(struct mqtt_aliases *table)

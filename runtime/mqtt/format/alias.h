@@ -15,9 +15,8 @@ enum { MQTT_ALIASES = 16 }; /* the highest alias */
 
 struct mqtt_aliases;
 
-/* Maps `alias` (1 to MQTT_ALIASES) to a copy of `text`. Returns false on allocation failure; the alias is
- * then unset. */
-bool mqtt_alias_set(struct mqtt_aliases **table, uint32_t alias, slice text);
+/* Maps `alias` (1 to MQTT_ALIASES) to a copy of `text`. */
+void mqtt_alias_set(struct mqtt_aliases **table, uint32_t alias, slice text);
 
 /* Returns the text of `alias`, valid until the alias is set again, or an empty slice if it is unset. */
 slice mqtt_alias_get(const struct mqtt_aliases *table, uint32_t alias);

@@ -1,5 +1,6 @@
 #include "mqtt/format/properties.h"
 
+#include "base/must.h"
 #include "delivery/api_guard.h"
 #include "mqtt/format/topic.h"
 #include <inttypes.h>
@@ -192,7 +193,7 @@ static void write_pair(struct writer *w, slice name, slice value)
 
 static void write_response_topic(struct writer *w, slice subject)
 {
-    uint8_t *topic = mqtt_has_topic(subject) && !api_guard_is_call(subject) ? malloc(subject.len) : NULL;
+    uint8_t *topic = mqtt_has_topic(subject) && !api_guard_is_call(subject) ? must_malloc(subject.len) : NULL;
     if (topic != NULL)
         write_once(w, CODEC_MQTT_RESPONSE_TOPIC, CODEC_MQTT_STRING,
                    slice_make(topic, mqtt_topic_of(subject, topic)), 0);

@@ -1,5 +1,6 @@
 #include "mqtt/format/topic.h"
 
+#include "base/must.h"
 #include "codec/utf8.h"
 
 #include <stdlib.h>
@@ -11,15 +12,12 @@ bool mqtt_is_string(slice text)
 }
 
 /* Returns whether the subject's topic maps back to the same subject. Otherwise a stray slash makes it a
- * second spelling of the topic, which the permissions for the first spelling would not cover. Returns false
- * on allocation failure. */
+ * second spelling of the topic, which the permissions for the first spelling would not cover. */
 static bool is_canonical(slice subject)
 {
     uint8_t small[1024];
     size_t room = subject.len + MQTT_SUBJECT_ROOM(subject.len);
-    uint8_t *topic = room <= sizeof small ? small : malloc(room);
-    if (topic == NULL)
-        return false;
+    uint8_t *topic = room <= sizeof small ? small : must_malloc(room);
     uint8_t *back = topic + subject.len;
     size_t len = mqtt_subject_of(slice_make(topic, mqtt_topic_of(subject, topic)), false, back);
     bool same = slice_eq(slice_make(back, len), subject);

@@ -7,6 +7,7 @@
  * A server that does not know the streams has a lane for each subject. It also asks the leader of the queues,
  * which replies in the stream's place if there is none. */
 #include "base/list.h"
+#include "base/must.h"
 #include "delivery/mqtt_capture.h"
 #include "mqtt/publish/publish.h"
 
@@ -262,8 +263,9 @@ static struct mqtt_capture_lane *lane_for(struct client *c, uint32_t key)
     struct mqtt_capture_lane *l = all->lanes;
     while (l != NULL && l->key != key)
         l = l->next;
-    if (l != NULL || (l = malloc(sizeof *l)) == NULL)
+    if (l != NULL)
         return l;
+    l = must_malloc(sizeof *l);
     if (all->publisher == 0)
         env_random(c->conn.loop->env, &all->publisher, sizeof all->publisher);
     *l = (struct mqtt_capture_lane){.next = all->lanes,
@@ -283,8 +285,8 @@ static bool begin_capture(struct origin *from, struct message *m, struct mqtt_ac
                           struct mqtt_live_copy how, struct mqtt_captor captor)
 {
     struct mqtt_captures *all = &mqtt_of(a->client)->captures;
-    struct capture *x = malloc(sizeof *x);
-    struct mqtt_message *copy = x == NULL ? NULL : mqtt_message_new(m->subject, m->hdr, m->data, 0);
+    struct capture *x = must_malloc(sizeof *x);
+    struct mqtt_message *copy = mqtt_message_new(m->subject, m->hdr, m->data, 0);
     struct mqtt_capture_lane *l = copy == NULL ? NULL : lane_for(a->client, captor.stream);
     if (l == NULL) {
         mqtt_message_drop(copy);

@@ -1,6 +1,7 @@
 /* Distributes an MQTT message: delivers it to live subscribers, stores it for sessions, and updates the
  * retained message. */
 #include "delivery/api_guard.h"
+#include "base/must.h"
 #include "mqtt/retained/retained.h"
 #include "mqtt/format/sparkplug.h"
 #include "mqtt/retained/sync.h"
@@ -64,13 +65,11 @@ bool mqtt_may_use_targets(struct client *c, const struct mqtt_publication *p)
     return allowed;
 }
 
-/* Returns `prefix` followed by the subject, which the caller frees, or NULL on allocation failure. */
+/* Returns `prefix` followed by the subject, which the caller frees. */
 static char *prefixed_subject(const char *prefix, slice subject, size_t *len)
 {
     size_t before = strlen(prefix);
-    char *text = malloc(before + subject.len + 1);
-    if (text == NULL)
-        return NULL;
+    char *text = must_malloc(before + subject.len + 1);
     *len = before + subject.len;
     memcpy(text, prefix, before);
     memcpy(text + before, subject.ptr, subject.len);
@@ -141,11 +140,11 @@ static void start_write(const struct mqtt_publisher *s, slice subject, slice hdr
     bool retained = slice_starts(subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
     unsigned flags = (retained ? MQTT_WRITE_REPLACES : MQTT_WRITE_ORDERED) |
                      (p->is_will ? MQTT_WRITE_WILL : 0u) | (a != NULL ? MQTT_WRITE_ACKED : 0u);
-    struct write *w = hdr.len == 0 ? NULL : malloc(sizeof *w);
-    if (w == NULL) {
+    if (hdr.len == 0) {
         fail_for_memory(s, a);
         return;
     }
+    struct write *w = must_malloc(sizeof *w);
     *w = (struct write){.session = s->session, .ack = a};
     if (retained)
         w->node = mqtt_retained_publish(
@@ -165,29 +164,27 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
     char flags[16];
     size_t len, topic_len = mqtt_topic_of(subject, NULL);
     char *to = prefixed_subject("$MQTT.rmsgs.", subject, &len);
-    uint8_t *topic = malloc(topic_len + 1);
-    if (to != NULL && topic != NULL) {
-        mqtt_topic_of(subject, topic);
-        snprintf(flags, sizeof flags, "%s%x", p->payload.len == 0 ? "-" : "", 1u | (unsigned)p->qos << 1);
-        codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-RTopic:"));
-        codec_out_put(&hdr, mqtt_fits_header(slice_make(topic, topic_len)) ? slice_make(topic, topic_len)
-                                                                           : subject);
-        codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-RFlags:"));
-        codec_out_put(&hdr, slice_str(flags));
-        codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-ROrigin:"));
-        codec_out_put(&hdr, slice_str(s->account->host->node));
-        /* A reload applies the permissions of the configured user with this name to the message. */
-        if (s->user.len > 0 && !s->has_token && mqtt_fits_header(s->user)) {
-            codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-RSource:"));
-            codec_out_put(&hdr, s->user);
-        }
-        codec_out_put(&hdr, SLICE_LIT("\r\n"));
-        mqtt_sync_stamp(s->account->sync, subject,
-                        (struct mqtt_stamp){slice_str(s->session->hash), s->session->lifecycle.connected},
-                        p->is_will, &hdr);
-        codec_out_put(&hdr, p->lines);
-        codec_out_put(&hdr, SLICE_LIT("\r\n"));
+    uint8_t *topic = must_malloc(topic_len + 1);
+    mqtt_topic_of(subject, topic);
+    snprintf(flags, sizeof flags, "%s%x", p->payload.len == 0 ? "-" : "", 1u | (unsigned)p->qos << 1);
+    codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-RTopic:"));
+    codec_out_put(&hdr,
+                  mqtt_fits_header(slice_make(topic, topic_len)) ? slice_make(topic, topic_len) : subject);
+    codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-RFlags:"));
+    codec_out_put(&hdr, slice_str(flags));
+    codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-ROrigin:"));
+    codec_out_put(&hdr, slice_str(s->account->host->node));
+    /* A reload applies the permissions of the configured user with this name to the message. */
+    if (s->user.len > 0 && !s->has_token && mqtt_fits_header(s->user)) {
+        codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-RSource:"));
+        codec_out_put(&hdr, s->user);
     }
+    codec_out_put(&hdr, SLICE_LIT("\r\n"));
+    mqtt_sync_stamp(s->account->sync, subject,
+                    (struct mqtt_stamp){slice_str(s->session->hash), s->session->lifecycle.connected},
+                    p->is_will, &hdr);
+    codec_out_put(&hdr, p->lines);
+    codec_out_put(&hdr, SLICE_LIT("\r\n"));
     if (p->payload.len > 0)
         mqtt_sync_own(s->account->sync, s->loop, subject);
     else if (hdr.len > 0 && codec_out_ok(&hdr))
@@ -265,10 +262,6 @@ static void publish_birth_certificate(const struct mqtt_publisher *s, const stru
 {
     size_t len;
     char *to = prefixed_subject(SPARKPLUG_CERTIFICATES, subject, &len);
-    if (to == NULL) {
-        fail_for_memory(s, a);
-        return;
-    }
     struct message m = {.subject = slice_make(to, len), .data = p->payload};
     retain(s, p, m.subject, a);
     if (p->payload.len > 0)
@@ -295,9 +288,7 @@ static bool store(const struct mqtt_publisher *s, const struct mqtt_publication 
 static bool release(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
                     const struct message *live, struct mqtt_ack *a)
 {
-    struct release *r = malloc(sizeof *r);
-    if (r == NULL)
-        return false;
+    struct release *r = must_malloc(sizeof *r);
     *r = (struct release){a, mqtt_message_new(live->subject, live->hdr, live->reply, 0), release_id(p)};
     if (r->live != NULL && store(s, p, to, a, on_released, r))
         return true;
@@ -325,10 +316,6 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     size_t len;
     /* The subject is copied, because the next publish overwrites a mapped subject. */
     char *to = prefixed_subject("$MQTT.msgs.", p.subject, &len);
-    if (to == NULL) {
-        fail_for_memory(s, a);
-        return;
-    }
     if (a != NULL)
         mqtt_ack_wait(a); /* a write that fails at once closes the connection, which must not free `a` yet */
     p.subject = slice_make(to + 11, len - 11);

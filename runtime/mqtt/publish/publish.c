@@ -2,6 +2,7 @@
 
 #include "mqtt/publish/publish.h"
 #include "base/list.h"
+#include "base/must.h"
 #include <midge/fabric.h>
 #include <midge/headers.h>
 #include <midge/json.h>
@@ -28,11 +29,7 @@ static bool is_ahead_of_store(const struct client *c)
 static struct mqtt_ack *add_ack(struct client *c, enum codec_mqtt_type type, uint16_t id)
 {
     struct mqtt *m = mqtt_of(c);
-    struct mqtt_ack *a = calloc(1, sizeof *a);
-    if (a == NULL) {
-        mqtt_fail(c, "out of memory");
-        return NULL;
-    }
+    struct mqtt_ack *a = must_calloc(1, sizeof *a);
     *a = (struct mqtt_ack){.client = c,
                            .session = type == CODEC_MQTT_PUBACK ? NULL : m->session,
                            .type = (uint8_t)type,
@@ -301,9 +298,10 @@ static void put_line(struct codec_out *out, const char *name, slice value)
 static bool swap_staged(struct mqtt *m, uint16_t id, bool staged)
 {
     uint8_t bit = (uint8_t)(1u << (id & 7));
-    if (m->staged == NULL && (!staged || (m->staged = calloc((UINT16_MAX + 1) / 8, 1)) == NULL))
-        /* If the bitmap cannot be allocated, JetStream still refuses a second message for the packet id. */
+    if (m->staged == NULL && !staged)
         return false;
+    if (m->staged == NULL)
+        m->staged = must_calloc((UINT16_MAX + 1) / 8, 1);
     bool before = m->staged[id / 8] & bit;
     m->staged[id / 8] = (uint8_t)(staged ? m->staged[id / 8] | bit : m->staged[id / 8] & ~bit);
     return before;
@@ -544,14 +542,12 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
         }
     }
     struct mqtt_ack *a = add_ack(c, CODEC_MQTT_PUBCOMP, id);
-    if (a == NULL)
-        return;
     char *text;
     slice where = stage_subject(c, id, &text);
     a->staged_here = staged_here;
-    a->loaded = malloc(sizeof *a->loaded);
+    a->loaded = must_malloc(sizeof *a->loaded);
     mqtt_ack_wait(a);
-    if (load_staged(a, a->loaded != NULL ? where : SLICE_EMPTY, on_loaded))
+    if (load_staged(a, where, on_loaded))
         QUEUE_APPEND(&mqtt_of(c)->releases, a, next_release);
     else
         free(a->loaded);
@@ -593,10 +589,8 @@ static slice topic_of(struct client *c, const struct codec_mqtt_publish *p)
         mqtt_fail_for(c, MQTT_BAD_ALIAS, "topic alias %u is above %d", alias.number, MQTT_ALIASES);
         return SLICE_EMPTY;
     }
-    if (p->topic.len > 0 && !mqtt_alias_set(&m->aliases, alias.number, p->topic)) {
-        mqtt_fail(c, "out of memory");
-        return SLICE_EMPTY;
-    }
+    if (p->topic.len > 0)
+        mqtt_alias_set(&m->aliases, alias.number, p->topic);
     slice topic = mqtt_alias_get(m->aliases, alias.number);
     if (topic.len == 0)
         mqtt_fail_for(c, MQTT_PROTOCOL_ERROR, "topic alias %u is not defined", alias.number);
@@ -685,9 +679,8 @@ bool mqtt_wait_for_peers(struct client *c, const struct codec_mqtt_publish *p)
     slice topic = topic_of(c, p);
     if (topic.len == 0)
         return true; /* The connection is closed. */
-    uint8_t *text = malloc(MQTT_SUBJECT_ROOM(topic.len));
-    bool waits = text == NULL ||
-                 mqtt_awaits_peers(c, slice_make(text, mqtt_subject_of(topic, false, text)), p->properties);
+    uint8_t *text = must_malloc(MQTT_SUBJECT_ROOM(topic.len));
+    bool waits = mqtt_awaits_peers(c, slice_make(text, mqtt_subject_of(topic, false, text)), p->properties);
     free(text);
     if (waits)
         net_conn_pause(&c->conn, c->conn.loop->now + MQTT_VERDICT_POLL);
@@ -706,11 +699,9 @@ void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p)
     if (topic.len == 0 || (mqtt_of(c)->is_draining && p->qos > 0))
         return;
     if (MQTT_SUBJECT_ROOM(topic.len) > sizeof room)
-        out = malloc(MQTT_SUBJECT_ROOM(topic.len));
-    slice subject = out == NULL ? SLICE_EMPTY : slice_make(out, mqtt_subject_of(topic, false, out));
-    if (out == NULL)
-        mqtt_fail(c, "out of memory");
-    else if (subject.len == 0)
+        out = must_malloc(MQTT_SUBJECT_ROOM(topic.len));
+    slice subject = slice_make(out, mqtt_subject_of(topic, false, out));
+    if (subject.len == 0)
         mqtt_fail_for(c, MQTT_BAD_TOPIC, "character not supported for MQTT topics");
     else
         map_and_publish(c, p, subject);

@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "base/list.h"
+#include "base/must.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
 #include "jetstream/mqtt_queues/numbers.h"
@@ -163,7 +164,7 @@ static bool post(struct mqtt_relay *r, slice subject, const struct message *m,
     buf_slice(&hdr, order != NULL ? SLICE_LIT(MQTT_SYNCED_HEAD) : SLICE_LIT("NATS/1.0\r\n"));
     buf_slice(&hdr, slice_from(m->hdr, sizeof "NATS/1.0\r\n" - 1));
     const slice reply = order == NULL ? m->reply : SLICE_EMPTY;
-    struct arrival *a = hdr.failed || !has_room ? NULL : malloc(sizeof *a + reply.len + 1);
+    struct arrival *a = hdr.failed || !has_room ? NULL : must_malloc(sizeof *a + reply.len + 1);
     struct mqtt_message *copy = a == NULL ? NULL : mqtt_message_new(subject, buf_view(&hdr), m->data, 0);
     buf_free(&hdr);
     if (copy == NULL) {
@@ -215,20 +216,16 @@ static char *offer(struct mqtt_relay_hook *hook, const struct origin *from, slic
 
 static struct mqtt_relay *new_relay(struct mqtt_account *a, struct net_loop *l)
 {
-    struct mqtt_relay *r = calloc(1, sizeof *r);
-    if (r == NULL || (r->session = calloc(1, sizeof *r->session)) == NULL) {
-        free(r);
-        return NULL;
-    }
+    struct mqtt_relay *r = must_calloc(1, sizeof *r);
+    r->session = must_calloc(1, sizeof *r->session);
     r->session->account = a;
     r->session->loop = l;
     return r;
 }
 
-bool mqtt_relay_new(struct mqtt_account *a)
+void mqtt_relay_new(struct mqtt_account *a)
 {
     a->relay = new_relay(a, &a->host->clients->loops->loops[0]);
-    return a->relay != NULL;
 }
 
 bool mqtt_relay_take(struct mqtt_account *a, const struct message *m)

@@ -19,8 +19,8 @@
 /* Sets a->relay, unless it is set. After an allocation failure it stays NULL, and the caller tries again
  * later. */
 void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l);
-/* [any] Sets a->relay on a host that only relays. Returns false on allocation failure. */
-bool mqtt_relay_new(struct mqtt_account *a);
+/* [any] Sets a->relay on a host that only relays. */
+void mqtt_relay_new(struct mqtt_account *a);
 /* [any loop] Returns whether that relay will write the message. A reply subject then gets a PubAck. */
 bool mqtt_relay_take(struct mqtt_account *a, const struct message *m);
 /* Returns the number of messages that wait. `r` may be NULL. */

@@ -4,6 +4,7 @@
  * or of the reaper after a delay or a crash. It removes the will from the record after the writes have ended.
  * A crash in between repeats the will. */
 #include "client/login_record.h"
+#include "base/must.h"
 #include "codec/bytes.h"
 #include "mqtt/retained/sync.h"
 #include "mqtt/publish/publish.h"
@@ -14,11 +15,9 @@
 struct mqtt_will *mqtt_will_new(const struct codec_mqtt_connect *p)
 {
     struct codec_mqtt_property delay;
-    uint8_t *text = malloc(MQTT_SUBJECT_ROOM(p->will_topic.len));
-    slice subject =
-        text == NULL ? SLICE_EMPTY : slice_make(text, mqtt_subject_of(p->will_topic, false, text));
-    struct mqtt_will *w =
-        text == NULL ? NULL : malloc(sizeof *w + subject.len + p->will_payload.len + p->will_properties.len);
+    uint8_t *text = must_malloc(MQTT_SUBJECT_ROOM(p->will_topic.len));
+    slice subject = slice_make(text, mqtt_subject_of(p->will_topic, false, text));
+    struct mqtt_will *w = malloc(sizeof *w + subject.len + p->will_payload.len + p->will_properties.len);
     if (w != NULL) {
         uint8_t *at = w->bytes;
         w->user = NULL;

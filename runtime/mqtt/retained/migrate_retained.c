@@ -2,6 +2,8 @@
  * to a subject of its own, one at a time, before the account's first client is admitted. */
 
 #include "mqtt/retained/retained.h"
+
+#include "base/must.h"
 #include <midge/json.h>
 #include <midge/subject.h>
 #include <stdio.h>
@@ -174,12 +176,10 @@ static void load_next_old_message(struct mqtt_move *g)
  * subject. Returns false on failure. */
 static bool write_config(const struct mqtt_move *g, bool one_each, struct codec_out *out)
 {
-    struct codec_json *p = malloc(sizeof *p);
+    struct codec_json *p = must_malloc(sizeof *p);
     struct codec_json_writer w = codec_json_writer_on(out);
     struct codec_json_token tok;
     slice raw;
-    if (p == NULL)
-        return false;
     codec_json_init(p, slice_str(g->config));
     bool ok = codec_json_next(p, &tok) == CODEC_JSON_OBJECT;
     codec_json_object(&w);
@@ -275,7 +275,7 @@ void mqtt_migrate_retained(struct mqtt_account *a, struct net_loop *l, slice inf
         done(a, NULL);
         return;
     }
-    struct mqtt_move *g = config == NULL ? NULL : calloc(1, sizeof *g);
+    struct mqtt_move *g = config == NULL ? NULL : must_calloc(1, sizeof *g);
     if (g == NULL) {
         free(config);
         done(a, "retained messages stream cannot be updated");

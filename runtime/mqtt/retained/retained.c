@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/memory_budget.h"
+#include "base/must.h"
 #include "mqtt/retained/retained_tree.h"
 #include "mqtt/retained/sync.h"
 #include "delivery/withheld.h"
@@ -146,17 +147,13 @@ struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, 
     struct mqtt_message *m = mqtt_message_of_retained(subject, hdr, payload);
     pthread_mutex_lock(&r->lock);
     struct mqtt_node *n = mqtt_tree_make(r->root, subject);
-    if (n != NULL) {
-        set_message(r, n, m);
-        /* The node stays until the consumer delivers this message, so that older deliveries are
-         * recognized. */
-        n->in_use = true;
-        n->storing++;
-        r->storing++;
-    }
+    set_message(r, n, m);
+    /* The node stays until the consumer delivers this message, so that older deliveries are
+     * recognized. */
+    n->in_use = true;
+    n->storing++;
+    r->storing++;
     pthread_mutex_unlock(&r->lock);
-    if (n == NULL)
-        mqtt_message_drop(m);
     return n;
 }
 
@@ -421,7 +418,7 @@ static void plan_deletion(struct mqtt_retained *r, struct net_loop *l, uint64_t 
     if (waits)
         buf_u64(&r->markers, seq);
     pthread_mutex_unlock(&r->lock);
-    struct marker *k = waits ? NULL : malloc(sizeof *k);
+    struct marker *k = waits ? NULL : must_malloc(sizeof *k);
     if (k != NULL) {
         *k = (struct marker){.task = {.fn = delete_marker}, .account = r->account, .seq = seq};
         net_post(l, &k->task);
@@ -505,17 +502,19 @@ static void set_removal(struct mqtt_retained *r, slice subject, struct mqtt_mess
     }
     if (marker == NULL)
         return;
-    if ((r->removed[0] == NULL || r->removals >= REMOVALS_KEPT) && (n = calloc(1, sizeof *n)) != NULL) {
+    if (r->removed[0] == NULL || r->removals >= REMOVALS_KEPT) {
+        n = must_calloc(1, sizeof *n);
         n->children.seed = r->account->host->seed;
         free_tree(r->removed[1]);
         r->removed[1] = r->removed[0];
         r->removed[0] = n;
         r->removals = 0;
     }
-    if (r->removed[0] == NULL || (n = mqtt_tree_make(r->removed[0], subject)) == NULL) {
+    if (r->removed[0] == NULL) {
         mqtt_message_drop(marker);
         return;
     }
+    n = mqtt_tree_make(r->removed[0], subject);
     mqtt_message_drop(n->message);
     n->message = marker;
     r->removals++;
@@ -768,10 +767,9 @@ void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l, uint64_t end
     struct load wanted = {.account = a, .loop = l, .end = end, .done = done};
     mqtt_token(a->host, wanted.token);
     memcpy(wanted.token, a->host->node, MQTT_HASH);
-    struct load *load = malloc(sizeof *load);
-    if (load != NULL)
-        *load = wanted;
-    if (load != NULL && switch_consumer(load, l) && create_consumer(load, on_first_attempt))
+    struct load *load = must_malloc(sizeof *load);
+    *load = wanted;
+    if (switch_consumer(load, l) && create_consumer(load, on_first_attempt))
         return;
     free(load);
     end_request(&wanted, false, &MQTT_NO_MEMORY);
@@ -946,11 +944,8 @@ struct mqtt_message *mqtt_retained_find(struct mqtt_retained *r, slice subject)
 
 struct mqtt_retained *mqtt_retained_new(struct mqtt_account *a)
 {
-    struct mqtt_retained *r = calloc(1, sizeof *r);
-    if (r == NULL || (r->root = calloc(1, sizeof *r->root)) == NULL) {
-        free(r);
-        return NULL;
-    }
+    struct mqtt_retained *r = must_calloc(1, sizeof *r);
+    r->root = must_calloc(1, sizeof *r->root);
     r->service.take = on_consumer_delivery;
     r->account = a;
     r->root->children.seed = a->host->seed;

@@ -19,7 +19,7 @@
 
 struct mqtt_node;
 
-/* Creates an empty index. Returns NULL on allocation failure. */
+/* Creates an empty index. */
 struct mqtt_retained *mqtt_retained_new(struct mqtt_account *a);
 /* Frees the index after the loops have ended. NULL is allowed. */
 void mqtt_retained_free(struct mqtt_retained *r);
@@ -40,7 +40,7 @@ uint64_t mqtt_retained_ticket(struct mqtt_retained *r, int64_t now);
 bool mqtt_retained_is_current(struct mqtt_account *a, struct net_loop *l, uint64_t ticket);
 
 /* Applies a publish of this server, and returns the node to pass to mqtt_retained_stored when JetStream has
- * replied (`seq` is 0 after an error). Returns NULL on allocation failure. */
+ * replied (`seq` is 0 after an error). */
 struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload);
 void mqtt_retained_stored(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq);
 

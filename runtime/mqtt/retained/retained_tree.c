@@ -1,5 +1,7 @@
 #include "mqtt/retained/retained_tree.h"
 
+#include "base/must.h"
+
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -14,9 +16,7 @@ static slice take_token(slice *rest, uint32_t depth)
 
 static struct mqtt_node *add_child(struct mqtt_node *parent, slice token)
 {
-    struct mqtt_node *n = calloc(1, sizeof *n + token.len);
-    if (n == NULL)
-        return NULL;
+    struct mqtt_node *n = must_calloc(1, sizeof *n + token.len);
     memcpy(n->token, slice_ptr(token), token.len);
     n->children.seed = parent->children.seed;
     n->parent = parent;
@@ -31,10 +31,8 @@ struct mqtt_node *mqtt_tree_make(struct mqtt_node *root, slice subject)
     while (subject.len > 0) {
         slice token = take_token(&subject, n->depth);
         struct mqtt_node *child = table_get(&n->children, token);
-        if (child == NULL && (child = add_child(n, token)) == NULL) {
-            mqtt_tree_prune(n);
-            return NULL;
-        }
+        if (child == NULL)
+            child = add_child(n, token);
         n = child;
     }
     return n;

@@ -3,6 +3,7 @@
  * its hub. */
 #include "mqtt/retained/sync_private.h"
 
+#include "base/must.h"
 #include "delivery/mqtt_forward.h"
 
 #include <midge/subject.h>
@@ -167,8 +168,9 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
 static struct sync_peer *peer_of(struct mqtt_sync *y, const char *node)
 {
     struct sync_peer *p = table_get(&y->peers, slice_str(node));
-    if (p != NULL || y->peers.count >= PEERS_MAX || (p = calloc(1, sizeof *p)) == NULL)
+    if (p != NULL || y->peers.count >= PEERS_MAX)
         return p;
+    p = must_calloc(1, sizeof *p);
     p->sync = y;
     p->known = y->inherited;
     memcpy(p->node, node, sizeof p->node);
@@ -536,8 +538,7 @@ static void follow_hubs(struct mqtt_sync *y)
         fetched = known < fetched ? known : fetched;
     }
     y->fetched = fetched;
-    if (hubs < ledger_used(&a->leafnodes) ||
-        y->peers.count == 0) /* The next tick repairs an allocation failure. */
+    if (hubs < ledger_used(&a->leafnodes) || y->peers.count == 0)
         (void)mqtt_want(&y->everything, a, &y->loop->reader, SLICE_LIT(MQTT_RETAINED_PREFIX ">"));
     else if (hubs > 0)
         mqtt_wants_expire(&y->everything, a, &y->loop->reader, INT64_MAX);
@@ -709,9 +710,8 @@ static enum delivery_verdict on_peer_message(struct delivery_service *s, struct 
     if (is_write && (y->watched >= WATCHED_MAX || !mqtt_sync_is_foreign(y, m->hdr)))
         return DELIVERY_NO;
     slice subject = slice_from(m->subject, is_write ? sizeof MQTT_RETAINED_PREFIX - 1 : MQTT_SYNC_PREFIX);
-    struct arrival *a = malloc(sizeof *a);
-    struct mqtt_message *copy =
-        a == NULL ? NULL : mqtt_message_new(subject, m->hdr, is_write ? SLICE_EMPTY : m->data, 0);
+    struct arrival *a = must_malloc(sizeof *a);
+    struct mqtt_message *copy = mqtt_message_new(subject, m->hdr, is_write ? SLICE_EMPTY : m->data, 0);
     if (copy == NULL) {
         free(a);
         y->losses++;
@@ -726,15 +726,13 @@ static enum delivery_verdict on_peer_message(struct delivery_service *s, struct 
 
 /* ---- lifetime ---- */
 
-bool mqtt_sync_new(struct mqtt_account *a)
+void mqtt_sync_new(struct mqtt_account *a)
 {
     struct mqtt_host *h = a->host;
     const struct mqtt_settings *s = &h->settings;
     if (s->hubs == 0 && !s->is_hub)
-        return true;
-    struct mqtt_sync *y = a->sync = calloc(1, sizeof *y);
-    if (y == NULL)
-        return false;
+        return;
+    struct mqtt_sync *y = a->sync = must_calloc(1, sizeof *y);
     y->service.take = on_peer_message;
     y->kick.fn = run_kick;
     y->account = a;
@@ -751,7 +749,6 @@ bool mqtt_sync_new(struct mqtt_account *a)
         memcpy(y->former_domain, y->domain, sizeof y->domain);
         mqtt_site_hash(s->site, y->domain);
     }
-    return true;
 }
 
 void mqtt_sync_start(struct mqtt_sync *y)

@@ -19,8 +19,8 @@
 /* How long a hub keeps removal markers for a leaf node that is away. */
 #define MQTT_PEER_FORGET (NS_PER_SECOND * 7 * 86400)
 
-/* [any, under the host's lock] Sets a->sync if the account needs it. Returns false on allocation failure. */
-bool mqtt_sync_new(struct mqtt_account *a);
+/* [any, under the host's lock] Sets a->sync if the account needs it. */
+void mqtt_sync_new(struct mqtt_account *a);
 /* [any, once] Starts the work after the account's streams are ready. */
 void mqtt_sync_start(struct mqtt_sync *y);
 void mqtt_sync_stop(struct mqtt_sync *y);

@@ -1,6 +1,8 @@
 /* Pulls a peer's retained messages, and stores those that are newer: sync_private.h. */
 #include "mqtt/retained/sync_private.h"
 
+#include "base/must.h"
+
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdio.h>
@@ -181,7 +183,7 @@ static bool has_qos(const struct mqtt_message *m)
 /* Stores `m` with this time in place of `old`, which may be NULL. Takes the reference to `m`. */
 static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, const struct mqtt_message *old)
 {
-    struct import *i = m == NULL || p->pull.writes >= SYNC_PAGE ? NULL : malloc(sizeof *i);
+    struct import *i = m == NULL || p->pull.writes >= SYNC_PAGE ? NULL : must_malloc(sizeof *i);
     if (i == NULL) {
         mqtt_message_drop(m);
         p->pull.failed = true;
@@ -336,12 +338,12 @@ static void run_defence(struct net_task *task, struct net_loop *l)
 }
 
 /* Queues `m` for `defend`, and takes the reference. Returns false, and leaves the reference with the caller,
- * if too many values wait or on allocation failure. */
+ * if too many values wait. */
 static bool post_defence(struct mqtt_sync *y, struct mqtt_message *m)
 {
-    struct defence *d = y->defended < DEFENDED_MAX ? malloc(sizeof *d) : NULL;
-    if (d == NULL)
+    if (y->defended >= DEFENDED_MAX)
         return false;
+    struct defence *d = must_malloc(sizeof *d);
     *d = (struct defence){.task = {.fn = run_defence}, .sync = y, .message = m};
     y->defended++;
     net_post(y->loop, &d->task);

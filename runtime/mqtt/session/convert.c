@@ -44,11 +44,10 @@ static bool is_final(const struct mqtt_session *s, enum mqtt_form form)
 
 /* ---- step 2. These return false on allocation failure. ---- */
 
-static bool switch_to_queue(struct mqtt_session *s)
+static void switch_to_queue(struct mqtt_session *s)
 {
     s->queued = true;
-    if (mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL) == NULL)
-        return false;
+    mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL);
     for (struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
         if (e->source.feed != NULL && !e->source.feed->shared)
             mqtt_entry_set_feed(s, e, s->reader);
@@ -62,29 +61,25 @@ static bool switch_to_queue(struct mqtt_session *s)
             f->positions[part] = old->cursor > old->floor ? old->cursor : old->floor;
             if (old->maybe_sent > f->positions[part] && old->maybe_sent > s->reader->maybe_sent)
                 s->reader->maybe_sent = old->maybe_sent;
-            if (mqtt_feed_new(s, MQTT_FEED_STRAY, NULL, old->consumer) == NULL)
-                return false;
+            mqtt_feed_new(s, MQTT_FEED_STRAY, NULL, old->consumer);
             mqtt_feed_close(old);
         }
     }
     s->adopted = false;
-    return true;
 }
 
 /* A filter whose queue is gone, and whose position was never saved, starts at the end of the stream. */
-static bool switch_to_consumers(struct mqtt_session *s)
+static void switch_to_consumers(struct mqtt_session *s)
 {
     bool is_exact = s->reader->state == MQTT_FEED_READY;
     mqtt_reader_leave(s);
     s->queued = false;
     s->queue_left = true;
-    if (s->queue.releases.count > 0 && s->pubrel == NULL &&
-        mqtt_feed_new(s, MQTT_FEED_PUBREL, NULL, NULL) == NULL)
-        return false;
+    if (s->queue.releases.count > 0 && s->pubrel == NULL)
+        mqtt_feed_new(s, MQTT_FEED_PUBREL, NULL, NULL);
     MQTT_EACH_FILTER(s, f)
     {
-        if (!mqtt_filter_adjust_feeds(s, f))
-            return false;
+        mqtt_filter_adjust_feeds(s, f);
         for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
             struct mqtt_feed *feed = f->feeds[part];
             feed->cursor = feed->accepted = mqtt_filter_position(s, f, part);
@@ -96,7 +91,6 @@ static bool switch_to_consumers(struct mqtt_session *s)
             mqtt_entry_set_feed(s, e, e->filter != NULL ? e->filter->feeds[e->parent] : NULL);
     }
     mqtt_feed_close(s->reader);
-    return true;
 }
 
 /* ---- the steps ---- */
@@ -160,7 +154,7 @@ static void return_to_queue(struct mqtt_session *s)
                "max_consumers: a Go server would lose its messages");
     s->keeps_queue = true;
     s->queue_left = false;
-    s->abandoned |= !switch_to_queue(s);
+    switch_to_queue(s);
     mqtt_session_then(s, save_and_continue);
 }
 
@@ -181,8 +175,10 @@ static void choose_conversion_step(struct mqtt_session *s)
     } else {
         if (form == MQTT_FORM_BOTH && !queue_is_gone)
             delete_leftover(s);
+        else if (s->queued)
+            switch_to_consumers(s);
         else
-            s->abandoned |= !(s->queued ? switch_to_consumers(s) : switch_to_queue(s));
+            switch_to_queue(s);
         mqtt_session_then(s, save_and_continue);
     }
 }
@@ -208,17 +204,15 @@ static void continue_conversion(struct mqtt_session *s)
     mqtt_session_then(s, choose_conversion_step);
 }
 
-bool mqtt_session_prepare(struct mqtt_session *s)
+void mqtt_session_prepare(struct mqtt_session *s)
 {
     if (mqtt_session_form(s) == MQTT_FORM_NONE)
         s->queued = mqtt_uses_queues(s->account);
     s->adopted &= !s->queued;
     MQTT_EACH_FILTER(s, f)
     {
-        if (!mqtt_filter_adjust_feeds(s, f))
-            return false;
+        mqtt_filter_adjust_feeds(s, f);
     }
-    return true;
 }
 
 void mqtt_session_convert(struct mqtt_session *s, mqtt_step *next)

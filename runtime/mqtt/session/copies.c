@@ -7,6 +7,8 @@
  * again, and can unsubscribe once it has acknowledged that. */
 #include "mqtt/session/queue_private.h"
 
+#include "base/must.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -151,11 +153,7 @@ bool mqtt_copy_round(struct mqtt_feed *f)
     for (; e != NULL && f->copying <= ROUND_MAX && !s->abandoned; e = e->next) {
         if (e->copy_before != f)
             continue;
-        struct copying *c = malloc(sizeof *c);
-        if (c == NULL) {
-            fail(s, &MQTT_NO_MEMORY);
-            break;
-        }
+        struct copying *c = must_malloc(sizeof *c);
         *c = (struct copying){f, e->source.seq, e->id};
         e->copy_before = NULL;
         f->copying++;

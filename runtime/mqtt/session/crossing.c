@@ -1,6 +1,7 @@
 #include "mqtt/session/crossing.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 #include "mqtt/retained/retained.h"
 
 #include <stdlib.h>
@@ -70,8 +71,10 @@ static bool queue_missed_retained_values(struct mqtt_session *s, struct mqtt_fil
         return true;
     mqtt_retained_match(s->account->retained, f->subject, &found);
     bool ok = !found.failed;
-    for (size_t i = 0; ok && i < found.count; i++)
-        ok = !is_missed_retained_value(s, f, found.items[i]) || mqtt_queue_add_retained(s, f, found.items[i]);
+    for (size_t i = 0; ok && i < found.count; i++) {
+        if (is_missed_retained_value(s, f, found.items[i]))
+            mqtt_queue_add_retained(s, f, found.items[i]);
+    }
     mqtt_matches_free(&found);
     mqtt_order_update(s);
     mqtt_session_wake(s);
@@ -113,11 +116,7 @@ void mqtt_crossing_watch(struct mqtt_session *s, struct mqtt_filter *f)
     f->looks_left = is_running ? 3 : 2;
     if (is_running)
         return;
-    struct mqtt_crossing *x = calloc(1, sizeof *x);
-    if (x == NULL) {
-        mqtt_fail(s->client, "out of memory");
-        return;
-    }
+    struct mqtt_crossing *x = must_calloc(1, sizeof *x);
     net_arm(s->loop, &x->timer, s->loop->now + CHECK_INTERVAL_NS, check_missed_retained_values, s);
     x->seed = s->account->host->seed;
     attach(s->client, x);

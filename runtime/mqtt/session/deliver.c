@@ -1,6 +1,7 @@
 /* Encodes PUBLISH packets, and delivers what arrives on a filter's own subscription, which has QoS 0, on the
  * publisher's loop. QoS 1 and 2 and retained messages go through queue.c. */
 #include "delivery/mqtt_copy.h"
+#include "base/must.h"
 #include "delivery/mqtt_warnings.h"
 #include "delivery/msg_trace.h"
 #include "mqtt/session/crossing.h"
@@ -175,9 +176,7 @@ static bool put_death(struct client *to, const struct mqtt_out *p, struct delive
 
 static void trace(struct client *to, const struct mqtt_out *p)
 {
-    uint8_t *topic = malloc(p->subject.len + 1);
-    if (topic == NULL)
-        return;
+    uint8_t *topic = must_malloc(p->subject.len + 1);
     const struct codec_mqtt_event ev = {
         .type = CODEC_MQTT_PUBLISH,
         .publish = {.dup = (p->flags & 8) != 0,

@@ -2,6 +2,7 @@
  * deliveries. session.h defines a feed. */
 #include "mqtt/session/session.h"
 
+#include "base/must.h"
 #include "base/pull_cancel.h"
 #include "delivery/withheld.h"
 #include <midge/ack.h>
@@ -93,9 +94,7 @@ static size_t bytes_in_record(const struct mqtt_feed *f)
 struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind, struct mqtt_filter *filter,
                                 const struct mqtt_consumer *existing)
 {
-    struct mqtt_feed *f = calloc(1, sizeof *f + (kind == MQTT_FEED_QUEUE ? 0 : sizeof *f->consumer));
-    if (f == NULL)
-        return NULL;
+    struct mqtt_feed *f = must_calloc(1, sizeof *f + (kind == MQTT_FEED_QUEUE ? 0 : sizeof *f->consumer));
     atomic_init(&f->refs, 1);
     f->session = mqtt_session_ref(s);
     f->kind = kind;
@@ -368,18 +367,15 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
     free(a);
 }
 
-/* [any loop] Returns a queue entry for a consumer's delivery, or NULL on allocation failure. Beyond
- * QUEUE_BYTES_MAX the entry holds only the sequence, and not the message. */
+/* [any loop] Returns a queue entry for a consumer's delivery. Beyond QUEUE_BYTES_MAX the entry holds only the
+ * sequence, and not the message. */
 static struct mqtt_entry *new_entry(struct mqtt_feed *f, const struct message *m, uint64_t seq)
 {
     const slice prefix = SLICE_LIT("$MQTT.msgs.");
     struct mqtt_queue *q = &f->session->queue;
     slice subject = message_shown(m);
-    struct mqtt_entry *e = calloc(1, sizeof *e);
-    if (e == NULL || (e->ack = strndup((const char *)m->reply.ptr, m->reply.len)) == NULL) {
-        free(e);
-        return NULL;
-    }
+    struct mqtt_entry *e = must_calloc(1, sizeof *e);
+    e->ack = must_text(m->reply.ptr, m->reply.len);
     e->source = (struct mqtt_source){.feed = f, .seq = seq};
     if (f->kind != MQTT_FEED_PUBREL &&
         atomic_load_explicit(&q->bytes, memory_order_relaxed) > QUEUE_BYTES_MAX)
@@ -399,12 +395,10 @@ static enum delivery_verdict on_consumer_delivery(struct delivery_service *servi
     (void)d;
     (void)from;
     bool is_status = m->reply.len == 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 "));
-    struct arrival *a = is_status || codec_ack_reply_read(m->reply, &ack) ? malloc(sizeof *a) : NULL;
-    struct mqtt_entry *e = a == NULL || is_status ? NULL : new_entry(f, m, ack.stream_seq);
-    if (a == NULL || (e == NULL && !is_status)) {
-        free(a);
+    if (!is_status && !codec_ack_reply_read(m->reply, &ack))
         return DELIVERY_NO;
-    }
+    struct mqtt_entry *e = is_status ? NULL : new_entry(f, m, ack.stream_seq);
+    struct arrival *a = must_malloc(sizeof *a);
     *a = (struct arrival){.task = {.fn = run_arrival},
                           .feed = ref(f),
                           .entry = e,
@@ -422,12 +416,10 @@ void mqtt_feed_listen(struct mqtt_feed *f)
     struct mqtt_session *s = f->session;
     if (f->listener != NULL || f->state != MQTT_FEED_READY || f->suspended || s->closed || f == s->reader)
         return;
-    struct mqtt_listener *l = malloc(sizeof *l);
-    if (l != NULL) {
-        *l = (struct mqtt_listener){.service = {.take = on_consumer_delivery}, .feed = f};
-        l->sub = mqtt_subscribe(s->account, &s->loop->reader, slice_str(f->consumer->deliver), &l->service);
-    }
-    if (l == NULL || l->sub == NULL) {
+    struct mqtt_listener *l = must_malloc(sizeof *l);
+    *l = (struct mqtt_listener){.service = {.take = on_consumer_delivery}, .feed = f};
+    l->sub = mqtt_subscribe(s->account, &s->loop->reader, slice_str(f->consumer->deliver), &l->service);
+    if (l->sub == NULL) {
         free(l);
         mqtt_fail(s->client, "out of memory");
         return;

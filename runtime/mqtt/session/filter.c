@@ -3,6 +3,7 @@
  * subscription and a second part or feed for its parent topic. */
 #include "mqtt/session/session.h"
 
+#include "base/must.h"
 #include "mqtt/retained/sync.h"
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -78,9 +79,7 @@ bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options)
 
 struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key)
 {
-    struct mqtt_filter *f = calloc(1, sizeof *f + key.len);
-    if (f == NULL)
-        return NULL;
+    struct mqtt_filter *f = must_calloc(1, sizeof *f + key.len);
     memcpy(f->bytes, slice_ptr(key), key.len);
     f->subject = slice_make(f->bytes, key.len);
     table_put(&s->filters, &f->link, f->subject);
@@ -189,10 +188,10 @@ void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f)
 
 void mqtt_delete_left_queue(struct mqtt_session *s)
 {
-    if (s->queue_left && mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL) != NULL)
+    if (s->queue_left) {
+        mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL);
         mqtt_feed_delete(s->reader);
-    else
-        s->abandoned |= s->queue_left;
+    }
     s->queue_left = false;
 }
 
@@ -214,22 +213,23 @@ void mqtt_filters_clear(struct mqtt_session *s, bool delete_consumers)
     s->queued = s->queue_left = false;
 }
 
-bool mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f)
+void mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f)
 {
     bool stored = f->qos > 0 || f->group.len > 0;
-    if (s->queued && f->group.len == 0)
-        return !stored || s->reader != NULL || mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL) != NULL;
-    if (f->qos == 2 && s->pubrel == NULL && mqtt_feed_new(s, MQTT_FEED_PUBREL, NULL, NULL) == NULL)
-        return false;
+    if (s->queued && f->group.len == 0) {
+        if (stored && s->reader == NULL)
+            mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL);
+        return;
+    }
+    if (f->qos == 2 && s->pubrel == NULL)
+        mqtt_feed_new(s, MQTT_FEED_PUBREL, NULL, NULL);
     for (size_t i = 0; i < 2; i++) {
         bool wanted = stored && (i == 0 || mqtt_parent_of(f->subject).len > 0);
         if (!wanted && f->feeds[i] != NULL)
             mqtt_feed_delete(f->feeds[i]);
-        else if (wanted && f->feeds[i] == NULL &&
-                 mqtt_feed_new(s, i == 0 ? MQTT_FEED_FILTER : MQTT_FEED_PARENT, f, NULL) == NULL)
-            return false;
+        else if (wanted && f->feeds[i] == NULL)
+            mqtt_feed_new(s, i == 0 ? MQTT_FEED_FILTER : MQTT_FEED_PARENT, f, NULL);
     }
-    return true;
 }
 
 void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f))

@@ -2,6 +2,7 @@
  * takes the deliveries for all sessions on this server, and one ping finds a change of leader for all. */
 #include "mqtt/session/session.h"
 
+#include "base/must.h"
 #include "delivery/withheld.h"
 #include <midge/ack.h>
 #include <stdio.h>
@@ -199,9 +200,7 @@ static void run_step_down_notice(struct net_task *task, struct net_loop *l)
  * detects the change. */
 static enum delivery_verdict post_step_down_notice(struct mqtt_account *account)
 {
-    struct arrival *a = malloc(sizeof *a);
-    if (a == NULL)
-        return DELIVERY_NO;
+    struct arrival *a = must_malloc(sizeof *a);
     *a = (struct arrival){.task = {.fn = run_step_down_notice}, .account = account};
     net_post(&account->host->clients->loops->loops[0], &a->task);
     return DELIVERY_YES;
@@ -228,10 +227,9 @@ static enum delivery_verdict on_queue_delivery(struct delivery_service *service,
     (void)from;
     if (m->reply.len == 0)
         return post_step_down_notice(account);
-    struct arrival *a =
-        codec_ack_reply_read(m->reply, &ack) && ack.consumer.len == QUEUE_NAME ? malloc(sizeof *a) : NULL;
-    if (a == NULL)
+    if (!codec_ack_reply_read(m->reply, &ack) || ack.consumer.len != QUEUE_NAME)
         return DELIVERY_NO;
+    struct arrival *a = must_malloc(sizeof *a);
     *a = (struct arrival){.task = {.fn = run_arrival},
                           .account = account,
                           .delivery = {.ticket = ack.delivered,

@@ -24,15 +24,14 @@ static void unlock(struct mqtt_session *s)
         outbox_unlock(&s->client->conn.out);
 }
 
-/* After an allocation failure the filters are tried one by one again. */
 static void add_to_index(struct mqtt_matcher *m, struct mqtt_filter *f)
 {
     slice parent = mqtt_parent_of(f->subject);
-    if (m->index == NULL || (filter_index_add(m->index, f->subject, f) &&
-                             (parent.len == 0 || filter_index_add(m->index, parent, f))))
+    if (m->index == NULL)
         return;
-    filter_index_free(m->index);
-    m->index = NULL;
+    filter_index_add(m->index, f->subject, f);
+    if (parent.len > 0)
+        filter_index_add(m->index, parent, f);
 }
 
 void mqtt_match_add(struct mqtt_session *s, struct mqtt_filter *f)
@@ -103,13 +102,10 @@ static bool on_match(void *search, void *filter)
 
 static void search_filters(const struct mqtt_matcher *m, struct search *s)
 {
-    bool failed = m->index == NULL;
     *s->found = (struct mqtt_match){.filter = NULL};
-    if (!failed)
-        filter_index_each(m->index, s->subject, on_match, s, &failed);
-    if (failed && s->identified != NULL)
-        s->identified->len = 0;
-    for (struct mqtt_filter *f = m->first; failed && f != NULL; f = f->next_matched) {
+    if (m->index != NULL)
+        filter_index_each(m->index, s->subject, on_match, s);
+    for (struct mqtt_filter *f = m->first; m->index == NULL && f != NULL; f = f->next_matched) {
         slice parent = mqtt_parent_of(f->subject);
         if (codec_subject_matches(f->subject, s->subject) ||
             (parent.len > 0 && codec_subject_matches(parent, s->subject)))

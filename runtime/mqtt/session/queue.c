@@ -1,6 +1,8 @@
 /* The entries of a session's delivery queue: how they arrive, change state and leave. See queue_private.h. */
 #include "mqtt/session/queue_private.h"
 
+#include "base/must.h"
+
 #include <assert.h>
 #include <midge/ack.h>
 #include <midge/headers.h>
@@ -296,9 +298,9 @@ bool mqtt_queue_admit_copy(struct mqtt_session *s, const struct mqtt_entry *copy
 {
     struct mqtt_queue *q = &s->queue;
     uint16_t id = mqtt_queue_next_id(q);
-    struct mqtt_entry *e = id != 0 ? malloc(sizeof *e) : NULL;
-    if (e == NULL)
+    if (id == 0)
         return false;
+    struct mqtt_entry *e = must_malloc(sizeof *e);
     *e = *copy;
     e->message = NULL;
     mqtt_entry_set_message(q, e, mqtt_message_ref(copy->message));
@@ -571,27 +573,24 @@ void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
 
 /* ---- retained messages and the record ---- */
 
-bool mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
+void mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
 {
-    struct mqtt_entry *e = calloc(1, sizeof *e);
-    if (e == NULL)
-        return false;
+    struct mqtt_entry *e = must_calloc(1, sizeof *e);
     e->retained = true;
     e->filter = f;
     e->source.seq = f->retained_seq;
     e->message = mqtt_message_ref(m);
     append(&s->queue.retained, e);
     f->retained_waiting++;
-    return true;
 }
 
 bool mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *saved, slice subject)
 {
     struct mqtt_queue *q = &s->queue;
     bool taken = find_id(q, saved->id) != NULL || table_get(&q->by_source, source_key(saved)) != NULL;
-    struct mqtt_entry *e = saved->id == 0 || taken ? NULL : malloc(sizeof *e);
-    if (e == NULL)
+    if (saved->id == 0 || taken)
         return false;
+    struct mqtt_entry *e = must_malloc(sizeof *e);
     *e = *saved;
     e->restored = e->dup = true;
     if (e->retained && (e->message = mqtt_message_new(subject, SLICE_EMPTY, SLICE_EMPTY, e->qos)) == NULL) {

@@ -14,7 +14,7 @@
 /* Gives a waiting entry, the first of its list or of the heap, a packet id. `e->qos` is above 0. Returns
  * false if all ids are in use. */
 bool mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e);
-/* Admits a further packet for a stored message, without a feed. Returns false without memory or a packet id.
+/* Admits a further packet for a stored message, without a feed. Returns false without a packet id.
  */
 bool mqtt_queue_admit_copy(struct mqtt_session *s, const struct mqtt_entry *copy);
 /* Acknowledges a completed or unwanted entry to JetStream, and frees it. A waiting entry must be the first of

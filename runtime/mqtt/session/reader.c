@@ -8,6 +8,7 @@
 
 #include "account/read_rules.h"
 #include "base/hash.h"
+#include "base/must.h"
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -589,11 +590,7 @@ void mqtt_reader_request(struct mqtt_feed *f)
 
 static void accept_message(struct mqtt_session *s, uint64_t seq, struct mqtt_message *m)
 {
-    struct mqtt_entry *e = calloc(1, sizeof *e);
-    if (e == NULL) {
-        mqtt_fail(s->client, "out of memory");
-        return;
-    }
+    struct mqtt_entry *e = must_calloc(1, sizeof *e);
     e->source = (struct mqtt_source){.feed = s->reader, .seq = seq};
     mqtt_entry_set_message(&s->queue, e, mqtt_message_ref(m));
     mqtt_queue_accept(s, e, 1);

@@ -493,9 +493,9 @@ static bool read_consumer(struct record *r, slice json, enum mqtt_feed_kind kind
     memcpy(c.consumer.durable, c.durable.ptr, c.durable.len);
     memcpy(c.consumer.deliver, c.deliver.ptr, c.deliver.len);
     struct mqtt_feed *f = mqtt_feed_new(r->session, kind, filter, &c.consumer);
-    if (f != NULL && r->session->feed_count <= FULL_CONFIGS_MAX)
+    if (r->session->feed_count <= FULL_CONFIGS_MAX)
         f->config = strndup((const char *)json.ptr, json.len);
-    return f != NULL;
+    return true;
 }
 
 /* The callback of read_members, which gets the key and the JSON value of one member. At least two bytes after
@@ -537,8 +537,6 @@ static bool read_sub(struct record *r, uint8_t *key, size_t len, slice value)
         table_get(&r->session->filters, slice_make(key, len)) != NULL)
         return false;
     struct mqtt_filter *f = mqtt_filter_add(r->session, slice_make(key, len));
-    if (f == NULL)
-        return false;
     f->qos = (uint8_t)(f->group.len > 0 && qos == 2 ? 1 : qos);
     r->filters[r->filter_count++] = f;
     return true;
@@ -684,15 +682,15 @@ static bool apply(struct record *r, struct mqtt_session *s)
     r->filter_count = 0;
     /* Each member of "subs" takes more than four bytes. */
     r->filters = calloc(r->subs.len / 4 + 1, sizeof(struct mqtt_filter *));
-    bool ok = r->filters != NULL && read_will(r) &&
-              (!s->queued || mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL) != NULL) &&
-              read_members(r, r->subs, read_sub) && read_members(r, r->options, read_options) &&
-              read_members(r, r->cons, read_consumer_member) &&
+    if (s->queued)
+        mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL);
+    bool ok = r->filters != NULL && read_will(r) && read_members(r, r->subs, read_sub) &&
+              read_members(r, r->options, read_options) && read_members(r, r->cons, read_consumer_member) &&
               read_consumer(r, r->pubrel, MQTT_FEED_PUBREL, NULL);
     MQTT_EACH_FILTER(s, f)
     {
-        if (f->group.len > 0)
-            ok = ok && mqtt_filter_adjust_feeds(s, f);
+        if (ok && f->group.len > 0)
+            mqtt_filter_adjust_feeds(s, f);
     }
     ok = ok && (!r->has_delivery || read_delivery(r));
     free(r->filters);

@@ -6,6 +6,8 @@
  * once. */
 #include "mqtt/session/session.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 enum { CHECKS_MAX = 256 };
@@ -114,9 +116,7 @@ static void on_opened(void *ctx, const struct mqtt_reply *reply)
 static bool start_queue_check(struct pass *p, struct mqtt_session *s)
 {
     struct byte_buf body = {0};
-    struct check *c = malloc(sizeof *c);
-    if (c == NULL)
-        return false;
+    struct check *c = must_malloc(sizeof *c);
     *c = (struct check){.pass = p, .session = s->lifecycle.created};
     memcpy(c->hash, s->hash, sizeof c->hash);
     const char *verb = mqtt_reader_prepare_open(s, (struct queue_spec){.may_create = true}, &body);
@@ -310,7 +310,7 @@ bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struc
     /* A single server pings as soon as it has opened the account. */
     bool has_no_records = a->host->alone && !a->had_records && a->link.restored == 0;
     a->link.restored = pong->incomplete ? 0 : pong->link;
-    struct pass *p = pong->incomplete ? malloc(sizeof *p) : NULL;
+    struct pass *p = pong->incomplete ? must_malloc(sizeof *p) : NULL;
     if (p != NULL) {
         *p =
             (struct pass){.account = a, .loop = l, .done = done, .link = pong->link, .stream_end = pong->seq};

@@ -3,6 +3,7 @@
  * number and digest. Parts that do not have that digest are ignored. */
 #include "mqtt/session/session.h"
 
+#include "base/must.h"
 #include "account/read_rules.h"
 #include "store/format/hash.h"
 #include <stdio.h>
@@ -119,13 +120,11 @@ void mqtt_rules_save(struct mqtt_session *s)
     const uint64_t digest = digest_of(slice_str(s->rules));
     if (digest == parts->digest || digest == parts->attempted)
         return;
-    struct transfer *t = calloc(1, sizeof *t);
+    struct transfer *t = must_calloc(1, sizeof *t);
     *parts = (struct mqtt_rule_parts){.attempted = digest, .is_busy = true};
-    if (t != NULL) {
-        t->part_size = max_payload_of(s) / 2 < PART_MAX ? max_payload_of(s) / 2 : PART_MAX;
-        buf_slice(&t->text, slice_str(s->rules));
-    }
-    if (t == NULL || t->text.failed)
+    t->part_size = max_payload_of(s) / 2 < PART_MAX ? max_payload_of(s) / 2 : PART_MAX;
+    buf_slice(&t->text, slice_str(s->rules));
+    if (t->text.failed)
         give_up(s, t, &MQTT_NO_MEMORY);
     else
         write_part(s, t);
@@ -161,10 +160,7 @@ bool mqtt_rules_load(struct mqtt_session *s)
     char name[MQTT_NAME];
     if (s->client != NULL || s->rules != NULL || s->rule_parts.count == 0)
         return false;
-    struct transfer *t = calloc(1, sizeof *t);
-    if (t == NULL)
-        s->abandoned = true;
-    else
-        mqtt_aside_load(s, name_of(t, name), on_loaded, t);
+    struct transfer *t = must_calloc(1, sizeof *t);
+    mqtt_aside_load(s, name_of(t, name), on_loaded, t);
     return true;
 }

@@ -72,19 +72,19 @@ static bool is_fetched_after(const struct mqtt_message *m, uint64_t seq)
 }
 
 /* Queues a retained message. A fetched one comes through no feed, so it must not count as superseded. */
-static bool add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
+static void add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
 {
     if (is_fetched_after(m, f->retained_seq))
         f->retained_seq = m->seq;
-    return mqtt_queue_add_retained(s, f, m);
+    mqtt_queue_add_retained(s, f, m);
 }
 
 void mqtt_queue_fetched(struct mqtt_session *s, struct mqtt_filter *f, slice subject)
 {
     struct mqtt_message *m = mqtt_retained_find(s->account->retained, subject);
     const bool is_due = m != NULL && is_fetched_after(m, f->retained_seq) && is_retained_for(s, f, m);
-    if (is_due && !add_retained(s, f, m))
-        mqtt_fail(s->client, "out of memory");
+    if (is_due)
+        add_retained(s, f, m);
     mqtt_message_drop(m);
     s->changes += is_due;
     mqtt_order_update(s);
@@ -107,7 +107,7 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
         bool done = from != NULL && !is_fetched_after(m, seen) &&
                     (slice_cmp(m->subject, slice_str(from)) < 0 || is_superseded(m, seen));
         if (ok && !done && is_retained_for(s, f, m))
-            ok = add_retained(s, f, m);
+            add_retained(s, f, m);
         mqtt_message_drop(m);
     }
     free(found.items);

@@ -1,6 +1,7 @@
 /* The life of an MQTT session: its claim (the exclusive use of its client id on this server), its
  * asynchronous steps, the saves of its record, and its close. */
 #include "mqtt/session/crossing.h"
+#include "base/must.h"
 #include "mqtt/session/session.h"
 
 #include <assert.h>
@@ -11,9 +12,7 @@
 
 struct mqtt_session *mqtt_session_new(struct mqtt_account *a, struct net_loop *l, struct client *c, slice id)
 {
-    struct mqtt_session *s = calloc(1, sizeof *s + id.len + 1);
-    if (s == NULL)
-        return NULL;
+    struct mqtt_session *s = must_calloc(1, sizeof *s + id.len + 1);
     atomic_init(&s->refs, 1);
     s->account = a;
     s->loop = l;
@@ -203,7 +202,7 @@ void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, 
                           void *ctx)
 {
     const struct request wanted = {.session = s, .fn = fn, .ctx = ctx};
-    struct request *r = q->subject.len == 0 ? NULL : malloc(sizeof *r);
+    struct request *r = q->subject.len == 0 ? NULL : must_malloc(sizeof *r);
     struct mqtt_request timed = *q;
     if (timed.retry_timeout == 0 && !s->active)
         timed.retry_timeout = MQTT_LOGIN_RETRY_TIMEOUT;

@@ -101,8 +101,7 @@ struct mqtt_feed {
     } consumer[]; /* One element, or none for the reader. */
 };
 
-/* Adds a feed to the session, with a new consumer name or with `existing`. Returns NULL on allocation
- * failure. */
+/* Adds a feed to the session, with a new consumer name or with `existing`. */
 struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind, struct mqtt_filter *filter,
                                 const struct mqtt_consumer *existing);
 /* Returns what the feed of a filter subscribes to, without the prefix of the stream. */
@@ -199,7 +198,7 @@ static inline size_t mqtt_filter_parts(const struct mqtt_filter *f)
                                                               : 1;
 }
 
-/* Adds a filter without feeds. Returns NULL on allocation failure. */
+/* Adds a filter without feeds. */
 struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key);
 /* Leaves the waiting messages of a filter that is about to be removed to the filters that also match them. */
 void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f);
@@ -208,8 +207,8 @@ void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f);
 bool mqtt_filter_inherits(const struct mqtt_session *s, const struct mqtt_filter *f);
 /* Unsubscribes, deletes the consumers and frees the filter. */
 void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f);
-/* Adds the feeds that the filter's QoS needs and deletes the others. Returns false on allocation failure. */
-bool mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f);
+/* Adds the feeds that the filter's QoS needs and deletes the others. */
+void mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f);
 /* Subscribes the connection to a filter for messages of QoS 0. Returns false, and logs why, when it is
  * refused. */
 bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options);
@@ -480,10 +479,10 @@ struct mqtt_queue {
 void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered);
 /* Queues the retained messages of a filter, starting with the subject `from` if that is not NULL. */
 void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const char *from);
-/* Queues one retained message, and takes a reference of its own. Returns false on allocation failure. */
-bool mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m);
+/* Queues one retained message, and takes a reference of its own. */
+void mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m);
 /* Queues the value on this subject that has come from the hub after the filter's SUBACK, unless it has been
- * replaced. Closes the connection on allocation failure. */
+ * replaced. */
 void mqtt_queue_fetched(struct mqtt_session *s, struct mqtt_filter *f, slice subject);
 /* Drops the filter's retained messages that are still waiting. */
 void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f);
@@ -665,8 +664,8 @@ struct mqtt_session {
     char id[];                /* the client id */
 };
 
-/* Returns a session that is neither claimed nor loaded, or NULL on allocation failure. Its reference is
- * dropped by mqtt_session_finish. `c` may be NULL. */
+/* Returns a session that is neither claimed nor loaded. Its reference is dropped by mqtt_session_finish. `c`
+ * may be NULL. */
 struct mqtt_session *mqtt_session_new(struct mqtt_account *a, struct net_loop *l, struct client *c, slice id);
 /* [any] Adds a reference and returns `s`. */
 struct mqtt_session *mqtt_session_ref(struct mqtt_session *s);
@@ -764,9 +763,8 @@ uint32_t mqtt_interrupted_mark(const struct mqtt_session *s, uint16_t packet_id)
 /* Replaces that mark, or removes it with 0. After an allocation failure only the ID shows the repeat. */
 void mqtt_set_interrupted_mark(struct mqtt_session *s, uint16_t packet_id, uint32_t mark);
 
-/* convert.c: gives a loaded session the feeds that its filters lack, before its record is saved. Returns
- * false on allocation failure. */
-bool mqtt_session_prepare(struct mqtt_session *s);
+/* convert.c: gives a loaded session the feeds that its filters lack, before its record is saved. */
+void mqtt_session_prepare(struct mqtt_session *s);
 /* Converts a session to a queue or to consumers, whichever its account uses, if that is possible. This server
  * must have saved the record, and not yet have sent CONNACK. `next` runs afterwards, perhaps at once, and
  * must check `abandoned`. */
@@ -796,7 +794,7 @@ enum mqtt_signal {
     MQTT_SIGNAL_SHUTDOWN,
 };
 /* [any] takeover.c: posts a signal to the open session with this hash. `w`, if not NULL, is woken after that
- * session has ended. Returns false if there is no such session, or on allocation failure. */
+ * session has ended. Returns false if there is no such session. */
 bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, uint64_t seq,
                  struct mqtt_waiter *w);
 /* [any] Posts a signal to every open session of the account. */
@@ -843,7 +841,7 @@ int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struc
                            .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT, \
                            .subject = SLICE_LIT("$JS.API.STREAM.INFO." QUEUES_STREAM)})
 
-/* [loop of `r`] Subscribes to the deliveries, unless that is done. Returns false on allocation failure. */
+/* [loop of `r`] Subscribes to the deliveries, unless that is done. Returns false if a subject is invalid. */
 bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r);
 /* Records the address of the queues from the stream info that MQTT_LINK_LOOKUP has requested. Returns false
  * if the request has failed. */
@@ -875,8 +873,8 @@ bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struc
 
 /* ---- session takeover between servers: takeover.c ---- */
 
-/* [loop of `r`] Subscribes to the PubAcks of the session records that other servers save. Returns false on
- * allocation failure. */
+/* [loop of `r`] Subscribes to the PubAcks of the session records that other servers save. Returns false if a
+ * subject is invalid. */
 bool mqtt_takeover_open(struct mqtt_account *a, struct epoch_reader *r);
 /* [loop] Serves a handover request or liveness probe of another server. Returns false if `m` is neither. */
 bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const struct message *m);

@@ -4,6 +4,7 @@
  * lengths as varints, and the login. The reply has `success`, or an error with the code 403. It is empty if
  * the server cannot check the login either, or is of an earlier release. */
 #include "client/login_record.h"
+#include "base/must.h"
 #include "codec/bytes.h"
 #include "mqtt/core/clock.h"
 #include "mqtt/session/session.h"
@@ -30,11 +31,8 @@ struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user)
     copy->payload = bytes_keep(&at, w->payload);
     copy->properties = bytes_keep(&at, w->properties);
     copy->login = bytes_keep(&at, w->login);
-    copy->user = strndup((const char *)slice_ptr(user), user.len);
-    if (copy->user != NULL)
-        return copy;
-    free(copy);
-    return NULL;
+    copy->user = must_text(slice_ptr(user), user.len);
+    return copy;
 }
 
 /* A user who may write records must not reach the server's own subjects through a stored will. Those subjects

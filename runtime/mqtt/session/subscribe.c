@@ -11,6 +11,7 @@
 #include "mqtt/retained/sync.h"
 
 #include "base/list.h"
+#include "base/must.h"
 #include <stdlib.h>
 
 #define RECORD_MAX ((size_t)1 << 20) /* Bytes of a session record, unless max_payload is larger. */
@@ -97,12 +98,12 @@ static struct packet *add_packet(struct client *c, const struct codec_mqtt_filte
                                  enum codec_mqtt_type type)
 {
     struct mqtt_session *s = mqtt_of(c)->session;
-    if (s->batch == NULL && (s->batch = malloc(sizeof *s->batch)) != NULL)
+    if (s->batch == NULL) {
+        s->batch = must_malloc(sizeof *s->batch);
         *s->batch = (struct mqtt_batch){.type = type, .since = s->loop->now, .backlog_end = backlog_end(s)};
+    }
     struct packet *b =
-        s->batch == NULL
-            ? NULL
-            : calloc(1, sizeof *b + p->count * sizeof b->items[0] + MQTT_SUBJECT_ROOM(p->filters.len));
+        calloc(1, sizeof *b + p->count * sizeof b->items[0] + MQTT_SUBJECT_ROOM(p->filters.len));
     struct codec_mqtt_property q;
     struct codec_mqtt_filter f;
     if (b == NULL) {
@@ -413,10 +414,8 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
         !mqtt_listen(s->client, item->key, stored_now,
                      item->options | (item->retain_handling == 2 ? MQTT_NO_RETAINED : 0)))
         return MQTT_NOT_AUTHORIZED;
-    if (f == NULL && (f = mqtt_filter_add(s, item->key)) == NULL) {
-        mqtt_unlisten(s->client, item->key);
-        return MQTT_UNSPECIFIED;
-    }
+    if (f == NULL)
+        f = mqtt_filter_add(s, item->key);
     bool changed = item->is_new || f->qos != item->qos || f->options != item->options;
     size_t feeds = s->feed_count;
     bool changes_queue = s->queued && f->group.len == 0 && !was_stored && item->qos > 0;
@@ -432,8 +431,7 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     f->awaits_retained |= asks_for_retained(f, item);
     f->qos = item->qos;
     f->options = item->options;
-    if (!mqtt_filter_adjust_feeds(s, f))
-        mqtt_fail(s->client, "out of memory");
+    mqtt_filter_adjust_feeds(s, f);
     if (!s->closed)
         mqtt_filter_authorize(s, f);
     if (!s->closed && (s->feed_count > feeds || changes_queue))

@@ -4,6 +4,7 @@
  * If that times out, or one of the two is a Go server, the old server sees the ack of the new record and
  * closes. */
 #include "mqtt/core/clock.h"
+#include "base/must.h"
 #include "mqtt/session/session.h"
 
 #include <stdio.h>
@@ -98,17 +99,13 @@ static void run_signal(struct net_task *task, struct net_loop *l)
     free(signal);
 }
 
-/* Posts a signal to the session's loop. Returns false if memory runs out. The caller holds the account's
- * lock. */
-static bool post_signal(struct mqtt_session *s, enum mqtt_signal kind, uint64_t seq)
+/* Posts a signal to the session's loop. The caller holds the account's lock. */
+static void post_signal(struct mqtt_session *s, enum mqtt_signal kind, uint64_t seq)
 {
-    struct signal *signal = malloc(sizeof *signal);
-    if (signal == NULL)
-        return false;
+    struct signal *signal = must_malloc(sizeof *signal);
     *signal =
         (struct signal){.task = {.fn = run_signal}, .session = mqtt_session_ref(s), .kind = kind, .seq = seq};
     net_post(s->loop, &signal->task);
-    return true;
 }
 
 bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, uint64_t seq,
@@ -116,7 +113,9 @@ bool mqtt_signal(struct mqtt_account *a, slice hash, enum mqtt_signal signal, ui
 {
     pthread_mutex_lock(&a->lock);
     struct mqtt_session *s = table_get(&a->sessions, hash);
-    bool posted = s != NULL && post_signal(s, signal, seq);
+    bool posted = s != NULL;
+    if (posted)
+        post_signal(s, signal, seq);
     if (posted && w != NULL) { /* woken in the order of arrival, so that the newest connection wins */
         struct mqtt_waiter **end = &s->waiters;
         while (*end != NULL)
@@ -198,10 +197,9 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
         return false;
     slice request = slice_from(m->subject, sizeof PREFIX + MQTT_HASH);
     bool handover = slice_starts(request, SLICE_LIT("HO."));
-    struct peer_reply *r =
-        handover || slice_starts(request, SLICE_LIT("PR.")) ? calloc(1, sizeof *r + m->reply.len + 1) : NULL;
-    if (r == NULL)
+    if (!handover && !slice_starts(request, SLICE_LIT("PR.")))
         return false;
+    struct peer_reply *r = must_calloc(1, sizeof *r + m->reply.len + 1);
     r->waiter = (struct mqtt_waiter){.loop = l, .fn = send_reply, .ctx = r};
     r->account = a;
     r->body = slice_eq_str(request, "PR.will") ? mqtt_will_serve_check(a, m->data) : SLICE_LIT("{}");

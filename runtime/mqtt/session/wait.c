@@ -11,6 +11,8 @@
  */
 #include "mqtt/session/session.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 #define WAIT_MAX  NS_PER_SECOND
@@ -44,10 +46,10 @@ static bool may_have_queue(const struct mqtt_host *h, const struct sub *sub)
 static bool has_subscriber(struct client *c, slice topic,
                            bool (*is_one)(const struct mqtt_host *, const struct sub *))
 {
-    uint8_t *subject = topic.len == 0 ? NULL : malloc(MQTT_SUBJECT_ROOM(topic.len));
-    bool found = false;
-    if (subject == NULL)
+    if (topic.len == 0)
         return false;
+    uint8_t *subject = must_malloc(MQTT_SUBJECT_ROOM(topic.len));
+    bool found = false;
     const struct sublist_result *r = delivery_match(
         client_delivery(c), client_account(c), slice_make(subject, mqtt_subject_of(topic, false, subject)));
     for (uint32_t i = 0; i < r->plain_count && !found; i++)

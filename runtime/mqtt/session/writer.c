@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "base/list.h"
+#include "base/must.h"
 #include "client/urls.h"
 #include "mqtt/core/clock.h"
 #include <stdio.h>
@@ -319,9 +320,7 @@ static void on_timer(void *ctx)
 
 static struct mqtt_writer *new_writer(struct mqtt_session *s)
 {
-    struct mqtt_writer *w = malloc(sizeof *w);
-    if (w == NULL)
-        return NULL;
+    struct mqtt_writer *w = must_malloc(sizeof *w);
     if (s->publisher == 0)
         env_random(s->loop->env, &s->publisher, sizeof s->publisher);
     *w = (struct mqtt_writer){.session = s, .progress_at = s->loop->now, .tried_at = s->loop->now};
@@ -332,15 +331,15 @@ static struct mqtt_writer *new_writer(struct mqtt_session *s)
 bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, mqtt_written_fn *fn,
                 void *ctx)
 {
-    struct write *x = m == NULL ? NULL : malloc(sizeof *x);
-    struct mqtt_writer *w = x == NULL ? NULL : s->writer != NULL ? s->writer : new_writer(s);
-    if (w != NULL) {
-        *x = (struct write){
-            .writer = w, .message = m, .fn = fn, .ctx = ctx, .number = s->numbered + 1, .flags = flags};
-        w->stalled |= may_be_stale(s, flags);
-    }
-    if (w == NULL || (!w->stalled && !send_write(x))) {
-        if (w != NULL && w != s->writer)
+    if (m == NULL)
+        return false;
+    struct write *x = must_malloc(sizeof *x);
+    struct mqtt_writer *w = s->writer != NULL ? s->writer : new_writer(s);
+    *x = (struct write){
+        .writer = w, .message = m, .fn = fn, .ctx = ctx, .number = s->numbered + 1, .flags = flags};
+    w->stalled |= may_be_stale(s, flags);
+    if (!w->stalled && !send_write(x)) {
+        if (w != s->writer)
             advance(w);
         mqtt_message_drop(m);
         free(x);

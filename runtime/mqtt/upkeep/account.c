@@ -1,5 +1,6 @@
 /* Opens and frees the MQTT state of an account. Its streams are looked up, and created at the first login. */
 #include "base/container_of.h"
+#include "base/must.h"
 #include "delivery/mqtt_warnings.h"
 #include "mqtt/upkeep/reaper.h"
 #include "mqtt/publish/relay.h"
@@ -370,22 +371,23 @@ static enum delivery_verdict take_reply(struct delivery_service *s, struct deliv
 
 static struct mqtt_account *new_account(struct mqtt_host *h, struct account *account, struct epoch_reader *r)
 {
-    struct mqtt_account *a = calloc(1, sizeof *a + h->clients->loops->count * sizeof a->lanes[0]);
-    if (a == NULL)
-        return NULL;
+    struct mqtt_account *a = must_calloc(1, sizeof *a + h->clients->loops->count * sizeof a->lanes[0]);
     a->host = h;
     a->account = account_ref(account);
     pthread_mutex_init(&a->lock, NULL);
     a->sessions.seed = h->seed;
     a->retained = mqtt_retained_new(a);
     a->reaper = mqtt_reaper_new(a);
-    if (a->account != NULL)
-        choose_domain(a);
     a->replies.take = take_reply;
-    if (a->account != NULL && a->retained != NULL && a->reaper != NULL &&
-        (h->only_relays ? mqtt_relay_new(a) && mqtt_requests_open(a, r)
-                        : mqtt_sync_new(a) && mqtt_requests_open(a, r) && mqtt_takeover_open(a, r)))
-        return a;
+    if (a->account != NULL) {
+        choose_domain(a);
+        if (h->only_relays)
+            mqtt_relay_new(a);
+        else
+            mqtt_sync_new(a);
+        if (mqtt_requests_open(a, r) && (h->only_relays || mqtt_takeover_open(a, r)))
+            return a;
+    }
     if (a->account != NULL && a->reply_sub != NULL)
         sublist_remove(a->account->sublist, r, a->reply_sub);
     mqtt_account_free(a, r);

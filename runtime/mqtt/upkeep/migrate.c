@@ -5,6 +5,7 @@
 #include "mqtt/upkeep/upkeep.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include <midge/json.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -208,11 +209,7 @@ static void request_stream_names(struct mqtt_migration *g)
 
 void mqtt_migrate_sessions(struct mqtt_account *a, struct net_loop *l, void (*done)(struct mqtt_account *))
 {
-    struct mqtt_migration *g = calloc(1, sizeof *g);
-    if (g == NULL) {
-        done(a);
-        return;
-    }
+    struct mqtt_migration *g = must_calloc(1, sizeof *g);
     *g =
         (struct mqtt_migration){.account = a, .loop = l, .done = done, .names = {.grow = delivery_text_grow}};
     a->migration = g;

@@ -2,6 +2,7 @@
  * queue, and the reaper does not see it. A sweep reads the queues' entries and looks for the record of each.
  * Any failure ends it, and the next one starts from the beginning. Owner thread: the first loop. */
 #include "mqtt/session/session.h"
+#include "base/must.h"
 #include "mqtt/upkeep/upkeep.h"
 
 #include <stdio.h>
@@ -95,9 +96,9 @@ static bool on_sessions(struct sweep *s, const struct mqtt_js_response *answer)
 
 void mqtt_sweep_orphans(struct mqtt_account *a, struct net_loop *l)
 {
-    struct sweep *s = a->sweeping || !mqtt_link_is_known(a) ? NULL : malloc(sizeof *s);
-    if (s == NULL)
+    if (a->sweeping || !mqtt_link_is_known(a))
         return;
+    struct sweep *s = must_malloc(sizeof *s);
     *s = (struct sweep){.account = a, .loop = l};
     a->sweeping = send_sweep_request(
         s, (struct mqtt_request){.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")},

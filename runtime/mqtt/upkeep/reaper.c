@@ -1,5 +1,6 @@
 #include "mqtt/upkeep/reaper.h"
 
+#include "base/must.h"
 #include "mqtt/core/clock.h"
 #include "mqtt/retained/retained.h"
 #include "mqtt/retained/sync.h"
@@ -127,8 +128,9 @@ static void inspect(void *ctx);
 static struct watch *watch_of(struct mqtt_reaper *r, slice hash)
 {
     struct watch *w = table_get(&r->watches, hash);
-    if (w != NULL || r->stopped || hash.len != MQTT_HASH || (w = calloc(1, sizeof *w)) == NULL)
+    if (w != NULL || r->stopped || hash.len != MQTT_HASH)
         return w;
+    w = must_calloc(1, sizeof *w);
     w->reaper = r;
     memcpy(w->hash, hash.ptr, MQTT_HASH);
     table_put(&r->watches, &w->link, slice_str(w->hash));
@@ -160,8 +162,9 @@ static void end_inspection(struct watch *w)
 static struct peer *peer_of(struct mqtt_reaper *r, const char *node)
 {
     struct peer *p = table_get(&r->peers, slice_str(node));
-    if (p != NULL || r->peers.count >= PEERS_MAX || (p = calloc(1, sizeof *p)) == NULL)
+    if (p != NULL || r->peers.count >= PEERS_MAX)
         return p;
+    p = must_calloc(1, sizeof *p);
     p->reaper = r;
     p->heard_at = r->loop->now;
     snprintf(p->node, sizeof p->node, "%s", node);
@@ -253,10 +256,6 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
 {
     struct mqtt_reaper *r = w->reaper;
     struct mqtt_session *s = mqtt_session_new(r->account, r->loop, NULL, id);
-    if (s == NULL) {
-        schedule(w, RETRY);
-        return;
-    }
     /* An open session is handed to the reaper when it closes. The save below fails if it has closed since the
      * read. */
     if (mqtt_session_claim(s, false) != MQTT_CLAIMED || mqtt_record_read(s, record->data) != NULL) {
@@ -284,7 +283,7 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
     life->clean = life->clean || (knows_time && expiry > 0 && life->left + expiry <= now);
     choose_will(w, s, now);
     if (!life->clean && !mqtt_form_is_wanted(r->account, life->form))
-        s->abandoned = !mqtt_session_prepare(s);
+        mqtt_session_prepare(s);
     mqtt_session_save(s, true);
     mqtt_session_then(s, convert);
 }
@@ -398,8 +397,8 @@ static void scan(struct range range)
     struct mqtt_reaper *r = range.reaper;
     if (r->stopped || range.after == range.last)
         return;
-    struct range *copy = malloc(sizeof *copy);
-    if (copy != NULL && mqtt_request_next_record(r->account, r->loop, range.after, on_scanned, copy)) {
+    struct range *copy = must_malloc(sizeof *copy);
+    if (mqtt_request_next_record(r->account, r->loop, range.after, on_scanned, copy)) {
         *copy = range;
         r->scanning++;
     } else {
@@ -576,11 +575,9 @@ static void run_note(struct net_task *task, struct net_loop *l)
     free(n);
 }
 
-static bool post_note(struct mqtt_reaper *r, slice hash, const struct note *content)
+static void post_note(struct mqtt_reaper *r, slice hash, const struct note *content)
 {
-    struct note *n = malloc(sizeof *n);
-    if (n == NULL)
-        return false;
+    struct note *n = must_malloc(sizeof *n);
     *n = *content;
     n->task.fn = run_note;
     n->reaper = r;
@@ -588,14 +585,12 @@ static bool post_note(struct mqtt_reaper *r, slice hash, const struct note *cont
     if (n->will.will != NULL)
         atomic_fetch_add(&r->wills, 1);
     net_post(r->loop, &n->task);
-    return true;
 }
 
 /* Makes the reaper inspect the record with this hash within `delay` ns. */
 static void watch_record(struct mqtt_reaper *r, const char *hash, int64_t delay)
 {
-    if (!post_note(r, slice_str(hash), &(struct note){.delay = delay}))
-        r->changed = true;
+    post_note(r, slice_str(hash), &(struct note){.delay = delay});
 }
 
 void mqtt_reaper_note_record(struct mqtt_reaper *r, slice hash, bool scan)
@@ -618,10 +613,10 @@ static void keep_will(struct mqtt_session *s)
         return;
     if (!s->abandoned && life->has_will && mqtt_will_survives_shutdown(s->account->host, s->will))
         watch_record(r, s->hash, delay);
-    else if (post_note(r, slice_str(s->hash), &n))
+    else {
+        post_note(r, slice_str(s->hash), &n);
         s->will = NULL;
-    else
-        r->changed = true;
+    }
 }
 
 void mqtt_reaper_inherit(struct mqtt_session *s)
@@ -642,9 +637,7 @@ void mqtt_reaper_inherit(struct mqtt_session *s)
 
 struct mqtt_reaper *mqtt_reaper_new(struct mqtt_account *a)
 {
-    struct mqtt_reaper *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return NULL;
+    struct mqtt_reaper *r = must_calloc(1, sizeof *r);
     r->account = a;
     r->loop = &a->host->clients->loops->loops[0];
     r->watches.seed = r->peers.seed = a->host->seed;

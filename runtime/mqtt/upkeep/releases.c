@@ -10,6 +10,7 @@
  * thousands of new ones. Any failure ends it, and the next one starts from the beginning. Owner thread: the
  * first loop. */
 #include "mqtt/publish/publish.h"
+#include "base/must.h"
 #include "mqtt/upkeep/upkeep.h"
 
 #include <midge/headers.h>
@@ -168,9 +169,9 @@ static bool on_ids(struct sweep *s, struct mqtt_js_response *answer)
 void mqtt_mark_releases(struct mqtt_account *a, struct net_loop *l)
 {
     const bool is_due = l->now >= a->marking.next_at && (!a->host->alone || a->had_staged || a->stages);
-    struct sweep *s = is_due && mqtt_link_is_known(a) ? malloc(sizeof *s) : NULL;
-    if (s == NULL)
+    if (!is_due || !mqtt_link_is_known(a))
         return;
+    struct sweep *s = must_malloc(sizeof *s);
     *s = (struct sweep){.account = a, .loop = l};
     a->marking.next_at = INT64_MAX;
     if (!ask_leader(s, SLICE_EMPTY, on_ids))

@@ -106,8 +106,6 @@ static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsi
         if (r->bad || sseq == 0)
             return false;
         struct seqmap_entry *e = seqmap_put(&s->pending, sseq);
-        if (e == NULL)
-            return false;
         e->a = dseq;
         t = version == 1 ? wrap_add(t, base) : wrap_sub(base, t);
         e->b = (int64_t)((uint64_t)t * (uint64_t)NS_PER_SECOND);
@@ -120,7 +118,7 @@ static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsi
 /* Drops entries without a count and those that are cut off, as the Go server does. Unlike that server it
  * keeps an entry at the floor itself: that is an exhausted message, which a work queue would otherwise
  * delete. */
-static bool decode_redelivered(struct consumer_state *s, struct byte_reader *r)
+static void decode_redelivered(struct consumer_state *s, struct byte_reader *r)
 {
     uint64_t count = take_uv(r);
     for (uint64_t i = 0; i < count; i++) {
@@ -130,11 +128,8 @@ static bool decode_redelivered(struct consumer_state *s, struct byte_reader *r)
         if (deliveries == 0 || diff + s->floor.stream == 0)
             continue;
         struct seqmap_entry *e = seqmap_put(&s->redelivered, diff + s->floor.stream);
-        if (e == NULL)
-            return false;
         e->a = deliveries;
     }
-    return true;
 }
 
 static bool decode_body(struct consumer_state *s, struct byte_reader *r, unsigned version)
@@ -154,8 +149,7 @@ static bool decode_body(struct consumer_state *s, struct byte_reader *r, unsigne
     uint64_t pending = take_uv(r);
     if (r->bad || (pending > 0 && !decode_pending(s, r, version, pending)))
         return false;
-    if (!decode_redelivered(s, r))
-        return false;
+    decode_redelivered(s, r);
     while (!r->bad && reader_left(r) > 0) {
         uint8_t tag = take_u8(r);
         uint64_t value = take_uv(r);

@@ -16,9 +16,11 @@ bool consumer_state_copy(struct consumer_state *to, const struct consumer_state 
     *to = *from;
     to->pending = to->redelivered = (struct seqmap){0};
     to->remarks = (struct remarks){0};
-    if (remarks_copy(&to->remarks, &from->remarks) && seqmap_copy(&to->pending, &from->pending) &&
-        seqmap_copy(&to->redelivered, &from->redelivered))
+    if (remarks_copy(&to->remarks, &from->remarks)) {
+        seqmap_copy(&to->pending, &from->pending);
+        seqmap_copy(&to->redelivered, &from->redelivered);
         return true;
+    }
     consumer_state_free(to);
     return false;
 }
@@ -81,8 +83,6 @@ static enum store_rc count_redelivery(struct consumer_state *s, const struct con
                                       bool exhausted)
 {
     struct seqmap_entry *r = seqmap_put(&s->redelivered, d->sseq);
-    if (r == NULL)
-        return STORE_NO_MEMORY;
     raise_to(&r->a, d->count - 1);
     if (exhausted)
         remove_pending(s, d->sseq);
@@ -106,8 +106,6 @@ static enum store_rc revive(struct consumer_state *s, const struct consumer_deli
     const struct seqmap_entry *above = seqmap_after(&s->pending, d->sseq);
     uint64_t dseq = above != NULL ? above->a : d->dseq;
     struct seqmap_entry *e = seqmap_put(&s->pending, d->sseq);
-    if (e == NULL)
-        return STORE_NO_MEMORY;
     e->a = dseq;
     set_time(s, e, d->ts);
     if (s->floor.stream >= d->sseq)
@@ -151,8 +149,6 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
             seqmap_remove(&s->redelivered, d->sseq);
     } else {
         e = seqmap_put(&s->pending, d->sseq);
-        if (e == NULL)
-            return STORE_NO_MEMORY;
         e->a = d->dseq;
         set_time(s, e, d->ts);
     }
@@ -200,12 +196,11 @@ struct consumer_tracked consumer_state_tracked(const struct consumer_state *s, u
                                      again != NULL ? again->a : 0, floor};
 }
 
-bool consumer_state_track_again(struct consumer_state *s, const struct consumer_tracked *m)
+void consumer_state_track_again(struct consumer_state *s, const struct consumer_tracked *m)
 {
     struct seqmap_entry *e;
     if (m->pending.key != 0) {
-        if ((e = seqmap_put(&s->pending, m->sseq)) == NULL)
-            return false;
+        e = seqmap_put(&s->pending, m->sseq);
         e->a = m->pending.a;
         set_time(s, e, m->pending.b);
         if (s->floor.stream > m->floor.stream)
@@ -214,11 +209,9 @@ bool consumer_state_track_again(struct consumer_state *s, const struct consumer_
             s->floor.consumer = m->floor.consumer;
     }
     if (m->redeliveries > 0) {
-        if ((e = seqmap_put(&s->redelivered, m->sseq)) == NULL)
-            return false;
+        e = seqmap_put(&s->redelivered, m->sseq);
         e->a = m->redeliveries;
     }
-    return true;
 }
 
 /* The consumer sequence only tells a repeated ack from a wrong one. With ack policy all the floor's consumer

@@ -1,5 +1,6 @@
 #include "store/consumer_store.h"
 
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "store/consumer/state_log.h"
 #include "store/meta_file.h"
@@ -460,9 +461,7 @@ static enum store_rc open_dir(struct consumer_store *c, slice meta, char why[64]
 
 static char *copy_slice(slice s)
 {
-    char *p = malloc(s.len + 1);
-    if (p == NULL)
-        return NULL;
+    char *p = must_malloc(s.len + 1);
     if (s.len > 0)
         memcpy(p, s.ptr, s.len);
     p[s.len] = 0;
@@ -484,9 +483,7 @@ static void free_store(struct consumer_store *c)
 enum store_rc consumer_store_open(const struct consumer_store_options *o, struct consumer_store **out,
                                   char why[64])
 {
-    struct consumer_store *c = calloc(1, sizeof *c);
-    if (c == NULL)
-        return STORE_NO_MEMORY;
+    struct consumer_store *c = must_calloc(1, sizeof *c);
     c->policy = o->policy;
     c->sync_interval = o->sync_interval_ns;
     c->keys = o->keys;
@@ -494,14 +491,14 @@ enum store_rc consumer_store_open(const struct consumer_store_options *o, struct
     c->waiters_end = &c->waiters;
     c->stream = copy_slice(o->stream);
     c->name = copy_slice(o->name);
-    enum store_rc rc = c->stream == NULL || c->name == NULL ? STORE_NO_MEMORY : STORE_OK;
+    enum store_rc rc = STORE_OK;
     if (rc == STORE_OK && o->stream.len + o->name.len > 512)
         rc = STORE_INVALID;
     why[0] = 0;
     if (rc == STORE_OK && o->host != NULL) {
         c->host = *o->host;
-        c->dir = strdup(o->dir);
-        rc = c->dir == NULL ? STORE_NO_MEMORY : open_dir(c, o->meta, why);
+        c->dir = must_strdup(o->dir);
+        rc = open_dir(c, o->meta, why);
         if (rc == STORE_OK && c->host.port != NULL && storage_is_inline(c->host.port))
             rc = write_now(c, 0);
     }
@@ -645,10 +642,10 @@ void consumer_store_forget(struct consumer_store *c, uint64_t sseq)
     note_entry(c, sseq);
 }
 
-bool consumer_store_track_again(struct consumer_store *c, const struct consumer_tracked *m)
+void consumer_store_track_again(struct consumer_store *c, const struct consumer_tracked *m)
 {
     note_all(c);
-    return consumer_state_track_again(&c->state, m);
+    consumer_state_track_again(&c->state, m);
 }
 
 void consumer_store_set_lasts_through(struct consumer_store *c, uint64_t sseq)

@@ -1,6 +1,8 @@
 /* For a text remark, the seqmap entry has the text's address in `a` and its length in `b`. */
 #include "store/consumer/remarks.h"
 
+#include "base/must.h"
+
 static bool is_text(enum remark_kind kind)
 {
     return kind == REMARK_REASON || kind == REMARK_LETTERS;
@@ -48,8 +50,8 @@ enum store_rc remarks_set(struct remarks *t, const struct remark *r)
         remove_one(t, r->kind, r->key);
         return STORE_OK;
     }
-    if (t->by_kind == NULL && (t->by_kind = calloc(REMARK_KINDS, sizeof *t->by_kind)) == NULL)
-        return STORE_NO_MEMORY;
+    if (t->by_kind == NULL)
+        t->by_kind = must_calloc(REMARK_KINDS, sizeof *t->by_kind);
     uint8_t *text = is_text(r->kind) ? malloc(r->text.len) : NULL;
     struct seqmap_entry *e =
         is_text(r->kind) && text == NULL ? NULL : seqmap_put(&t->by_kind[r->kind], r->key);

@@ -1,6 +1,7 @@
 #include "store/consumer/seqmap.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -98,14 +99,11 @@ const struct seqmap_entry *seqmap_leaf_entries(const struct seqmap *m, size_t in
 
 /* ---- adding ---- */
 
-/* Inserts an empty leaf, which the caller fills. Returns NULL on allocation failure. */
+/* Inserts an empty leaf, which the caller fills. */
 static struct seqmap_leaf *insert_leaf(struct seqmap *m, size_t at)
 {
-    if (!ARRAY_RESERVE(m->leaves, m->leaf_cap, m->leaf_count + 1, 4))
-        return NULL;
-    struct seqmap_leaf *leaf = malloc(sizeof *leaf);
-    if (leaf == NULL)
-        return NULL;
+    ARRAY_MUST_RESERVE(m->leaves, m->leaf_cap, m->leaf_count + 1, 4);
+    struct seqmap_leaf *leaf = must_malloc(sizeof *leaf);
     leaf->count = 0;
     memmove(&m->leaves[at + 1], &m->leaves[at], (m->leaf_count - at) * sizeof(struct seqmap_leaf *));
     m->leaves[at] = leaf;
@@ -124,8 +122,6 @@ static struct seqmap_leaf *leaf_with_room(struct seqmap *m, uint64_t key)
     if (left->count < LEAF_MAX)
         return left;
     struct seqmap_leaf *right = insert_leaf(m, i + 1);
-    if (right == NULL)
-        return NULL;
     left->count = LEAF_MAX / 2;
     right->count = LEAF_MAX - left->count;
     memcpy(right->entries, &left->entries[left->count], right->count * sizeof right->entries[0]);
@@ -138,8 +134,6 @@ struct seqmap_entry *seqmap_put(struct seqmap *m, uint64_t key)
     if (e != NULL)
         return e;
     struct seqmap_leaf *leaf = leaf_with_room(m, key);
-    if (leaf == NULL)
-        return NULL;
     size_t at = entry_from(leaf, key);
     e = &leaf->entries[at];
     if (at < leaf->count)
@@ -235,16 +229,11 @@ struct seqmap_entry *seqmap_sorted(const struct seqmap *m, bool *failed)
     return all;
 }
 
-bool seqmap_copy(struct seqmap *to, const struct seqmap *from)
+void seqmap_copy(struct seqmap *to, const struct seqmap *from)
 {
     *to = (struct seqmap){.count = from->count};
     for (size_t i = 0; i < from->leaf_count; i++) {
         struct seqmap_leaf *leaf = insert_leaf(to, i);
-        if (leaf == NULL) {
-            seqmap_free(to);
-            return false;
-        }
         *leaf = *from->leaves[i];
     }
-    return true;
 }

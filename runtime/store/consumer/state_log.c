@@ -177,8 +177,6 @@ static enum store_rc take_value(struct seqmap *map, uint64_t seq, bool is_set, b
         return STORE_OK;
     }
     struct seqmap_entry *e = seqmap_put(map, seq);
-    if (e == NULL)
-        return STORE_NO_MEMORY;
     e->a = take_uv(r);
     if (has_time)
         e->b = (int64_t)((uint64_t)take_sv(r) * (uint64_t)NS_PER_SECOND);

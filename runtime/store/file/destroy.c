@@ -3,6 +3,7 @@
  * fsyncs of its own. */
 #include "store/file/fs_private.h"
 
+#include "base/must.h"
 #include "store/dispose.h"
 
 #include <errno.h>
@@ -18,20 +19,14 @@ static bool hide_directory(struct file_store *fs)
     int n = snprintf(hidden, sizeof hidden, "%.*s.%s", parent, fs->dir, fs->dir + parent);
     if (n <= 0 || (size_t)n >= sizeof hidden)
         return false;
-    char *dir = strdup(hidden), *msgs = malloc((size_t)n + sizeof "/msgs");
-    bool moved = dir != NULL && msgs != NULL && files_remove_tree(fs->host.disk, hidden) == STORE_OK &&
-                 disk_rename(fs->host.disk, fs->dir, hidden) == 0;
-    if (!moved) {
-        free(dir);
-        free(msgs);
+    if (files_remove_tree(fs->host.disk, hidden) != STORE_OK ||
+        disk_rename(fs->host.disk, fs->dir, hidden) != 0)
         return false;
-    }
     snprintf(above, sizeof above, "%.*s", parent > 1 ? parent - 1 : 1, parent > 0 ? fs->dir : ".");
-    snprintf(msgs, (size_t)n + sizeof "/msgs", "%s/msgs", hidden);
     free(fs->dir);
     free(fs->msgs);
-    fs->dir = dir;
-    fs->msgs = msgs;
+    fs->dir = must_strdup(hidden);
+    fs->msgs = must_printf("%s/msgs", hidden);
     /* If a crash brings the old name back, the directory has no meta.inf. */
     (void)disk_sync_dir(fs->host.disk, above);
     return true;
@@ -94,9 +89,9 @@ static void free_removal(struct storage_job *job)
 /* Returns the job that removes the store, or NULL if the journal cannot do that. */
 static struct removal_job *prepare_removal(struct file_store *fs)
 {
-    struct removal_job *r = fs->closed || disk_is_link(fs->host.disk, fs->dir) ? NULL : malloc(sizeof *r);
-    if (r == NULL)
+    if (fs->closed || disk_is_link(fs->host.disk, fs->dir))
         return NULL;
+    struct removal_job *r = must_malloc(sizeof *r);
     *r = (struct removal_job){{.dir = fs->dir, .sync = true, .dispose = free_removal}, fs};
     storage_edits_add(&r->job.edits, JOURNAL_REMOVE, fs->dir, NULL, 1, SLICE_EMPTY);
     if (r->job.edits.error == 0)

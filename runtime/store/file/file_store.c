@@ -1,6 +1,7 @@
 /* The file store as a whole: opened, closed, destroyed. */
 #include "store/file/fs_private.h"
 
+#include "base/must.h"
 #include "store/file/write/notes.h"
 #include "store/meta_file.h"
 #include "store/save_meta.h"
@@ -191,16 +192,14 @@ void fs_free(struct file_store *fs)
 }
 
 /* Copies of what the options only lend. */
-static bool copy_options(struct file_store *fs, const struct file_store_options *o)
+static void copy_options(struct file_store *fs, const struct file_store_options *o)
 {
     const struct store_keys *k = &o->keys;
     size_t len = k->key.len + k->prev_key.len + k->info.len;
-    fs->dir = strdup(o->dir);
-    fs->msgs = malloc(strlen(o->dir) + 8);
-    fs->name = malloc(o->name.len + 1);
-    fs->key_bytes = malloc(len + 1);
-    if (fs->dir == NULL || fs->msgs == NULL || fs->name == NULL || fs->key_bytes == NULL)
-        return false;
+    fs->dir = must_strdup(o->dir);
+    fs->msgs = must_malloc(strlen(o->dir) + 8);
+    fs->name = must_malloc(o->name.len + 1);
+    fs->key_bytes = must_malloc(len + 1);
     sprintf(fs->msgs, "%s/msgs", o->dir);
     memcpy(fs->name, o->name.ptr, o->name.len);
     fs->name[o->name.len] = 0;
@@ -215,7 +214,6 @@ static bool copy_options(struct file_store *fs, const struct file_store_options 
         p += from[i].len;
     }
     fs->keys.cipher = k->cipher;
-    return true;
 }
 
 /* Without its document the folder is a new one, however it came about. */
@@ -391,11 +389,8 @@ static enum store_rc open_all(struct file_store *fs, const struct file_store_opt
     if (rc != STORE_OK)
         return rc;
     fs->host.random(fs->host.random_ctx, seed, sizeof seed);
-    if (o->track_subjects) {
+    if (o->track_subjects)
         fs->subjects = subject_index_new(seed);
-        if (fs->subjects == NULL)
-            return STORE_NO_MEMORY;
-    }
     fs->quiet = true;
     rc = fs_settle_old_keys(fs);
     if (rc == STORE_OK && storage_has_claims(fs->host.port, fs->dir))
@@ -438,9 +433,7 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     if (o->block_size == 0 || o->block_size > STORE_BLOCK_MAX || o->first_seq > STORE_SEQUENCE_MAX + 1 ||
         sodium_init() < 0)
         return STORE_INVALID;
-    struct file_store *fs = calloc(1, sizeof *fs);
-    if (fs == NULL)
-        return STORE_NO_MEMORY;
+    struct file_store *fs = must_calloc(1, sizeof *fs);
     fs->reload = fs_recover_again;
     fs->base = (struct store){&file_ops, STORE_FILE};
     fs->host = *o->host;
@@ -457,7 +450,8 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     fs->is_copy = o->is_copy;
     fs->opened_at = o->now;
     fs->hash = hash_key_of(o->name);
-    enum store_rc rc = copy_options(fs, o) ? open_all(fs, o) : STORE_NO_MEMORY;
+    copy_options(fs, o);
+    enum store_rc rc = open_all(fs, o);
     if (rc != STORE_OK) {
         if (fs->blocks != NULL)
             fs_wait_idle(fs);

@@ -6,6 +6,7 @@
 #include "store/file/fs_private.h"
 
 #include "base/env.h"
+#include "base/must.h"
 
 struct scrub {
     struct file_store *fs; /* NULL if the store has been freed meanwhile. */
@@ -29,8 +30,8 @@ static void check_file(void *ctx)
     for (size_t at = 0; s->rc == STORE_OK && at < plain.len; at += r.size) {
         if (record_decode(plain.ptr + at, plain.len - at, &s->hash, &r) != RECORD_GOOD)
             s->rc = STORE_CORRUPT;
-        else if (r.kind == RECORD_MESSAGE && !seqset_insert(&s->found, r.seq))
-            s->rc = STORE_NO_MEMORY;
+        else if (r.kind == RECORD_MESSAGE)
+            seqset_insert(&s->found, r.seq);
     }
     buf_free(&plain);
 }
@@ -125,7 +126,7 @@ bool store_scrub_next(struct store *store)
     if (fs->repair.scrub != NULL)
         return true;
     struct block *b = fs->loop != NULL ? block_after(fs, fs->repair.scrubbed) : NULL;
-    struct scrub *s = b != NULL ? calloc(1, sizeof *s) : NULL;
+    struct scrub *s = b != NULL ? must_calloc(1, sizeof *s) : NULL;
     fs->repair.scrubbed = s != NULL ? b->index : 0;
     if (s == NULL)
         return false;

@@ -1,5 +1,6 @@
 #include "store/format/envelope.h"
 
+#include "base/must.h"
 #include "base/s2.h"
 
 #define HEAD     4 /* "cmp" and the algorithm */
@@ -73,15 +74,14 @@ enum store_rc envelope_seal(slice plain, struct byte_buf *out)
     slice body = slice_first(plain, plain.len - TRAILER);
     buf_bytes(out, "cmp\x01", HEAD);
     buf_uv(out, plain.len);
-    struct s2_table *table = malloc(sizeof *table);
-    while (table != NULL && body.len > 0 && !out->failed) {
+    struct s2_table *table = must_malloc(sizeof *table);
+    while (body.len > 0 && !out->failed) {
         slice piece = slice_first(body, PIECE);
         uint8_t *p = buf_room(out, s2_stream_bound(S2_FAST, piece.len));
         if (p != NULL)
             out->len += s2_stream_encode(table, S2_FAST, piece, p);
         body = slice_from(body, piece.len);
     }
-    out->failed |= table == NULL;
     free(table);
     buf_bytes(out, plain.ptr + plain.len - TRAILER, TRAILER);
     return out->failed ? STORE_NO_MEMORY : STORE_OK;

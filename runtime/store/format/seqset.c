@@ -1,6 +1,7 @@
 #include "store/format/seqset.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 #include <assert.h>
 
@@ -44,23 +45,20 @@ static struct seqset_node *find(const struct seqset *s, uint64_t seq)
     return i < s->node_count && s->nodes[i]->base == base ? s->nodes[i] : NULL;
 }
 
-static bool has_room(struct seqset *s)
+static void make_room(struct seqset *s)
 {
-    return ARRAY_RESERVE(s->nodes, s->node_cap, s->node_count + 1, 4);
+    ARRAY_MUST_RESERVE(s->nodes, s->node_cap, s->node_count + 1, 4);
 }
 
-/* The node that covers seq, made when missing; NULL without memory. */
+/* Returns the node that covers seq, and creates it if it is missing. */
 static struct seqset_node *find_or_make(struct seqset *s, uint64_t seq)
 {
     uint64_t base = base_of(seq);
     size_t i = lower_bound(s, base);
     if (i < s->node_count && s->nodes[i]->base == base)
         return s->nodes[i];
-    if (!has_room(s))
-        return NULL;
-    struct seqset_node *n = calloc(1, sizeof *n);
-    if (n == NULL)
-        return NULL;
+    make_room(s);
+    struct seqset_node *n = must_calloc(1, sizeof *n);
     n->base = base;
     memmove(&s->nodes[i + 1], &s->nodes[i], (s->node_count - i) * sizeof s->nodes[0]);
     s->nodes[i] = n;
@@ -99,18 +97,15 @@ void seqset_clear(struct seqset *s)
     seqset_free(s);
 }
 
-bool seqset_insert(struct seqset *s, uint64_t seq)
+void seqset_insert(struct seqset *s, uint64_t seq)
 {
     struct seqset_node *n = find_or_make(s, seq);
-    if (n == NULL)
-        return false;
     uint64_t bit = 1ULL << (seq % 64);
     uint64_t *word = &n->words[(seq - n->base) / 64];
     if ((*word & bit) == 0) {
         *word |= bit;
         s->count++;
     }
-    return true;
 }
 
 /* The bits lo..hi (0..2047, inclusive) of one word. */

@@ -20,8 +20,8 @@ struct seqset {
 void seqset_free(struct seqset *);  /* leaves an empty set */
 void seqset_clear(struct seqset *); /* the same */
 
-/* false when out of memory. Inserting what is there is fine. */
-bool seqset_insert(struct seqset *, uint64_t seq);
+/* Inserting what is there is fine. */
+void seqset_insert(struct seqset *, uint64_t seq);
 bool seqset_insert_range(struct seqset *, uint64_t first, uint64_t last);
 /* true when it was there. */
 bool seqset_remove(struct seqset *, uint64_t seq);

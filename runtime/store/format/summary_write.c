@@ -5,6 +5,7 @@
 #include "store/format/summary_private.h"
 
 #include "base/hash.h"
+#include "base/must.h"
 
 struct message {
     uint32_t seq; /* The sequence minus totals.first. */
@@ -55,9 +56,8 @@ static slice name_of(const struct summary_builder *b, const struct subject *s)
 
 struct summary_builder *summary_builder_new(uint64_t seed)
 {
-    struct summary_builder *b = calloc(1, sizeof *b);
-    if (b != NULL)
-        b->seed = seed;
+    struct summary_builder *b = must_calloc(1, sizeof *b);
+    b->seed = seed;
     return b;
 }
 

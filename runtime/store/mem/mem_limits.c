@@ -178,8 +178,6 @@ static enum store_rc let_go(struct check *c, uint64_t seq, enum store_expire_why
     }
     bool repeated = is_handed_up(ms, seq);
     struct seqmap_entry *handed = seqmap_put(&ms->handed_up, seq);
-    if (handed == NULL)
-        return STORE_NO_MEMORY;
     handed->b = c->now;
     const struct mem_msg *m = pages_get(&ms->pages, seq);
     struct store_msg msg;

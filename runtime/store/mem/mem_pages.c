@@ -1,6 +1,7 @@
 #include "store/mem/mem_pages.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -40,32 +41,28 @@ static struct mem_page *page_of(struct mem_pages *p, uint64_t seq)
     return i < p->count && page_at(p, i)->base == seq - seq % MEM_PAGE ? page_at(p, i) : NULL;
 }
 
-static bool make_room(struct mem_pages *p)
+static void make_room(struct mem_pages *p)
 {
     if (p->head + p->count < p->cap)
-        return true;
+        return;
     if (p->head > p->cap / 2) {
         memmove(p->page, p->page + p->head, p->count * sizeof(struct mem_page *));
         p->head = 0;
-        return true;
+        return;
     }
     const size_t needed = p->cap + 1;
-    return ARRAY_RESERVE(p->page, p->cap, needed, 8);
+    ARRAY_MUST_RESERVE(p->page, p->cap, needed, 8);
 }
 
-bool pages_reserve(struct mem_pages *p, uint64_t seq)
+void pages_reserve(struct mem_pages *p, uint64_t seq)
 {
     if (page_of(p, seq) != NULL)
-        return true;
+        return;
     pages_drop_spare(p);
-    if (!make_room(p))
-        return false;
-    struct mem_page *page = calloc(1, sizeof *page);
-    if (page == NULL)
-        return false;
+    make_room(p);
+    struct mem_page *page = must_calloc(1, sizeof *page);
     page->base = seq - seq % MEM_PAGE;
     p->page[p->head + p->count++] = page;
-    return true;
 }
 
 static void remove_page(struct mem_pages *p, size_t i)

@@ -28,9 +28,9 @@ struct mem_pages {
     size_t hint; /* index from head of the page found last */
 };
 
-/* Make sure that a message can be put at a sequence above all others: false when out of memory. An empty page
+/* Make sure that a message can be put at a sequence above all others. An empty page
  * may stay behind, which the next put uses or pages_drop_spare frees. */
-bool pages_reserve(struct mem_pages *p, uint64_t seq);
+void pages_reserve(struct mem_pages *p, uint64_t seq);
 void pages_drop_spare(struct mem_pages *p);
 void pages_put(struct mem_pages *p, uint64_t seq, struct mem_msg *m); /* reserved */
 /* NULL when there is none. */

@@ -1,6 +1,7 @@
 /* The memory store as a whole, and what is added to it. */
 #include "store/mem/mem_private.h"
 
+#include "base/must.h"
 #include "base/turn_work.h"
 #include "store/msg_ttl.h"
 
@@ -34,7 +35,8 @@ static bool link_subject(struct mem_store *ms, struct mem_msg *m, uint64_t seq)
 static enum store_rc insert(struct mem_store *ms, const struct store_append *a, uint64_t seq)
 {
     struct mem_msg *m = mem_msg_new(a->ts, a->subject, a->hdr, a->data);
-    if (m == NULL || !pages_reserve(&ms->pages, seq) || !mem_ttl_reserve(ms) || !link_subject(ms, m, seq)) {
+    pages_reserve(&ms->pages, seq);
+    if (m == NULL || !mem_ttl_reserve(ms) || !link_subject(ms, m, seq)) {
         mem_msg_free(m);
         pages_drop_spare(&ms->pages);
         return STORE_NO_MEMORY;
@@ -260,19 +262,12 @@ enum store_rc mem_store_new(const struct mem_store_options *o, struct store **ou
 {
     if (o->first_seq > STORE_SEQUENCE_MAX + 1)
         return STORE_INVALID;
-    struct mem_store *ms = calloc(1, sizeof *ms);
-    if (ms == NULL)
-        return STORE_NO_MEMORY;
+    struct mem_store *ms = must_calloc(1, sizeof *ms);
     ms->base = (struct store){&mem_ops, STORE_MEMORY};
     ms->limits = o->limits;
     ms->hooks = o->hooks;
-    if (o->track_subjects) {
+    if (o->track_subjects)
         ms->subjects = subject_index_new(o->hash_seed);
-        if (ms->subjects == NULL) {
-            free(ms);
-            return STORE_NO_MEMORY;
-        }
-    }
     if (o->first_seq > 1) {
         ms->first = o->first_seq;
         ms->last = o->first_seq - 1;

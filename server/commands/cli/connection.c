@@ -1,5 +1,6 @@
 #include "server/commands/cli/connection.h"
 
+#include "base/must.h"
 #include "server/commands/cli/dial_private.h"
 #include "server/commands/cli/interrupt.h"
 #include "server/commands/cli/json.h"
@@ -88,9 +89,7 @@ static bool grow(struct codec_out *out, size_t need)
 
 static char *heap_text(slice text)
 {
-    char *copy = strndup((const char *)slice_ptr(text), text.len);
-    if (copy == NULL)
-        cli_fail(CLI_FAILED, "out of memory");
+    char *copy = must_text(slice_ptr(text), text.len);
     return copy;
 }
 
@@ -188,8 +187,8 @@ static void take_message(const struct codec_server_msg *in, struct nats_message 
 static bool take_info(slice json)
 {
     struct codec_json_error error;
-    if (nc.info_strings == NULL && (nc.info_strings = malloc(INFO_ROOM)) == NULL)
-        cli_fail(CLI_FAILED, "out of memory");
+    if (nc.info_strings == NULL)
+        nc.info_strings = must_malloc(INFO_ROOM);
     struct codec_arena arena = codec_arena_on(nc.info_strings, INFO_ROOM);
     nc.info = (struct codec_info){.headers = false};
     if (!codec_info_read(&nc.info, json, &arena, &error))

@@ -27,7 +27,7 @@ static slice read_failure(struct http_request request)
     struct http_response response = {.body.grow = delivery_text_grow};
     char error[HTTP_ERROR_MAX];
     request.method = "GET";
-    bool has_body = connection != NULL && http_call(connection, &request, &response, error);
+    bool has_body = http_call(connection, &request, &response, error);
     slice body = has_body ? cli_format("%.*s", CLI_S(codec_out_slice(&response.body))) : SLICE_EMPTY;
     free(response.body.ptr);
     http_connection_free(connection);

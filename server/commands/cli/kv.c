@@ -2,6 +2,7 @@
  * and its key K is the subject $KV.B.K. */
 #include "base/env.h"
 #include "base/list.h"
+#include "base/must.h"
 #include "base/table.h"
 #include "base/time_text.h"
 #include "server/commands/cli/api.h"
@@ -181,9 +182,7 @@ static bool collect_key(void *ctx, const struct nats_message *m, const struct co
     slice name = key_of(m->subject);
     struct listed_key *key = table_get(&keys->by_name, name);
     if (key == NULL) {
-        key = calloc(1, sizeof *key + name.len);
-        if (key == NULL)
-            cli_fail(CLI_FAILED, "out of memory");
+        key = must_calloc(1, sizeof *key + name.len);
         memcpy(key->name, slice_ptr(name), name.len);
         table_put(&keys->by_name, &key->item, slice_make(key->name, name.len));
         QUEUE_APPEND(keys, key, next);

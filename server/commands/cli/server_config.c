@@ -11,8 +11,7 @@ struct options *server_config_load(const char *path)
     struct options_report report;
     flags.values[FLAG_CONFIG].set = true;
     flags.values[FLAG_CONFIG].text = slice_str(path);
-    if (!options_report_init(&report))
-        cli_fail(CLI_FAILED, "out of memory");
+    options_report_init(&report);
     struct options *o = options_load(&flags, &cfg_source_system, &report);
     slice error =
         report.errors.first != NULL ? cli_copy(report.errors.first->text) : SLICE_LIT("out of memory");

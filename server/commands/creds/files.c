@@ -1,6 +1,7 @@
 #include "server/commands/creds/creds_private.h"
 
 #include "base/make_path.h"
+#include "base/must.h"
 #include "base/terminal_text.h"
 
 #include <errno.h>
@@ -61,9 +62,7 @@ void *kept(void *memory)
         struct keeper *next;
         void *memory;
     } * all;
-    struct keeper *k = malloc(sizeof *k);
-    if (k == NULL)
-        die("out of memory");
+    struct keeper *k = must_malloc(sizeof *k);
     *k = (struct keeper){all, memory};
     all = k;
     return memory;

@@ -1,5 +1,7 @@
 /* carried.c: what stands inside of events. */
 #include "server/commands/decode/carried.h"
+
+#include "base/must.h"
 #include <stdlib.h>
 #include <string.h>
 #include <zlib.h>
@@ -24,11 +26,8 @@ struct frames {
 
 struct frames *frames_new(struct rules *rules)
 {
-    struct frames *f = calloc(1, sizeof(*f));
-    if (f != NULL && (f->inner = conversation_new(rules, true)) == NULL) {
-        free(f);
-        f = NULL;
-    }
+    struct frames *f = must_calloc(1, sizeof(*f));
+    f->inner = conversation_new(rules, true);
     return f;
 }
 

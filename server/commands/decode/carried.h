@@ -6,7 +6,7 @@
 
 struct frames;
 
-/* A reader of the frames of one connection. NULL: out of memory. */
+/* A reader of the frames of one connection. */
 struct frames *frames_new(struct rules *rules);
 
 /* Takes the payload of a frame: without its mask, inflated when it was deflated, as part of its direction's

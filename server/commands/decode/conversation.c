@@ -1,5 +1,6 @@
 /* conversation.c: what two sides say to each other. */
 #include "server/commands/decode/conversation.h"
+#include "base/must.h"
 #include "server/commands/decode/carried.h"
 #include "server/commands/decode/resync.h"
 #include "server/commands/decode/session.h"
@@ -22,16 +23,14 @@ struct conversation {
 
 struct conversation *conversation_new(struct rules *rules, bool inner)
 {
-    struct conversation *c = calloc(1, sizeof(*c));
-    if (c != NULL) {
-        c->rules = rules;
-        c->inner = inner;
-        c->protocol = inner ? CODEC_NO_PROTOCOL : rules->protocol;
-        c->from = rules->from;
-        c->mqtt_version = rules->mqtt_version;
-        for (int d = 0; d < 2 && rules->resync && c->protocol != CODEC_PROXY; d++)
-            stream_search(&c->streams[d], 0, true);
-    }
+    struct conversation *c = must_calloc(1, sizeof(*c));
+    c->rules = rules;
+    c->inner = inner;
+    c->protocol = inner ? CODEC_NO_PROTOCOL : rules->protocol;
+    c->from = rules->from;
+    c->mqtt_version = rules->mqtt_version;
+    for (int d = 0; d < 2 && rules->resync && c->protocol != CODEC_PROXY; d++)
+        stream_search(&c->streams[d], 0, true);
     return c;
 }
 
@@ -156,8 +155,8 @@ static bool open_frame(struct conversation *c, const struct codec_event *e)
     struct origin o = c->origin;
     const char *problem = NULL;
     o.in = "ws";
-    if (c->frames == NULL && (c->frames = frames_new(c->rules)) == NULL)
-        return false;
+    if (c->frames == NULL)
+        c->frames = frames_new(c->rules);
     bool ok = frames_take(c->frames, &o, &e->ws, &problem);
     if (problem != NULL)
         printer_problem(c->rules->printer, &c->origin, e->offset, problem);
@@ -288,8 +287,8 @@ static bool resume(struct conversation *c, struct stream *st, const struct resyn
         return true;
     struct origin o = c->origin;
     o.in = "ws";
-    if (c->frames == NULL && (c->frames = frames_new(c->rules)) == NULL)
-        return false;
+    if (c->frames == NULL)
+        c->frames = frames_new(c->rules);
     return frames_gap(c->frames, &o);
 }
 
@@ -365,7 +364,6 @@ static bool run_stream(struct conversation *c, enum codec_direction d, bool fina
 {
     struct stream *st = &c->streams[d];
     struct codec_event e;
-    const char *problem;
     bool ok = true, more = true;
     c->origin.direction = d;
     while (ok && more && !st->over && !st->paused && !stops_at_tls(c, d, final)) {
@@ -376,13 +374,9 @@ static bool run_stream(struct conversation *c, enum codec_direction d, bool fina
             break;
         if (final)
             st->wire.whole = 0; /* a message without its payload is shown without it */
-        enum stream_rc s2 = stream_look_for_s2(st, &problem);
-        slice in = stream_at_hand(st);
-        if (s2 != STREAM_OK) {
-            if (s2 == STREAM_BAD)
-                give_up(c, d, st->base + st->wire.consumed, problem);
+        if (stream_look_for_s2(st) != STREAM_OK)
             break;
-        }
+        slice in = stream_at_hand(st);
         enum codec_rc rc = codec_wire_next(&st->wire, &in, &e);
         size_t size = stream_at_hand(st).len - in.len;
         if (rc == CODEC_ERROR) {

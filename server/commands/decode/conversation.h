@@ -25,8 +25,7 @@ struct rules {
 
 struct conversation;
 
-/* `inner`: what another conversation carries; a protocol that is not known is no fault then. NULL: out of
- * memory. */
+/* `inner`: what another conversation carries; a protocol that is not known is no fault then. */
 struct conversation *conversation_new(struct rules *rules, bool inner);
 
 /* Bytes that one side said. false: out of memory, or the output cannot be written. */

@@ -131,8 +131,8 @@ static bool begin(struct recorder *r, const struct settings *o, struct printer *
 {
     *r = (struct recorder){
         .started = clock_ns(CLOCK_REALTIME), .begun = clock_ns(CLOCK_MONOTONIC), .printer = printer};
-    if (!o->quiet && (r->sessions = sessions_new(printer, o->protocol, false, -1)) == NULL)
-        return false;
+    if (!o->quiet)
+        r->sessions = sessions_new(printer, o->protocol, false, -1);
     if (o->path == NULL)
         return true;
     r->file = create_private(o->path);

@@ -189,8 +189,6 @@ static struct sessions *open_sessions(const struct source *source, struct printe
 {
     enum codec_protocol p = o->protocol != CODEC_NO_PROTOCOL ? o->protocol : source_protocol(source);
     struct sessions *sessions = sessions_new(printer, p, source_is_raw(source), o->from);
-    if (sessions == NULL)
-        return NULL;
     if (o->raft)
         sessions_show_raft(sessions);
     if (o->resync)
@@ -212,8 +210,7 @@ static bool decode(struct source *source, struct printer *printer, const struct 
     while (ok && (rc = source_next(source, &chunk)) == SOURCE_CHUNK) {
         if (sessions == NULL) /* a capture's header has been read by now */
             sessions = open_sessions(source, printer, o);
-        ok = sessions != NULL && sessions_feed(sessions, &chunk) &&
-             (!source_is_live(source) || fflush(printer->out) == 0);
+        ok = sessions_feed(sessions, &chunk) && (!source_is_live(source) || fflush(printer->out) == 0);
         progress_at(&progress, source_read_bytes(source));
     }
     progress_end(&progress, ok && rc == SOURCE_END);

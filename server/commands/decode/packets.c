@@ -1,5 +1,6 @@
 /* packets.c: TCP streams out of packet files. */
 #include "server/commands/decode/packets.h"
+#include "base/must.h"
 #include "server/commands/decode/segment.h"
 #include <pcap/pcap.h>
 #include <stdlib.h>
@@ -51,19 +52,16 @@ struct packets {
 struct packets *packets_open(FILE *file, unsigned port, const char **problem)
 {
     static char error[PCAP_ERRBUF_SIZE];
-    struct packets *p = calloc(1, sizeof(*p));
-    struct connection *table = calloc(RE_CONNECTIONS, sizeof(*table));
-    *problem = "out of memory";
-    if (p != NULL && table != NULL) {
-        p->pcap = pcap_fopen_offline(file, error);
-        if (p->pcap != NULL) {
-            p->table = table;
-            p->link_type = pcap_datalink(p->pcap);
-            p->port = port;
-            return p;
-        }
-        *problem = error;
+    struct packets *p = must_calloc(1, sizeof(*p));
+    struct connection *table = must_calloc(RE_CONNECTIONS, sizeof(*table));
+    p->pcap = pcap_fopen_offline(file, error);
+    if (p->pcap != NULL) {
+        p->table = table;
+        p->link_type = pcap_datalink(p->pcap);
+        p->port = port;
+        return p;
     }
+    *problem = error;
     free(table);
     free(p);
     return NULL;

@@ -1,6 +1,7 @@
 /* relay.c: a transparent TCP proxy. */
 #include "server/commands/decode/relay.h"
 #include "base/address.h"
+#include "base/must.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -133,7 +134,7 @@ static void accept_link(struct relay *r)
     if (near < 0)
         return;
     int far = dial(r->to);
-    struct link *l = far < 0 ? NULL : calloc(1, sizeof(*l));
+    struct link *l = far < 0 ? NULL : must_calloc(1, sizeof(*l));
     r->accepted++;
     if (l == NULL) {
         close(near);
@@ -272,10 +273,8 @@ bool relay_run(int listener, const struct relay_address *to, uint64_t limit,
                const volatile sig_atomic_t *stop, const struct relay_observer *observe, void *context,
                const char **problem)
 {
-    struct relay *r = calloc(1, sizeof(*r));
+    struct relay *r = must_calloc(1, sizeof(*r));
     bool ok = true;
-    if (r == NULL)
-        return *problem = "out of memory", false;
     *r = (struct relay){
         .listener = listener, .to = to, .limit = limit, .observe = observe, .context = context};
     while (ok && !*stop && (limit == 0 || r->accepted < limit || r->count > 0))

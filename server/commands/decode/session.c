@@ -1,5 +1,6 @@
 /* session.c: the connections of an input. */
 #include "server/commands/decode/session.h"
+#include "base/must.h"
 #include "server/commands/decode/conversation.h"
 #include <stdlib.h>
 
@@ -21,9 +22,8 @@ struct sessions {
 
 struct sessions *sessions_new(struct printer *printer, enum codec_protocol protocol, bool one, int from)
 {
-    struct sessions *s = calloc(1, sizeof(*s));
-    if (s != NULL)
-        s->rules = (struct rules){.printer = printer, .protocol = protocol, .one = one, .from = from};
+    struct sessions *s = must_calloc(1, sizeof(*s));
+    s->rules = (struct rules){.printer = printer, .protocol = protocol, .one = one, .from = from};
     return s;
 }
 
@@ -97,14 +97,13 @@ static bool begin(struct sessions *s, struct session *c, const struct chunk *chu
     if (!selection_has_connection(&s->rules.printer->selection, chunk->connection, chunk->ends))
         return true;
     if (chunk->ends != NULL) {
-        if ((c->ends = malloc(sizeof(*c->ends))) == NULL)
-            return false;
+        c->ends = must_malloc(sizeof(*c->ends));
         *c->ends = *chunk->ends;
     }
     struct origin origin = origin_of(s, c, chunk);
     origin.direction = CODEC_FROM_DIALER;
     c->conversation = conversation_new(&s->rules, false);
-    return c->conversation != NULL && mark(s, &origin, "OPEN", 0);
+    return mark(s, &origin, "OPEN", 0);
 }
 
 /* NULL: out of memory or output. */

@@ -1,5 +1,6 @@
 /* source.c: opens an input and reads raw streams and captures; packet files are in packets.c. */
 #include "server/commands/decode/source.h"
+#include "base/must.h"
 #include "server/commands/decode/packets.h"
 #include <errno.h>
 #include <stdalign.h>
@@ -60,9 +61,7 @@ static bool read_some(struct source *s, size_t most)
 static bool begin(struct source *s, bool raw, unsigned port, const char **problem)
 {
     struct stat st;
-    s->buffer = malloc(BUFFER_SIZE);
-    if (s->buffer == NULL)
-        return *problem = "out of memory", false;
+    s->buffer = must_malloc(BUFFER_SIZE);
     while (!raw && s->end < MAGIC_SIZE && read_some(s, MAGIC_SIZE - s->end))
         continue;
     if (s->failed || fstat(fileno(s->file), &st) != 0)
@@ -83,9 +82,7 @@ static bool begin(struct source *s, bool raw, unsigned port, const char **proble
 
 struct source *source_open(const char *path, bool raw, unsigned port, const char **problem)
 {
-    struct source *s = calloc(1, sizeof(*s));
-    if (s == NULL)
-        return *problem = "out of memory", NULL;
+    struct source *s = must_calloc(1, sizeof(*s));
     s->file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
     if (s->file == NULL)
         *problem = strerror(errno);

@@ -1,5 +1,6 @@
 /* stream.c: one direction of a connection. */
 #include "server/commands/decode/stream.h"
+#include "base/must.h"
 #include "server/commands/decode/session.h"
 #include <stdlib.h>
 #include <string.h>
@@ -114,17 +115,15 @@ static bool may_be_packed(const struct stream *st)
 }
 
 /* The bytes at hand and all that come are packed. */
-static enum stream_rc begin_unpacking(struct stream *st, const char **problem)
+static enum stream_rc begin_unpacking(struct stream *st)
 {
-    st->unpacker = calloc(1, sizeof(*st->unpacker));
-    if (st->unpacker == NULL)
-        return *problem = "out of memory", STREAM_BAD;
+    st->unpacker = must_calloc(1, sizeof(*st->unpacker));
     st->packed = st->plain;
     st->plain = (struct bytes){0};
     return STREAM_OK;
 }
 
-enum stream_rc stream_look_for_s2(struct stream *st, const char **problem)
+enum stream_rc stream_look_for_s2(struct stream *st)
 {
     static const char *const identifiers[] = {"\xff\x06\0\0S2sTwO", "\xff\x06\0\0sNaPpY"};
     slice in = stream_at_hand(st);
@@ -134,7 +133,7 @@ enum stream_rc stream_look_for_s2(struct stream *st, const char **problem)
     for (size_t i = 0; i < 2; i++) {
         size_t n = in.len < S2_IDENTIFIER ? in.len : S2_IDENTIFIER;
         if (memcmp(in.ptr, identifiers[i], n) == 0)
-            return n < S2_IDENTIFIER ? STREAM_MORE : begin_unpacking(st, problem);
+            return n < S2_IDENTIFIER ? STREAM_MORE : begin_unpacking(st);
     }
     return STREAM_OK;
 }

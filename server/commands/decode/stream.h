@@ -79,7 +79,7 @@ void stream_note_arrival(struct stream *st, uint64_t time);
 uint64_t stream_arrival(const struct stream *st, uint64_t offset, uint64_t now);
 
 /* Does an S2 stream begin here? STREAM_MORE: cannot be told yet. STREAM_OK: no, or it was begun. */
-enum stream_rc stream_look_for_s2(struct stream *st, const char **problem);
+enum stream_rc stream_look_for_s2(struct stream *st);
 
 /* One more block of packed bytes. */
 enum stream_rc stream_unpack(struct stream *st, const char **problem);

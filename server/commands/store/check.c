@@ -4,6 +4,7 @@
 #include "store/loss.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 #include <midge/json.h>
 #include <stdarg.h>
@@ -21,8 +22,7 @@ void check_add(struct check *c, struct finding f, const char *fmt, ...)
     c->damages += f.kind == FINDING_DAMAGE;
     if (c->count == FINDINGS_MAX)
         return;
-    if (!ARRAY_RESERVE(c->findings, c->cap, c->count + 1, 16))
-        return; /* it is counted all the same */
+    ARRAY_MUST_RESERVE(c->findings, c->cap, c->count + 1, 16);
     c->findings[c->count++] = f;
 }
 
@@ -57,12 +57,10 @@ static bool is_object(struct codec_json *p, slice json)
 static void check_members(struct check *c, const char *file, slice json,
                           const struct codec_json_table *config)
 {
-    struct codec_json *p = malloc(sizeof *p);
+    struct codec_json *p = must_malloc(sizeof *p);
     struct codec_json_token tok;
     struct finding f = {.kind = FINDING_DAMAGE};
     snprintf(f.file, sizeof f.file, "%s", file);
-    if (p == NULL)
-        return;
     if (!is_object(p, json))
         check_add(c, f, "it is not a JSON object");
     codec_json_init(p, json);

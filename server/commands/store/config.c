@@ -1,5 +1,6 @@
 #include "server/commands/store/config.h"
 
+#include "base/must.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/config/stream_store.h"
@@ -19,15 +20,15 @@ static bool has_unknown_word(const struct codec_json_field *row, slice json)
 
 bool config_read(slice json, struct stream_config *c, char why[CODEC_JSON_ERROR_MAX])
 {
-    struct codec_json_field *rows = calloc(stream_config_table.count, sizeof *rows);
+    struct codec_json_field *rows = must_calloc(stream_config_table.count, sizeof *rows);
     struct codec_json_table table = {"server.FileStreamInfo", rows, 0, stream_config_table.size};
-    struct js_failure f = {.text = "out of memory"};
+    struct js_failure f = {};
     *c = (struct stream_config){0};
-    for (size_t i = 0; rows != NULL && i < stream_config_table.count; i++) {
+    for (size_t i = 0; i < stream_config_table.count; i++) {
         if (!has_unknown_word(&stream_config_table.fields[i], json))
             rows[table.count++] = stream_config_table.fields[i];
     }
-    bool ok = rows != NULL && js_document_read(&table, c, json, false, &f);
+    bool ok = js_document_read(&table, c, json, false, &f);
     free(rows);
     if (c->name.len == 0)
         snprintf(why, CODEC_JSON_ERROR_MAX, "%.*s", CODEC_JSON_ERROR_MAX - 1, ok ? "it has no name" : f.text);

@@ -3,6 +3,7 @@
 #include "store/format/bytes.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -67,18 +68,14 @@ static void clear_entry(struct overlay *o, struct entry *e)
     e->alias = NULL;
 }
 
-/* The entry at the path, made when there is none; NULL: out of memory. */
+/* The entry at the path, made when there is none. */
 static struct entry *put(struct overlay *o, const char *path, enum entry_kind kind)
 {
     struct entry *e = find(o, path);
     if (e == NULL) {
-        if (!ARRAY_RESERVE(o->entries, o->cap, o->count + 1, 64))
-            return NULL;
-        e = calloc(1, sizeof *e);
-        if (e == NULL || (e->path = strdup(path)) == NULL) {
-            free(e);
-            return NULL;
-        }
+        ARRAY_MUST_RESERVE(o->entries, o->cap, o->count + 1, 64);
+        e = must_calloc(1, sizeof *e);
+        e->path = must_strdup(path);
         o->entries[o->count++] = e;
     }
     clear_entry(o, e);
@@ -152,18 +149,14 @@ static int open_for_writing(struct overlay *o, const char *path, int flags, stru
     char from[DISK_PATH_MAX];
     snprintf(from, sizeof from, "%s", e != NULL && e->alias != NULL ? e->alias : path);
     *out = put(o, path, ENTRY_FILE);
-    if (*out == NULL)
-        return -ENOMEM;
     return rc == 0 && !(flags & DISK_TRUNC) ? copy_up(o, *out, from) : 0;
 }
 
 static int overlay_open(struct disk *d, const char *path, int flags, struct disk_file **out)
 {
     struct overlay *o = of_disk(d);
-    struct overlay_file *f = calloc(1, sizeof *f);
+    struct overlay_file *f = must_calloc(1, sizeof *f);
     int rc = 0;
-    if (f == NULL)
-        return -ENOMEM;
     f->base.ops = &overlay_ops;
     f->o = o;
     if (flags & (DISK_WRITE | DISK_CREATE | DISK_TRUNC)) {
@@ -333,19 +326,22 @@ static int overlay_list(struct disk *d, const char *dir, disk_list_fn fn, void *
     return rc;
 }
 
-static int remove_name(struct overlay *o, const char *path)
+static void remove_name(struct overlay *o, const char *path)
 {
     struct entry *e = find(o, path);
     if (e != NULL && e->handles > 0)
         orphan(o, e);
-    return put(o, path, ENTRY_GONE) != NULL ? 0 : -ENOMEM;
+    put(o, path, ENTRY_GONE);
 }
 
 static int overlay_unlink(struct disk *d, const char *path)
 {
     struct disk_stat st;
     int rc = visible(of_disk(d), path, &st);
-    return rc < 0 ? rc : st.is_dir ? -EISDIR : remove_name(of_disk(d), path);
+    if (rc < 0 || st.is_dir)
+        return rc < 0 ? rc : -EISDIR;
+    remove_name(of_disk(d), path);
+    return 0;
 }
 
 static int overlay_mkdir(struct disk *d, const char *path)
@@ -353,7 +349,8 @@ static int overlay_mkdir(struct disk *d, const char *path)
     struct disk_stat st;
     if (visible(of_disk(d), path, &st) == 0)
         return -EEXIST;
-    return put(of_disk(d), path, ENTRY_DIR) != NULL ? 0 : -ENOMEM;
+    put(of_disk(d), path, ENTRY_DIR);
+    return 0;
 }
 
 static int stop_at_first(void *ctx, const char *name, bool is_dir)
@@ -367,42 +364,36 @@ static int stop_at_first(void *ctx, const char *name, bool is_dir)
 static int overlay_rmdir(struct disk *d, const char *path)
 {
     int rc = overlay_list(d, path, stop_at_first, NULL);
-    return rc < 0 ? rc : remove_name(of_disk(d), path);
+    if (rc < 0)
+        return rc;
+    remove_name(of_disk(d), path);
+    return 0;
 }
 
 /* A new name for the file behind an entry. */
-static int rename_entry(struct overlay *o, struct entry *e, const char *to)
+static void rename_entry(struct overlay *o, struct entry *e, const char *to)
 {
-    char *path = strdup(to);
+    char *path = must_strdup(to);
     struct entry *there = find(o, to);
-    if (path == NULL)
-        return -ENOMEM;
     if (there != NULL)
         orphan(o, there);
     free(e->path);
     e->path = path;
-    return 0;
 }
 
-static int rename_file(struct overlay *o, const char *from, const char *to)
+static void rename_file(struct overlay *o, const char *from, const char *to)
 {
     struct entry *e = find(o, from);
-    int rc;
     if (e != NULL) {
-        rc = rename_entry(o, e, to);
+        rename_entry(o, e, to);
     } else {
-        char *alias = strdup(from);
+        char *alias = must_strdup(from);
         e = find(o, to);
         if (e != NULL)
             orphan(o, e);
-        e = alias != NULL ? put(o, to, ENTRY_FILE) : NULL;
-        rc = e != NULL ? 0 : -ENOMEM;
-        if (e != NULL)
-            e->alias = alias;
-        else
-            free(alias);
+        put(o, to, ENTRY_FILE)->alias = alias;
     }
-    return rc == 0 ? remove_name(o, from) : rc;
+    remove_name(o, from);
 }
 
 struct names {
@@ -416,8 +407,8 @@ static int collect(void *ctx, const char *name, bool is_dir)
     (void)is_dir;
     if (n->count == sizeof n->list / sizeof n->list[0])
         return -E2BIG;
-    n->list[n->count] = strdup(name);
-    return n->list[n->count++] == NULL ? -ENOMEM : 0;
+    n->list[n->count++] = must_strdup(name);
+    return 0;
 }
 
 static int overlay_rename(struct disk *d, const char *from, const char *to);
@@ -425,12 +416,10 @@ static int overlay_rename(struct disk *d, const char *from, const char *to);
 /* Name by name: the files keep reading from where they are. */
 static int rename_folder(struct overlay *o, const char *from, const char *to)
 {
-    struct names *n = calloc(1, sizeof *n);
-    if (n == NULL)
-        return -ENOMEM;
+    struct names *n = must_calloc(1, sizeof *n);
     int rc = overlay_list(&o->base, from, collect, n);
-    if (rc == 0 && put(o, to, ENTRY_DIR) == NULL)
-        rc = -ENOMEM;
+    if (rc == 0)
+        put(o, to, ENTRY_DIR);
     for (size_t i = 0; i < n->count; i++) {
         char a[DISK_PATH_MAX], b[DISK_PATH_MAX];
         if (rc == 0 && (snprintf(a, sizeof a, "%s/%s", from, n->list[i]) >= DISK_PATH_MAX ||
@@ -441,7 +430,9 @@ static int rename_folder(struct overlay *o, const char *from, const char *to)
         free(n->list[i]);
     }
     free(n);
-    return rc == 0 ? remove_name(o, from) : rc;
+    if (rc == 0)
+        remove_name(o, from);
+    return rc;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the folders of a stream, which is two */
@@ -451,7 +442,10 @@ static int overlay_rename(struct disk *d, const char *from, const char *to)
     int rc = visible(of_disk(d), from, &st);
     if (rc < 0)
         return rc;
-    return st.is_dir ? rename_folder(of_disk(d), from, to) : rename_file(of_disk(d), from, to);
+    if (st.is_dir)
+        return rename_folder(of_disk(d), from, to);
+    rename_file(of_disk(d), from, to);
+    return 0;
 }
 
 static int overlay_sync_dir(struct disk *d, const char *path)
@@ -492,9 +486,7 @@ static const struct disk_ops overlay_ops = {
 
 struct disk *overlay_new(struct disk *below, uint64_t limit)
 {
-    struct overlay *o = calloc(1, sizeof *o);
-    if (o == NULL)
-        return NULL;
+    struct overlay *o = must_calloc(1, sizeof *o);
     o->base.ops = &overlay_ops;
     o->below = below;
     o->limit = limit < PTRDIFF_MAX ? limit : PTRDIFF_MAX; /* so every length below it fits a size_t */

@@ -9,7 +9,6 @@
 
 #include "base/disk.h"
 
-/* NULL: out of memory. */
 struct disk *overlay_new(struct disk *below, uint64_t limit);
 /* Every file must be closed. */
 void overlay_free(struct disk *);

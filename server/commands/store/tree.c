@@ -1,6 +1,7 @@
 #include "server/commands/store/tree.h"
 #include "jetstream/config/consumer_config.h"
 #include "net/entropy.h"
+#include "base/must.h"
 #include "base/terminal_text.h"
 #include "base/timestamp.h"
 #include "jetstream/directory/account_dirs.h"
@@ -31,15 +32,12 @@ static int by_place(const void *a, const void *b)
 
 static bool add_stream(struct tree *t, const char *account, const char *streams, const char *name)
 {
-    if (!ARRAY_RESERVE(t->streams, t->cap, t->count + 1, 16))
-        return false;
+    ARRAY_MUST_RESERVE(t->streams, t->cap, t->count + 1, 16);
     char dir[DISK_PATH_MAX];
     if (!files_path(dir, streams, name))
         return false;
-    struct tree_stream *s = &t->streams[t->count];
-    *s = (struct tree_stream){strdup(account), strdup(name), strdup(dir)};
-    t->count += s->account != NULL && s->name != NULL && s->dir != NULL;
-    return s->account != NULL && s->name != NULL && s->dir != NULL;
+    t->streams[t->count++] = (struct tree_stream){must_strdup(account), must_strdup(name), must_strdup(dir)};
+    return true;
 }
 
 static bool wanted(const char *only, const char *name)
@@ -361,7 +359,7 @@ static bool read_consumer(struct opened *o, const char *obs, const char *name, s
 {
     char dir[DISK_PATH_MAX], context[600];
     slice stream = o->config.name;
-    *c = (struct tree_consumer){.name = strdup(name)};
+    *c = (struct tree_consumer){.name = must_strdup(name)};
     if (c->name == NULL || !files_path(dir, obs, name))
         return false;
     struct hash_key sum = hash_key_consumer(stream, slice_str(name));

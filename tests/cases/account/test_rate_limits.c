@@ -121,8 +121,8 @@ static void test_a_message_that_never_passes_is_not_charged(void)
     struct rate_buckets b = {.sweep = 0};
     struct rate_gate *first = NULL, *second = NULL;
     bool changed;
-    CU_ASSERT_FATAL(rate_gate_set(&first, &b, SLICE_EMPTY, &none, &limit, SECOND, &changed));
-    CU_ASSERT_FATAL(rate_gate_set(&second, &b, SLICE_EMPTY, &none, &limit, SECOND, &changed));
+    rate_gate_set(&first, &b, SLICE_EMPTY, &none, &limit, SECOND, &changed);
+    rate_gate_set(&second, &b, SLICE_EMPTY, &none, &limit, SECOND, &changed);
     CU_ASSERT(rate_gate_take(first, 1000000, SECOND) > 0);
     rate_gate_free(first);
     CU_ASSERT_EQUAL(rate_gate_take(second, 1000, SECOND), 0);
@@ -276,7 +276,7 @@ static void test_unused_buckets_are_freed(void)
     for (int i = 0; i < 10000; i++) {
         struct rate_gate *g = NULL;
         bool changed;
-        CU_ASSERT_FATAL(rate_gate_set(&g, &b, slice_make(&i, sizeof i), &limit, &none, i * SECOND, &changed));
+        rate_gate_set(&g, &b, slice_make(&i, sizeof i), &limit, &none, i * SECOND, &changed);
         CU_ASSERT_FATAL(rate_gate_take(g, 1, i * SECOND) == 0);
         rate_gate_free(g);
     }

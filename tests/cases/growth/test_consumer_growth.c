@@ -30,12 +30,12 @@ struct seqmap_entry *__wrap_seqmap_after(const struct seqmap *m, uint64_t key)
     return __real_seqmap_after(m, key);
 }
 
-bool __real_seqmap_copy(struct seqmap *to, const struct seqmap *from);
-bool __wrap_seqmap_copy(struct seqmap *to, const struct seqmap *from);
-bool __wrap_seqmap_copy(struct seqmap *to, const struct seqmap *from)
+void __real_seqmap_copy(struct seqmap *to, const struct seqmap *from);
+void __wrap_seqmap_copy(struct seqmap *to, const struct seqmap *from);
+void __wrap_seqmap_copy(struct seqmap *to, const struct seqmap *from)
 {
     map_work += from->count;
-    return __real_seqmap_copy(to, from);
+    __real_seqmap_copy(to, from);
 }
 
 bool __real_store_filter_matches(struct store_filter f, slice subject);

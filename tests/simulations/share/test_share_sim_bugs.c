@@ -60,17 +60,16 @@ bool __wrap_shadows_follow(struct shadows *t, struct account *a, struct sub *s, 
     return (bug == RELOAD_NOT_FOLLOWED && t->table.count > 0) || __real_shadows_follow(t, a, s, r);
 }
 
-int __real_sublist_match(struct sublist *l, slice subject, struct sublist_scratch *scratch,
-                         struct sublist_result *r);
-int __wrap_sublist_match(struct sublist *l, slice subject, struct sublist_scratch *scratch,
-                         struct sublist_result *r);
-int __wrap_sublist_match(struct sublist *l, slice subject, struct sublist_scratch *scratch,
-                         struct sublist_result *r)
+void __real_sublist_match(struct sublist *l, slice subject, struct sublist_scratch *scratch,
+                          struct sublist_result *r);
+void __wrap_sublist_match(struct sublist *l, slice subject, struct sublist_scratch *scratch,
+                          struct sublist_result *r);
+void __wrap_sublist_match(struct sublist *l, slice subject, struct sublist_scratch *scratch,
+                          struct sublist_result *r)
 {
-    int rc = __real_sublist_match(l, subject, scratch, r);
+    __real_sublist_match(l, subject, scratch, r);
     if (bug == SUBSCRIBER_FORGOTTEN && r->plain_count > 3)
         r->plain_count--;
-    return rc;
 }
 
 static void test_mappings_forgotten(void)

@@ -19,7 +19,7 @@ static void test_random(void)
         CU_ASSERT_PTR_EQUAL(found, subs[i]);
         if (subs[i] == NULL) {
             subs[i] = sub_new(SLICE_LIT("foo"), SLICE_EMPTY, slice_str(sid), NULL);
-            CU_ASSERT(sid_map_insert(&m, subs[i]));
+            sid_map_insert(&m, subs[i]);
         } else if (rand() % 3 != 0 || step > 40000) {
             sid_map_remove(&m, subs[i]);
             sub_free(subs[i]);
@@ -49,13 +49,13 @@ static void test_one_at_a_time(void)
 {
     struct sid_map m = {0};
     struct sub *sub = sub_new(SLICE_LIT("foo"), SLICE_EMPTY, SLICE_LIT("1"), NULL);
-    CU_ASSERT(sid_map_insert(&m, sub));
+    sid_map_insert(&m, sub);
     struct sub **slots = m.slots;
     for (int i = 0; i < 100; i++) {
         sid_map_remove(&m, sub);
         CU_ASSERT_PTR_EQUAL(m.slots, slots);
         CU_ASSERT_PTR_NULL(sid_map_find(&m, SLICE_LIT("1")));
-        CU_ASSERT(sid_map_insert(&m, sub));
+        sid_map_insert(&m, sub);
         CU_ASSERT_PTR_EQUAL(sid_map_find(&m, SLICE_LIT("1")), sub);
     }
     sid_map_remove(&m, sub);
@@ -74,8 +74,7 @@ static void test_seed(void)
     for (int i = 0; i < 64; i++) {
         snprintf(sid, sizeof sid, "%d", i);
         for (int k = 0; k < 2; k++)
-            CU_ASSERT_FATAL(
-                sid_map_insert(&maps[k], sub_new(SLICE_LIT("x"), SLICE_EMPTY, slice_str(sid), NULL)));
+            sid_map_insert(&maps[k], sub_new(SLICE_LIT("x"), SLICE_EMPTY, slice_str(sid), NULL));
     }
     for (struct sub *a, *b; (a = sid_map_next(&maps[0], &ats[0])) != NULL;) {
         b = sid_map_next(&maps[1], &ats[1]);
@@ -108,7 +107,7 @@ static void test_remove_on_walk(void)
         struct sub *sub;
         for (int i = 0; i < n; i++) {
             snprintf(sid, sizeof sid, "%d", rand() % 7 + 8 * i);
-            CU_ASSERT_FATAL(sid_map_insert(&m, sub_new(SLICE_LIT("x"), SLICE_EMPTY, slice_str(sid), NULL)));
+            sid_map_insert(&m, sub_new(SLICE_LIT("x"), SLICE_EMPTY, slice_str(sid), NULL));
         }
         while ((sub = sid_map_next(&m, &at)) != NULL) {
             if (sub_sid(sub).ptr[sub->sid_len - 1] % 2 != 0)

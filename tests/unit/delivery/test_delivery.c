@@ -70,7 +70,7 @@ static void open_world(void)
                                           [DELIVERY_ROUTE] = &remote_ops,
                                           [DELIVERY_LEAF] = &remote_ops,
                                           [DELIVERY_GATEWAY] = &remote_ops}};
-    CU_ASSERT_FATAL(delivery_host_init(&host, env, 1));
+    delivery_host_init(&host, env, 1);
     d = &host.per_loop[0];
     d->loop = &loop;
     account = account_new(SLICE_LIT("A"), SLICE_EMPTY, 1, 7, 1);

@@ -133,7 +133,7 @@ static void open_world(size_t most, unsigned letters)
     epoch_domain_init(&epochs);
     epoch_reader_join(&control, &epochs);
     host = (struct delivery_host){.ops = {[DELIVERY_MAILBOX] = &internal_sub_ops}};
-    CU_ASSERT_FATAL(delivery_host_init(&host, env, SENDERS + 1));
+    delivery_host_init(&host, env, SENDERS + 1);
     account = account_new(SLICE_LIT("A"), SLICE_EMPTY, 1, 7, SENDERS + 1);
     struct net_loops_config config = {.count = SENDERS + 1, .epochs = &epochs, .loop_start = on_loop};
     loops = net_loops_new(env, &config, &err);

@@ -30,7 +30,7 @@ static void setup(struct fixture *f)
 {
     epoch_domain_init(&f->d);
     epoch_reader_join(&f->r, &f->d);
-    CU_ASSERT_FATAL(dirhash_init(&f->h, hash_of));
+    dirhash_init(&f->h, hash_of);
     memset(in, 0, sizeof(in));
 }
 
@@ -58,7 +58,7 @@ static void flip(struct fixture *f, size_t i)
         CU_ASSERT_FATAL(find(f, i, &pos));
         dirhash_remove(&f->h, &f->r, &pos, hashes[i]);
     } else {
-        CU_ASSERT_FATAL(dirhash_reserve(&f->h, &f->r, hashes[i]));
+        dirhash_reserve(&f->h, &f->r, hashes[i]);
         dirhash_put(&f->h, hashes[i], entry_of(i));
     }
     in[i] = !in[i];

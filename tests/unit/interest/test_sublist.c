@@ -53,7 +53,7 @@ static struct sub *add(struct fixture *f, const char *subject, const char *queue
 
 static void match(struct fixture *f, const char *subject)
 {
-    CU_ASSERT_EQUAL_FATAL(sublist_match(f->sl, slice_str(subject), f->sc, &f->res), 0);
+    sublist_match(f->sl, slice_str(subject), f->sc, &f->res);
 }
 
 static uint32_t plain(struct fixture *f, const char *subject)
@@ -545,7 +545,7 @@ static void test_result_remembered(void)
         turn(&f);
     }
     CU_ASSERT_EQUAL(plain(&f, "a.c"), 0); /* as long, another one */
-    CU_ASSERT_EQUAL(sublist_match(second, SLICE_LIT("a.b"), f.sc, &f.res), 0);
+    sublist_match(second, SLICE_LIT("a.b"), f.sc, &f.res);
     CU_ASSERT_EQUAL(f.res.plain_count + f.res.group_count, 0);
     CU_ASSERT_EQUAL(plain(&f, "a.b"), 1);
     sublist_remove(f.sl, &f.r, s);
@@ -929,7 +929,8 @@ static void *thread_reader(void *arg)
         epoch_enter(&r);
         x = x * 6364136223846793005U + 1442695040888963407U;
         snprintf(subject, sizeof(subject), "t.%u.x", (unsigned)(x >> 60));
-        bool ok = sublist_match(t->w->sl, slice_str(subject), sc, &res) == 0;
+        sublist_match(t->w->sl, slice_str(subject), sc, &res);
+        bool ok = true;
         uint32_t fixed = 0;
         for (uint32_t i = 0; ok && i < res.plain_count; i++) {
             ok = codec_subject_matches(sub_subject(res.plain[i]), slice_str(subject));

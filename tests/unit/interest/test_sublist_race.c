@@ -12,7 +12,7 @@ static unsigned walks;
 
 static void match(const char *subject)
 {
-    CU_ASSERT_EQUAL(sublist_match(list, slice_str(subject), scratch, &result), 0);
+    sublist_match(list, slice_str(subject), scratch, &result);
     CU_ASSERT_EQUAL(result.plain_count, 0);
 }
 
@@ -24,10 +24,10 @@ void __wrap_tree_prune(struct tree *t, struct epoch_reader *r, struct tree_node 
 }
 
 __typeof__(tree_walk) __real_tree_walk, __wrap_tree_walk;
-bool __wrap_tree_walk(const struct tree *t, slice subject, struct tree_walk *w)
+void __wrap_tree_walk(const struct tree *t, slice subject, struct tree_walk *w)
 {
     walks++;
-    return __real_tree_walk(t, subject, w);
+    __real_tree_walk(t, subject, w);
 }
 
 static struct sub *subscribe(struct epoch_reader *r, const char *subject)

@@ -11,8 +11,10 @@ void describe_segment(struct manifest *m, size_t subjects, uint32_t each, uint8_
     char name[40];
     struct tier_segment *s = calloc(1, sizeof *s);
     struct tier_row *rows = calloc(subjects, sizeof *rows);
-    if (s == NULL || rows == NULL || !manifest_reserve(m, 0))
+    if (s == NULL || rows == NULL)
         abort();
+    else
+        manifest_reserve(m, 0);
     uint32_t bytes = (uint32_t)subjects * each * MESSAGE;
     int64_t time = INT64_C(1700000000000000000) + (int64_t)m->count * INTERVAL;
     *s = (struct tier_segment){.object = {.version = m->version += 8, .nonce = UINT64_MAX},

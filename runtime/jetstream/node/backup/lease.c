@@ -1,5 +1,6 @@
 #include "jetstream/node/backup/lease.h"
 
+#include "base/must.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/stream/policy.h"
 
@@ -68,7 +69,7 @@ bool js_lease_take(struct hosted_stream *h, slice id, struct js_saved_consumer *
         end(find(h, id));
     for (const struct js_lease *other = h->leases; other != NULL; other = other->next)
         count++;
-    struct js_lease *l = count < LEASES_MAX ? calloc(1, sizeof *l) : NULL;
+    struct js_lease *l = count < LEASES_MAX ? must_calloc(1, sizeof *l) : NULL;
     if (l == NULL) {
         js_saved_free(consumers);
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);

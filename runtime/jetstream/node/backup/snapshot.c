@@ -1,4 +1,5 @@
 #include "base/memory_budget.h"
+#include "base/must.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/backup/lease.h"
@@ -450,15 +451,6 @@ static int64_t write_history(void *ctx, struct byte_buf *sources)
     return stream_last_time(h->engine);
 }
 
-/* Starts the transfer by a timer, in case an allocation failure has lost the call of
- * js_snapshot_start_sending. */
-static void start_late(void *ctx)
-{
-    struct js_snapshot *s = ctx;
-    s->heard = s->stream->shard->loop->now;
-    look(s);
-}
-
 static void refuse_failed_consumer(void *why, slice name)
 {
     js_fail_text(why, JS_ERR_STREAM_SNAPSHOT,
@@ -493,11 +485,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     assert(!r->releases || elsewhere == NULL);
     if (r->deliver_subject.len == 0)
         return r->releases ? js_lease_release(h, r->lease, why) : take_lease(h, r, elsewhere, why);
-    struct js_snapshot *s = calloc(1, sizeof *s);
-    if (s == NULL) {
-        js_saved_free(elsewhere);
-        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-    }
+    struct js_snapshot *s = must_calloc(1, sizeof *s);
     bool is_whole = stream_finish_removal(h->engine) == STORE_OK; /* A backup must not have half a rollup. */
     const struct store_state state = hosted_store_state(h);
     s->stream = h;
@@ -532,6 +520,5 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     backup_set_history(s->backup, write_history, h);
-    net_arm(h->shard->loop, &s->look, h->shard->loop->now + INTEREST_WAIT_NS, start_late, s);
     return true;
 }

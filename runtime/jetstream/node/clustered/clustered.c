@@ -2,6 +2,7 @@
 
 #include "base/errtext.h"
 #include "base/memory_budget.h"
+#include "base/must.h"
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/directory/confirmed.h"
 #include "jetstream/group_log/repair.h"
@@ -45,9 +46,7 @@ struct clustered_parts {
 
 static struct js_clustered *allocate(void)
 {
-    struct clustered_parts *p = calloc(1, sizeof *p);
-    if (p == NULL)
-        return NULL;
+    struct clustered_parts *p = must_calloc(1, sizeof *p);
     p->shared.api = &p->api;
     p->shared.log = &p->log;
     p->shared.late = &p->late;
@@ -61,12 +60,10 @@ static struct js_clustered *allocate(void)
     return &p->shared;
 }
 
-static bool make_clustered(struct js_node *n)
+static void make_clustered(struct js_node *n)
 {
     const struct js_node_options *o = &n->options;
     struct js_clustered *c = n->clustered = allocate();
-    if (c == NULL)
-        return false;
     struct codec_out out = codec_out_on(n->member.r1_info, sizeof(n->member.r1_info));
     struct codec_json_writer w = codec_json_writer_on(&out);
     c->node = n;
@@ -80,7 +77,6 @@ static bool make_clustered(struct js_node *n)
     codec_json_put_string(&w, "leader", o->server);
     codec_json_object_end(&w);
     n->member.r1_info_len = codec_out_ok(&out) ? out.len : 0;
-    return true;
 }
 
 static void follow_cluster_time(struct net_loop *l, void *clustered)
@@ -125,8 +121,7 @@ bool js_clustered_open(struct js_node *n)
                                          .prev_key = o->keys.prev_key,
                                          .random = n->shards[0].host.random,
                                          .random_ctx = n->shards[0].host.random_ctx};
-    if (!make_clustered(n))
-        return false;
+    make_clustered(n);
     const struct js_cluster_options co = {
         .env = o->env,
         .log = o->log,
@@ -179,7 +174,9 @@ static int start_meta_group(struct js_clustered *c)
     int rc = js_holder_open(c);
     if (rc != 0)
         return rc;
-    if (!js_marks_open(c) || !js_stored_open(c) || !js_clustered_open_table(c) || !js_clustered_listen(c))
+    js_marks_open(c);
+    js_stored_open(c);
+    if (!js_clustered_open_table(c) || !js_clustered_listen(c))
         return -ENOMEM;
     return js_cluster_start(n->cluster, n->options.clustering.expected);
 }

@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_accounts.h"
 
+#include "base/must.h"
 #include "account/loader.h"
 #include "jetstream/node/clustered/clustered_api.h"
 
@@ -49,9 +50,9 @@ static void on_fetched(struct net_task *task, struct net_loop *l)
 
 static struct awaited_account *start_account_fetch(struct js_clustered *c, slice account)
 {
-    struct awaited_account *a = c->accounts->fetching.count < HELD_ACCOUNTS_MAX ? calloc(1, sizeof *a) : NULL;
-    if (a == NULL)
+    if (c->accounts->fetching.count >= HELD_ACCOUNTS_MAX)
         return NULL;
+    struct awaited_account *a = must_calloc(1, sizeof *a);
     memcpy(a->wish.account, account.ptr, account.len);
     a->clustered = c;
     names_put(&c->accounts->fetching, slice_make(a->wish.account, account.len), a);
@@ -97,14 +98,10 @@ static void keep_requesting(struct js_clustered *c, slice account)
     accounts_lookup(accounts_of(c), account);
     if (c->ended || names_get(&c->accounts->unresolved, account) != NULL)
         return;
-    uint8_t *name = malloc(account.len);
-    if (name != NULL)
-        memcpy(name, account.ptr, account.len);
-    if (name == NULL)
-        free(name);
-    else
-        names_put(&c->accounts->unresolved, slice_make(name, account.len),
-                  name); /* the next request or assignment of the account tries again */
+    uint8_t *name = must_malloc(account.len);
+    memcpy(name, account.ptr, account.len);
+    names_put(&c->accounts->unresolved, slice_make(name, account.len),
+              name); /* the next request or assignment of the account tries again */
     if (c->accounts->timer.slot == 0)
         js_node_arm(c->node, &c->accounts->timer, ACCOUNTS_RETRY_NS, retry_unresolved_accounts, c);
 }

@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_adopt.h"
 
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/directory/account_dirs.h"
@@ -383,9 +384,7 @@ enum store_rc js_adopt_open(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
     const struct js_node *n = c->node;
-    struct clustered_adoption *d = c->adoption = calloc(1, sizeof *d);
-    if (d == NULL)
-        return STORE_NO_MEMORY;
+    struct clustered_adoption *d = c->adoption = must_calloc(1, sizeof *d);
     enum store_rc rc = adopt_list_read(n->root.disk, n->dir, &d->list);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         return rc;

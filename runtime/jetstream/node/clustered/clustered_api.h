@@ -43,8 +43,8 @@ struct clustered_api {
     struct hosted_stream *needs_stream; /* The stream for whose leader the request waits, or NULL. */
 };
 
-/* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false on
- * allocation failure or without a system account. */
+/* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false if a subject
+ * is invalid or without a system account. */
 bool js_clustered_listen(struct js_clustered *);
 /* Returns the server with that ID, or NULL if it is unknown. */
 const struct js_peer *js_clustered_peer(const struct js_clustered *, slice id);

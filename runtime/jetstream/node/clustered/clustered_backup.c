@@ -69,12 +69,12 @@ void js_clustered_backup(struct js_clustered *c, struct js_task *t)
     const struct asset_stream *s =
         t->snapshot.no_consumers ? NULL : meta_engine_stream(c->table, t->account, t->stream);
     struct clustered_query *b = js_clustered_query_new(c, t, start_backup);
-    bool ok = b != NULL;
+    bool ok = true;
     for (size_t i = 0; ok && s != NULL && i < s->consumers.count; i++)
         ok = query_consumer_state(b, s, s->consumers.items[i].value);
-    if (!ok && b != NULL)
+    if (!ok)
         js_task_end(c->node, js_clustered_query_free(b), JS_ERR_INSUFFICIENT_RESOURCES);
-    else if (ok && b->missing == 0)
+    else if (b->missing == 0)
         start_backup(b);
 }
 
@@ -119,5 +119,8 @@ bool js_clustered_backup_on_query(struct js_clustered *c, const struct asset_nam
     JS_ASSERT_API_LOOP(c->node);
     struct hosted_stream *h = js_node_hosted(c->node, asset->account, asset->stream);
     const struct js_args query = {.name = asset->consumer, .text = reply, .in_order = true};
-    return h != NULL && slice_eq_str(body, STATE_QUERY) && js_call_stream(h->shard, h, send_state, query);
+    if (h == NULL || !slice_eq_str(body, STATE_QUERY))
+        return false;
+    js_call_stream(h->shard, h, send_state, query);
+    return true;
 }

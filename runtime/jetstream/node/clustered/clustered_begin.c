@@ -68,8 +68,7 @@ bool js_clustered_begin_again(struct js_clustered *c, slice account, slice strea
     if (!awaits_volume(c, s))
         return js_holder_accepts_loss(c, s->now) || /* The client has repeated its request. */
                js_fail_text(why, JS_ERR_STREAM_GENERAL, "%s", "stream does not wait for a lost volume");
-    if (!js_holder_confirm_loss(c, s->now))
-        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    js_holder_confirm_loss(c, s->now);
     log_about(c->node->options.log, LOG_WRN, log_stream(account, stream),
               "JetStream stream '%.*s > %.*s' begins again on this volume, as a client has requested",
               LOG_SLICE(account), LOG_SLICE(stream));

@@ -6,6 +6,7 @@
  */
 #include "jetstream/node/clustered/clustered_converge.h"
 
+#include "base/must.h"
 #include "jetstream/assignments/meta_view.h"
 #include "jetstream/assignments/migration.h"
 #include "jetstream/node/clustered/clustered_api.h"
@@ -507,12 +508,10 @@ static void end_finished_migration(struct converging *g)
     end(g->clustered, find(g->clustered, g->account, g->name, g->consumer));
 }
 
-/* Starts a migration of the asset. Returns false on allocation failure. */
-static bool add(struct js_clustered *c, slice account, slice stream, slice consumer)
+/* Starts a migration of the asset. */
+static void add(struct js_clustered *c, slice account, slice stream, slice consumer)
 {
-    struct converging *g = calloc(1, sizeof *g + account.len + stream.len + consumer.len);
-    if (g == NULL)
-        return false;
+    struct converging *g = must_calloc(1, sizeof *g + account.len + stream.len + consumer.len);
     uint8_t *to = g->bytes;
     g->clustered = c;
     g->pace = STEP_DELAY_MIN;
@@ -523,7 +522,6 @@ static bool add(struct js_clustered *c, slice account, slice stream, slice consu
     g->next = c->converging;
     c->converging = g;
     schedule_step(g, STEP_DELAY_MIN);
-    return true;
 }
 
 void js_converge_request(struct js_account *a, slice stream, slice consumer)
@@ -536,11 +534,10 @@ void js_converge_request(struct js_account *a, slice stream, slice consumer)
                                                                    : NULL;
     if (g != NULL && group_has_log(g) && asset_group_has(g, slice_str(c->self)) &&
         *find(c, s->account, stream, consumer) == NULL)
-        /* After an allocation failure, the next leader requests the migration again. */
-        (void)add(c, s->account, stream, consumer);
+        add(c, s->account, stream, consumer);
 }
 
-bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
+void js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
 {
     JS_ASSERT_API_LOOP(c->node);
     const struct stream_assignment *s = m->stream;
@@ -549,7 +546,6 @@ bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
     bool here = m->effect == META_RUN || js_clustered_lingers(c, m);
     struct converging **at = find(c, m->account, s->config.name, consumer);
     bool needed = here && converge_needed(g, replicas_of(s, m->consumer));
-    bool ok = true;
     if (*at != NULL) {
         (*at)->reports = 0;
         /* Ephemeral consumers migrate faster, because a stopping server waits for them. */
@@ -557,7 +553,7 @@ bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
                                                                                        : STEP_DELAY_MIN;
     }
     if (needed && *at == NULL)
-        ok = add(c, m->account, s->config.name, consumer);
+        add(c, m->account, s->config.name, consumer);
     else if (needed && !(*at)->away)
         schedule_step(*at, (*at)->pace);
     else if (!needed && *at != NULL)
@@ -566,7 +562,6 @@ bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
         m->consumer != NULL ? find(c, m->account, s->config.name, SLICE_EMPTY) : &(struct converging *){NULL};
     if (*at != NULL && !(*at)->away) /* The stream's migration may be waiting for this consumer. */
         schedule_step(*at, STEP_DELAY_MIN);
-    return ok;
 }
 
 void js_converge_end(struct js_clustered *c)

@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_deferred.h"
 
+#include "base/must.h"
 #include "jetstream/node/clustered/clustered_decide.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_query.h"
@@ -78,47 +79,52 @@ static void review_held_task(void *ctx)
     free(e);
 }
 
-/* Holds the task until `deadline` at the latest. Returns false on allocation failure. */
-static bool hold(struct js_clustered *c, struct js_task *t, int64_t deadline, enum js_error outcome)
+/* Holds the task until `deadline` at the latest. */
+static void hold(struct js_clustered *c, struct js_task *t, int64_t deadline, enum js_error outcome)
 {
     JS_ASSERT_API_LOOP(c->node);
-    struct clustered_deferred *e = malloc(sizeof *e);
-    if (e == NULL)
-        return false;
+    struct clustered_deferred *e = must_malloc(sizeof *e);
     *e = (struct clustered_deferred){
         .next = c->deferred, .clustered = c, .task = t, .deadline = deadline, .outcome = outcome};
     c->deferred = e;
     net_arm(c->node->api_loop, &e->timer, deadline, review_held_task, e);
-    return true;
 }
 
 bool js_clustered_await_servers(struct js_clustered *c, struct js_task *t)
 {
     int64_t deadline = c->log->led_since + TIMEOUT;
-    return c->node->api_loop->now < deadline && expects_more_servers(c) && hold(c, t, deadline, JS_OK);
+    if (c->node->api_loop->now >= deadline || !expects_more_servers(c))
+        return false;
+    hold(c, t, deadline, JS_OK);
+    return true;
 }
 
 bool js_clustered_await_replicas(struct js_clustered *c, struct js_task *t)
 {
     const struct asset_stream *s = meta_engine_stream(js_clustered_table(c), t->account, t->stream);
     int64_t left = t->created + TIMEOUT / 2 - js_node_wall(c->node);
-    return t->kind == JS_CONSUMER_CREATE && s != NULL && s->now->group.has_desired &&
-           s->now->group.peers.count < (size_t)s->now->config.num_replicas && left > 0 && left <= TIMEOUT &&
-           hold(c, t, c->node->api_loop->now + left, JS_OK);
+    if (t->kind != JS_CONSUMER_CREATE || s == NULL || !s->now->group.has_desired ||
+        s->now->group.peers.count >= (size_t)s->now->config.num_replicas || left <= 0 || left > TIMEOUT)
+        return false;
+    hold(c, t, c->node->api_loop->now + left, JS_OK);
+    return true;
 }
 
 void js_clustered_complete_delete(struct js_clustered *c, struct js_task *t, enum js_error outcome)
 {
-    if (!has_target(c->table, t) || !hold(c, t, c->node->api_loop->now + TIMEOUT, outcome))
+    if (!has_target(c->table, t))
         complete_delete(c, t, outcome);
+    else
+        hold(c, t, c->node->api_loop->now + TIMEOUT, outcome);
 }
 
 void js_clustered_confirm(struct js_clustered *c, struct js_task *t)
 {
-    if (c->log->committed == c->log->proposed || !hold(c, t, c->node->api_loop->now + TIMEOUT, JS_OK)) {
-        complete_proposal(c, t, c->log->committed == c->log->proposed);
+    if (c->log->committed == c->log->proposed) {
+        complete_proposal(c, t, true);
         return;
     }
+    hold(c, t, c->node->api_loop->now + TIMEOUT, JS_OK);
     c->deferred->proposal = c->log->proposed;
     c->deferred->led_since = c->log->led_since;
 }

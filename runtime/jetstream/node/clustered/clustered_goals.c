@@ -401,8 +401,6 @@ static bool post_goal(struct js_clustered *c, const struct meta_change *m, enum 
     }
     struct js_goal *g = js_goal_new(runs ? JS_WANT_RUNNING : JS_WANT_REMOVED, name,
                                     m->consumer != NULL ? m->consumer->name : SLICE_EMPTY);
-    if (g == NULL)
-        return false;
     g->why = why;
     if (!describe_goal(c, g, m, again)) {
         js_goal_free(g);

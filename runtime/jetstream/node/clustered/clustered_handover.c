@@ -2,6 +2,7 @@
  * handover has held. */
 #include "jetstream/node/clustered/clustered_handover.h"
 
+#include "base/must.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_query.h"
@@ -83,9 +84,7 @@ static void run_await(struct net_task *task, struct net_loop *l)
 
 void js_clustered_await_stream_leader(struct hosted_stream *h, const struct internal_msg *m)
 {
-    struct posted_request *p = malloc(sizeof *p);
-    if (p == NULL)
-        return;
+    struct posted_request *p = must_malloc(sizeof *p);
     *p = (struct posted_request){.post.fn = run_await, .stream = h};
     p->request = held_new(&p->budget, HELD_HANDOVER, sizeof *p->request, m);
     if (p->request != NULL)

@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_holder.h"
 
+#include "base/must.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/node/clustered/clustered_api.h"
@@ -54,19 +55,13 @@ bool js_holder_accepts_loss(const struct js_clustered *c, const struct stream_as
     return c->is_loss_confirmed || names_get(&c->holder->given_up, s->group.name) != NULL;
 }
 
-bool js_holder_confirm_loss(struct js_clustered *c, const struct stream_assignment *s)
+void js_holder_confirm_loss(struct js_clustered *c, const struct stream_assignment *s)
 {
     slice group = s->group.name;
     if (js_holder_accepts_loss(c, s))
-        return true;
-    char *name = malloc(group.len + 1);
-    if (name != NULL) {
-        names_put(&c->holder->given_up, slice_make(memcpy(name, slice_ptr(group), group.len), group.len),
-                  name);
-        return true;
-    }
-    free(name);
-    return false;
+        return;
+    char *name = must_malloc(group.len + 1);
+    names_put(&c->holder->given_up, slice_make(memcpy(name, slice_ptr(group), group.len), group.len), name);
 }
 
 static bool save_holder_id(const struct js_clustered *c)

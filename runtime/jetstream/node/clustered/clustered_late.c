@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_late.h"
 
+#include "base/must.h"
 #include "delivery/import.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_meta.h"
@@ -178,7 +179,7 @@ static bool enqueue(struct late_origin *o, const struct internal_msg *m, enum ve
     return true;
 }
 
-/* Returns NULL on allocation failure. The table of peers bounds the number of origins. */
+/* The table of peers bounds the number of origins. */
 static struct late_origin *origin_of(struct js_clustered *c, raft_id id)
 {
     char name[9];
@@ -186,9 +187,7 @@ static struct late_origin *origin_of(struct js_clustered *c, raft_id id)
     struct late_origin *o = names_get(&c->late->origins, slice_str(name));
     if (o != NULL)
         return o;
-    o = calloc(1, sizeof *o);
-    if (o == NULL)
-        return NULL;
+    o = must_calloc(1, sizeof *o);
     o->clustered = c;
     o->id = id;
     memcpy(o->name, name, sizeof name);
@@ -224,10 +223,10 @@ bool js_clustered_hold_late(struct js_clustered *c, slice account, slice origin,
     if (p == NULL || !p->is_midge)
         return false;
     struct late_origin *o = origin_of(c, p->id);
-    bool fresh = o != NULL && was_sent_after_election(o, m, since);
+    bool fresh = was_sent_after_election(o, m, since);
     if (fresh && first_of(o) == NULL)
         return false;
-    if (o == NULL || !enqueue(o, m, fresh ? SERVE : UNKNOWN))
+    if (!enqueue(o, m, fresh ? SERVE : UNKNOWN))
         log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT("late requests"),
                         "JetStream request from server \"%.*s\" dropped: too many wait for its confirmation",
                         LOG_SLICE(origin));

@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_marks.h"
 
+#include "base/must.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
@@ -91,17 +92,14 @@ static void flush(struct net_task *task, struct net_loop *l)
     }
 }
 
-bool js_marks_open(struct js_clustered *c)
+void js_marks_open(struct js_clustered *c)
 {
     struct js_node *n = c->node;
-    c->marks = calloc(1, sizeof *c->marks + n->shard_count * sizeof c->marks->shards[0]);
-    if (c->marks == NULL)
-        return false;
+    c->marks = must_calloc(1, sizeof *c->marks + n->shard_count * sizeof c->marks->shards[0]);
     c->marks->flush.fn = flush;
     c->marks->clustered = c;
     for (unsigned i = 0; i < n->shard_count; i++)
         c->marks->shards[i].shard = &n->shards[i];
-    return true;
 }
 
 void js_marks_report(struct js_clustered *c)

@@ -13,8 +13,8 @@
 
 #include "jetstream/node/clustered/clustered.h"
 
-/* Allocates `marks`, which free() frees. Returns false on allocation failure. */
-bool js_marks_open(struct js_clustered *);
+/* Allocates `marks`, which free() frees. */
+void js_marks_open(struct js_clustered *);
 /* Reports that the goals of all applied entries are posted, so that each shard soon gets a mark with the
  * applied index. */
 void js_marks_report(struct js_clustered *);

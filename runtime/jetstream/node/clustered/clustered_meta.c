@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_meta.h"
 
+#include "base/must.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_deferred.h"
 #include "jetstream/node/clustered/clustered_deleted.h"
@@ -236,22 +237,16 @@ static void run_note(struct net_task *t, struct net_loop *l)
     free(n);
 }
 
-/* Queues a Raft note for a later turn. Returns false on allocation failure; `recover` then makes up for every
- * lost note except RAFT_NOTE_REMOVED. */
-static bool queue_note(struct js_clustered *c, enum raft_note note, raft_id peer)
+/* Queues a Raft note for a later turn. */
+static void queue_note(struct js_clustered *c, enum raft_note note, raft_id peer)
 {
-    struct queued_note *n = malloc(sizeof(*n));
-    if (n == NULL) {
-        js_clustered_out_of_memory(c);
-        return false;
-    }
+    struct queued_note *n = must_malloc(sizeof(*n));
     *n = (struct queued_note){.post = {.fn = run_note},
                               .clustered = c,
                               .note = note,
                               .peer = peer,
                               .was_current = note == RAFT_NOTE_REMOVED && js_stored_is_current(c)};
     net_post(c->node->api_loop, &n->post);
-    return true;
 }
 
 /* Wakes everything that waits for the meta log to be applied, and reports the applied index to the shards if
@@ -413,8 +408,10 @@ static struct meta_engine *log_table(const struct js_clustered *c)
 
 static bool apply_entry(struct js_clustered *c, const struct raft_entry *e, struct js_failure *why)
 {
-    if (e->type == RAFT_REMOVE_PEER && e->data.len == 8)
-        return queue_note(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)e->data.ptr));
+    if (e->type == RAFT_REMOVE_PEER && e->data.len == 8) {
+        queue_note(c, RAFT_NOTE_REMOVED, raft_id_of((const char *)e->data.ptr));
+        return true;
+    }
     if (e->type != RAFT_NORMAL || js_marks_take_barrier(c, e->data))
         return true;
     const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));

@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_query.h"
 
+#include "base/must.h"
 #include "jetstream/assignments/meta_view.h"
 #include "jetstream/config/document.h"
 #include "jetstream/node/clustered/clustered_api.h"
@@ -17,11 +18,7 @@ enum { TOKEN = CLUSTERED_TOKEN };
 struct clustered_query *js_clustered_query_new(struct js_clustered *c, struct js_task *t,
                                                void (*timeout)(void *))
 {
-    struct clustered_query *q = malloc(sizeof *q);
-    if (q == NULL) {
-        js_task_end(c->node, t, JS_ERR_INSUFFICIENT_RESOURCES);
-        return NULL;
-    }
+    struct clustered_query *q = must_malloc(sizeof *q);
     *q = (struct clustered_query){.clustered = c, .task = t};
     js_shard_token(c->node->api_shard, q->token, TOKEN);
     pending_begin(&c->queries, &q->pending, slice_make(q->token, TOKEN));
@@ -187,8 +184,7 @@ void js_clustered_await_pause(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct clustered_query *q = js_clustered_query_new(c, t, send_pause_query);
-    if (q != NULL)
-        send_pause_query(q);
+    send_pause_query(q);
 }
 
 void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)

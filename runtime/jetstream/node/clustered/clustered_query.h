@@ -21,8 +21,7 @@ struct clustered_query {
     struct js_saved_consumer *consumers; /* The consumers that a backup collects. */
     size_t missing;                      /* The number of those consumers whose leaders have not replied. */
 };
-/* Returns a query with a new token. The `timeout` callback is called with the query after four seconds. On
- * allocation failure it completes the task with an error and returns NULL. */
+/* Returns a query with a new token. The `timeout` callback is called with the query after four seconds. */
 struct clustered_query *js_clustered_query_new(struct js_clustered *, struct js_task *,
                                                void (*timeout)(void *));
 /* Frees the query and its consumers. Returns its task, which is not completed. */

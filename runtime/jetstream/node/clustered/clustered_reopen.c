@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_reopen.h"
 
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered_goals.h"
@@ -105,8 +106,7 @@ static void reset(struct js_account *a, slice stream, const struct js_args *why)
         restart(a, s, JS_WANT_EMPTIED, (enum js_removal_reason)why->number))
         return;
     struct clustered_reopen *r = schedule(a, stream, false, false);
-    if (r != NULL)
-        r->reset = (struct js_args){.number = why->number, .identity = why->identity};
+    r->reset = (struct js_args){.number = why->number, .identity = why->identity};
 }
 
 /* Handles the result of `probe`: restarts the replica if `writable->number` is not 0, and otherwise schedules
@@ -165,25 +165,22 @@ static void on_reopen_timer(void *ctx)
     js_node_arm(c->node, &r->timer, FORGET, on_reopen_timer, r);
     if (postponed.identity != NULL)
         reset(r->account, name, &postponed);
-    else if (table_may_be_ahead_of_goals(c) || (!closes && must_postpone_open(c, s)) ||
-             (closes && !js_call_stream(h->shard, h, probe, (struct js_args){.in_order = true})))
+    else if (table_may_be_ahead_of_goals(c) || (!closes && must_postpone_open(c, s)))
         schedule(r->account, name, closes, false);
-    else if (!closes)
+    else if (closes)
+        js_call_stream(h->shard, h, probe, (struct js_args){.in_order = true});
+    else
         repost_goals(c, s);
 }
 
 /* Schedules an attempt to reopen the stream, unless one is due already. `failed_again` doubles the delay.
- * Returns the record, or NULL on allocation failure. */
+ * Returns the record. */
 static struct clustered_reopen *schedule(struct js_account *a, slice stream, bool closes, bool failed_again)
 {
     struct js_clustered *c = a->node->clustered;
     struct clustered_reopen **at = find(c, a, stream), *r = *at;
     if (r == NULL) {
-        r = *at = calloc(1, sizeof *r);
-        if (r == NULL) {
-            js_clustered_lost_goal(c);
-            return NULL;
-        }
+        r = *at = must_calloc(1, sizeof *r);
         r->account = a;
         r->delay = DELAY_FIRST;
         memcpy(r->stream, stream.ptr, stream.len < JS_NAME_MAX ? stream.len : JS_NAME_MAX);

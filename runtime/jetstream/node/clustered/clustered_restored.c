@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_restored.h"
 
+#include "base/must.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/node/clustered/clustered_api.h"
@@ -73,9 +74,8 @@ static void finish_restore_if_complete(struct js_account *a, slice none, const s
 static void queue_restore_check(struct js_clustered *c, slice account, slice stream, int64_t created)
 {
     struct js_account *a = js_account_find(c->node, account);
-    if (a != NULL &&
-        !js_call_api(a, "", finish_restore_if_complete, (struct js_args){.name = stream, .number = created}))
-        js_clustered_lost_goal(c);
+    if (a != NULL)
+        js_call_api(a, "", finish_restore_if_complete, (struct js_args){.name = stream, .number = created});
 }
 
 static void finish_restored_consumer(struct js_clustered *c, struct clustered_restored_consumer **at)
@@ -142,7 +142,7 @@ static struct clustered_restored_consumer **find(struct js_clustered *c, slice a
     return at;
 }
 
-/* Returns the link to the entry, after adding it if necessary. The entry is NULL on allocation failure. */
+/* Returns the link to the entry, after adding it if necessary. */
 static struct clustered_restored_consumer **entry(struct js_clustered *c, slice account,
                                                   const struct stream_assignment *s, slice consumer)
 {
@@ -150,9 +150,7 @@ static struct clustered_restored_consumer **entry(struct js_clustered *c, slice 
     if (*at != NULL)
         return at;
     struct clustered_restored_consumer *b =
-        calloc(1, sizeof(*b) + account.len + s->config.name.len + consumer.len);
-    if (b == NULL)
-        return at;
+        must_calloc(1, sizeof(*b) + account.len + s->config.name.len + consumer.len);
     uint8_t *to = b->bytes;
     b->created = js_time_ns(s->created);
     b->refused = STORE_TIME_NONE;
@@ -402,7 +400,6 @@ bool js_clustered_is_unrestored(const struct js_clustered *c, const struct strea
     return names_get(&c->restored->unrestored, s->group.name) != NULL;
 }
 
-/* After an allocation failure the replica reports again. */
 void js_clustered_keep_unrestored(struct js_account *a, slice stream, int64_t created)
 {
     struct js_clustered *c = a->node->clustered;
@@ -411,14 +408,10 @@ void js_clustered_keep_unrestored(struct js_account *a, slice stream, int64_t cr
         js_clustered_is_unrestored(c, s->now))
         return;
     slice group = s->now->group.name;
-    char *name = malloc(group.len + 1);
-    if (name != NULL) {
-        names_put(&c->restored->unrestored, slice_make(memcpy(name, slice_ptr(group), group.len), group.len),
-                  name);
-        js_clustered_run_again(c, s);
-    } else {
-        free(name);
-    }
+    char *name = must_malloc(group.len + 1);
+    names_put(&c->restored->unrestored, slice_make(memcpy(name, slice_ptr(group), group.len), group.len),
+              name);
+    js_clustered_run_again(c, s);
 }
 
 /* ---- assignments that wait for their name ---- */
@@ -438,8 +431,7 @@ static void run_awaited(struct js_account *a, slice none, const struct js_args *
 
 void js_clustered_name_freed(struct js_account *a, slice stream, int64_t created)
 {
-    if (!js_call_api(a, "", run_awaited, (struct js_args){.name = stream, .number = created}))
-        js_clustered_lost_goal(a->node->clustered);
+    js_call_api(a, "", run_awaited, (struct js_args){.name = stream, .number = created});
 }
 
 void js_clustered_drop_restored(struct js_clustered *c)

@@ -120,13 +120,11 @@ static void stay_offline(struct js_clustered *c, const struct meta_change *m, st
     }
 }
 
-/* Closes a stream that this volume's older assignment has opened. Returns false on allocation failure. */
-static bool close_outdated(struct js_clustered *c, const struct meta_change *m)
+/* Closes a stream that this volume's older assignment has opened. */
+static void close_outdated(struct js_clustered *c, const struct meta_change *m)
 {
     struct js_goal *g = js_goal_new(JS_WANT_CLOSED, m->stream->config.name, SLICE_EMPTY);
-    if (g != NULL) /* The post cannot fail for a hosted stream. */
-        (void)js_goal_post(g, js_account_find(c->node, m->account));
-    return g != NULL;
+    (void)js_goal_post(g, js_account_find(c->node, m->account));
 }
 
 /* Reviews the stored files that have the name of the change's stream. Returns false if they remain and block
@@ -178,8 +176,8 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
         c->doubts_consumers |= e.consumer.stored == COPY_NEWER && !e.table.is_current;
         return v.reason == COPY_AWAITS_BACKUP ? start_restore(c, m) : v.reason != COPY_AWAITS_MARKS;
     case COPY_OFFLINE:
-        if (e.state == COPY_OPEN && !close_outdated(c, m))
-            return false;
+        if (e.state == COPY_OPEN)
+            close_outdated(c, m);
         stay_offline(c, m, v);
         return true;
     /* The goal is posted only so that the client gets a reply. It finds no stream, and JS_REMOVAL_UNASSIGNED
@@ -295,11 +293,14 @@ static bool run_change(struct js_clustered *c, const struct meta_change *m, bool
     bool lingers = js_clustered_lingers(c, m);
     if (lingers && must_resume_after_restart(c, m))
         run.effect = META_RUN;
-    if (!js_converge_on_change(c, m) || ((!lingers || run.effect == META_RUN) && !run_asset(c, &run, again)))
+    js_converge_on_change(c, m);
+    if ((!lingers || run.effect == META_RUN) && !run_asset(c, &run, again))
         return false;
     struct hosted_stream *h =
         lingers && m->consumer == NULL ? js_node_hosted(c->node, m->account, m->stream->config.name) : NULL;
-    return h == NULL || js_call_stream(h->shard, h, note_lingering, (struct js_args){.in_order = true});
+    if (h != NULL)
+        js_call_stream(h->shard, h, note_lingering, (struct js_args){.in_order = true});
+    return true;
 }
 
 void js_clustered_run(void *ctx, const struct meta_change *m)

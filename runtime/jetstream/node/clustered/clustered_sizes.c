@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_sizes.h"
 
+#include "base/must.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
@@ -27,16 +28,17 @@ uint64_t js_sizes_get(void *clustered, uint64_t stream)
 void js_sizes_note(struct js_clustered *c, uint64_t stream, uint64_t bytes)
 {
     struct stream_size *s = names_get(&c->sizes, key_of(&stream));
-    bool is_new = s == NULL;
     if (bytes == 0) {
         free(names_take(&c->sizes, key_of(&stream)));
         return;
     }
-    if (is_new && (c->sizes.count == SIZES_MAX || (s = malloc(sizeof *s)) == NULL))
-        return;
-    *s = (struct stream_size){.stream = stream, .bytes = bytes};
-    if (is_new)
+    if (s == NULL && c->sizes.count < SIZES_MAX) {
+        s = must_malloc(sizeof *s);
+        s->stream = stream;
         names_put(&c->sizes, key_of(&s->stream), s);
+    }
+    if (s != NULL)
+        s->bytes = bytes;
 }
 
 bool js_sizes_receive(struct js_clustered *c, slice what, slice body)

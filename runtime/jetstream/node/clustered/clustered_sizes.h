@@ -6,7 +6,7 @@
  * report has the js_stream_key and the bytes of each stream, as two u64. A size that is not repeated is
  * forgotten after a minute. The Go server neither sends nor reads these reports.
  *
- * No function fails. After an allocation failure a size is unknown until the next report.
+ * No function fails.
  *
  * Owner thread: the API loop, unless a comment names another.
  *

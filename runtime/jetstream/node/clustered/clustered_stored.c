@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_stored.h"
 
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered_adopt.h"
@@ -35,8 +36,7 @@ enum copy_fact js_stored_find_mark(const struct js_clustered *c, const struct st
                                    enum stream_mark kind)
 {
     unsigned marks;
-    if (!stream_marks_read(c->node->stream_marks, s->config.name, js_time_ns(s->created), &marks))
-        return COPY_UNKNOWN;
+    stream_marks_read(c->node->stream_marks, s->config.name, js_time_ns(s->created), &marks);
     return (marks & MARK_BIT(kind)) != 0 ? COPY_YES : COPY_NO;
 }
 
@@ -357,26 +357,23 @@ static bool remove_hidden(void *ctx, slice account, slice stream)
     return true;
 }
 
-bool js_stored_open(struct js_clustered *c)
+void js_stored_open(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct store_root *r = &c->node->root;
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct clustered_stored *d = c->stored = calloc(1, sizeof *d);
-    if (d == NULL)
-        return false;
+    struct clustered_stored *d = c->stored = must_calloc(1, sizeof *d);
     (void)root_each(r, "streams", remove_hidden, r); /* review_all reports a failure of the same listing. */
     /* No Raft groups are stored, or the disk fails, in which case the meta group fails to start. */
     if (!root_path(r, dir, "%.*s/_js_", ROOT_TEXT(c->node->options.system_account)) ||
         files_list_dir(r->disk, dir, &d->groups) != STORE_OK)
-        return true;
+        return;
     d->had_log = files_path(path, dir, "_meta_/peers.idx") && root_has(r, path);
     for (size_t i = 0; i < d->groups.count; i++) {
         char *name = d->groups.names[i];
         if (d->groups.is_dir[i])
             names_put(&d->unnamed, slice_str(name), name);
     }
-    return true;
 }
 
 void js_stored_end(struct js_clustered *c)

@@ -12,9 +12,8 @@
 #include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/clustered/copy_verdict.h"
 
-/* Notes the Raft groups on the disk. Call it before the meta group starts. Returns false on allocation
- * failure. */
-bool js_stored_open(struct js_clustered *);
+/* Notes the Raft groups on the disk. Call it before the meta group starts. */
+void js_stored_open(struct js_clustered *);
 /* Disarms the timer, when the API loop stops. */
 void js_stored_end(struct js_clustered *);
 /* [after the loops have ended] Frees the state, if there is any. */

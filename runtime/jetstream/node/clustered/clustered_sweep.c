@@ -96,7 +96,7 @@ void js_clustered_sweep(const struct js_clustered *c, const struct asset_stream 
         log_err(c->node->options.log, "out of memory: stream '%.*s > %.*s' may keep acknowledged messages",
                 LOG_SLICE(s->account), LOG_SLICE(s->name));
     else if (supported && names.len > 0) /* A restored stream may still wait for its first consumer. */
-        (void)js_call_stream(h->shard, h, sweep_if_complete,
-                             (struct js_args){.text = buf_view(&names), .in_order = true});
+        js_call_stream(h->shard, h, sweep_if_complete,
+                       (struct js_args){.text = buf_view(&names), .in_order = true});
     buf_free(&names);
 }

@@ -1,5 +1,6 @@
 #include "jetstream/node/clustered/clustered_usage.h"
 
+#include "base/must.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/clustered/clustered_sizes.h"
@@ -70,8 +71,9 @@ static void take_report(struct js_clustered *c, slice key, slice body)
         return;
     struct report *r = names_get(&c->usage->reports, key);
     if (r == NULL) {
-        if (c->usage->reports.count == REPORTS_MAX || (r = calloc(1, sizeof *r + key.len)) == NULL)
+        if (c->usage->reports.count == REPORTS_MAX)
             return;
+        r = must_calloc(1, sizeof *r + key.len);
         names_put(&c->usage->reports, slice_make(memcpy(r->key, key.ptr, key.len), key.len), r);
     }
     r->usage = usage;
@@ -192,8 +194,8 @@ static void begin_round(struct js_clustered *c, struct js_account *a, bool limit
         return;
     for (size_t i = 0; i < a->streams.count; i++) {
         struct hosted_stream *h = a->streams.items[i].value;
-        if (hosted_stream_leads(h) && !js_call_stream(h->shard, h, resume, (struct js_args){.number = 0}))
-            atomic_store(&a->usage.has_paused, true);
+        if (hosted_stream_leads(h))
+            js_call_stream(h->shard, h, resume, (struct js_args){.number = 0});
     }
 }
 

@@ -101,8 +101,8 @@ static enum copy_backup backup_of(const struct js_clustered *c, const struct str
 static void add_assignment(const struct js_clustered *c, const struct stream_assignment *s,
                            struct copy_evidence *e)
 {
-    e->knows_marks =
-        stream_marks_read(c->node->stream_marks, s->config.name, js_time_ns(s->created), &e->marks);
+    stream_marks_read(c->node->stream_marks, s->config.name, js_time_ns(s->created), &e->marks);
+    e->knows_marks = true;
     e->is_replicated = group_has_log(&s->group);
     e->founds_group = s->group.store != STORE_MEMORY && group_founder(&s->group, slice_str(c->self));
     e->holder = js_holder_accepts_loss(c, s) ? COPY_SHARED : js_holder_of(c, s);

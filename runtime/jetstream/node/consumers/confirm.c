@@ -1,5 +1,6 @@
 #include "jetstream/node/consumers/consumer_replica.h"
 
+#include "base/must.h"
 #include "jetstream/stream/policy.h"
 
 #define REMOVAL_TIMEOUT (30 * NS_PER_SECOND)
@@ -27,9 +28,7 @@ struct confirmation {
 static struct confirmation *add(struct hosted_stream *h, slice consumer, slice to, slice payload)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct confirmation *c = malloc(sizeof *c + consumer.len + to.len + payload.len);
-    if (c == NULL)
-        return NULL;
+    struct confirmation *c = must_malloc(sizeof *c + consumer.len + to.len + payload.len);
     uint8_t *at = c->bytes;
     *c = (struct confirmation){.next = h->consumers.confirmations, .stream = h};
     c->consumer = bytes_keep(&at, consumer);
@@ -48,10 +47,6 @@ void js_confirm(struct hosted_stream *h, slice consumer, slice to, slice payload
 void js_when_saved(struct hosted_stream *h, slice consumer, void (*fn)(void *, enum store_rc), void *ctx)
 {
     struct confirmation *c = add(h, consumer, SLICE_EMPTY, SLICE_EMPTY);
-    if (c == NULL) {
-        fn(ctx, STORE_NO_MEMORY);
-        return;
-    }
     c->fn = fn;
     c->ctx = ctx;
 }
@@ -63,8 +58,6 @@ void js_confirm_removal(struct hosted_stream *h, slice to, uint64_t seq)
         return;
     }
     struct confirmation *c = add(h, SLICE_EMPTY, to, SLICE_EMPTY);
-    if (c == NULL)
-        return;
     h->consumers.confirmations = c->next;
     c->next = h->consumers.awaiting_log;
     h->consumers.awaiting_log = c;

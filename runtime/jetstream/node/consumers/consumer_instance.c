@@ -1,3 +1,4 @@
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "jetstream/directory/stored.h"
 #include "jetstream/group_log/consumer_state_json.h"
@@ -165,8 +166,8 @@ bool consumer_instance_set_initial_state(struct consumer_instance *c, const stru
  * is in use. Returns NULL on allocation failure. */
 static struct consumer_config *clone_config(const struct consumer_config *config)
 {
-    struct consumer_config *copy = calloc(1, sizeof *copy);
-    if (copy != NULL && consumer_config_copy(copy, config))
+    struct consumer_config *copy = must_calloc(1, sizeof *copy);
+    if (consumer_config_copy(copy, config))
         return copy;
     free(copy);
     return NULL;
@@ -208,7 +209,9 @@ bool consumer_instance_update(struct consumer_instance *c, struct hosted_stream 
 {
     JS_ASSERT_OWNER(s->shard);
     struct consumer_config *lent = clone_config(config);
-    bool known = lent != NULL && stream_consumer_update(s->engine, c->member, lent);
+    bool known = lent != NULL;
+    if (known)
+        stream_consumer_update(s->engine, c->member, lent);
     free_cloned_config(known ? c->lent : lent);
     if (known)
         c->lent = lent;

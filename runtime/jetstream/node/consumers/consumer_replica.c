@@ -1,5 +1,6 @@
 #include "jetstream/node/consumers/consumer_replica.h"
 
+#include "base/must.h"
 #include "jetstream/consumer/problems.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/group_log/consumer_group.h"
@@ -332,13 +333,6 @@ static bool join(struct consumer_replica *r, struct js_failure *why)
     return rc == 0 || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", strerror(-rc));
 }
 
-static bool make_engine(struct consumer_replica *r, struct js_failure *why)
-{
-    const struct consumer_group_options o = options_of(r);
-    r->engine = consumer_group_new(&o);
-    return r->engine != NULL || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-}
-
 static void free_parts(struct consumer_replica *r, bool destroy)
 {
     consumer_instance_leave(&r->instance, r->member.stream, destroy);
@@ -358,8 +352,8 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
                            struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct consumer_replica *r = calloc(1, sizeof *r + group_member_room(c));
-    if (r == NULL || name.len >= sizeof r->name || !consumer_config_copy(&r->config, config)) {
+    struct consumer_replica *r = must_calloc(1, sizeof *r + group_member_room(c));
+    if (name.len >= sizeof r->name || !consumer_config_copy(&r->config, config)) {
         free(r);
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
@@ -380,9 +374,13 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     if (alone != NULL)
         hosted_consumer_suspend(r->suspended = alone, &r->instance);
     r->instance.logged = true;
-    if ((alone == NULL && !consumer_instance_open(&r->instance, h, name, config, created, why)) ||
-        !consumer_instance_set_initial_state(&r->instance, h, c->state, why) || !make_engine(r, why) ||
-        !consumer_instance_join(&r->instance, h, config, &consumer_group_ops, r->engine, why) ||
+    bool has_state = (alone != NULL || consumer_instance_open(&r->instance, h, name, config, created, why)) &&
+                     consumer_instance_set_initial_state(&r->instance, h, c->state, why);
+    if (has_state) {
+        const struct consumer_group_options o = options_of(r);
+        r->engine = consumer_group_new(&o);
+    }
+    if (!has_state || !consumer_instance_join(&r->instance, h, config, &consumer_group_ops, r->engine, why) ||
         !join(r, why)) {
         set_state(r, CONSUMER_REPLICA_CLOSING);
         free_parts(r, false);

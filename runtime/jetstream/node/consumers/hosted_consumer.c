@@ -1,5 +1,6 @@
 #include "jetstream/node/consumers/hosted_consumer.h"
 
+#include "base/must.h"
 #include "base/turn_work.h"
 #include "codec/ack_text.h"
 #include "jetstream/config/effects.h"
@@ -470,7 +471,7 @@ static void reply_when_safe(struct hosted_consumer *c, slice to, struct codec_ou
 {
     if (codec_out_ok(&text) && c->replica == NULL)
         js_confirm(c->stream, consumer_name(c->engine), to, codec_out_slice(&text));
-    struct reply *r = codec_out_ok(&text) && c->replica != NULL ? malloc(sizeof *r + to.len) : NULL;
+    struct reply *r = codec_out_ok(&text) && c->replica != NULL ? must_malloc(sizeof *r + to.len) : NULL;
     if (r == NULL) {
         free(text.ptr);
         return;
@@ -528,7 +529,7 @@ static bool reset(struct hosted_consumer *c, const struct consumer_request *r, i
         return false;
     bool done = valid && consumer_reset(c->engine, seq, now, &at, &why);
     struct reset_waiter *w =
-        done && !consumer_update_count(c->engine, now) ? malloc(sizeof *w + r->reply.len) : NULL;
+        done && !consumer_update_count(c->engine, now) ? must_malloc(sizeof *w + r->reply.len) : NULL;
     if (w == NULL) {
         reply_to_reset(c, r->reply, done ? at : 0, &why);
         return true;
@@ -584,7 +585,7 @@ static bool subscribe(struct hosted_consumer *c, slice name, enum tag tag, const
                         c->stream->name, LOG_SLICE(name), suffix);
 }
 
-/* Adds the subscriptions that the consumer lacks. Returns false on allocation failure. */
+/* Adds the subscriptions that the consumer lacks. Returns false if a subject is invalid. */
 static bool subscribe_all(struct hosted_consumer *c, slice name, const struct consumer_config *config)
 {
     const struct consumer_stream *s = stream_for_consumers(c->stream->engine);
@@ -638,8 +639,8 @@ static void on_interest(void *ctx, bool there)
     hosted_consumer_notify(c, there);
 }
 
-/* Starts to watch the interest in a push consumer's deliver subject. Returns false on allocation failure. The
- * caller calls `report_push_interest` once the engine has this configuration. */
+/* Starts to watch the interest in a push consumer's deliver subject. Returns false if a subject is invalid.
+ * The caller calls `report_push_interest` once the engine has this configuration. */
 static bool watch(struct hosted_consumer *c, const struct consumer_config *config)
 {
     bool there = false;
@@ -709,12 +710,10 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
     return ok;
 }
 
-/* Returns a STARTING consumer without subscriptions, or NULL on allocation failure. */
+/* Returns a STARTING consumer without subscriptions. */
 static struct hosted_consumer *allocate(struct hosted_stream *s)
 {
-    struct hosted_consumer *c = calloc(1, sizeof *c);
-    if (c == NULL)
-        return NULL;
+    struct hosted_consumer *c = must_calloc(1, sizeof *c);
     c->stream = s;
     c->run.fn = run_engine;
     c->heard.fn = heard;
@@ -729,8 +728,6 @@ void hosted_consumer_prepare(struct hosted_stream *s, slice name, const struct c
         hosted_consumer_find(s, name) != NULL || consumer_replica_find(s, name) != NULL)
         return;
     struct hosted_consumer *c = allocate(s);
-    if (c == NULL)
-        return;
     if (subscribe_all(c, name, config)) {
         /* This subject ends with the consumer's name, and lives as long as the subscription, so it can hold
          * the key. */
@@ -776,11 +773,6 @@ struct hosted_consumer *hosted_consumer_start(struct hosted_stream *s, slice nam
         from->suspended != NULL ? from->suspended : names_take(&s->consumers.prepared, name);
     if (c == NULL)
         c = allocate(s);
-    if (c == NULL) {
-        js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
-        keep_messages_of(s, name, from);
-        return NULL;
-    }
     c->replica = from->replica;
     if (from->instance != NULL)
         c->instance = *from->instance;

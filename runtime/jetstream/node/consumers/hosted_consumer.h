@@ -252,8 +252,7 @@ void js_confirm(struct hosted_stream *, slice consumer, slice to, slice payload)
  * that the ack causes, if it causes one. The reply is dropped if that takes half a minute. */
 void js_confirm_removal(struct hosted_stream *, slice to, uint64_t seq);
 /* Calls `fn` once, in a turn of the stream, when the consumer's changes so far are durable or that has
- * failed. The result is STORE_CLOSED if the consumer or its stream closes first. On allocation failure the
- * call comes at once. */
+ * failed. The result is STORE_CLOSED if the consumer or its stream closes first. */
 void js_when_saved(struct hosted_stream *, slice consumer, void (*fn)(void *ctx, enum store_rc), void *ctx);
 /* Makes the new replies wait for the writes so far, and sends those that are due. Call it after stream_turn,
  * which removes the messages. */

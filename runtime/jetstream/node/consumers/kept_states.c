@@ -2,6 +2,8 @@
  * server. */
 #include "jetstream/node/consumers/hosted_consumer.h"
 
+#include "base/must.h"
+
 static void free_state(struct kept_state *k)
 {
     if (k != NULL)
@@ -22,9 +24,7 @@ static bool keep(struct hosted_stream *h, const struct hosted_consumer *hosted)
 {
     struct consumer *c = hosted->engine;
     slice name = consumer_name(c);
-    struct kept_state *k = calloc(1, sizeof *k + name.len);
-    if (k == NULL)
-        return false;
+    struct kept_state *k = must_calloc(1, sizeof *k + name.len);
     k->created = consumer_created(c);
     k->group = hosted->group;
     k->may_move = hosted_consumer_may_move(hosted);

@@ -1,5 +1,6 @@
 #include "jetstream/node/control/dormancy.h"
 
+#include "base/must.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -25,8 +26,8 @@ static bool has_anything_in_memory(const struct hosted_stream *h)
 static bool keep_consumer(struct dormant_stream *d, const struct consumer *c)
 {
     slice name = consumer_name(c);
-    struct found_consumer *f = calloc(1, sizeof *f);
-    if (f == NULL || !consumer_config_copy(&f->config, consumer_config(c))) {
+    struct found_consumer *f = must_calloc(1, sizeof *f);
+    if (!consumer_config_copy(&f->config, consumer_config(c))) {
         free(f);
         return false;
     }
@@ -62,8 +63,8 @@ static bool keep_parts(struct dormant_stream *d, struct hosted_stream *h)
 
 static struct dormant_stream *new_record(const struct hosted_stream *h)
 {
-    struct dormant_stream *d = calloc(1, sizeof *d);
-    if (d == NULL || !stream_config_copy(&d->config, stream_config(h->engine))) {
+    struct dormant_stream *d = must_calloc(1, sizeof *d);
+    if (!stream_config_copy(&d->config, stream_config(h->engine))) {
         free(d);
         return NULL;
     }

@@ -1,6 +1,7 @@
 #include "jetstream/node/control/goal.h"
 
 #include "base/log_fields.h"
+#include "base/must.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/consumers/inventory.h"
 #include "jetstream/node/control/control.h"
@@ -159,10 +160,9 @@ static void confirm_removal(struct js_goal *g)
         return;
     }
     bool pending = storage_edits_pending(n->writer.storage, dir);
-    g->removed_dir = pending ? strdup(dir) : NULL;
-    g->rc = !pending                 ? files_rc(storage_removal_error(n->writer.storage, g->removal_failures))
-            : g->removed_dir == NULL ? STORE_NO_MEMORY
-                                     : STORE_CLOSED; /* The job overwrites this if it runs. */
+    g->removed_dir = pending ? must_strdup(dir) : NULL;
+    /* The job overwrites STORE_CLOSED if it runs. */
+    g->rc = pending ? STORE_CLOSED : files_rc(storage_removal_error(n->writer.storage, g->removal_failures));
     g->removal =
         (struct js_open_job){.shard = g->shard, .work = await_removal, .done = removal_awaited, .ctx = g};
     if (g->removed_dir != NULL && g->consumer.len == 0)

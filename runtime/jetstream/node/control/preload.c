@@ -1,4 +1,5 @@
 #include "jetstream/node/consumers/consumer_replica.h"
+#include "base/must.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/dormant.h"
 #include "jetstream/raft_groups/group_load.h"
@@ -43,10 +44,9 @@ static struct js_preload *start(struct hosted_stream *h, slice name, const struc
     struct js_shard *s = h->shard;
     if (dormant_log(h->dormant, c->group.name) != NULL) /* Only the stream's loop may read that log. */
         return NULL;
-    struct js_preload *p = calloc(1, sizeof *p);
-    if (p != NULL)
-        p->group = js_group_load_new(s->node->cluster, s->loop->index, &c->group, s->node->writer.storage);
-    if (p == NULL || p->group == NULL) {
+    struct js_preload *p = must_calloc(1, sizeof *p);
+    p->group = js_group_load_new(s->node->cluster, s->loop->index, &c->group, s->node->writer.storage);
+    if (p->group == NULL) {
         free(p);
         return NULL;
     }

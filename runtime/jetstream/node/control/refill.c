@@ -1,4 +1,5 @@
 #include "jetstream/node/control/control.h"
+#include "base/must.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "store/mem_store.h"
 #include "store/msg_ttl.h"
@@ -122,9 +123,9 @@ bool js_refill_begin(struct hosted_stream *h, const struct stream_config *c, voi
     struct store_state st;
     struct mem_store_options m = {
         .limits = stream_store_limits(c), .first_seq = c->first_seq, .track_subjects = true};
-    struct js_refill *f = h->control->refill = calloc(1, sizeof *f);
+    struct js_refill *f = h->control->refill = must_calloc(1, sizeof *f);
     env_random(h->shard->loop->env, m.hash_seed, sizeof m.hash_seed);
-    enum store_rc rc = f == NULL ? STORE_NO_MEMORY : open_source(h, c, &f->from);
+    enum store_rc rc = open_source(h, c, &f->from);
     if (rc == STORE_OK) {
         store_state(f->from, &st);
         if (st.last > 0 && st.first < m.first_seq)

@@ -36,8 +36,8 @@ enum store_rc js_remove(struct js_node *, const struct js_removal *);
  *
  * The functions wait for the disk. */
 
-/* [js_node_new] Lists the items and logs their totals. Returns false on allocation failure. */
-bool js_set_aside_open(struct js_node *);
+/* [js_node_new] Lists the items and logs their totals. */
+void js_set_aside_open(struct js_node *);
 /* These start and stop the timer, when the API loop starts and stops. */
 void js_set_aside_start(struct js_node *);
 void js_set_aside_stop(struct js_node *);

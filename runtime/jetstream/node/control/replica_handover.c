@@ -53,8 +53,6 @@ static void take_client(const struct group_member *m, const struct internal_msg 
                                  .subject = l->subject,
                                  .reply = l->reply};
     struct js_waiter *w = js_waiter_copy(m->node, &task);
-    if (w == NULL) /* The client repeats its request. */
-        return;
     w->meta_index = get_u64(l->data.ptr);
     w->consumer_count = get_u64(l->data.ptr + 8);
     js_goals_add_client(m->stream, w);

@@ -1,4 +1,5 @@
 #include "jetstream/directory/reseal.h"
+#include "base/must.h"
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
@@ -90,17 +91,14 @@ static void run_relist(struct net_task *task, struct net_loop *l)
     check_items(w);
 }
 
-bool js_set_aside_open(struct js_node *n)
+void js_set_aside_open(struct js_node *n)
 {
-    struct js_set_aside *w = n->set_aside = calloc(1, sizeof *w);
-    if (w == NULL)
-        return false;
+    struct js_set_aside *w = n->set_aside = must_calloc(1, sizeof *w);
     w->relist.fn = run_relist;
     w->node = n;
     list_items(w);
     for (size_t i = 0; i < w->list.count; i++)
         reseal_item_or_log(&n->root, &w->list.items[i], n->options.log);
-    return true;
 }
 
 void js_set_aside_start(struct js_node *n)

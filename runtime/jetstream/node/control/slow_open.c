@@ -1,4 +1,5 @@
 #include "jetstream/node/control/control.h"
+#include "base/must.h"
 #include "jetstream/node/hosted/hosted_log.h"
 
 #include <errno.h>
@@ -77,9 +78,7 @@ static struct js_store_opening *prepare(struct hosted_stream *h, const struct st
                                         int64_t created)
 {
     struct js_shard *s = h->shard;
-    struct js_store_opening *f = calloc(1, sizeof *f);
-    if (f == NULL)
-        return NULL;
+    struct js_store_opening *f = must_calloc(1, sizeof *f);
     size_t dir = strlen(h->dir) + 1;
     *f = (struct js_store_opening){
         .stream = h, .shard = s, .host = s->host, .meta = js_out(), .names = js_out()};
@@ -90,8 +89,7 @@ static struct js_store_opening *prepare(struct hosted_stream *h, const struct st
     f->host.over = &s->over;
     f->host.port = storage_port_new(s->node->writer.storage, notify, NULL);
     f->host.cache = store_cache_new(CACHE);
-    if (f->host.port == NULL || f->host.cache == NULL || !codec_out_ok(&f->names) ||
-        !codec_out_ok(&f->meta)) {
+    if (!codec_out_ok(&f->names) || !codec_out_ok(&f->meta)) {
         free_opening(f);
         return NULL;
     }

@@ -1,5 +1,6 @@
 /* Creates, opens, closes and frees a hosted stream (control.h). */
 #include "delivery/client_info.h"
+#include "base/must.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/consumers/consumer_replica.h"
@@ -29,10 +30,11 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     struct {
         struct hosted_stream stream; /* Must be the first member. */
         struct stream_control control;
-    } *both = calloc(1, sizeof *both);
-    struct hosted_stream *h = both != NULL ? &both->stream : NULL;
-    if (h == NULL || !js_ingest_init(h) || (h->account = account_ref(a->account)) == NULL) {
-        if (h != NULL && h->ingest.enqueue_sub != NULL)
+    } *both = must_calloc(1, sizeof *both);
+    struct hosted_stream *h = &both->stream;
+    js_ingest_init(h);
+    if ((h->account = account_ref(a->account)) == NULL) {
+        if (h->ingest.enqueue_sub != NULL)
             sub_free(h->ingest.enqueue_sub);
         free(both);
         return NULL;
@@ -164,10 +166,10 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
         h->dir =
             (char *)js_format("%s/%.*s/streams/%s", h->shard->node->dir, LOG_SLICE(h->account->name), h->name)
                 .ptr;
-    if (h->engine != NULL && (c->storage != STORE_FILE || h->dir != NULL) && hosted_queues_open(h) &&
-        hosted_stream_subscribe(h))
-        return true;
-    return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    if (h->engine == NULL || (c->storage == STORE_FILE && h->dir == NULL))
+        return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
+    hosted_queues_open(h);
+    return hosted_stream_subscribe(h) || js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
 bool hosted_stream_open(struct hosted_stream *h, const struct stream_config *c, int64_t created,

@@ -58,8 +58,7 @@ static void note_only_messages(struct hosted_stream *h)
         return;
     uint64_t last = hosted_store_state(h).last;
     if (last > h->control->noted_last && js_cluster_note_message(cluster))
-        (void)js_call_api(h->js_account, h->name, raise_generation,
-                          (struct js_args){0}); /* or the next tick */
+        js_call_api(h->js_account, h->name, raise_generation, (struct js_args){0}); /* or the next tick */
     h->control->noted_last = last;
 }
 

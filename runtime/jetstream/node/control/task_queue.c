@@ -1,5 +1,6 @@
 #include "jetstream/node/control/task_queue.h"
 
+#include "base/must.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
 
@@ -165,19 +166,14 @@ static void run_call(struct net_task *task, struct net_loop *l)
     free(c);
 }
 
-bool js_call_stream(struct js_shard *s, struct hosted_stream *h,
+void js_call_stream(struct js_shard *s, struct hosted_stream *h,
                     void (*fn)(struct hosted_stream *, const struct js_args *), struct js_args args)
 {
     JS_ASSERT_API_LOOP(s->node);
-    struct call *c = malloc(sizeof *c + args.name.len + args.text.len);
-    if (c == NULL) {
-        log_err(s->node->options.log, "out of memory for a call between JetStream's loops");
-        return false;
-    }
+    struct call *c = must_malloc(sizeof *c + args.name.len + args.text.len);
     uint8_t *to = c->bytes;
     *c = (struct call){.post.fn = run_call, .fn = fn, .stream = h, .shard = s, .args = args};
     c->args.name = bytes_keep(&to, args.name);
     c->args.text = bytes_keep(&to, args.text);
     net_post(s->loop, &c->post);
-    return true;
 }

@@ -51,7 +51,7 @@ void js_task_queues_stop(struct js_shard *);
 
 /* [API loop] Works like js_call_api. Calls `fn` on the stream's loop, unless its shard has stopped by then
  * and has freed the stream. */
-bool js_call_stream(struct js_shard *, struct hosted_stream *,
+void js_call_stream(struct js_shard *, struct hosted_stream *,
                     void (*fn)(struct hosted_stream *, const struct js_args *), struct js_args);
 
 #endif

@@ -1,5 +1,6 @@
 #include "jetstream/node/core/events.h"
 
+#include "base/must.h"
 #include "jetstream/node/core/node_state.h"
 
 static void deliver(struct net_task *task, struct net_loop *l)
@@ -32,12 +33,8 @@ static void deliver_report(struct net_task *task, struct net_loop *l)
 void js_report(enum js_event_kind kind, struct js_report report)
 {
     struct js_node *n = report.account->node;
-    struct js_report *r = malloc(sizeof *r + report.stream.len + report.consumer.len);
+    struct js_report *r = must_malloc(sizeof *r + report.stream.len + report.consumer.len);
     assert(kind < JS_EVENT_REQUEST_RELEASED);
-    if (r == NULL) {
-        log_err(n->options.log, "out of memory for a call between JetStream's loops");
-        return;
-    }
     uint8_t *to = (uint8_t *)(r + 1);
     *r = report;
     r->event = (struct js_event){.post.fn = deliver_report, .node = n, .kind = kind};
@@ -69,9 +66,9 @@ void js_report_request(const struct js_shard *s, const struct internal_msg *m, e
         n->on_event(&released.event);
         return;
     }
-    struct copied_request *c = s->stopped ? NULL : malloc(sizeof *c);
-    if (c == NULL)
+    if (s->stopped)
         return;
+    struct copied_request *c = must_malloc(sizeof *c);
     *c = (struct copied_request){.released = released};
     c->copy = held_new(&c->budget, HELD_HANDOVER, sizeof *c->copy, m);
     if (c->copy == NULL) {

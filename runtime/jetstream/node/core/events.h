@@ -72,7 +72,7 @@ struct js_released_request {
 void js_event_post(struct js_node *, struct js_event *, enum js_event_kind);
 /* [API loop] Calls the handler at once for an event without data. */
 void js_event_raise(struct js_node *, enum js_event_kind);
-/* [any] Queues a copy of the report. On allocation failure it logs and drops the event. */
+/* [any] Queues a copy of the report. */
 void js_report(enum js_event_kind, struct js_report);
 /* [the shard's loop] Passes a request to the API again, at once if this is the API loop. On allocation
  * failure it drops the request. */

@@ -189,7 +189,7 @@ void js_advise_server(const struct js_shard *, slice subject, const char *type,
 /* ==== post.c: calls on the API loop. control/task_queue.h has those on a stream's loop.
  *
  * The calls from one loop run in their order. The function gets a copy of the arguments, which is valid until
- * it returns. On allocation failure a call is logged and dropped, and the result is false. */
+ * it returns. */
 
 struct js_args {
     slice name, text;
@@ -200,7 +200,7 @@ struct js_args {
 };
 
 /* [any] Calls `fn` on the API loop, with a copy of a stream's name. That stream may be gone by then. */
-bool js_call_api(struct js_account *, const char *stream,
+void js_call_api(struct js_account *, const char *stream,
                  void (*fn)(struct js_account *, slice stream, const struct js_args *), struct js_args);
 
 /* ==== checks.c: run-time checks of two rules of the node: only the owner's loop touches an object, and an

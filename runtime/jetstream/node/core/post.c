@@ -1,5 +1,7 @@
 #include "jetstream/node/core/node_state.h"
 
+#include "base/must.h"
+
 struct call {
     struct net_task post; /* Must be the first member. */
     void (*fn)(struct js_account *, slice stream, const struct js_args *);
@@ -17,19 +19,14 @@ static void run(struct net_task *task, struct net_loop *l)
     free(c);
 }
 
-bool js_call_api(struct js_account *a, const char *stream,
+void js_call_api(struct js_account *a, const char *stream,
                  void (*fn)(struct js_account *, slice stream, const struct js_args *), struct js_args args)
 {
-    struct call *c = malloc(sizeof *c + strlen(stream) + args.name.len + args.text.len);
-    if (c == NULL) {
-        log_err(a->node->options.log, "out of memory for a call between JetStream's loops");
-        return false;
-    }
+    struct call *c = must_malloc(sizeof *c + strlen(stream) + args.name.len + args.text.len);
     uint8_t *to = c->bytes;
     *c = (struct call){.post.fn = run, .fn = fn, .account = a, .args = args};
     c->stream = bytes_keep(&to, slice_str(stream));
     c->args.name = bytes_keep(&to, args.name);
     c->args.text = bytes_keep(&to, args.text);
     net_post(a->node->api_loop, &c->post);
-    return true;
 }

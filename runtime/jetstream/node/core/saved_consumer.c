@@ -1,6 +1,7 @@
 #include "jetstream/node/core/saved_consumer.h"
 
 #include "base/log.h"
+#include "base/must.h"
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/document.h"
 
@@ -15,9 +16,7 @@ struct js_saved_consumer *js_saved_consumer(struct js_saved_consumer **list, sli
         k = k->next;
     if (k != NULL)
         return k;
-    k = calloc(1, sizeof *k);
-    if (k == NULL)
-        return NULL;
+    k = must_calloc(1, sizeof *k);
     k->config = js_out();
     struct codec_json_writer w = codec_json_writer_on(&k->config);
     consumer_config_write(&w, config);

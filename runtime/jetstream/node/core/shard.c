@@ -86,7 +86,7 @@ static void random_bytes(void *ctx, void *buf, size_t len)
     env_random(ctx, buf, len);
 }
 
-bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_node_options *o,
+void js_shard_open(struct js_shard *s, struct js_node *node, const struct js_node_options *o,
                    struct js_writer *w, unsigned index)
 {
     unsigned shards = o->loops->count - 1; /* The API loop has no streams. */
@@ -109,9 +109,7 @@ bool js_shard_open(struct js_shard *s, struct js_node *node, const struct js_nod
                                   .cache = store_cache_new(cache),
                                   .random = random_bytes,
                                   .random_ctx = o->env};
-    if (s->host.cache != NULL)
-        store_cache_join(s->host.cache, &w->cache);
-    return s->host.port != NULL && s->host.cache != NULL;
+    store_cache_join(s->host.cache, &w->cache);
 }
 
 void js_shard_close(struct js_shard *s)
@@ -202,7 +200,7 @@ struct sub *js_subscribe_service_in(struct js_shard *s, struct account *a,
 struct sub *js_enqueue_sub_new(struct internal_sub *box)
 {
     struct sub *sub = sub_new(SLICE_LIT(">"), SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)box);
-    if (sub != NULL)
-        delivery_set_kind(sub, DELIVERY_MAILBOX);
+    assert(sub != NULL);
+    delivery_set_kind(sub, DELIVERY_MAILBOX);
     return sub;
 }

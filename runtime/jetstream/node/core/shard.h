@@ -118,9 +118,8 @@ unsigned js_writer_check_progress(struct js_writer *);
 /* Joins the threads, closes the journal and unlocks the store directory. Close all shards first. */
 void js_writer_close(struct js_writer *);
 
-/* Initializes a zeroed shard for the worker loop `index`. Returns false on allocation failure. Call
- * js_shard_close in either case. */
-bool js_shard_open(struct js_shard *, struct js_node *, const struct js_node_options *, struct js_writer *,
+/* Initializes a zeroed shard for the worker loop `index`. */
+void js_shard_open(struct js_shard *, struct js_node *, const struct js_node_options *, struct js_writer *,
                    unsigned index);
 void js_shard_close(struct js_shard *);
 
@@ -166,14 +165,13 @@ __attribute__((format(printf, 5, 6))) bool js_subscribe(struct internal_sub *, s
                                                         struct sub **sub, uint32_t tag, const char *fmt, ...);
 /* Ends those of the `count` subscriptions that are not NULL, and sets them to NULL. */
 void js_unsubscribe(struct internal_sub *, struct account *, struct sub **subs, size_t count);
-/* Subscribes a service, which runs on the publisher's loop. Returns NULL on allocation failure. */
+/* Subscribes a service, which runs on the publisher's loop. Returns NULL if a subject is invalid. */
 struct sub *js_subscribe_service(struct js_shard *, struct account *, struct delivery_service *,
                                  slice subject);
 /* Works like js_subscribe_service, in a queue group. */
 struct sub *js_subscribe_service_in(struct js_shard *, struct account *, const struct delivery_service *,
                                     slice subject, slice queue);
-/* Returns a subscription in no sublist, through which a service queues messages; or NULL on allocation
- * failure. */
+/* Returns a subscription in no sublist, through which a service queues messages. */
 struct sub *js_enqueue_sub_new(struct internal_sub *);
 
 /* ==== shard.c: the offset between a shard's two clocks.

@@ -1,5 +1,7 @@
 #include "jetstream/node/core/waiter.h"
 
+#include "base/must.h"
+
 #define WAITERS_MAX 4096
 
 struct copied_waiter {
@@ -21,18 +23,15 @@ static struct js_waiter waiter_for(struct js_node *n, struct js_task *t)
 
 struct js_waiter *js_waiter_new(struct js_node *n, struct js_task *t)
 {
-    struct js_waiter *w = malloc(sizeof *w);
-    if (w != NULL)
-        *w = waiter_for(n, t);
+    struct js_waiter *w = must_malloc(sizeof *w);
+    *w = waiter_for(n, t);
     return w;
 }
 
 struct js_waiter *js_waiter_copy(struct js_node *n, const struct js_task *r)
 {
-    struct copied_waiter *c = malloc(sizeof *c + r->account.len + r->stream.len + r->consumer.len +
-                                     r->client.len + r->subject.len + r->reply.len);
-    if (c == NULL)
-        return NULL;
+    struct copied_waiter *c = must_malloc(sizeof *c + r->account.len + r->stream.len + r->consumer.len +
+                                          r->client.len + r->subject.len + r->reply.len);
     uint8_t *to = c->bytes;
     c->task = (struct js_task){.kind = r->kind,
                                .account = bytes_keep(&to, r->account),

@@ -115,7 +115,7 @@ struct handover {
 
 /* ---- messages between the members ---- */
 
-/* Subscribes to the channel in the system account. Returns false on allocation failure. */
+/* Subscribes to the channel in the system account. Returns false if a subject is invalid. */
 bool handover_subscribe(const struct handover *, struct internal_sub *, struct account *, struct sub **,
                         uint32_t tag);
 /* Returns the `name` of the handover that a message of the channel is for. */

@@ -1,5 +1,6 @@
 /* The successor's side of a handover. */
 #include "delivery/mapped_reply.h"
+#include "base/must.h"
 #include "jetstream/node/handover/handover_private.h"
 
 /* How long twins are remembered after END, in case an identified request arrives by a slow route. */
@@ -62,8 +63,10 @@ static struct twin *find_twin(const struct handover *h, const struct internal_ms
 static struct twin *find_or_add_twin(struct handover *h, const struct internal_msg *m)
 {
     struct twin *t = find_twin(h, m);
-    if (t == NULL && h->in.twins.count < TWINS_MAX && (t = calloc(1, sizeof *t)) != NULL)
+    if (t == NULL && h->in.twins.count < TWINS_MAX) {
+        t = must_calloc(1, sizeof *t);
         table_add(&h->in.twins, &t->link, hash_of(h, m));
+    }
     return t;
 }
 

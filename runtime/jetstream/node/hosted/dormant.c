@@ -1,6 +1,7 @@
 #include "jetstream/node/hosted/dormant.h"
 
 #include "base/memory_budget.h"
+#include "base/must.h"
 #include "raft/log.h"
 #include "store/mem_store.h"
 
@@ -38,8 +39,8 @@ struct store *dormant_take_store(struct dormant_stream *d)
 
 bool dormant_put_log(struct dormant_stream *d, slice group, struct raft_group *g)
 {
-    struct dormant_log *l = calloc(1, sizeof *l + group.len);
-    if (l == NULL || (l->log = raft_node_copy_log(raft_group_node(g))) == NULL) {
+    struct dormant_log *l = must_calloc(1, sizeof *l + group.len);
+    if ((l->log = raft_node_copy_log(raft_group_node(g))) == NULL) {
         free(l);
         return false;
     }

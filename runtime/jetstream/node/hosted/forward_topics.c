@@ -1,5 +1,6 @@
 /* Takes a stored MQTT message along the way that its live copy takes: through imports and mappings. */
 #include "account/share.h"
+#include "base/must.h"
 #include "delivery/import_stored.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
@@ -34,10 +35,8 @@ static void add_pattern(struct filters *f, slice pattern)
     if (slice_starts(filter, SLICE_LIT("$MQTT.")) || slice_starts(filter, SLICE_LIT("$JS.")) ||
         table_get(&f->seen, filter) != NULL)
         return;
-    struct table_item *item = malloc(sizeof *item);
-    if (item != NULL)
-        table_put(&f->seen, item, filter);
-    f->text.failed |= item == NULL;
+    struct table_item *item = must_malloc(sizeof *item);
+    table_put(&f->seen, item, filter);
     put_filter(&f->text, filter);
 }
 

@@ -20,8 +20,8 @@
 /* ==== hosted_mqtt.c: runs the queues of MQTT sessions (mqtt_queues/queues.h) in $MQTT_msgs. For any other
  * stream the functions do nothing and succeed. */
 
-/* Call it for a new engine. This function and hosted_queues_listen return false on allocation failure. */
-bool hosted_queues_open(struct hosted_stream *);
+/* Call it for a new engine. */
+void hosted_queues_open(struct hosted_stream *);
 /* Subscribes the stream's queue to the requests while it leads. */
 bool hosted_queues_listen(struct hosted_stream *, bool leads, uint32_t tag);
 /* Serves a request. Returns false if it must be offered again after a turn. */
@@ -40,7 +40,7 @@ bool hosted_is_staged_elsewhere(const struct hosted_stream *, slice hdr);
 struct hosted_forwarder;
 struct queues;
 
-/* Returns NULL on allocation failure. `wants` has the filters of an edge server, and is NULL on any other. */
+/* `wants` has the filters of an edge server, and is NULL on any other. */
 struct hosted_forwarder *hosted_forward_new(struct hosted_stream *, struct queues *,
                                             const struct table *wants, uint64_t seed);
 void hosted_forward_free(struct hosted_forwarder *);
@@ -63,8 +63,8 @@ bool hosted_capture_publish(struct hosted_stream *, struct stream_publish *, sli
  * max_buffered_msgs or max_buffered_size on, it paces the publisher. When the queue is full, it refuses the
  * message with status 429 and logs a warning. */
 
-/* [API loop] Initializes the ingress of a new stream. Returns false on allocation failure. */
-bool js_ingest_init(struct hosted_stream *);
+/* [API loop] Initializes the ingress of a new stream. */
+void js_ingest_init(struct hosted_stream *);
 /* [stream's loop] Subtracts a message from the queue's size. Call it once for each publish that is consumed.
  */
 void js_ingest_dequeued(struct hosted_stream *, const struct internal_msg *);

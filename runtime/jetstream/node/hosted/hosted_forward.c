@@ -12,6 +12,7 @@
 #include "account/accounts.h"
 #include "account/share.h"
 #include "base/list.h"
+#include "base/must.h"
 #include "delivery/mqtt_bridge.h"
 #include "delivery/mqtt_edge.h"
 #include "delivery/withheld.h"
@@ -250,7 +251,6 @@ static void new_inbox(const struct hosted_forwarder *f, char out[INBOX + 1])
     out[INBOX] = '\0';
 }
 
-/* After an allocation failure the next poll subscribes again. */
 static void listen_in(const struct hosted_forwarder *f, struct account *a, const char *inbox,
                       struct sub *subs[3])
 {
@@ -264,8 +264,9 @@ static void listen_in(const struct hosted_forwarder *f, struct account *a, const
 static struct source *add_source(struct hosted_forwarder *f, slice target, struct account *a)
 {
     struct source *s = table_get(&f->sources, target);
-    if (s != NULL || f->sources.count >= SOURCES_MAX || (s = calloc(1, sizeof *s)) == NULL)
+    if (s != NULL || f->sources.count >= SOURCES_MAX)
         return s;
+    s = must_calloc(1, sizeof *s);
     if (a != NULL && (s->account = account_ref(a)) == NULL) {
         free(s);
         return NULL;
@@ -688,9 +689,7 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
 struct hosted_forwarder *hosted_forward_new(struct hosted_stream *h, struct queues *queues,
                                             const struct table *wants, uint64_t seed)
 {
-    struct hosted_forwarder *f = malloc(sizeof *f);
-    if (f == NULL)
-        return NULL;
+    struct hosted_forwarder *f = must_malloc(sizeof *f);
     *f = (struct hosted_forwarder){.stream = h,
                                    .queues = queues,
                                    .wants = wants,

@@ -1,6 +1,7 @@
 /* What the streams of MQTT have beyond other streams: the queues of the sessions (mqtt_queues/queues.h), and
  * checks of the domain of session records and staged QoS 2 messages. */
 #include "delivery/mqtt_edge.h"
+#include "base/must.h"
 #include "jetstream/catalog/captures.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/mqtt_queues/queues.h"
@@ -232,8 +233,7 @@ static bool captures(void *ctx, slice subject)
 
 /* ---- the interest of an edge server ---- */
 
-/* On an edge server, registers or renews interest in a subject, so that the hub sends its messages. After an
- * allocation failure the next renewal registers it. */
+/* On an edge server, registers or renews interest in a subject, so that the hub sends its messages. */
 static void register_hub_interest(void *ctx, slice subject)
 {
     struct hosted_stream *h = ctx;
@@ -292,7 +292,7 @@ static uint32_t queue_store_id(const struct hosted_stream *h)
     return (uint32_t)hash_bytes(h->account->name, hash_bytes(n->options.domain, server)) | 1;
 }
 
-bool hosted_queues_open(struct hosted_stream *h)
+void hosted_queues_open(struct hosted_stream *h)
 {
     const struct queues_sink sink = {h,
                                      reply,
@@ -309,21 +309,14 @@ bool hosted_queues_open(struct hosted_stream *h)
     char hash[MQTT_NAME_HASH];
     forward_own_hash(&h->shard->node->options, hash);
     if (!stream_has_queues(stream_config(h->engine)))
-        return true;
+        return;
     env_random(h->shard->loop->env, &seed, sizeof seed);
-    struct hosted_queues *q = calloc(1, sizeof *q);
-    if (q == NULL || (q->engine = queues_new(h->engine, h->shard->node->options.domain, hash,
-                                             queue_store_id(h), seed, &sink)) == NULL) {
-        free(q);
-        return false;
-    }
+    struct hosted_queues *q = must_calloc(1, sizeof *q);
+    q->engine = queues_new(h->engine, h->shard->node->options.domain, hash, queue_store_id(h), seed, &sink);
     q->wants.seed = seed;
     h->queues = q;
     q->forwarder =
         hosted_forward_new(h, q->engine, h->shard->node->options.mqtt_edge ? &q->wants : NULL, seed);
-    if (q->forwarder == NULL)
-        hosted_queues_close(h);
-    return h->queues != NULL;
 }
 
 void hosted_queues_close(struct hosted_stream *h)

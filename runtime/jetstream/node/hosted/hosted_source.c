@@ -8,6 +8,7 @@
 #include "jetstream/source/problems.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 /* The limits of the queue of messages that wait to be stored. The origin sends at most one flow control
  * window for each source. */
@@ -67,9 +68,9 @@ static bool send_message(void *ctx, const struct stream_message *m)
     return js_shard_send(s->stream->shard, s->stream->account, &out) == DELIVERY_YES;
 }
 
-static bool reserve_subscription_slot(struct hosted_source *s)
+static void reserve_subscription_slot(struct hosted_source *s)
 {
-    return ARRAY_RESERVE(s->subs, s->sub_cap, s->sub_count + 1, 4);
+    ARRAY_MUST_RESERVE(s->subs, s->sub_cap, s->sub_count + 1, 4);
 }
 
 static void *subscribe(void *ctx, slice subject, uint32_t tag)
@@ -78,8 +79,7 @@ static void *subscribe(void *ctx, slice subject, uint32_t tag)
     struct account *a = s->stream->account;
     assert(targets_is_servers_inbox(subject) || is_listed(s->stream, EFFECT_DELIVER, subject) ||
            is_listed(s->stream, EFFECT_CAPTURE, subject));
-    if (!reserve_subscription_slot(s))
-        return NULL;
+    reserve_subscription_slot(s);
     struct sub *sub = internal_sub_subscribe(&s->box, a, subject, SLICE_EMPTY, tag);
     if (sub != NULL && !internal_sub_follow(&s->box, a, sub)) {
         internal_sub_unsubscribe(&s->box, a, sub);
@@ -219,9 +219,7 @@ bool hosted_source_track(struct hosted_stream *h)
 
 static struct hosted_source *make(struct hosted_stream *h, int64_t now)
 {
-    struct hosted_source *s = calloc(1, sizeof *s);
-    if (s == NULL)
-        return NULL;
+    struct hosted_source *s = must_calloc(1, sizeof *s);
     s->stream = h;
     s->origin_len = stream_config(h->engine)->mirror.name.len;
     internal_sub_init(&s->box, h->shard->delivery, WAITING_MSGS, WAITING_BYTES, on_internal_msg);
@@ -283,7 +281,7 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
         return;
     if (s == NULL)
         s = h->source = make(h, now);
-    if (s == NULL || s->engine == NULL) {
+    if (s->engine == NULL) {
         hosted_source_close(h);
         h->lacks_memory = true;
         return;

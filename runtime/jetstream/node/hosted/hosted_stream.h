@@ -257,7 +257,7 @@ void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *,
 slice hosted_direct_subject(const struct hosted_stream *, slice subject);
 
 /* Subscribes a queue to the direct gets of the stream `name`, unless it is subscribed already. Returns false
- * on allocation failure. */
+ * if a subject is invalid. */
 bool hosted_direct_subscribe(struct hosted_stream *, struct internal_sub *, struct sub *subs[2], slice name,
                              uint32_t tag);
 

@@ -239,12 +239,11 @@ static void take_run(struct delivery_service *ingress, struct delivery *d, struc
     }
 }
 
-bool js_ingest_init(struct hosted_stream *h)
+void js_ingest_init(struct hosted_stream *h)
 {
     h->ingest.service = (struct delivery_service){
         .take = take, .takes_runs = takes_runs, .take_run = take_run, .traces = true};
     h->ingest.enqueue_sub = js_enqueue_sub_new(&h->box);
-    return h->ingest.enqueue_sub != NULL;
 }
 
 bool js_ingest_awaits_commits(const struct hosted_stream *h)

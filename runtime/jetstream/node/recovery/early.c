@@ -1,4 +1,5 @@
 #include "jetstream/node/consumers/hosted_consumer.h"
+#include "base/must.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/recovery/recovery.h"
 
@@ -19,8 +20,8 @@ static void free_early(struct early_stream *e)
 
 static void add(struct js_account *a, slice name)
 {
-    struct early_stream *e = calloc(1, sizeof *e);
-    int64_t created = e == NULL ? STORE_TIME_NONE : stored_read_stream(js_stored(a), name, &e->start.config);
+    struct early_stream *e = must_calloc(1, sizeof *e);
+    int64_t created = stored_read_stream(js_stored(a), name, &e->start.config);
     if (created == STORE_TIME_NONE) {
         free(e);
         return;

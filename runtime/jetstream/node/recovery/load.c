@@ -1,3 +1,4 @@
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "base/log_fields.h"
 #include "jetstream/catalog/restored_consumer.h"
@@ -58,10 +59,7 @@ struct recovery {
 static struct js_unrecovered *mark_unrecovered(struct js_account *a, const char *name)
 {
     size_t len = strlen(name) + 1;
-    struct js_unrecovered *l = malloc(sizeof *l + len);
-    if (l == NULL)
-        /* The stream is then missing from the health check, but a failure to open it is still logged. */
-        return NULL;
+    struct js_unrecovered *l = must_malloc(sizeof *l + len);
     *l = (struct js_unrecovered){.next = a->unrecovered};
     memcpy(l->name, name, len);
     a->unrecovered = l;
@@ -398,8 +396,8 @@ bool js_load_restored_again(const struct js_account *a, const struct stream_conf
 
 static void recovery(struct js_loader *l, const struct catalog_stream *m, struct found_consumer *consumers)
 {
-    struct recovery *t = calloc(1, sizeof *t);
-    bool ok = t != NULL && !l->no_memory && stream_config_copy(&t->start.config, &m->config);
+    struct recovery *t = must_calloc(1, sizeof *t);
+    bool ok = !l->no_memory && stream_config_copy(&t->start.config, &m->config);
     /* An earlier, failed attempt may have left a closed stream. */
     struct hosted_stream *closed = names_get(&l->account->streams, m->name);
     struct hosted_stream *h = !ok ? NULL
@@ -538,7 +536,7 @@ static void read_stream(struct js_loader *l, const char *name)
         log_wrn(n->options.log, "  Stopping unsupported stream '%.*s > %s'",
                 LOG_SLICE(l->account->account->name), name);
         snprintf(offline, sizeof offline, "stopped - unsupported consumer \"%s\"", l->unsupported);
-        m->offline = strdup(offline);
+        m->offline = must_strdup(offline);
     }
     if (offline[0] != 0) {
         stored_free_consumers(consumers);
@@ -703,9 +701,7 @@ bool js_load_begin(struct js_account *a, void (*done)(struct js_account *))
     JS_ASSERT_API_LOOP(a->node);
     char dir[DISK_PATH_MAX];
     struct js_node *n = a->node;
-    struct js_loader *l = calloc(1, sizeof *l);
-    if (l == NULL)
-        return false;
+    struct js_loader *l = must_calloc(1, sizeof *l);
     *l = (struct js_loader){.post = {.fn = run_load}, .node = n, .account = a, .done = done};
     a->loader = l;
     js_load_mark_recovered(a, SLICE_EMPTY);

@@ -1,4 +1,5 @@
 #include "jetstream/directory/known_consumers.h"
+#include "base/must.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
@@ -50,7 +51,9 @@ static bool remove_again(const struct js_retry *r, bool unopened)
             js_load_mark_recovered(r->account, r->name.stream);
     }
     struct hosted_stream *h = r->holds_backlog ? names_get(&r->account->streams, r->name.stream) : NULL;
-    return h == NULL || js_call_stream(h->shard, h, release_backlog, (struct js_args){.in_order = true});
+    if (h != NULL)
+        js_call_stream(h->shard, h, release_backlog, (struct js_args){.in_order = true});
+    return true;
 }
 
 bool js_retry_free_name(struct js_account *a, slice stream, slice consumer)
@@ -104,11 +107,7 @@ static struct js_retry *add(struct js_account *a, slice stream, slice consumer)
     JS_ASSERT_API_LOOP(a->node);
     if (a->node->api_shard->stopped)
         return NULL;
-    struct js_retry *r = calloc(1, sizeof *r + a->account->name.len + stream.len + consumer.len);
-    if (r == NULL) {
-        log_err(a->node->options.log, "out of memory: stream %.*s is not tried again", LOG_SLICE(stream));
-        return NULL;
-    }
+    struct js_retry *r = must_calloc(1, sizeof *r + a->account->name.len + stream.len + consumer.len);
     uint8_t *to = r->bytes;
     r->account = a;
     r->name = (struct asset_name){bytes_keep(&to, a->account->name), bytes_keep(&to, stream),

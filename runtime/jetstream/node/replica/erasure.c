@@ -1,5 +1,6 @@
 #include "jetstream/node/replica/erasure.h"
 
+#include "base/must.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/replica/replica_private.h"
@@ -53,11 +54,11 @@ static bool is_on_disk(const struct hosted_stream *h)
     return stream_config(h->engine)->storage == STORE_FILE;
 }
 
-/* Returns the stream's state, which the first call allocates, or NULL on allocation failure. */
+/* Returns the stream's state, which the first call allocates. */
 static struct erasure *open_erasure(struct hosted_stream *h)
 {
     if (h->erasure == NULL)
-        h->erasure = calloc(1, sizeof *h->erasure);
+        h->erasure = must_calloc(1, sizeof *h->erasure);
     return h->erasure;
 }
 
@@ -261,10 +262,10 @@ static void want_round(struct hosted_stream *h)
 
 void erasure_follow_log(struct hosted_stream *h)
 {
-    /* After an allocation failure the next turn tries again. */
-    if (last_erase_in_log(h) != (h->erasure != NULL ? h->erasure->wanted.index : 0) && is_on_disk(h) &&
-        open_erasure(h) != NULL)
+    if (last_erase_in_log(h) != (h->erasure != NULL ? h->erasure->wanted.index : 0) && is_on_disk(h)) {
+        open_erasure(h);
         want_round(h);
+    }
 }
 
 void erasure_hold_reply(struct hosted_stream *h, struct js_waiter *w)
@@ -272,9 +273,8 @@ void erasure_hold_reply(struct hosted_stream *h, struct js_waiter *w)
     JS_ASSERT_OWNER(h->shard);
     if (!is_on_disk(h)) {
         js_waiter_return(w);
-    } else if (open_erasure(h) == NULL) {
-        reply_unconfirmed(h, w);
     } else {
+        open_erasure(h);
         want_round(h);
         w->erase.count = h->erasure->wanted.count;
         w->erase.index = h->erasure->wanted.index;

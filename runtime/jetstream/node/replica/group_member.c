@@ -1,6 +1,7 @@
 #include "jetstream/node/replica/group_member.h"
 
 #include "base/letter_case.h"
+#include "base/must.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/group_log/role.h"
 #include "jetstream/node/hosted/dormant.h"
@@ -324,16 +325,8 @@ void js_node_allow_leadership(struct js_node *n, slice account, bool on)
 {
     if (n->cluster == NULL)
         return;
-    struct permission *p = malloc(sizeof *p + account.len);
-    if (p != NULL) {
-        *p = (struct permission){.node = n, .on = on, .account = {(uint8_t *)(p + 1), account.len}};
-        memcpy(p + 1, account.ptr, account.len);
-    }
-    if (p != NULL) {
-        net_gather(n->options.loops, apply_permission_on_loop, free, p);
-        return;
-    }
-    free(p);
-    log_err(n->options.log, "out of memory: leadership of the streams of account %.*s is unchanged",
-            LOG_SLICE(account));
+    struct permission *p = must_malloc(sizeof *p + account.len);
+    *p = (struct permission){.node = n, .on = on, .account = {(uint8_t *)(p + 1), account.len}};
+    memcpy(p + 1, account.ptr, account.len);
+    net_gather(n->options.loops, apply_permission_on_loop, free, p);
 }

@@ -1,4 +1,5 @@
 #include "jetstream/node/replica/replica.h"
+#include "base/must.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/owed.h"
 
@@ -107,13 +108,10 @@ void leader_check_wait(struct group_member *m, struct leader_waiter *w)
     struct js_shard *s = m->stream->shard;
     struct leader_check *c = m->check;
     JS_ASSERT_OWNER(s);
-    if (c == NULL && (c = m->check = malloc(sizeof *c)) != NULL) {
+    if (c == NULL) {
+        c = m->check = must_malloc(sizeof *c);
         *c = (struct leader_check){.shard = s, .member = m, .probe = {.shard = s, .box = &c->box}};
         internal_sub_init(&c->box, s->delivery, REPLIES_MAX, REPLIES_BYTES, on_internal_msg);
-    }
-    if (c == NULL) {
-        w->fn(w, LEADER_UNCONFIRMED);
-        return;
     }
     QUEUE_APPEND(&c->later, w, next);
     advance(c);

@@ -1,5 +1,6 @@
 #include "jetstream/node/replica/replica.h"
 
+#include "base/must.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/replica/erasure.h"
@@ -274,7 +275,8 @@ bool replica_turn(struct hosted_stream *h, int64_t now)
     internal_sub_resume(&r->box);
     int64_t at = waits ? STORE_TIME_NONE : stream_group_deadline(r->engine);
     at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->member.group, now));
-    if (replica_follow_founder(r) || !replica_link_retry(r))
+
+    if (replica_follow_founder(r))
         at = earlier(at, now + RETRY_NS);
     js_shard_arm(h->shard, &r->timer, earlier(earlier(at, rest_at), reads_at(&r->reads)), on_wake, r);
     return stream_ready(h->engine) && config_watch_interest_changed(&r->watch, r->engine);
@@ -362,7 +364,7 @@ struct stream_log replica_log(struct replica *r)
     return stream_group_log(r->engine);
 }
 
-static bool make_engine(struct replica *r, slice sync)
+static void make_engine(struct replica *r, slice sync)
 {
     struct js_node *n = r->member.node;
     struct stream_group_options o = {.sink = {.ctx = r,
@@ -393,21 +395,20 @@ static bool make_engine(struct replica *r, slice sync)
     raft_id_text(js_cluster_self(n->cluster), self);
     memcpy(o.self, self, CATCHUP_NAME);
     r->engine = stream_group_new(&o);
-    return r->engine != NULL;
 }
 
 struct replica *replica_new(struct hosted_stream *h, const struct replica_config *c,
                             const struct handover_ops *ops)
 {
     JS_ASSERT_OWNER(h->shard);
-    struct replica *r = calloc(1, sizeof *r + group_member_room(c));
+    struct replica *r = must_calloc(1, sizeof *r + group_member_room(c));
     struct account *system = js_node_system(h->shard->node);
-    if (r != NULL)
-        group_member_init(&r->member, h, c, r->room);
-    if (r == NULL || system == NULL || !make_engine(r, c->sync)) {
+    group_member_init(&r->member, h, c, r->room);
+    if (system == NULL) {
         free(r);
         return NULL;
     }
+    make_engine(r, c->sync);
     r->system = account_ref(system);
     r->reads = (struct replica_reads){
         .stream = h, .box = &r->box, .system = r->system, .member = &r->member, .engine = r->engine};

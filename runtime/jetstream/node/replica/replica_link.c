@@ -5,8 +5,6 @@ void replica_link_subscribe(void *ctx, slice subject, bool on)
 {
     struct replica *r = ctx;
     struct sub *sub = on ? names_get(&r->subs, subject) : names_take(&r->subs, subject);
-    if (!on && slice_eq_str(subject, r->unsubscribed))
-        r->unsubscribed[0] = '\0';
     if (!on)
         js_unsubscribe(&r->box, r->system, &sub, 1);
     if (!on || sub != NULL)
@@ -15,22 +13,8 @@ void replica_link_subscribe(void *ctx, slice subject, bool on)
         names_put(&r->subs, sub_subject(sub), sub);
         return;
     }
-    snprintf(r->unsubscribed, sizeof r->unsubscribed, "%.*s", ROOT_TEXT(subject));
-    log_err(r->member.node->options.log, "out of memory: stream %s is not subscribed to \"%.*s\"",
+    log_err(r->member.node->options.log, "Stream %s cannot subscribe to the invalid subject \"%.*s\"",
             r->member.stream->name, LOG_SLICE(subject));
-}
-
-bool replica_link_retry(struct replica *r)
-{
-    char subject[sizeof r->unsubscribed];
-    if (replica_is_leader(r))
-        reads_lead(&r->reads, true);
-    if (r->unsubscribed[0] == '\0')
-        return true;
-    memcpy(subject, r->unsubscribed, sizeof subject);
-    r->unsubscribed[0] = '\0';
-    replica_link_subscribe(r, slice_str(subject), true);
-    return r->unsubscribed[0] == '\0';
 }
 
 static void link_send(void *ctx, slice subject, slice reply, slice body)

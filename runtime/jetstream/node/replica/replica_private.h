@@ -261,7 +261,6 @@ struct replica {
     bool awaits_consumers; /* as in replica_config */
     bool unrestored;       /* As in replica_config, until another server serves as leader. */
     raft_id founder;       /* As in replica_config, until the log shows that a leader has served. */
-    char unsubscribed[64]; /* the subject of a subscription that has failed, or empty */
     struct net_timer timer;
     struct replica_reads reads;
     struct replica_repair repair;
@@ -295,9 +294,6 @@ static inline bool replica_is_leader(const struct replica *r)
 struct catchup_link replica_link(struct replica *);
 /* Subscribes the replica's queue to a subject of the system account, or ends that. */
 void replica_link_subscribe(void *ctx, slice subject, bool on);
-/* Repeats the subscriptions that an allocation failure has prevented. Returns false if one is still missing.
- */
-bool replica_link_retry(struct replica *);
 
 /* ==== replica_rollback.c: notices that the disks of the members are from different times. */
 

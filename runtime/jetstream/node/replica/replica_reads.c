@@ -74,7 +74,7 @@ static void send_system(struct replica_reads *r, slice subject, slice reply, sli
     js_shard_send(r->stream->shard, r->system, &out);
 }
 
-/* Writes the reply subject of a query. Returns false on allocation failure; the engine then repeats the
+/* Writes the reply subject of a query. Returns false if a subject is invalid; the engine then repeats the
  * query. */
 static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READS_INBOX])
 {
@@ -316,7 +316,7 @@ int64_t reads_at(const struct replica_reads *r)
 
 void reads_lead(struct replica_reads *r, bool on)
 {
-    if (on && r->name[0] != 0) /* After a failure the next turn subscribes again. */
+    if (on && r->name[0] != 0)
         (void)js_subscribe(r->box, r->system, &r->leader_sub, TAG_ASKED, "$JSC.READ.%.8s", r->name);
     else
         js_unsubscribe(r->box, r->system, &r->leader_sub, 1);

@@ -171,8 +171,7 @@ static void open_engine(struct replica_repair *r)
     env_random(l->env, &random, sizeof random);
     r->engine =
         repair_new(&sink, stream_of(r)->engine, js_cluster_self(cluster_of(r)), slice_str(r->sync), random);
-    if (r->engine != NULL) /* After an allocation failure the next turn tries again. */
-        net_arm(l, &r->scrub, l->now + SCRUB_FIRST, on_scrub, r);
+    net_arm(l, &r->scrub, l->now + SCRUB_FIRST, on_scrub, r);
 }
 
 /* Sets which reads the store holds back. An unverified replica without a leader keeps serving, because it

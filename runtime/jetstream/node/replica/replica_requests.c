@@ -17,8 +17,6 @@ static void answer(struct replica *r, enum js_task_kind kind, const struct entry
                                     .subject = who->subject,
                                     .reply = who->reply};
     struct js_waiter *w = js_waiter_copy(r->member.node, &request);
-    if (w == NULL)
-        return; /* The client repeats its request. */
     w->count = count;
     js_waiter_set_result(w, why);
     if (erases && why == NULL)

@@ -1,5 +1,6 @@
 /* The API loop's half of a goal: which hosted stream gets it, and what follows when it returns. */
 #include "base/arena.h"
+#include "base/must.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/recovery/recovery.h"
@@ -7,9 +8,7 @@
 
 struct js_goal *js_goal_new(enum js_want want, slice stream, slice consumer)
 {
-    struct js_goal *g = calloc(1, sizeof *g + stream.len + consumer.len);
-    if (g == NULL)
-        return NULL;
+    struct js_goal *g = must_calloc(1, sizeof *g + stream.len + consumer.len);
     uint8_t *to = (uint8_t *)(g + 1);
     g->want = want;
     g->name = bytes_keep(&to, stream);
@@ -99,8 +98,6 @@ bool js_goal_post(struct js_goal *g, struct js_account *a)
 bool js_delete_local_consumer(struct js_account *a, struct catalog_consumer *c, enum js_removal_reason why)
 {
     struct js_goal *g = js_goal_new(JS_WANT_REMOVED, c->stream->name, c->name);
-    if (g == NULL)
-        return false;
     g->why = why;
     if (!js_goal_post(g, a)) {
         js_goal_free(g);

@@ -1,3 +1,4 @@
+#include "base/must.h"
 #include "base/sync_exemption.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/screen.h"
@@ -88,8 +89,6 @@ static enum store_rc open_unpacker(struct unpacker *s)
         return rc;
     s->host.port = storage_port_new(s->storage, NULL, NULL);
     s->host.cache = store_cache_new(CACHE);
-    if (s->host.port == NULL || s->host.cache == NULL)
-        return STORE_NO_MEMORY;
     return restore_new(&s->options, &s->restore);
 }
 
@@ -538,8 +537,8 @@ static bool set_marks(const struct js_restore *r)
 }
 
 /* Prepares the upload of the restored messages, if the stream has a tier to which they would move anyway.
- * Such a stream uses at most half of the free local space. Returns false on allocation failure. */
-static bool prepare_tier(struct js_restore *r)
+ * Such a stream uses at most half of the free local space. */
+static void prepare_tier(struct js_restore *r)
 {
     struct restore_options *o = &r->unpacker.options;
     struct tier_settings tier;
@@ -549,12 +548,11 @@ static bool prepare_tier(struct js_restore *r)
     r->uploads = tier_settings_read(&r->config, &tier, &(struct js_failure){0}) &&
                  (tier.local_bytes >= 0 || tier.local_age > 0);
     if (!r->uploads)
-        return true;
+        return;
     (void)disk_space(r->unpacker.host.disk, r->node->dir, &room, &total);
     o->local_max = (limit < 0 ? room : min_u64(room, left > 0 ? (uint64_t)left : 0)) / 2;
     o->outlet =
         tier_intake_new(r->node->options.tier, o->account, o->store.name, r->unpacker.place, tier.compress);
-    return o->outlet != NULL;
 }
 
 static bool prepare(struct js_restore *r, const struct js_task *t)
@@ -588,16 +586,16 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
                                  .admit = admit,
                                  .ctx = r};
     s->options.store.keys.info = r->account->account->name;
-    return codec_out_ok(&s->meta) && codec_out_ok(&r->client) && prepare_tier(r) &&
-           (!s->assigned || set_marks(r));
+    if (!codec_out_ok(&s->meta) || !codec_out_ok(&r->client))
+        return false;
+    prepare_tier(r);
+    return !s->assigned || set_marks(r);
 }
 
 static struct js_restore *make(struct js_node *n, struct js_account *a, const struct js_task *t,
                                js_restore_fn *fn)
 {
-    struct js_restore *r = calloc(1, sizeof *r);
-    if (r == NULL)
-        return NULL;
+    struct js_restore *r = must_calloc(1, sizeof *r);
     r->node = n;
     r->account = a;
     r->report = fn;
@@ -621,7 +619,7 @@ bool js_restore_begin(struct js_account *a, const struct js_task *t, js_restore_
     JS_ASSERT_API_LOOP(n);
     struct js_restore *r = make(n, a, t, fn);
     char subject[JS_NAME_MAX + 64];
-    if (r != NULL && prepare(r, t)) {
+    if (prepare(r, t)) {
         int len =
             snprintf(subject, sizeof subject, "$JS.SNAPSHOT.RESTORE.%s.%.*s", r->name, JS_ID_LEN, r->id);
         slice to = slice_make(subject, (size_t)len);
@@ -630,13 +628,13 @@ bool js_restore_begin(struct js_account *a, const struct js_task *t, js_restore_
         if (codec_out_ok(quoted))
             r->sub = internal_sub_subscribe(&r->box, a->account, to, SLICE_EMPTY, 0);
     }
-    bool ok = r != NULL && r->sub != NULL;
+    bool ok = r->sub != NULL;
     if (ok) {
         log_inf(n->options.log, "Starting restore for stream '%.*s > %s'", LOG_SLICE(a->account->name),
                 r->name);
         arm_stall_timer(r);
     }
-    if (r != NULL && !ok)
+    if (!ok)
         release(r);
     return ok;
 }

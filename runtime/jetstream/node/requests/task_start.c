@@ -147,8 +147,6 @@ static bool post_goal(struct js_account *a, struct js_waiter *w)
         !js_load_for_create(a, t->stream, &w->with.consumers, &lacks_consumers))
         return js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     struct js_goal *g = js_goal_new(creates(t) ? JS_WANT_RUNNING : JS_WANT_UPDATED, t->stream, t->consumer);
-    if (g == NULL)
-        return js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     g->config = &t->stream_config;
     g->consumer_config = &t->consumer_config;
     g->created = t->created;
@@ -182,23 +180,12 @@ static bool dispatch(struct js_account *a, struct js_waiter *w)
 struct js_waiter *js_task_start(struct js_node *n, struct js_task *t, const struct js_task_extras *with)
 {
     JS_ASSERT_API_LOOP(n);
-    struct js_failure why = {0};
     struct js_waiter *w = js_waiter_new(n, t);
-    if (w != NULL) {
-        w->with = *with;
-        if (dispatch(js_account_find(n, t->account), w))
-            return NULL;
-        w->failed = true;
-        return w;
-    }
-    stored_free_consumers(with->consumers);
-    js_saved_free(with->saved);
-    js_fail(&why, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (with->restore != NULL)
-        js_restore_opened(with->restore, &(struct js_task_result){.failure = &why}, NULL);
-    else
-        js_task_end(n, t, why.error);
-    return NULL;
+    w->with = *with;
+    if (dispatch(js_account_find(n, t->account), w))
+        return NULL;
+    w->failed = true;
+    return w;
 }
 
 void js_task_run(struct js_node *n, struct js_task *t)

@@ -37,8 +37,7 @@ static enum store_rc keep_records(const struct block *b, slice plain, const stru
         if (r.kind == RECORD_MESSAGE && block_is_live(b, r.seq) && r.seq > k->last) {
             k->last = r.seq;
             k->last_ts = r.ts;
-            if (!seqset_insert(&k->seqs, r.seq))
-                return STORE_NO_MEMORY;
+            seqset_insert(&k->seqs, r.seq);
         } else if (tombstone_is_needed(needed, &r)) {
             k->tomb_bytes += r.size;
             k->tomb_max = r.seq > k->tomb_max ? r.seq : k->tomb_max;

@@ -71,8 +71,6 @@ static enum store_rc let_go(struct expire_run *x, struct block *b, const struct 
             fs, b, m, why == STORE_EXPIRED_AGE && seq == fs->first ? REMOVAL_FRONT : REMOVAL_TOMBSTONE);
     bool repeated = is_handed_up(fs, seq), last;
     struct seqmap_entry *handed = seqmap_put(&fs->handed_up, seq);
-    if (handed == NULL)
-        return STORE_NO_MEMORY;
     handed->b = x->now;
     enum store_rc rc = subject_expired(fs, m->subject, seq, repeated, &last);
     struct store_msg again;

@@ -1,6 +1,7 @@
 /* One message goes. */
 #include "store/file/change/change.h"
 
+#include "base/must.h"
 #include "base/turn_work.h"
 #include "store/file/write/notes.h"
 
@@ -186,8 +187,8 @@ static void advance_first(struct block *b, uint64_t gone, int64_t ts)
 static enum store_rc uncount(struct file_store *fs, struct block *b, uint64_t seq, uint64_t size,
                              int64_t first_ts)
 {
-    if (seq != b->first && b->msgs > 1 && !seqset_insert(&b->deleted, seq))
-        return STORE_NO_MEMORY;
+    if (seq != b->first && b->msgs > 1)
+        seqset_insert(&b->deleted, seq);
     b->msgs--;
     b->bytes -= size;
     fs->msg_count--;
@@ -210,7 +211,8 @@ static enum store_rc record_superseded(struct file_store *fs, uint64_t seq, int6
 {
     if (!fs->quiet && fs_tombstone(fs, seq, ts) == STORE_OK)
         return STORE_OK;
-    return seqset_insert(&fs->unrecorded, seq) ? STORE_OK : STORE_NO_MEMORY;
+    seqset_insert(&fs->unrecorded, seq);
+    return STORE_OK;
 }
 
 /* The last message of a block needs no tombstone if the block's file is deleted at once. */
@@ -281,9 +283,7 @@ enum store_rc fs_remove_loaded(struct file_store *fs, struct block *b, const str
     uint64_t seq = m->seq;
     uint64_t size = record_size(m->subject.len, m->hdr.len, m->data.len);
     uint8_t room[SHORT_SUBJECT]; /* The subject is copied, because a new block can evict the image. */
-    uint8_t *subject = m->subject.len <= sizeof room ? room : malloc(m->subject.len);
-    if (subject == NULL)
-        return STORE_NO_MEMORY;
+    uint8_t *subject = m->subject.len <= sizeof room ? room : must_malloc(m->subject.len);
     memcpy(subject, m->subject.ptr, m->subject.len);
     int64_t first_ts;
     enum store_rc rc = first_ts_without(b, seq, &first_ts);

@@ -292,15 +292,11 @@ static enum store_rc find_lowest_sequence(struct block *b, struct byte_buf *cont
     return rc;
 }
 
-/* Inserts an empty block with this number at position `at` of the list. Returns NULL on allocation
- * failure. */
+/* Inserts an empty block with this number at position `at` of the list. */
 static struct block *add_block(struct file_store *fs, size_t at, uint32_t number)
 {
-    if (!ARRAY_RESERVE(fs->blocks, fs->block_cap, fs->block_count + 1, 8))
-        return NULL;
+    ARRAY_MUST_RESERVE(fs->blocks, fs->block_cap, fs->block_count + 1, 8);
     struct block *b = block_new(fs, number);
-    if (b == NULL)
-        return NULL;
     b->last = at > 0 ? fs->blocks[at - 1]->last : 0;
     b->first = b->last + 1;
     b->base = UINT64_MAX;

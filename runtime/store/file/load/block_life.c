@@ -2,14 +2,15 @@
 #include "store/file/load/load.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 #include <assert.h>
 
-static bool reserve_cut(struct file_store *fs)
+static void reserve_cut(struct file_store *fs)
 {
     /* Reserve one more entry for the new block, and one for the store's placeholder block. */
     size_t needed = fs->cut_count + fs->blocks_allocated + 2;
-    return ARRAY_RESERVE(fs->cuts, fs->cut_cap, needed, 1);
+    ARRAY_MUST_RESERVE(fs->cuts, fs->cut_cap, needed, 1);
 }
 
 static struct block *init_block(struct block *b, struct file_store *fs, uint32_t index)
@@ -21,8 +22,8 @@ static struct block *init_block(struct block *b, struct file_store *fs, uint32_t
 
 struct block *block_new(struct file_store *fs, uint32_t index)
 {
-    struct block *b = reserve_cut(fs) ? malloc(sizeof *b) : NULL;
-    return b != NULL ? init_block(b, fs, index) : NULL;
+    reserve_cut(fs);
+    return init_block(must_malloc(sizeof(struct block)), fs, index);
 }
 
 void block_list_placeholder(struct file_store *fs)

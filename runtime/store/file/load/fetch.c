@@ -8,6 +8,7 @@
 #include "store/file/load/load.h"
 
 #include "base/env.h"
+#include "base/must.h"
 
 struct fetch {
     struct fetch *next;
@@ -158,11 +159,9 @@ static struct fetch *fetch_new(struct block *b)
     char path[DISK_PATH_MAX];
     if (block_load_key(b) != STORE_OK)
         return NULL;
-    struct fetch *f = calloc(1, sizeof *f);
-    if (f == NULL)
-        return NULL;
+    struct fetch *f = must_calloc(1, sizeof *f);
     block_path(b, ".blk", path);
-    f->path = strdup(path);
+    f->path = must_strdup(path);
     f->fs = b->fs;
     f->block = b;
     f->disk = fs->host.disk;
@@ -250,9 +249,7 @@ bool fetch_yield(struct file_store *fs)
         if (f->path == NULL)
             return true;
     }
-    struct fetch *f = calloc(1, sizeof *f);
-    if (f == NULL)
-        return false;
+    struct fetch *f = must_calloc(1, sizeof *f);
     f->fs = fs;
     return fetch_send(fs, f);
 }

@@ -35,7 +35,7 @@ void block_free(struct block *); /* Also frees the block's image, and releases i
 /* Gives the block the table of its compressed pieces. The block then owns the array. */
 void places_take_pieces(struct block *, struct envelope_piece *, size_t count);
 /* Adds a place: the first sequence and the offset of a window, which is a part of a block that can be read
- * alone. Returns false on allocation failure, or if the sequence is too far from the first. */
+ * alone. Returns false if the sequence is too far from the first. */
 bool places_add(struct places *, uint64_t seq, uint64_t at);
 /* Drops the signatures and the timestamps of the windows, which a block with a summary does not need. */
 void places_drop_signatures(struct places *);

@@ -30,8 +30,7 @@ void places_take_pieces(struct block *b, struct envelope_piece *piece, size_t co
 
 bool places_add(struct places *p, uint64_t seq, uint64_t at)
 {
-    if (!ARRAY_RESERVE(p->place, p->cap, p->count + 1, 8))
-        return false;
+    ARRAY_MUST_RESERVE(p->place, p->cap, p->count + 1, 8);
     if (p->count == 0)
         p->first = seq;
     if (seq - p->first > UINT32_MAX)

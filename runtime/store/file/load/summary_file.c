@@ -220,8 +220,7 @@ enum store_rc fs_survey_summaries(struct file_store *fs, const struct files_list
         if (n == 0 || (!block_numbers_have(blocks, n) && files_path(path, fs->msgs, l->names[i]) &&
                        disk_unlink(fs->host.disk, path) == 0))
             continue;
-        if (!seqset_insert(&fs->summary_files, n))
-            return STORE_NO_MEMORY;
+        seqset_insert(&fs->summary_files, n);
     }
     return STORE_OK;
 }

@@ -88,8 +88,7 @@ static enum store_rc mark_record_deleted(struct block *b, const struct summary_c
 {
     if (!block_is_live(b, c->seq) || c->size > b->bytes)
         return STORE_CORRUPT;
-    if (!seqset_insert(&b->deleted, c->seq))
-        return STORE_NO_MEMORY;
+    seqset_insert(&b->deleted, c->seq);
     b->msgs--;
     b->bytes -= c->size;
     b->unrecorded = true;

@@ -9,6 +9,7 @@
  * `since`. */
 #include "store/file/load/load.h"
 
+#include "base/must.h"
 #include "base/turn_work.h"
 #include "store/subject_filter.h"
 
@@ -265,9 +266,7 @@ enum store_rc summary_query_apply(struct summary_query *q, struct block *b, enum
 
 static struct summary_query *query_new(struct block *b, slice key)
 {
-    struct summary_query *q = malloc(sizeof *q);
-    if (q == NULL)
-        return NULL;
+    struct summary_query *q = must_malloc(sizeof *q);
     memset(q, 0, offsetof(struct summary_query, file));
     q->pages.first = b->ends_page;
     buf_slice(&q->key, key);

@@ -287,7 +287,7 @@ static bool note_late(struct last_list *l, slice subject, const struct subject_e
     }
     if (l->late == NULL)
         l->late = subject_index_new_like(l->fs->subjects);
-    if (l->late == NULL || !subject_index_put(l->late, subject, &(struct subject_entry){.msgs = 1}))
+    if (!subject_index_put(l->late, subject, &(struct subject_entry){.msgs = 1}))
         l->rc = STORE_NO_MEMORY;
     l->late_first = e->first < l->late_first ? e->first : l->late_first;
     return l->rc == STORE_OK;

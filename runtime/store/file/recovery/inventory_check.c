@@ -165,8 +165,6 @@ static enum store_rc check_larger(struct file_store *fs, const struct listed_blo
     struct record r;
     size_t at = 0;
     struct block *b = block_new(fs, e->number);
-    if (b == NULL)
-        return STORE_NO_MEMORY;
     enum store_rc rc = block_read_plain(b, &plain);
     while (rc == STORE_OK && record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD &&
            r.seq < e->last)

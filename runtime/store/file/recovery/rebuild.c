@@ -158,8 +158,8 @@ static enum store_rc take_sequence(struct rebuild *rb, struct block *b, const st
         b->first = r->seq;
         b->first_ts = r->ts;
     }
-    if (!message && b->msgs > 0 && !seqset_insert(&b->deleted, r->seq))
-        return STORE_NO_MEMORY;
+    if (!message && b->msgs > 0)
+        seqset_insert(&b->deleted, r->seq);
     b->last = r->seq;
     if (message || r->ts != 0)
         b->last_ts = r->ts;
@@ -220,8 +220,8 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
             b->top = r.seq > b->top ? r.seq : b->top;
             if (r.kind != RECORD_TOMBSTONE)
                 taken = take_sequence(rb, b, &r);
-            else if (!seqset_insert(&rb->tombs, r.seq))
-                taken = STORE_NO_MEMORY;
+            else
+                seqset_insert(&rb->tombs, r.seq);
             if (r.kind == RECORD_TOMBSTONE)
                 note_tombstone(rb, b, &r);
             if (taken != STORE_OK)
@@ -429,8 +429,6 @@ static enum store_rc add_block(struct rebuild *rb, uint32_t number)
     struct file_store *fs = rb->fs;
     struct block *b = block_new(fs, number);
     bool keep = true;
-    if (b == NULL)
-        return STORE_NO_MEMORY;
     b->needs_sync = b->new_name = true; /* what a killed process wrote may be in memory only */
     const struct listed_block *listed = block_list_find(&fs->inventory.listed, number);
     rb->follows_list = listed == NULL && number > 1 && rb->listed.number == number - 1 && !rb->listed.sealed;
@@ -443,7 +441,8 @@ static enum store_rc add_block(struct rebuild *rb, uint32_t number)
     else
         rc = read_block(rb, b, &keep);
     buf_free(&rb->sound);
-    if (rc == STORE_OK && keep && block_append_to_list(fs, b)) {
+    if (rc == STORE_OK && keep) {
+        block_append_to_list(fs, b);
         fs->msg_count += b->msgs;
         fs->byte_count += b->bytes;
         return STORE_OK;

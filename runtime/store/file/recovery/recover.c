@@ -71,8 +71,6 @@ static enum store_rc settle_key(struct file_store *fs, uint32_t number)
 {
     struct block *b = block_new(fs, number);
     char from[DISK_PATH_MAX], to[DISK_PATH_MAX];
-    if (b == NULL)
-        return STORE_NO_MEMORY;
     block_path(b, ".key.new", from);
     block_path(b, ".key", to);
     bool old_fits;
@@ -94,8 +92,6 @@ static enum store_rc settle_old_key(struct file_store *fs, uint32_t number)
     struct block *b = block_new(fs, number);
     char old[DISK_PATH_MAX], key[DISK_PATH_MAX];
     bool new_fits, old_fits = false;
-    if (b == NULL)
-        return STORE_NO_MEMORY;
     block_path(b, ".key.old", old);
     block_path(b, ".key", key);
     enum store_rc rc = key_fits(b, &new_fits);

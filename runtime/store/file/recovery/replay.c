@@ -153,8 +153,6 @@ static int replay_entry(void *ctx, const struct journal_entry *e)
         return 0;
     rp->fs->inventory.replayed = (struct listed_block){.number = e->block, .size = e->offset + e->bytes.len};
     struct block *b = block_new(rp->fs, e->block);
-    if (b == NULL)
-        return -ENOMEM;
     block_path(b, ".blk", path);
     enum store_rc key = block_load_key(b);
     int rc = files_trouble(key) ? files_errno(key) : 0;
@@ -174,8 +172,8 @@ static int replay_entry(void *ctx, const struct journal_entry *e)
             rc = put_bytes(rp, b, f, e);
         rp->older |= older;
         disk_close(f);
-        if (rc == 0 && !seqset_insert(&rp->touched, e->block))
-            rc = -ENOMEM;
+        if (rc == 0)
+            seqset_insert(&rp->touched, e->block);
     }
     block_free(b);
     return rc;

@@ -8,13 +8,11 @@
 
 #define HISTORY_MAX 1024 /* the highest limit for each subject at which the index lists sequences */
 
-bool block_append_to_list(struct file_store *fs, struct block *b)
+void block_append_to_list(struct file_store *fs, struct block *b)
 {
     assert(fs->block_count == 0 || last_block(fs)->index < b->index);
-    if (!ARRAY_RESERVE(fs->blocks, fs->block_cap, fs->block_count + 1, 8))
-        return false;
+    ARRAY_MUST_RESERVE(fs->blocks, fs->block_cap, fs->block_count + 1, 8);
     fs->blocks[fs->block_count++] = b;
-    return true;
 }
 
 void block_unlist(struct file_store *fs, struct block *b)

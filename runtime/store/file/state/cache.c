@@ -2,6 +2,7 @@
 #include "store/file/state/state.h"
 
 #include "base/array.h"
+#include "base/must.h"
 #include "base/prefetch.h"
 #include "base/memory_budget.h"
 
@@ -18,9 +19,7 @@
 
 struct store_cache *store_cache_new(size_t budget)
 {
-    struct store_cache *c = calloc(1, sizeof *c);
-    if (c == NULL)
-        return NULL;
+    struct store_cache *c = must_calloc(1, sizeof *c);
     c->budget = budget;
     for (int i = 0; i < 2; i++)
         c->rings[i].ends.newer = c->rings[i].ends.older = &c->rings[i].ends;
@@ -112,9 +111,7 @@ static struct image_buf *buf_new(struct store_cache *c, size_t cap)
         c->spare = NULL;
         return b;
     }
-    struct image_buf *b = malloc(sizeof *b);
-    if (b == NULL)
-        return NULL;
+    struct image_buf *b = must_malloc(sizeof *b);
     *b = (struct image_buf){.cap = cap, .refs = 1};
     if (!bytes_new(b)) {
         free(b);
@@ -169,12 +166,9 @@ static void ring_add_newest(struct store_cache *c, struct image *m)
 
 static struct image *image_around(struct store_cache *c, struct block *b, struct image_buf *buf, bool lasting)
 {
-    struct image *m = buf == NULL ? NULL : calloc(1, sizeof *m);
-    if (m == NULL) {
-        if (buf != NULL)
-            image_buf_release(buf);
+    if (buf == NULL)
         return NULL;
-    }
+    struct image *m = must_calloc(1, sizeof *m);
     m->buf = buf;
     m->block = b;
     m->read = c->rests;
@@ -210,9 +204,7 @@ struct image *image_adopt(struct store_cache *c, struct block *b, struct byte_bu
 {
     if (bytes->ptr == NULL)
         return image_new(c, b, 0, 0);
-    struct image_buf *buf = malloc(sizeof *buf);
-    if (buf == NULL)
-        return NULL;
+    struct image_buf *buf = must_malloc(sizeof *buf);
     *buf = (struct image_buf){.bytes = bytes->ptr, .cap = bytes->cap, .refs = 1};
     size_t len = bytes->len;
     *bytes = (struct byte_buf){0};

@@ -9,16 +9,16 @@ static bool covers(const struct store_lost *l, uint64_t first, uint64_t last)
     return first != 0 && l->first <= first && last <= l->last;
 }
 
-static bool has_room(struct lost_list *l)
+static void make_room(struct lost_list *l)
 {
-    return ARRAY_RESERVE(l->ranges, l->cap, l->count + 1, 8);
+    ARRAY_MUST_RESERVE(l->ranges, l->cap, l->count + 1, 8);
 }
 
 static void push_range(struct lost_list *l, struct store_lost what)
 {
     /* On allocation failure the range is dropped. The list only serves reports and repairs. */
-    if (has_room(l))
-        l->ranges[l->count++] = what;
+    make_room(l);
+    l->ranges[l->count++] = what;
 }
 
 bool lost_list_covers(const struct lost_list *l, uint64_t first, uint64_t last)
@@ -139,8 +139,7 @@ void fs_note_lost_file(struct file_store *fs, uint64_t first, uint64_t last)
 
 void fs_note_lost_from(struct file_store *fs, uint64_t seq)
 {
-    if (!seqset_insert(&fs->repair.unbounded, seq))
-        fs->inventory.complete = false; /* A replica then compares all its gaps. */
+    seqset_insert(&fs->repair.unbounded, seq); /* A replica then compares all its gaps. */
 }
 
 void fs_mark_losses_unconfirmed(struct file_store *fs)

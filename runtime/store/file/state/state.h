@@ -26,7 +26,7 @@
 
 /* ---- block.c ---- */
 
-bool block_append_to_list(struct file_store *, struct block *);
+void block_append_to_list(struct file_store *, struct block *);
 void block_unlist(struct file_store *, struct block *);
 /* Returns the position of the first block with last >= seq, or block_count if there is none. */
 size_t block_position(const struct file_store *, uint64_t seq);

@@ -393,7 +393,6 @@ struct file_store {
     struct notes *notes; /* notes.c; NULL: there are none */
     /* What the writer waits for after store_keeps_up has returned false. */
     enum { AWAITS_NOTHING, AWAITS_WATERMARK, AWAITS_KEY } writer;
-    bool unlink_failed; /* an allocation failure kept a file off the list, so the next commit rolls back */
     bool unlinks_purge; /* the next unlinks are a purge of everything, and use the journal in any mode */
     bool unlinks_lead;  /* with a sync interval: no later record may be written before the unlinks */
     bool journaled;     /* The storage's journal may hold bytes or names of the store's blocks. */

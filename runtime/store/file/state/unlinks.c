@@ -2,6 +2,7 @@
 #include "store/file/state/state.h"
 
 #include "base/array.h"
+#include "base/must.h"
 
 void fs_order_unlink(const struct file_store *fs, struct later_unlink *u)
 {
@@ -11,15 +12,8 @@ void fs_order_unlink(const struct file_store *fs, struct later_unlink *u)
 
 void fs_unlink_path_later(struct file_store *fs, const char *path)
 {
-    if (!ARRAY_RESERVE(fs->unlinks, fs->unlink_cap, fs->unlink_count + 1, 8)) {
-        fs->unlink_failed = true;
-        return;
-    }
-    struct later_unlink u = {.path = path == NULL ? NULL : strdup(path)};
-    if (path != NULL && u.path == NULL) {
-        fs->unlink_failed = true;
-        return;
-    }
+    ARRAY_MUST_RESERVE(fs->unlinks, fs->unlink_cap, fs->unlink_count + 1, 8);
+    struct later_unlink u = {.path = path == NULL ? NULL : must_strdup(path)};
     fs_order_unlink(fs, &u);
     fs->unlinks[fs->unlink_count++] = u;
 }
@@ -29,5 +23,5 @@ void fs_forget_unlinks(struct file_store *fs)
     for (size_t i = 0; i < fs->unlink_count; i++)
         free(fs->unlinks[i].path);
     fs->unlink_count = 0;
-    fs->unlinks_purge = fs->unlink_failed = false;
+    fs->unlinks_purge = false;
 }

@@ -3,6 +3,7 @@
 #include "base/descriptors.h"
 
 #include "base/env.h"
+#include "base/must.h"
 
 #include <assert.h>
 
@@ -155,9 +156,9 @@ enum store_rc block_job_start(struct block *b, const struct block_job_ops *ops)
     struct file_store *fs = b->fs;
     assert(fs->jobs[ops->kind] == NULL && !is_last(b));
     enum store_rc rc = block_load_key(b);
-    struct block_job *j = rc == STORE_OK ? calloc(1, ops->size) : NULL;
-    if (j == NULL)
-        return rc != STORE_OK ? rc : STORE_NO_MEMORY;
+    if (rc != STORE_OK)
+        return rc;
+    struct block_job *j = must_calloc(1, ops->size);
     j->ops = ops;
     j->fs = fs;
     j->block = b;

@@ -257,7 +257,7 @@ static bool take_result(struct file_store *fs, int rc)
 
 static void keep_up(struct file_store *fs)
 {
-    enum store_rc rc = fs->failed == STORE_OK && !fs->unlink_failed ? upkeep_start(fs) : STORE_OK;
+    enum store_rc rc = fs->failed == STORE_OK ? upkeep_start(fs) : STORE_OK;
     if (rc != STORE_OK)
         fs_roll_back_and_reload(fs, rc);
     fs_advance_meta(fs);
@@ -549,7 +549,7 @@ static bool submit_one(struct file_store *fs)
     fs->unlinks_lead &= fs->unlink_count > 0;
     if (c->out || (fs->upkeep.out && unlinks_due(fs) > 0)) /* They may name the index.db that it writes. */
         return false;
-    enum store_rc ready = fs->unlink_failed ? STORE_NO_MEMORY : fs_renew_suspects(fs);
+    enum store_rc ready = fs_renew_suspects(fs);
     if (ready == STORE_OK && unlinks_due(fs) > 0 && !fs_names_by_journal(fs) && !fs->unlinks_purge)
         ready = inventory_release(fs);
     if (ready != STORE_OK)
@@ -623,7 +623,7 @@ static void extend_job(struct file_store *fs)
     struct block *b = c->block;
     if (c->mark == 0 || c->write.len == 0 || c->unlink_count > 0 || c->job.direct || !is_last(b) ||
         b->raw == c->end || b->raw - c->write.at > EXTEND_MAX || fs->unlink_count > 0 || fs->erases != NULL ||
-        fs->unlink_failed || !storage_is_queued(&c->job))
+        !storage_is_queued(&c->job))
         return;
     struct commit longer = {0};
     struct storage_edits notes = {0};

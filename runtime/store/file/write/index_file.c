@@ -324,12 +324,13 @@ static enum index_fault read_block(struct file_store *fs, struct index_reader *r
     bool sane = block_is_sane(fs, &k);
     if (sane)
         b = block_new(fs, (uint32_t)k.index);
-    if (b == NULL || !block_append_to_list(fs, b)) {
+    if (b == NULL) {
         if (b != NULL)
             block_free(b);
         seqset_free(&k.deleted);
         return sane ? INDEX_NO_MEMORY : INDEX_SHORT;
     }
+    block_append_to_list(fs, b);
     b->bytes = k.bytes;
     b->first = k.first; /* where the file's records begin is not said: base stays unknown */
     b->last = k.last;

@@ -55,17 +55,15 @@ static struct listed_block describe_block(const struct block *b, const struct li
     return e;
 }
 
-/* Collects the numbers of the block files whose unlink no job has taken yet. Returns false on allocation
- * failure. */
-static bool find_awaiting_unlink(const struct file_store *fs, struct seqset *numbers)
+/* Collects the numbers of the block files whose unlink no job has taken yet. */
+static void find_awaiting_unlink(const struct file_store *fs, struct seqset *numbers)
 {
     for (size_t i = 0; i < fs->unlink_count; i++) {
         const char *name = fs->unlinks[i].path == NULL ? NULL : strrchr(fs->unlinks[i].path, '/');
         uint64_t number = name == NULL ? 0 : fs_block_number(name + 1, ".blk");
-        if (number != 0 && !seqset_insert(numbers, number))
-            return false;
+        if (number != 0)
+            seqset_insert(numbers, number);
     }
-    return true;
 }
 
 /* Builds the new list of blocks. Unless `releases` is set, a block that awaits its unlink keeps its entry,
@@ -76,8 +74,9 @@ static bool list_blocks(const struct file_store *fs, const struct block *named, 
     const struct block_list *listed = &fs->inventory.listed;
     struct seqset kept = {0};
     *out = (struct block_list){.applied = fs->inventory.applied};
-    if (releases || fs->inventory.state != INVENTORY_CURRENT || find_awaiting_unlink(fs, &kept))
-        out->items = malloc((fs->block_count + (size_t)kept.count + 1) * sizeof *out->items);
+    if (!releases && fs->inventory.state == INVENTORY_CURRENT)
+        find_awaiting_unlink(fs, &kept);
+    out->items = malloc((fs->block_count + (size_t)kept.count + 1) * sizeof *out->items);
     for (size_t i = 0, at = 0; out->items != NULL && i < fs->block_count; i++) {
         const struct block *b = fs->blocks[i];
         const struct listed_block *old = block_list_find(listed, b->index);

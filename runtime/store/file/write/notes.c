@@ -5,6 +5,7 @@
 #include "store/notes.h"
 
 #include "base/duration.h"
+#include "base/must.h"
 #include "store/file/write/notes.h"
 
 #include "store/file/write/write.h"
@@ -61,11 +62,12 @@ static void notes_file_path(const struct file_store *fs, uint64_t number, char p
     snprintf(path, DISK_PATH_MAX, "%s/" NOTES_PREFIX "%" PRIu64, fs->dir, number);
 }
 
-static bool ensure_notes_allocated(struct file_store *fs)
+static void ensure_notes_allocated(struct file_store *fs)
 {
-    if (fs->notes == NULL && (fs->notes = calloc(1, sizeof *fs->notes)) != NULL)
+    if (fs->notes == NULL) {
+        fs->notes = must_calloc(1, sizeof *fs->notes);
         fs->notes->oldest = fs->notes->safe_oldest = 1;
-    return fs->notes != NULL;
+    }
 }
 
 static void drop_unwritten(struct notes *n)
@@ -300,8 +302,7 @@ bool store_notes_start(struct store *s, slice checkpoint, bool continues)
 {
     struct file_store *fs = fs_of(s);
     struct byte_buf first = {0}, head = {0};
-    if (!ensure_notes_allocated(fs))
-        return false;
+    ensure_notes_allocated(fs);
     struct notes *n = fs->notes;
     assert(checkpoint.len > 0 && (!continues || n->state == NOTES_OPEN));
     n->state = NOTES_STALE;
@@ -533,8 +534,7 @@ static enum store_rc find_files(struct file_store *fs)
     files_free_list(&list);
     if (highest == 0)
         return rc;
-    if (!ensure_notes_allocated(fs))
-        return STORE_NO_MEMORY;
+    ensure_notes_allocated(fs);
     struct notes *n = fs->notes;
     n->state = NOTES_STALE;
     n->number = n->safe_number = highest;

@@ -96,8 +96,8 @@ enum store_rc fs_new_block(struct file_store *fs)
     enum store_rc rc = fs->encrypted && !upkeep_take_key(b) ? write_new_key(b) : STORE_OK;
     if (rc == STORE_OK)
         rc = open_for_writing(b);
-    if (rc == STORE_OK && !block_append_to_list(fs, b))
-        rc = STORE_NO_MEMORY;
+    if (rc == STORE_OK)
+        block_append_to_list(fs, b);
     if (rc != STORE_OK)
         block_free(b);
     else if (fs->block_count > 1)

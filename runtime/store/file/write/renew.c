@@ -14,7 +14,8 @@ static enum store_rc replace_block_by_copy(struct file_store *fs, uint32_t block
     if (files_full(rc) && fs->sync != STORE_SYNC_ALWAYS) {
         fs_log(fs, 2, "Block %u cannot be copied on the full disk, and its last fsync may have failed",
                block);
-        return seqset_insert(&fs->unrenewed, block) ? STORE_OK : STORE_NO_MEMORY;
+        seqset_insert(&fs->unrenewed, block);
+        return STORE_OK;
     }
     return rc == STORE_NOT_FOUND || files_full(rc) ? STORE_OK : rc;
 }

@@ -6,6 +6,7 @@
 #include "store/file/write/write.h"
 
 #include "base/descriptors.h"
+#include "base/must.h"
 #include "base/turn_work.h"
 #include "store/msg_ttl.h"
 
@@ -22,12 +23,10 @@ enum {
 void draft_begin(struct block *b)
 {
     const struct file_store *fs = b->fs;
-    if (fs->subjects == NULL || fs->quiet || fs->block_size < fs->summary_min ||
-        (b->draft = calloc(1, sizeof *b->draft)) == NULL)
+    if (fs->subjects == NULL || fs->quiet || fs->block_size < fs->summary_min)
         return;
+    b->draft = must_calloc(1, sizeof *b->draft);
     b->draft->builder = summary_builder_new(subject_index_seed(fs->subjects));
-    if (b->draft->builder == NULL)
-        draft_drop(b);
 }
 
 /* Returns false if the drafts of the shard take too much memory. */
@@ -169,7 +168,7 @@ static enum store_rc build_from_file(struct summary_job *s)
     struct block_job *j = &s->job;
     struct byte_buf plain = {0};
     s->builder = summary_builder_new(s->seed);
-    enum store_rc rc = s->builder != NULL ? block_job_read(j, &plain) : STORE_NO_MEMORY;
+    enum store_rc rc = block_job_read(j, &plain);
     if (rc == STORE_OK) {
         s->size = j->file.size;
         places_learn_without_signatures(&j->learned, buf_view(&plain));
@@ -221,10 +220,9 @@ static enum store_rc save(struct summary_job *s, struct block *b)
     head->is_marked = is_durable(b);
     if (head->is_marked)
         memcpy(s->encoded.ptr + SUMMARY_MARK_AT, head->mark, sizeof head->mark);
-    rc = seqset_insert(&fs->summary_files, b->index)
-             ? files_rc(storage_write_at(fs->host.disk, s->file.path,
-                                         DISK_CREATE | DISK_TRUNC | DISK_DISPOSABLE, 0, bytes))
-             : STORE_NO_MEMORY;
+    seqset_insert(&fs->summary_files, b->index);
+    rc = files_rc(
+        storage_write_at(fs->host.disk, s->file.path, DISK_CREATE | DISK_TRUNC | DISK_DISPOSABLE, 0, bytes));
     if (rc == STORE_OK)
         return block_adopt_summary(b, head);
     summary_free(head);

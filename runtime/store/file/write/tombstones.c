@@ -54,8 +54,8 @@ bool tombstones_collect(slice plain, struct seqset *all)
     for (size_t at = 0; record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD; at += r.size) {
         if (r.kind == RECORD_MESSAGE && r.seq > 0 && own == UINT64_MAX)
             own = r.seq;
-        if (r.kind == RECORD_TOMBSTONE && r.seq < own && !seqset_insert(all, r.seq))
-            return false;
+        if (r.kind == RECORD_TOMBSTONE && r.seq < own)
+            seqset_insert(all, r.seq);
     }
     if (own != UINT64_MAX)
         seqset_remove_above(all, own - 1);

@@ -241,7 +241,7 @@ static inline void world_open(struct js_world *w)
 {
     const struct catalog_limits limits = {.has = {true}, .tier = {JS_ACCOUNT_UNLIMITED}};
     world_open_with(w, INT64_MAX, INT64_MAX, "");
-    CU_ASSERT_TRUE_FATAL(catalog_account_set(w->meta, SLICE_LIT("A"), &limits));
+    catalog_account_set(w->meta, SLICE_LIT("A"), &limits);
 }
 
 static inline void world_close(struct js_world *w)

@@ -35,7 +35,7 @@ static struct loaded load_args(const char *line)
     for (char *w = strtok_r(copy, " ", &save); w != NULL && argc < 32; w = strtok_r(NULL, " ", &save))
         argv[argc++] = w;
     CU_ASSERT_TRUE_FATAL(flags_parse(argc, argv, &l.flags, l.arena, &error));
-    CU_ASSERT_TRUE_FATAL(options_report_init(&l.report));
+    options_report_init(&l.report);
     l.o = options_load(&l.flags, &cfg_source_system, &l.report);
     return l;
 }

@@ -19,7 +19,7 @@ static struct options *load(const char *text)
     slice error;
     config_folder_text("c.conf", text);
     CU_ASSERT_TRUE_FATAL(flags_parse(3, argv, &flags, arena, &error));
-    CU_ASSERT_TRUE_FATAL(options_report_init(&report));
+    options_report_init(&report);
     struct options *o = options_load(&flags, &cfg_source_system, &report);
     if (o == NULL)
         printf("\n  %s: %.*s\n", text, (int)options_report_text(&report).len,

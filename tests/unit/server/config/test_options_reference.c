@@ -211,7 +211,8 @@ static struct options *load(const char *text)
     slice error;
     config_folder_need(close(mkstemp(path)) == 0, path);
     config_folder_text(path, text);
-    config_folder_need(flags_parse(3, argv, &flags, arena, &error) && options_report_init(&report), "flags");
+    config_folder_need(flags_parse(3, argv, &flags, arena, &error), "flags");
+    options_report_init(&report);
     struct options *o = options_load(&flags, &cfg_source_system, &report);
     warnings = report.warnings.count;
     options_report_done(&report);
