@@ -10,6 +10,7 @@
 #include "server/config/flags.h"
 #include "server/heap/allocator.h"
 #include "server/wiring/disk_advice.h"
+#include "server/process/address_limits.h"
 #include "server/process/host_setup.h"
 #include "server/wiring/log_open.h"
 #include "server/process/loop_count.h"
@@ -90,10 +91,7 @@ static struct options *load(struct program *p, bool strict)
 {
     struct options_report report;
 
-    if (!options_report_init(&report)) {
-        complain(SLICE_LIT("out of memory"));
-        return NULL;
-    }
+    options_report_init(&report);
     struct options *o = options_load(&p->flags, &cfg_source_system, &report);
     slice text = options_report_text(&report);
     if (o != NULL && strict && text.len > 0) {
@@ -223,10 +221,7 @@ static void load_again(struct program *p)
         reload_failed(p, SLICE_LIT("can only reload config when a file is provided using -c or --config"));
         return;
     }
-    if (!options_report_init(&report)) {
-        reload_failed(p, SLICE_LIT("out of memory"));
-        return;
-    }
+    options_report_init(&report);
     struct options *o = options_load(&p->flags, &cfg_source_system, &report);
     const char *wrong = o == NULL ? NULL : options_check(o);
     if (o == NULL) {
@@ -309,19 +304,27 @@ static void raise_descriptor_limit(void)
     }
 }
 
-static int64_t measure_memory(void *env, bool reclaim)
+/* Returns the resident size. If the process uses a larger share of an address limit, it returns that share of
+ * the budget's limit instead, or of its ceiling from the share on at which the budget goes by the ceiling. */
+static int64_t measure_memory(void *program, bool reclaim)
 {
+    const struct program *p = program;
     struct env_usage usage;
     if (reclaim)
         allocator_reclaim();
-    env_usage(env, &usage);
-    return usage.resident > 0 ? (int64_t)usage.resident + memory_of_sockets("") : 0;
+    env_usage(p->env, &usage);
+    const int64_t resident = usage.resident > 0 ? (int64_t)usage.resident + memory_of_sockets("") : 0;
+    const double share = address_limit() > 0 ? address_limit_share(allocator_unused_space()) : 0;
+    const int64_t mapped =
+        (int64_t)(share * (double)(share < 0.85 ? p->memory.limit : memory_budget_ceiling(&p->memory)));
+    return mapped > resident ? mapped : resident;
 }
 
 static void limit_memory(struct program *p)
 {
+    address_limits_start();
     p->memory.measure = measure_memory;
-    p->memory.ctx = p->env;
+    p->memory.ctx = p;
     p->env->memory = memory_follow_limits(&p->memory, "") ? &p->memory : NULL;
 }
 

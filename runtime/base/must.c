@@ -1,8 +1,10 @@
 #include "base/must.h"
+#include "base/must_reserve.h"
 
 #include <poll.h>
 #include <stdarg.h>
 #include <stdatomic.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +14,7 @@ enum { STDERR_WAIT_MS = 1000, OTHER_THREAD_WAIT_MS = 10000 };
 
 static atomic_bool failing;
 static bool (*_Atomic reporter)(const char *line);
+static void (*_Atomic reserve)(bool on);
 
 bool must_is_failing(void)
 {
@@ -50,31 +53,59 @@ void must_fail(size_t size)
     abort();
 }
 
-static void *checked(void *block, size_t size)
+void must_set_reserve(void (*use)(bool on))
+{
+    atomic_store(&reserve, use);
+}
+
+[[gnu::cold]] static void open_reserve(size_t size)
+{
+    void (*use)(bool) = atomic_load(&reserve);
+    if (use == NULL)
+        must_fail(size);
+    use(true);
+}
+
+/* Returns the block of the second attempt, or ends the process if that is NULL. */
+[[gnu::cold]] static void *close_reserve(void *block, size_t size)
 {
     if (block == NULL)
         must_fail(size);
+    atomic_load (&reserve)(false);
     return block;
 }
 
+/* Returns the result of the allocation from the calling function. */
+#define RETURN_BLOCK(allocation, size)              \
+    do {                                            \
+        void *first = (allocation);                 \
+        if (first != NULL)                          \
+            return first;                           \
+        open_reserve(size);                         \
+        return close_reserve((allocation), (size)); \
+    } while (0)
+
 void *must_malloc(size_t size)
 {
-    return checked(malloc(size > 0 ? size : 1), size);
+    RETURN_BLOCK(malloc(size > 0 ? size : 1), size);
 }
 
 void *must_calloc(size_t count, size_t size)
 {
-    return count > 0 && size > 0 ? checked(calloc(count, size), count * size) : must_malloc(0);
+    size_t bytes;
+    if (ckd_mul(&bytes, count, size))
+        must_fail(0);
+    RETURN_BLOCK(calloc(1, bytes > 0 ? bytes : 1), bytes);
 }
 
 void *must_realloc(void *block, size_t size)
 {
-    return checked(realloc(block, size > 0 ? size : 1), size);
+    RETURN_BLOCK(realloc(block, size > 0 ? size : 1), size);
 }
 
 void *must_aligned(size_t alignment, size_t size)
 {
-    return checked(aligned_alloc(alignment, size), size);
+    RETURN_BLOCK(aligned_alloc(alignment, size), size);
 }
 
 char *must_text(const void *bytes, size_t len)
@@ -93,10 +124,15 @@ char *must_strdup(const char *text)
 
 char *must_printf(const char *format, ...)
 {
-    char *text = NULL;
     va_list args;
     va_start(args, format);
-    int len = vasprintf(&text, format, args);
+    int len = vsnprintf(NULL, 0, format, args);
     va_end(args);
-    return checked(len < 0 ? NULL : text, 0);
+    if (len < 0)
+        must_fail(0);
+    char *text = must_malloc((size_t)len + 1);
+    va_start(args, format);
+    vsnprintf(text, (size_t)len + 1, format, args);
+    va_end(args);
+    return text;
 }

@@ -286,6 +286,20 @@ static void end_turn_and_borrow(struct real_loop *l)
     own_connection_loop = l;
 }
 
+/* libuv sizes a stack by RLIMIT_STACK. A smaller default that the program has set for threads counts too,
+ * unless it is as small as musl's. */
+static int start_thread(uv_thread_t *thread, uv_thread_cb fn, void *arg)
+{
+    enum { STACK_MIN = 2 << 20 };
+    pthread_attr_t attributes;
+    uv_thread_options_t options = {};
+    pthread_attr_init(&attributes);
+    pthread_attr_getstacksize(&attributes, &options.stack_size);
+    pthread_attr_destroy(&attributes);
+    options.flags = options.stack_size >= STACK_MIN ? UV_THREAD_HAS_STACK_SIZE : UV_THREAD_NO_FLAGS;
+    return uv_thread_create_ex(thread, &options, fn, arg);
+}
+
 static void loop_main(void *arg)
 {
     use_c_locale();
@@ -344,7 +358,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
     lender_init(&l->lender, &l->wakeup, run_borrowed_turn);
     l->borrower = (struct borrower){.wakeup = &l->wakeup, .stand_in = stand_in};
     *out = &l->base;
-    rc = uv_thread_create(&l->thread, loop_main, l);
+    rc = start_thread(&l->thread, loop_main, l);
     if (rc < 0) {
         l->handler.stop = NULL; /* nothing started */
         stop_now(l);
@@ -804,7 +818,7 @@ static int start_aside(struct real_loop *r, const struct env_job *job, atomic_in
         return rc;
     }
     a->back.data = a;
-    rc = uv_thread_create(&a->thread, aside_work, a);
+    rc = start_thread(&a->thread, aside_work, a);
     if (rc < 0)
         uv_close((uv_handle_t *)&a->back, free_data);
     return rc;

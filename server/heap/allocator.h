@@ -8,6 +8,8 @@
 #ifndef SERVER_HEAP_ALLOCATOR_H
 #define SERVER_HEAP_ALLOCATOR_H
 
+#include <stdint.h>
+
 #define ALLOCATOR_TICK_S 2
 
 /* Call once, before the server starts its loops. */
@@ -21,5 +23,8 @@ void allocator_thread_idle(void);
 
 /* [any thread] Returns all free pages to the operating system now. */
 void allocator_reclaim(void);
+
+/* [any thread] Returns the bytes of address space that the allocator keeps mapped for later blocks. */
+int64_t allocator_unused_space(void);
 
 #endif

@@ -3,7 +3,7 @@
 #include "server/heap/heap.h"
 
 #include <jemalloc/jemalloc.h>
-#include <stdbool.h>
+#include <sys/resource.h>
 
 #define TEXT_OF(number)  #number
 #define ARENA_CALL(i, f) "arena." TEXT_OF(i) "." f
@@ -15,8 +15,24 @@
  * By default jemalloc does not split a run of free pages that is 64 times as large as a request. A queue of
  * large messages leaves such runs whenever it drains, and the next messages would get new pages from the
  * kernel. lg_extent_max_active_fit removes that limit. */
-const char *malloc_conf = "dirty_decay_ms:500,muzzy_decay_ms:0,max_background_threads:1,tcache_max:131072,"
-                          "lg_extent_max_active_fit:64";
+#define SETTINGS                                                                      \
+    "dirty_decay_ms:500,muzzy_decay_ms:0,max_background_threads:1,tcache_max:131072," \
+    "lg_extent_max_active_fit:64"
+const char *malloc_conf = SETTINGS;
+
+/* Each of jemalloc's arenas maps ever larger ranges, and never unmaps them. Under a limit on the address
+ * space, one arena would so keep from the others what it does not use. */
+static void choose_settings(void)
+{
+    struct rlimit space, data;
+    if (getrlimit(RLIMIT_AS, &space) == 0 && getrlimit(RLIMIT_DATA, &data) == 0 &&
+        (space.rlim_cur != RLIM_INFINITY || data.rlim_cur != RLIM_INFINITY))
+        malloc_conf = SETTINGS ",retain:false";
+}
+
+/* The loader calls this before the constructors of libraries, which allocate. Where the C library allocates
+ * even earlier, the first settings hold. */
+[[gnu::used, gnu::section(".preinit_array")]] static void (*const before_malloc)(void) = choose_settings;
 
 static bool in_background;
 
@@ -52,9 +68,24 @@ static size_t statistic(const char *name)
     return mallctl(name, &value, &size, NULL, 0) == 0 ? value : 0;
 }
 
-void heap_usage(struct heap_usage *out)
+static void refresh_statistics(void)
 {
     uint64_t epoch = 1;
-    (void)mallctl("epoch", NULL, NULL, &epoch, sizeof epoch); /* refreshes the statistics */
+    (void)mallctl("epoch", NULL, NULL, &epoch, sizeof epoch);
+}
+
+int64_t allocator_unused_space(void)
+{
+    bool retains = true;
+    size_t size = sizeof retains;
+    if (mallctl("opt.retain", &retains, &size, NULL, 0) == 0 && !retains)
+        return 0;
+    refresh_statistics();
+    return (int64_t)statistic("stats.retained");
+}
+
+void heap_usage(struct heap_usage *out)
+{
+    refresh_statistics();
     *out = (struct heap_usage){.used = statistic("stats.allocated"), .held = statistic("stats.resident")};
 }

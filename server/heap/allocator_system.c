@@ -3,6 +3,7 @@
 #include "server/heap/allocator.h"
 #include "server/heap/trim_plan.h"
 #include "server/heap/heap.h"
+#include "server/process/address_limits.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -10,6 +11,15 @@
 /* Does nothing, because the per-thread caches of C libraries are small. */
 void allocator_thread_idle(void)
 {
+}
+
+int64_t allocator_unused_space(void)
+{
+    struct heap_usage usage = {};
+#if defined __GLIBC__ && __GLIBC_MINOR__ >= 33
+    heap_usage(&usage);
+#endif
+    return (int64_t)(usage.held - usage.used);
 }
 
 #ifdef __GLIBC__
@@ -27,6 +37,8 @@ void allocator_start(void)
     mallopt(M_TRIM_THRESHOLD, TOP_KEPT);
     mallopt(M_TOP_PAD, TOP_STEP);
     mallopt(M_MMAP_THRESHOLD, TOP_KEPT);
+    if (address_limit() > 0) /* Each further arena maps 64 MiB. */
+        mallopt(M_ARENA_MAX, 1);
 }
 
 static int64_t read_clock(clockid_t clock)

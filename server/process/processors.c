@@ -1,6 +1,7 @@
 #include "server/process/processors.h"
 
 #include "base/memory_budget.h"
+#include "server/process/address_limits.h"
 
 #include <sched.h>
 #include <stdbool.h>
@@ -232,7 +233,7 @@ int64_t thread_limit(const char *root)
 static int64_t granted_memory(const char *root)
 {
     double granted = cgroup_limit(root, "memory", cgroup_v1_memory_limit, cgroup_v2_memory_limit);
-    return granted < NO_LIMIT ? (int64_t)granted : 0;
+    return lower_limit(granted < NO_LIMIT ? (int64_t)granted : 0, address_limit());
 }
 
 int64_t memory_limit(const char *root)

@@ -27,14 +27,15 @@ int64_t thread_limit(const char *root);
 /* Returns GOMEMLIMIT in bytes ("512MiB"), or 0 if it is unset, "off" or malformed. */
 int64_t memory_limit_of_environment(void);
 
-/* Returns the least of the limits of the control groups and GOMEMLIMIT, in bytes; 0 without any. */
+/* Returns the least of the limits of the control groups, address_limit and GOMEMLIMIT, in bytes; 0 without
+ * any. */
 int64_t memory_limit(const char *root);
 
 /* Returns the bytes of socket buffers that count toward the limit of the nearest control group that has one.
  */
 int64_t memory_of_sockets(const char *root);
 
-/* Returns the least of the physical memory, the limits of the control groups and GOMEMLIMIT, in bytes; 0 if
+/* Returns the least of the physical memory and memory_limit, in bytes; 0 if
  * none is known. `root` is as above. Reads files. */
 int64_t memory_usable(const char *root);
 /* Like memory_usable, but ignores GOMEMLIMIT, which is a soft limit. */

@@ -13,7 +13,8 @@
  * answers MIDGE_MISUSE, except that midge_server_port returns 0 and midge_server_free does nothing.
  *
  * The process. The library installs no signal handler, never calls exit(), writes nothing to stdout or
- * stderr, and leaves the allocator, the resource limits, the umask and the working directory alone.
+ * stderr, and leaves the allocator, the resource limits, the umask and the working directory alone. But if a
+ * small allocation fails, it logs one fatal line, writes that to stderr too, and calls abort().
  *
  * Errors. A function that takes a `struct midge_error *` fills it unless it returns MIDGE_OK. The pointer may
  * be NULL.
