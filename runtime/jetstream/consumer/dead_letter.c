@@ -65,13 +65,10 @@ static void run_at(struct consumer *c, int64_t at)
 
 /* ---- the queues ---- */
 
-static bool begin_flight(struct dead_letters *d, uint64_t seq)
+static void begin_flight(struct dead_letters *d, uint64_t seq)
 {
     seqmap_put(&d->sent, seq);
-    if (seq_queue_push(&d->flights, seq))
-        return true;
-    seqmap_remove(&d->sent, seq);
-    return false;
+    seq_queue_push(&d->flights, seq);
 }
 
 static bool end_flight(struct dead_letters *d, uint64_t seq)
@@ -127,7 +124,7 @@ static void queue_marked(struct consumer *c)
          e = seqmap_after(pending, e->key)) {
         if (awaits_dead_letter(e) && !seq_queue_has(&d->failed, e->key) &&
             !seq_queue_has(&d->flights, e->key))
-            d->incomplete |= !seq_queue_push(&d->fresh, e->key);
+            seq_queue_push(&d->fresh, e->key);
         if (consumer_mark(e->b) == CONSUMER_EXPIRED)
             seqmap_put(&d->undelivered, e->key);
     }
@@ -214,9 +211,8 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
     detail = slice_first(detail, remarked(c, REMARK_REASON)->count < DETAILS_MAX ? DEAD_DETAIL_MAX : 0);
     (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq, .text = detail}, now);
     open_queues(c);
-    if (!seq_queue_push(&c->dead->fresh, seq))
-        c->dead->incomplete = true;
-    else if (consumer_mark(mark) == CONSUMER_EXPIRED)
+    seq_queue_push(&c->dead->fresh, seq);
+    if (consumer_mark(mark) == CONSUMER_EXPIRED)
         seqmap_put(&c->dead->undelivered, seq);
     return true;
 }
@@ -306,7 +302,7 @@ static void fail(struct consumer *c, uint64_t seq, const char *error, int64_t no
     (void)end_flight(d, seq);
     seq_queue_remove(&d->fresh, seq);
     seq_queue_remove(&d->failed, seq);
-    d->incomplete |= !seq_queue_push(&d->failed, seq);
+    seq_queue_push(&d->failed, seq);
     d->failures++;
     if (d->retry_at <= now) {
         d->backoff = d->backoff == 0                ? BACKOFF_MIN
@@ -454,9 +450,10 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
                                           .hdr = codec_out_slice(&hdr),
                                           .data = data,
                                           .seq = m->seq};
-    enum consumer_verdict v = codec_out_ok(&hdr) && begin_flight(d, copy.seq)
-                                  ? c->sink->dead_letter(c->ctx, &copy)
-                                  : CONSUMER_BACKPRESSURE;
+    if (codec_out_ok(&hdr))
+        begin_flight(d, copy.seq);
+    enum consumer_verdict v =
+        codec_out_ok(&hdr) ? c->sink->dead_letter(c->ctx, &copy) : CONSUMER_BACKPRESSURE;
     free(hdr.ptr);
     if (v != CONSUMER_TAKEN)
         return why_not_sent(c, copy.seq, v);

@@ -69,18 +69,17 @@ static void begin_change(struct key_index *x, const struct key *k)
         x->blocked--;
 }
 
-static bool end_change(struct key_index *x, struct key *k)
+static void end_change(struct key_index *x, struct key *k)
 {
-    if (k->first != 0 && has_room(x, k))
-        return ready_keys_push(&x->ready, k);
-    if (k->first != 0) {
+    if (k->first != 0 && has_room(x, k)) {
+        ready_keys_must_push(&x->ready, k);
+    } else if (k->first != 0) {
         x->blocked++;
     } else if (k->out == 0) {
         table_remove(&x->keys, &k->link);
         free(k);
         ready_keys_shrink(&x->ready);
     }
-    return true;
 }
 
 static void link_waiting(struct key_index *x, struct key *k, uint64_t seq)
@@ -114,7 +113,7 @@ static bool unlink_waiting(struct key_index *x, struct key *k, uint64_t seq)
     return true;
 }
 
-bool key_index_add(struct key_index *x, uint64_t key, uint64_t seq, bool waits)
+void key_index_add(struct key_index *x, uint64_t key, uint64_t seq, bool waits)
 {
     struct key *k = find(x, key);
     if (k == NULL) {
@@ -127,16 +126,16 @@ bool key_index_add(struct key_index *x, uint64_t key, uint64_t seq, bool waits)
     k->out += !waits;
     if (waits)
         link_waiting(x, k, seq);
-    return end_change(x, k);
+    end_change(x, k);
 }
 
-bool key_index_deliver(struct key_index *x, uint64_t seq)
+void key_index_deliver(struct key_index *x, uint64_t seq)
 {
     struct key *k = find(x, seqmap_get(&x->messages, seq)->a);
     assert(k->first == seq);
     begin_change(x, k);
     k->out += unlink_waiting(x, k, seq);
-    return end_change(x, k);
+    end_change(x, k);
 }
 
 void key_index_stop(struct key_index *x, uint64_t seq)
@@ -148,18 +147,18 @@ void key_index_stop(struct key_index *x, uint64_t seq)
     begin_change(x, k);
     e->b = 1;
     k->stops++;
-    (void)end_change(x, k); /* A stopped key does not enter the heap. */
+    end_change(x, k); /* A stopped key does not enter the heap. */
 }
 
-bool key_index_remove(struct key_index *x, uint64_t seq)
+void key_index_remove(struct key_index *x, uint64_t seq)
 {
     const struct seqmap_entry *e = seqmap_get(&x->messages, seq);
     if (e == NULL)
-        return true;
+        return;
     struct key *k = find(x, e->a);
     begin_change(x, k);
     k->stops -= e->b != 0;
     seqmap_remove(&x->messages, seq);
     k->out -= !unlink_waiting(x, k, seq);
-    return end_change(x, k);
+    end_change(x, k);
 }

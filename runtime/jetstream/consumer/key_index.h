@@ -5,8 +5,7 @@
  * 64-bit hashes. A key exists while it has a message, so memory follows the number of pending messages: about
  * 50 bytes for each, and 80 for each key. Every operation takes logarithmic time.
  *
- * One owner thread. Zeroed memory with a `limit` is an empty index. A call that returns false has run out of
- * memory, and the index may then only be freed. */
+ * One owner thread. Zeroed memory with a `limit` is an empty index. */
 #ifndef JETSTREAM_KEY_INDEX_H
 #define JETSTREAM_KEY_INDEX_H
 
@@ -40,12 +39,12 @@ uint64_t key_index_first_ready(const struct key_index *);
 uint64_t key_index_blocked_by(const struct key_index *, uint64_t seq);
 
 /* Adds a message as waiting or as out. A waiting one must come after the key's other waiting messages. */
-bool key_index_add(struct key_index *, uint64_t key, uint64_t seq, bool waits);
+void key_index_add(struct key_index *, uint64_t key, uint64_t seq, bool waits);
 /* Changes a message from waiting to out. It must be the first waiting message of its key. */
-bool key_index_deliver(struct key_index *, uint64_t seq);
+void key_index_deliver(struct key_index *, uint64_t seq);
 /* Keeps the key of a message from being ready until that message is removed. Ignores an unknown one. */
 void key_index_stop(struct key_index *, uint64_t seq);
 /* Removes a message that is out or waiting. An unknown sequence is ignored. */
-bool key_index_remove(struct key_index *, uint64_t seq);
+void key_index_remove(struct key_index *, uint64_t seq);
 
 #endif

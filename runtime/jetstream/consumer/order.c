@@ -163,7 +163,8 @@ static enum found build(struct consumer *c, int64_t now)
     if (is_delivered && remark_on(c, REMARK_GONE, seq).a != 0) {
         o->read_through = seq;
         uint64_t key = (remark_on(c, REMARK_KEY, seq).a - 1) & KEY_MASK;
-        return key_index_add(&o->index, key, seq, false) ? FOUND_GONE : out_of_memory(c, now);
+        key_index_add(&o->index, key, seq, false);
+        return FOUND_GONE;
     }
     enum store_rc rc = load_pending(c, seq, &m, now);
     if (c->order == NULL) /* load_pending has forgotten a removed message, and that has freed the index. */
@@ -183,8 +184,8 @@ static enum found build(struct consumer *c, int64_t now)
         record_key(c, seq, key, now);
     if (waits && !consumer_matches(c, m.subject))
         drop(c, seq, now);
-    else if (!key_index_add(&o->index, key, seq, waits))
-        return out_of_memory(c, now);
+    else
+        key_index_add(&o->index, key, seq, waits);
     if (given_up)
         order_given_up(c, seq);
     return FOUND_GONE;
@@ -202,7 +203,8 @@ void order_forget(struct consumer *c, uint64_t seq)
     const struct seqmap_entry *e = seqmap_get(&c->order->index.messages, seq);
     if (e != NULL)
         c->order->freed_at[e->a % FREED_SLOTS] = consumer_store_progress(c->store).written;
-    if (!key_index_remove(&c->order->index, seq) || !is_ordered(c))
+    key_index_remove(&c->order->index, seq);
+    if (!is_ordered(c))
         order_free(c);
     else
         c->order->full = false;
@@ -224,10 +226,12 @@ void order_delivered(struct consumer *c, const struct candidate *m, int64_t now)
 {
     record_key(c, m->msg.seq, m->key, now);
     struct key_index *index = &c->order->index;
-    bool kept =
-        m->waited ? key_index_deliver(index, m->msg.seq) : key_index_add(index, m->key, m->msg.seq, false);
+    if (m->waited)
+        key_index_deliver(index, m->msg.seq);
+    else
+        key_index_add(index, m->key, m->msg.seq, false);
     c->order->full = false;
-    if (!kept || !is_ordered(c))
+    if (!is_ordered(c))
         order_free(c);
 }
 
@@ -240,9 +244,14 @@ void order_given_up(struct consumer *c, uint64_t seq)
 void order_expired(struct consumer *c, const struct candidate *m)
 {
     struct order *o = c->order;
-    if (o != NULL && (!o->complete || !key_index_remove(&o->index, m->msg.seq) ||
-                      !key_index_add(&o->index, key_of(c, &m->msg), m->msg.seq, false)))
+    if (o == NULL)
+        return;
+    if (o->complete) {
+        key_index_remove(&o->index, m->msg.seq);
+        key_index_add(&o->index, key_of(c, &m->msg), m->msg.seq, false);
+    } else {
         order_free(c);
+    }
 }
 
 /* ---- finding the next message ---- */
@@ -251,11 +260,12 @@ static enum found park(struct consumer *c, const struct candidate *m, int64_t no
 {
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, 1,
                                      CONSUMER_WAITING};
-    if (!decide(c, &e, now) || !key_index_add(&c->order->index, m->key, m->msg.seq, true)) {
+    if (!decide(c, &e, now)) {
         if (seqmap_get(&state_of(c)->pending, m->msg.seq) != NULL)
             pass(c, m->msg.seq, now);
         return out_of_memory(c, now);
     }
+    key_index_add(&c->order->index, m->key, m->msg.seq, true);
     pass(c, m->msg.seq, now);
     return FOUND_GONE;
 }

@@ -15,9 +15,8 @@ uint64_t redeliveries_of(const struct consumer *c, uint64_t seq)
 void consumer_delivery_not_sent(struct consumer *c, uint64_t seq, int64_t ts)
 {
     const struct seqmap_entry *e = c->config.max_deliver > 0 ? awaits_ack(c, seq) : NULL;
-    struct seqmap_entry *unsent = e != NULL && e->b == ts ? seqmap_put(&c->unsent, seq) : NULL;
-    if (unsent != NULL) /* After an allocation failure the delivery counts. */
-        unsent->b = ts;
+    if (e != NULL && e->b == ts)
+        seqmap_put(&c->unsent, seq)->b = ts;
 }
 
 uint64_t counted_deliveries(const struct consumer *c, uint64_t seq)
@@ -54,11 +53,9 @@ void rebuild_ack_timeouts(struct consumer *c, int64_t at)
         return;
     for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL;
          e = seqmap_after(pending, e->key)) {
-        if (!consumer_is_mark(e->b) && !seq_queue_has(&c->again, e->key) &&
-            !due_heap_append(&c->due, (struct due){delivered_at(c, e) + ack_wait_of(c, e->key), e->key}))
-            consumer_log(c, 3, "out of memory: some messages are delivered again only after a restart");
+        if (!consumer_is_mark(e->b) && !seq_queue_has(&c->again, e->key))
+            due_heap_must_push(&c->due, (struct due){delivered_at(c, e) + ack_wait_of(c, e->key), e->key});
     }
-    due_heap_order(&c->due);
     schedule_ack_check(c, at);
 }
 
@@ -68,17 +65,17 @@ void expect_ack(struct consumer *c, uint64_t seq, int64_t sent_at)
         return;
     const struct due d = {sent_at + ack_wait_of(c, seq), seq};
     /* Acks leave stale entries in the heap. It is rebuilt once they are the majority. */
-    if (c->due.count > 2 * state_of(c)->pending.count + STEP_SIZE || !due_heap_push(&c->due, d))
+    if (c->due.count > 2 * state_of(c)->pending.count + STEP_SIZE) {
         rebuild_ack_timeouts(c, d.at + SLACK);
-    else
+    } else {
+        due_heap_must_push(&c->due, d);
         schedule_ack_check(c, d.at + SLACK);
+    }
 }
 
 void queue_redelivery(struct consumer *c, uint64_t seq)
 {
-    if (!seq_queue_push(&c->again, seq))
-        consumer_log(c, 3, "out of memory: message %llu is delivered again only after a restart",
-                     (unsigned long long)seq);
+    seq_queue_push(&c->again, seq);
     make_ready(c);
 }
 
@@ -102,7 +99,10 @@ static bool take_due(struct consumer *c, int64_t now, int64_t held_since, uint64
     d.at = delivered_at(c, e) + ack_wait_of(c, d.seq);
     if (d.at <= now && e->b >= held_since)
         d.at = now + HELD_POLL;
-    return d.at <= now || !due_heap_push(&c->due, d);
+    if (d.at <= now)
+        return true;
+    due_heap_must_push(&c->due, d);
+    return false;
 }
 
 bool may_deliver_again(const struct consumer *c, uint64_t deliveries)
@@ -135,8 +135,8 @@ void requeue_early(struct consumer *c)
     for (const struct seqmap_entry *e = seqmap_after(queued, 0); e != NULL;
          e = seqmap_after(queued, e->key)) {
         c->last_queued = e->a > c->last_queued ? e->a : c->last_queued;
-        if (awaits_ack(c, e->key) != NULL && !due_heap_push(&order, (struct due){(int64_t)e->a, e->key}))
-            queue_redelivery(c, e->key);
+        if (awaits_ack(c, e->key) != NULL)
+            due_heap_must_push(&order, (struct due){(int64_t)e->a, e->key});
     }
     for (; order.count > 0; due_heap_pop(&order))
         queue_redelivery(c, due_heap_first(&order)->seq);
@@ -165,10 +165,8 @@ void apply_max_deliver(struct consumer *c, int64_t now)
     c->revives = may_revive(c);
     for (e = seqmap_after(&s->redelivered, 0); e != NULL && c->revives;
          e = seqmap_after(&s->redelivered, e->key)) {
-        if (may_deliver_again(c, e->a) && seqmap_get(&s->pending, e->key) == NULL &&
-            !seq_queue_push(&c->revived, e->key))
-            consumer_log(c, 3, "out of memory: message %llu is delivered again only after a restart",
-                         (unsigned long long)e->key);
+        if (may_deliver_again(c, e->a) && seqmap_get(&s->pending, e->key) == NULL)
+            seq_queue_push(&c->revived, e->key);
     }
 }
 

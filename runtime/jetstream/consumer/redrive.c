@@ -517,12 +517,12 @@ static bool mark_redriving(struct consumer *c, uint64_t seq, int64_t now)
     return true;
 }
 
-static void count_redriven(struct consumer *c, int64_t now)
+static void count_redriven(struct consumer *c)
 {
     struct redrive *r = c->redrive;
     r->done++;
-    if (r->marked > 0 && !seq_queue_push(&r->ready, r->marked))
-        make_deliverable(c, r->marked, now);
+    if (r->marked > 0)
+        seq_queue_push(&r->ready, r->marked);
 }
 
 /* Returns true if a limit may remove a message, or a power cut one that was not synced yet. */
@@ -557,7 +557,7 @@ static void keep_or_delete(struct consumer *c, const struct dead_letter_view *v,
         return;
     }
     if (r->marked > 0)
-        count_redriven(c, now);
+        count_redriven(c);
     pass_letter(c, NULL, now);
 }
 
@@ -694,7 +694,7 @@ static void letter_deleted(struct consumer *c, int64_t now)
         r->skipped++;
         (void)remark(c, (struct remark){.kind = REMARK_LATE_ACK, .key = r->acknowledged}, now);
     } else if (!forget_spent(c, r->at, r->at, now)) {
-        count_redriven(c, now);
+        count_redriven(c);
     }
     pass_letter(c, NULL, now);
 }
@@ -809,7 +809,7 @@ static void redrive_unseen(struct consumer *c, int64_t now)
             continue;
         if (!mark_redriving(c, seq, now))
             return;
-        count_redriven(c, now);
+        count_redriven(c);
     }
     if (unseen->count == 0)
         finish(c, NULL, false, now);

@@ -1,5 +1,7 @@
 #include "jetstream/consumer/seq_queue.h"
 
+#include "base/must.h"
+
 #include <stdlib.h>
 
 void seq_queue_free(struct seq_queue *q)
@@ -21,13 +23,11 @@ static bool slot_is_live(const struct seq_queue *q, uint64_t place)
 }
 
 /* Makes room for one more sequence. It compacts the ring if at least half of the slots are stale, and
- * otherwise doubles it. Returns false on allocation failure. */
-static bool make_room(struct seq_queue *q)
+ * otherwise doubles it. */
+static void make_room(struct seq_queue *q)
 {
     struct seq_queue fresh = {.cap = q->cap == 0 ? 16 : q->places.count > q->cap / 2 ? q->cap * 2 : q->cap};
-    fresh.ring = malloc(fresh.cap * sizeof fresh.ring[0]);
-    if (fresh.ring == NULL)
-        return false;
+    fresh.ring = must_malloc(fresh.cap * sizeof fresh.ring[0]);
     for (uint64_t place = q->front; place < q->back; place++) {
         if (slot_is_live(q, place)) {
             *at(&fresh, fresh.back++) = *at(q, place);
@@ -37,19 +37,17 @@ static bool make_room(struct seq_queue *q)
     free(q->ring);
     fresh.places = q->places;
     *q = fresh;
-    return true;
 }
 
-bool seq_queue_push(struct seq_queue *q, uint64_t seq)
+void seq_queue_push(struct seq_queue *q, uint64_t seq)
 {
     if (seq_queue_has(q, seq))
-        return true;
-    if (q->back - q->front == q->cap && !make_room(q))
-        return false;
+        return;
+    if (q->back - q->front == q->cap)
+        make_room(q);
     struct seqmap_entry *e = seqmap_put(&q->places, seq);
     *at(q, q->back++) = seq;
     e->a = q->back;
-    return true;
 }
 
 static __attribute__((noinline)) uint64_t find_front(struct seq_queue *q)

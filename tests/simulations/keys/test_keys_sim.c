@@ -29,11 +29,12 @@ bool __wrap_key_index_is_free(const struct key_index *x, uint64_t key)
     return (fault == KEY_IGNORED && x->waiting.count == 2) || __real_key_index_is_free(x, key);
 }
 
-bool __real_key_index_remove(struct key_index *x, uint64_t seq);
-bool __wrap_key_index_remove(struct key_index *x, uint64_t seq);
-bool __wrap_key_index_remove(struct key_index *x, uint64_t seq)
+void __real_key_index_remove(struct key_index *x, uint64_t seq);
+void __wrap_key_index_remove(struct key_index *x, uint64_t seq);
+void __wrap_key_index_remove(struct key_index *x, uint64_t seq)
 {
-    return (fault == KEY_NOT_FREED && seq % 5 == 0) || __real_key_index_remove(x, seq);
+    if (fault != KEY_NOT_FREED || seq % 5 != 0)
+        __real_key_index_remove(x, seq);
 }
 
 enum store_rc __real_consumer_state_decode(struct consumer_state *s, slice bytes, char *text, size_t cap);

@@ -1,5 +1,6 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 
+#include "base/must.h"
 #include "jetstream/config/effects.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -91,13 +92,11 @@ static int by_subject(const void *a, const void *b)
     return slice_cmp(((const struct known_sub *)a)->subject, ((const struct known_sub *)b)->subject);
 }
 
-/* Returns the stream's subscriptions sorted by subject, or NULL on allocation failure. */
+/* Returns the stream's subscriptions sorted by subject. */
 static struct known_sub *sort_known(const struct hosted_stream *h, size_t *count)
 {
-    struct known_sub *known = calloc(h->subs.count + 1, sizeof *known);
+    struct known_sub *known = must_calloc(h->subs.count + 1, sizeof *known);
     *count = 0;
-    if (known == NULL)
-        return NULL;
     for (size_t i = 0; i < h->subs.count; i++) {
         if (h->subs.subjects[i] != NULL)
             known[(*count)++] = (struct known_sub){sub_subject(h->subs.subjects[i]), h->subs.subjects[i]};
@@ -144,11 +143,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     size_t count = leads ? c->subjects.count : 0;
     size_t known_count;
     struct known_sub *known = sort_known(h, &known_count);
-    struct sub **subs = known == NULL ? NULL : calloc(count + 1, sizeof *subs);
-    if (subs == NULL) {
-        free(known);
-        return false;
-    }
+    struct sub **subs = must_calloc(count + 1, sizeof *subs);
     bool ok = true;
     assert(!h->shard->loop->env->one_thread || count == 0 ||
            stream_has_effect(c, EFFECT_CAPTURE, c->subjects.items[0]));
