@@ -4,7 +4,7 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-enum { NAMES_LIMIT = 1024, LIST_LIMIT = 256 };
+enum { NAMES_LIMIT = 1024, LIST_LIMIT = 256, FOUND_MAX = 256 };
 
 struct page_body {
     void *memory;
@@ -27,7 +27,7 @@ static const struct codec_json_table consumers_table = {"server.JSApiConsumersRe
 /* The streams or consumers on one page of a reply. */
 struct page {
     const struct page_body *body;
-    const struct named *items[NAMES_LIMIT];
+    struct named items[NAMES_LIMIT];
     size_t count;
 };
 
@@ -46,7 +46,7 @@ static void count_and_add_to_page(struct js_call *call, struct page *p, const st
 {
     uint64_t offset = p->body->offset > 0 ? (uint64_t)p->body->offset : 0;
     if (call->total++ >= offset && p->count < limit)
-        p->items[p->count++] = item;
+        p->items[p->count++] = *item;
     call->offset = offset < call->total ? offset : call->total;
 }
 
@@ -59,8 +59,46 @@ static bool has_subject(const struct stream_config *c, slice subject)
     return subject.len == 0;
 }
 
+/* The streams that the index of subjects has found. Beyond FOUND_MAX only `count` grows. */
+struct found_streams {
+    struct named items[FOUND_MAX];
+    size_t count;
+};
+
+static void add_found(void *ctx, const void *owner)
+{
+    struct found_streams *f = ctx;
+    const struct catalog_stream *s = owner;
+    if (!s->hidden && f->count++ < FOUND_MAX)
+        f->items[f->count - 1] = (struct named){.name = s->name, .value = (void *)(uintptr_t)s};
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return slice_cmp(((const struct named *)a)->name, ((const struct named *)b)->name);
+}
+
+/* Clients find the stream of a subject this way. Returns false if so many subjects match that a pass over the
+ * sorted streams is better. */
+static bool find_by_index(struct js_call *call, struct page *p, const struct catalog_account *a, size_t limit)
+{
+    struct found_streams found;
+    found.count = 0;
+    subject_owners_each(&a->subject_owners, p->body->subject, add_found, &found);
+    if (found.count > FOUND_MAX)
+        return false;
+    qsort(found.items, found.count, sizeof found.items[0], by_name);
+    for (size_t i = 0; i < found.count; i++) {
+        if (i == 0 || found.items[i].value != found.items[i - 1].value)
+            count_and_add_to_page(call, p, &found.items[i], limit);
+    }
+    return true;
+}
+
 static void find_streams(struct js_call *call, struct page *p, const struct catalog_account *a, size_t limit)
 {
+    if (codec_subject_is_subscription(p->body->subject) && find_by_index(call, p, a, limit))
+        return;
     for (size_t i = 0; i < a->streams.count; i++) {
         const struct catalog_stream *s = a->streams.items[i].value;
         if (!s->hidden && has_subject(&s->config, p->body->subject))
@@ -163,7 +201,7 @@ static void answer_names(struct js_call *call, const struct page *p, const char 
     } else {
         codec_json_array(&w);
         for (size_t i = 0; i < p->count; i++)
-            codec_json_string(&w, p->items[i]->name);
+            codec_json_string(&w, p->items[i].name);
         codec_json_array_end(&w);
     }
     reply_fields(&w, codec_out_slice(&call->tail));
@@ -225,7 +263,7 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
     size_t room = 0, n = 0;
     struct absent absent;
     for (size_t i = 0; i < p->count; i++)
-        room += p->items[i]->name.len;
+        room += p->items[i].name.len;
     struct js_task *tasks = call_tasks(call, kind, p->count + 1);
     uint8_t *to = call->names = malloc(room + 1);
     if (tasks == NULL || to == NULL) {
@@ -234,8 +272,8 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
     }
     absent_begin(&absent);
     for (size_t i = 0; i < p->count; i++) {
-        slice name = p->items[i]->name;
-        const char *offline = why_offline(p->items[i], kind);
+        slice name = p->items[i].name;
+        const char *offline = why_offline(&p->items[i], kind);
         if (offline != NULL) {
             absent_add(&absent, name, offline);
             continue;

@@ -26,6 +26,7 @@ void js_meta_limit(struct catalog *m, const struct js_server_limits *limits, int
 
 static void account_free(struct catalog_account *a)
 {
+    a->subject_owners.count = 0; /* Each drop would pass over all subjects. */
     while (a->streams.count > 0)
         catalog_stream_drop(stream_at(a, a->streams.count - 1));
     free(a->streams.items);

@@ -2,6 +2,7 @@
 #include "jetstream/config/overlap_index.h"
 #include <midge/subject.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Above this many subjects, indexing them and passing once over all owned subjects is cheaper than a search
  * for each. */
@@ -25,6 +26,20 @@ static slice literal_prefix(const struct owned_subject *c)
 static int compare_prefixes(const void *a, const void *b)
 {
     return slice_cmp(literal_prefix(a), literal_prefix(b));
+}
+
+/* Returns the index of the first entry whose literal prefix is not less than `start`. */
+static size_t place_of(const struct subject_owners *c, slice start)
+{
+    size_t low = 0, high = c->count;
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+        if (slice_cmp(literal_prefix(&c->items[mid]), start) < 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
 }
 
 /* Reserves twice the room, because subject_owners_add sorts the new entries in the spare half before it
@@ -54,9 +69,12 @@ void subject_owners_add(struct subject_owners *c, const struct codec_json_string
         fresh[i] = (struct owned_subject){subjects->items[i], literal_prefix_len(subjects->items[i]), owner};
     qsort(fresh, more, sizeof(*fresh), compare_prefixes);
     c->count += more;
-    for (size_t to = c->count; more > 0;) {
-        bool take_old = old > 0 && compare_prefixes(&c->items[old - 1], &fresh[more - 1]) > 0;
-        c->items[--to] = take_old ? c->items[--old] : fresh[--more];
+    while (more-- > 0) {
+        const size_t at =
+            place_of(&(struct subject_owners){.items = c->items, .count = old}, literal_prefix(&fresh[more]));
+        memmove(c->items + at + more + 1, c->items + at, (old - at) * sizeof *fresh);
+        c->items[at + more] = fresh[more];
+        old = at;
     }
 }
 
@@ -70,51 +88,74 @@ void subject_owners_remove(struct subject_owners *c, const void *owner)
     c->count = kept;
 }
 
-/* Returns the index of the first entry whose literal prefix is not less than `start`. */
-static size_t place_of(const struct subject_owners *c, slice start)
-{
-    size_t low = 0, high = c->count;
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (slice_cmp(literal_prefix(&c->items[mid]), start) < 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low;
-}
+/* A search calls `visit` for the owner of each overlapping subject, until that returns true. */
+struct search {
+    slice subject;
+    bool (*visit)(void *ctx, const void *owner);
+    void *ctx;
+};
 
-/* Returns another owner whose subject overlaps `subject`, or NULL. It searches the entries whose literal
- * prefix starts with `start` or, with `exactly`, equals it. */
-static const void *find_overlap_by_prefix(const struct subject_owners *c, slice start, bool exactly,
-                                          slice subject, const void *owner)
+/* Searches the entries whose literal prefix starts with `start` or, with `exactly`, equals it. Returns the
+ * owner that has ended the search, or NULL. */
+static const void *search_prefix(const struct subject_owners *c, slice start, bool exactly,
+                                 const struct search *s)
 {
     for (size_t i = place_of(c, start); i < c->count; i++) {
         const struct owned_subject *owned_subject = &c->items[i];
         if (!slice_starts(literal_prefix(owned_subject), start) ||
             (exactly && owned_subject->fixed != start.len))
             return NULL;
-        if (owned_subject->owner != owner && codec_subject_collide(owned_subject->subject, subject))
+        if (codec_subject_collide(owned_subject->subject, s->subject) &&
+            s->visit(s->ctx, owned_subject->owner))
             return owned_subject->owner;
     }
     return NULL;
 }
 
-static const void *find_overlap_of_subject(const struct subject_owners *c, slice subject, const void *owner,
-                                           bool skips_leading_wildcards)
+static const void *search_all(const struct subject_owners *c, const struct search *s,
+                              bool skips_leading_wildcards)
 {
+    const slice subject = s->subject;
     size_t fixed = literal_prefix_len(subject);
     /* First search the patterns that share leading tokens with this subject and continue with a wildcard. */
     for (size_t i = skips_leading_wildcards; i < fixed; i++) {
         bool boundary = i == 0 || subject.ptr[i - 1] == '.';
-        const void *other =
-            boundary ? find_overlap_by_prefix(c, slice_first(subject, i), true, subject, owner) : NULL;
+        const void *other = boundary ? search_prefix(c, slice_first(subject, i), true, s) : NULL;
         if (other != NULL)
             return other;
     }
     /* Then search the entries that start with its whole literal prefix. For a literal subject, only an equal
      * prefix can match. */
-    return find_overlap_by_prefix(c, slice_first(subject, fixed), fixed == subject.len, subject, owner);
+    return search_prefix(c, slice_first(subject, fixed), fixed == subject.len, s);
+}
+
+static bool is_other(void *ctx, const void *owner)
+{
+    return owner != *(const void **)ctx;
+}
+
+static const void *find_overlap_of_subject(const struct subject_owners *c, slice subject, const void *owner,
+                                           bool skips_leading_wildcards)
+{
+    return search_all(c, &(struct search){subject, is_other, (void *)&owner}, skips_leading_wildcards);
+}
+
+struct each {
+    void (*fn)(void *ctx, const void *owner);
+    void *ctx;
+};
+
+static bool report_and_go_on(void *ctx, const void *owner)
+{
+    const struct each *e = ctx;
+    e->fn(e->ctx, owner);
+    return false;
+}
+
+void subject_owners_each(const struct subject_owners *c, slice pattern,
+                         void (*fn)(void *ctx, const void *owner), void *ctx)
+{
+    (void)search_all(c, &(struct search){pattern, report_and_go_on, &(struct each){fn, ctx}}, false);
 }
 
 /* The subjects that begin with a wildcard come first, and the others are sorted by their first byte. */

@@ -1,8 +1,8 @@
 /* subject_owners.h: an index from the subjects of an account to the streams that own them.
  *
  * Entries are sorted by their literal prefix, the bytes before the first wildcard. Two patterns can
- * overlap only if one prefix starts the other, so a lookup compares few entries. Adding and removing take
- * one pass over all entries.
+ * overlap only if one prefix starts the other, so a lookup compares few entries. Adding and removing move
+ * the later entries.
  *
  * The index borrows the subjects, so an owner must be removed before its subjects are freed. One thread
  * owns the index. Zeroed memory is an empty index; free `items` at the end. */
@@ -36,6 +36,10 @@ const void *subject_owners_find_overlap(const struct subject_owners *,
 /* Returns an owner of a subject that overlaps the pattern, or NULL. For a pattern with a literal first token,
  * it can skip the subjects that begin with a wildcard. */
 const void *subject_owners_find(const struct subject_owners *, slice pattern, bool skips_leading_wildcards);
+/* Calls `fn` for the owner of each subject that overlaps the valid pattern, in no order, and so possibly
+ * several times for one owner. */
+void subject_owners_each(const struct subject_owners *, slice pattern,
+                         void (*fn)(void *ctx, const void *owner), void *ctx);
 /* A quick test before subject_owners_find. It returns false only if no subject matches this literal one. */
 bool subject_owners_may_match(const struct subject_owners *, slice literal);
 
