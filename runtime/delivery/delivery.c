@@ -1,3 +1,4 @@
+#include "delivery/internal_sub.h"
 #include "delivery/delivery.h"
 
 #include "base/must.h"
@@ -270,15 +271,31 @@ static struct sub *nearer_gateway(struct sub *a, struct sub *b)
                : a;
 }
 
-/* Delivers the message to one member of the group: a random one, or the next that can take it. A gateway is
- * chosen only if this cluster has no member. Returns the number of local members that received it. */
+/* Returns the index of the member that is offered a message first. A replica of a stream on the client's
+ * server saves a direct get two hops, and confirms all gets of a burst with one ReadIndex. */
+static uint32_t first_member(struct delivery *d, const struct origin *from, const struct sublist_group *g)
+{
+    const bool is_get = from->from == FROM_CLIENT && slice_eq(g->queue, SLICE_LIT(INTERNAL_QUEUE));
+    for (uint32_t i = 0; is_get && i < g->count; i++) {
+        const struct sub *s = g->members[i];
+        if (delivery_kind(s) == DELIVERY_MAILBOX &&
+            atomic_load_explicit(&((const struct internal_sub *)s->target)->serves_own_clients,
+                                 memory_order_relaxed))
+            return i;
+    }
+    return sublist_queue_start(g->count, delivery_random(d));
+}
+
+/* Delivers the message to one member of the group: usually a random one, or the next that can take it. A
+ * gateway is chosen only if this cluster has no member. Returns the number of local members that received it.
+ */
 static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const struct sublist_group *g,
                                  struct message *m)
 {
     if (from->from == FROM_ROUTE)
         return group_from_route(d, from, g, m);
     struct sub *last_resort = NULL, *gateway = NULL;
-    uint32_t at = sublist_queue_start(g->count, delivery_random(d));
+    uint32_t at = first_member(d, from, g);
     for (uint32_t tried = 0; tried < g->count; tried++, at = sublist_queue_next(at, g->count)) {
         struct sub *s = g->members[at];
         if (!is_remote(s)) {

@@ -24,6 +24,9 @@ struct internal_msg {
     struct body *body; /* holds hdr and data, or NULL; body_ref keeps them after the read */
 };
 
+/* The queue group in which the replicas and mirrors of a stream serve its direct gets. */
+#define INTERNAL_QUEUE "_sys_"
+
 struct internal_sub {
     struct mailbox mail;       /* first */
     struct delivery *delivery; /* The delivery state of the owning loop. */
@@ -37,6 +40,9 @@ struct internal_sub {
     /* While the owner's loop is stalled (net/await.h), the queue leaves the messages of its queue groups to
      * the other members. The owner may change it at any time. */
     atomic_bool yields;
+    /* The other members of the queue group INTERNAL_QUEUE give the same replies, so this server's clients get
+     * this one unless it declines. The owner may change it at any time. */
+    atomic_bool serves_own_clients;
     struct internal_msg *held; /* the message that `read` deferred; it is offered first */
     struct shadows shadows;    /* The shadows of the subscriptions that follow imported streams. */
     const bool *busy;          /* these three serve internal_sub_free */

@@ -44,6 +44,26 @@ static void a_batch_comes_whole_from_a_quiet_stream(void)
     rig_close(&rig);
 }
 
+/* The routes carry the ReadIndex rounds, but none of the messages. */
+static void the_replica_on_the_clients_server_serves_its_gets(void)
+{
+    enum { GETS = 60, SIZE = 3000 };
+    open_stream("", 1);
+    rig.noise = true;
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 2, 2, 1, SIZE));
+    rig_run(&rig, RIG_SECOND);
+    for (unsigned server = 0; server < 3; server++) {
+        struct sim_client *c = rig_client(&rig, server, false);
+        const uint64_t before = rig_carried(&rig, server);
+        for (int i = 0; i < GETS; i++)
+            sim_client_send(c, "PUB " GET " _A.1 9\r\n{\"seq\":2}\r\n");
+        for (int i = 0; i < GETS; i++)
+            sim_client_expect(c, "message-2-");
+        CU_ASSERT(rig_carried(&rig, server) - before < 4 * SIZE);
+    }
+    rig_close(&rig);
+}
+
 static void a_cut_off_replica_marks_its_replies(void)
 {
     open_stream("stale_reads: true", 1);
@@ -358,6 +378,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_stalled_disk_leaves_the_gets_to_the_others),
     UNIT_TEST(a_cut_off_leader_does_not_call_the_stream_full),
     UNIT_TEST(a_batch_comes_whole_from_a_quiet_stream),
+    UNIT_TEST(the_replica_on_the_clients_server_serves_its_gets),
     UNIT_TEST(a_cut_off_replica_marks_its_replies),
     UNIT_TEST(a_cut_off_replica_refuses_gets),
     UNIT_TEST(a_cut_off_meta_leader_lists_nothing),

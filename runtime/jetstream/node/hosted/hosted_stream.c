@@ -127,10 +127,12 @@ bool hosted_direct_subscribe(struct hosted_stream *h, struct internal_sub *box, 
     char subject[JS_NAME_MAX + 32];
     /* The only replica of a stream keeps its gets through a stall of its disk. */
     atomic_store(&box->yields, h->replica != NULL || box != &h->box);
+    atomic_store(&box->serves_own_clients, h->replica != NULL && box == &h->box);
     for (int i = 0; i < 2; i++) {
         snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%.*s%s", LOG_SLICE(name), i == 0 ? "" : ".>");
         if (subs[i] == NULL)
-            subs[i] = internal_sub_subscribe(box, h->account, slice_str(subject), SLICE_LIT("_sys_"), tag);
+            subs[i] =
+                internal_sub_subscribe(box, h->account, slice_str(subject), SLICE_LIT(INTERNAL_QUEUE), tag);
     }
     return subs[0] != NULL && subs[1] != NULL;
 }
