@@ -11,7 +11,9 @@
 
 #define SEGMENT_FILES 16384 /* A segment is also full once it names this many dirty files. */
 
-#define SYNCS_PER_STEP 64   /* The files of an old segment, or released ones, that one step syncs. */
+#define SYNCS_PER_STEP 64 /* The files of an old segment, or released ones, that one step syncs. */
+#define STATS_PER_FSYNC \
+    128 /* A file that a shared sync has covered needs a stat, of which so many count as an fsync. */
 #define FILES_PER_STEP 1024 /* The files of an old segment that one step looks at. */
 /* The least time in ns between two retirements that erases cause. */
 #define ERASE_RETIRE_INTERVAL_NS INT64_C(5000000000)
@@ -642,7 +644,8 @@ static int sync_next_files(struct storage *st, struct dirty_list *l)
     for (; l->synced + count < l->count && unsynced < most && count < FILES_PER_STEP; count++)
         unsynced += awaits_fsync(l->files[l->synced + count]);
     struct sync_step s = {.files = l->files + l->synced, .left = count};
-    storage_in_parallel(st, &(struct storage_calls){next_file_of_step, sync_file_of_step, &s}, unsynced);
+    storage_in_parallel(st, &(struct storage_calls){next_file_of_step, sync_file_of_step, &s},
+                        unsynced + count / STATS_PER_FSYNC);
     if (s.rc == 0)
         l->synced += count;
     return s.rc;

@@ -1,18 +1,22 @@
 #include "jetstream/directory/run_marks.h"
 
+#include "base/parallel.h"
 #include "base/sync_exemption.h"
 #include "jetstream/directory/account_dirs.h"
 #include "store/journal.h"
 
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
-#define RUNNING   "running"
-#define STOPPED   "stopped"
-#define MARKED    "marked"
-#define VERSION   1
-#define FILE_MAX  (UINT64_C(1) << 30)
-#define DEPTH_MAX 8
-#define DIRECTORY UINT64_MAX /* The size that a directory's row has. */
+#define RUNNING        "running"
+#define STOPPED        "stopped"
+#define MARKED         "marked"
+#define VERSION        1
+#define FILE_MAX       (UINT64_C(1) << 30)
+#define DEPTH_MAX      8
+#define SHARED_ENTRIES 256        /* Several threads walk a directory with so many entries. */
+#define DIRECTORY      UINT64_MAX /* The size that a directory's row has. */
 
 enum { HEAD = 1 + sizeof(uint64_t), ROW = 2 * sizeof(uint64_t) }; /* A row has a path's hash, and a size. */
 
@@ -130,6 +134,7 @@ struct walk {
     /* Gets each path below the root, a directory before its content. */
     void (*visit)(struct walk *, const char *path, uint64_t size);
     struct byte_buf rows;        /* The rows that add_row collects. */
+    unsigned threads;            /* How many threads may call add_row, each on a walk of its own. */
     slice listed;                /* The rows of the `stopped` mark, with which compare_row compares. */
     size_t matches;              /* The number of listed files that were found with their recorded size. */
     struct leftovers *leftovers; /* The leftovers that compare_row collects. */
@@ -158,33 +163,75 @@ static enum part part_of(const char *dir, const char *name, bool is_dir, unsigne
     return PART_LISTED;
 }
 
+/* A directory whose entries one or more threads visit. */
+struct listing {
+    struct walk *walk;
+    const char *dir;
+    unsigned depth;
+    struct files_list names;
+    atomic_size_t next;
+    pthread_mutex_t lock; /* It guards `rc` and the walk's rows. */
+    enum store_rc rc;
+};
+
+static enum store_rc walk_dir(struct walk *w, const char *dir, unsigned depth);
+
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it. */
-static enum store_rc walk_dir(struct walk *w, const char *dir, unsigned depth)
+static enum store_rc walk_entries(struct walk *w, struct listing *l)
 {
     char full[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct files_list l = {0};
-    enum store_rc rc =
-        root_path(w->root, full, "%s", dir) ? files_list_dir(w->root->disk, full, &l) : STORE_INVALID;
-    /* A dangling symbolic link and an unreadable lost+found are no errors. */
-    if (rc == STORE_NOT_FOUND || (depth == 1 && files_errno(rc) == -EACCES))
-        rc = STORE_OK;
-    for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
+    enum store_rc rc = STORE_OK;
+    for (size_t i; rc == STORE_OK && (i = l->next++) < l->names.count;) {
+        const char *name = l->names.names[i];
+        const bool is_dir = l->names.is_dir[i];
         struct disk_stat st = {.size = DIRECTORY};
-        enum part part = part_of(dir, l.names[i], l.is_dir[i], depth);
+        enum part part = part_of(l->dir, name, is_dir, l->depth);
         if (part == PART_IGNORED)
             continue;
-        int n = snprintf(path, sizeof path, "%s%s%s", dir, depth > 0 ? "/" : "", l.names[i]);
+        int n = snprintf(path, sizeof path, "%s%s%s", l->dir, l->depth > 0 ? "/" : "", name);
         if (n >= DISK_PATH_MAX || !root_path(w->root, full, "%s", path))
             rc = STORE_INVALID;
-        else if (!l.is_dir[i])
+        else if (!is_dir)
             rc = files_rc(disk_stat(w->root->disk, full, &st));
         if (rc == STORE_OK && part == PART_LISTED)
             w->visit(w, path, st.size);
-        if (rc == STORE_OK && l.is_dir[i] && depth < DEPTH_MAX)
-            rc = walk_dir(w, path, depth + 1);
+        if (rc == STORE_OK && is_dir && l->depth < DEPTH_MAX)
+            rc = walk_dir(w, path, l->depth + 1);
     }
-    files_free_list(&l);
     return rc;
+}
+
+/* [any thread] Collects the rows of some entries, and adds them to those of the listing's walk. */
+static void *walk_share(void *listing)
+{
+    struct listing *l = listing;
+    struct walk share = {.root = l->walk->root, .visit = l->walk->visit};
+    const enum store_rc rc = walk_entries(&share, l);
+    pthread_mutex_lock(&l->lock);
+    buf_slice(&l->walk->rows, buf_view(&share.rows));
+    l->walk->rows.failed |= share.rows.failed;
+    l->rc = l->rc == STORE_OK ? rc : l->rc;
+    pthread_mutex_unlock(&l->lock);
+    buf_free(&share.rows);
+    return NULL;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it. */
+static enum store_rc walk_dir(struct walk *w, const char *dir, unsigned depth)
+{
+    char full[DISK_PATH_MAX];
+    struct listing l = {.walk = w, .dir = dir, .depth = depth, .lock = PTHREAD_MUTEX_INITIALIZER};
+    l.rc =
+        root_path(w->root, full, "%s", dir) ? files_list_dir(w->root->disk, full, &l.names) : STORE_INVALID;
+    /* A dangling symbolic link and an unreadable lost+found are no errors. */
+    if (l.rc == STORE_NOT_FOUND || (depth == 1 && files_errno(l.rc) == -EACCES))
+        l.rc = STORE_OK;
+    if (l.rc == STORE_OK && w->threads > 1 && l.names.count >= SHARED_ENTRIES)
+        parallel_run(walk_share, &l, w->threads);
+    else if (l.rc == STORE_OK)
+        l.rc = walk_entries(w, &l);
+    files_free_list(&l.names);
+    return l.rc;
 }
 
 static int by_hash(const void *a, const void *b)
@@ -225,9 +272,9 @@ static void add_row(struct walk *w, const char *path, uint64_t size)
     buf_u64(&w->rows, size);
 }
 
-enum store_rc run_mark_stopped(const struct store_root *r, uint64_t generation)
+enum store_rc run_mark_stopped(const struct store_root *r, uint64_t generation, unsigned threads)
 {
-    struct walk w = {.root = r, .visit = add_row};
+    struct walk w = {.root = r, .visit = add_row, .threads = threads};
     enum store_rc rc = walk_store(&w);
     if (rc == STORE_OK && w.rows.failed)
         rc = STORE_NO_MEMORY;

@@ -41,8 +41,8 @@ enum store_rc run_mark_running(const struct store_root *, uint64_t generation);
 /* Removes `running`, and fsyncs that. */
 enum store_rc run_mark_not_running(const struct store_root *);
 /* Writes the `stopped` mark with the list of the store's files, which costs a stat for each. No thread may be
- * changing the files. */
-enum store_rc run_mark_stopped(const struct store_root *, uint64_t generation);
+ * changing the files. Up to `threads` threads share the entries of a large directory. */
+enum store_rc run_mark_stopped(const struct store_root *, uint64_t generation, unsigned threads);
 
 /* The paths of leftovers below the root, each followed by a NUL. A directory stands for all that it holds. */
 struct leftovers {

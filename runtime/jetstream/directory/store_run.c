@@ -275,6 +275,6 @@ int store_run_end(struct store_run *s, struct storage *st, bool lists)
     int rc = storage_close(st);
     if (lists && rc == 0)
         warn_of_mark(s, "its clean stop",
-                     marked == STORE_OK ? run_mark_stopped(s->root, generation) : marked);
+                     marked == STORE_OK ? run_mark_stopped(s->root, generation, s->threads) : marked);
     return rc;
 }

@@ -123,6 +123,7 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, char e
     }
     w->groups = (struct js_storage_thread){.loop = &w->loops->loops[0], .run.fn = run_groups};
     w->bulk = (struct js_storage_thread){.loop = &w->loops->loops[config.count - 1], .run.fn = run_bulk};
+    w->run.threads = alone ? 1 : o->loops->count;
     store_run_options(&w->run, &so);
     if (so.parallel)
         descriptors_overlap_syncs(o->env->disk, so.syncs_max);
