@@ -46,6 +46,9 @@ struct jsz {
     bool refused; /* leader_only is set, and this server is not the meta leader */
     uint64_t streams, consumers, messages, bytes, streams_led, consumers_led;
     struct jsz_stream *documents;
+    /* If it is set, each stream's loop calls this with its index for each of its streams. */
+    void (*visit)(void *ctx, unsigned loop, struct hosted_stream *);
+    void *visit_ctx;
     /* The number of streams that the account `options.account` has on disk, if that account has no
      * JetStream. */
     uint64_t unserved;

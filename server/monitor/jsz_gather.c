@@ -65,6 +65,8 @@ static void add_stream(struct part *p, struct hosted_stream *h)
     p->consumers_led += v.consumers_led;
     p->messages += v.messages;
     p->bytes += v.bytes;
+    if (z->visit != NULL)
+        z->visit(z->visit_ctx, (unsigned)(p - p->g->parts), h);
     bool wanted = z->options.streams && (v.leads || !z->options.stream_leader_only);
     struct jsz_stream *d = wanted && jsz_shows(z, v.account) ? new_stream_json(z, h, &v) : NULL;
     if (d == NULL)

@@ -143,12 +143,14 @@ bool jsz_read_all(struct arena *arena, slice json, int64_t now, struct jsz_row *
     return true;
 }
 
-bool jsz_read_stream(struct arena *arena, slice json, int64_t now, struct stream_row *row)
+bool jsz_read_stream(struct arena *arena, slice json, struct stream_row *row)
 {
-    if (!jsz_read_json(arena, &stream_table, json, row))
-        return false;
-    set_ages(row, now);
-    return true;
+    return jsz_read_json(arena, &stream_table, json, row);
+}
+
+bool jsz_read_consumer(struct arena *arena, slice json, struct consumer_row *row)
+{
+    return jsz_read_json(arena, &consumer_table, json, row);
 }
 
 bool jsz_read_group(struct arena *arena, slice json, struct group_row *row)

@@ -1,4 +1,5 @@
-/* jsz_rows.h: the JSON of /jsz, from midge or the Go server, read into rows for /metrics and /clusterz.
+/* jsz_rows.h: the JSON of /jsz, from midge or the Go server, read into rows for /clusterz.
+ * /metrics has the same rows (metrics_rows.h).
  *
  * [job] A row points into its document and into the arena, and is valid as long as both are. Numbers are
  * doubles, as in Prometheus; NAN means that there is no sample. */
@@ -55,7 +56,8 @@ struct consumer_config_row {
 };
 
 struct consumer_row {
-    slice description; /* The caller sets it from `config`. */
+    slice description; /* Only /metrics sets it. */
+    slice labels;      /* /metrics keeps the text of the row's labels here. */
     slice name, created;
     slice problem; /* Why no client receives the consumer's messages. Usually empty. */
     slice config;  /* JSON; empty if it was not requested */
@@ -112,7 +114,8 @@ struct stream_config_row {
 };
 
 struct stream_row {
-    struct stream_config_row limits; /* The caller sets it from `config`. */
+    struct stream_config_row limits; /* Only /metrics sets it. */
+    slice labels;                    /* /metrics keeps the text of the row's labels here. */
     slice account, account_name, name, raft_group, created;
     slice config; /* JSON; empty if it was not requested */
     struct group_row group;
@@ -137,8 +140,8 @@ struct jsz_row {
  * Unix time, by the clock of the server that wrote the JSON. */
 bool jsz_read_json(struct arena *arena, const struct codec_json_table *table, slice json, void *row);
 bool jsz_read_all(struct arena *arena, slice json, int64_t now, struct jsz_row *row);
-/* Reads the JSON of one stream. The caller sets row->account and row->account_name. */
-bool jsz_read_stream(struct arena *arena, slice json, int64_t now, struct stream_row *row);
+bool jsz_read_stream(struct arena *arena, slice json, struct stream_row *row);
+bool jsz_read_consumer(struct arena *arena, slice json, struct consumer_row *row);
 bool jsz_read_group(struct arena *arena, slice json, struct group_row *row);
 bool jsz_read_stream_config(struct arena *arena, slice json, struct stream_config_row *row);
 bool jsz_read_consumer_config(struct arena *arena, slice json, struct consumer_config_row *row);

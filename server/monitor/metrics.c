@@ -3,7 +3,7 @@
  * Names and labels are those of the NATS exporter for Prometheus, so that its dashboards work. The number of
  * series is bounded: client connections have none, and at most METRICS_ACCOUNTS accounts have theirs. */
 #include "server/monitor/metrics_private.h"
-#include "server/monitor/jsz.h"
+#include "server/monitor/metrics_rows.h"
 #include "server/monitor/subsz.h"
 #include "server/oidc/key_service.h"
 
@@ -309,12 +309,14 @@ struct scrape {
     /* The number of views whose JSON replies are in `answers`. */
     size_t answered;
     struct jsz *jsz; /* NULL without JetStream */
+    struct metrics_collector *collector;
 };
 
 static void free_scrape(struct scrape *s)
 {
     for (size_t i = 0; i < s->answered; i++)
         body_drop(s->answers[i]);
+    metrics_collector_free(s->collector);
     if (s->jsz != NULL)
         jsz_free(s->jsz);
     arena_free(s->arena);
@@ -327,7 +329,7 @@ static void write_views(void *ctx)
     for (size_t i = 0; i < VIEWS; i++)
         views[i].put(&s->server, slice_make(s->answers[i]->bytes, s->answers[i]->len));
     metrics_put_jetstream(&s->jetstream, s->server_name, s->domain, s->ask->monitor->jetstream != NULL,
-                          s->jsz);
+                          s->jsz, s->collector);
     codec_out_put(&s->ask->text.out, slice_str(s->trailer));
     free_scrape(s);
 }
@@ -339,11 +341,11 @@ static void on_jetstream(struct jsz *z, struct net_loop *here)
 
 static void gather_jetstream(struct view_request *a)
 {
-    static const struct jsz_options all = {
-        .accounts = true, .streams = true, .consumers = true, .config = true, .raft = true, .limit = -1};
+    static const struct jsz_options all = {.accounts = true, .limit = -1};
     struct scrape *s = a->view_options;
     s->jsz = jsz_new(a, &all);
-    jsz_gather(s->jsz, on_jetstream); /* jsz_new has ended the request */
+    s->collector = metrics_collect(s->jsz);
+    jsz_gather(s->jsz, on_jetstream);
 }
 
 static void finish_with_jetstream(struct view_request *a)

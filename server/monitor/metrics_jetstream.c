@@ -1,10 +1,10 @@
 /* The JetStream series of /metrics, with the names and labels of the NATS exporter.
  *
- * They come from the documents that /jsz shows. All samples of a metric must be adjacent, so the documents
- * are read once and written metric by metric. At most METRICS_ROWS accounts, streams, consumers and sources
- * have series, in the order of account and stream names; the server_omitted_* series count the rest. */
+ * All samples of a metric must be adjacent, so the rows (metrics_rows.h) are written metric by metric. At
+ * most METRICS_ROWS accounts, streams, consumers and sources have series, in the order of account and stream
+ * names; the server_omitted_* series count the rest. */
 #include "server/monitor/metrics_private.h"
-#include "server/monitor/jsz_rows.h"
+#include "server/monitor/metrics_rows.h"
 
 #include "base/arena.h"
 
@@ -12,9 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define METRICS_ROWS    1000
-#define DESCRIPTION_MAX 256 /* bytes of the label consumer_desc */
-#define COUNT(array)    (sizeof(array) / sizeof((array)[0]))
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 struct writer {
     const struct metrics *m;
@@ -22,13 +20,8 @@ struct writer {
     slice server_name, domain;
     bool clustered;
     struct group_row meta;
-    /* The streams. Their lists of consumers and sources are truncated to the limit. */
-    struct stream_row *rows;
-    size_t count;
-    size_t omitted_streams, omitted_consumers, omitted_sources;
-    size_t leaderless_streams, leaderless_consumers, damaged_streams,
-        tier_failing_streams; /* These counts include the streams and consumers that have no series. */
-    const char *declared;     /* the name of the metric that is being written */
+    struct metrics_rows rows;
+    const char *declared; /* the name of the metric that is being written */
 };
 
 struct metric {
@@ -62,33 +55,57 @@ static void put_leader(const struct writer *w, const char *name, const char *fla
     metrics_put_label(w->m, flag, leads(w, g) ? SLICE_LIT("true") : SLICE_LIT("false"));
 }
 
-/* Begins a sample with the labels of this server. It declares the metric before its first sample. */
-static void begin_server_sample(struct writer *w, const struct metric *metric)
+/* Writes the metric's name, and declares it before its first sample. */
+static void begin_sample(struct writer *w, const struct metric *metric)
 {
     if (w->declared != metric->name)
         metrics_declare(w->m, metric->name, metric->help);
     w->declared = metric->name;
     metrics_begin_sample(w->m, metric->name);
+}
+
+static void put_server_labels(const struct writer *w)
+{
     metrics_put_label(w->m, "server_name", w->server_name);
     metrics_put_label(w->m, "cluster", w->meta.name);
     metrics_put_label(w->m, "domain", w->domain);
     put_leader(w, "meta_leader", "is_meta_leader", &w->meta);
 }
 
-static void begin_account_sample(struct writer *w, const struct metric *metric, slice id, slice name)
+static void begin_server_sample(struct writer *w, const struct metric *metric)
 {
-    begin_server_sample(w, metric);
+    begin_sample(w, metric);
+    put_server_labels(w);
+}
+
+static void put_account_labels(const struct writer *w, slice id, slice name)
+{
+    put_server_labels(w);
     metrics_put_label(w->m, "account_name", name);
     metrics_put_label(w->m, "account", id);
     metrics_put_label(w->m, "account_id", id);
 }
 
-static void begin_stream_sample(struct writer *w, const struct metric *metric, const struct stream_row *r)
+/* Returns a copy of the page from `start` on. It is empty after an allocation failure. */
+static slice copy_text_from(const struct writer *w, size_t start)
 {
-    begin_account_sample(w, metric, r->account, r->account_name);
+    const struct codec_out *out = &w->m->text->out;
+    return codec_out_ok(out) ? arena_copy(w->z->arena, slice_from(codec_out_slice(out), start)) : SLICE_EMPTY;
+}
+
+/* A row has about ten samples, and its labels are escaped only for the first. */
+static void begin_stream_sample(struct writer *w, const struct metric *metric, struct stream_row *r)
+{
+    begin_sample(w, metric);
+    const size_t start = w->m->text->out.len;
+    codec_out_put(&w->m->text->out, r->labels);
+    if (r->labels.len > 0)
+        return;
+    put_account_labels(w, r->account, r->account_name);
     metrics_put_label(w->m, "stream_name", r->name);
     put_leader(w, "stream_leader", "is_stream_leader", &r->group);
     metrics_put_label(w->m, "stream_raft_group", r->raft_group);
+    r->labels = copy_text_from(w, start);
 }
 
 /* ---- the server and its accounts ---- */
@@ -113,17 +130,18 @@ static void put_server(struct writer *w)
                       (double)js_view_max(z->node, false));
     put_server_number(w, "server_omitted_accounts", "JetStream accounts without series.",
                       (double)(z->stats.accounts - at_most(z->account_count, METRICS_ROWS)));
-    put_server_number(w, "server_omitted_streams", "Streams without series.", (double)w->omitted_streams);
+    put_server_number(w, "server_omitted_streams", "Streams without series.",
+                      (double)w->rows.omitted_streams);
     put_server_number(w, "server_omitted_consumers", "Consumers without series.",
-                      (double)w->omitted_consumers);
+                      (double)w->rows.omitted_consumers);
     put_server_number(w, "server_omitted_sources", "Stream sources without series.",
-                      (double)w->omitted_sources);
+                      (double)w->rows.omitted_sources);
     put_server_number(w, "server_leaderless_streams", "Streams on this server that have no leader.",
-                      (double)w->leaderless_streams);
+                      (double)w->rows.leaderless_streams);
     put_server_number(w, "server_leaderless_consumers", "Consumers on this server that have no leader.",
-                      (double)w->leaderless_consumers);
+                      (double)w->rows.leaderless_consumers);
     put_server_number(w, "server_damaged_streams", "Streams whose replica on this server is damaged.",
-                      (double)w->damaged_streams);
+                      (double)w->rows.damaged_streams);
     if (!w->clustered)
         return;
     put_server_number(w, "meta_has_leader", "1: this server knows a meta leader.", w->meta.leader.len > 0);
@@ -145,7 +163,8 @@ static void put_accounts(struct writer *w)
             const struct js_account_view *a = &w->z->accounts[i];
             const double values[] = {(double)a->memory, (double)a->storage, (double)a->max_memory,
                                      (double)a->max_storage};
-            begin_account_sample(w, &all[m], a->name, a->tag);
+            begin_sample(w, &all[m]);
+            put_account_labels(w, a->name, a->tag);
             metrics_end_sample(w->m, values[m]);
         }
     }
@@ -169,11 +188,11 @@ static void put_streams(struct writer *w)
     };
 #undef AT
     for (size_t m = 0; m < COUNT(all); m++) {
-        for (size_t i = 0; i < w->count; i++) {
-            if (!w->rows[i].has_state) /* The stream cannot read its files. */
+        for (size_t i = 0; i < w->rows.count; i++) {
+            if (!w->rows.streams[i].has_state) /* The stream cannot read its files. */
                 continue;
-            begin_stream_sample(w, &all[m], &w->rows[i]);
-            metrics_end_sample(w->m, number_at(&w->rows[i], &all[m]));
+            begin_stream_sample(w, &all[m], &w->rows.streams[i]);
+            metrics_end_sample(w->m, number_at(&w->rows.streams[i], &all[m]));
         }
     }
 }
@@ -187,10 +206,10 @@ static void put_refused_and_skipped(struct writer *w)
          offsetof(struct stream_row, state.refused_copies)},
     };
     for (size_t m = 0; m < COUNT(all); m++) {
-        for (size_t i = 0; i < w->count; i++) {
-            if (number_at(&w->rows[i], &all[m]) > 0) {
-                begin_stream_sample(w, &all[m], &w->rows[i]);
-                metrics_end_sample(w->m, number_at(&w->rows[i], &all[m]));
+        for (size_t i = 0; i < w->rows.count; i++) {
+            if (number_at(&w->rows.streams[i], &all[m]) > 0) {
+                begin_stream_sample(w, &all[m], &w->rows.streams[i]);
+                metrics_end_sample(w->m, number_at(&w->rows.streams[i], &all[m]));
             }
         }
     }
@@ -206,12 +225,12 @@ static void put_repairs(struct writer *w)
         {"stream_lost_messages", "Damaged messages that no replica had, at most.", 0},
     };
     for (size_t m = 0; m < COUNT(all); m++) {
-        for (size_t i = 0; i < w->count; i++) {
-            const struct repair_row *r = &w->rows[i].group.repair;
+        for (size_t i = 0; i < w->rows.count; i++) {
+            const struct repair_row *r = &w->rows.streams[i].group.repair;
             const double values[] = {r->damaged, r->missing, r->repaired, r->lost};
-            if (!w->rows[i].group.has_repair)
+            if (!w->rows.streams[i].group.has_repair)
                 continue;
-            begin_stream_sample(w, &all[m], &w->rows[i]);
+            begin_stream_sample(w, &all[m], &w->rows.streams[i]);
             metrics_end_sample(w->m, values[m]);
         }
     }
@@ -223,7 +242,7 @@ static void put_tier_service(struct writer *w)
     tier_service_stats(js_view_options(w->z->node)->tier, &t);
     put_server_number(w, "server_tier_failing_streams",
                       "Streams on this server that have trouble with their tier.",
-                      (double)w->tier_failing_streams);
+                      (double)w->rows.tier_failing_streams);
     put_server_number(w, "server_tier_unusable",
                       "1: the tier has failed its check since the last start or reload.",
                       t.check.text[0] != '\0');
@@ -255,14 +274,14 @@ static void put_tiers(struct writer *w)
         {"stream_tier_failing", "1: the stream has trouble with its tier now.", 0},
     };
     for (size_t m = 0; m < COUNT(all); m++) {
-        for (size_t i = 0; i < w->count; i++) {
-            const struct tiering_row *t = &w->rows[i].state.tier;
+        for (size_t i = 0; i < w->rows.count; i++) {
+            const struct tiering_row *t = &w->rows.streams[i].state.tier;
             const double values[COUNT(all)] = {t->local_bytes,    t->remote_bytes, t->object_bytes,
                                                t->pending_bytes,  t->lag / 1e9,    t->segments,
                                                t->manifest_bytes, t->errors,       t->problem.len > 0};
-            if (!w->rows[i].state.has_tier)
+            if (!w->rows.streams[i].state.has_tier)
                 continue;
-            begin_stream_sample(w, &all[m], &w->rows[i]);
+            begin_stream_sample(w, &all[m], &w->rows.streams[i]);
             metrics_end_sample(w->m, values[m]);
         }
     }
@@ -272,8 +291,7 @@ enum replica_value { REPLICA_LAG, REPLICA_CURRENT, REPLICA_OFFLINE, REPLICA_VALU
 
 /* Writes one metric for each follower of a group, if this server leads it, because only the leader knows
  * their lag. `stream` is NULL for the meta group. */
-static void put_followers(struct writer *w, const struct metric *all, size_t which,
-                          const struct stream_row *stream)
+static void put_followers(struct writer *w, const struct metric *all, size_t which, struct stream_row *stream)
 {
     const struct group_row *g = stream != NULL ? &stream->group : &w->meta;
     const struct replica_row *r = g->replicas.items;
@@ -302,8 +320,8 @@ static void put_replicas(struct writer *w)
     };
     for (size_t m = 0; m < REPLICA_VALUES; m++) {
         put_followers(w, meta, m, NULL);
-        for (size_t i = 0; i < w->count; i++)
-            put_followers(w, stream, m, &w->rows[i]);
+        for (size_t i = 0; i < w->rows.count; i++)
+            put_followers(w, stream, m, &w->rows.streams[i]);
     }
 }
 
@@ -323,11 +341,11 @@ static void put_mirrors(struct writer *w)
          offsetof(struct origin_row, active)},
     };
     for (size_t m = 0; m < COUNT(all); m++) {
-        for (size_t i = 0; i < w->count; i++) {
-            const struct origin_row *o = &w->rows[i].mirror;
-            if (!w->rows[i].has_mirror)
+        for (size_t i = 0; i < w->rows.count; i++) {
+            const struct origin_row *o = &w->rows.streams[i].mirror;
+            if (!w->rows.streams[i].has_mirror)
                 continue;
-            begin_stream_sample(w, &all[m], &w->rows[i]);
+            begin_stream_sample(w, &all[m], &w->rows.streams[i]);
             metrics_put_label(w->m, "mirror_name", o->name);
             metrics_put_label(w->m, "mirror_api", o->external.api);
             metrics_put_label(w->m, "mirror_deliver", o->external.deliver);
@@ -349,11 +367,11 @@ static void put_sources(struct writer *w)
     /* The label source_index distinguishes sources that read the same stream with different filters. */
     char index[24];
     for (size_t m = 0; m < COUNT(all); m++) {
-        for (size_t i = 0; i < w->count; i++) {
-            const struct origin_row *o = w->rows[i].sources.items;
-            for (size_t k = 0; k < w->rows[i].sources.count; k++) {
+        for (size_t i = 0; i < w->rows.count; i++) {
+            const struct origin_row *o = w->rows.streams[i].sources.items;
+            for (size_t k = 0; k < w->rows.streams[i].sources.count; k++) {
                 snprintf(index, sizeof index, "%zu", k);
-                begin_stream_sample(w, &all[m], &w->rows[i]);
+                begin_stream_sample(w, &all[m], &w->rows.streams[i]);
                 metrics_put_label(w->m, "source_name", o[k].name);
                 metrics_put_label(w->m, "source_api", o[k].external.api);
                 metrics_put_label(w->m, "source_deliver", o[k].external.deliver);
@@ -366,20 +384,24 @@ static void put_sources(struct writer *w)
 
 /* ---- consumers ---- */
 
-static void begin_consumer_sample(struct writer *w, const struct metric *metric,
-                                  const struct stream_row *stream, const struct consumer_row *c)
+static void begin_consumer_sample(struct writer *w, const struct metric *metric, struct stream_row *stream,
+                                  struct consumer_row *c)
 {
     begin_stream_sample(w, metric, stream);
+    const size_t start = w->m->text->out.len;
+    codec_out_put(&w->m->text->out, c->labels);
+    if (c->labels.len > 0)
+        return;
     metrics_put_label(w->m, "consumer_name", c->name);
     put_leader(w, "consumer_leader", "is_consumer_leader", &c->group);
     if (c->description.len > 0) /* Prometheus treats an empty label as absent */
         metrics_put_label(w->m, "consumer_desc", c->description);
+    c->labels = copy_text_from(w, start);
 }
 
-static void put_consumer_metric(struct writer *w, const struct metric *metric,
-                                const struct stream_row *stream)
+static void put_consumer_metric(struct writer *w, const struct metric *metric, struct stream_row *stream)
 {
-    const struct consumer_row *c = stream->consumers.items;
+    struct consumer_row *c = stream->consumers.items;
     for (size_t i = 0; i < stream->consumers.count; i++) {
         double value = number_at(&c[i], metric);
         if (isnan(value))
@@ -407,8 +429,8 @@ static void put_consumers(struct writer *w)
     };
 #undef AT
     for (size_t m = 0; m < COUNT(all); m++) {
-        for (size_t i = 0; i < w->count; i++)
-            put_consumer_metric(w, &all[m], &w->rows[i]);
+        for (size_t i = 0; i < w->rows.count; i++)
+            put_consumer_metric(w, &all[m], &w->rows.streams[i]);
     }
 }
 
@@ -448,9 +470,9 @@ static void put_consumer_features(struct writer *w)
         {{"consumer_unread", "1: messages wait, and no client has read the consumer for a minute.", 0}, ANY},
     };
     for (size_t m = 0; m < COUNT(all); m++) {
-        for (size_t i = 0; i < w->count; i++) {
-            for (size_t k = 0; k < w->rows[i].consumers.count; k++) {
-                const struct consumer_row *c = (const struct consumer_row *)w->rows[i].consumers.items + k;
+        for (size_t i = 0; i < w->rows.count; i++) {
+            for (size_t k = 0; k < w->rows.streams[i].consumers.count; k++) {
+                struct consumer_row *c = (struct consumer_row *)w->rows.streams[i].consumers.items + k;
                 const struct ordering_row *o = &c->ordering;
                 const struct dead_letter_row *d = &c->dead_letter;
                 const bool has[] = {c->group.replicas.count > 0, c->has_ordering, c->has_dead_letter, true};
@@ -460,117 +482,33 @@ static void put_consumer_features(struct writer *w)
                     c->problem.len > 0};
                 if (!has[all[m].feature] || !leads(w, &c->group))
                     continue;
-                begin_consumer_sample(w, &all[m].metric, &w->rows[i], c);
+                begin_consumer_sample(w, &all[m].metric, &w->rows.streams[i], c);
                 metrics_end_sample(w->m, values[m]);
             }
         }
     }
 }
 
-/* ---- choosing the rows ---- */
+/* ---- the page ---- */
 
-/* Counts leaderless, damaged and failing items before METRICS_ROWS is applied, so that alerts also cover the
- * streams and consumers without series. */
-static void count_unhealthy(struct writer *w, const struct stream_row *r)
+/* Returns false on allocation failure. */
+static bool read_rows(struct writer *w, struct metrics_collector *collector)
 {
-    const struct consumer_row *c = r->consumers.items;
-    w->leaderless_streams += w->clustered && r->group.leader.len == 0;
-    w->damaged_streams += r->group.repair.damaged;
-    w->tier_failing_streams += r->state.tier.problem.len > 0;
-    for (size_t i = 0; w->clustered && i < r->consumers.count; i++)
-        w->leaderless_consumers += c[i].group.leader.len == 0;
-}
-
-/* Parses the configurations of a stream and its consumers into the row. Returns false on allocation
- * failure. */
-static bool read_configs(struct arena *arena, struct stream_row *r)
-{
-    struct consumer_row *c = r->consumers.items;
-    for (size_t i = 0; i < r->consumers.count; i++) {
-        struct consumer_config_row config;
-        if (!jsz_read_consumer_config(arena, c[i].config, &config))
-            return false;
-        size_t len = at_most(config.description.len, DESCRIPTION_MAX);
-        while (len > 0 && len < config.description.len && (config.description.ptr[len] & 0xc0) == 0x80)
-            len--; /* Prometheus refuses a page with half a UTF-8 character */
-        c[i].description = slice_first(config.description, len);
-    }
-    return jsz_read_stream_config(arena, r->config, &r->limits);
-}
-
-static int by_name(const void *x, const void *y)
-{
-    const struct stream_row *a = x, *b = y;
-    int c = slice_cmp(a->account, b->account);
-    return c != 0 ? c : slice_cmp(a->name, b->name);
-}
-
-/* Truncates the array to at most *room items, and subtracts the kept items from *room. Returns the number of
- * dropped items. */
-static size_t truncate_array(struct codec_json_array *array, size_t *room)
-{
-    size_t kept = at_most(array->count, *room), lost = array->count - kept;
-    array->count = kept;
-    *room -= kept;
-    return lost;
-}
-
-/* Sorts the rows, so that every scrape chooses the same ones, and applies the limits. */
-static void choose_rows(struct writer *w)
-{
-    const struct jsz *z = w->z;
-    size_t consumers = METRICS_ROWS, sources = METRICS_ROWS, account = 0; /* z->accounts is sorted too */
-    qsort(w->rows, w->count, sizeof *w->rows, by_name);
-    for (size_t i = 0; i < w->count; i++) {
-        struct stream_row *r = &w->rows[i];
-        while (account < z->account_count && slice_cmp(z->accounts[account].name, r->account) < 0)
-            account++;
-        r->account_name = account < z->account_count ? z->accounts[account].tag : r->account;
-        count_unhealthy(w, r);
-        if (i == METRICS_ROWS)
-            consumers = sources = 0;
-        w->omitted_consumers += truncate_array(&r->consumers, &consumers);
-        w->omitted_sources += truncate_array(&r->sources, &sources);
-    }
-    w->count = at_most(w->count, METRICS_ROWS);
-    w->omitted_streams = (size_t)z->streams - w->count;
-}
-
-/* Parses the JSON of the meta group and of all streams into the writer's rows. Returns false on allocation
- * failure. */
-static bool read_rows(struct writer *w)
-{
-    const struct jsz *z = w->z;
-    if (z->stats.meta != NULL && (!codec_out_ok(&z->stats.meta->out) ||
-                                  !jsz_read_group(z->arena, codec_out_slice(&z->stats.meta->out), &w->meta)))
-        return false;
-    w->rows = arena_array(z->arena, (size_t)z->streams + 1, sizeof *w->rows);
-    if (w->rows == NULL)
-        return false;
-    for (const struct jsz_stream *d = z->documents; d != NULL; d = d->next) {
-        struct stream_row *r = &w->rows[w->count++];
-        if (!codec_out_ok(&d->document.out) ||
-            !jsz_read_stream(z->arena, codec_out_slice(&d->document.out), z->now, r))
-            return false;
-        r->account = d->account;
-    }
-    choose_rows(w);
-    for (size_t i = 0; i < w->count; i++) {
-        if (!read_configs(z->arena, &w->rows[i]))
-            return false;
-    }
-    return true;
+    const struct text *meta = w->z->stats.meta;
+    return (meta == NULL || (codec_out_ok(&meta->out) &&
+                             jsz_read_group(w->z->arena, codec_out_slice(&meta->out), &w->meta))) &&
+           metrics_choose_rows(collector, &w->rows);
 }
 
 void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, bool enabled,
-                           const struct jsz *z)
+                           const struct jsz *z, struct metrics_collector *collector)
 {
     struct writer w = {.m = m,
                        .z = z,
                        .server_name = server_name,
                        .domain = domain,
                        .clustered = z != NULL && js_node_cluster(z->node) != NULL};
-    if (z != NULL && !read_rows(&w)) {
+    if (z != NULL && !read_rows(&w, collector)) {
         codec_out_room(&m->text->out, TEXT_MAX + 1); /* Marks the output as failed. */
         return;
     }

@@ -56,10 +56,10 @@ void metrics_put_gateways(const struct metrics *m, slice gatewayz);
 /* ---- metrics_jetstream.c [job] ---- */
 
 struct jsz;
-/* Writes the JetStream series. `z` has all accounts, streams and consumers with their configuration and Raft
- * groups. It is NULL for a server without JetStream (not `enabled`), and while JetStream's threads are
- * stalled. */
+struct metrics_collector;
+/* Writes the JetStream series. `z` has all accounts, and the collector its streams and consumers. Both are
+ * NULL for a server without JetStream (not `enabled`), and while JetStream's threads are stalled. */
 void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, bool enabled,
-                           const struct jsz *z);
+                           const struct jsz *z, struct metrics_collector *);
 
 #endif

@@ -23,8 +23,13 @@ void metrics_declare(const struct metrics *m, const char *name, const char *help
  * text \xNN. */
 static void put_quoted(struct codec_out *out, slice s)
 {
+    size_t plain = 0;
+    while (plain < s.len && s.ptr[plain] < 0x80 && s.ptr[plain] != '\\' && s.ptr[plain] != '"' &&
+           s.ptr[plain] != '\n')
+        plain++;
     codec_out_byte(out, '"');
-    for (size_t i = 0, len; i < s.len; i += len) {
+    codec_out_put(out, slice_first(s, plain));
+    for (size_t i = plain, len; i < s.len; i += len) {
         uint32_t c;
         char invalid[8];
         len = utf8_decode(slice_from(s, i), &c);
@@ -41,7 +46,10 @@ static void put_quoted(struct codec_out *out, slice s)
 
 void metrics_begin_sample(const struct metrics *m, const char *name)
 {
-    text_printf(m->text, "%s_%s{server_id=", m->prefix, name);
+    codec_out_put(&m->text->out, slice_str(m->prefix));
+    codec_out_byte(&m->text->out, '_');
+    codec_out_put(&m->text->out, slice_str(name));
+    codec_out_put(&m->text->out, SLICE_LIT("{server_id="));
     put_quoted(&m->text->out, m->server_id);
 }
 
@@ -56,10 +64,22 @@ void metrics_put_label(const struct metrics *m, const char *name, slice value)
 void metrics_end_sample(const struct metrics *m, double value)
 {
     char text[FLOAT_TEXT_MAX];
-    if (value > -1e18 && value < 1e18 && value == (double)(long long)value)
-        text_printf(m->text, "} %lld\n", (long long)value);
-    else
-        text_printf(m->text, "} %s\n", float_text(value, text));
+    struct codec_out *out = &m->text->out;
+    const long long ns = value > 0 && value < 1e6 ? (long long)(value * 1e9 + 0.5) : 0;
+    codec_out_put(out, SLICE_LIT("} "));
+    if (value > -1e18 && value < 1e18 && value == (double)(int64_t)value) {
+        struct codec_json_writer number = codec_json_writer_on(out);
+        codec_json_int(&number, (int64_t)value);
+    } else if (value >= 1e-4 && value < 1e6 && (double)ns / 1e9 == value) {
+        /* This is float_text's result for a duration, which that function finds only by trial. */
+        size_t len = (size_t)snprintf(text, sizeof text, "%lld.%09lld", ns / 1000000000, ns % 1000000000);
+        while (text[len - 1] == '0')
+            len--;
+        codec_out_put(out, slice_make(text, len));
+    } else {
+        codec_out_put(out, slice_str(float_text(value, text)));
+    }
+    codec_out_byte(out, '\n');
 }
 
 void metrics_put_number(const struct metrics *m, const char *name, const char *help, double value)

@@ -538,6 +538,8 @@ void warn_of_update(const struct consumer *, const struct consumer_config *old);
 void warn_of_eviction(struct consumer *, uint64_t seq, int64_t now);
 void warn_of_overtaking(struct consumer *, int64_t now);
 void warnings_write(struct codec_json_writer *, const struct consumer *, int64_t now);
+/* Returns the text of `midge_problem`, or NULL. */
+const char *problem_text(const struct consumer *, int64_t now);
 
 /* ---- problems.c ---- */
 #define LOST_STATE_TEXT \

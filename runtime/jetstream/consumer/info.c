@@ -1,5 +1,6 @@
 /* The consumer's info document (jetstream-api.md 9.2). */
 #include "jetstream/consumer/consumer_private.h"
+#include "jetstream/consumer/figures.h"
 
 static void put_position(struct codec_json_writer *w, const char *key, struct consumer_position p,
                          int64_t active)
@@ -71,17 +72,69 @@ static uint64_t shown_ack_pending(const struct consumer_state *s)
     return unacked > gone ? unacked - gone : 0;
 }
 
-/* Writes the consumer's positions and its counts of outstanding messages and pull requests. */
-static void put_progress(struct codec_json_writer *w, const struct consumer *c, bool monitors)
+static struct consumer_figures figures_of(const struct consumer *c, bool monitors)
 {
     const struct consumer_state *s = state_of(c);
-    put_position(w, "delivered", monitors && c->sink->decided != NULL ? passed_position(s) : s->delivered,
-                 c->last_delivery);
-    put_position(w, "ack_floor", shown_floor(s, c->settings.order_by), c->last_ack);
-    codec_json_put_uint(w, "num_ack_pending", shown_ack_pending(s));
-    codec_json_put_uint(w, "num_redelivered", c->config.max_deliver == 1 ? 0 : s->redelivered.count);
-    codec_json_put_int(w, "num_waiting", c->waiting.count);
-    codec_json_put_uint(w, "num_pending", num_pending_at_most(c));
+    return (struct consumer_figures){.delivered = monitors && c->sink->decided != NULL ? passed_position(s)
+                                                                                       : s->delivered,
+                                     .floor = shown_floor(s, c->settings.order_by),
+                                     .last_delivery = c->last_delivery,
+                                     .last_ack = c->last_ack,
+                                     .ack_pending = shown_ack_pending(s),
+                                     .redelivered = c->config.max_deliver == 1 ? 0 : s->redelivered.count,
+                                     .waiting = (uint64_t)c->waiting.count,
+                                     .pending = num_pending_at_most(c)};
+}
+
+struct consumer_figures consumer_follower_figures(const struct consumer_config *c,
+                                                  const struct consumer_state *s)
+{
+    return (struct consumer_figures){.delivered = passed_position(s),
+                                     .floor = shown_floor(s, consumer_settings_of(c).order_by),
+                                     .last_delivery = STORE_TIME_NONE,
+                                     .last_ack = STORE_TIME_NONE,
+                                     .ack_pending = shown_ack_pending(s),
+                                     .redelivered = s->redelivered.count,
+                                     .pending = s->waiting};
+}
+
+/* Writes the consumer's positions and its counts of outstanding messages and pull requests. */
+static void put_progress(struct codec_json_writer *w, struct consumer_figures f)
+{
+    put_position(w, "delivered", f.delivered, f.last_delivery);
+    put_position(w, "ack_floor", f.floor, f.last_ack);
+    codec_json_put_uint(w, "num_ack_pending", f.ack_pending);
+    codec_json_put_uint(w, "num_redelivered", f.redelivered);
+    codec_json_put_uint(w, "num_waiting", f.waiting);
+    codec_json_put_uint(w, "num_pending", f.pending);
+}
+
+static void bring_up_to_date(struct consumer *c, int64_t now)
+{
+    catch_up(c, now);
+    (void)waiting_sweep(c, false, now);
+    (void)count_new(c); /* Monitoring does not wait, and then shows an upper bound. */
+}
+
+struct consumer_figures consumer_monitor_figures(struct consumer *c, int64_t now)
+{
+    bring_up_to_date(c, now);
+    struct consumer_figures f = figures_of(c, true);
+    f.problem = problem_text(c, now);
+    return f;
+}
+
+static void put_features(struct codec_json_writer *w, struct consumer *c, bool monitors)
+{
+    if (is_ordered(c))
+        order_write(w, c, !monitors);
+    if (c->settings.dead_letter.len > 0)
+        dead_letters_write(w, c);
+}
+
+void consumer_monitor_features_write(struct codec_json_writer *w, struct consumer *c)
+{
+    put_features(w, c, true);
 }
 
 /* Writes the fields of put_progress as they were before the first delivery. */
@@ -98,9 +151,7 @@ static void put_beginning(struct codec_json_writer *w, const struct consumer *c)
 static void write_info_fields(struct codec_json_writer *w, struct consumer *c, slice cluster, int64_t now,
                               bool config, bool begins, bool monitors)
 {
-    catch_up(c, now);
-    (void)waiting_sweep(c, false, now);
-    (void)count_new(c); /* Monitoring does not wait, and then shows an upper bound. */
+    bring_up_to_date(c, now);
     codec_json_put_string(w, "stream_name", c->stream->config->name);
     codec_json_put_string(w, "name", name_of(c));
     js_time_put(w, "created", c->created);
@@ -111,7 +162,7 @@ static void write_info_fields(struct codec_json_writer *w, struct consumer *c, s
     if (begins)
         put_beginning(w, c);
     else
-        put_progress(w, c, monitors);
+        put_progress(w, figures_of(c, monitors));
     put_cluster(w, cluster);
     if (c->bound)
         codec_json_put_bool(w, "push_bound", true);
@@ -122,10 +173,7 @@ static void write_info_fields(struct codec_json_writer *w, struct consumer *c, s
     js_time_put(w, "ts", wall_of(c, now));
     if (c->config.priority_groups.count > 0)
         put_group(w, c);
-    if (is_ordered(c))
-        order_write(w, c, !monitors);
-    if (c->settings.dead_letter.len > 0)
-        dead_letters_write(w, c);
+    put_features(w, c, monitors);
     warnings_write(w, c, now);
 }
 
@@ -160,12 +208,7 @@ void consumer_follower_info_write(struct codec_json_writer *w, slice stream, sli
         codec_json_key(w, SLICE_LIT("config"));
         consumer_config_write(w, c);
     }
-    put_position(w, "delivered", passed_position(s), STORE_TIME_NONE);
-    put_position(w, "ack_floor", shown_floor(s, consumer_settings_of(c).order_by), STORE_TIME_NONE);
-    codec_json_put_uint(w, "num_ack_pending", shown_ack_pending(s));
-    codec_json_put_uint(w, "num_redelivered", s->redelivered.count);
-    codec_json_put_int(w, "num_waiting", 0);
-    codec_json_put_uint(w, "num_pending", s->waiting);
+    put_progress(w, consumer_follower_figures(c, s));
     put_cluster(w, cluster);
     js_time_put(w, "ts", wall);
 }

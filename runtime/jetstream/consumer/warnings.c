@@ -175,13 +175,17 @@ void warn_of_overtaking(struct consumer *c, int64_t now)
 
 /* ---- the info ---- */
 
+const char *problem_text(const struct consumer *c, int64_t now)
+{
+    return awaits_reset(c) ? LOST_STATE_TEXT : is_unread(c, now) ? UNREAD_TEXT : NULL;
+}
+
 void warnings_write(struct codec_json_writer *w, const struct consumer *c, int64_t now)
 {
     bool any = false;
-    if (awaits_reset(c))
-        codec_json_put_string(w, "midge_problem", SLICE_LIT(LOST_STATE_TEXT));
-    else if (is_unread(c, now))
-        codec_json_put_string(w, "midge_problem", SLICE_LIT(UNREAD_TEXT));
+    const char *problem = problem_text(c, now);
+    if (problem != NULL)
+        codec_json_put_string(w, "midge_problem", slice_str(problem));
     for (size_t i = 0; i < WARNINGS; i++) {
         if (!warnings[i].applies(c))
             continue;

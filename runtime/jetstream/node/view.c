@@ -8,6 +8,7 @@
 #include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/view_figures.h"
 #include "jetstream/stream/policy.h"
 
 /* ---- accounts ---- */
@@ -189,30 +190,74 @@ static void put_cluster(const struct hosted_stream *h, bool consumer, const stru
     codec_json_object_end(w);
 }
 
+static slice leader_of(const struct hosted_stream *h, const struct consumer_replica *r)
+{
+    const struct js_node *n = h->shard->node;
+    if (r == NULL)
+        return n->clustered != NULL ? n->options.server : SLICE_EMPTY;
+    const struct js_peer *leader = js_node_peer(r->member.node, consumer_replica_leader(r));
+    return leader != NULL ? leader->name : SLICE_EMPTY;
+}
+
+void js_view_consumers(struct hosted_stream *h, bool direct,
+                       void (*fn)(void *ctx, const struct js_consumer_view *), void *ctx)
+{
+    JS_ASSERT_OWNER(h->shard);
+    for (size_t i = 0; i < h->consumers.hosted.count; i++) {
+        struct hosted_consumer *c = h->consumers.hosted.items[i].value;
+        const struct consumer_config *config = consumer_config(c->engine);
+        if (is_direct(config) == direct)
+            fn(ctx, &(struct js_consumer_view){consumer_name(c->engine), config->description,
+                                               leader_of(h, c->replica), h, c->engine, c->replica});
+    }
+    for (const struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next) {
+        if (consumer_replica_is_follower(r) && is_direct(&r->config) == direct)
+            fn(ctx, &(struct js_consumer_view){slice_str(r->name), r->config.description, leader_of(h, r), h,
+                                               NULL, r});
+    }
+}
+
+struct consumer_figures js_view_consumer_figures(const struct js_consumer_view *c)
+{
+    return c->engine != NULL ? consumer_monitor_figures(c->engine, js_shard_now(c->stream->shard))
+                             : consumer_follower_figures(&c->replica->config,
+                                                         consumer_store_state(c->replica->instance.state));
+}
+
+/* Only a leader knows the lag of the followers. */
+void js_view_consumer_details(const struct js_consumer_view *c, struct codec_json_writer *w)
+{
+    if (c->engine != NULL)
+        consumer_monitor_features_write(w, c->engine);
+    if (c->engine != NULL && c->replica != NULL)
+        put_cluster(c->stream, true, c->replica, w);
+}
+
+struct consumer_list {
+    struct codec_json_writer *writer;
+    const char *key;
+    bool config, any;
+};
+
+static void write_consumer(void *ctx, const struct js_consumer_view *c)
+{
+    struct consumer_list *l = ctx;
+    begin_consumer(l->writer, l->key, &l->any);
+    if (c->engine != NULL)
+        consumer_monitor_info_write(l->writer, c->engine, js_shard_now(c->stream->shard), l->config);
+    else
+        consumer_replica_view(c->replica, l->writer, l->config);
+    if (c->stream->shard->node->clustered != NULL)
+        put_cluster(c->stream, true, c->replica, l->writer);
+    codec_json_object_end(l->writer);
+}
+
 static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w, const char *key,
                             bool direct, int parts)
 {
-    bool any = false, config = (parts & JS_VIEW_CONFIG) != 0;
-    int64_t now = js_shard_now(h->shard);
-    for (size_t i = 0; i < h->consumers.hosted.count; i++) {
-        struct hosted_consumer *c = h->consumers.hosted.items[i].value;
-        if (is_direct(consumer_config(c->engine)) != direct)
-            continue;
-        begin_consumer(w, key, &any);
-        consumer_monitor_info_write(w, c->engine, now, config);
-        if (h->shard->node->clustered != NULL)
-            put_cluster(h, true, c->replica, w);
-        codec_json_object_end(w);
-    }
-    for (const struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next) {
-        if (!consumer_replica_is_follower(r) || is_direct(&r->config) != direct)
-            continue;
-        begin_consumer(w, key, &any);
-        consumer_replica_view(r, w, config);
-        put_cluster(h, true, r, w);
-        codec_json_object_end(w);
-    }
-    if (any)
+    struct consumer_list list = {.writer = w, .key = key, .config = (parts & JS_VIEW_CONFIG) != 0};
+    js_view_consumers(h, direct, write_consumer, &list);
+    if (list.any)
         codec_json_array_end(w);
 }
 
@@ -244,12 +289,17 @@ static void put_consumer_group(struct codec_json_writer *w, slice name, slice gr
     codec_json_object_end(w);
 }
 
-/* Writes the names of the Raft groups. In a cluster, the assignment of a stream or consumer with one replica
- * has a group name too. */
+/* In a cluster, the assignment of a stream or consumer with one replica has a group name too. */
+static slice group_name_of(const struct hosted_stream *h)
+{
+    return h->replica != NULL ? replica_member(h)->config.name : slice_str(h->group.name);
+}
+
+/* Writes the names of the Raft groups. */
 static void write_groups(const struct hosted_stream *h, struct codec_json_writer *w, bool consumers)
 {
     bool any = false;
-    slice group = h->replica != NULL ? replica_member(h)->config.name : slice_str(h->group.name);
+    const slice group = group_name_of(h);
     if (group.len == 0)
         return;
     codec_json_put_string(w, "stream_raft_group", group);
@@ -272,6 +322,30 @@ void js_view_groups(const struct hosted_stream *h,
         fn(ctx, replica_member(h)->config.name, replica_group(h));
     for (const struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next)
         fn(ctx, r->member.config.name, r->member.group);
+}
+
+struct js_stream_figures js_view_stream_figures(struct hosted_stream *h)
+{
+    JS_ASSERT_OWNER(h->shard);
+    const struct stream_config *config = stream_config(h->engine);
+    return (struct js_stream_figures){
+        .account = h->account->name,
+        .name = slice_str(h->name),
+        .raft_group = group_name_of(h),
+        .leader = replica_group(h) == NULL ? h->shard->node->options.server : SLICE_EMPTY,
+        .max_msgs = config->max_msgs,
+        .max_bytes = config->max_bytes,
+        .has_state = has_counts(h),
+        .numbers = has_counts(h) ? stream_figures_of(h->engine) : (struct stream_figures){}};
+}
+
+void js_view_stream_details(struct hosted_stream *h, struct codec_json_writer *w)
+{
+    if (replica_group(h) != NULL)
+        put_cluster(h, false, NULL, w);
+    if (has_counts(h))
+        stream_tier_state_write(h->engine, w);
+    write_origins(h, w);
 }
 
 void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int parts)

@@ -1,5 +1,6 @@
 /* Writes the `state` of a stream's info. */
 #include "jetstream/stream/stream_private.h"
+#include "jetstream/stream/figures.h"
 
 #include "tier/tier.h"
 #include "jetstream/config/js_time.h"
@@ -35,10 +36,29 @@ static void write_lost(struct stream *s, struct codec_json_writer *w)
     codec_json_object_end(w);
 }
 
+struct stream_figures stream_figures_of(struct stream *s)
+{
+    struct stream_figures f = {.consumers = stream_consumer_count(s),
+                               .refused_copies = s->misses.counts[MISS_REFUSED_COPY]};
+    store_state(s->store, &f.state);
+    f.state.num_subjects += s->tier != NULL ? tier_folded_subjects(s->tier) : 0;
+    return f;
+}
+
+void stream_tier_state_write(struct stream *s, struct codec_json_writer *w)
+{
+    if (s->tier == NULL)
+        return;
+    codec_json_key(w, SLICE_LIT("state"));
+    codec_json_object(w);
+    tiering_write(s, w);
+    codec_json_object_end(w);
+}
+
 void stream_state_write(struct stream *s, struct codec_json_writer *w, const struct stream_info_options *o)
 {
-    struct store_state st;
-    store_state(s->store, &st);
+    const struct stream_figures f = stream_figures_of(s);
+    const struct store_state st = f.state;
     codec_json_object(w);
     codec_json_put_uint(w, "messages", st.msgs);
     codec_json_put_uint(w, "bytes", st.bytes);
@@ -46,7 +66,6 @@ void stream_state_write(struct stream *s, struct codec_json_writer *w, const str
     js_time_put(w, "first_ts", st.first_ts);
     codec_json_put_uint(w, "last_seq", st.last);
     js_time_put(w, "last_ts", st.last_ts);
-    st.num_subjects += s->tier != NULL ? tier_folded_subjects(s->tier) : 0;
     if (st.num_subjects > 0)
         codec_json_put_uint(w, "num_subjects", st.num_subjects);
     if (o->lists != NULL)
@@ -58,7 +77,7 @@ void stream_state_write(struct stream *s, struct codec_json_writer *w, const str
     write_lost(s, w);
     if (s->consumer_registry.holder != NULL)
         s->consumer_registry.holder->write_state(s->consumer_registry.holder, w);
-    codec_json_put_uint(w, "consumer_count", o->consumers > 0 ? o->consumers : stream_consumer_count(s));
+    codec_json_put_uint(w, "consumer_count", o->consumers > 0 ? o->consumers : f.consumers);
     misses_write(s, w);
     tiering_write(s, w);
     codec_json_object_end(w);

@@ -527,11 +527,14 @@ const char *consumer_replica_health_error(const struct consumer_replica *r, char
     return group_member_health_error(&r->member, text);
 }
 
+raft_id consumer_replica_leader(const struct consumer_replica *r)
+{
+    return consumer_replica_is_follower(r) ? js_group_state(r->member.group).leader
+                                           : js_cluster_self(r->member.node->cluster);
+}
+
 void consumer_replica_put(const struct consumer_replica *r, struct codec_json_writer *w)
 {
-    bool leads = !consumer_replica_is_follower(r);
-    raft_id leader =
-        leads ? js_cluster_self(r->member.node->cluster) : js_group_state(r->member.group).leader;
-    group_member_put(&r->member, leader, leads, w);
+    group_member_put(&r->member, consumer_replica_leader(r), !consumer_replica_is_follower(r), w);
     codec_json_object_end(w);
 }

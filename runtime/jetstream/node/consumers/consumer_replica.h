@@ -98,6 +98,8 @@ const char *consumer_replica_health_error(const struct consumer_replica *, char 
 /* Writes the fields of a follower's info, without `cluster`, into an open JSON object. `config` includes the
  * configuration. */
 void consumer_replica_view(const struct consumer_replica *, struct codec_json_writer *, bool config);
+/* Returns the group's leader, or 0 if none is known. */
+raft_id consumer_replica_leader(const struct consumer_replica *);
 /* Writes the `cluster` object of the consumer's info. */
 void consumer_replica_put(const struct consumer_replica *, struct codec_json_writer *);
 

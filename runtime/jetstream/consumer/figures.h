@@ -1,0 +1,23 @@
+/* figures.h: the numbers of a consumer's info, for monitoring that needs no JSON.
+ *
+ * Owner thread: the stream's. */
+#ifndef JETSTREAM_CONSUMER_FIGURES_H
+#define JETSTREAM_CONSUMER_FIGURES_H
+
+#include "jetstream/consumer/consumer.h"
+
+struct consumer_figures {
+    struct consumer_position delivered, floor;
+    int64_t last_delivery, last_ack; /* Unix time in ns, or STORE_TIME_NONE */
+    uint64_t ack_pending, redelivered, waiting, pending;
+    const char *problem; /* A static text that says why no client gets its messages, or NULL. */
+};
+
+/* These return what consumer_monitor_info_write and consumer_follower_info_write show. */
+struct consumer_figures consumer_monitor_figures(struct consumer *, int64_t now);
+struct consumer_figures consumer_follower_figures(const struct consumer_config *,
+                                                  const struct consumer_state *);
+/* Writes the members of that info for ordering by key and for dead letters, if the consumer uses these. */
+void consumer_monitor_features_write(struct codec_json_writer *, struct consumer *);
+
+#endif

@@ -1,0 +1,19 @@
+/* figures.h: the numbers of a stream's state, for monitoring that needs no JSON.
+ *
+ * Owner thread: the stream's. */
+#ifndef JETSTREAM_STREAM_FIGURES_H
+#define JETSTREAM_STREAM_FIGURES_H
+
+#include "jetstream/stream/stream.h"
+
+struct stream_figures {
+    struct store_state state;
+    uint64_t consumers, refused_copies;
+};
+
+/* Returns what stream_state_write shows. */
+struct stream_figures stream_figures_of(struct stream *);
+/* Writes the member `state` with nothing but `midge_tier`, if the stream has a tier. */
+void stream_tier_state_write(struct stream *, struct codec_json_writer *);
+
+#endif
