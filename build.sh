@@ -32,6 +32,7 @@ Without apt-get or root, it names what is missing, and goes on if that is option
                           the first argument measures an earlier build, too
   bench speed [NAME...]   measure the headline loads and latencies beside the Go server, Redis and the machine's limit
   bench service [NAME...] compare completed work, errors and pauses with the Go server, on bad links and in outages
+  bench wide [NAME...]    measure thousands of streams and consumers, and rarer operations, at two sizes beside the Go server
   bench instructions [NAME...]
                           count the instructions for a message in ten loads, and compare them with a --baseline
   bench page              measure the servers for docs/performance.md in one run

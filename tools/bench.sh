@@ -12,6 +12,7 @@
 # `bench.sh slow-disk` runs tests/bench/slow_disk.py: four loads with an fsync of 4 ms.
 # `bench.sh cloud-disk` runs tests/bench/cloud_disk.py: a cluster with an fsync of 2 ms, in both modes of replica_ack.
 # `bench.sh service` runs tests/bench/service.py: the same jobs on both servers, on bad links and through outages.
+# `bench.sh wide` runs tests/bench/wide.py: thousands of streams and consumers, and rarer operations, at two sizes.
 # `bench.sh instructions` runs tests/bench/instructions.py, which counts instructions with valgrind.
 # `bench.sh page` measures all of docs/performance.md, and writes build/bench/page.md. It, `speed` and the two disks measure an optimized build.
 # `bench.sh costs` runs bench_costs.sh, which measures all of docs/internals/costs.md.
@@ -42,6 +43,11 @@ if [ "${1:-}" = service ]; then
     [ -x "$go" ] || tests/prepare.sh
     tests/certs.sh build/certs
     exec tests/bench/service.py --midge "$midge" --go "$go" "${@:2}"
+fi
+if [ "${1:-}" = wide ]; then
+    [ -n "${MIDGE:-}" ] || ./build.sh build release programs
+    [ -x "$go" ] || tests/prepare.sh
+    exec tests/bench/wide.py --midge "$midge" --go "$go" --baseline "$baseline" "${@:2}"
 fi
 if [ "${1:-}" = instructions ]; then
     [ -n "${MIDGE:-}" ] || ./build.sh build release programs

@@ -314,6 +314,45 @@ static uint64_t expiry_of_n_messages_by_ttl(unsigned loops, unsigned n)
     return expiry(loops, n, ",\"allow_msg_ttl\":true", "Nats-TTL: 1s");
 }
 
+/* The time lies just before the last message, so a scan would pass all others. */
+static uint64_t gets_by_time_among_n_messages(unsigned loops, unsigned n)
+{
+    char time[40];
+    start_stream(loops, ",\"allow_direct\":true");
+    publish(n, 10, NULL);
+    sim_server_run(server, SECOND);
+    sim_client_send(client, "PUB s.last reply 5\r\nfound\r\n");
+    sim_client_expect(client, "\"seq\":");
+    write_text("{\"last_by_subj\":\"s.last\"}");
+    request("DIRECT.GET.S", "Nats-Time-Stamp: ");
+    snprintf(time, sizeof time, "%s", sim_client_expect(client, "\r\n"));
+    sim_client_expect(client, "found");
+    count();
+    for (unsigned i = 0; i < JOB; i++) {
+        write_text("{\"start_time\":\"%s\"}", time);
+        request("DIRECT.GET.S", "found");
+    }
+    return count();
+}
+
+static uint64_t finding_a_subject_among_n_streams(unsigned loops, unsigned n)
+{
+    char name[48];
+    start(loops, JETSTREAM);
+    for (unsigned i = 0; i < n; i++) {
+        snprintf(name, sizeof name, "STREAM.CREATE.S%u", i);
+        write_text("{\"name\":\"S%u\",\"storage\":\"memory\",\"subjects\":[\"s.%u.>\",\"t.%u\"]}", i, i, i);
+        request(name, "did_create");
+    }
+    count();
+    for (unsigned i = 0; i < JOB; i++) {
+        snprintf(name, sizeof name, "\"streams\":[\"S%u\"]", i % n);
+        write_text(i % 2 == 0 ? "{\"subject\":\"s.%u.*\"}" : "{\"subject\":\"t.%u\"}", i % n);
+        request("STREAM.NAMES", name);
+    }
+    return count();
+}
+
 static uint64_t a_stream_with_n_crossing_subjects(unsigned loops, unsigned n)
 {
     start(loops, JETSTREAM);
@@ -442,6 +481,8 @@ static void check_shape(const char *name, uint64_t (*shape)(unsigned, unsigned),
     X(a_list_of_n_last_messages, 300, 10)         \
     X(expiry_of_n_messages_by_age, 300, 10)       \
     X(expiry_of_n_messages_by_ttl, 300, 10)       \
+    X(gets_by_time_among_n_messages, 500, 1)      \
+    X(finding_a_subject_among_n_streams, 50, 1)   \
     X(a_stream_with_n_crossing_subjects, 200, 10) \
     X(a_start_with_n_accounts, 30, 10)            \
     X(an_isolated_leaf_joins_n_others, 10, 1)     \

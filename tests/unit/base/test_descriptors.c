@@ -1,7 +1,9 @@
 /* Lasting files share a budget of descriptors, and behave as open files while they have none. */
 #include "base/blocking.h"
 #include "base/descriptors.h"
+#include "base/shared_sync.h"
 #include "sim/sim_disk.h"
+#include "sim/sim_file_system.h"
 #include "store/files.h"
 #include "store/storage_edit.h"
 #include "unit.h"
@@ -273,6 +275,49 @@ static void kept_descriptors_are_bounded_and_no_loop_syncs_them(void)
     end(create("/d/f"));
 }
 
+enum { SHARING_BUDGET = 4 * SHARED_SYNC_MIN };
+
+static void begin_sharing(void)
+{
+    begin(SHARING_BUDGET);
+    descriptors_sync_with(disk, count_wake, NULL);
+    shared_sync_with(disk, sim_file_system_open);
+    shared_sync_in(disk, "/d");
+}
+
+static void many_kept_descriptors_share_one_sync(void)
+{
+    begin_sharing();
+    write_files(SHARING_BUDGET);
+    while (descriptors_sync_next(disk)) {
+    }
+    CU_ASSERT(descriptors_kept(disk) == SHARING_BUDGET / 4 && calls(SIM_SYNC) == 1);
+    sim_disk_crash(sim);
+    sim_disk_start(sim);
+    CU_ASSERT(holds("/d/0", "a") && holds("/d/500", "a"));
+    end(create("/d/f"));
+}
+
+static void a_shared_sync_covers_only_earlier_writes_and_ends_with_any_failure(void)
+{
+    begin_sharing();
+    struct disk_file *f = create("/d/f");
+    const uint64_t before = shared_sync_ticket(disk);
+    shared_sync_run(disk, SHARED_SYNC_MIN - 1);
+    CU_ASSERT_FALSE(shared_sync_covers(disk, before, "/d/f"));
+    shared_sync_run(disk, SHARED_SYNC_MIN);
+    const uint64_t after = shared_sync_ticket(disk);
+    CU_ASSERT(shared_sync_covers(disk, before, "/d/f") && !shared_sync_covers(disk, after, "/d/f"));
+    CU_ASSERT_FALSE(shared_sync_covers(disk, before, "/elsewhere"));
+    sim_disk_fail(sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
+    CU_ASSERT_EQUAL(disk_sync(f), -EIO);
+    for (int i = 0; i < 2; i++) {
+        shared_sync_run(disk, SHARED_SYNC_MIN);
+        CU_ASSERT_FALSE(shared_sync_covers(disk, after, "/d/f"));
+    }
+    end(f);
+}
+
 /* A disk without contents that any thread may use. It counts fsyncs, and fails those of `bad_file`. */
 static const struct disk_ops empty_ops;
 static struct disk_file good_file = {&empty_ops}, bad_file = {&empty_ops};
@@ -346,6 +391,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(removed_and_disposable_files_are_not_kept),
     UNIT_TEST(the_error_of_a_background_fsync_reaches_the_owner),
     UNIT_TEST(kept_descriptors_are_bounded_and_no_loop_syncs_them),
+    UNIT_TEST(many_kept_descriptors_share_one_sync),
+    UNIT_TEST(a_shared_sync_covers_only_earlier_writes_and_ends_with_any_failure),
     UNIT_TEST(a_writer_beyond_the_budget_waits_once_for_many_files),
 };
 UNIT_MAIN("the budget of descriptors", tests)

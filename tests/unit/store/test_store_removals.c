@@ -242,7 +242,41 @@ static void test_a_replica_erases_a_purged_message_again(void)
     stop(&r);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_a_replica_erases_a_purged_message_again),
+/* Each round ends with the ack of another job, and with a kill, a power cut or a stop. */
+static void test_an_emptied_queue_keeps_its_block(void)
+{
+    enum { JOBS = 3, ROUNDS = 9 };
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct rig r;
+        struct store_state st;
+        start(&r, seed);
+        r.o.block_size = 100000;
+        r.o.sync = seed % 2 == 0 ? STORE_SYNC_ALWAYS : STORE_SYNC_INTERVAL;
+        up(&r);
+        for (uint64_t round = 0; round < ROUNDS; round++) {
+            put(&r, "abc");
+            const uint64_t unlinks = sim_disk_counts(r.sim)->calls[SIM_UNLINK];
+            for (uint64_t job = 0; job < JOBS; job++)
+                drop(&r, round * JOBS + 1 + (round + job) % JOBS, STORE_REMOVE);
+            CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+            CU_ASSERT_EQUAL_FATAL(sim_disk_counts(r.sim)->calls[SIM_UNLINK], unlinks);
+            if (round < 2 * JOBS) {
+                die(&r, round < JOBS);
+            } else {
+                down(&r);
+                up(&r);
+            }
+            store_state(r.s, &st);
+            CU_ASSERT(st.msgs == 0 && st.last == (round + 1) * JOBS && st.first == st.last + 1 &&
+                      st.last_ts == NOW);
+        }
+        check_next(&r, ROUNDS * JOBS + 1);
+        stop(&r);
+    }
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(test_an_emptied_queue_keeps_its_block),
+                                         UNIT_TEST(test_a_replica_erases_a_purged_message_again),
                                          UNIT_TEST(test_truncation_removes_tombstone_of_torn_record),
                                          UNIT_TEST(test_overwritten_value_stays_gone),
                                          UNIT_TEST(test_evicted_message_stays_gone),
