@@ -123,6 +123,7 @@ struct raft {
     struct raft_addr voted_to; /* the inbox that our last vote went to */
     raft_id leader;
     bool had_leader;
+    int64_t leap_waits_until;  /* See raft_defers_vote. It is 0 until a vote is deferred under this leader. */
     uint64_t followed_through; /* it has had no leader in a later term; UINT64_MAX: unknown */
     uint64_t led_in;           /* its term as the last leader that this process has known, or 0 */
     bool own_vote;             /* candidate: our own vote is on the disk */

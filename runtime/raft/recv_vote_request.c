@@ -1,5 +1,6 @@
 /* A candidate asks for our vote. */
 #include "raft/raft_private.h"
+#include "raft/rollback.h"
 
 /* "If votedFor is null or candidateId, and candidate's log is at least as up-to-date as receiver's log, grant
  * vote." Our log is what we acknowledged, even if some of it was lost since. */
@@ -95,7 +96,7 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
     if (may_vote && r->initializing && !raft_forgot(r))
         empty = false;
     /* A candidate of our own term is no follower any more: it voted for itself, so may_vote is false. */
-    if (may_vote && r->role == RAFT_FOLLOWER && log_is_enough(r, q)) {
+    if (may_vote && r->role == RAFT_FOLLOWER && log_is_enough(r, q) && !raft_defers_vote(r, q->last_term)) {
         if (r->vote != q->candidate) {
             r->vote = q->candidate;
             r->state_dirty = true;
@@ -115,7 +116,7 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
         (raft_own_change_pending(r) || q->last_index == 0))
         raft_learner_ends(r);
     if (new_term && r->vote == 0 && !was_candidate && !r->observer && !r->learner && !r->paused)
-        raft_campaign_soon(r); /* ours is the better log */
+        raft_campaign_soon(r); /* Ours is the better log, or has the first try. */
     if (r->role == RAFT_CANDIDATE)
         break_tie(r, q);
     answer(r, q, reply, false, empty);

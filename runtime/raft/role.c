@@ -53,6 +53,7 @@ void raft_set_leader(struct raft *r, raft_id leader)
     r->leader = leader;
     if (leader != 0) {
         r->had_leader = true;
+        r->leap_waits_until = 0;
         r->followed_through = UINT64_MAX;
         r->led_in = leader == r->cfg.id ? r->term : 0;
         r->preferred = false;

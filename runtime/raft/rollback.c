@@ -2,13 +2,16 @@
  * lost power just after its firm receipts (receipts.c).
  *
  * That quorum elects a leader without entries that another member has committed. Its history is the one that
- * goes on, because clients have used it since. Two rules make that so:
+ * goes on, because clients have used it since. Three rules make that so:
  *
  *   1. A member that has had no leader since its start campaigns with at least `restart_term`, which comes
  *      from the clock. So the new history reuses no term of the lost one, and outranks it in every election.
  *      That includes a stream or consumer that begins again because all its members have lost their logs.
  *      Only the chosen first leader of a new group knows that no history was lost.
- *   2. A member whose committed entries contradict its leader's log reports RAFT_NOTE_DIVERGED. */
+ *   2. A member whose committed entries contradict its leader's log reports RAFT_NOTE_DIVERGED.
+ *   3. Under early clocks, a lost restart outranks the new history. So the members that have had a leader
+ *      first try an election among themselves when they meet a log from a restart that they have not seen.
+ *      If that restart belongs to their history and has committed an entry, they are no quorum. */
 #include "raft/rollback.h"
 
 #include "raft/raft_private.h"
@@ -37,6 +40,15 @@ uint64_t raft_next_term(const struct raft *r)
     bool may_lack_commits = !r->had_leader || (r->cfg.commits_written && r->matched_term == 0);
     bool leaps = may_lack_commits && (r->log.last > 0 || begins_again) && r->cfg.restart_term > r->term;
     return leaps ? r->cfg.restart_term : r->term + 1;
+}
+
+bool raft_defers_vote(struct raft *r, uint64_t last_term)
+{
+    if (!r->had_leader || r->log.last == 0 || last_term <= raft_end(r).term + RAFT_TERM_LEAP)
+        return false;
+    if (r->leap_waits_until == 0)
+        r->leap_waits_until = r->now + RAFT_ELECTION_MIN;
+    return r->now < r->leap_waits_until;
 }
 
 /* Returns true if the leader's entry at `theirs` contradicts a committed entry here. A snapshot's term can be

@@ -1,6 +1,8 @@
 /* Moves a consumer back after its stream was rolled back (epochs.h). */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "raft/raft.h"
+
 #include <inttypes.h>
 
 const struct stream_epoch *epochs_after(const struct stream_epochs *all, uint64_t term)
@@ -11,6 +13,18 @@ const struct stream_epoch *epochs_after(const struct stream_epochs *all, uint64_
             first = e;
     }
     return first;
+}
+
+const struct stream_epoch *epochs_branch_of(const struct stream_epochs *all, uint64_t term)
+{
+    const struct stream_epoch *next = epochs_after(all, term), *before = NULL;
+    if (next == NULL || !next->continues)
+        return next;
+    for (const struct stream_epoch *e = all->slots; e < all->slots + EPOCHS_KEPT; e++) {
+        if (e->term > 0 && e->term <= term && (before == NULL || e->term > before->term))
+            before = e;
+    }
+    return before != NULL && term > before->term + RAFT_TERM_LEAP ? before : next;
 }
 
 /* Returns 0 if the state names no term of this group. */
@@ -24,7 +38,7 @@ uint64_t epochs_trusted_through(const struct stream_epochs *all, const struct co
                                 const struct consumer_state *s)
 {
     uint64_t term = all->newest > 0 ? term_of(all, s) : 0;
-    const struct stream_epoch *next = term > 0 ? epochs_after(all, term) : NULL;
+    const struct stream_epoch *next = term > 0 ? epochs_branch_of(all, term) : NULL;
     if (next == NULL)
         return UINT64_MAX;
     uint64_t reset = remarks_get(&s->remarks, REMARK_RESET, REMARK_ONLY).a;

@@ -526,7 +526,7 @@ static void compare_histories(const struct js_cluster *c, struct js_hello *h, sl
         return;
     h->clock = get_u64(wall.ptr) / RAFT_MS;
     h->branched = js_restarts_outrank(c, restarts);
-    js_meetings_judge(c, h, js_restarts_skip(restarts));
+    js_meetings_judge(c, h, restarts);
 }
 
 bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)

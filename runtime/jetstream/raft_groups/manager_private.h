@@ -398,6 +398,18 @@ bool js_generations_read(struct js_cluster *, raft_id sender, slice members, sli
 /* Has an outdated volume reviewed, and lets the generation grow if that is due. Call it once a second. */
 void js_generations_tick(struct js_cluster *);
 
+/* ---- list_file.c: a list and a number in the meta group's directory; all on the API loop ---- */
+
+struct js_list_file {
+    const char *name, *contents; /* The log names the contents after a failure. */
+    size_t item_size, max;       /* The bytes of one item, and of the longest list. */
+};
+/* Has the file replaced soon, and logs a failure. */
+void js_list_file_save(const struct js_cluster *, const struct js_list_file *, uint64_t number, slice list);
+/* Reads the file. A missing or damaged one leaves the results as they are. Returns 0 or -errno. */
+int js_list_file_load(const struct js_cluster *, const struct js_list_file *, uint64_t *number, uint8_t *list,
+                      size_t *len);
+
 /* ---- restarts.c: the restarts of the whole cluster; all on the API loop ---- */
 
 enum { JS_RESTART_SIZE = 32, JS_RESTARTS_MAX = 16 * JS_RESTART_SIZE };
@@ -426,6 +438,8 @@ size_t js_restarts_write(const struct js_cluster *, uint8_t *out);
 void js_restarts_follow(struct js_cluster *, slice part);
 /* Returns whether that part shows another history, whose terms could lose against ours. */
 bool js_restarts_outrank(const struct js_cluster *, slice part);
+/* Returns the lowest clock of that part's restarts that are a leap after the term, or UINT64_MAX. */
+uint64_t js_restarts_lowest_after(slice part, uint64_t term);
 /* Returns what follows that part in a hello. */
 slice js_restarts_skip(slice part);
 /* Returns the term of the last recorded restart, or 0. */
@@ -436,8 +450,9 @@ uint64_t js_restarts_newest(const struct js_cluster *);
 enum { JS_MEETINGS_HEAD = 20, JS_MEETING_SIZE = 24, JS_MEETINGS_MAX = RAFT_PEERS_MAX * JS_MEETING_SIZE };
 
 struct js_meetings {
-    uint64_t claim; /* The lowest clock at this server's last meeting, or 0 if it has had a leader since. */
-    bool has_met;   /* This server has recorded a meeting since its start. */
+    uint64_t claim;   /* The lowest clock at this server's last meeting, or 0 if it has had a leader since. */
+    bool has_met;     /* This server has recorded a meeting since its start. */
+    bool was_claimed; /* `claim` is from before this server's start. */
     size_t len;
     uint8_t list[JS_MEETINGS_MAX]; /* The last meeting of each member. */
 };
@@ -448,11 +463,11 @@ void js_meetings_end_claim(struct js_cluster *);
 /* Writes the last part of a hello, which has at most JS_MEETINGS_HEAD + JS_MEETINGS_MAX bytes, and returns
  * its size. */
 size_t js_meetings_write(const struct js_cluster *, uint8_t *out);
-/* Sets `meets` and `last_term` of a member's hello from that part, and `branched` if the member claims a
- * meeting that our history lacks, under clocks that could lose against ours. */
-void js_meetings_judge(const struct js_cluster *, struct js_hello *, slice part);
+/* Sets `meets` and `last_term` of a member's hello from its restarts and what follows them. Sets `branched`
+ * if one side claims a meeting that the other lacks, and the member's clocks could lose against ours. */
+void js_meetings_judge(const struct js_cluster *, struct js_hello *, slice restarts);
 /* Takes the meetings from that part of a member's hello, which has been kept. Returns true if this server has
- * recorded a meeting of its own, which the caller must announce. */
+ * recorded a meeting or claim of its own, which the caller must announce. */
 bool js_meetings_read(struct js_cluster *, slice part);
 /* Takes over that part of the leader's hello, which may be empty. This server must be current. */
 void js_meetings_follow(struct js_cluster *, slice part);

@@ -4,65 +4,37 @@
  * starts records a *meeting* as soon as it has hellos from a quorum, and *claims* it until it has a meta
  * leader. Servers store and pass on each member's last meeting, unless they have a restart that the meeting
  * had not reached. The quorum of a later restart has a participant, so its leader learns of the meeting, and
- * a follower takes its leader's records. A claim that a later restart lacks therefore shows a rollback.
+ * a follower takes its leader's records. A claim that a later restart lacks therefore shows a rollback. The
+ * side whose clocks were later waits, whether it has the claim or the restart.
+ *
+ * Two servers are a quorum of a stream. If they are none of the meta group, they claim their last meetings
+ * again. A member that knows a later meeting of theirs then sees that they have run after losing it.
  *
  * The exception is a meeting that all other participants have lost in a crash. The servers then wait for a
  * further member, although they need not. */
 #include "jetstream/raft_groups/manager_private.h"
 
-#include "base/crc32c.h"
-#include "jetstream/directory/root.h"
-#include "store/storage_edit.h"
+#include "store/format/bytes.h"
 
 /* The fields of a meeting, 8 bytes each. The upper half of MARK counts the server's meetings, and the lower
  * half is random. REACHED is the highest term of the participants' last meta entries. */
 enum { SERVER = 0, MARK = 8, REACHED = 16 };
 /* A hello has the term of the sender's last entry, `claim`, the number of meetings, and those. */
 enum { PART_TERM = 0, PART_CLAIM = 8, PART_COUNT = 16, PART_LIST = JS_MEETINGS_HEAD };
-/* The file has a CRC-32C of the rest, `claim`, and the list. */
-enum { FILE_CLAIM = 4, FILE_LIST = 12, FILE_MAX = FILE_LIST + JS_MEETINGS_MAX };
-
-static bool path_of(const struct js_cluster *c, char path[DISK_PATH_MAX])
-{
-    return root_path(&(struct store_root){.dir = c->options.dir}, path, "%.*s/_js_/_meta_/meetings",
-                     ROOT_TEXT(c->wires[c->api_loop->index].account->name));
-}
+static const struct js_list_file file = {"meetings", "the starts of the members", JS_MEETING_SIZE,
+                                         JS_MEETINGS_MAX};
 
 static void save(const struct js_cluster *c)
 {
-    const struct js_meetings *m = &c->meetings;
-    char path[DISK_PATH_MAX];
-    uint8_t head[FILE_LIST] = {0};
-    struct byte_buf file = {0};
-    put_u64(head + FILE_CLAIM, m->claim);
-    buf_slice(&file, slice_make(head, sizeof head));
-    buf_slice(&file, slice_make(m->list, m->len));
-    int rc = file.failed ? -ENOMEM : path_of(c, path) ? 0 : -ENAMETOOLONG;
-    if (rc == 0) {
-        put_u32(file.ptr, crc32c(slice_from(buf_view(&file), FILE_CLAIM)));
-        rc = storage_put_later(c->options.ports[c->api_loop->index], path, buf_view(&file));
-    }
-    buf_free(&file);
-    if (rc != 0)
-        log_limited(c->options.log, LOG_WRN, "JetStream could not record the starts of the members: %s",
-                    store_rc_text(files_rc(rc)));
+    js_list_file_save(c, &file, c->meetings.claim, slice_make(c->meetings.list, c->meetings.len));
 }
 
 int js_meetings_open(struct js_cluster *c)
 {
     struct js_meetings *m = &c->meetings;
-    char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
-    enum store_rc rc =
-        path_of(c, path) ? files_read(c->options.env->disk, path, FILE_MAX, &file) : STORE_NOT_FOUND;
-    if (rc == STORE_OK && file.len >= FILE_LIST && (file.len - FILE_LIST) % JS_MEETING_SIZE == 0 &&
-        get_u32(file.ptr) == crc32c(slice_from(buf_view(&file), FILE_CLAIM))) {
-        m->claim = get_u64(file.ptr + FILE_CLAIM);
-        m->len = file.len - FILE_LIST;
-        memcpy(m->list, file.ptr + FILE_LIST, m->len);
-    }
-    buf_free(&file);
-    return files_trouble(rc) ? files_errno(rc) : 0;
+    const int error = js_list_file_load(c, &file, &m->claim, m->list, &m->len);
+    m->was_claimed = m->claim != 0;
+    return error;
 }
 
 /* ---- the list ---- */
@@ -145,18 +117,21 @@ static struct attendance attendance_up_to(const struct js_cluster *c, const stru
 }
 
 /* A quorum without a later restart can run without the members that have one, so it replaces a meeting that
- * has needed those. Returns true if this server has a new meeting. */
+ * has needed those. Returns true if this server has a new meeting or claim. */
 static bool meet(struct js_cluster *c, const struct raft_status *s)
 {
     struct js_meetings *m = &c->meetings;
     if (s->had_leader || s->pindex == 0)
         return false;
     struct attendance a = attendance_up_to(c, s, s->pterm);
+    const bool claims_again = a.count > 1 && a.count < s->quorum && m->claim == 0;
+    if (claims_again)
+        m->claim = a.clock;
     if (a.count < s->quorum)
         a = attendance_up_to(c, s, UINT64_MAX);
     if (a.count < s->quorum ||
         (m->has_met && !is_leap_after(field_of(own_list(c), c->self, REACHED), a.reached)))
-        return false;
+        return claims_again;
     uint8_t meeting[JS_MEETING_SIZE];
     uint32_t random;
     env_random(c->options.env, &random, sizeof random);
@@ -166,6 +141,7 @@ static bool meet(struct js_cluster *c, const struct raft_status *s)
     put(m, &s->peers, meeting);
     m->claim = a.clock;
     m->has_met = true;
+    m->was_claimed = false;
     return true;
 }
 
@@ -189,20 +165,34 @@ size_t js_meetings_write(const struct js_cluster *c, uint8_t *out)
     return PART_LIST + m->len;
 }
 
-void js_meetings_judge(const struct js_cluster *c, struct js_hello *h, slice part)
+/* Returns whether the second list neither has the server's meeting from the first, nor a later one. */
+static bool lacks(slice list, slice other, raft_id server)
 {
-    const slice own = own_list(c);
+    const uint64_t mark = field_of(list, server, MARK), known = field_of(other, server, MARK);
+    return known != mark && known >> 32 <= mark >> 32;
+}
+
+void js_meetings_judge(const struct js_cluster *c, struct js_hello *h, slice restarts)
+{
+    const struct js_meetings *m = &c->meetings;
+    const slice own = own_list(c), part = js_restarts_skip(restarts);
     slice list;
     if (!read_list(part, &list))
         return;
-    const uint64_t claim = get_u64(part.ptr + PART_CLAIM), restart = js_restarts_newest(c);
+    const uint64_t claim = get_u64(part.ptr + PART_CLAIM), restart = js_restarts_newest(c),
+                   reached = field_of(own, c->self, REACHED);
+    const bool claims_conflict =
+        claim != 0 && m->claim != 0 && lacks(own, list, c->self) && lacks(list, own, h->server);
     h->last_term = get_u64(part.ptr + PART_TERM);
     h->branched |= h->leader == 0 && claim != 0 && !is_leap_after(claim, restart) &&
                    is_leap_after(restart, field_of(list, h->server, REACHED)) &&
                    field_of(list, h->server, MARK) != field_of(own, h->server, MARK);
+    h->branched |= m->was_claimed && lacks(own, list, c->self) &&
+                   (is_leap_after(m->claim, js_restarts_lowest_after(restarts, reached)) ||
+                    (claims_conflict && is_leap_after(m->claim, claim)));
     /* A meeting with a server from a history that lacks our claim would replace the evidence. */
-    h->meets = !h->branched &&
-               (c->meetings.claim == 0 || !is_leap_after(h->last_term, field_of(own, c->self, REACHED)) ||
+    h->meets = !h->branched && !(claims_conflict && is_leap_after(claim, m->claim)) &&
+               (m->claim == 0 || !is_leap_after(h->last_term, reached) ||
                 field_of(list, c->self, MARK) == field_of(own, c->self, MARK));
 }
 
@@ -232,7 +222,10 @@ void js_meetings_follow(struct js_cluster *c, slice part)
 {
     struct js_meetings *m = &c->meetings;
     slice list;
-    if (!read_list(part, &list) || slice_eq(list, own_list(c))) {
+    const bool has_list = read_list(part, &list);
+    if (has_list && get_u64(part.ptr + PART_CLAIM) != 0) /* No restart has replaced the claims yet. */
+        return;
+    if (!has_list || slice_eq(list, own_list(c))) {
         js_meetings_end_claim(c);
         return;
     }

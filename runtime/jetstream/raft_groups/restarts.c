@@ -11,55 +11,25 @@
  * a branch. */
 #include "jetstream/raft_groups/manager_private.h"
 
-#include "base/crc32c.h"
-#include "jetstream/directory/root.h"
 #include "raft/rollback.h"
-#include "store/storage_edit.h"
+#include "store/format/bytes.h"
 
 /* The fields of a restart, 8 bytes each. MARK is random, or 0 if a later leader has recorded the restart. */
 enum { BEFORE = 0, TERM = 8, LOWEST = 16, MARK = 24 };
-/* The file has a CRC-32C of the rest, `unled`, and the list. */
-enum { UNLED_AT = 4, LIST_AT = 12, FILE_MAX = LIST_AT + JS_RESTARTS_MAX };
-
-static bool path_of(const struct js_cluster *c, char path[DISK_PATH_MAX])
-{
-    return root_path(&(struct store_root){.dir = c->options.dir}, path, "%.*s/_js_/_meta_/restarts",
-                     ROOT_TEXT(c->wires[c->api_loop->index].account->name));
-}
+static const struct js_list_file file = {"restarts", "the cluster's restarts", JS_RESTART_SIZE,
+                                         JS_RESTARTS_MAX};
 
 static void save(const struct js_cluster *c)
 {
-    const struct js_restarts *r = &c->restarts;
-    char path[DISK_PATH_MAX];
-    uint8_t file[FILE_MAX];
-    const slice bytes = slice_make(file, LIST_AT + r->len);
-    put_u64(file + UNLED_AT, r->unled);
-    memcpy(file + LIST_AT, r->list, r->len);
-    put_u32(file, crc32c(slice_from(bytes, UNLED_AT)));
-    int rc = path_of(c, path) ? storage_put_later(c->options.ports[c->api_loop->index], path, bytes)
-                              : -ENAMETOOLONG;
-    if (rc != 0)
-        log_limited(c->options.log, LOG_WRN, "JetStream could not record the cluster's restarts: %s",
-                    store_rc_text(files_rc(rc)));
+    js_list_file_save(c, &file, c->restarts.unled, slice_make(c->restarts.list, c->restarts.len));
 }
 
 int js_restarts_open(struct js_cluster *c)
 {
     struct js_restarts *r = &c->restarts;
-    char path[DISK_PATH_MAX];
-    struct byte_buf file = {0};
-    enum store_rc rc =
-        path_of(c, path) ? files_read(c->options.env->disk, path, FILE_MAX, &file) : STORE_NOT_FOUND;
-    if (rc == STORE_OK && file.len >= LIST_AT && (file.len - LIST_AT) % JS_RESTART_SIZE == 0 &&
-        get_u32(file.ptr) == crc32c(slice_from(buf_view(&file), UNLED_AT))) {
-        r->unled = get_u64(file.ptr + UNLED_AT);
-        r->len = file.len - LIST_AT;
-        memcpy(r->list, file.ptr + LIST_AT, r->len);
-    }
     const int64_t wall = env_wall_ns(c->options.env);
     r->started = wall >= RAFT_MS ? (uint64_t)(wall / RAFT_MS) : 1;
-    buf_free(&file);
-    return files_trouble(rc) ? files_errno(rc) : 0;
+    return js_list_file_load(c, &file, &r->unled, r->list, &r->len);
 }
 
 void js_restarts_note_start(struct js_cluster *c)
@@ -155,6 +125,18 @@ void js_restarts_follow(struct js_cluster *c, slice part)
     r->len = list.len;
     r->unled = 0;
     save(c);
+}
+
+uint64_t js_restarts_lowest_after(slice part, uint64_t term)
+{
+    slice list;
+    uint64_t lowest = UINT64_MAX;
+    (void)read_list(part, &list);
+    for (size_t i = 0; i < list.len; i += JS_RESTART_SIZE) {
+        if (get_u64(list.ptr + i + TERM) > term + RAFT_TERM_LEAP && get_u64(list.ptr + i + LOWEST) < lowest)
+            lowest = get_u64(list.ptr + i + LOWEST);
+    }
+    return lowest;
 }
 
 /* A snapshot's term can be too low by up to RAFT_TERM_LEAP, so only a larger overlap counts. */

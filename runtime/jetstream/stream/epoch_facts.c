@@ -19,7 +19,7 @@ void stream_epochs_reset(struct stream *s, slice group)
 void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
 {
     const struct stream_epochs *all = &s->view.epochs;
-    uint8_t oldest = 0, value[4 * UV_MAX_BYTES];
+    uint8_t oldest = 0, value[5 * UV_MAX_BYTES];
     for (uint8_t slot = 0; slot < (uint8_t)EPOCHS_KEPT; slot++) {
         /* An epoch from a later term means that all members have lost their terms, so it is erased. */
         if (all->slots[slot].term > term)
@@ -34,6 +34,7 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
     n += put_uv(value + n, index);
     /* Under a wrong clock, two histories can reach the same term. This number tells their runs apart. */
     n += put_uv(value + n, (uint32_t)hash_fold(s->facts.index.seed, FACT_EPOCH));
+    n += put_uv(value + n, all->opened_term > 0 && all->newest > all->opened_term + RAFT_TERM_LEAP);
     (void)stream_record(s, FACT_EPOCH, slice_make(&oldest, 1), slice_make(value, n));
 }
 
@@ -46,7 +47,9 @@ void stream_epochs_apply_fact(struct stream *s, const struct fact *f)
     struct byte_reader r = byte_reader_of(f->value);
     uint64_t group = take_uv(&r), term = take_uv(&r), index = take_uv(&r);
     bool valid = !r.bad && group == (uint64_t)all->group && term <= RAFT_NUMBER_MAX;
-    all->slots[f->name.ptr[0]] = (struct stream_epoch){valid ? term : 0, index, f->as_of};
+    (void)take_uv(&r); /* Earlier releases have written neither the run's number nor the flag. */
+    const bool continues = take_uv(&r) == 1 && !r.bad;
+    all->slots[f->name.ptr[0]] = (struct stream_epoch){valid ? term : 0, index, f->as_of, continues};
     all->newest = 0;
     for (size_t i = 0; i < EPOCHS_KEPT; i++)
         all->newest = all->slots[i].term > all->newest ? all->slots[i].term : all->newest;

@@ -53,18 +53,23 @@ static void publish(const char *body, unsigned count)
 }
 
 /* Acknowledges all that the consumer delivers, and returns how many of those messages have the body. */
-static unsigned drain(unsigned n, const char *body)
+static unsigned drain_through(unsigned server, unsigned n, const char *body)
 {
     unsigned count = 0;
     for (;;) {
-        const char *reply = rig_request(rig, 0, false, text_of("$JS.API.CONSUMER.MSG.NEXT.S.c%u", n),
+        const char *reply = rig_request(rig, server, false, text_of("$JS.API.CONSUMER.MSG.NEXT.S.c%u", n),
                                         "{\"batch\":1,\"no_wait\":true}", RIG_SECOND);
         const char *ack = strstr(reply, "$JS.ACK.");
         if (ack == NULL)
             return count;
         count += strstr(reply, body) != NULL;
-        CU_ASSERT(rig_expect(rig, 0, text_of("%.*s", (int)strcspn(ack, " "), ack), "+ACK", "MSG"));
+        CU_ASSERT(rig_expect(rig, server, text_of("%.*s", (int)strcspn(ack, " "), ack), "+ACK", "MSG"));
     }
+}
+
+static unsigned drain(unsigned n, const char *body)
+{
+    return drain_through(0, n, body);
 }
 
 static void take_older_snapshots(void)
@@ -74,14 +79,19 @@ static void take_older_snapshots(void)
     volume_snapshot_take(rig->servers[1]);
 }
 
-static void roll_back(void)
+static void roll_back_after(int64_t ns)
 {
-    rig_run(rig, 3 * RIG_SECOND);
+    rig_run(rig, ns);
     volume_snapshot_take(rig->servers[2]);
     for (unsigned i = 0; i < 3; i++) {
         operator_end(&op, i, SIM_END_KILL);
         volume_snapshot_restore(rig->servers[i]);
     }
+}
+
+static void roll_back(void)
+{
+    roll_back_after(3 * RIG_SECOND);
 }
 
 enum { MANY_LOST = 1, MANY_NEW = 2, LOST_ELECTIONS = 4, COMPACTED = 8, VARIANTS = 16 };
@@ -300,8 +310,9 @@ static void new_jobs_outlast_a_snapshot_from_a_later_run(void)
 enum { JOINS_LAST, JOINS_AT_ONCE, MEETS_ONE, JOININGS, MEETS_ONE_TWICE };
 
 /* As above, but the quorum is restarted with the right time before the third server joins. If `awaits_meta`
- * is false, that can be before the quorum has elected a meta leader. */
-static void check_corrected_clocks(uint64_t seed, unsigned joining, bool awaits_meta)
+ * is false, that can be before the quorum has elected a meta leader. Without `lost_meta`, the third snapshot
+ * is from before such an election too. */
+static void check_corrected_clocks(uint64_t seed, unsigned joining, bool awaits_meta, bool lost_meta)
 {
     open_cluster(seed, ",\"retention\":\"workqueue\"");
     add_consumer(0, 3);
@@ -312,10 +323,12 @@ static void check_corrected_clocks(uint64_t seed, unsigned joining, bool awaits_
         operator_end(&op, i, SIM_END_STOP);
     start(0, 2);
     publish("lost", 4);
-    CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.INFO.S.c0", "", "\"num_pending\":6"));
-    CU_ASSERT_EQUAL(drain(0, "lost"), 4);
-    CU_ASSERT(operator_await_health(&op, 2));
-    roll_back();
+    if (lost_meta) {
+        CU_ASSERT(rig_await(rig, 0, "$JS.API.CONSUMER.INFO.S.c0", "", "\"num_pending\":6"));
+        CU_ASSERT_EQUAL(drain(0, "lost"), 4);
+        CU_ASSERT(operator_await_health(&op, 2));
+    }
+    roll_back_after(lost_meta ? 3 * RIG_SECOND : 100 * RIG_MS);
     for (unsigned i = 0; i < 2; i++)
         sim_server_skew(rig->servers[i], -250 * RIG_SECOND);
     start(0, 0);
@@ -352,17 +365,23 @@ static void check_corrected_clocks(uint64_t seed, unsigned joining, bool awaits_
 static void new_jobs_outlast_a_correction_of_the_clocks(void)
 {
     for (unsigned seed = 1; seed <= 6; seed++) {
-        check_corrected_clocks(seed, seed % JOININGS, true);
-        check_corrected_clocks(seed, seed % 2 == 0 ? JOINS_LAST : JOINS_AT_ONCE, false);
+        check_corrected_clocks(seed, seed % JOININGS, true, true);
+        check_corrected_clocks(seed, seed % 2 == 0 ? JOINS_LAST : JOINS_AT_ONCE, false, true);
     }
 }
 
 static void new_jobs_outlast_a_stop_before_the_meta_election(void)
 {
     for (unsigned seed = 1; seed <= 12; seed++) {
-        check_corrected_clocks(seed, MEETS_ONE, false);
-        check_corrected_clocks(seed, MEETS_ONE_TWICE, false);
+        check_corrected_clocks(seed, MEETS_ONE, false, true);
+        check_corrected_clocks(seed, MEETS_ONE_TWICE, false, true);
     }
+}
+
+static void new_jobs_outlast_a_snapshot_from_the_first_seconds_of_a_restart(void)
+{
+    for (unsigned seed = 1; seed <= 12; seed++)
+        check_corrected_clocks(seed, seed % JOININGS, seed % 2 == 0, false);
 }
 
 /* Two servers are stopped soon after their start. The first then misses a restart, and later forms the quorum
@@ -555,7 +574,97 @@ static void a_restored_founder_does_not_begin_in_the_first_term(void)
     rig_close(rig);
 }
 
+/* Two of five servers return to a time before a restart, with early clocks, and take jobs without a meta
+ * leader. `order` gets the stream's replicas, of which these are the first two, and then the other servers.
+ */
+static void take_jobs_on_a_minority(uint64_t seed, unsigned order[RIG_SERVERS_MAX])
+{
+    rig_open(rig, seed, 5, "");
+    CU_ASSERT_FATAL(rig_create(rig, 0, "\"num_replicas\":3,\"retention\":\"workqueue\""));
+    add_consumer(0, 3);
+    publish("common", 2);
+    CU_ASSERT_FATAL(rig_replicas(rig, 0, order) == 3);
+    rig_run(rig, 3 * RIG_SECOND);
+    for (unsigned i = 0; i < 2; i++)
+        volume_snapshot_take(rig->servers[order[i]]);
+    rig_run(rig, 300 * RIG_SECOND);
+    for (unsigned i = 0; i < 5; i++)
+        rig_kill(rig, i);
+    for (unsigned i = 0; i < 5; i++)
+        rig_start(rig, i);
+    publish("lost", 4);
+    CU_ASSERT(rig_await_copy(rig, order[2], 6));
+    CU_ASSERT_EQUAL(drain(0, "lost"), 4);
+    rig_run(rig, 3 * RIG_SECOND);
+    for (unsigned i = 0; i < 5; i++)
+        rig_kill(rig, i);
+    for (unsigned i = 0; i < 2; i++) {
+        volume_snapshot_restore(rig->servers[order[i]]);
+        sim_server_skew(rig->servers[order[i]], -250 * RIG_SECOND);
+        rig_start(rig, order[i]);
+    }
+    rig_run(rig, 15 * RIG_SECOND);
+    for (unsigned i = 0; i < 6; i++)
+        CU_ASSERT_FATAL(rig_await(rig, order[0], "s.x", "fresh", "\"seq\""));
+}
+
+/* Every other time, the two are restarted with the right time when the third replica returns. */
+static void a_later_snapshot_makes_no_quorum_with_servers_that_have_taken_jobs(void)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        unsigned order[RIG_SERVERS_MAX] = {0};
+        take_jobs_on_a_minority(seed, order);
+        for (unsigned i = 0; seed % 2 == 0 && i < 2; i++) {
+            rig_kill(rig, order[i]);
+            sim_server_skew(rig->servers[order[i]], 0);
+        }
+        for (unsigned i = seed % 2 == 0 ? 0 : 2; i < 3; i++)
+            rig_start(rig, order[i]);
+        rig_run(rig, 40 * RIG_SECOND);
+        CU_ASSERT_EQUAL(drain_through(order[0], 0, "fresh"), 6);
+        CU_ASSERT(strstr(rig_monitor(rig, order[2], "HEALTHZ"), "the store belongs to another cluster") !=
+                  NULL);
+        rig_close(rig);
+    }
+}
+
+static void running_replicas_keep_their_jobs_when_a_later_majority_returns(void)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        unsigned order[RIG_SERVERS_MAX] = {0};
+        take_jobs_on_a_minority(seed, order);
+        for (unsigned i = 2; i < 5; i++)
+            rig_start(rig, order[i]);
+        rig_run(rig, 60 * RIG_SECOND);
+        CU_ASSERT_EQUAL(drain_through(order[0], 0, "fresh"), 6);
+        rig_close(rig);
+    }
+}
+
+/* The other three miss that run, and the two miss the restart that follows it. */
+static void a_run_of_a_minority_keeps_no_member_out(void)
+{
+    for (unsigned seed = 1; seed <= 4; seed++) {
+        rig_open(rig, seed, 5, "");
+        CU_ASSERT_FATAL(rig_create(rig, 0, "\"num_replicas\":3"));
+        for (unsigned run = 0; run < 4; run++) {
+            static const unsigned first[] = {0, 0, 2, 0}, end[] = {5, 2, 5, 3};
+            for (unsigned i = first[run]; run > 0 && i < end[run]; i++)
+                rig_start(rig, i);
+            rig_run(rig, 30 * RIG_SECOND);
+            for (unsigned i = first[run]; run < 3 && i < end[run]; i++)
+                rig_kill(rig, i);
+        }
+        CU_ASSERT(rig_await(rig, 2, "$JS.API.STREAM.NAMES", "", "[\"S\"]"));
+        rig_close(rig);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(new_jobs_outlast_a_snapshot_from_the_first_seconds_of_a_restart),
+    UNIT_TEST(a_later_snapshot_makes_no_quorum_with_servers_that_have_taken_jobs),
+    UNIT_TEST(running_replicas_keep_their_jobs_when_a_later_majority_returns),
+    UNIT_TEST(a_run_of_a_minority_keeps_no_member_out),
     UNIT_TEST(a_first_leader_does_not_use_its_term_again),
     UNIT_TEST(a_restored_founder_does_not_begin_in_the_first_term),
     UNIT_TEST(an_only_copy_returns_to_its_group),

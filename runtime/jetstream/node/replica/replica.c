@@ -440,7 +440,8 @@ static bool join(struct hosted_stream *h)
     h->role.raft = r->member.group;
     if (rc == 0) {
         const struct raft_status s = js_group_state(r->member.group);
-        r->opened = (struct stream_epoch){s.forgot ? 0 : s.pterm, s.commit, hosted_store_state(h).last};
+        r->opened =
+            (struct stream_epoch){s.forgot ? 0 : s.pterm, s.commit, hosted_store_state(h).last, false};
         replica_load_applied(r);
         group_member_follow_replica_ack(&r->member, false);
         replica_check_lag(r);

@@ -8,13 +8,12 @@ void replica_yield_to_rollback(struct replica *r)
     stream_group_diverged(r->engine, JS_ROLLBACK_TEXT);
 }
 
-/* Returns whether a replica that was at this log position has followed a history that a later leader has
- * lost. */
-static bool is_in_lost_history(const struct replica *r, struct stream_epoch place)
+/* Returns whether a replica that was at this log position has followed a history that was lost at the epoch
+ * `next`, which may be NULL. */
+static bool is_in_lost_history(const struct replica *r, struct stream_epoch place,
+                               const struct stream_epoch *next)
 {
-    const struct stream_epochs *all = stream_epochs(r->member.stream->engine);
-    const struct stream_epoch *next = place.term > 0 ? epochs_after(all, place.term) : NULL;
-    return next != NULL && next->term <= js_group_state(r->member.group).term &&
+    return place.term > 0 && next != NULL && next->term <= js_group_state(r->member.group).term &&
            (place.last > next->last || place.index >= next->index);
 }
 
@@ -25,8 +24,11 @@ void replica_check_epochs(void *ctx)
 {
     struct replica *r = ctx;
     const struct stream_epoch applied = {.term = r->noted.term, .index = r->noted.index};
+    const struct stream_epochs *all = stream_epochs(r->member.stream->engine);
+    /* The log may have ended with an entry that was never committed, and whose term thus lies in a leap. */
     if (js_group_state(r->member.group).role != RAFT_LEADER &&
-        (is_in_lost_history(r, r->opened) || is_in_lost_history(r, applied)))
+        (is_in_lost_history(r, r->opened, epochs_after(all, r->opened.term)) ||
+         is_in_lost_history(r, applied, epochs_branch_of(all, applied.term))))
         replica_yield_to_rollback(r);
 }
 
@@ -46,6 +48,7 @@ void replica_load_applied(struct replica *r)
 {
     const struct raft_status s = js_group_state(r->member.group);
     const struct store_applied stored = store_applied(stream_store(r->member.stream->engine));
+    stream_epochs(r->member.stream->engine)->opened_term = s.pterm;
     r->noted = (struct store_applied){.group = hash_chained(0, r->member.config.name)};
     if (s.forgot || stored.group != r->noted.group || stored.term != s.pterm || stored.index > s.pindex)
         return;
