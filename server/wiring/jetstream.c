@@ -1,6 +1,7 @@
 #include "server/wiring/jetstream.h"
 
 #include "base/duration.h"
+#include "fabric/fabric.h"
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "client/login_record.h"
@@ -234,7 +235,8 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .no_ranges = !options_feature(o, OPT_FEATURE_RAFT_DELETE_RANGE),
                        .connected = connected,
                        .identified = identified,
-                       .ctx = ctx},
+                       .ctx = ctx,
+                       .routes_are_drained = fabric_routes_are_drained},
         .recall_finding = recall_finding,
         .recall_ctx = ctx,
         .knows_volume = o->mqtt.l.port != 0 ? add_login_secret : NULL,

@@ -209,14 +209,27 @@ void link_renew(struct link *l, struct touched *t)
     outbox_unlock(o);
 }
 
-void link_request_liveness_check(struct link *l, struct touched *t)
+static void request_attention(struct link *l, atomic_bool *reason, struct touched *t)
 {
     struct outbox *o = &l->conn.out;
-    atomic_store(&l->doubted, true);
+    atomic_store(reason, true);
     outbox_lock(o);
     o->attention = true;
     outbox_touch(o, t);
     outbox_unlock(o);
+}
+
+void link_request_liveness_check(struct link *l, struct touched *t)
+{
+    request_attention(l, &l->doubted, t);
+}
+
+bool link_is_drained(struct link *l, int64_t since, struct touched *t)
+{
+    if (atomic_load(&l->drained) > since)
+        return true;
+    request_attention(l, &l->wants_ping, t);
+    return false;
 }
 
 static void on_attention(struct net_conn *conn)
@@ -234,6 +247,8 @@ static void on_attention(struct net_conn *conn)
         l->kind->renewed(l);
     if (atomic_exchange(&l->doubted, false))
         link_begin_liveness_check(l);
+    if (atomic_exchange(&l->wants_ping, false) && l->pongs_owed == 0 && !l->silent && !l->conn.closing)
+        link_ping(l);
 }
 
 /* ---- destruction ---- */

@@ -168,6 +168,9 @@ struct link {
     struct peer_check *check; /* routes and gateways: authentication in progress (peer_auth.h) */
     struct net_timer auth_timer, ping_timer;
     uint32_t pings_out;
+    uint32_t pongs_owed;                   /* Unlike `pings_out`, it falls by only one with each PONG. */
+    _Atomic int64_t drained;               /* monotonic ns: the peer has answered a PING from that time */
+    atomic_bool wants_ping;                /* link_is_drained has requested a PING. */
     uint32_t header_allowance;             /* bytes of headers that do not count toward max_payload */
     uint32_t max_payload;                  /* bytes above which a message closes the link; set by the kind */
     bool rate_limited;                     /* kind->admits is asked about each message; set by the kind */
@@ -249,6 +252,9 @@ void link_replace(struct link *l, struct touched *t, const char *reason);
 /* [any loop] Makes the link's own loop send a PING, and close the link as stale if the peer then sends
  * nothing for a few seconds. */
 void link_request_liveness_check(struct link *l, struct touched *t);
+/* [any loop] Returns whether the peer has answered a PING from after the monotonic time `since`. Everything
+ * that it sent before reading our earlier lines has then been delivered. Otherwise it requests a PING. */
+bool link_is_drained(struct link *l, int64_t since, struct touched *t);
 /* Starts TLS with the context `tls`, as the server on an accepted link and as the client on a dialled one.
  * `first` holds handshake bytes that were already read. */
 void link_secure(struct link *l, struct net_tls_context *tls, slice first);

@@ -11,6 +11,7 @@ static void arm_ping(struct link *l, int64_t wait);
 void link_ping(struct link *l)
 {
     l->pings_out++;
+    l->pongs_owed++;
     l->pinged = env_mono_ns(l->params->env);
     net_conn_send(&l->conn, SLICE_LIT("PING\r\n"));
 }
@@ -87,6 +88,8 @@ void link_on_pong(struct link *l)
 {
     int64_t rtt = env_mono_ns(l->params->env) - l->pinged;
     l->pings_out = 0;
+    if (l->pongs_owed > 0 && --l->pongs_owed == 0)
+        atomic_store(&l->drained, l->pinged);
     atomic_store_explicit(&l->rtt, rtt, memory_order_relaxed);
     if (l->pack != NULL && l->compression.mode == COMPRESSION_AUTO)
         link_choose_compression(l, rtt);

@@ -88,6 +88,20 @@ void route_prefetch_adverts(const struct account_link *at, const slice *subjects
     }
 }
 
+bool fabric_routes_are_drained(const struct account *a, int64_t since, struct touched *t)
+{
+    const struct account_link *at = atomic_load(&a->link);
+    const struct route_set *set =
+        at != NULL ? atomic_load_explicit(&at->fabric->routes, memory_order_acquire) : NULL;
+    bool all = true;
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        struct route *r = set->routes[i];
+        if (pool_serves(r, at) && r->link.peer.requeues)
+            all &= link_is_drained(&r->link, since, t);
+    }
+    return all;
+}
+
 void route_leaf_interest(struct account_link *at, const struct epoch_reader *caller, slice origin,
                          slice subject, slice queue, uint64_t number)
 {

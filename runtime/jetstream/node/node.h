@@ -51,6 +51,8 @@ struct js_node_clustering {
     bool (*connected)(void *ctx);
     void (*identified)(void *ctx, uint64_t id, uint64_t members); /* see js_cluster_options */
     void *ctx;
+    /* It works like fabric_routes_are_drained. */
+    bool (*routes_are_drained)(const struct account *, int64_t since, struct touched *);
 };
 
 /* js_node_new copies this struct. The objects that it points to must outlive the node. */

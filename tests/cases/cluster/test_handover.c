@@ -128,6 +128,28 @@ static void a_held_publish_is_stored_once_beside_a_subscriber(void)
     rig_close(&rig);
 }
 
+/* The old leader has stored the publish before the change begins, and the subscriber's copy is late. The
+ * successor waits for that route, but not for ever. */
+static void a_stored_publish_is_not_stored_again_from_a_slow_route(void)
+{
+    for (unsigned recovers = 0; recovers < 2; recovers++) {
+        start();
+        struct sim_client *c = rig_client(&rig, 1, false);
+        sim_client_send(rig_client(&rig, 2, false), "SUB s.a 9\r\n");
+        rig_run(&rig, 100 * RIG_MS);
+        rig_stall(&rig, 1, 2, true);
+        CU_ASSERT(rig_expect(&rig, 1, "s.a", "", "\"seq\":1"));
+        ask(c, "$JS.API.STREAM.LEADER.STEPDOWN.S", "{\"placement\":{\"preferred\":\"s3\"}}");
+        rig_run(&rig, 150 * RIG_MS);
+        rig_stall(&rig, 1, 2, !recovers);
+        CU_ASSERT(rig_expect(&rig, 0, "s.b", "", "\"seq\":2"));
+        rig_run(&rig, RIG_SECOND);
+        CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"leader\":\"s3\""));
+        CU_ASSERT(rig_expect(&rig, 0, INFO, "", "\"messages\":2,"));
+        rig_close(&rig);
+    }
+}
+
 static void a_pull_keeps_its_remaining_batch_and_time(void)
 {
     start();
@@ -604,6 +626,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_leader_without_a_quorum_says_that_the_result_is_unknown),
     UNIT_TEST(a_handover_that_cannot_finish_ends),
     UNIT_TEST(a_held_publish_is_stored_once_beside_a_subscriber),
+    UNIT_TEST(a_stored_publish_is_not_stored_again_from_a_slow_route),
     UNIT_TEST(a_pull_keeps_its_remaining_batch_and_time),
     UNIT_TEST(every_ack_is_confirmed_while_a_consumer_gets_replicas),
     UNIT_TEST(a_mirror_does_not_wait_for_missed_heartbeats),

@@ -4,8 +4,9 @@
 
 #include "jetstream/node/handover/handover_private.h"
 
-#define SUBJECT "$JSC.HANDOVER.%.*s.%.8s" /* the channel, and the receiver's peer ID */
-#define POLL    (20 * NS_PER_MS)
+#define SUBJECT    "$JSC.HANDOVER.%.*s.%.8s" /* the channel, and the receiver's peer ID */
+#define POLL       (20 * NS_PER_MS)
+#define ROUTE_POLL (2 * NS_PER_MS) /* See numbering_has_begun. */
 
 static void put_text(struct byte_buf *b, slice text)
 {
@@ -102,8 +103,9 @@ static void on_timer(void *ctx)
     outgoing_turn(h, &s);
     bool rests = h->out.state == HANDOVER_STAYS && h->in.state == HANDOVER_NONE &&
                  h->in.relayed.first == NULL && h->in.own.first == NULL;
+    const int64_t poll = h->in.state == HANDOVER_ACCEPTED ? ROUTE_POLL : POLL;
     if (handover_is_active(h) && h->timer.slot == 0)
-        js_shard_arm(h->shard, &h->timer, rests ? h->in.deadline : handover_now(h) + POLL, on_timer, h);
+        js_shard_arm(h->shard, &h->timer, rests ? h->in.deadline : handover_now(h) + poll, on_timer, h);
 }
 
 void handover_wake(struct handover *h)

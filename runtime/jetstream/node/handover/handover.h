@@ -13,6 +13,10 @@
  * publishes through a Go server, an earlier release or a hub, have only their contents. These count only
  * during the overlap, and if they are ambiguous a publish is stored twice.
  *
+ * Another subscriber on the successor's server also draws the publishes from before the handover there. So
+ * the successor subscribes only after a PING on each route has shown that those have passed, or half a
+ * second.
+ *
  * Every wait has a timeout, after which the held requests get an error. The leader steps down at once if a
  * member does not know this protocol, or if no member can succeed it.
  *
@@ -64,7 +68,7 @@ enum handover_in {
     HANDOVER_NONE,
     HANDOVER_OFFERED,
     HANDOVER_ACCEPTED,
-    HANDOVER_STARTING, /* The successor has received GO. */
+    HANDOVER_STARTING, /* The successor has received GO, and the routes have no unnumbered request left. */
     HANDOVER_LISTENING,
 };
 
@@ -101,6 +105,7 @@ struct handover {
         int64_t shared_until, overlap_until;
         uint64_t term;
         raft_id peer;
+        bool has_go; /* in HANDOVER_ACCEPTED */
         struct held_queue relayed, own;
         struct held_budget relayed_budget, own_budget;
         struct table twins;
@@ -110,6 +115,7 @@ struct handover {
         struct account *account;
         struct sub **subs;
         size_t count;
+        int64_t since;
     } numbered;
 };
 

@@ -50,6 +50,9 @@ void incoming_close(struct handover *);
 /* Queues a request to be served before the host's own ones. Returns false if there is no room. */
 bool incoming_add(struct handover *, const struct internal_msg *);
 
+/* Returns whether the requests that other servers sent before they numbered them have arrived, or are
+ * overdue. Nothing reports a change of the result. */
+bool numbering_has_begun(const struct handover *);
 /* Ends what handover_number has begun. */
 void numbering_end(struct handover *);
 

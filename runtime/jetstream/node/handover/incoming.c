@@ -272,6 +272,7 @@ static void enter(struct handover *h, enum handover_in state)
     js_check_transition(h->shard, states, h->in.state, state, "a handover");
     note_overlap(h, state);
     h->in.state = state;
+    h->in.has_go = false;
     h->in.deadline = handover_now(h) + (state == HANDOVER_NONE      ? TWINS_KEPT
                                         : state == HANDOVER_OFFERED ? 2 * HANDOVER_TIMEOUT
                                                                     : HANDOVER_TIMEOUT);
@@ -298,6 +299,8 @@ bool incoming_receive(struct handover *h, const struct handover_msg *m)
     if (h->in.state == HANDOVER_NONE || m->peer != h->in.peer || m->term != h->in.term)
         return true;
     if (m->kind == KIND_GO && h->in.state == HANDOVER_ACCEPTED)
+        h->in.has_go = true;
+    if (h->in.has_go && numbering_has_begun(h))
         enter(h, HANDOVER_STARTING);
     if (m->kind == KIND_END)
         enter(h, HANDOVER_NONE);
@@ -317,6 +320,8 @@ void incoming_turn(struct handover *h, const struct raft_status *s)
         reply(h, KIND_ACCEPT, HANDOVER_ACCEPTED);
     else if (h->in.state == HANDOVER_OFFERED && s->observer)
         reply(h, KIND_DECLINE, HANDOVER_NONE);
+    else if (h->in.state == HANDOVER_ACCEPTED && numbering_has_begun(h) && h->in.has_go)
+        enter(h, HANDOVER_STARTING);
     else if (h->in.state == HANDOVER_STARTING && h->ops->serves(h->ctx))
         reply(h, KIND_LISTENING, HANDOVER_LISTENING);
     else if (h->in.state == HANDOVER_NONE && overdue && h->in.own.first == NULL)

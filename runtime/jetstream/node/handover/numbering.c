@@ -8,6 +8,11 @@
 #include "delivery/peers.h"
 #include "jetstream/node/core/shard.h"
 
+/* The successor holds the relayed requests while it waits for the routes. It stops waiting long before it
+ * would have to drop one. */
+#define ROUTE_WAIT       (HANDOVER_TIMEOUT / 4)
+#define ROUTE_WAIT_BYTES ((size_t)32 << 20)
+
 /* A service that never receives messages, because delivery skips the group PEERS_NUMBERED. Its subscriptions
  * only keep the messages from being batched into runs. */
 static const struct delivery_service numbering;
@@ -29,10 +34,19 @@ void handover_number(struct handover *h, struct internal_sub *box, struct accoun
         is_needed && count > 0 && h->numbered.subs == NULL ? calloc(count, sizeof(struct sub *)) : NULL;
     if (subs == NULL)
         return;
-    h->numbered = (struct handover_numbering){box, a, subs, count};
+    h->numbered = (struct handover_numbering){box, a, subs, count, 0};
     for (size_t i = 0; i < count; i++) {
         subs[i] = js_subscribe_service_in(h->shard, a, &numbering, subjects[i], SLICE_LIT(PEERS_NUMBERED));
         if (subs[i] != NULL)
             (void)internal_sub_follow(box, a, subs[i]);
     }
+    h->numbered.since = env_mono_ns(h->shard->loop->env);
+}
+
+bool numbering_has_begun(const struct handover *h)
+{
+    return h->numbered.subs == NULL || handover_now(h) >= h->numbered.since + ROUTE_WAIT ||
+           h->in.relayed.bytes >= ROUTE_WAIT_BYTES ||
+           h->shard->node->options.clustering.routes_are_drained(h->numbered.account, h->numbered.since,
+                                                                 &h->shard->loop->touched);
 }
