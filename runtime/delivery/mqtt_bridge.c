@@ -8,7 +8,7 @@
  * NULL. */
 static const struct sub *offer_of(const struct sublist_group *g, slice subject)
 {
-    for (uint32_t i = 0; g->queue.len == MQTT_BRIDGE_NAME && i < g->count; i++) {
+    for (uint32_t i = 0; g->queue.len >= MQTT_BRIDGE_NAME + MQTT_NAME_HASH && i < g->count; i++) {
         const struct sub *s = g->members[i];
         if (delivery_kind(s) >= DELIVERY_SERVICE && !delivery_is_beyond_leaf(s) &&
             slice_eq(sub_subject(s), subject))
@@ -21,7 +21,11 @@ static bool is_preferred(const struct mqtt_bridge *b, const struct mqtt_bridge *
 {
     if (to->name[0] == '\0')
         return true;
-    if (b->is_local != to->is_local && memcmp(b->name, to->name, MQTT_NAME_HASH) == 0)
+    const bool is_same_hub = memcmp(b->name, to->name, MQTT_NAME_HASH) == 0;
+    const int sites = memcmp(b->site, to->site, sizeof b->site);
+    if (is_same_hub && sites != 0) /* Every leader must use the same queue. */
+        return sites < 0;
+    if (is_same_hub && b->is_local != to->is_local)
         return b->is_local;
     return memcmp(b->name, to->name, MQTT_BRIDGE_NAME) < 0;
 }
@@ -40,6 +44,10 @@ static struct mqtt_bridge find(struct delivery *d, struct account *a, const char
             continue;
         struct mqtt_bridge b = {.is_local = delivery_kind(offer) == DELIVERY_SERVICE};
         memcpy(b.name, r->groups[i].queue.ptr, sizeof b.name);
+        memcpy(b.site, r->groups[i].queue.ptr + sizeof b.name, sizeof b.site);
+        const slice cluster =
+            slice_first(slice_from(r->groups[i].queue, sizeof b.name + sizeof b.site), sizeof b.cluster - 1);
+        memcpy(b.cluster, slice_ptr(cluster), cluster.len);
         const int order = memcmp(b.name, hub, MQTT_NAME_HASH);
         if ((is_after ? order > 0 : order == 0) && is_preferred(&b, &best))
             best = b;

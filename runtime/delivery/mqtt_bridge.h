@@ -6,9 +6,11 @@
  * directions use it (jetstream/node/hosted/hosted_forward.c).
  *
  * A bridge's name is the hash of the hub's domain, and eight letters that tell its connection from others.
+ * The *site* is the hash by which the hub knows this side. It differs between the clusters of a super-cluster
+ * that has no domain, so the leader takes it from the bridge.
  *
  *   subject                            meaning
- *   $MQTT.bridges.<own hash>           A queue group on it offers the bridge that has the group's name.
+ *   $MQTT.bridges.<domain's hash>      The queue group <name><site><cluster> on it offers a bridge.
  *   $MQTT.<kind>._out.<name>.<rest>    The bridge sends it to the hub as $MQTT.<kind>.<rest>.
  *   $MQTT.sub._in.<name>.<rest>        The bridge gets it from the hub, and publishes it as $MQTT.sub.<rest>.
  *
@@ -24,16 +26,22 @@
 
 #define MQTT_BRIDGES "$MQTT.bridges."
 
-enum { MQTT_BRIDGE_NAME = 2 * MQTT_NAME_HASH, MQTT_BRIDGE_SUBJECT_MAX = 96 /* bytes */ };
+enum {
+    MQTT_BRIDGE_NAME = 2 * MQTT_NAME_HASH,
+    MQTT_BRIDGE_CLUSTER = 48,
+    MQTT_BRIDGE_SUBJECT_MAX = 96 /* bytes */
+};
 enum mqtt_bridge_way { MQTT_BRIDGE_OUT, MQTT_BRIDGE_IN };
 
 struct mqtt_bridge {
     char name[MQTT_BRIDGE_NAME]; /* It begins with a zero byte if there is no bridge. */
-    bool is_local;               /* The connection is this server's own. */
+    char site[MQTT_NAME_HASH];
+    char cluster[MQTT_BRIDGE_CLUSTER]; /* The beginning of its cluster's name, for the label of the queue. */
+    bool is_local;                     /* The connection is this server's own. */
 };
 
 /* Returns the bridge to use for the hub with this hash: a local one, or else that with the lowest name. `own`
- * is the hash by which the hub knows this side. */
+ * is the hash of this side's domain. */
 struct mqtt_bridge mqtt_bridge_to(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
                                   const char hub[MQTT_NAME_HASH]);
 /* Replaces `hub` by the next higher hash that a bridge leads to. Returns false if there is none. */

@@ -6,6 +6,7 @@
 #include "jetstream/node/node.h"
 #include "server/wiring/cluster.h"
 #include "server/config/options_compression.h"
+#include "server/wiring/jetstream.h"
 #include "server/wiring/mqtt.h"
 #include "server/wiring/peer_terms.h"
 
@@ -185,6 +186,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     lo.mqtt_domain = o->mqtt.js_domain;
     lo.mqtt_site = mqtt_is_site(o);
     lo.mqtt_cluster_site = mqtt_is_cluster_site(o);
+    lo.may_extend_hub = jetstream_has_hub(o);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
                       !slice_eq_str(o->jetstream.extension_hint, "will_extend");
     lo.joins = js == NULL ? NULL : joins;

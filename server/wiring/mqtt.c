@@ -1,5 +1,6 @@
 #include "server/wiring/mqtt.h"
 
+#include "fabric/leaf/leaf_nodes.h"
 #include "base/duration.h"
 #include "base/errtext.h"
 #include "base/must.h"
@@ -94,12 +95,26 @@ bool mqtt_is_site(const struct options *o)
            !jetstream_is_clustered(o);
 }
 
+/* Returns whether every remote has the first address of the first one. */
+static bool has_one_hub(const struct opt_leafnodes *l)
+{
+    bool same = true;
+    for (size_t i = 1; same && i < l->remote_count; i++) {
+        const struct leaf_remote *r = &l->remotes[i];
+        same = false;
+        for (size_t k = 0; k < r->url_count && l->remotes[0].url_count > 0; k++)
+            same |= slice_eq(r->urls[k].host, l->remotes[0].urls[0].host) &&
+                    r->urls[k].port == l->remotes[0].urls[0].port;
+    }
+    return same;
+}
+
 /* A member counts if it has only one of MQTT and JetStream, because the others may have the second. */
 bool mqtt_is_cluster_site(const struct options *o)
 {
     return (o->mqtt.l.port != 0 || o->jetstream.enabled) && o->jetstream.domain.len == 0 &&
            o->mqtt.js_domain.len == 0 && o->leafnodes.remote_count > 0 && o->cluster.port != 0 &&
-           o->cluster.name.len > 0 && o->gateway.port == 0 && !jetstream_has_hub(o);
+           o->cluster.name.len > 0 && (!jetstream_has_hub(o) || has_one_hub(&o->leafnodes));
 }
 
 static bool is_alone(const struct options *o)
@@ -113,12 +128,12 @@ bool mqtt_server_is_needed(const struct options *o)
     return o->mqtt.l.port != 0 || !is_alone(o);
 }
 
-/* A cluster's own leaf nodes know it by the empty domain, also in the stamps of retained values. */
+/* A cluster that may extend its hub's JetStream must stamp retained values as that hub does. */
 static slice site_of(const struct options *o)
 {
     if (mqtt_is_site(o))
         return o->server_name;
-    return mqtt_is_cluster_site(o) && o->leafnodes.port == 0 ? o->cluster.name : SLICE_EMPTY;
+    return mqtt_is_cluster_site(o) && !jetstream_has_hub(o) ? o->cluster.name : SLICE_EMPTY;
 }
 
 static struct mqtt_settings settings_of(const struct mqtt_server *s, const struct options *o)

@@ -165,6 +165,10 @@ bool leaf_bridge_note_interest(struct leaf *f, slice subject, bool gained)
                    mqtt_bridge_wrap(SLICE_LIT("$MQTT.*.>"), MQTT_BRIDGE_OUT, f->bridge.name, room),
                    SLICE_EMPTY))
         return false;
-    snprintf(room, sizeof room, MQTT_BRIDGES "%.8s", f->bridge.own);
-    return subscribe(f, OFFER, slice_str(room), slice_make(f->bridge.name, MQTT_BRIDGE_NAME));
+    char domain[MQTT_NAME_HASH], group[MQTT_BRIDGE_NAME + MQTT_NAME_HASH + MQTT_BRIDGE_CLUSTER];
+    hash_name8(leaf_nodes_of(f)->options.info.domain, domain);
+    snprintf(room, sizeof room, MQTT_BRIDGES "%.8s", domain);
+    snprintf(group, sizeof group, "%.*s%.8s%.*s", MQTT_BRIDGE_NAME, f->bridge.name, f->bridge.own,
+             LOG_SLICE(leaf_nodes_of(f)->options.info.cluster));
+    return subscribe(f, OFFER, slice_str(room), slice_str(group));
 }

@@ -450,6 +450,8 @@ static void handle_info(struct leaf *f, const struct codec_info *info)
         return;
     }
     if (first)
+        f->hub_has_domain = info->domain.len > 0;
+    if (first)
         on_first_hub_info(f, info);
     else if (f->link.pack != NULL && !f->sent_connect)
         send_connect(f);

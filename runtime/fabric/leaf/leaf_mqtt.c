@@ -54,7 +54,8 @@ static bool maps_api(const struct account *a)
 static bool is_site(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
-    const bool may_be = o->mqtt_site || (o->mqtt_cluster_site && f->link.dial != NULL && f->link.peer.spoke);
+    const bool may_be = o->mqtt_site || (o->mqtt_cluster_site && f->link.dial != NULL && f->link.peer.spoke &&
+                                         (!o->may_extend_hub || f->hub_has_domain));
     for (size_t i = 0; may_be && i < o->redirected_account_count; i++) {
         if (slice_eq(o->redirected_accounts[i], f->principal.account->name))
             return false;

@@ -106,6 +106,7 @@ struct leaf {
     bool is_mqtt_guest;         /* The peer has named this domain as that of its MQTT sessions. */
     atomic_bool peer_follows;   /* The peer has shown on this connection that it can follow such a queue. */
     bool peer_is_midge;         /* The `go` field of the peer's INFO identifies it as midge. */
+    bool hub_has_domain;        /* The first INFO of the dialled server has named a domain. */
     bool headers;               /* the peer supports headers */
     bool isolated;              /* The peer receives no interest of other leaf nodes. */
     atomic_bool hides_api;      /* neither this server nor the account has JetStream */

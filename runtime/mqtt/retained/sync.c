@@ -78,6 +78,13 @@ static bool is_former_stamp(const struct mqtt_sync *y, slice domain, slice hdr)
     return slice_eq_str(domain, y->former_domain) && mqtt_retained_is_from_here(y->account->host, hdr);
 }
 
+slice sync_name_for(const struct sync_peer *p)
+{
+    const struct mqtt_sync *y = p->sync;
+    return slice_str(y->is_clustered && !p->is_hub && y->former_domain[0] != '\0' ? y->former_domain
+                                                                                  : y->domain);
+}
+
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr)
 {
     slice domain = y != NULL ? mqtt_stamp_of(hdr).domain : SLICE_EMPTY;
@@ -230,6 +237,8 @@ static void find_link(struct sync_peer *p)
             newest = link;
     }
     set_link(p, newest != NULL ? newest->number : 0, newest != NULL && newest->spoke);
+    if (newest != NULL)
+        mqtt_site_hash(newest->cluster, p->cluster);
 }
 
 /* Returns false after freeing a peer that has been away for too long. */
@@ -740,6 +749,7 @@ void mqtt_sync_new(struct mqtt_account *a)
     y->loop = &h->clients->loops->loops[0];
     y->is_edge = s->is_edge;
     y->is_hub = s->is_hub;
+    y->is_clustered = s->is_clustered;
     y->has_hub = s->hubs > 0;
     y->has_one_hub = s->hubs == 1;
     y->wants.seed = y->peers.seed = h->seed;

@@ -43,6 +43,7 @@ struct sync_peer {
     bool is_hub;
     bool is_owed_values;       /* The peer's next pull gets all values, with those whose `is_owed` is set. */
     uint8_t served[MQTT_HASH]; /* The peer's domain, once it has pulled on this connection. */
+    char cluster[MQTT_HASH];   /* The hash that the peer's cluster has if it is a site. */
     bool answers;              /* a round has been completed on this connection */
     /* The wants up to the serial `known` have been pulled. Each *round* pulls their changes after `since`. */
     uint64_t known, epoch, since;
@@ -82,7 +83,7 @@ struct mqtt_sync {
     struct delivery_service service; /* Must be the first member. */
     struct mqtt_account *account;
     struct net_loop *loop;
-    bool is_edge, is_hub, has_hub, has_one_hub;
+    bool is_edge, is_hub, has_hub, has_one_hub, is_clustered;
     char domain[MQTT_HASH + 1];
     char former_domain[MQTT_HASH + 1]; /* On a site, the hash of the empty domain. Otherwise it is empty. */
     pthread_mutex_t lock;              /* Guards `wants` and `serial`. */
@@ -140,5 +141,7 @@ void sync_on_value(struct sync_peer *p, const struct mqtt_message *m);
 void sync_on_page(struct sync_peer *p, slice body);
 void sync_on_pull(struct sync_peer *p, slice body);
 void sync_on_more(struct sync_peer *p, slice body);
+/* Returns the hash by which the peer knows this domain. A cluster is a site only for its hubs. */
+slice sync_name_for(const struct sync_peer *p);
 
 #endif

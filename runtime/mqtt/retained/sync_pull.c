@@ -459,7 +459,7 @@ static void send_pull(struct sync_peer *p)
     p->pull.losses = y->losses;
     p->pull.failed = false;
     buf_uv(&body, p->pull.id);
-    buf_slice(&body, slice_str(y->domain));
+    buf_slice(&body, sync_name_for(p));
     buf_uv(&body, p->epoch);
     buf_uv(&body, p->pull.is_first ? 0 : p->since);
     if (!y->is_edge)

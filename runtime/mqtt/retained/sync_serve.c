@@ -72,7 +72,7 @@ static bool is_offered(const struct sync_peer *p, const struct mqtt_message *m, 
 {
     const struct mqtt_sync *y = p->sync;
     slice domain = mqtt_stamp_of(m->hdr).domain;
-    if (m->is_owed && slice_eq(domain, asker))
+    if (m->is_owed && (slice_eq(domain, asker) || (p->is_hub && y->has_one_hub)))
         return true;
     if (since > 0 && (m->seq <= since || slice_eq(domain, asker)))
         return false;
@@ -123,7 +123,7 @@ static void start_answer(struct sync_peer *p, struct byte_reader r)
     p->answer.id = take_uv(&r);
     slice asker = take_bytes(&r, MQTT_HASH);
     uint64_t epoch = take_uv(&r), since = take_uv(&r);
-    bool shares = slice_eq_str(asker, y->domain);
+    bool shares = slice_eq(asker, sync_name_for(p));
     mqtt_retained_collect(y->account->retained, SLICE_EMPTY, values);
     uint64_t end = values->last_seq;
     since = epoch == epoch_of(y) && since <= end && !p->is_owed_values ? since : 0;
@@ -131,7 +131,10 @@ static void start_answer(struct sync_peer *p, struct byte_reader r)
     if (asker.len == sizeof p->served)
         memcpy(p->served, asker.ptr, asker.len);
     p->answer.is_whole = since == 0 && !shares;
-    p->answer.is_followed = has_marker(y, MQTT_TARGET_KNOWN, asker);
+    /* A cluster with a remote for the system account stamps and pulls without the name of its site. */
+    p->answer.is_followed =
+        has_marker(y, MQTT_TARGET_KNOWN, asker) ||
+        (!p->is_hub && has_marker(y, MQTT_TARGET_KNOWN, slice_make(p->cluster, sizeof p->cluster)));
     p->answer.sent = 0;
     for (unsigned n = 0; reader_left(&r) > 0 && !r.bad && !shares && (since == 0 || since < end); n++) {
         slice filter = take_bytes(&r, take_uv(&r));

@@ -197,22 +197,41 @@ static void forwarding_takes_a_link_that_is_up(void)
 
 /* The last two servers have a gateway to the cluster that stores the messages, and only they have a remote.
  */
-static void a_leader_forwards_through_another_cluster_of_its_domain(void)
+static void forward_through_another_cluster(const char *store, const char *hub_store)
 {
 #define GATEWAY                                                   \
     "gateway { name: %s, listen: \"10.0.0.%u:7222\", gateways: [" \
     "{name: c, url: \"nats://10.0.0.1:7222\"}, {name: d, url: \"nats://10.0.0.5:7222\"}] }\n"
     while (count < 3)
-        add_server("", SITE CLUSTER GATEWAY, "c", count + 1, count == 0 ? 2u : 1u, "c", count + 1);
-    add_server("", JETSTREAM AS_HUB);
+        add_server("", "%s" CLUSTER GATEWAY, store, "c", count + 1, count == 0 ? 2u : 1u, "c", count + 1);
+    add_server("", "%s" AS_HUB, hub_store);
     while (count < 6)
-        add_server("", SITE TO_HUB CLUSTER GATEWAY, "d", count + 1, count == 4 ? 6u : 5u, "d", count + 1);
+        add_server("", "%s" TO_HUB CLUSTER GATEWAY, store, "d", count + 1, count == 4 ? 6u : 5u, "d",
+                   count + 1);
     subscribe_on_both_sides();
     NEED(api_says(MESSAGES, "", "\"cluster\":{\"name\":\"c\""));
     send_from(4, 1, '0');
     CU_ASSERT(both_sides_get("0"));
     forward_under_each_leader();
+    for (unsigned i = 4; i < 6; i++)
+        cut_off_from_hub(i, true);
+    send_from(1, 1, '8');
+    for (unsigned i = 4; i < 6; i++)
+        cut_off_from_hub(i, false);
+    run(15);
+    CU_ASSERT(both_sides_get("8"));
     end();
+}
+
+static void a_leader_forwards_through_another_cluster_of_its_domain(void)
+{
+    forward_through_another_cluster(SITE, JETSTREAM);
+}
+
+static void a_super_cluster_without_a_domain_has_forwarding_queues(void)
+{
+    forward_through_another_cluster(NO_DOMAIN, JETSTREAM);
+    forward_through_another_cluster(NO_DOMAIN, NO_DOMAIN);
 }
 
 /* The leader has no remote, so the placeholders take the same way as the messages. */
@@ -358,6 +377,40 @@ static void a_cluster_forwards_between_its_hub_and_its_leaf_node(void)
     }
 }
 
+/* Publishes a message and a retained value while the member `link` is cut off from the server `peer`. */
+static void publish_in_an_outage(unsigned from, unsigned link, unsigned peer)
+{
+    struct sim_host *one = sim_server_host(servers[link]), *other = sim_server_host(servers[peer]);
+    sim_cut(one, other, true);
+    sim_cut(other, one, true);
+    sim_reset(one, other);
+    send_from(from, 2, '1');
+    publish(log_in(from, 'p', false), TO("t", 1, .retain = true), '2', 1);
+    run(5);
+    sim_cut(one, other, false);
+    sim_cut(other, one, false);
+    run(15);
+}
+
+/* The outage is between the cluster and its hub, or between the cluster and its own leaf node. */
+static void a_cluster_that_accepts_leaf_nodes_gets_the_retained_values_of_an_outage_once(void)
+{
+    for (unsigned kind = 0; kind < 8; kind++) {
+        const unsigned peer = kind < 4 ? OTHER : 4;
+        add_cluster("c", NO_DOMAIN, 1,
+                    "leafnodes { listen: \"10.0.0.1:7422\", remotes: [{url: \"nats://10.0.0.4:7422\"}] }\n");
+        add_server("", "%s" AS_HUB, kind % 4 < 2 ? JETSTREAM : NO_DOMAIN);
+        add_server("", SITE LINK);
+        run(15);
+        subscribe_and_leave(4, 'l', SUBSCRIBE_T);
+        subscribe_on_both_sides();
+        publish_in_an_outage(kind % 2 == 0 ? 0 : peer, 0, peer);
+        CU_ASSERT(both_sides_get("12") && session_gets(4, 'l', "12"));
+        CU_ASSERT(a_new_subscriber_gets(0, 'f', "2") && a_new_subscriber_gets(peer, 'f', "2"));
+        end();
+    }
+}
+
 /* The two sides share one $MQTT_msgs: the cluster extends the hub's JetStream, or uses that of its domain. */
 static void a_cluster_that_uses_the_streams_of_its_hub_has_no_forwarding_queue(void)
 {
@@ -380,6 +433,21 @@ static void a_cluster_that_uses_the_streams_of_its_hub_has_no_forwarding_queue(v
         CU_ASSERT(session_gets(OTHER, 's', "12") && session_gets(2, 'o', "12"));
         run(5);
         CU_ASSERT(api_says(extends ? MESSAGES : "$JS.hub.API.STREAM.INFO.$MQTT_msgs", "", "\"messages\":2,"));
+        end();
+    }
+}
+
+/* The hub has a domain, so the cluster does not extend its JetStream. */
+static void a_cluster_with_a_remote_for_the_system_account_has_forwarding_queues(void)
+{
+    for (unsigned from = 0; from <= OTHER; from += OTHER) {
+        add_cluster("c", NO_DOMAIN ACCOUNTS, 1,
+                    "leafnodes { remotes: [" REMOTE("a", "A") REMOTE("s", "S") "] }\n");
+        add_server("", JETSTREAM ACCOUNTS AS_HUB);
+        subscribe_on_both_sides();
+        publish_in_an_outage(from, 0, OTHER);
+        CU_ASSERT(both_sides_get("12"));
+        CU_ASSERT(a_new_subscriber_gets(1, 'f', "2") && a_new_subscriber_gets(OTHER, 'f', "2"));
         end();
     }
 }
@@ -418,6 +486,9 @@ static void a_member_without_jetstream_can_have_the_only_remote(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_super_cluster_without_a_domain_has_forwarding_queues),
+    UNIT_TEST(a_cluster_with_a_remote_for_the_system_account_has_forwarding_queues),
+    UNIT_TEST(a_cluster_that_accepts_leaf_nodes_gets_the_retained_values_of_an_outage_once),
     UNIT_TEST(a_leaf_cluster_forwards_whichever_member_leads),
     UNIT_TEST(a_hub_cluster_forwards_whichever_member_leads),
     UNIT_TEST(two_clusters_forward_over_one_link),

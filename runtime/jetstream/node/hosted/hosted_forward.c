@@ -68,9 +68,9 @@ struct hosted_forwarder {
     const struct table *wants;
     struct table sources, tickets, markers;
     struct source *busy; /* the sources with deliveries that are not acknowledged yet */
-    /* For the domains: the deliveries, the replies, MQTT_HELLO and the neighbours' greetings. Then the
-     * greetings and requests for `site`. */
-    struct sub *subs[6];
+    /* For the domains: the deliveries, the replies, MQTT_HELLO and the neighbours' greetings. */
+    struct sub *subs[4];
+    struct table sites;
     uint64_t term;       /* of the queues; 0: this server does not serve them */
     uint64_t generation; /* of the accounts whose imports `sources` has */
     size_t domains;      /* among the sources */
@@ -79,9 +79,14 @@ struct hosted_forwarder {
     bool has_new_follower;
     bool markers_are_due, filters_are_due;
     char domain[MQTT_NAME_HASH], inbox[INBOX + 1];
-    /* The hash of a cluster without a domain, or zeros. Only its bridges show whether it is a site, so the
-     * sessions keep the address of the empty domain. */
-    char site[MQTT_NAME_HASH];
+};
+
+/* A name by which hubs know a cluster without a domain. Only the bridges show those names, so the sessions
+ * keep the address of the empty domain. */
+struct site {
+    struct table_item item; /* Must be the first member. The key is `hash`. */
+    struct sub *requests;
+    char hash[MQTT_NAME_HASH];
 };
 
 static struct account *account_of(const struct hosted_forwarder *f, const struct source *s)
@@ -91,12 +96,8 @@ static struct account *account_of(const struct hosted_forwarder *f, const struct
 
 static bool may_be_site(const struct hosted_forwarder *f)
 {
-    return f->site[0] != '\0';
-}
-
-static const char *name_for_hubs(const struct hosted_forwarder *f)
-{
-    return may_be_site(f) ? f->site : f->domain;
+    const struct js_node_options *o = &f->stream->shard->node->options;
+    return o->clustering.on && o->domain.len == 0;
 }
 
 static void warn(const struct hosted_forwarder *f, const char *what, const char *why)
@@ -124,7 +125,7 @@ static slice write_label(const struct hosted_forwarder *f, const struct source *
     if (s->account != NULL)
         put_label(out, s, account, "account", f->stream->account->name);
     else if (s->bridge.name[0] != '\0' && may_be_site(f))
-        put_label(out, s, f->site, "cluster", o->clustering.name);
+        put_label(out, s, s->bridge.site, "cluster", slice_str(s->bridge.cluster));
     else if (o->mqtt_site)
         put_label(out, s, f->domain, "server", o->server);
     else
@@ -217,7 +218,28 @@ static void acknowledge(const struct hosted_forwarder *f, const struct source *s
 static struct mqtt_bridge bridge_to(const struct hosted_forwarder *f, const char hub[MQTT_NAME_HASH])
 {
     const struct hosted_stream *h = f->stream;
-    return mqtt_bridge_to(h->shard->delivery, h->account, name_for_hubs(f), hub);
+    return mqtt_bridge_to(h->shard->delivery, h->account, f->domain, hub);
+}
+
+static void serve_site(struct hosted_forwarder *f, const char hash[MQTT_NAME_HASH])
+{
+    struct site *site = table_get(&f->sites, slice_make(hash, MQTT_NAME_HASH));
+    if (site == NULL) {
+        site = must_calloc(1, sizeof *site);
+        memcpy(site->hash, hash, sizeof site->hash);
+        table_put(&f->sites, &site->item, slice_make(site->hash, sizeof site->hash));
+    }
+    js_subscribe(&f->stream->box, f->stream->account, &site->requests, HOSTED_TAG_QUEUES,
+                 QUEUES_ADDRESS "%.8s.*", hash);
+}
+
+static bool drop_site(void *forwarder, struct table_link *link)
+{
+    struct hosted_stream *h = ((struct hosted_forwarder *)forwarder)->stream;
+    struct site *site = CONTAINER_OF(link, struct site, item.link);
+    js_unsubscribe(&h->box, h->account, &site->requests, 1);
+    free(site);
+    return false;
 }
 
 /* The source's deliveries take the bridge of the last `follow`, so another bridge needs another one. */
@@ -229,6 +251,8 @@ static void choose_bridge(struct hosted_forwarder *f, struct source *s)
     if (memcmp(chosen.name, s->bridge.name, sizeof chosen.name) != 0)
         set_ticket(f, s, 0);
     s->bridge = chosen;
+    if (chosen.name[0] != '\0' && memcmp(chosen.site, f->domain, sizeof f->domain) != 0)
+        serve_site(f, chosen.site);
 }
 
 /* Returns whether a request has come over a bridge that is not the chosen one. The hub sends it over each
@@ -287,7 +311,8 @@ static struct source *add_source(struct hosted_forwarder *f, slice target, struc
 static void add_domain(struct hosted_forwarder *f, slice hash)
 {
     char target[MQTT_TARGET] = {MQTT_TARGET_DOMAIN};
-    if (!queue_name_is_valid(hash) || slice_eq(hash, slice_make(name_for_hubs(f), MQTT_NAME_HASH)))
+    if (!queue_name_is_valid(hash) ||
+        (!may_be_site(f) && slice_eq(hash, slice_make(f->domain, MQTT_NAME_HASH))))
         return;
     memcpy(target + 1, slice_ptr(hash), hash.len);
     add_source(f, slice_make(target, sizeof target), NULL);
@@ -297,7 +322,7 @@ static void add_hubs(struct hosted_forwarder *f)
 {
     const struct hosted_stream *h = f->stream;
     char hub[MQTT_NAME_HASH] = {0};
-    while (mqtt_bridge_next_hub(h->shard->delivery, h->account, name_for_hubs(f), hub))
+    while (mqtt_bridge_next_hub(h->shard->delivery, h->account, f->domain, hub))
         add_domain(f, slice_make(hub, sizeof hub));
 }
 
@@ -618,10 +643,6 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
     f->markers_are_due |= f->has_new_follower;
     listen_in(f, h->account, f->inbox, f->subs);
     js_subscribe(&h->box, h->account, &f->subs[3], HOSTED_TAG_QUEUES, MQTT_DOMAINS "%.8s", f->domain);
-    if (may_be_site(f)) {
-        js_subscribe(&h->box, h->account, &f->subs[4], HOSTED_TAG_QUEUES, MQTT_DOMAINS "%.8s", f->site);
-        js_subscribe(&h->box, h->account, &f->subs[5], HOSTED_TAG_QUEUES, QUEUES_ADDRESS "%.8s.*", f->site);
-    }
     EACH_SOURCE(f, s)
     {
         if (s->account != NULL)
@@ -646,6 +667,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
 static void end_term(struct hosted_forwarder *f)
 {
     table_sweep(&f->sources, drop_source, f);
+    table_sweep(&f->sites, drop_site, f);
     js_unsubscribe(&f->stream->box, f->stream->account, f->subs, sizeof f->subs / sizeof f->subs[0]);
     f->generation = f->term = 0;
     f->poll_at = f->hello_at = 0;
@@ -695,11 +717,9 @@ struct hosted_forwarder *hosted_forward_new(struct hosted_stream *h, struct queu
                                    .wants = wants,
                                    .sources = {.seed = seed},
                                    .tickets = {.seed = seed},
+                                   .sites = {.seed = seed},
                                    .markers = {.seed = seed}};
-    const struct js_node_options *o = &h->shard->node->options;
-    forward_own_hash(o, f->domain);
-    if (o->clustering.on && o->domain.len == 0)
-        mqtt_site_hash(o->clustering.name, f->site);
+    forward_own_hash(&h->shard->node->options, f->domain);
     new_inbox(f, f->inbox);
     return f;
 }
