@@ -84,10 +84,31 @@ def check_endpoints(scenarios):
         check(re.search(rf"\$JS\.API\.{re.escape(subject)}\b", scenarios), f"no scenario requests $JS.API.{subject}")
 
 
+def check_stream_kinds():
+    """The rules are in "Kinds and traits" of docs/internals/jetstream.md."""
+    jetstream = ROOT / "runtime/jetstream"
+    mqtt_files = r"stream/mqtt|node/hosted/(hosted_mqtt|hosted_capture|hosted_forward|forward_|hosted_stream\.h)"
+    rules = [  # the directories, what their files may not have, the files that may, and what to use instead
+        ("", r"""(?:starts|eq|eq_str|cmp)\([^;\n]*(?:"\$MQTT_\w*"|"KV_"|"OBJ_"|QUEUES_STREAM)\)"""
+         r"""|name(?:\.ptr)?\[0\] [!=]= '\$'""",
+         r"config/stream_traits\.c", "config/stream_traits.h"),
+        ("stream|node", r'#include "(?:delivery/mqtt_|jetstream/mqtt_queues/)|"[^"\n]*(?:Nmqtt-|\$MQTT\.)', mqtt_files,
+         "stream/mqtt.h or node/hosted/hosted_mqtt.h"),
+        ("stream", r'#include "tier/', r"stream/tiering\.c", "stream/tiering.h"),
+        ("node", r'#include "tier/(?!service\.h|intake\.h)', "$", "stream/tiering.h"),
+    ]
+    for directories, pattern, allowed, advice in rules:
+        names = [str(path.relative_to(jetstream)) for path in sorted(jetstream.rglob("*.[ch]"))]
+        found = [name for name in names if re.match(directories, name) and not re.match(allowed, name)
+                 and re.search(pattern, code_of(f"runtime/jetstream/{name}"))]
+        check(not found, f"these files of runtime/jetstream must use {advice}: {' '.join(found)}")
+
+
 SCENARIOS = text_of("tests/scenarios/**/*.scn")
 check_configuration_keys(SCENARIOS)
 check_stream_fields(SCENARIOS)
 check_publish_rules()
+check_stream_kinds()
 check_endpoints(SCENARIOS)
 print(f"{counts['passed']} passed, {counts['failed']} failed")
 sys.exit(counts["failed"] > 0)

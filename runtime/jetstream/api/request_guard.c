@@ -6,6 +6,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/effects.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/config/stream_traits.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -217,7 +218,7 @@ static bool is_own_subject(slice stream, slice subject)
             return codec_subject_token(&rest, &token) && slice_eq(token, bucket) &&
                    !codec_subject_has_wildcard(token);
     }
-    return slice_starts(stream, SLICE_LIT("$MQTT_")) && slice_starts(subject, SLICE_LIT("$MQTT."));
+    return stream_kind_is_mqtt(stream_kind_of(stream)) && slice_starts(subject, SLICE_LIT("$MQTT."));
 }
 
 static bool may_capture(const struct judge *j, const struct effect *e)

@@ -8,6 +8,7 @@
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/config/stream_store.h"
+#include "jetstream/config/stream_traits.h"
 #include "jetstream/mqtt_queues/wire.h"
 
 #include <midge/subject.h>
@@ -343,7 +344,7 @@ void start_stream_purge(struct js_call *call)
         return;
     }
     task->purge = (struct js_purge_request){b->filter, b->seq, b->keep};
-    if (stream_has_queues(&s->config))
+    if (stream_traits_of(&s->config).has_queues)
         task->purge.filter = exclude_queue_entries(b->filter);
     call_run(call);
 }

@@ -2,6 +2,7 @@
 
 #include "base/problem.h"
 #include "jetstream/config/metadata.h"
+#include "jetstream/config/stream_traits.h"
 
 #include <midge/duration.h>
 #include <stdlib.h>
@@ -238,7 +239,8 @@ void consumer_settings_put_pattern(const struct consumer_settings *s, struct cod
 
 bool stream_is_bucket(const struct stream_config *s)
 {
-    return slice_starts(s->name, SLICE_LIT("KV_")) || slice_starts(s->name, SLICE_LIT("OBJ_"));
+    const enum stream_kind kind = stream_kind_of(s->name);
+    return kind == STREAM_KIND_KV || kind == STREAM_KIND_OBJECTS;
 }
 
 bool stream_spares_jobs(const struct stream_config *s)

@@ -2,6 +2,7 @@
 
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"
+#include "jetstream/config/stream_traits.h"
 
 #include <midge/subject.h>
 
@@ -166,7 +167,7 @@ static bool list_outputs(const struct lister *l, const struct stream_config *c, 
     const struct effect publish = {.kind = EFFECT_PUBLISH, .setting = "republish", .from = republish.src};
     /* MQTT publishes what its streams hold, so another way into them reaches every topic. */
     const bool feeds_mqtt =
-        slice_starts(c->name, SLICE_LIT("$MQTT_")) && (has_origins || c->has_subject_transform);
+        stream_kind_is_mqtt(stream_kind_of(c->name)) && (has_origins || c->has_subject_transform);
     return (!stream_config_republishes(c) || list_destination(l, publish, republish.dest)) &&
            (!c->has_subject_transform || list_transform(l, &c->subject_transform)) &&
            (!feeds_mqtt ||

@@ -1,17 +1,13 @@
 #include "jetstream/config/stream_store.h"
 
+#include "jetstream/config/stream_traits.h"
 #include "store/file_store.h"
 
 #include <midge/subject.h>
 
-bool stream_has_queues(const struct stream_config *c)
-{
-    return slice_eq_str(c->name, "$MQTT_msgs") && c->subjects.count > 0;
-}
-
 struct store_limits stream_limits(const struct stream_config *c)
 {
-    bool exempt = stream_has_queues(c);
+    bool exempt = stream_traits_of(c).has_queues;
     return (struct store_limits){.max_msgs = exempt ? -1 : c->max_msgs,
                                  .max_bytes = exempt ? -1 : c->max_bytes,
                                  .max_age_ns = exempt ? 0 : c->max_age,

@@ -7,9 +7,6 @@
 
 /* Returns all limits of the stream. */
 struct store_limits stream_limits(const struct stream_config *);
-/* Returns whether the stream holds the queues of MQTT sessions. Its store then has no max_msgs, max_bytes or
- * max_age, because the queues apply those (mqtt_queues/limits.c). */
-bool stream_has_queues(const struct stream_config *);
 
 /* Returns the size of the stream's block files. `max_payload` is the server's; 0 stands for the default. */
 uint64_t stream_block_size(const struct stream_config *, int32_t max_payload, bool encrypted);

@@ -148,3 +148,12 @@ int64_t stream_reserved_bytes(const struct stream_config *c)
         return s.local_bytes < c->max_bytes ? s.local_bytes : c->max_bytes;
     return s.local_age > 0 ? 0 : c->max_bytes;
 }
+
+bool stream_evicts_to_tier(const struct stream_config *c, bool *compresses)
+{
+    struct tier_settings tier;
+    if (!tier_settings_read(c, &tier, &(struct js_failure){0}))
+        return false;
+    *compresses = tier.compress;
+    return tier.local_bytes >= 0 || tier.local_age > 0;
+}

@@ -30,6 +30,7 @@
 #define JETSTREAM_CONSUMER_H
 
 #include "jetstream/config/consumer_config.h"
+#include "jetstream/config/stream_traits.h"
 #include "jetstream/consumer/epochs.h"
 #include "store/consumer_store.h"
 
@@ -48,6 +49,7 @@ typedef bool consumer_copy_fn(void *ctx, uint64_t seq, slice consumer, slice sub
  * current, and reports changes through the inputs below. */
 struct consumer_stream {
     const struct stream_config *config;
+    struct stream_traits traits; /* of `config` */
     struct store *store;
     uint64_t visible; /* the highest sequence that is durable or committed, and may be delivered */
     /* During a rollback, the position of the first store write that is undone; otherwise 0. */

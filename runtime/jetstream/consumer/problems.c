@@ -14,7 +14,7 @@
 static bool needs_reader(const struct consumer *c)
 {
     return c->config.durable_name.len > 0 && !c->config.direct &&
-           !(is_push(c) && slice_starts(c->stream->config->name, SLICE_LIT("$MQTT_")));
+           !(is_push(c) && c->stream->traits.has_offline_readers);
 }
 
 static bool lacks_reader(const struct consumer *c, int64_t now)

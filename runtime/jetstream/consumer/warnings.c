@@ -115,7 +115,7 @@ static bool is_replaced_value(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
     struct store_subject_state on;
-    if (!slice_starts(s->name, SLICE_LIT("KV_")) || s->max_msgs_per_subject <= 0)
+    if (stream_kind_of(s->name) != STREAM_KIND_KV || s->max_msgs_per_subject <= 0)
         return false;
     if (c->stream->removed_subject.len == 0)
         return s->max_age <= 0;

@@ -19,7 +19,6 @@
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/requests/requests.h"
 #include "jetstream/raft_groups/balance.h"
-#include "tier/tier.h"
 #include "base/must.h"
 #include "base/refusal.h"
 
@@ -364,7 +363,7 @@ static void flush_tiers(struct net_loop *l, void *ctx)
 {
     struct js_node *n = ctx;
     for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next)
-        tier_flush(hosted_stream_is_open(h) ? stream_tier(h->engine) : NULL);
+        stream_tier_flush(hosted_stream_is_open(h) ? h->engine : NULL);
 }
 
 static void flushes_begun(void *ctx)

@@ -6,6 +6,7 @@
 #include "jetstream/consumer/problems.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "jetstream/node/hosted/hosted_problems.h"
 #include "jetstream/stream/jobs.h"
 #include "jetstream/stream/loss.h"

@@ -2,7 +2,7 @@
  *
  * A message is *direct* if it is stored at once. It is *staged* if it goes through the log or is part of a
  * batch, and the rules then also count the messages in flight. */
-#include "jetstream/stream/mqtt_drain.h"
+#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/replacement.h"
 #include "jetstream/stream/stream_private.h"
 

@@ -3,13 +3,12 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "base/duration.h"
-#include "tier/tier.h"
 #include "store/match_ends.h"
 #include "store/sync_mode.h"
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/stream/loops.h"
-#include "jetstream/stream/republish_awaited.h"
+#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/replacement.h"
 #include "jetstream/stream/republished.h"
 
@@ -31,7 +30,7 @@ enum store_rc stream_last_of(struct stream *s, slice subject, uint64_t *last)
 {
     struct store_subject_state st = {0};
     if (s->tier != NULL)
-        return tier_last_of(s->tier, subject, false, last);
+        return tiering_last_of(s, subject, false, last);
     if (codec_subject_has_wildcard(subject))
         return store_match_ends(s->store, subject, NULL, last);
     enum store_rc rc = store_subject_state(s->store, subject, &st);
@@ -49,7 +48,7 @@ void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
     uint8_t digits[20];
     if (is_replicated(s) && !duplicate && fast_applied(d, seq))
         return;
-    if (!s->leads || d->entry->message.reply.len == 0 || (duplicate && republish_repeat(d, seq)))
+    if (!s->leads || d->entry->message.reply.len == 0 || (duplicate && mqtt_republish_repeat(d, seq)))
         return;
     out->len = 0;
     codec_out_put(out, codec_out_slice(&s->ack_head));
@@ -281,7 +280,7 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
     bool is_revocable = d->entry->more && d->entry->as_stored;
     if (copied && !loop_ends_republish(s, &d->entry->message, now)) {
         const struct store_msg m = {*seq, d->ts, d->subject, d->hdr, d->data};
-        if (republish_awaited(d, copy_to, &m, last))
+        if (mqtt_republish_awaited(d, copy_to, &m, last))
             return STREAM_APPLIED;
         republish(s, copy_to, &m, last, is_revocable ? REPLY_MARK_OPEN : reply_mark(s));
     }

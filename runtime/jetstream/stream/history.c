@@ -5,7 +5,6 @@
 #include "jetstream/stream/runs.h"
 #include "jetstream/stream/redriven_copies.h"
 #include "store/format/hash.h"
-#include "tier/tier.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -71,7 +70,7 @@ static uint64_t free_rollup_slot(const struct incoming *d, uint64_t first)
     for (uint64_t ring = 1;; ring *= 2) {
         uint64_t slot = ring + d->seq % ring;
         const struct fact *f = facts_get(&d->s->facts, FACT_ROLLUP, slice_make(room, put_uv(room, slot)));
-        if (f == NULL || (f->as_of < first && tier_has_saved_rollup(d->s->tier, f->as_of)))
+        if (f == NULL || (f->as_of < first && tiering_has_saved_rollup(d->s, f->as_of)))
             return slot;
     }
 }
@@ -241,9 +240,9 @@ void history_erase(struct stream *s, uint64_t seq)
 static bool is_obsolete_after_erase(void *stream, const struct fact *f)
 {
     const struct stream *s = stream;
-    return is_obsolete(stream, f) || (f->kind == FACT_ROLLUP && s->history.erased_first <= f->as_of &&
-                                      f->as_of <= s->history.erased_last &&
-                                      (s->tier == NULL || tier_has_saved_rollup(s->tier, f->as_of)));
+    return is_obsolete(stream, f) ||
+           (f->kind == FACT_ROLLUP && s->history.erased_first <= f->as_of &&
+            f->as_of <= s->history.erased_last && (s->tier == NULL || tiering_has_saved_rollup(s, f->as_of)));
 }
 
 /* Writes the history anew without the facts of erased messages, once their removal cannot be undone. */
@@ -497,7 +496,6 @@ void stream_history_close(struct stream *s)
         return;
     history_turn(s);
     /* tier.db is saved after this. If that fails, the next start has to repeat the rollups. */
-    if (s->tier == NULL || is_replicated(s) ||
-        (!s->rewound && tier_has_saved_rollup(s->tier, stream_last(s))))
+    if (s->tier == NULL || is_replicated(s) || (!s->rewound && tiering_has_saved_rollup(s, stream_last(s))))
         history_log_close(s);
 }

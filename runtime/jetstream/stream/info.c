@@ -2,7 +2,6 @@
 #include "jetstream/stream/stream_private.h"
 #include "jetstream/stream/figures.h"
 
-#include "tier/tier.h"
 #include "jetstream/config/js_time.h"
 
 #define LOST_LISTED_MAX 100000 /* sequences */
@@ -41,7 +40,7 @@ struct stream_figures stream_figures_of(struct stream *s)
     struct stream_figures f = {.consumers = stream_consumer_count(s),
                                .refused_copies = s->misses.counts[MISS_REFUSED_COPY]};
     store_state(s->store, &f.state);
-    f.state.num_subjects += s->tier != NULL ? tier_folded_subjects(s->tier) : 0;
+    f.state.num_subjects += tiering_folded_subjects(s);
     return f;
 }
 

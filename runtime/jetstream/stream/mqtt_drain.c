@@ -1,4 +1,4 @@
-#include "jetstream/stream/mqtt_drain.h"
+#include "jetstream/stream/mqtt.h"
 
 #include "base/memory_budget.h"
 
@@ -50,25 +50,27 @@ static bool is_sent_copy(slice subject)
 bool mqtt_drain_admits(const struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
+    const enum stream_kind kind = d->s->view.traits.kind;
     if (d->entry == NULL) /* The quota check at the commit of an atomic batch has no entry. */
         return false;
     if (c->storage == STORE_MEMORY && memory_budget_pressure(d->s->options.memory) >= MEMORY_EXHAUSTED)
         return false;
     uint64_t size = message_size(c->storage, d->subject, d->hdr, d->data);
-    if (slice_eq_str(c->name, "$MQTT_out"))
+    if (kind == STREAM_KIND_MQTT_RELEASES)
         return bytes_with_proposals(d->s) + size <= PUBRELS_MAX;
-    if (slice_eq_str(c->name, "$MQTT_qos2in"))
+    if (kind == STREAM_KIND_MQTT_STAGED)
         return is_sent_copy(d->subject) && admits_growth(d->s, size);
-    bool is_removal = slice_eq_str(c->name, "$MQTT_rmsgs") && d->data.len == 0;
-    return (is_removal || slice_eq_str(c->name, "$MQTT_sess")) && admits_replacement(d, size);
+    bool is_removal = kind == STREAM_KIND_MQTT_RETAINED && d->data.len == 0;
+    return (is_removal || kind == STREAM_KIND_MQTT_SESSIONS) && admits_replacement(d, size);
 }
 
 bool mqtt_drain_may_use_headroom(const struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
+    const enum stream_kind kind = d->s->view.traits.kind;
     if (mqtt_drain_admits(d))
         return true;
-    return d->entry != NULL && slice_eq_str(c->name, "$MQTT_sess") &&
+    return d->entry != NULL && kind == STREAM_KIND_MQTT_SESSIONS &&
            bytes_with_proposals(d->s) + message_size(c->storage, d->subject, d->hdr, d->data) <=
                STREAM_OVERDRAFT;
 }

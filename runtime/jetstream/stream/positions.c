@@ -1,8 +1,6 @@
 /* Records how far each source has been copied, and searches the messages for positions without a record. */
 #include "jetstream/stream/stream_private.h"
 
-#include "tier/tier.h"
-
 #define STEP_SIZE    4096 /* messages that one call looks at */
 #define IDENTITY_MAX 64
 #define VALUE_MAX    (3 * UV_MAX_BYTES + IDENTITY_MAX)
@@ -172,11 +170,11 @@ enum store_rc stream_track_step(struct stream *s)
     slice name;
     if (s->search == NULL)
         return STORE_OK;
-    bool downloads =
-        s->tier != NULL && !has_all_facts(s) &&
-        (facts_get(&s->facts, FACT_UNSEARCHED, SLICE_EMPTY) != NULL || tier_is_borrowed(s->tier));
+    bool downloads = s->tier != NULL && !has_all_facts(s) &&
+                     (facts_get(&s->facts, FACT_UNSEARCHED, SLICE_EMPTY) != NULL || tiering_is_borrowed(s));
     for (struct byte_reader r = tracked_names(s);
-         downloads && source_table_is_before(s->search, tier_first_local(s->tier)) && next_name(&r, &name);) {
+         downloads && source_table_is_before(s->search, stream_tier_first_local(s)) &&
+         next_name(&r, &name);) {
         if (facts_get(&s->facts, FACT_POSITION, name) != NULL)
             source_table_skip(s->search, name);
     }

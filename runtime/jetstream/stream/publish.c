@@ -6,9 +6,9 @@
 
 #include "account/reply_prefix.h"
 #include "jetstream/stream/loops.h"
+#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/republished.h"
 #include "store/room.h"
-#include "tier/tier.h"
 #include "store/tail.h"
 #include <midge/headers.h>
 #include <stdlib.h>
@@ -193,8 +193,7 @@ static void change_role(struct stream *s, bool leads, int64_t now)
     owed_settle(s, true);
     s->leads = leads;
     registry_interrupted(&s->consumer_registry);
-    if (s->tier != NULL)
-        tier_step_down(s->tier);
+    tiering_step_down(s);
     inflight_free(&s->inflight);
     registry_forget_leaving(&s->consumer_registry, 0);
     retention_end_leases(&s->consumer_registry);
@@ -232,16 +231,6 @@ bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
     s->policy.uninformed &= log.propose != NULL;
     change_role(s, log.propose == NULL, now);
     return true;
-}
-
-struct stream_message without_response_topic(struct stream_message m)
-{
-    slice topic;
-    if (slice_starts(m.hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:")) &&
-        codec_headers_get(m.hdr, SLICE_LIT("Nmqtt-Reply"), &topic) &&
-        slice_eq(reply_prefix_strip(m.reply), topic))
-        m.reply = SLICE_EMPTY;
-    return m;
 }
 
 static bool begin_or_refuse(struct incoming *d)
@@ -301,7 +290,7 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
         return false;
     const struct stream_entry e = {.kind = STREAM_STORE,
                                    .ts = stream_wall(s, now),
-                                   .message = without_response_topic(p->message),
+                                   .message = mqtt_without_response_topic(p->message),
                                    .trace = p->trace,
                                    .trace_only = p->trace_only};
     struct js_failure why;

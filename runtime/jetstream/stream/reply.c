@@ -1,5 +1,6 @@
 /* Sends replies in order, each after the changes that it reports are durable. */
 #include "jetstream/stream/holder.h"
+#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/stream_private.h"
 #include "jetstream/stream/service.h"
 #include "store/sync_mode.h"
@@ -117,9 +118,7 @@ void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint
 {
     uint8_t text[STREAM_FAILURE_MAX];
     struct codec_out out = codec_out_on(text, sizeof(text));
-    if (slice_starts(reply, SLICE_LIT("$MQTT.JSA.")) && !slice_starts(s->config.name, SLICE_LIT("$MQTT_")) &&
-        f->error != JS_ERR_STREAM_DUPLICATE_MESSAGE_CONFLICT)
-        s->mqtt_refusals++;
+    mqtt_count_refusal(s, reply, f->error);
     if (f->error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED ||
         (f->error == JS_ERR_STREAM_STORE_FAILED && strcmp(f->text, store_rc_text(STORE_MAX_BYTES)) == 0))
         s->size_refusals++;
@@ -142,7 +141,7 @@ struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FA
 }
 
 /* Reports an error in place of a queued reply whose write has failed. A republished message is dropped, but
- * its publisher may wait for it (republish_awaited.h). */
+ * its publisher may wait for it (mqtt.h). */
 static void emit_write_failure(struct stream *s, const struct reply_item *it)
 {
     struct js_failure f = {0};

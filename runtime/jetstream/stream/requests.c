@@ -324,6 +324,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     bool other_age = config.max_age != s->config.max_age;
     stream_config_free(&s->config);
     s->config = config;
+    s->view.traits = stream_traits_of(&config);
     tiering_updated(s);
     s->options.quota.changed(s->options.quota.ctx, 0);
     mappings_free(&s->mappings);

@@ -1,5 +1,5 @@
 /* The validation rules for a message, one function each. admit.c puts them in order. */
-#include "jetstream/stream/mqtt_drain.h"
+#include "jetstream/stream/mqtt.h"
 #include "jetstream/stream/stream_private.h"
 
 #include "base/memory_budget.h"
@@ -9,7 +9,6 @@
 #include "store/format/record.h"
 #include "store/msg_ttl.h"
 #include "store/room.h"
-#include "tier/tier.h"
 #include "jetstream/stream/backpressure.h"
 
 #include <ctype.h>
@@ -74,16 +73,6 @@ enum verdict rule_record_size(struct incoming *d)
     return VERDICT_PASS;
 }
 
-/* Refuses a message that the operator would have to give up, or else the later ones in the stream's tier. */
-enum verdict rule_tier(struct incoming *d)
-{
-    enum store_rc rc = d->s->tier != NULL ? tier_admit(d->s->tier) : STORE_OK;
-    if (rc == STORE_AGAIN)
-        return VERDICT_LATER;
-    return rc == STORE_OK ? VERDICT_PASS
-                          : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, "the stream " TIER_OUTDATED_TEXT);
-}
-
 enum verdict rule_sealed(struct incoming *d)
 {
     return d->s->config.sealed ? refuse(d, JS_ERR_STREAM_SEALED) : VERDICT_PASS;
@@ -125,10 +114,10 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
     if (!header_number(&d->headers, HEADER_EXPECTED_SUBJECT_SEQ, &want))
         return subject.len > 0 ? refuse(d, JS_ERR_STREAM_EXPECTED_LAST_SEQ_PER_SUBJECT_INVALID)
                                : VERDICT_PASS;
-    if (tier_store_is_recovering(d->s->store))
+    if (d->s->tier != NULL && tiering_is_recovering(d->s))
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
     subject = subject.len > 0 ? subject : d->subject;
-    enum store_rc rc = d->s->tier != NULL ? tier_last_of(d->s->tier, subject, true, &last)
+    enum store_rc rc = d->s->tier != NULL ? tiering_last_of(d->s, subject, true, &last)
                                           : stream_last_of(d->s, subject, &last);
     if (rc == STORE_OK && last != want &&
         copies_addressee(d->s, last).len > 0) { /* A get omits that message. */
@@ -168,7 +157,7 @@ bool keeps_id(const struct stream *s, slice hdr)
 size_t lasting_ids(const struct stream *s)
 {
     enum { RELEASES_KEPT = 16384 };
-    return stream_has_queues(&s->config) ? RELEASES_KEPT : 0;
+    return s->view.traits.has_queues ? RELEASES_KEPT : 0;
 }
 
 int64_t ids_expired_at(const struct stream *s, int64_t last, int64_t now)
@@ -282,7 +271,7 @@ enum verdict rule_rollup(struct incoming *d)
         return bad_rollup(d, value);
     if (!d->admitted && rollup == ROLLUP_SUBJECT && codec_subject_has_wildcard(d->subject))
         return wildcard_rollup(d);
-    if (!d->admitted && !d->entry->sourced && tier_store_is_recovering(d->s->store))
+    if (!d->admitted && !d->entry->sourced && d->s->tier != NULL && tiering_is_recovering(d->s))
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
     d->rollup = allowed ? rollup : ROLLUP_NONE;
     return VERDICT_PASS;

@@ -10,7 +10,6 @@
 #include "jetstream/stream/sync.h"
 #include "store/sync_mode.h"
 #include "store/tail.h"
-#include "tier/tier.h"
 
 #include <assert.h>
 #include <midge/quote.h>
@@ -118,18 +117,18 @@ struct store_hooks stream_own_hooks(struct stream *s)
 
 static void on_local_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
 {
-    const struct stream *s = ctx;
+    struct stream *s = ctx;
     if (s->tier != NULL)
-        tier_local_changed(s->tier, msgs, bytes, seq, subject);
+        tiering_local_changed(s, msgs, bytes, seq, subject);
     else
         on_changed(ctx, msgs, bytes, seq, subject);
 }
 
 static void on_local_progress(void *ctx, struct store_progress p, enum store_rc rc)
 {
-    const struct stream *s = ctx;
+    struct stream *s = ctx;
     if (s->tier != NULL)
-        tier_local_progress(s->tier, rc);
+        tiering_local_progress(s, rc);
     else
         on_progress(ctx, p, rc);
 }
@@ -264,6 +263,7 @@ struct stream *stream_new(const struct stream_options *o)
     policy_start(s);
     make_chores(s);
     s->view = (struct consumer_stream){.config = &s->config,
+                                       .traits = stream_traits_of(&s->config),
                                        .created = o->created,
                                        .wall_offset = o->wall_offset,
                                        .account = codec_out_slice(&s->account),
@@ -329,6 +329,11 @@ struct store *stream_store(const struct stream *s)
     return s->store;
 }
 
+const struct stream_traits *stream_traits(const struct stream *s)
+{
+    return &s->view.traits;
+}
+
 const struct stream_config *stream_config(const struct stream *s)
 {
     return &s->config;
@@ -383,7 +388,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
     bulk_removal_end(s);
     if (!store_is_loaded(store_local(s->store))) /* Maintenance tries again. */
         return false;
-    if ((s->tier != NULL && tier_roll_back(s->tier) != STORE_OK) || recover_tail(s, now) != STORE_OK)
+    if (tiering_roll_back(s) != STORE_OK || recover_tail(s, now) != STORE_OK)
         return false;
     store_state(s->store, &st);
     history_undo(s, st.last);

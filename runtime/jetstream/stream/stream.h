@@ -36,6 +36,7 @@
 #define JETSTREAM_STREAM_H
 
 #include "base/ledger.h"
+#include "jetstream/config/stream_traits.h"
 #include "jetstream/consumer/consumer.h"
 
 #include "jetstream/config/copy_rules.h"
@@ -476,6 +477,8 @@ void stream_direct_get(struct stream *, const struct stream_message *request, co
 
 /* Returns the current configuration, whose contents stream_update replaces. */
 const struct stream_config *stream_config(const struct stream *);
+/* Returns the traits of that configuration. */
+const struct stream_traits *stream_traits(const struct stream *);
 int64_t stream_created(const struct stream *);
 
 /* Selects the optional lists of a stream's info, which can be long. A zeroed struct selects none. */

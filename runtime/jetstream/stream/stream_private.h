@@ -175,7 +175,7 @@ struct stream {
     bool in_turn;
     bool work_remains; /* the last turn left long work that is ready to continue */
     int64_t reserved;  /* bytes taken from the quota for the message that is being stored */
-    /* The size up to which mqtt_drain.h lets the stream grow, or 0 if it is not set. */
+    /* The size up to which mqtt.h lets the stream grow, or 0 if it is not set. */
     uint64_t drain_ceiling;
     int64_t expire_at;
     struct byte_buf expired; /* expired messages that may need delete markers */
@@ -343,7 +343,7 @@ enum verdict stream_admit_with(struct incoming *, struct inflight *batch);
  * applied. Reserves nothing. */
 enum verdict admit_quota(struct incoming *, uint64_t bytes);
 /* Reserves bytes in the account's quota, or in its overdraft for a dead letter that may use it. The writes
- * of mqtt_drain.h may exceed the quota. */
+ * of mqtt.h may exceed the quota. */
 enum js_error quota_reserve(const struct incoming *, int64_t bytes);
 /* Runs the checks that precede admission or batching: sealed stream, quota and message size. */
 enum verdict batch_check_first(struct incoming *);
@@ -405,9 +405,6 @@ void fast_batches_fail(struct stream *, uint64_t from, enum store_rc);
 bool propose_message(const struct incoming *, const struct stream_entry *);
 /* Stops counting a message as in flight, because it was committed or dropped. */
 void inflight_resolved(struct incoming *);
-/* Returns the message without its reply subject if that is an MQTT 5 response topic, which is for the
- * responder alone. */
-struct stream_message without_response_topic(struct stream_message);
 /* Writes the PubAck that reports a failure. */
 void reply_write_failure(slice stream, const struct js_failure *, struct codec_out *);
 
@@ -503,6 +500,9 @@ bool republish_to(struct stream *, slice subject, int64_t now, slice *to);
 /* Republishes the message to `to` once `mark` is durable. `last` is the previous sequence on the subject, or
  * 0. */
 void republish(struct stream *, slice to, const struct store_msg *, uint64_t last, uint64_t mark);
+/* Does the same with a reply subject, which only the sink sees. */
+void republish_live(struct stream *, slice to, slice reply, const struct store_msg *, uint64_t last,
+                    uint64_t mark);
 /* Appends the message's headers and those that a republish or a direct get adds (Nats-Stream, Nats-Subject,
  * Nats-Sequence, Nats-Time-Stamp), without the final empty line. */
 void headers_of_copy(struct codec_out *, slice stream, const struct store_msg *);
@@ -539,6 +539,17 @@ void tiering_updated(struct stream *);
 int64_t tiering_turn(struct stream *, int64_t now);
 /* Returns the result of a request's read, with STORE_UNAVAILABLE if the request should wait no longer. */
 enum store_rc tiering_result(const struct stream *, enum store_rc);
+/* These work like the functions of tier/tier.h, and do nothing for a stream without a tier. */
+enum store_rc tiering_roll_back(struct stream *);
+void tiering_step_down(struct stream *);
+uint64_t tiering_folded_subjects(const struct stream *);
+/* These work likewise, but the stream must have a tier. */
+void tiering_local_changed(struct stream *, int64_t msgs, int64_t bytes, uint64_t seq, slice subject);
+void tiering_local_progress(struct stream *, enum store_rc);
+enum store_rc tiering_last_of(struct stream *, slice subject, bool may_wait, uint64_t *last);
+bool tiering_has_saved_rollup(const struct stream *, uint64_t seq);
+bool tiering_is_recovering(const struct stream *);
+bool tiering_is_borrowed(const struct stream *);
 /* Writes the member midge_tier of a stream's state, if it has one. */
 void tiering_write(struct stream *, struct codec_json_writer *);
 

@@ -2,6 +2,7 @@
 
 #include "jetstream/config/tier_settings.h"
 #include "net/loop.h"
+#include "tier/members.h"
 #include "tier/tier.h"
 
 /* ---- what the tier calls ---- */
@@ -162,7 +163,69 @@ int64_t tiering_turn(struct stream *s, int64_t now)
     return due == INT64_MAX ? STORE_TIME_NONE : due;
 }
 
+void stream_tier_flush(struct stream *s)
+{
+    tier_flush(stream_tier(s));
+}
+
+void stream_tier_watch_disk(struct stream *s)
+{
+    tier_watch_disk(stream_tier(s));
+}
+
+/* ---- messages ---- */
+
+/* Refuses a message that the operator would have to give up, or else the later ones in the stream's tier. */
+enum verdict rule_tier(struct incoming *d)
+{
+    enum store_rc rc = d->s->tier != NULL ? tier_admit(d->s->tier) : STORE_OK;
+    if (rc == STORE_AGAIN)
+        return VERDICT_LATER;
+    return rc == STORE_OK ? VERDICT_PASS
+                          : refuse_text(d, JS_ERR_STREAM_STORE_FAILED, "the stream " TIER_OUTDATED_TEXT);
+}
+
+void tiering_local_changed(struct stream *s, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
+{
+    tier_local_changed(s->tier, msgs, bytes, seq, subject);
+}
+
+void tiering_local_progress(struct stream *s, enum store_rc rc)
+{
+    tier_local_progress(s->tier, rc);
+}
+
+enum store_rc tiering_roll_back(struct stream *s)
+{
+    return s->tier != NULL ? tier_roll_back(s->tier) : STORE_OK;
+}
+
+enum store_rc tiering_last_of(struct stream *s, slice subject, bool may_wait, uint64_t *last)
+{
+    return tier_last_of(s->tier, subject, may_wait, last);
+}
+
+bool tiering_has_saved_rollup(const struct stream *s, uint64_t seq)
+{
+    return tier_has_saved_rollup(s->tier, seq);
+}
+
+bool tiering_is_recovering(const struct stream *s)
+{
+    return tier_store_is_recovering(s->store);
+}
+
+bool tiering_is_borrowed(const struct stream *s)
+{
+    return tier_is_borrowed(s->tier);
+}
+
 /* ---- requests ---- */
+
+bool stream_tier_can_download(const struct stream *s)
+{
+    return stream_tier(s) != NULL && !tier_is_stalled(s->tier);
+}
 
 enum store_rc tiering_result(const struct stream *s, enum store_rc rc)
 {
@@ -206,6 +269,17 @@ bool stream_prepare_remove(struct stream *s, uint64_t seq, stream_done_fn again,
 
 /* ---- replicas ---- */
 
+void tiering_step_down(struct stream *s)
+{
+    if (s->tier != NULL)
+        tier_step_down(s->tier);
+}
+
+void stream_tier_set_members(struct stream *s, const uint64_t *ids, size_t count)
+{
+    tier_set_members(stream_tier(s), ids, count);
+}
+
 enum store_rc stream_tier_apply(struct stream *s, slice record)
 {
     enum store_rc rc = attach(s);
@@ -238,6 +312,11 @@ uint64_t stream_tier_first_local(const struct stream *s)
 }
 
 /* ---- monitoring ---- */
+
+uint64_t tiering_folded_subjects(const struct stream *s)
+{
+    return s->tier != NULL ? tier_folded_subjects(s->tier) : 0;
+}
 
 const char *stream_tier_trouble(const struct stream *s)
 {

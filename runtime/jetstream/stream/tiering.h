@@ -2,7 +2,8 @@
  *
  * A stream gets a tier when its configuration, its directory or its Raft log first calls for one, and keeps
  * it until it is closed. stream_store returns the tier's store from then on. For other streams these
- * functions do nothing.
+ * functions do nothing. No other file of the engine or the node calls a stream's tier. What the tiers of a
+ * server share is in tier/service.h.
  *
  * Owner thread: the stream's. */
 #ifndef JETSTREAM_STREAM_TIERING_H
@@ -22,6 +23,13 @@ enum store_rc stream_tier_open(struct stream *, struct tier_service *, struct ne
 struct tier *stream_tier(const struct stream *);
 /* Returns NULL, or a description of the tier's current problem that completes a sentence about the stream. */
 const char *stream_tier_trouble(const struct stream *);
+
+/* Returns whether the stream has a tier whose downloads are worth waiting for. The stream may be NULL. */
+bool stream_tier_can_download(const struct stream *);
+/* These work like the functions of tier/ with the same names. The stream may be NULL. */
+void stream_tier_flush(struct stream *);
+void stream_tier_watch_disk(struct stream *);
+void stream_tier_set_members(struct stream *, const uint64_t *ids, size_t count);
 
 /* These return true if a client's purge or delete can be proposed or carried out now. stream_prepare_purge
  * may rewrite the request. Otherwise they call `again`, at once or later, for another attempt or with a

@@ -185,8 +185,7 @@ static bool delivers_before_fsync(const struct consumer_replica *r)
 {
     const struct consumer_config *c = &r->config;
     return c->deliver_subject.len == 0 && c->ack_policy == CONSUMER_ACK_EXPLICIT && c->max_deliver <= 0 &&
-           !consumer_needs_midge(c) && !consumer_is_copier(c) &&
-           !slice_starts(slice_str(r->member.stream->name), SLICE_LIT("$MQTT_"));
+           !consumer_needs_midge(c) && !consumer_is_copier(c) && !stream_kind_is_mqtt(r->member.stream->kind);
 }
 
 /* Configures when the Raft group acknowledges and reports writes. A consumer that sends dead letters, or

@@ -20,7 +20,6 @@
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/sync.h"
 #include "store/format/bytes.h"
-#include "tier/tier.h"
 
 #include <inttypes.h>
 
@@ -524,8 +523,7 @@ static bool reset(struct hosted_consumer *c, const struct consumer_request *r, i
                  (stream_settle_removals(c->stream->engine, now) ||
                   js_fail_text(&why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(STORE_WRITE_FAILED)));
     stream_report_removals(c->stream->engine, now);
-    const struct tier *tier = stream_tier(c->stream->engine);
-    if (valid && tier != NULL && consumer_reset_waits(c->engine, seq) && !tier_is_stalled(tier))
+    if (valid && stream_tier_can_download(c->stream->engine) && consumer_reset_waits(c->engine, seq))
         return false;
     bool done = valid && consumer_reset(c->engine, seq, now, &at, &why);
     struct reset_waiter *w =

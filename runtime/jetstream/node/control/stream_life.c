@@ -8,6 +8,7 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/dormancy.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "store/dispose.h"
 #include "store/mem_store.h"
 #include "store/sync_mode.h"
@@ -43,6 +44,7 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     h->control->stream = h;
     h->shard = s;
     h->js_account = a;
+    h->kind = stream_kind_of(name);
     h->dormant = names_take(&a->dormant, name);
     h->requester.tell = describe_requester;
     atomic_init(&h->role.led_since, s->node->api_loop->now);

@@ -1,9 +1,9 @@
 /* The turns of a hosted stream, and the messages in its queue (control.h). */
-#include "delivery/mqtt_capture.h"
 #include "delivery/msg_trace.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "jetstream/node/hosted/hosted_problems.h"
 #include "store/file_store.h"
 #include "jetstream/stream/headers.h"
@@ -174,14 +174,10 @@ bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
         return false;
     } else {
         struct stream_publish p = {.message = m};
-        slice id;
         const struct internal_msg *next = m.hdr.len > 0 ? mailbox_peek(&h->box.mail, 0) : NULL;
         if (next != NULL)
             stream_prefetch_id(h->engine, next->hdr);
-        if (l->traced != NULL                                  ? !js_trace_publish(h, &p, l->traced, now)
-            : m.hdr.len > 0 && mqtt_capture_read(m.reply, &id) ? !hosted_capture_publish(h, &p, id, now)
-            : h->name[0] == '$'                                ? !hosted_mqtt_publish(h, &p, now)
-                                                               : !stream_publish(h->engine, &p, now))
+        if (l->traced != NULL ? !js_trace_publish(h, &p, l->traced, now) : !hosted_mqtt_publish(h, &p, now))
             return false;
     }
     hosted_stream_wake(h);

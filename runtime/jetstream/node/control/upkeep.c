@@ -5,7 +5,6 @@
 #include "store/storage_stop.h"
 #include "store/subject_index.h"
 #include "jetstream/node/replica/replica.h"
-#include "tier/tier.h"
 
 #define MAINTAINED_MAX 64 /* The most streams that one tick maintains. */
 
@@ -57,7 +56,7 @@ static void visit_stores(struct js_shard *s, int64_t now)
             hosted_stream_maintain(h, now);
         if (status_of(h).backlog)
             js_shard_queue_upkeep(s, h);
-        tier_watch_disk(hosted_stream_is_open(h) ? stream_tier(h->engine) : NULL);
+        stream_tier_watch_disk(hosted_stream_is_open(h) ? h->engine : NULL);
         if (h->replica != NULL && hosted_stream_is_open(h) && replica_lacks_tier(h->replica))
             replica_check_lag(h->replica); /* A leader does not check its lag in its own turns. */
     }

@@ -1,5 +1,5 @@
-/* forward_private.h: what hosted_forward.c, which follows other streams, takes from forward_topics.c, which
- * knows the subjects and headers that their messages get here.
+/* forward_private.h: hosted_forward.c follows other streams, and forward_topics.c knows the subjects and
+ * headers that their messages get here.
  *
  * Owner thread: the stream's loop, online. After an allocation failure a buffer has `failed` set. */
 #ifndef JETSTREAM_NODE_FORWARD_PRIVATE_H
@@ -7,6 +7,23 @@
 
 #include "delivery/mqtt_forward.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_mqtt.h"
+
+/* ==== hosted_forward.c: follows the $MQTT_msgs of other domains and accounts. hosted_mqtt.c calls it. */
+
+struct hosted_forwarder;
+struct queues;
+
+/* `wants` has the filters of an edge server, and is NULL on any other. */
+struct hosted_forwarder *hosted_forward_new(struct hosted_stream *, struct queues *,
+                                            const struct table *wants, uint64_t seed);
+void hosted_forward_free(struct hosted_forwarder *);
+/* Returns false if the message is a request to the queues. Otherwise it sets *taken to false if the message
+ * must be offered again after a turn. */
+bool hosted_forward_take(struct hosted_forwarder *, const struct internal_msg *, int64_t now, bool *taken);
+/* Call it after each turn of the queues. Returns when it is due again, or STORE_TIME_NONE. */
+int64_t hosted_forward_turn(struct hosted_forwarder *, bool wants_have_changed, int64_t now);
+/* ==== forward_topics.c */
 
 /* Appends the filters of a forwarding queue: for what this account gets from the account `from`, or from a
  * domain if that is NULL. `wants` has the filters of an edge server, and is NULL on any other. */

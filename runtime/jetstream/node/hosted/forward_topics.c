@@ -287,13 +287,15 @@ static void write_awaited(struct hosted_stream *h, struct stream_message m)
     buf_free(&reply);
 }
 
-/* jetstream/stream/republish_awaited.h describes the messages with a reply subject. */
-bool hosted_forward_republished(struct hosted_stream *h, const struct stream_message *m)
+/* jetstream/stream/mqtt.h describes the messages with a reply subject. */
+bool hosted_mqtt_republished(struct hosted_stream *h, const struct stream_message *m)
 {
     struct byte_buf subject = {0};
+    if (!mqtt_copy_is_announced(m->hdr))
+        return false;
     if (m->reply.len > 0 && mqtt_stored_topic(m->subject).len > 0)
         write_awaited(h, *m);
-    if (h->name[0] == '$' || m->subject.ptr[0] == '$')
+    if (stream_kind_is_reserved(h->kind) || m->subject.ptr[0] == '$')
         return false;
     if (m->reply.len > 0 && domain_has_messages_stream(h))
         return true;

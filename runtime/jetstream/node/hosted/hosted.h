@@ -3,10 +3,8 @@
  *   hosted_stream.c      its state and subscriptions      ingest.c       incoming publishes
  *   hosted_source.c      mirrors and sources              quota.c        limits on bytes
  *   hosted_checkpoint.c  ids.db, sched.db, sources.db     redrive.c      redriven messages
- *   hosted_mqtt.c        the queues of MQTT sessions      plain_data.c   warnings of readable data
+ *   hosted_mqtt.h        MQTT's streams                   plain_data.c   warnings of readable data
  *   hosted_latency.c     the time until an ack            dormant.c      what waits for JetStream
- *   hosted_capture.c     captured MQTT messages         hosted_forward.c  those of other domains and accounts
- *   forward_topics.c     their subjects here
  *
  * Owner thread: the stream's loop, unless a comment names another.
  *
@@ -16,46 +14,6 @@
 
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/node/hosted/hosted_stream.h"
-
-/* ==== hosted_mqtt.c: runs the queues of MQTT sessions (mqtt_queues/queues.h) in $MQTT_msgs. For any other
- * stream the functions do nothing and succeed. */
-
-/* Call it for a new engine. */
-void hosted_queues_open(struct hosted_stream *);
-/* Subscribes the stream's queue to the requests while it leads. */
-bool hosted_queues_listen(struct hosted_stream *, bool leads, uint32_t tag);
-/* Serves a request. Returns false if it must be offered again after a turn. */
-bool hosted_queues_take(struct hosted_stream *, const struct internal_msg *, int64_t now);
-/* Does what stream_publish does, with the rules of MQTT's streams. */
-bool hosted_mqtt_publish(struct hosted_stream *, const struct stream_publish *, int64_t now);
-void hosted_queues_turn(struct hosted_stream *, int64_t now);
-/* Returns false if the stream must refuse messages, because the rest of the store is kept for logins. */
-bool hosted_queues_admit(const struct hosted_stream *);
-void hosted_queues_close(struct hosted_stream *);
-/* [any] Returns whether a message with these headers is a QoS 2 message that another domain stages. */
-bool hosted_is_staged_elsewhere(const struct hosted_stream *, slice hdr);
-
-/* ==== hosted_forward.c: follows the $MQTT_msgs of other domains and accounts. hosted_mqtt.c calls it. */
-
-struct hosted_forwarder;
-struct queues;
-
-/* `wants` has the filters of an edge server, and is NULL on any other. */
-struct hosted_forwarder *hosted_forward_new(struct hosted_stream *, struct queues *,
-                                            const struct table *wants, uint64_t seed);
-void hosted_forward_free(struct hosted_forwarder *);
-/* Returns false if the message is a request to the queues. Otherwise it sets *taken to false if the message
- * must be offered again after a turn. */
-bool hosted_forward_take(struct hosted_forwarder *, const struct internal_msg *, int64_t now, bool *taken);
-/* Call it after each turn of the queues. Returns when it is due again, or STORE_TIME_NONE. */
-int64_t hosted_forward_turn(struct hosted_forwarder *, bool wants_have_changed, int64_t now);
-/* forward_topics.c: publishes a stored copy of an MQTT message that any stream republishes. Returns whether
- * something has taken it. */
-bool hosted_forward_republished(struct hosted_stream *, const struct stream_message *);
-
-/* ==== hosted_capture.c: does what stream_publish does, for a message whose reply subject mqtt_capture_read
- * has accepted with this ID. It may change the publish. */
-bool hosted_capture_publish(struct hosted_stream *, struct stream_publish *, slice id, int64_t now);
 
 /* ==== ingest.c: the ingress of a stream, which queues published messages for the stream's loop.
  *

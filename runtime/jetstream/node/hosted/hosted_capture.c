@@ -6,6 +6,7 @@
 #include "delivery/mqtt_capture.h"
 #include "jetstream/mqtt_queues/numbers.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_mqtt.h"
 
 #include <midge/headers.h>
 

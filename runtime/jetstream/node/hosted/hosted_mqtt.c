@@ -1,9 +1,9 @@
 /* What the streams of MQTT have beyond other streams: the queues of the sessions (mqtt_queues/queues.h), and
  * checks of the domain of session records and staged QoS 2 messages. */
+#include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
 #include "base/must.h"
 #include "jetstream/catalog/captures.h"
-#include "jetstream/config/stream_store.h"
 #include "jetstream/mqtt_queues/queues.h"
 #include "jetstream/mqtt_queues/wire.h"
 #include "jetstream/node/hosted/forward_private.h"
@@ -308,7 +308,7 @@ void hosted_queues_open(struct hosted_stream *h)
     uint64_t seed;
     char hash[MQTT_NAME_HASH];
     forward_own_hash(&h->shard->node->options, hash);
-    if (!stream_has_queues(stream_config(h->engine)))
+    if (!stream_traits(h->engine)->has_queues)
         return;
     env_random(h->shard->loop->env, &seed, sizeof seed);
     struct hosted_queues *q = must_calloc(1, sizeof *q);
@@ -365,7 +365,7 @@ static bool is_foreign_record(const struct hosted_stream *h, slice subject)
 {
     const struct codec_json_strings *own = &stream_config(h->engine)->subjects;
     slice rest = slice_from(subject, sizeof "$MQTT.sess." - 1), domain;
-    return strcmp(h->name, "$MQTT_sess") == 0 && own->count == 1 &&
+    return h->kind == STREAM_KIND_MQTT_SESSIONS && own->count == 1 &&
            slice_eq_str(own->items[0], "$MQTT.sess.>") && codec_subject_token(&rest, &domain) &&
            rest.len > 0 && !slice_eq_str(domain, "$share") &&
            !slice_eq(domain, h->shard->node->options.domain);
@@ -389,7 +389,7 @@ static bool is_new_foreign_retained_topic(const struct hosted_stream *h, const s
  * use up the reserve may go on. */
 static bool takes_reserve(struct hosted_stream *h, const struct stream_message *m)
 {
-    if (m->data.len == 0 || strcmp(h->name, "$MQTT_rmsgs") != 0 || !hosted_stream_is_ready(h) ||
+    if (m->data.len == 0 || h->kind != STREAM_KIND_MQTT_RETAINED || !hosted_stream_is_ready(h) ||
         !hosted_stream_leads(h))
         return false;
     const struct queues_room left = room(h);
@@ -408,7 +408,7 @@ static bool takes_reserve(struct hosted_stream *h, const struct stream_message *
            (left.free < size || (uint64_t)h->quota.bytes + size > reserve / 2);
 }
 
-bool hosted_mqtt_publish(struct hosted_stream *h, const struct stream_publish *p, int64_t now)
+bool hosted_reserved_publish(struct hosted_stream *h, const struct stream_publish *p, int64_t now)
 {
     if (h->queues != NULL && hosted_stream_leads(h))
         return queues_publish(h->queues->engine, p, now);
@@ -419,7 +419,7 @@ bool hosted_mqtt_publish(struct hosted_stream *h, const struct stream_publish *p
                             "\"insufficient resources\"},\"stream\":\"$MQTT_rmsgs\",\"seq\":0}"));
         return true;
     }
-    if (strcmp(h->name, "$MQTT_rmsgs") == 0 &&
+    if (h->kind == STREAM_KIND_MQTT_RETAINED &&
         !retained_fence_admits(&h->fence, p->message.subject, p->message.reply, now)) {
         reply(h, p->message.reply,
               SLICE_LIT("{\"error\":{\"code\":503,\"err_code\":10008,\"description\":\"" QUEUE_LATE_VALUE
@@ -479,8 +479,44 @@ bool hosted_is_staged_elsewhere(const struct hosted_stream *h, slice hdr)
 {
     char own[8];
     slice domain;
-    if (strcmp(h->name, "$MQTT_qos2in") != 0 || !codec_headers_get(hdr, SLICE_LIT("Nmqtt-Domain"), &domain))
+    if (h->kind != STREAM_KIND_MQTT_STAGED || !codec_headers_get(hdr, SLICE_LIT("Nmqtt-Domain"), &domain))
         return false;
     hash_name8(h->shard->node->options.domain, own);
     return !slice_eq(domain, slice_make(own, sizeof own));
+}
+
+bool hosted_mqtt_is_unvouched(const struct hosted_stream *h, const struct delivery *d,
+                              const struct origin *from, const struct message *m)
+{
+    return h->kind == STREAM_KIND_MQTT_MESSAGES && m->hdr.len > 0 &&
+           (from->imported || d->account != h->account || !mqtt_copy_is_confirmed(m->reply)) &&
+           memmem(m->hdr.ptr, m->hdr.len, "Nmqtt-Reply", sizeof "Nmqtt-Reply" - 1) != NULL;
+}
+
+const size_t hosted_mqtt_mark_size = sizeof MQTT_UNVOUCHED_LINE - 1;
+
+/* The mark follows the first two lines, which others read by their position. */
+slice hosted_mqtt_mark_unvouched(slice hdr, struct byte_buf *out)
+{
+    size_t at = 0;
+    for (unsigned lines = 0; at < hdr.len && lines < 2; at++)
+        lines += hdr.ptr[at] == '\n' && at > 0 && hdr.ptr[at - 1] == '\r';
+    buf_slice(out, slice_first(hdr, at));
+    buf_slice(out, SLICE_LIT(MQTT_UNVOUCHED_LINE));
+    buf_slice(out, slice_from(hdr, at));
+    return buf_view(out);
+}
+
+int64_t hosted_mqtt_overdraft(const struct hosted_stream *h, int64_t limit, int64_t most)
+{
+    if (stream_config(h->engine)->storage == STORE_MEMORY || limit <= 0)
+        return 0;
+    if (h->kind == STREAM_KIND_MQTT_SESSIONS)
+        return h->quota.bytes < limit / 10 ? most : 0;
+    return h->kind == STREAM_KIND_MQTT_RETAINED ? most / 2 : 0;
+}
+
+bool hosted_mqtt_fits_overdraft(const struct hosted_stream *h, int64_t bytes, int64_t overdraft)
+{
+    return h->kind == STREAM_KIND_MQTT_SESSIONS && h->quota.bytes + bytes < overdraft;
 }

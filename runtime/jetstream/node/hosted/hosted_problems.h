@@ -11,8 +11,6 @@ struct hosted_stream;
 /* Reports on the mirror and the sources, if they run here, under the names in `about`. */
 void hosted_source_find_problems(const struct hosted_stream *, struct finding about,
                                  const struct finding_sink *);
-/* Reports on the queues of MQTT sessions, if the stream has them. */
-void hosted_queues_find_problems(const struct hosted_stream *, const struct finding_sink *);
 
 /* Begins to time the newest unconfirmed publish of a leader, unless one is being timed. */
 void hosted_latency_begin(struct hosted_stream *);

@@ -4,6 +4,7 @@
 #include "jetstream/config/effects.h"
 #include "jetstream/config/stream_store.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_mqtt.h"
 
 #include <midge/headers.h>
 

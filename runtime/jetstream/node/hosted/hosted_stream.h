@@ -205,6 +205,7 @@ struct hosted_stream {
     struct hosted_group group;
     /* The subject token of the stream's handovers: the hashes of the account's name and the stream's name. */
     char channel[16];
+    enum stream_kind kind; /* [any] It never changes, and is known without an engine. */
     char name[JS_NAME_MAX + 1];
 };
 

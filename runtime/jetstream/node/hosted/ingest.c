@@ -1,10 +1,9 @@
 #include "base/memory_budget.h"
 #include "base/time_text.h"
-#include "delivery/mqtt_copy.h"
-#include "delivery/mqtt_forward.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "jetstream/stream/backpressure.h"
 
 /* The pacing of publishers (delivery/pacing.h) depends on how full the stream's queue is, or the room that
@@ -148,34 +147,16 @@ static void subtract_from_queue_size(struct hosted_stream *h, size_t size)
 static bool accepts(struct hosted_stream *h, slice hdr)
 {
     return atomic_load_explicit(&h->ingest.accepts, memory_order_relaxed) &&
-           !(h->name[0] == '$' && hosted_is_staged_elsewhere(h, hdr));
+           !(stream_kind_is_reserved(h->kind) && hosted_is_staged_elsewhere(h, hdr));
 }
 
-/* Returns whether a message for $MQTT_msgs has a Response Topic that no MQTT publisher of this account has
- * chosen. */
-static bool is_unvouched(const struct hosted_stream *h, const struct delivery *d, const struct origin *from,
-                         const struct message *m)
-{
-    return h->name[0] == '$' && m->hdr.len > 0 &&
-           (from->imported || d->account != h->account || !mqtt_copy_is_confirmed(m->reply)) &&
-           strcmp(h->name, "$MQTT_msgs") == 0 &&
-           memmem(m->hdr.ptr, m->hdr.len, "Nmqtt-Reply", sizeof "Nmqtt-Reply" - 1) != NULL;
-}
-
-/* The mark follows the first two lines, which others read by their position. */
 static bool post_unvouched(struct hosted_stream *h, struct delivery *d, struct origin *from,
                            const struct message *m)
 {
     struct message marked = *m;
     struct message_sizes sizes;
     struct byte_buf hdr = {0};
-    size_t at = 0;
-    for (unsigned lines = 0; at < m->hdr.len && lines < 2; at++)
-        lines += m->hdr.ptr[at] == '\n' && at > 0 && m->hdr.ptr[at - 1] == '\r';
-    buf_slice(&hdr, slice_first(m->hdr, at));
-    buf_slice(&hdr, SLICE_LIT(MQTT_UNVOUCHED_LINE));
-    buf_slice(&hdr, slice_from(m->hdr, at));
-    marked.hdr = buf_view(&hdr);
+    marked.hdr = hosted_mqtt_mark_unvouched(m->hdr, &hdr);
     marked.body = NULL; /* The shared body still has the old headers. */
     message_sizes(&marked, &sizes);
     const bool taken = !hdr.failed && post(h, d, from, &marked);
@@ -189,15 +170,16 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     const struct js_node_options *o = &h->shard->node->options;
-    if (!accepts(h, m->hdr) || (h->name[0] == '$' && d == h->shard->delivery && h->ingest.ignores_own))
+    if (!accepts(h, m->hdr) ||
+        (stream_kind_is_reserved(h->kind) && d == h->shard->delivery && h->ingest.ignores_own))
         return DELIVERY_NO;
     slice reply = m->reply;
     if (from->capture != NULL && !from->imported && d->account == h->account) {
         m->reply = from->capture->reply;
         from->capture->was_taken = true;
     }
-    const bool marks = is_unvouched(h, d, from, m);
-    size_t size = size_of(m) + (marks ? sizeof MQTT_UNVOUCHED_LINE - 1 : 0),
+    const bool marks = stream_kind_is_reserved(h->kind) && hosted_mqtt_is_unvouched(h, d, from, m);
+    size_t size = size_of(m) + (marks ? hosted_mqtt_mark_size : 0),
            msgs = atomic_load_explicit(&h->ingest.waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->ingest.waiting_bytes, memory_order_relaxed);
     bool too_many = msgs >= o->max_buffered_msgs;
@@ -212,13 +194,12 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
 }
 
 /* Returns whether the stream accepts a run of messages in one call. A publisher can be paused only between
- * runs, so a run must not fill more than half of the queue. MQTT's streams take no runs, because they accept
- * or refuse each message by its headers. */
+ * runs, so a run must not fill more than half of the queue. */
 static bool takes_runs(struct delivery_service *ingress)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     const struct js_node_options *o = &h->shard->node->options;
-    return h->name[0] != '$' && accepts(h, SLICE_EMPTY) &&
+    return !stream_kind_is_reserved(h->kind) && accepts(h, SLICE_EMPTY) &&
            h->ingest.waiting + RUN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
            h->ingest.waiting_bytes + RUN_BYTES_MAX < o->max_buffered_size / 2 &&
            shared_fill(h, h->ingest.waiting_bytes) < FULL / 2;

@@ -1,5 +1,6 @@
 #include "base/memory_budget.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_mqtt.h"
 #include "jetstream/stream/backpressure.h"
 
 /* How far MQTT's streams may exceed the server's storage limit. It is generous, because the last message and
@@ -29,24 +30,6 @@ static bool fits_in_memory(const struct hosted_stream *h, int64_t bytes)
                 "JetStream memory resource limits exceeded for server (the process may use %lld bytes)",
                 (long long)memory_budget_ceiling(n->options.env->memory));
     return false;
-}
-
-/* Returns the part of `most` by which the stream may exceed a storage limit that others have reached. That
- * lets MQTT clients log in, and remove retained values; hosted_mqtt_publish refuses new values. */
-static int64_t mqtt_overdraft(const struct hosted_stream *h, int64_t limit, int64_t most)
-{
-    if (in_memory(h) || limit <= 0)
-        return 0;
-    if (strcmp(h->name, "$MQTT_sess") == 0)
-        return h->quota.bytes < limit / 10 ? most : 0;
-    return strcmp(h->name, "$MQTT_rmsgs") == 0 ? most / 2 : 0;
-}
-
-/* Returns whether the session records, with `bytes` more, are within their overdraft by themselves. They then
- * pass however far the other streams are above the limit, as they can be after it was lowered. */
-static bool sessions_fit_overdraft(const struct hosted_stream *h, int64_t bytes, int64_t overdraft)
-{
-    return h->quota.bytes + bytes < overdraft && strcmp(h->name, "$MQTT_sess") == 0;
 }
 
 static int64_t limit_of(struct js_node *n, bool memory)
@@ -82,13 +65,13 @@ static bool server_has_room(void *ctx, bool replaces)
     int64_t limit = limit_of(n, memory), used = usage_of(n, memory);
     /* MQTT's other streams have their own rules for a full server, which let clients log in and make room. */
     if (h->quota.replicas_at_limit && !replaces &&
-        (h->queues != NULL || !slice_starts(slice_str(h->name), SLICE_LIT("$MQTT_"))))
+        (h->queues != NULL || !stream_traits(h->engine)->has_own_quota))
         return false;
     bool in_margin = replaces && memory_budget_pressure(n->options.env->memory) < MEMORY_EXHAUSTED;
     if (is_within(n, memory, used, limit))
         return (!memory || in_margin || fits_in_memory(h, 0)) && hosted_queues_admit(h);
-    int64_t overdraft = mqtt_overdraft(h, limit, SERVER_OVERDRAFT);
-    if (used - limit < overdraft || sessions_fit_overdraft(h, 0, overdraft))
+    int64_t overdraft = hosted_mqtt_overdraft(h, limit, SERVER_OVERDRAFT);
+    if (used - limit < overdraft || hosted_mqtt_fits_overdraft(h, 0, overdraft))
         return true;
     if (may_log(h, &n->limit_logged))
         log_err(n->options.log, "JetStream %s resource limits exceeded for server (%s is %lld bytes)",
@@ -169,12 +152,11 @@ void js_quota_turn(struct hosted_stream *h)
                          usage_tier(stream_config(h->engine)->num_replicas));
 }
 
-/* MQTT's streams have their own shares and overdrafts, which let devices log in and drain a full store. */
 bool js_quota_pauses(struct hosted_stream *h)
 {
     struct account_usage *u = &h->js_account->usage;
-    if (atomic_load_explicit(&u->writers, memory_order_relaxed) == 0 ||
-        slice_starts(slice_str(h->name), SLICE_LIT("$MQTT_")) || !hosted_stream_leads(h) || room_in(h) == 0)
+    if (atomic_load_explicit(&u->writers, memory_order_relaxed) == 0 || !hosted_stream_leads(h) ||
+        stream_traits(h->engine)->has_own_quota || room_in(h) == 0)
         return false;
     js_quota_turn(h);
     const bool is_alone =
@@ -192,8 +174,8 @@ static enum js_error check_overdraft(struct hosted_stream *h, int64_t bytes)
     uint64_t limit;
     (void)account_usage_room(u, follow_tier(h), kind, &limit);
     int64_t most = limit / 10 < STREAM_OVERDRAFT ? (int64_t)limit / 10 : STREAM_OVERDRAFT;
-    int64_t overdraft = mqtt_overdraft(h, (int64_t)limit, most);
-    if (sessions_fit_overdraft(h, bytes, overdraft))
+    int64_t overdraft = hosted_mqtt_overdraft(h, (int64_t)limit, most);
+    if (hosted_mqtt_fits_overdraft(h, bytes, overdraft))
         return JS_OK;
     return account_usage_check_overdraft(u, follow_tier(h), kind, (uint64_t)bytes, (uint64_t)overdraft);
 }

@@ -118,8 +118,7 @@ static bool stream_commits_written(const struct hosted_stream *h)
     slice mode = js_metadata_get(&c->metadata, "midge.replica_ack");
     bool wanted = mode.len > 0 ? slice_eq_str(mode, "written")
                                : atomic_load(&h->shard->node->acks_written) && !asks_for_synced(&c->metadata);
-    return wanted && !c->has_mirror && c->sources.count == 0 && stream_tier(h->engine) == NULL &&
-           !slice_starts(c->name, SLICE_LIT("$MQTT_"));
+    return wanted && !stream_traits(h->engine)->must_sync && stream_tier(h->engine) == NULL;
 }
 
 void group_member_follow_replica_ack(struct group_member *m, bool always_synced)

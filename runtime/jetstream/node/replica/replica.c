@@ -11,7 +11,6 @@
 #include "store/applied.h"
 #include "store/format/hash.h"
 #include "store/sync_mode.h"
-#include "tier/members.h"
 #include "raft/shared_buffer.h"
 
 #include <errno.h>
@@ -197,7 +196,7 @@ static void follow_members(struct replica *r)
 {
     const struct raft_status s = js_group_state(r->member.group);
     stream_epochs(r->member.stream->engine)->log_term = s.pterm;
-    tier_set_members(stream_tier(r->member.stream->engine), s.peers.ids, s.peers.count);
+    stream_tier_set_members(r->member.stream->engine, s.peers.ids, s.peers.count);
     if (!r->regrouped || !stream_ready(r->member.stream->engine))
         return;
     r->regrouped = false;

@@ -10,10 +10,10 @@
 #include "store/backup.h"
 #include "store/meta_file.h"
 #include "tier/intake.h"
-#include "tier/tier.h"
 #include "store/storage_hold.h"
 
 #include <limits.h>
+#include <sys/param.h>
 
 #define STALL_NS      (5 * NS_PER_SECOND) /* A restore fails after this long without a chunk. */
 #define WAITING_MSGS  4096
@@ -201,7 +201,7 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
     int64_t of_server = atomic_load(memory ? &r->node->max_memory : &r->node->max_storage);
     int64_t in_all = atomic_load(memory ? &r->node->memory : &r->node->storage);
     uint64_t local =
-        bytes - (r->unpacker.restore != NULL ? min_u64(bytes, restore_diverted(r->unpacker.restore)) : 0);
+        bytes - (r->unpacker.restore != NULL ? MIN(bytes, restore_diverted(r->unpacker.restore)) : 0);
     in_all -= memory ? 0 : tier_service_cached(r->node->options.tier);
     (void)msgs;
     /* A server accepts a message while it is below its limit, so the backed-up stream can have exceeded that
@@ -386,7 +386,7 @@ static void open_stream(struct js_restore *r)
         return;
     }
     if (consumers == NULL && r->config.retention == RETENTION_INTEREST &&
-        !slice_starts(slice_str(r->name), SLICE_LIT("$MQTT_")))
+        !stream_kind_is_mqtt(stream_kind_of(slice_str(r->name))))
         log_wrn(r->node->options.log,
                 "The backup of interest stream '%.*s > %s' has no consumers. If the Go server or an earlier "
                 "release made it, the stream drops its messages: restore it with limits retention instead",
@@ -541,18 +541,17 @@ static bool set_marks(const struct js_restore *r)
 static void prepare_tier(struct js_restore *r)
 {
     struct restore_options *o = &r->unpacker.options;
-    struct tier_settings tier;
+    bool compresses = false;
     uint64_t room = UINT64_MAX, total;
     int64_t limit = atomic_load(&r->node->max_storage);
     int64_t left = limit - atomic_load(&r->node->storage) + tier_service_cached(r->node->options.tier);
-    r->uploads = tier_settings_read(&r->config, &tier, &(struct js_failure){0}) &&
-                 (tier.local_bytes >= 0 || tier.local_age > 0);
+    r->uploads = stream_evicts_to_tier(&r->config, &compresses);
     if (!r->uploads)
         return;
     (void)disk_space(r->unpacker.host.disk, r->node->dir, &room, &total);
-    o->local_max = (limit < 0 ? room : min_u64(room, left > 0 ? (uint64_t)left : 0)) / 2;
+    o->local_max = (limit < 0 ? room : MIN(room, left > 0 ? (uint64_t)left : 0)) / 2;
     o->outlet =
-        tier_intake_new(r->node->options.tier, o->account, o->store.name, r->unpacker.place, tier.compress);
+        tier_intake_new(r->node->options.tier, o->account, o->store.name, r->unpacker.place, compresses);
 }
 
 static bool prepare(struct js_restore *r, const struct js_task *t)
