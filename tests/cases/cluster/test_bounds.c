@@ -30,14 +30,14 @@ enum entry_rc __wrap_entry_read(slice bytes, struct entry_scratch *scratch, stru
     return acts_as_older && bytes.len > ENTRY_DOCUMENT_MAX ? ENTRY_BAD : rc;
 }
 
-bool __real_meta_check_stream_size(const struct stream_config *, const struct stream_config *,
-                                   struct js_failure *);
-bool __wrap_meta_check_stream_size(const struct stream_config *, const struct stream_config *,
-                                   struct js_failure *);
-bool __wrap_meta_check_stream_size(const struct stream_config *old, const struct stream_config *c,
-                                   struct js_failure *f)
+bool __real_catalog_check_stream_size(const struct stream_config *, const struct stream_config *,
+                                      struct js_failure *);
+bool __wrap_catalog_check_stream_size(const struct stream_config *, const struct stream_config *,
+                                      struct js_failure *);
+bool __wrap_catalog_check_stream_size(const struct stream_config *old, const struct stream_config *c,
+                                      struct js_failure *f)
 {
-    return acts_as_older || __real_meta_check_stream_size(old, c, f);
+    return acts_as_older || __real_catalog_check_stream_size(old, c, f);
 }
 
 static void open_rig(unsigned count)

@@ -107,10 +107,10 @@ bool __wrap_queue_order_read(slice reply, struct queue_order *order)
     return bug != ORDER_IGNORED && __real_queue_order_read(reply, order);
 }
 
-__typeof__(catalog_find_captor) __real_meta_find_captor, __wrap_meta_find_captor;
-uint32_t __wrap_meta_find_captor(struct catalog *m, slice account, slice subject, bool *has_account)
+__typeof__(catalog_find_captor) __real_catalog_find_captor, __wrap_catalog_find_captor;
+uint32_t __wrap_catalog_find_captor(struct catalog *m, slice account, slice subject, bool *has_account)
 {
-    const uint32_t captor = __real_meta_find_captor(m, account, subject, has_account);
+    const uint32_t captor = __real_catalog_find_captor(m, account, subject, has_account);
     return bug == CAPTURE_UNAWAITED ? 0 : captor;
 }
 
