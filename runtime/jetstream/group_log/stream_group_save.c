@@ -127,10 +127,13 @@ void stream_group_compact_now(struct stream_group *g)
     g->save_after = STORE_TIME_NONE;
 }
 
+/* With `always`, a follower returns within seconds. Its own earlier catch-up may have put off the first
+ * attempt, so the next one must not wait for STATE_RETRY. */
 void stream_group_compact_soon(struct stream_group *g, bool always)
 {
-    g->save_soon |=
-        always ? g->since_entries > 0 : g->since_bytes >= SHORT_LOG && g->since_bytes >= g->state_len;
+    if (always && g->since_entries > 0)
+        stream_group_compact_now(g);
+    g->save_soon |= g->since_bytes >= SHORT_LOG && g->since_bytes >= g->state_len;
 }
 
 void stream_group_save_at_shutdown(struct stream_group *g, int64_t now)
