@@ -176,19 +176,19 @@ def unfinished_payloads(server):
 
 def huge_requests(server):
     server.add_stream("file")
-    name = b"x" * (40 * MIB)
-    for subject, payload in [("s.x", bytes(60 * MIB)),
-                             ("$JS.API.STREAM.CREATE.T", b'{"name":"T","subjects":["%s"]}' % name),
-                             ("$JS.API.STREAM.PURGE.S", b'{"filter":"%s"}' % name),
-                             ("$JS.API.STREAM.INFO.S", b'{"subjects_filter":"%s"}' % name),
-                             ("$JS.API.CONSUMER.CREATE.S", b'{"stream_name":"S","config":{"name":"%s"}}' % name),
-                             ("$JS.API.CONSUMER.CREATE.S",
-                              b'{"stream_name":"S","config":{"deliver_subject":"%s"}}' % name)]:
-        client = server.connect()
-        with contextlib.suppress(ConnectionError):
-            client.publish(subject, payload, "nobody")
-            client.ping()
-    server.stored()
+    requests = [("s.x", b"%s"),
+                ("$JS.API.STREAM.CREATE.T", b'{"name":"T","subjects":["%s"]}'),
+                ("$JS.API.STREAM.PURGE.S", b'{"filter":"%s"}'),
+                ("$JS.API.STREAM.INFO.S", b'{"subjects_filter":"%s"}'),
+                *[("$JS.API.CONSUMER.CREATE.S", b'{"stream_name":"S","config":{"%s":"%%s"}}' % field)
+                  for field in (b"name", b"deliver_subject", b"filter_subject")]]
+    for text in b"x" * (60 * MIB), b"x" * (12 * MIB), b"s." + b"x." * (2 * MIB) + b"*":
+        for subject, payload in requests:
+            client = server.connect()
+            with contextlib.suppress(ConnectionError):
+                client.publish(subject, payload % text, "nobody")
+                client.ping()
+            server.stored()
 
 
 def survives(flood, limit):

@@ -231,6 +231,8 @@ struct js_api_sink {
 };
 
 /* The engine borrows the slices and `meta` for its lifetime. */
+struct memory_budget;
+
 struct js_api_options {
     struct catalog *meta;
     struct js_api_sink sink;
@@ -247,9 +249,10 @@ struct js_api_options {
     /* The bytes that the sink needs to start a task. The engine allocates them before it takes a stream or
      * consumer out of `meta`, which it cannot undo. */
     size_t task_room;
-    bool lenient;   /* accept requests with unknown JSON fields, and log a warning */
-    slice cluster;  /* the cluster's name */
-    bool clustered; /* this server is part of a JetStream cluster */
+    const struct memory_budget *memory; /* may be NULL */
+    bool lenient;                       /* accept requests with unknown JSON fields, and log a warning */
+    slice cluster;                      /* the cluster's name */
+    bool clustered;                     /* this server is part of a JetStream cluster */
 };
 
 /* ---- lifecycle and requests ---- */

@@ -1,6 +1,7 @@
 /* Parses the bodies of API requests. */
 #include "jetstream/api/api_private.h"
 
+#include "base/memory_budget.h"
 #include "base/must.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,12 +45,27 @@ static bool read_lenient(struct js_call *call, const struct codec_json_table *ta
     return js_document_read(table, into, call->r.data, false, &call->failure);
 }
 
+/* Each token of a subject may become a node in several indexes, whose allocation cannot fail. So a body with
+ * very many needs room under the memory limit. */
+static bool fits_memory(const struct js_call *call)
+{
+    enum { FEW_TOKENS = 1024, BYTES_PER_TOKEN = 512 };
+    int64_t tokens = 0;
+    for (size_t i = 0; i < call->r.data.len; i++) {
+        const uint8_t c = call->r.data.ptr[i];
+        tokens += c == '.' || c == ',' || c == '\\'; /* An escape may stand for a dot. */
+    }
+    return tokens <= FEW_TOKENS || memory_budget_admits(call->api->options.memory, tokens * BYTES_PER_TOKEN);
+}
+
 void *js_body_read(struct js_call *call, const struct codec_json_table *table, bool strict)
 {
     call->body = must_calloc(1, table->size);
     call->body_table = table;
-    if (js_document_read(table, call->body, call->r.data, strict, &call->failure) ||
-        (strict && call->api->options.lenient && read_lenient(call, table, call->body)))
+    if (!fits_memory(call))
+        js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    else if (js_document_read(table, call->body, call->r.data, strict, &call->failure) ||
+             (strict && call->api->options.lenient && read_lenient(call, table, call->body)))
         return call->body;
     call_refuse_at_leader(call);
     return NULL;

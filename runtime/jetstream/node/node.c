@@ -156,6 +156,7 @@ static void make_engines(struct js_node *n)
     atomic_store(&n->max_ack_pending, o->limits.max_ack_pending);
     n->meta = js_meta_new(&mo);
     const struct js_api_options ao = {.meta = n->meta,
+                                      .memory = o->env->memory,
                                       .sink = {.ctx = n,
                                                .run = o->clustering.on ? js_clustered_task : api_run,
                                                .send = api_send,
