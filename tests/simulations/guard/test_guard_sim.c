@@ -45,10 +45,10 @@ bool __wrap_permissions_needs_filter(const struct permissions *p, slice subject,
            __real_permissions_needs_filter(p, subject, queue);
 }
 
-WRAP(leaf_rules_may_grant_get);
-bool __wrap_leaf_rules_may_grant_get(const struct leaf_rules *r, slice subject)
+WRAP(leaf_rules_may_open_get);
+bool __wrap_leaf_rules_may_open_get(const struct leaf_rules *r, slice subject)
 {
-    return bug == GRANT_OUTRANKS_LISTS || __real_leaf_rules_may_grant_get(r, subject);
+    return bug == GRANT_OUTRANKS_LISTS || __real_leaf_rules_may_open_get(r, subject);
 }
 
 WRAP(leaf_rules_to_peer);
