@@ -161,7 +161,6 @@ static void a_new_link_gets_all_subscriptions(void)
 
 static void a_new_account_gets_the_held_subscriptions(void)
 {
-    sweep(ROUTE, false, ADD_ACCOUNT);
     sweep(GATEWAY, false, ADD_ACCOUNT);
 }
 

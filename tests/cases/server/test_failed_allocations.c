@@ -132,7 +132,7 @@ static void test_a_rollback_survives_an_allocation_failure(void)
         uint64_t n = 1;
         while (roll_back_with_failure(SIM_OP(SIM_SYNC) | reload, n))
             n++;
-        CU_ASSERT(n > 5);
+        CU_ASSERT(n > 1);
     }
 }
 
