@@ -6,6 +6,7 @@
 #include "codec/bytes.h"
 
 #include "base/duration.h"
+#include "base/memory_budget.h"
 #include "base/must.h"
 #include <assert.h>
 #include <midge/headers.h>
@@ -133,12 +134,20 @@ static void count_dropped_request(struct js_api *api, int64_t now)
     api->lost = 0;
 }
 
+/* A large body is copied several times while it is parsed and checked. */
+static bool has_memory(const struct js_api *api, const struct js_api_request *r)
+{
+    enum { LARGE = 1 << 20, COPIES = 8 };
+    return r->data.len <= LARGE || memory_budget_admits(api->options.memory, COPIES * (int64_t)r->data.len);
+}
+
 void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t now)
 {
     const struct route *route = js_route_find(r->subject, slice_eq(r->account, api->options.system_account));
     if (route == NULL)
         return;
-    struct js_call *call = has_room(api, r->account, route) ? call_new(api, route, r, now) : NULL;
+    struct js_call *call =
+        has_room(api, r->account, route) && has_memory(api, r) ? call_new(api, route, r, now) : NULL;
     if (call == NULL)
         count_dropped_request(api, now);
     else if (call_is_ours(call, route->asked))
