@@ -3,8 +3,10 @@
  *   hosted_stream.c      its state and subscriptions      ingest.c       incoming publishes
  *   hosted_source.c      mirrors and sources              quota.c        limits on bytes
  *   hosted_checkpoint.c  ids.db, sched.db, sources.db     redrive.c      redriven messages
- *   hosted_mqtt.h        MQTT's streams                   plain_data.c   warnings of readable data
- *   hosted_latency.c     the time until an ack            dormant.c      what waits for JetStream
+ *   plain_data.c         warnings of readable data        dormant.c      what waits for JetStream
+ *   hosted_latency.c     the time until an ack
+ *
+ * hosted_mqtt.h is the interface of hosted_mqtt.c, hosted_capture.c, hosted_forward.c and forward_topics.c.
  *
  * Owner thread: the stream's loop, unless a comment names another.
  *
