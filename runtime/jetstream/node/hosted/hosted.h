@@ -6,7 +6,10 @@
  *   plain_data.c         warnings of readable data        dormant.c      what waits for JetStream
  *   hosted_latency.c     the time until an ack
  *
- * hosted_mqtt.h is the interface of hosted_mqtt.c, hosted_capture.c, hosted_forward.c and forward_topics.c.
+ * MQTT's files have their interface in hosted_mqtt.h:
+ *
+ *   hosted_mqtt.c        the queues of the sessions       hosted_capture.c  captured messages
+ *   hosted_forward.c     other domains and accounts       forward_topics.c  their subjects here
  *
  * Owner thread: the stream's loop, unless a comment names another.
  *
