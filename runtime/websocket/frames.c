@@ -103,25 +103,28 @@ static uint8_t *flatten(const struct chunk *list, size_t len)
 
 /* Returns the deflate blocks of `plain` without the 00 00 FF FF at their end, or an empty slice if zlib
  * fails. They are valid until the next call. Messages share no context, so equal bytes are compressed once
- * for all connections that the loop flushes in a row. */
-static slice deflated(struct websocket_loop *l, slice plain)
+ * for all connections that the loop flushes in a row. `position` counts the earlier messages of this output.
+ */
+static slice deflated(struct websocket_loop *l, slice plain, size_t position)
 {
     z_stream *z = &l->deflate;
-    assert(plain.len > 0 && plain.len <= sizeof l->plain);
-    if (slice_eq(plain, slice_make(l->plain, l->plain_len)))
-        return slice_make(l->packed, l->packed_len);
-    l->plain_len = 0;
-    memcpy(l->plain, plain.ptr, plain.len);
+    const size_t i = position < WEBSOCKET_SHARED ? position : WEBSOCKET_SHARED - 1;
+    struct websocket_deflated *d = &l->deflated[i];
+    assert(plain.len > 0 && plain.len <= sizeof d->plain);
+    if (slice_eq(plain, slice_make(d->plain, l->plain_len[i])))
+        return slice_make(d->packed, l->packed_len[i]);
+    l->plain_len[i] = 0;
+    memcpy(d->plain, plain.ptr, plain.len);
     deflateReset(z);
-    z->next_in = l->plain;
+    z->next_in = d->plain;
     z->avail_in = (uInt)plain.len;
-    z->next_out = l->packed;
-    z->avail_out = sizeof l->packed;
+    z->next_out = d->packed;
+    z->avail_out = sizeof d->packed;
     if (deflate(z, Z_SYNC_FLUSH) != Z_OK || z->avail_in > 0 || z->avail_out == 0)
         return SLICE_EMPTY;
-    l->plain_len = plain.len;
-    l->packed_len = sizeof l->packed - z->avail_out - 4;
-    return slice_make(l->packed, l->packed_len);
+    l->plain_len[i] = plain.len;
+    l->packed_len[i] = sizeof d->packed - z->avail_out - 4;
+    return slice_make(d->packed, l->packed_len[i]);
 }
 
 /* The subscribers of a message get the same payload after MSG lines that differ in the sid. Returns the
@@ -135,10 +138,10 @@ static size_t own_prefix(slice plain)
 
 /* Compresses one message, without the 00 00 FF FF at its end. The connection's own prefix goes first, as a
  * stored block (RFC 1951, 3.2.4). The caller frees the result. */
-static uint8_t *compress_message(struct websocket_loop *l, slice plain, size_t *packed)
+static uint8_t *compress_message(struct websocket_loop *l, slice plain, size_t position, size_t *packed)
 {
     size_t own = own_prefix(plain), at = own == 0 ? 0 : STORED_HEAD + own;
-    slice shared = deflated(l, slice_from(plain, own));
+    slice shared = deflated(l, slice_from(plain, own), position);
     uint8_t *out = shared.len == 0 ? NULL : malloc(at + shared.len);
     if (out == NULL)
         return NULL;
@@ -186,10 +189,10 @@ static struct chunk *mask(const struct websocket *w, const struct chunk *from, s
 }
 
 /* Returns the frames of one compressed message, or NULL on allocation failure. */
-static struct chunk *frame_compressed_message(const struct websocket *w, slice plain)
+static struct chunk *frame_compressed_message(const struct websocket *w, slice plain, size_t position)
 {
     size_t n = 0;
-    uint8_t *packed = compress_message(w->shared, plain, &n);
+    uint8_t *packed = compress_message(w->shared, plain, position, &n);
     if (packed == NULL)
         return NULL;
     const struct chunk one = {.ptr = packed, .len = (uint32_t)n};
@@ -211,7 +214,7 @@ static bool wrap_compressed(const struct websocket *w, struct chunk **list, size
     uint8_t *all = flatten(*list, len);
     slice rest = slice_make(all, len);
     while (all != NULL && rest.len > 0 &&
-           (*end = frame_compressed_message(w, slice_first(rest, most))) != NULL) {
+           (*end = frame_compressed_message(w, slice_first(rest, most), (len - rest.len) / most)) != NULL) {
         end = &(*end)->next;
         rest = slice_from(rest, rest.len < most ? rest.len : most);
     }
@@ -266,7 +269,7 @@ static bool wrap_packets(struct websocket *w, struct chunk **list)
         slice part = slice_first(rest, size);
         if (w->params.compress && part.len > WEBSOCKET_COMPRESS_MIN) {
             part = slice_first(part, WEBSOCKET_COMPRESS_MAX);
-            *end = frame_compressed_message(w, part);
+            *end = frame_compressed_message(w, part, 0);
         } else {
             *end = split_into_frames(part.ptr, part.len,
                                      w->params.browser ? WEBSOCKET_FRAME_BROWSER : part.len, false);

@@ -64,7 +64,7 @@ struct websocket_loop *websocket_loop_new(void)
     struct websocket_loop *l = must_malloc(sizeof *l);
     l->deflate = (z_stream){.next_in = NULL};
     l->spare_inflater = NULL;
-    l->plain_len = l->packed_len = 0;
+    memset(l->plain_len, 0, sizeof l->plain_len);
     if (deflateInit2(&l->deflate, Z_BEST_SPEED, Z_DEFLATED, -15, 8, Z_DEFAULT_STRATEGY) != Z_OK) {
         free(l);
         return NULL;

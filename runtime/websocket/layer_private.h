@@ -12,19 +12,25 @@ enum {
     WEBSOCKET_COMPRESS_MIN = 64,    /* output up to this size is sent uncompressed */
     WEBSOCKET_COMPRESS_MAX = 32768, /* plain bytes in one compressed message that this side sends */
     WEBSOCKET_PONGS_MAX = 65536,    /* bytes of pongs that may wait for a peer that does not read */
+    WEBSOCKET_SHARED = 16,          /* compressed messages that a loop keeps for its other connections */
     /* Room for the deflate blocks of WEBSOCKET_COMPRESS_MAX bytes that do not compress. */
     WEBSOCKET_PACKED_MAX = WEBSOCKET_COMPRESS_MAX + WEBSOCKET_COMPRESS_MAX / 4,
+};
+
+/* Bytes that were compressed lately, and their deflate blocks. */
+struct websocket_deflated {
+    uint8_t plain[WEBSOCKET_COMPRESS_MAX];
+    uint8_t packed[WEBSOCKET_PACKED_MAX];
 };
 
 struct websocket_loop {
     z_stream deflate;
     z_stream *spare_inflater;   /* lent to a connection for the length of one message; NULL: none is free */
     uint8_t raw[NET_READ_SIZE]; /* a read, before it is unmasked */
-    /* The bytes that were compressed last, and their deflate blocks, which the subscribers of one message
-     * share. */
-    size_t plain_len, packed_len; /* 0 if nothing is cached. */
-    uint8_t plain[WEBSOCKET_COMPRESS_MAX];
-    uint8_t packed[WEBSOCKET_PACKED_MAX];
+    /* The messages into which the last output was split, by their position in it. The subscribers of one
+     * burst share them. A length of 0 marks an unused entry, and only the used ones take resident memory. */
+    size_t plain_len[WEBSOCKET_SHARED], packed_len[WEBSOCKET_SHARED];
+    struct websocket_deflated deflated[WEBSOCKET_SHARED];
 };
 
 /* A byte queue: the bytes from `at` to `len` are unread. */

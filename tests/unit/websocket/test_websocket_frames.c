@@ -76,6 +76,19 @@ static void test_a_fan_out_compresses_once(void)
     websocket_loop_free(loop);
 }
 
+static void test_a_burst_of_several_messages_is_compressed_once(void)
+{
+    loop = websocket_loop_new();
+    CU_ASSERT_PTR_NOT_NULL_FATAL(loop);
+    for (size_t i = 0; i < TEXT_MAX; i++)
+        text[i] = (uint8_t)('a' + i / 1000 % 26);
+    CU_ASSERT(send_text(TEXT_MAX));
+    CU_ASSERT(!send_text(TEXT_MAX));
+    text[WEBSOCKET_COMPRESS_MAX + 1] = '!';
+    CU_ASSERT(send_text(TEXT_MAX));
+    websocket_loop_free(loop);
+}
+
 static void test_any_bytes_arrive(void)
 {
     static const size_t lengths[] = {65, 256, 257, 510, 511, 512, 32767, 32768, 32769, TEXT_MAX - 1000};
@@ -100,6 +113,7 @@ static void test_any_bytes_arrive(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_fan_out_compresses_once),
+    UNIT_TEST(test_a_burst_of_several_messages_is_compressed_once),
     UNIT_TEST(test_any_bytes_arrive),
 };
 UNIT_MAIN("websocket frames", tests)
