@@ -10,9 +10,10 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define LOG_SMALL   (UINT64_C(256) * 1024) /* bytes that a log may always have */
-#define LOG_FACTOR  4                      /* a larger one may be so many times its checkpoint */
-#define CHANGED_FEW 1024
+#define LOG_SMALL       (UINT64_C(256) * 1024) /* bytes that a log may always have */
+#define LOG_FACTOR      4                      /* a larger one may be so many times its checkpoint */
+#define CHANGED_FEW     1024
+#define FLUSH_DELAY_MAX (20 * CONSUMER_FLUSH_NS)
 
 #define VERSION_UNKNOWN UINT64_MAX
 
@@ -21,6 +22,7 @@ struct state_write {
     struct storage_job job; /* first */
     struct consumer_store *store;
     uint64_t mark;
+    int64_t began;
     struct state_log next;  /* o.next, for the changes that are confirmed before this write ends */
     size_t changed_in_next; /* bytes of the store's `changed` */
     char dir[];
@@ -264,7 +266,7 @@ static bool submit(struct consumer_store *c, struct storage_edits *edits)
         storage_edits_free(edits);
         return false;
     }
-    *w = (struct state_write){.store = c, .mark = c->written};
+    *w = (struct state_write){.store = c, .mark = c->written, .began = c->now};
     memcpy(w->dir, c->dir, size);
     w->job = (struct storage_job){.edits = *edits, .dir = w->dir, .sync = true, .done = on_written};
     c->out = w;
@@ -730,6 +732,17 @@ enum store_rc consumer_store_write_meta(struct consumer_store *c, slice meta, in
 
 /* ---- durability ---- */
 
+/* Returns how long a flush may wait for a store that is not saved. If the write that is out has all changes,
+ * only its failure needs a flush. Thousands of consumers that wait for a slow disk then look less often. */
+static int64_t flush_delay(const struct consumer_store *c)
+{
+    const int64_t waited =
+        c->out != NULL && c->out->mark == c->written && c->out->began > 0 ? c->now - c->out->began : 0;
+    return waited < CONSUMER_FLUSH_NS ? CONSUMER_FLUSH_NS
+           : waited < FLUSH_DELAY_MAX ? waited
+                                      : FLUSH_DELAY_MAX;
+}
+
 enum store_rc consumer_store_flush(struct consumer_store *c, int64_t now, int64_t *due)
 {
     enum store_rc rc = take_failure(c);
@@ -742,7 +755,7 @@ enum store_rc consumer_store_flush(struct consumer_store *c, int64_t now, int64_
     if (rc == STORE_OK)
         rc = take_failure(c);
     if (due != NULL && !consumer_store_is_saved(c)) /* The write may fail. */
-        *due = now + CONSUMER_FLUSH_NS;
+        *due = now + flush_delay(c);
     else if (due != NULL)
         *due = syncs_later && c->log_since != STORE_TIME_NONE ? checkpoint_time(c) : STORE_TIME_NONE;
     return rc;
