@@ -1,30 +1,27 @@
 #include "jetstream/config/stream_traits.h"
 
-/* The first row that matches decides. */
 static const struct {
     const char *name;
-    bool is_prefix;
     enum stream_kind kind;
-} kinds[] = {
-    {"KV_", true, STREAM_KIND_KV},
-    {"OBJ_", true, STREAM_KIND_OBJECTS},
-    {"$MQTT_msgs", false, STREAM_KIND_MQTT_MESSAGES},
-    {"$MQTT_sess", false, STREAM_KIND_MQTT_SESSIONS},
-    {"$MQTT_rmsgs", false, STREAM_KIND_MQTT_RETAINED},
-    {"$MQTT_qos2in", false, STREAM_KIND_MQTT_STAGED},
-    {"$MQTT_out", false, STREAM_KIND_MQTT_RELEASES},
-    {"$MQTT_", true, STREAM_KIND_MQTT_OTHER},
-    {"$", true, STREAM_KIND_RESERVED},
+} mqtt_streams[] = {
+    {"$MQTT_msgs", STREAM_KIND_MQTT_MESSAGES},  {"$MQTT_sess", STREAM_KIND_MQTT_SESSIONS},
+    {"$MQTT_rmsgs", STREAM_KIND_MQTT_RETAINED}, {"$MQTT_qos2in", STREAM_KIND_MQTT_STAGED},
+    {"$MQTT_out", STREAM_KIND_MQTT_RELEASES},
 };
 
 enum stream_kind stream_kind_of(slice name)
 {
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (kinds[i].is_prefix ? slice_starts(name, slice_str(kinds[i].name))
-                               : slice_eq_str(name, kinds[i].name))
-            return kinds[i].kind;
+    if (slice_starts(name, SLICE_LIT("KV_")))
+        return STREAM_KIND_KV;
+    if (slice_starts(name, SLICE_LIT("OBJ_")))
+        return STREAM_KIND_OBJECTS;
+    if (!slice_starts(name, SLICE_LIT("$")))
+        return STREAM_KIND_PLAIN;
+    for (size_t i = 0; i < sizeof mqtt_streams / sizeof mqtt_streams[0]; i++) {
+        if (slice_eq_str(name, mqtt_streams[i].name))
+            return mqtt_streams[i].kind;
     }
-    return STREAM_KIND_PLAIN;
+    return slice_starts(name, SLICE_LIT("$MQTT_")) ? STREAM_KIND_MQTT_OTHER : STREAM_KIND_RESERVED;
 }
 
 struct stream_traits stream_traits_of(const struct stream_config *c)

@@ -17,7 +17,7 @@ enum { DISCARD_NEW = 1, DISCARD_NEW_PER_SUBJECT = 2, ALLOW_TTL = 4, ROLLUPS = 8,
 struct stream_policy stream_policy_of(const struct stream_config *c)
 {
     return (struct stream_policy){.limits = stream_limits(c),
-                                  .rollups = c->allow_rollup_hdrs && !c->deny_purge,
+                                  .rollups = stream_allows_rollups(c),
                                   .interest = c->retention == RETENTION_INTEREST};
 }
 

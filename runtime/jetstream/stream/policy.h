@@ -25,6 +25,13 @@ struct stream_policy {
 
 /* Extracts the policy from a configuration. */
 struct stream_policy stream_policy_of(const struct stream_config *);
+
+/* Returns `rollups` of that policy, which each publish with headers needs. */
+static inline bool stream_allows_rollups(const struct stream_config *c)
+{
+    return c->allow_rollup_hdrs && !c->deny_purge;
+}
+
 bool stream_policy_equal(const struct stream_policy *, const struct stream_policy *);
 /* Appends the policy in the encoding of the stream's log. */
 void stream_policy_write(const struct stream_policy *, struct byte_buf *);

@@ -261,7 +261,7 @@ static enum verdict wildcard_rollup(struct incoming *d)
 enum verdict rule_rollup(struct incoming *d)
 {
     slice value = header_value(&d->headers, HEADER_ROLLUP);
-    bool allowed = d->admitted ? d->s->policy.current.rollups : stream_policy_of(&d->s->config).rollups;
+    bool allowed = d->admitted ? d->s->policy.current.rollups : stream_allows_rollups(&d->s->config);
     if (value.len == 0)
         return VERDICT_PASS;
     if (!d->admitted && !allowed && !d->entry->sourced)
@@ -308,7 +308,7 @@ static bool replaces_in_memory(const struct incoming *d)
         return false;
     store_state(d->s->store, &st);
     store_subject_state(d->s->store, d->subject, &on);
-    enum rollup rollup = stream_policy_of(c).rollups ? rollup_requested(d) : ROLLUP_NONE;
+    enum rollup rollup = stream_allows_rollups(c) ? rollup_requested(d) : ROLLUP_NONE;
     if ((rollup == ROLLUP_ALL && st.msgs > 0) || (rollup == ROLLUP_SUBJECT && on.msgs > 0) ||
         (c->max_msgs_per_subject > 0 && on.msgs >= (uint64_t)c->max_msgs_per_subject))
         return true;
