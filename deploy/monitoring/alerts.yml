@@ -247,6 +247,14 @@ groups:
           summary: "Account {{ or $labels.account_name `(and more)` }} has clients that a limit refuses."
           description: "Raise the limit that the problem names, or remove what is no longer needed."
 
+      - alert: MidgePublishesDenied
+        expr: 'sum by (job, account_name) (increase(gnatsd_accstatz_denied_publishes[5m])) > 0'
+        for: 10m
+        labels: {severity: warning, problem: publishes_denied}
+        annotations:
+          summary: "Account {{ or $labels.account_name `(and more)` }} has clients whose publishes are dropped for lack of permission."
+          description: "The log names the user and the subject after `Publish Violation`, and `midge trace` names the rule. Correct the subject or the permissions."
+
       - alert: MidgeAccountStorageNearLimit
         expr: max by (job, cluster, account_name) (gnatsd_problem_item{problem="account_near_limit"}) > 0
         for: 5m
@@ -426,6 +434,22 @@ groups:
           summary: "Stream {{ or $labels.stream_name `(and more)` }} keeps jobs beyond its max_age."
           description: "Check the dead-letter stream and the workers of its consumers. Redrive or release the messages that they hold."
 
+      - alert: MidgeJobsUnmatched
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="jobs_unmatched"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: jobs_unmatched}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} has jobs that no consumer matches."
+          description: "Correct the publisher's subject or the filter, add a consumer, or purge that subject."
+
+      - alert: MidgeDeadLettersWaiting
+        expr: 'max by (job, cluster, account_name, stream_name) (jetstream_stream_dead_letters > min_over_time(jetstream_stream_dead_letters[1h]))'
+        for: 5m
+        labels: {severity: warning, problem: dead_letters_waiting}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} has new dead letters."
+          description: "Read them with `midge stream view`, remove the cause, and redrive them."
+
       - alert: MidgeConsumerOffline
         expr: max by (job, cluster) (gnatsd_problems{problem="consumer_offline"}) > 0
         for: 2m
@@ -449,6 +473,13 @@ groups:
         annotations:
           summary: "Consumers ({{ $value }}) have a replica that is offline or behind."
           description: "Check that server, its disk and its network."
+
+      - alert: MidgeMessagesMissed
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="messages_missed"}) > 0
+        labels: {severity: warning, problem: messages_missed}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has lost messages to a limit of its stream."
+          description: "Add workers or raise the stream's limit. With `discard: new`, a full stream refuses publishers instead."
 
       - alert: MidgeDeadLettersFailing
         expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="dead_letters_failing"}) > 0
@@ -504,3 +535,11 @@ groups:
         annotations:
           summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has messages that no client reads."
           description: "Start its workers, or bring back the mirror or source that it feeds. Pause or delete it only if nobody needs its messages. If it is read only now and then, give it the metadata `midge.silence: consumer_unread`."
+
+      - alert: MidgeConsumerBehind
+        expr: 'jetstream_consumer_oldest_waiting_seconds > 900 and deriv(jetstream_consumer_oldest_waiting_seconds[10m]) > 0 and deriv(jetstream_consumer_num_pending[10m]) > 0 and jetstream_consumer_last_delivery_seconds < 300'
+        for: 15m
+        labels: {severity: warning, problem: consumer_behind}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} is falling behind."
+          description: "Add workers, or find the slow ones with `midge consumer pending`."

@@ -73,8 +73,9 @@ struct account {
     _Atomic bool asked_elsewhere;      /* other servers were asked about theirs */
     _Atomic int64_t max_subscriptions; /* limits of each connection; -1: unlimited */
     _Atomic int64_t max_payload;
-    _Atomic int64_t clients_ever;     /* connections that were ever bound */
-    _Atomic uint64_t clients_refused; /* because of max_connections */
+    _Atomic int64_t clients_ever;      /* connections that were ever bound */
+    _Atomic uint64_t clients_refused;  /* because of max_connections */
+    _Atomic uint64_t publishes_denied; /* by permissions, apart from requests to $JS.API and $SYS */
     struct rate_buckets rates;
     _Atomic bool system;
     /* A user or an OIDC rule of the account has had grants since the start. */

@@ -522,3 +522,15 @@ const char *permissions_rule(const struct permissions *p, bool publish, slice su
                ? "the deny list also applies below $MQTT."
                : "reserved for the server";
 }
+
+const char *permissions_allowing_rule(const struct permissions *p, slice subject,
+                                      char text[PERMISSIONS_RULE_TEXT])
+{
+    if (p->publish.allow == NULL)
+        return "no deny entry matches";
+    const slice entry = subject_set_find(p->publish.allow, subject, SLICE_EMPTY);
+    if (entry.len == 0)
+        return "a response or a grant";
+    snprintf(text, PERMISSIONS_RULE_TEXT, "allow entry \"%.*s\"", LOG_SLICE(entry));
+    return text;
+}

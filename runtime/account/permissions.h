@@ -200,5 +200,9 @@ enum { PERMISSIONS_RULE_TEXT = 256 };
  * `deny entry "a.>"`. Returns `text` or a constant. Takes time in proportion to the deny list. */
 const char *permissions_rule(const struct permissions *p, bool publish, slice subject, slice queue,
                              char text[PERMISSIONS_RULE_TEXT]);
+/* [any] The same for a subject that the publish lists allow, such as `allow entry "a.>"`. p must not be NULL.
+ */
+const char *permissions_allowing_rule(const struct permissions *p, slice subject,
+                                      char text[PERMISSIONS_RULE_TEXT]);
 
 #endif

@@ -424,6 +424,25 @@ const struct problem_row problem_table[PROBLEMS] = {
             .alert = "MidgeRequestsRefused",
             .alert_minutes = 2,
         },
+    [PROBLEM_PUBLISHES_DENIED] =
+        {
+            .name = "publishes_denied",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_ACCOUNT,
+            .delay = 15,
+            .lasts = 60,
+            .one = "has clients whose publishes are dropped for lack of permission",
+            .several = "have clients whose publishes are dropped for lack of permission",
+            .condition = "Permissions refuse the messages of NATS or MQTT clients. Requests to `$JS.API` and "
+                         "`$SYS` do not count, because tools try them. The alert also fires for a publisher "
+                         "that sends only every few minutes.",
+            .advice = "The log names the user and the subject after `Publish Violation`, and `midge trace` "
+                      "names the rule. Correct the subject or the permissions.",
+            .page = "troubleshooting.md",
+            .alert = "MidgePublishesDenied",
+            .alert_minutes = 10,
+            .expression = "sum by (job, account_name) (increase(gnatsd_accstatz_denied_publishes[5m])) > 0",
+        },
     [PROBLEM_ACCOUNT_NEAR_LIMIT] =
         {
             .name = "account_near_limit",
@@ -776,6 +795,36 @@ const struct problem_row problem_table[PROBLEMS] = {
             .alert = "MidgeJobsOverdue",
             .alert_minutes = 5,
         },
+    [PROBLEM_JOBS_UNMATCHED] =
+        {
+            .name = "jobs_unmatched",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .delay = 60,
+            .one = "has jobs that no consumer matches",
+            .several = "have jobs that no consumer matches",
+            .condition = "A work queue has jobs on a subject that no consumer's filter matches.",
+            .advice = "Correct the publisher's subject or the filter, add a consumer, or purge that subject.",
+            .page = "troubleshooting.md",
+            .alert = "MidgeJobsUnmatched",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_DEAD_LETTERS_WAITING] =
+        {
+            .name = "dead_letters_waiting",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .one = "has new dead letters",
+            .several = "have new dead letters",
+            .condition = "Prometheus finds that more dead letters wait in the stream than an hour ago.",
+            .advice = "Read them with `midge stream view`, remove the cause, and redrive them.",
+            .page = "ordering.md#redrive-dead-letters",
+            .alert = "MidgeDeadLettersWaiting",
+            .alert_minutes = 5,
+            .expression =
+                "max by (job, cluster, account_name, stream_name) "
+                "(jetstream_stream_dead_letters > min_over_time(jetstream_stream_dead_letters[1h]))",
+        },
     [PROBLEM_CONSUMER_OFFLINE] =
         {
             .name = "consumer_offline",
@@ -824,6 +873,22 @@ const struct problem_row problem_table[PROBLEMS] = {
             .advice = "Check that server, its disk and its network.",
             .alert = "MidgeReplicasBehind",
             .alert_minutes = 8,
+        },
+    [PROBLEM_MESSAGES_MISSED] =
+        {
+            .name = "messages_missed",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .lasts = 300,
+            .one = "has lost messages to a limit of its stream",
+            .several = "have lost messages to a limit of their streams",
+            .condition = "A limit has removed messages that a durable consumer had not finished. On a stream "
+                         "with `limits` retention this applies only to a consumer in use, and neither to a "
+                         "message in its first attempt nor to the replaced values of a bucket.",
+            .advice = "Add workers or raise the stream's limit. With `discard: new`, a full stream refuses "
+                      "publishers instead.",
+            .page = "troubleshooting.md",
+            .alert = "MidgeMessagesMissed",
         },
     [PROBLEM_DEAD_LETTERS_FAILING] =
         {
@@ -925,6 +990,24 @@ const struct problem_row problem_table[PROBLEMS] = {
                       "metadata `midge.silence: consumer_unread`.",
             .alert = "MidgeConsumerUnread",
             .alert_minutes = 15,
+        },
+    [PROBLEM_CONSUMER_BEHIND] =
+        {
+            .name = "consumer_behind",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .one = "is falling behind",
+            .several = "are falling behind",
+            .condition = "Prometheus finds that the oldest waiting message of a consumer in use is 15 "
+                         "minutes old, and that both its age and the backlog grow.",
+            .advice = "Add workers, or find the slow ones with `midge consumer pending`.",
+            .page = "troubleshooting.md",
+            .alert = "MidgeConsumerBehind",
+            .alert_minutes = 15,
+            .expression = "jetstream_consumer_oldest_waiting_seconds > 900 and "
+                          "deriv(jetstream_consumer_oldest_waiting_seconds[10m]) > 0 and "
+                          "deriv(jetstream_consumer_num_pending[10m]) > 0 and "
+                          "jetstream_consumer_last_delivery_seconds < 300",
         },
 };
 

@@ -1,6 +1,6 @@
 #include "base/spelling.h"
 
-enum { WORD_MAX = 40 };
+enum { WORD_MAX = 40, TEXT_MAX = 256 };
 
 /* Writes the word in lower case without `_` and `-`. Returns its length, or 0 if it is too long. */
 static size_t fold(slice s, char out[WORD_MAX])
@@ -26,7 +26,7 @@ static size_t least(size_t a, size_t b)
  * characters. */
 static size_t distance(const char *a, size_t a_len, const char *b, size_t b_len)
 {
-    size_t row[3][WORD_MAX + 1] = {{0}};
+    size_t row[3][TEXT_MAX + 1] = {{0}};
     for (size_t k = 0; k <= b_len; k++)
         row[0][k] = k;
     for (size_t i = 1; i <= a_len; i++) {
@@ -39,6 +39,11 @@ static size_t distance(const char *a, size_t a_len, const char *b, size_t b_len)
         }
     }
     return row[a_len % 3][b_len];
+}
+
+size_t spelling_distance(slice a, slice b)
+{
+    return distance((const char *)a.ptr, least(a.len, TEXT_MAX), (const char *)b.ptr, least(b.len, TEXT_MAX));
 }
 
 struct spelling spelling_of(slice typed)

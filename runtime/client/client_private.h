@@ -221,4 +221,11 @@ void client_trace_mapping(struct client *c, slice from, slice to);
 void client_trace_delsub(struct client *c, const struct sub *sub);
 void client_trace_delivery(struct client *to, const struct sub *sub, const struct message *m, bool hmsg);
 
+/* ---- client_pub.c: messages of the server for one client ---- */
+
+/* Returns whether the client has a plain subscription that covers the subject. */
+bool client_subscribes_to(struct client *c, slice subject);
+/* Sends a message to that subscription, or else with the sid 0, and to no other subscriber of the subject. */
+void client_reply_directly(struct client *c, slice subject, slice data);
+
 #endif

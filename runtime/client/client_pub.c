@@ -28,6 +28,34 @@ static struct sub *own_sub_for(struct client *c, slice subject)
     return NULL;
 }
 
+bool client_subscribes_to(struct client *c, slice subject)
+{
+    return own_sub_for(c, subject) != NULL;
+}
+
+static void reply_directly(struct client *c, slice sid, struct message m)
+{
+    struct message_sizes sizes;
+    message_sizes(&m, &sizes);
+    struct outbox *o = &c->conn.out;
+    outbox_lock(o);
+    client_settle(o); /* this one is no delivery */
+    const uint64_t msgs = o->msgs, bytes = o->bytes;
+    if (o->state == OUTBOX_OPEN)
+        message_frame(&m, sid, m.hdr.len > 0, o, &c->conn.loop->touched);
+    o->msgs = msgs;
+    o->bytes = bytes;
+    outbox_unlock(o);
+    body_drop(m.body);
+}
+
+void client_reply_directly(struct client *c, slice subject, slice data)
+{
+    const struct sub *sub = own_sub_for(c, subject);
+    reply_directly(c, sub != NULL ? sub_sid(sub) : SLICE_LIT("0"),
+                   (struct message){.subject = subject, .data = data});
+}
+
 static __attribute__((noinline)) void send_no_responders(struct client *c, slice subject, slice reply)
 {
     struct sub *sub = own_sub_for(c, reply);
@@ -41,30 +69,29 @@ static __attribute__((noinline)) void send_no_responders(struct client *c, slice
     codec_out_put(&out, SLICE_LIT("NATS/1.0 503\r\nNats-Subject: "));
     codec_out_put(&out, subject);
     codec_out_put(&out, SLICE_LIT("\r\n\r\n"));
-    struct message_sizes sizes;
-    struct message m = {.subject = reply, .hdr = codec_out_slice(&out)};
-    message_sizes(&m, &sizes);
-    struct outbox *o = &c->conn.out;
-    outbox_lock(o);
-    client_settle(o); /* this one is no delivery */
-    const uint64_t msgs = o->msgs, bytes = o->bytes;
-    if (o->state == OUTBOX_OPEN)
-        message_frame(&m, sub_sid(sub), true, o, &c->conn.loop->touched);
-    o->msgs = msgs;
-    o->bytes = bytes;
-    outbox_unlock(o);
+    reply_directly(c, sub_sid(sub), (struct message){.subject = reply, .hdr = codec_out_slice(&out)});
     free(longer);
 }
 
 /* ---- checks ---- */
 
-/* What the client is told is told of a traced message, too. */
-static void refuse(struct client *c, const char *what, const char *subject)
+/* Returns whether the subject is one that tools try without knowing whether they may. */
+static bool is_probe(slice subject)
+{
+    return slice_starts(subject, SLICE_LIT("$SYS.")) || api_guard_is_call(subject);
+}
+
+/* Refuses a message on `to`, and records that in its trace. `subject` is the quoted text for the error. */
+static void refuse(struct client *c, slice to, const char *what, const char *subject)
 {
     char text[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + 64];
     struct msg_trace *trace = client_delivery(c)->trace;
     int n = snprintf(text, sizeof text, "Permissions Violation for %s %s", what, subject);
-    client_err(c, "%s", text);
+    const bool is_trial = trace != NULL && trace->start.only;
+    if (!is_trial || !trace->start.explains)
+        client_err(c, "%s", text);
+    if (!is_trial && !is_probe(to))
+        atomic_fetch_add_explicit(&c->principal.account->publishes_denied, 1, memory_order_relaxed);
     if (trace != NULL)
         msg_trace_refused(trace, slice_make(text, (size_t)n));
 }
@@ -84,16 +111,16 @@ void client_refuse_subject(struct client *c, slice subject)
 {
     char q[CLIENT_QUOTE_MAX];
     client_quote(subject, q);
-    refuse(c, "Publish to", q);
+    refuse(c, subject, "Publish to", q);
     client_log(c, LOG_ERR, "Publish Violation - Subject %s", q);
     client_log_rule(c, true, subject, SLICE_EMPTY);
 }
 
-static void refuse_reply(struct client *c, slice reply)
+static void refuse_reply(struct client *c, slice subject, slice reply)
 {
     char q[CLIENT_QUOTE_MAX];
     client_quote(reply, q);
-    refuse(c, "Publish with Reply of", q);
+    refuse(c, subject, "Publish with Reply of", q);
     client_log(c, LOG_ERR, "Publish Violation - Reply %s", q);
 }
 
@@ -230,12 +257,24 @@ bool client_could_publish(struct client *c, slice subject)
     return !is_reserved(c, subject) && permitted(c, subject, false);
 }
 
+static __attribute__((noinline, cold)) void trace_rule(struct client *c, slice subject, bool is_allowed)
+{
+    char text[PERMISSIONS_RULE_TEXT];
+    struct msg_trace *t = client_delivery(c)->trace;
+    if (t->start.explains && c->principal.perms != NULL)
+        msg_trace_rule(t, slice_str(is_allowed ? permissions_allowing_rule(c->principal.perms, subject, text)
+                                               : permissions_rule(c->principal.perms, true, subject,
+                                                                  SLICE_EMPTY, text)));
+}
+
 static __attribute__((noinline)) bool may_publish(struct client *c, slice subject)
 {
-    if (client_may_publish(c, subject))
-        return true;
-    client_refuse_subject(c, subject);
-    return false;
+    const bool is_allowed = client_may_publish(c, subject);
+    if (client_delivery(c)->trace != NULL)
+        trace_rule(c, subject, is_allowed);
+    if (!is_allowed)
+        client_refuse_subject(c, subject);
+    return is_allowed;
 }
 
 /* Unless it is NULL, the check may set *must_wait instead of refusing the message. */
@@ -261,7 +300,7 @@ static bool may_use_targets(struct client *c, const struct message *m, struct ta
     char all[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + sizeof " ()"];
     snprintf(all, sizeof all, "%s (%.*s)%s", client_quote(m->subject, q), (int)check.target_len,
              check.refusal, check.refusal + check.target_len);
-    refuse(c, "Publish to", all);
+    refuse(c, m->subject, "Publish to", all);
     client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q, check.refusal);
     return false;
 }
@@ -473,7 +512,7 @@ static __attribute__((noinline)) bool publish_with_targets(struct client *c, con
     if (has_useless_inbox(c, pub.reply))
         pub.reply = SLICE_EMPTY;
     if (pub.reply.len > 0 && is_forbidden_reply(c, pub.reply)) {
-        refuse_reply(c, pub.reply);
+        refuse_reply(c, subject, pub.reply);
         return true;
     }
     const struct message m = {.subject = subject,

@@ -8,6 +8,7 @@
 
 enum plan {
     TRACE,
+    TRACE_ANONYMOUSLY,
     PUBLISH, /* Publish it without a trace. */
     SILENCE, /* Publish it with a header that keeps other servers from tracing it too. */
     DROP,
@@ -51,6 +52,8 @@ static enum plan choose_trace_action(struct client *c, struct msg_trace_request 
                    client_quote(ask->dest, q));
         return ask->only ? DROP : PUBLISH;
     }
+    if (ask->explains && ask->only && !(may_send_to(c, ask->dest) && client_subscribes_to(c, ask->dest)))
+        return TRACE_ANONYMOUSLY;
     if (may_send_to(c, ask->dest))
         return TRACE;
     client_refuse_subject(c, ask->dest);
@@ -58,7 +61,7 @@ static enum plan choose_trace_action(struct client *c, struct msg_trace_request 
 }
 
 static void begin_trace(struct client *c, const struct codec_client_pub *pub, slice hdr,
-                        const struct msg_trace_request *ask, struct msg_trace *t)
+                        const struct msg_trace_request *ask, bool is_anonymous, struct msg_trace *t)
 {
     const struct codec_connect *said = client_said(c);
     const struct msg_trace_start start = {.account = c->principal.account,
@@ -70,6 +73,8 @@ static void begin_trace(struct client *c, const struct codec_client_pub *pub, sl
                                           .size = pub->size,
                                           .dest = ask->dest,
                                           .only = ask->only,
+                                          .explains = ask->explains,
+                                          .is_anonymous = is_anonymous,
                                           .encoding = ask->encoding};
     msg_trace_begin(t, client_delivery(c), &start);
 }
@@ -106,15 +111,32 @@ static bool requests_trace(const struct client *c, slice hdr, struct msg_trace_r
            msg_trace_parse_request(hdr, ask);
 }
 
+/* The user may not publish or subscribe to the destination, so only its own connection gets the trace. */
+static void trace_anonymously(struct client *c, const struct codec_client_pub *pub, slice payload,
+                              struct body *body, const struct msg_trace_request *ask)
+{
+    struct msg_trace t;
+    struct codec_out text = {.grow = delivery_text_grow};
+    begin_trace(c, pub, slice_first(payload, pub->hdr_size), ask, true, &t);
+    client_publish_now(c, pub, payload, body);
+    msg_trace_take(&t, client_delivery(c), &text);
+    if (text.len > 0 && codec_out_ok(&text))
+        client_reply_directly(c, ask->dest, codec_out_slice(&text));
+    free(text.ptr);
+}
+
 static void publish_with_trace_request(struct client *c, const struct codec_client_pub *pub, slice payload,
                                        struct body *body, struct msg_trace_request *ask)
 {
     struct msg_trace t;
     switch (choose_trace_action(c, ask)) {
     case TRACE:
-        begin_trace(c, pub, slice_first(payload, pub->hdr_size), ask, &t);
+        begin_trace(c, pub, slice_first(payload, pub->hdr_size), ask, false, &t);
         client_publish_now(c, pub, payload, body);
         msg_trace_end(&t, client_delivery(c));
+        break;
+    case TRACE_ANONYMOUSLY:
+        trace_anonymously(c, pub, payload, body, ask);
         break;
     case PUBLISH:
         client_publish_now(c, pub, payload, body);
@@ -143,7 +165,7 @@ void client_trace_oversized(struct client *c, const struct codec_client_pub *pub
     struct msg_trace_request ask;
     if (hdr.len == 0 || !requests_trace(c, hdr, &ask) || choose_trace_action(c, &ask) != TRACE)
         return;
-    begin_trace(c, pub, hdr, &ask, &t);
+    begin_trace(c, pub, hdr, &ask, false, &t);
     msg_trace_refused(&t, SLICE_LIT("maximum payload exceeded"));
     msg_trace_end(&t, client_delivery(c));
 }

@@ -45,6 +45,12 @@ void msg_trace_refused(struct msg_trace *t, slice why)
     codec_out_put(&t->fault, why);
 }
 
+void msg_trace_rule(struct msg_trace *t, slice rule)
+{
+    t->rule.len = 0;
+    codec_out_put(&t->rule, rule);
+}
+
 void msg_trace_mapped(struct msg_trace *t, struct delivery *d, slice subject)
 {
     struct codec_json_writer w = add_event(t, d, "sm");
@@ -55,17 +61,21 @@ void msg_trace_mapped(struct msg_trace *t, struct delivery *d, slice subject)
 void msg_trace_service(struct msg_trace *t, struct delivery *d, slice account, slice from, slice to)
 {
     struct codec_json_writer w = add_event(t, d, "si");
-    codec_json_put_string(&w, "acc", account);
-    codec_json_put_string(&w, "from", from);
-    codec_json_put_string(&w, "to", to);
+    if (!t->start.is_anonymous) {
+        codec_json_put_string(&w, "acc", account);
+        codec_json_put_string(&w, "from", from);
+        codec_json_put_string(&w, "to", to);
+    }
     codec_json_object_end(&w);
 }
 
 void msg_trace_stream(struct msg_trace *t, struct delivery *d, slice account, slice to)
 {
     struct codec_json_writer w = add_event(t, d, "se");
-    codec_json_put_string(&w, "acc", account);
-    codec_json_put_string(&w, "to", to);
+    if (!t->start.is_anonymous) {
+        codec_json_put_string(&w, "acc", account);
+        codec_json_put_string(&w, "to", to);
+    }
     codec_json_object_end(&w);
 }
 
@@ -75,12 +85,16 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
     const struct account *in = t->subscriber != NULL ? t->subscriber : d->account;
     struct codec_json_writer w = add_event(t, d, "eg");
     codec_json_put_int(&w, "kind", connection_kind_number(DELIVERY_CLIENT));
-    codec_json_put_uint(&w, "cid", cid);
-    put_if_not_empty(&w, "name", name);
-    if (in != t->start.account)
-        codec_json_put_string(&w, "acc", in->name);
-    codec_json_put_string(&w, "sub", t->subscriber != NULL ? t->subscription : sub_subject(sub));
-    put_if_not_empty(&w, "queue", sub_queue(sub));
+    if (!t->start.is_anonymous) {
+        codec_json_put_uint(&w, "cid", cid);
+        put_if_not_empty(&w, "name", name);
+        if (in != t->start.account)
+            codec_json_put_string(&w, "acc", in->name);
+        codec_json_put_string(&w, "sub", t->subscriber != NULL ? t->subscription : sub_subject(sub));
+        put_if_not_empty(&w, "queue", sub_queue(sub));
+    }
+    if (delivery_kind(sub) == DELIVERY_MQTT)
+        codec_json_put_bool(&w, "midge_mqtt", true);
     if (error != NULL)
         codec_json_put_string(&w, "error", slice_str(error));
     codec_json_object_end(&w);
@@ -104,6 +118,11 @@ static enum delivery_verdict serve_traced(struct delivery *d, struct origin *fro
                                           struct message *m)
 {
     const struct delivery_service *s = (const struct delivery_service *)sub->target;
+    if (s->traces && d->trace->start.is_anonymous) {
+        struct codec_json_writer w = add_event(d->trace, d, "js");
+        codec_json_object_end(&w);
+        return DELIVERY_YES;
+    }
     return s->traces ? delivery_service_ops.take(d, from, sub, m) : DELIVERY_YES;
 }
 
@@ -175,6 +194,21 @@ static bool send_traced(struct delivery *d, struct origin *from, struct account 
 
 static const struct delivery_ops traced_peers = {.send = send_traced};
 
+/* The other server would name its receivers, so it gets nothing. */
+static bool note_peer(struct delivery *d, struct origin *from, struct account *a,
+                      const struct delivery_frame *to, struct message *m)
+{
+    struct codec_json_writer w = add_event(d->trace, d, "eg");
+    (void)from;
+    (void)a;
+    (void)m;
+    codec_json_put_int(&w, "kind", connection_kind_number(to->peer->kind));
+    codec_json_object_end(&w);
+    return true;
+}
+
+static const struct delivery_ops anonymous_peers = {.send = note_peer};
+
 /* ---- one trace ---- */
 
 void msg_trace_begin(struct msg_trace *t, struct delivery *d, const struct msg_trace_start *start)
@@ -183,10 +217,12 @@ void msg_trace_begin(struct msg_trace *t, struct delivery *d, const struct msg_t
                             .dest = start->dest,
                             .began = env_wall_ns(d->host->env),
                             .fault = {.grow = delivery_text_grow},
+                            .rule = {.grow = delivery_text_grow},
                             .events = {.grow = delivery_text_grow}};
     memcpy(t->ops, d->host->ops, sizeof t->ops);
     t->ops[DELIVERY_CLIENT] = d->host->traced_clients;
-    t->ops[DELIVERY_ROUTE] = t->ops[DELIVERY_LEAF] = t->ops[DELIVERY_GATEWAY] = &traced_peers;
+    t->ops[DELIVERY_ROUTE] = t->ops[DELIVERY_LEAF] = t->ops[DELIVERY_GATEWAY] =
+        start->is_anonymous ? &anonymous_peers : &traced_peers;
     if (start->only) {
         t->ops[DELIVERY_MAILBOX] = &skip_delivery_ops;
         t->ops[DELIVERY_SERVICE] = &trace_only_service_ops;
@@ -204,6 +240,9 @@ static void put_events(const struct msg_trace *t, struct codec_out *out)
     codec_json_put_string(&w, "acc", t->start.account->name);
     codec_json_put_string(&w, "subj", t->start.subject);
     put_if_not_empty(&w, "error", codec_out_slice(&t->fault));
+    put_if_not_empty(&w, "midge_rule", codec_out_slice(&t->rule));
+    if (t->start.is_anonymous)
+        codec_json_put_bool(&w, "midge_anonymous", true);
     codec_json_object_end(&w);
     codec_out_put(out, codec_out_slice(&t->events));
     codec_out_byte(out, ']');
@@ -228,22 +267,29 @@ static void put_trace(const struct msg_trace *t, struct delivery *d, slice event
     codec_json_object_end(&w);
 }
 
-/* On allocation failure nothing is published, not even a partial trace. */
-void msg_trace_end(struct msg_trace *t, struct delivery *d)
+/* On allocation failure `text` stays empty or fails, so that no partial trace is sent. */
+void msg_trace_take(struct msg_trace *t, struct delivery *d, struct codec_out *text)
 {
-    struct codec_out events = {.grow = delivery_text_grow}, text = {.grow = delivery_text_grow};
+    struct codec_out events = {.grow = delivery_text_grow};
     msg_trace_pause(d);
-    if (codec_out_ok(&t->events) && codec_out_ok(&t->fault))
+    if (codec_out_ok(&t->events) && codec_out_ok(&t->fault) && codec_out_ok(&t->rule))
         put_events(t, &events);
     if (events.len > 0 && codec_out_ok(&events))
-        put_trace(t, d, codec_out_slice(&events), &text);
+        put_trace(t, d, codec_out_slice(&events), text);
+    free(events.ptr);
+    free(t->events.ptr);
+    free(t->fault.ptr);
+    free(t->rule.ptr);
+}
+
+void msg_trace_end(struct msg_trace *t, struct delivery *d)
+{
+    struct codec_out text = {.grow = delivery_text_grow};
+    msg_trace_take(t, d, &text);
     if (t->rest != NULL)
         msg_trace_rest_end(t->rest, d, &text);
     else if (text.len > 0 && codec_out_ok(&text))
         event_send_with(d, t->start.account, t->start.dest, encoding_compress(t->start.encoding, &text),
                         &text);
     free(text.ptr);
-    free(events.ptr);
-    free(t->events.ptr);
-    free(t->fault.ptr);
 }

@@ -24,6 +24,10 @@ struct msg_trace_start {
     size_t size;
     slice dest;
     bool only;
+    bool explains; /* see MSG_TRACE_EXPLAIN */
+    /* An anonymous trace says what kinds of receivers there are, and names no connection, subscription,
+     * stream or other account. It is trace-only, stays on this server, and ends with msg_trace_take. */
+    bool is_anonymous;
     enum encoding encoding;
 };
 
@@ -32,6 +36,7 @@ struct msg_trace {
     const struct delivery_ops *ops[DELIVERY_KINDS];
     int64_t began;               /* Unix time in ns */
     struct codec_out fault;      /* The reason why the message was refused at ingress, or empty. */
+    struct codec_out rule;       /* The entry of the permissions that has decided, or empty. */
     struct codec_out events;     /* the JSON of the events after ingress, each preceded by a comma */
     unsigned hops;               /* servers that it was forwarded to; each publishes its own trace */
     slice dest;                  /* the trace destination in the message's current account */
@@ -47,6 +52,11 @@ void msg_trace_begin(struct msg_trace *t, struct delivery *d, const struct msg_t
  * the last one ends. On allocation failure nothing is published. */
 void msg_trace_end(struct msg_trace *t, struct delivery *d);
 
+/* Like msg_trace_end for an anonymous trace, but appends the trace to `text` instead of publishing it. */
+void msg_trace_take(struct msg_trace *t, struct delivery *d, struct codec_out *text);
+
+/* Records the rule by which the publisher's permissions have judged the message. `rule` is copied. */
+void msg_trace_rule(struct msg_trace *t, slice rule);
 /* Records that the message was refused at ingress. `why` is copied. */
 void msg_trace_refused(struct msg_trace *t, slice why);
 /* Records that the subject was mapped to `subject`. */

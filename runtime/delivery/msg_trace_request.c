@@ -137,7 +137,7 @@ static void keep_first(slice *to, const struct field *f, const char *name)
 bool msg_trace_parse_request(slice hdr, struct msg_trace_request *out)
 {
     struct field f;
-    slice only = SLICE_EMPTY, accepted = SLICE_EMPTY;
+    slice only = SLICE_EMPTY, accepted = SLICE_EMPTY, explains = SLICE_EMPTY;
     bool sampled = false;
     *out = (struct msg_trace_request){.only = false};
     if (!slice_starts(hdr, SLICE_LIT(VERSION)))
@@ -147,6 +147,7 @@ bool msg_trace_parse_request(slice hdr, struct msg_trace_request *out)
         keep_first(&out->obsolete, &f, "Nats-Trace-Origin-Account");
         keep_first(&out->hop, &f, MSG_TRACE_HOP);
         keep_first(&only, &f, "Nats-Trace-Only");
+        keep_first(&explains, &f, MSG_TRACE_EXPLAIN);
         keep_first(&accepted, &f, "Accept-Encoding");
         sampled = sampled || (equals_ignoring_case(f.name, "traceparent") && is_sampled(f.value));
     }
@@ -155,6 +156,7 @@ bool msg_trace_parse_request(slice hdr, struct msg_trace_request *out)
          * to. */
         out->hop = SLICE_EMPTY;
     out->only = out->dest.len > 0 && is_yes(only);
+    out->explains = out->dest.len > 0 && is_yes(explains);
     out->encoding = encoding_accepted(accepted);
     return out->dest.len > 0 ? !slice_eq_str(out->dest, MSG_TRACE_DISABLED) : sampled;
 }

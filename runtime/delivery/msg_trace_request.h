@@ -6,7 +6,10 @@
 #include "delivery/encoding.h"
 #include <midge/json.h>
 
-#define MSG_TRACE_DEST     "Nats-Trace-Dest"
+#define MSG_TRACE_DEST "Nats-Trace-Dest"
+/* With this header the ingress event names the rule of the permissions, and a refusal of a trace-only message
+ * is no error of the connection. A user who may not publish to the destination gets an anonymous trace. */
+#define MSG_TRACE_EXPLAIN  "Midge-Trace-Explain"
 #define MSG_TRACE_HOP      "Nats-Trace-Hop"
 #define MSG_TRACE_HOP_MAX  256              /* bytes */
 #define MSG_TRACE_DISABLED "trace disabled" /* as the destination, disables tracing on every server */
@@ -15,6 +18,7 @@
 struct msg_trace_request {
     slice dest;     /* the subject for trace events; empty: the account's destination */
     bool only;      /* trace the message without delivering it */
+    bool explains;  /* MSG_TRACE_EXPLAIN */
     slice obsolete; /* value of Nats-Trace-Origin-Account, which disables tracing; or empty */
     slice hop;      /* the Nats-Trace-Hop of the sending server; empty if absent or above MSG_TRACE_HOP_MAX */
     enum encoding encoding;

@@ -61,6 +61,7 @@ static double account_stat_value(const struct account *a, size_t which)
         (double)atomic_load(&a->rates.waits),
         (double)atomic_load(&a->rates.wait_ns) / 1e9,
         (double)withheld,
+        (double)atomic_load(&a->publishes_denied),
     };
     return all[which];
 }
@@ -165,6 +166,8 @@ static void put_accounts(const struct metrics *m, const struct view_request *ask
         {"accstatz_rate_limit_wait_seconds", "Time that its connections waited for rate limits in all."},
         {"accstatz_withheld_messages",
          "Times that a connection's permissions dropped a message without an error."},
+        {"accstatz_denied_publishes",
+         "Messages of clients that permissions refused, apart from $JS.API and $SYS."},
     };
     const struct account *chosen[METRICS_ACCOUNTS];
     size_t total, count = choose_accounts(t, chosen, &total);

@@ -56,6 +56,10 @@ static void check_logins(const struct client_host *h, const struct finding_sink 
                 sink, PROBLEM_REQUESTS_REFUSED,
                 (struct finding){.account = a->name, .subject = SLICE_LIT("connections"), .stamp = count},
                 "logins exceed its max_connections");
+        if ((count = atomic_load(&a->publishes_denied)) > 0)
+            problem_report(sink, PROBLEM_PUBLISHES_DENIED,
+                           (struct finding){.account = a->name, .stamp = count}, "%llu since the start",
+                           (unsigned long long)count);
     }
 }
 

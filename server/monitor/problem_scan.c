@@ -1,5 +1,6 @@
 #include "server/monitor/problem_scan.h"
 
+#include "base/log_repeats.h"
 #include "base/container_of.h"
 #include "base/duration.h"
 #include "base/must.h"
@@ -221,6 +222,7 @@ static void on_timer(void *ctx)
 {
     struct monitor *m = ctx;
     bool serves = healthz_ok(m);
+    (void)log_report_repeats(m->config.host->log, false); /* The log has no timer of its own. */
     arm_scan_timer(m, serves ? INT64_MAX : 0);
     if (serves)
         problem_scan(m, &(struct problem_observer){.depth = SCAN_ALL});

@@ -91,6 +91,54 @@ tests:
           - exp_labels: {severity: info, problem: series_omitted, instance: a}
             exp_annotations: {summary: "Server a has streams or consumers without series.", description: "Use `/clusterz` for their numbers."}
 
+  - name: MidgePublishesDenied
+    interval: 1m
+    input_series:
+      - {series: 'gnatsd_accstatz_denied_publishes{account_name="a"}', values: '0+1x20'}
+      - {series: 'gnatsd_accstatz_denied_publishes{account_name="b"}', values: '0 0 9x18'}
+    alert_rule_test:
+      - {alertname: MidgePublishesDenied, eval_time: 6m}
+      - alertname: MidgePublishesDenied
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, problem: publishes_denied, account_name: a}
+            exp_annotations:
+              summary: "Account a has clients whose publishes are dropped for lack of permission."
+              description: "The log names the user and the subject after `Publish Violation`, and `midge trace` names the rule. Correct the subject or the permissions."
+
+  - name: MidgeDeadLettersWaiting
+    interval: 1m
+    input_series:
+      - {series: 'jetstream_stream_dead_letters{stream_name="a"}', values: '0 0 3x80'}
+      - {series: 'jetstream_stream_dead_letters{stream_name="b"}', values: '7x5 2x77'}
+    alert_rule_test:
+      - alertname: MidgeDeadLettersWaiting
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, problem: dead_letters_waiting, stream_name: a}
+            exp_annotations: {summary: "Stream a has new dead letters.", description: "Read them with `midge stream view`, remove the cause, and redrive them."}
+      - {alertname: MidgeDeadLettersWaiting, eval_time: 75m}
+
+  - name: MidgeConsumerBehind
+    interval: 1m
+    input_series:
+      - {series: 'jetstream_consumer_oldest_waiting_seconds{stream_name="S",consumer_name="a"}', values: '1000+30x30'}
+      - {series: 'jetstream_consumer_num_pending{stream_name="S",consumer_name="a"}', values: '500+10x30'}
+      - {series: 'jetstream_consumer_last_delivery_seconds{stream_name="S",consumer_name="a"}', values: '1x30'}
+      - {series: 'jetstream_consumer_oldest_waiting_seconds{stream_name="S",consumer_name="catching up"}', values: '9000-30x30'}
+      - {series: 'jetstream_consumer_num_pending{stream_name="S",consumer_name="catching up"}', values: '500-10x30'}
+      - {series: 'jetstream_consumer_last_delivery_seconds{stream_name="S",consumer_name="catching up"}', values: '1x30'}
+      - {series: 'jetstream_consumer_oldest_waiting_seconds{stream_name="S",consumer_name="nightly"}', values: '1000+60x30'}
+      - {series: 'jetstream_consumer_num_pending{stream_name="S",consumer_name="nightly"}', values: '500+10x30'}
+      - {series: 'jetstream_consumer_last_delivery_seconds{stream_name="S",consumer_name="nightly"}', values: '1000+60x30'}
+    alert_rule_test:
+      - {alertname: MidgeConsumerBehind, eval_time: 10m}
+      - alertname: MidgeConsumerBehind
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, problem: consumer_behind, stream_name: S, consumer_name: a}
+            exp_annotations: {summary: "Consumer S > a is falling behind.", description: "Add workers, or find the slow ones with `midge consumer pending`."}
+
   - name: MidgeQuorumLost
     interval: 1m
     input_series:

@@ -144,8 +144,10 @@ static bool has_memory(const struct js_api *api, const struct js_api_request *r)
 void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t now)
 {
     const struct route *route = js_route_find(r->subject, slice_eq(r->account, api->options.system_account));
-    if (route == NULL)
+    if (route == NULL) {
+        change_log_reset(api, r);
         return;
+    }
     struct js_call *call =
         has_room(api, r->account, route) && has_memory(api, r) ? call_new(api, route, r, now) : NULL;
     if (call == NULL)
@@ -409,6 +411,7 @@ void js_api_done(struct js_task *task, const struct js_task_result *answer, int6
     struct js_call *call = task->call;
     call->now = now;
     call->stale |= answer->stale;
+    js_api_log_change(call->api, task, answer);
     if (answer->elsewhere && call->route->gather == NULL) {
         call_drop(call);
         return;

@@ -249,6 +249,7 @@ struct js_api_options {
     /* The bytes that the sink needs to start a task. The engine allocates them before it takes a stream or
      * consumer out of `meta`, which it cannot undo. */
     size_t task_room;
+    struct log *change_log;             /* Gets a line for each change that a client makes. May be NULL. */
     const struct memory_budget *memory; /* may be NULL */
     bool lenient;                       /* accept requests with unknown JSON fields, and log a warning */
     slice cluster;                      /* the cluster's name */
@@ -259,6 +260,9 @@ struct js_api_options {
 
 /* Creates the engine. */
 struct js_api *js_api_new(const struct js_api_options *);
+/* Logs who has made the change of a finished task, if it has made one. js_api_done does that itself. A task
+ * without a call must be a purge or a message delete. */
+void js_api_log_change(const struct js_api *, const struct js_task *, const struct js_task_result *);
 /* Frees the engine, which may be NULL, and all tasks. Unfinished requests get no reply, and js_api_done
  * must not be called for their tasks. */
 void js_api_free(struct js_api *);

@@ -80,6 +80,7 @@ struct js_call {
     bool told;                    /* the call comes from js_api_reply_applied */
     bool uncounted;               /* an error is not counted in the account's statistics */
     bool unaudited;               /* the call is neither counted nor audited */
+    bool is_ephemeral;            /* the consumer that the call deletes is not durable */
     bool stale;                   /* see js_task_result.stale */
     size_t *inflight;             /* its account's count in by_account */
     struct js_call *next_delayed; /* The next call in the queue of delayed error replies. */
@@ -139,6 +140,12 @@ void call_reply(struct js_call *, struct codec_out *); /* replies with the JSON 
 void call_drop(struct js_call *);                      /* sends no reply */
 /* If the result is a failure, ends the call with it and returns true. */
 bool call_failed(struct js_call *, const struct js_task_result *);
+
+/* ---- change_log.c ---- */
+
+/* Logs the request if it is for a consumer's reset, which the consumer serves without knowing the requester.
+ */
+void change_log_reset(const struct js_api *, const struct js_api_request *);
 
 /* ---- body.c ---- */
 

@@ -360,6 +360,7 @@ void start_consumer_delete(struct js_call *call)
     else if (c == NULL)
         call_fail(call, JS_ERR_CONSUMER_NOT_FOUND);
     else if (call_reserve_task(call, JS_CONSUMER_DELETE)) {
+        call->is_ephemeral = c->config.durable_name.len == 0;
         catalog_consumer_drop(c);
         call_run(call);
     }

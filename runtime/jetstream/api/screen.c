@@ -8,12 +8,14 @@
 #include "base/must.h"
 #include "delivery/client_info.h"
 #include "delivery/delivery.h"
+#include "delivery/import.h"
 #include "delivery/targets.h"
 #include "jetstream/api/api.h"
 #include "jetstream/api/requester.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
+#include "jetstream/consumer/unfinished.h"
 #include "jetstream/mqtt_queues/wire.h"
 
 #include <midge/base64.h>
@@ -455,15 +457,75 @@ static bool is_pull(const struct message *m, slice call)
            (slice_starts(m->subject, SLICE_LIT("$JS.ACK.")) && slice_starts(m->data, SLICE_LIT("+NXT")));
 }
 
-/* Publishes a pull or a consumer's creation with GRANTS_HEADER, and returns the number of its receivers. */
-static uint32_t publish_granted(struct delivery *d, struct origin *from, struct account *a,
-                                const struct message *m, const struct delivery_publisher *p)
+/* Returns whether a client's pull goes to another server of the cluster or supercluster, and stays in its
+ * account. */
+static bool leaves_server(struct delivery *d, const struct origin *from, struct account *a,
+                          const struct message *m)
 {
+    const unsigned links = atomic_load_explicit(&d->host->link_kinds, memory_order_relaxed);
+    if ((links & (1u << DELIVERY_ROUTE | 1u << DELIVERY_GATEWAY)) == 0 || from->from != FROM_CLIENT ||
+        from->client == NULL || m->reply.len == 0)
+        return false;
+    const struct sublist_result *r = delivery_match(d, a, m->subject);
+    bool leaves = false;
+    for (uint32_t i = 0; i < r->plain_count; i++) {
+        if (delivery_is_beyond_leaf(r->plain[i]))
+            return false;
+        leaves |= delivery_kind(r->plain[i]) == DELIVERY_ROUTE;
+    }
+    return leaves && !targets_go_to_other_account(account_share(a), m->subject);
+}
+
+/* Returns whether the request is for the list of unfinished messages, from a publisher that may not receive
+ * all subjects. */
+static bool lists_with_deny(const struct message *m, const struct delivery_publisher *p)
+{
+    slice level;
+    return m->hdr.len > 0 && p->permissions != NULL &&
+           codec_headers_get(m->hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
+           slice_eq_str(level, UNFINISHED_LEVEL) &&
+           permissions_find_deny(p->permissions, false, SLICE_LIT(">"), false).len > 0;
+}
+
+static void put_denied(struct codec_out *hdr, const struct permissions *permissions)
+{
+    const slice name = SLICE_LIT(UNFINISHED_DENIED_HEADER);
+    struct publisher p = {.memory = NULL};
+    struct js_failure ignored;
+    if (!js_document_read(&publisher_table, &p, permissions_json(permissions), false, &ignored))
+        codec_headers_field(hdr, name, SLICE_LIT(">"));
+    for (size_t i = 0; i < p.subscribe.deny.count; i++) {
+        const slice entry = p.subscribe.deny.items[i];
+        /* An entry with a queue group does not apply to a pull's inbox. */
+        if (!contains(entry, " "))
+            codec_headers_field(hdr, name, entry);
+    }
+    js_document_free(&publisher_table, &p);
+}
+
+/* The headers that a pull or a consumer's creation gets. */
+struct marks {
+    bool granted, worker, denied;
+};
+
+/* Publishes the request with those headers, and returns the number of its receivers. */
+static uint32_t publish_marked(struct delivery *d, struct origin *from, struct account *a,
+                               const struct message *m, const struct delivery_publisher *p,
+                               struct marks marks)
+{
+    char worker[UNFINISHED_WORKER_MAX];
     struct codec_out hdr = js_out();
     struct message_sizes sizes;
     uint32_t takers = 0;
     codec_headers_begin(&hdr, 0, SLICE_EMPTY);
-    codec_headers_field_unchecked(&hdr, SLICE_LIT(GRANTS_HEADER), SLICE_LIT("true"));
+    if (marks.granted)
+        codec_headers_field_unchecked(&hdr, SLICE_LIT(GRANTS_HEADER), SLICE_LIT("true"));
+    if (marks.worker && codec_headers_value_is_valid(d->host->imports->server_name))
+        codec_headers_field_unchecked(
+            &hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER),
+            unfinished_worker_text(worker, from->client->cid, d->host->imports->server_name));
+    if (marks.denied)
+        put_denied(&hdr, p->permissions);
     struct message marked = with_headers(m, &hdr, &sizes);
     if (codec_out_ok(&hdr) &&
         !(creates_consumer(api_call(m->subject)) && screen_create(d, from, a, &marked, p, &takers)))
@@ -481,11 +543,18 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
         return forbids_mqtt(p->permissions, m->subject);
     }
     slice call = api_call(m->subject);
-    if (p->permissions != NULL && permissions_have_grants(p->permissions) && !a->system &&
-        (creates_consumer(call) || is_pull(m, call))) {
-        *takers = publish_granted(d, from, a, m, p);
+    const bool pulls = is_pull(m, call) && !a->system;
+    const struct marks marks = {.granted = p->permissions != NULL &&
+                                           permissions_have_grants(p->permissions) &&
+                                           (pulls || (!a->system && creates_consumer(call))),
+                                .worker = pulls && leaves_server(d, from, a, m),
+                                .denied = pulls && lists_with_deny(m, p)};
+    if (marks.granted || marks.worker || marks.denied) {
+        *takers = publish_marked(d, from, a, m, p, marks);
         return true;
     }
+    if (pulls)
+        return false;
     if (call.len == 0 || a->system) /* in the system account a request was screened before its import */
         return false;
     if (creates_consumer(call))

@@ -15,7 +15,8 @@
  * consumer. A redrive or a release is dropped unless its publisher may also pull from the consumer, and get
  * and delete the messages of a stream that it names.
  *
- * The pulls and new consumers of a user with grants get GRANTS_HEADER (account/grants.h).
+ * The pulls and new consumers of a user with grants get GRANTS_HEADER (account/grants.h). A pull also gets
+ * the headers of jetstream/consumer/unfinished.h.
  *
  * MQTT's streams and queues listen below "$MQTT.". A client's message there is dropped if its deny list has
  * the topic, or the API call with the same effect. Where the subject does not tell the topic, any deny list

@@ -353,6 +353,19 @@ static struct consumer_assignment consumer_assignment_for(const struct meta_requ
                                         .has_group = true};
 }
 
+/* Returns whether a consumer may get midge.backoff. An older member would ignore it, and as meta leader would
+ * refuse each update of the consumer. A member that has not reported since this server's start is assumed to
+ * know it, so that an outage does not prevent new consumers. */
+static bool all_know_backoff(const struct placement_state *s)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        const struct js_peer *p = s->members[i].peer;
+        if (p != NULL && p->selectable && !p->knows_backoff)
+            return false;
+    }
+    return true;
+}
+
 bool meta_lead_put_consumer(struct meta_lead *l, const struct meta_request *req, slice stream, slice name,
                             const struct consumer_config *c, struct js_failure *f)
 {
@@ -366,6 +379,11 @@ bool meta_lead_put_consumer(struct meta_lead *l, const struct meta_request *req,
     /* A consumer is placed on its stream's servers whatever their load, so only the limit needs the count. */
     if (lead_refresh(l, false)->max_ha_assets > 0 && lead_consumer_replicas(&s->now->config, c) > 1)
         lead_count_loads(l);
+    if (consumer_settings_of(c).backoff.len > 0 &&
+        (old == NULL || consumer_settings_of(&old->config).backoff.len == 0) &&
+        !all_know_backoff(&l->placement_view))
+        return js_fail_text(f, JS_ERR_CONSUMER_INVALID_POLICY, "%s",
+                            "consumer metadata \"midge.backoff\" is unknown to a server of the cluster");
     a.config = *c;
     if (old != NULL)
         return lead_change_consumer(l, s->now, old, &a, f);

@@ -9,7 +9,8 @@
 #include <midge/quote.h>
 #include <midge/subject.h>
 
-#define PREFIX SLICE_LIT("midge.")
+#define PREFIX  SLICE_LIT("midge.")
+#define CENTURY (INT64_C(100) * 365 * 24 * 3600 * 1000000000)
 
 /* Parses a decimal number from 1 to `most`, and returns false for any other text. The readers of settings
  * below return NULL, or an error text that says what the value must be. They change nothing on failure. */
@@ -119,17 +120,54 @@ static const char *read_stop_key(slice value, struct consumer_settings *s)
 
 static const char *read_expire_after(slice value, struct consumer_settings *s)
 {
-    const int64_t century = INT64_C(100) * 365 * 24 * 3600 * 1000000000;
     int64_t ns;
     slice unit;
     if (slice_eq_str(value, "auto"))
         ns = CONSUMER_EXPIRE_AUTO;
     else if (slice_eq_str(value, "never"))
         ns = CONSUMER_EXPIRE_NEVER;
-    else if (codec_duration_read(value, &ns, &unit) != 0 || ns <= 0 || ns > century)
+    else if (codec_duration_read(value, &ns, &unit) != 0 || ns <= 0 || ns > CENTURY)
         return "must be a positive duration, as in \"90m\", \"auto\" or \"never\"";
     s->expire_after = ns;
     return NULL;
+}
+
+/* Takes the first duration off a list, and returns it. Returns -1 if it is not valid. */
+static int64_t take_duration(slice *list)
+{
+    size_t from = 0, end = 0;
+    int64_t ns;
+    while (end < list->len && list->ptr[end] != ',')
+        end++;
+    const slice rest = slice_from(*list, end + 1);
+    while (from < end && list->ptr[from] == ' ')
+        from++;
+    while (end > from && list->ptr[end - 1] == ' ')
+        end--;
+    const slice text = slice_from(slice_first(*list, end), from);
+    *list = rest;
+    return codec_duration_read(text, &ns, NULL) == 0 && ns >= 0 && ns <= CENTURY ? ns : -1;
+}
+
+static const char *read_backoff(slice value, struct consumer_settings *s)
+{
+    slice rest = value;
+    size_t steps = 0;
+    do {
+        if (take_duration(&rest) < 0 || ++steps > CONSUMER_BACKOFF_STEPS)
+            return "must list 1 to 1000 durations, as in \"2s,10s,1m\"";
+    } while (rest.len > 0);
+    s->backoff = value;
+    return NULL;
+}
+
+int64_t consumer_settings_backoff(const struct consumer_settings *s, uint64_t deliveries)
+{
+    slice rest = s->backoff;
+    int64_t wait = take_duration(&rest);
+    for (; deliveries > 1 && rest.len > 0; deliveries--)
+        wait = take_duration(&rest);
+    return wait;
 }
 
 static const struct setting {
@@ -143,6 +181,7 @@ static const struct setting {
     {"midge.dead_letter", read_dead_letter, false, false},
     {"midge.stop_key", read_stop_key, true, true},
     {"midge.expire_after", read_expire_after, false, true},
+    {"midge.backoff", read_backoff, false, false},
 };
 
 static const struct setting *find_setting(slice key)
@@ -186,7 +225,7 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
          * dead-lettered. */
         const char *why = s == NULL ? "is unknown; the keys are midge.order_by, midge.max_pending_per_key, "
                                       "midge.look_ahead, midge.dead_letter, midge.stop_key, "
-                                      "midge.expire_after, midge.silence and midge.pin"
+                                      "midge.expire_after, midge.backoff, midge.silence and midge.pin"
                           : c->ack_policy != CONSUMER_ACK_EXPLICIT ? "requires the ack policy explicit"
                                                                    : s->read(p->value, out);
         if (why != NULL && ok)

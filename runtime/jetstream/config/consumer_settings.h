@@ -10,6 +10,7 @@
 enum {
     CONSUMER_LOOK_AHEAD = 65536,     /* the default of midge.look_ahead */
     CONSUMER_SETTING_MAX = 1000000,  /* The maximum of midge.look_ahead and midge.max_pending_per_key. */
+    CONSUMER_BACKOFF_STEPS = 1000,   /* the most durations in midge.backoff */
     CONSUMER_KEY_TOKENS = 64,        /* the highest token that midge.order_by may name */
     CONSUMER_SETTING_TEXT_MAX = 1024 /* bytes of a header name or a dead-letter subject */
 };
@@ -28,6 +29,7 @@ struct consumer_settings {
     /* The ns after which an undelivered message becomes a dead letter, one of the two values below, or 0 for
      * the default. */
     int64_t expire_after;
+    slice backoff; /* valid durations with commas between them, or empty */
 };
 
 #define CONSUMER_EXPIRE_AUTO  (-1) /* an expire_after that follows the stream's max_age */
@@ -41,6 +43,8 @@ static inline slice consumer_settings_prefix(const struct consumer_settings *s)
     return slice_first(s->dead_letter,
                        s->dead_letter.len - (s->keyed ? sizeof CONSUMER_KEY_PLACEHOLDER - 1 : 0));
 }
+/* Returns the ns that a message waits after this many failed deliveries. `backoff` must not be empty. */
+int64_t consumer_settings_backoff(const struct consumer_settings *, uint64_t deliveries);
 /* Appends the pattern that matches the subjects of all dead letters. */
 void consumer_settings_put_pattern(const struct consumer_settings *, struct codec_out *);
 
@@ -65,7 +69,7 @@ bool stream_spares_jobs(const struct stream_config *);
 
 /* Returns a consumer configuration that has only the stream's settings, for the functions above. The caller
  * provides the room for its metadata. Keys that midge does not know are left out. */
-enum { CONSUMER_SETTINGS = 6 };
+enum { CONSUMER_SETTINGS = 7 };
 struct consumer_config consumer_settings_of_stream(const struct stream_config *,
                                                    struct codec_json_pair room[CONSUMER_SETTINGS]);
 /* Adds the stream's settings that the consumer does not name itself, if they apply to it: it is durable, has

@@ -102,22 +102,6 @@ static void progress(struct consumer *c, uint64_t seq, int64_t now)
         expect_ack(c, seq, now);
 }
 
-/* Schedules the redelivery of a pending message in `wait` ns, and takes it out of the redelivery queue until
- * then. */
-static void delay(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
-{
-    int64_t ack_wait = ack_wait_of(c, seq), then = stamp_of(c, now) + span(wait) - ack_wait;
-    if (then < CONSUMER_TIME_MIN)
-        then = CONSUMER_TIME_MIN;
-    const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, seqmap_get(&state_of(c)->pending, seq)->a, seq,
-                                     1, then};
-    seq_queue_remove(&c->again, seq);
-    (void)decide(c, &e, now);
-    (void)remark(c, (struct remark){.kind = REMARK_QUEUED, .key = seq}, now);
-    (void)remark(c, (struct remark){.kind = REMARK_DELAYED, .key = seq, .a = 1, .b = ack_wait}, now);
-    expect_ack(c, seq, then - c->stamp_offset);
-}
-
 /* Returns true if the message has been delivered again since the delivery that a reply is for. */
 static bool is_outdated(const struct consumer *c, const struct codec_ack_reply *to)
 {
@@ -148,10 +132,11 @@ static void handle_nak(struct consumer *c, const struct codec_ack_reply *to, sli
         consumer_log(c, 2, "bad NAK delay value: \"%.*s\"", (int)(rest.len < 128 ? rest.len : 128),
                      (const char *)slice_ptr(rest));
     else if (rest.len > 0) {
-        delay(c, to->stream_seq, wait, now);
+        delay_redelivery(c, to->stream_seq, wait, now);
         return;
     }
-    retry_early(c, to->stream_seq, now);
+    if (!back_off(c, to->stream_seq, now))
+        retry_early(c, to->stream_seq, now);
 }
 
 bool consumer_takes_acks(const struct consumer_config *config)
@@ -243,7 +228,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
         return;
     case CODEC_ACK_NEXT: /* The reply subject receives the requested messages instead of a confirmation. */
         handle_plain_ack(c, &to, SLICE_EMPTY, now);
-        pull(c, &(struct consumer_request){.reply = r->reply, .hdr = r->hdr, .data = ack.rest, .late = true},
+        pull(c, &(struct consumer_request){r->subject, r->reply, r->hdr, ack.rest, true, r->cid, r->server},
              now);
         return;
     case CODEC_ACK_TERM:
@@ -260,6 +245,8 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
     case CODEC_ACK_UNKNOWN:
         if (slice_eq(r->data, SLICE_LIT(CONSUMER_UNSENT)))
             consumer_delivery_not_sent(c, to.stream_seq, to.timestamp);
+        else if (unfinished_end(c, r, to.stream_seq, is_outdated(c, &to), now))
+            return;
         break;
     }
     answer_ack(c, r->reply);

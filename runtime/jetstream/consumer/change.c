@@ -220,6 +220,8 @@ bool start_again(struct consumer *c, uint64_t at, int64_t now)
         written &= remark(c, (struct remark){.kind = REMARK_PASSED, .key = REMARK_ONLY, .a = at}, now);
     c->next = at;
     members_free(c);
+    workers_reset(c);
+    c->missed.through = c->oldest.seq = 0;
     redriven_reset(c);
     (void)lasts_load(c, state_of(c)->lasts_through); /* If the load fails, find_next reports the failure. */
     buf_free(&c->undo);

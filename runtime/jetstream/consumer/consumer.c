@@ -361,23 +361,11 @@ bool consumer_has_long_work(const struct consumer *c)
 
 /* ---- lifecycle ---- */
 
-/* Returns true if undelivered messages may have expired while the server was down. Under interest or work
- * queue retention, missing messages can also result from the last acks before a crash, so the consumer must
- * have delivered nothing for max_age. */
-static bool may_have_missed_expiry(const struct consumer *c, int64_t now)
-{
-    const struct consumer_state *s = state_of(c);
-    int64_t max_age = c->stream->config->max_age,
-            used = s->delivered_at > c->created ? s->delivered_at : c->created;
-    return max_age > 0 && (!keeps_interest(c) || used <= wall_of(c, now) - span(max_age));
-}
-
 static void resume_from_state(struct consumer *c, int64_t now)
 {
     consumer_adopt_times(c->store, wall_of(c, now));
     c->next = stored_cursor(c);
-    if (may_have_missed_expiry(c, now))
-        warn_of_overtaking(c, now);
+    missed_note_resumption(c, now);
     if (awaits_reset(c))
         consumer_log(c, 2, "delivers nothing: %s", LOST_STATE_TEXT);
     requeue_early(c);
@@ -471,6 +459,7 @@ void consumer_free(struct consumer *c)
     redrive_free(c);
     redriven_free(c);
     members_free(c);
+    workers_free(c);
     free(c->original.ptr);
     buf_free(&c->undo);
     buf_free(&c->undo_positions);

@@ -159,8 +159,8 @@ struct consumer_sink {
     /* Writes a line to the server's log. May be NULL. */
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
     /* Publishes a dead letter or a step of a redrive, as `how` says, after the state so far is committed. The
-     * owner chooses the reply subject, and passes replies to consumer_dead_letter_reply with `seq`. Only
-     * consumers with midge.dead_letter call it. */
+     * owner chooses the reply subject, and passes replies to consumer_dead_letter_reply with `seq`. A
+     * consumer without midge.dead_letter uses only CONSUMER_SEND_REPLY. */
     enum consumer_verdict (*dead_letter)(void *ctx, const struct consumer_message *);
     /* Reports an entry that the consumer has applied, for replication. NULL if the consumer is not
      * replicated. */
@@ -257,9 +257,13 @@ struct consumer_request {
     slice hdr;
     slice data;
     bool late; /* the request was deferred by sink->postpone, and is not deferred again */
+    /* The client's connection and its server, if it is this one. Otherwise `cid` is 0. */
+    uint64_t cid;
+    slice server;
 };
 
-/* Handles a request on $JS.API.CONSUMER.MSG.NEXT.<stream>.<consumer>: queues it, or replies with a status. */
+/* Handles a request on $JS.API.CONSUMER.MSG.NEXT.<stream>.<consumer>: queues it, or replies with a status or
+ * with the list of unfinished.h. */
 void consumer_pull(struct consumer *, const struct consumer_request *, int64_t now);
 /* Handles a message on an ack subject: an ack, nak, termination, progress report or +NXT. */
 void consumer_ack(struct consumer *, const struct consumer_request *, int64_t now);

@@ -61,6 +61,7 @@ struct request {
     int64_t ticket;       /* It gets no message until consumer.checked_ticket has reached this. */
     int64_t min_pending;
     int64_t min_ack_pending;
+    uint64_t worker;  /* see struct workers */
     uint8_t priority; /* PRIORITY_LAST if the request is not JSON */
     bool no_wait;
     bool no_batch; /* it named no batch size: it gets one message, and statuses report 0 as left */
@@ -121,6 +122,29 @@ struct flow {
     struct flow_probe probe;
     uint64_t replies;  /* The number of requests that the reader has replied to. */
     int64_t report_at; /* The earliest time for the next push_report. */
+};
+
+/* The connections that have got this leader's deliveries. A *worker* is a connection's id with the number of
+ * its server's name in the top byte, or 0 if it is unknown. */
+struct workers {
+    /* From message `first` on, first deliveries went to `worker`. The runs are sorted by `first`. */
+    struct worker_run {
+        uint64_t first, worker;
+    } * runs;
+    size_t count, cap;
+    struct worker_run last; /* a copy of the last run */
+    struct seqmap others;   /* Maps the messages of all other deliveries to their workers, in `a`. */
+    char **servers;
+    size_t server_count;
+};
+
+/* The messages that a limit of the stream has removed before this leader had finished them (missed.c). */
+struct missed {
+    uint64_t count;
+    uint64_t without_letter; /* all such removals, if the consumer has dead letters */
+    uint64_t through;        /* The removals at the stream's front are counted up to this sequence. */
+    int64_t lost_at;         /* the time of the last removal that no worker could make up for; 0: none */
+    int64_t log_at[2];       /* The earliest times of the next notice and the next warning. */
 };
 
 struct consumer {
@@ -184,9 +208,15 @@ struct consumer {
     uint64_t redrive_requests; /* A counter that numbers the requests which redrives send. */
     int64_t
         no_redrive_since; /* the wall time at which a redrive last deleted a letter, or this leader began */
-    uint64_t evicted;     /* messages that a limit has removed without a dead letter, under this leader */
-    /* The earliest times of the next notice and the next warning about such removals. */
-    int64_t log_eviction_at[2];
+    struct missed missed;
+    /* The last result of consumer_oldest_waiting: a message, its timestamp, and `next` at that time. */
+    struct {
+        uint64_t seq, next;
+        int64_t ts;
+        bool
+            is_reading; /* The store reads the next result, which may leave its cache before the next call. */
+    } oldest;
+    struct workers workers;
     /* The members of an MQTT shared subscription, by reply subject (members.c). */
     struct names members;
     uint64_t expired_through; /* no pending message up to this sequence is left to expire */
@@ -532,14 +562,41 @@ void expire_undelivered(struct consumer *, int64_t now, unsigned budget);
 void warn_of_settings(const struct consumer *, bool starting);
 /* Logs the settings that cannot work after an update, and the features that the update has turned off. */
 void warn_of_update(const struct consumer *, const struct consumer_config *old);
-/* These two functions count, and log at most once a minute, that a limit has removed a message without its
- * dead letter. Call warn_of_eviction before the consumer forgets message `seq`, and warn_of_overtaking before
- * it moves to the stream's first message. */
-void warn_of_eviction(struct consumer *, uint64_t seq, int64_t now);
-void warn_of_overtaking(struct consumer *, int64_t now);
 void warnings_write(struct codec_json_writer *, const struct consumer *, int64_t now);
 /* Returns the text of `midge_problem`, or NULL. */
 const char *problem_text(const struct consumer *, int64_t now);
+
+/* ---- missed.c: messages that a limit has removed ---- */
+/* Counts message `seq` if it is unfinished. Call it before the consumer forgets the message. */
+void missed_note_removal(struct consumer *, uint64_t seq, int64_t now);
+/* Counts the unfinished messages before the stream's first one. Call it before the consumer moves there. */
+void missed_note_overtaking(struct consumer *, int64_t now);
+/* Counts what may have expired while the consumer had no leader. */
+void missed_note_resumption(struct consumer *, int64_t now);
+
+/* ---- workers.c: which connection has a message ---- */
+/* Returns the worker that has sent a pull request. */
+uint64_t worker_of_request(struct consumer *, const struct consumer_request *);
+void workers_add(struct consumer *, uint64_t seq, bool is_in_order, uint64_t worker);
+/* Records the worker of a delivery. `is_in_order` says that it is the first delivery of the cursor's message.
+ */
+static inline void workers_note(struct consumer *c, uint64_t seq, bool is_in_order, uint64_t worker)
+{
+    if (!is_in_order || worker != c->workers.last.worker || seq < c->workers.last.first)
+        workers_add(c, seq, is_in_order, worker);
+}
+/* Writes the member `worker` for a pending message, if this leader knows it. */
+void workers_write(struct codec_json_writer *, const struct consumer *, uint64_t seq);
+/* Forgets all deliveries. The workers of waiting pull requests stay valid. */
+void workers_reset(struct consumer *);
+void workers_free(struct consumer *);
+
+/* ---- unfinished.c: the requests of unfinished.h ---- */
+void unfinished_list(struct consumer *, const struct consumer_request *, int64_t now);
+/* Handles a skip or a request for a dead letter, and returns false for any other payload. `is_outdated` says
+ * that the ack subject is that of an earlier delivery. */
+bool unfinished_end(struct consumer *, const struct consumer_request *, uint64_t seq, bool is_outdated,
+                    int64_t now);
 
 /* ---- problems.c ---- */
 #define LOST_STATE_TEXT \
@@ -644,6 +701,11 @@ bool may_deliver_again(const struct consumer *, uint64_t deliveries);
 void queue_redelivery(struct consumer *, uint64_t seq);
 /* Queues a pending message for redelivery, or exhausts it after its last delivery. */
 void retry(struct consumer *, uint64_t seq, int64_t now);
+/* Schedules the redelivery of a pending message in `wait` ns, and takes it out of the redelivery queue until
+ * then. */
+void delay_redelivery(struct consumer *, uint64_t seq, int64_t wait, int64_t now);
+/* Delays a failed message by midge.backoff. Returns false if that does not apply to it. */
+bool back_off(struct consumer *, uint64_t seq, int64_t now);
 /* Like retry, for a reason that the delivery time does not show, such as a NAK. Records it in the state. */
 void retry_early(struct consumer *, uint64_t seq, int64_t now);
 /* Queues the messages that retry_early has recorded, in their order, after a restart or a change of

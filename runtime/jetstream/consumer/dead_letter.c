@@ -585,8 +585,8 @@ void dead_letters_write(struct codec_json_writer *w, struct consumer *c)
     codec_json_put_uint(w, "pending", count_marked(d));
     codec_json_put_uint(w, "stored", d->stored);
     codec_json_put_uint(w, "failures", d->failures);
-    if (c->evicted > 0)
-        codec_json_put_uint(w, "evicted", c->evicted);
+    if (c->missed.without_letter > 0)
+        codec_json_put_uint(w, "evicted", c->missed.without_letter);
     codec_json_key(w, SLICE_LIT("no_redrive_since"));
     js_time_write(w, js_time_at(c->no_redrive_since));
     if (state_of(c)->held > 0) {

@@ -2,6 +2,7 @@
  * are followed by messages that a raised max_deliver revived, the last message of each subject, and new
  * messages. */
 #include "jetstream/consumer/consumer_private.h"
+#include "jetstream/consumer/problems.h"
 
 #include "jetstream/consumer/dead_copy.h"
 
@@ -33,6 +34,8 @@ void wait_for_store(struct consumer *c, enum store_rc rc, int64_t now)
 
 void consumer_fetched(struct consumer *c)
 {
+    if (c->oldest.is_reading)
+        (void)consumer_oldest_waiting(c);
     if (!c->fetching)
         return;
     c->fetching = false;

@@ -106,8 +106,12 @@ static bool has_failed_attempts(const struct consumer *c, uint64_t seq)
 
 static bool awaits_planned_retry(const struct consumer *c, uint64_t seq)
 {
+    const int64_t long_wait = problem_table[PROBLEM_MESSAGE_STUCK].delay * NS_PER_SECOND / 2;
+    if (c->settings.backoff.len > 0 &&
+        consumer_settings_backoff(&c->settings, redeliveries_of(c, seq) + 1) >= long_wait)
+        return true;
     return (c->config.backoff.count > 0 || remark_on(c, REMARK_DELAYED, seq).a != 0) &&
-           ack_wait_of(c, seq) >= problem_table[PROBLEM_MESSAGE_STUCK].delay * NS_PER_SECOND / 2;
+           ack_wait_of(c, seq) >= long_wait;
 }
 
 /* Reports the problems that missing acks cause. A finding's stamp changes whenever the consumer makes
@@ -149,6 +153,20 @@ static void find_exhausted(const struct consumer *c, struct finding about, const
                        e != NULL ? "at least " : "", count, first);
 }
 
+/* A stream with limits retention removes messages by design, so there only a consumer in use counts. */
+static void find_missed(const struct consumer *c, int64_t now, struct finding about,
+                        const struct finding_sink *sink)
+{
+    const int64_t lasts = problem_table[PROBLEM_MESSAGES_MISSED].lasts * NS_PER_SECOND;
+    const bool is_in_use = c->waiting.count > 0 || c->bound || c->last_delivery > wall_of(c, now) - lasts;
+    if (c->missed.lost_at == 0 || now - c->missed.lost_at >= lasts || !needs_reader(c) ||
+        !(keeps_interest(c) || is_in_use))
+        return;
+    about.stamp = (uint64_t)c->missed.lost_at;
+    problem_report(sink, PROBLEM_MESSAGES_MISSED, about, "messages removed unfinished: %llu",
+                   (unsigned long long)c->missed.count);
+}
+
 void consumer_find_problems(const struct consumer *c, int64_t now, struct finding about,
                             const struct finding_sink *sink)
 {
@@ -165,6 +183,7 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
         problem_report(sink, PROBLEM_KEY_STOPPED, about, "dead letters that hold a key: %llu",
                        (unsigned long long)state_of(c)->held);
     find_exhausted(c, about, sink);
+    find_missed(c, now, about, sink);
     /* The consumer of a mirror or source gets its own text, because the operator has not created it. A pause
      * counts too, because it stops that mirror or source without an error. */
     if (c->config.sourcing && (is_unread(c, now) || (consumer_paused(c, now) && has_backlog(c))))
@@ -183,4 +202,35 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
 uint64_t consumer_deliveries_of(const struct consumer *c, uint64_t seq)
 {
     return redeliveries_of(c, seq) + 1;
+}
+
+uint64_t consumer_missed(const struct consumer *c)
+{
+    return c->missed.count;
+}
+
+int64_t consumer_oldest_waiting(struct consumer *c)
+{
+    const struct seqmap_entry *pending = seqmap_after(&state_of(c)->pending, 0);
+    struct store_state st;
+    struct store_msg m;
+    c->oldest.is_reading = false;
+    if (pending == NULL && num_pending(c) == 0)
+        return STORE_TIME_NONE;
+    store_state(c->stream->store, &st);
+    /* A consumer that has not moved needs no read, which could keep a block in the cache for good. */
+    if (pending != NULL ? c->oldest.seq == pending->key
+                        : c->oldest.seq >= st.first && c->oldest.seq >= c->next &&
+                              c->oldest.next == c->next && st.num_deleted == 0)
+        return c->oldest.ts;
+    enum store_rc rc = pending != NULL ? store_load(c->stream->store, pending->key, &m)
+                       : in_lasts(c)   ? STORE_NOT_FOUND
+                                       : store_next(c->stream->store, filter_of(c), c->next, &m, NULL);
+    c->oldest.is_reading = rc == STORE_AGAIN;
+    if (rc != STORE_OK) /* While the store reads, the previous result is the best estimate. */
+        return rc == STORE_AGAIN && c->oldest.seq != 0 ? c->oldest.ts : STORE_TIME_NONE;
+    c->oldest.seq = m.seq;
+    c->oldest.next = c->next;
+    c->oldest.ts = m.ts;
+    return m.ts;
 }

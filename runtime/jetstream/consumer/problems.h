@@ -18,5 +18,10 @@ void consumer_find_problems(const struct consumer *, int64_t now, struct finding
 /* Returns how often an unacknowledged message was delivered. A finding of PROBLEM_MESSAGE_STUCK has the
  * sequence of its message as its stamp. */
 uint64_t consumer_deliveries_of(const struct consumer *, uint64_t seq);
+/* Returns the number of messages that a limit has removed before this leader had finished them. */
+uint64_t consumer_missed(const struct consumer *);
+/* Returns the timestamp of the oldest message that is pending or undelivered, or STORE_TIME_NONE if there is
+ * none or it is not known yet. It reads at most one message, and never waits for the disk. */
+int64_t consumer_oldest_waiting(struct consumer *);
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/must.h"
 #include "base/pull_cancel.h"
 #include "account/grants.h"
+#include "jetstream/consumer/unfinished.h"
 
 #include <midge/ack.h>
 #include <midge/duration.h>
@@ -188,6 +189,7 @@ static void queue_request(struct consumer *c, const struct consumer_request *ask
         return;
     struct request *r = make_request(p, asked->reply, now);
     if (waiting_add(c, r)) {
+        r->worker = worker_of_request(c, asked);
         if (!asked->late || !p->no_wait)
             await_replica(c, r, now);
         used(c, now);
@@ -235,6 +237,13 @@ static void cancel(struct consumer *c, slice target, int64_t now)
     used(c, now);
 }
 
+static bool requests_list(slice hdr)
+{
+    slice level;
+    return codec_headers_get(hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
+           slice_eq_str(level, UNFINISHED_LEVEL);
+}
+
 void consumer_pull(struct consumer *c, const struct consumer_request *r, int64_t now)
 {
     /* An MQTT shared subscription cancels its pull request (mqtt/feed.c). */
@@ -242,7 +251,9 @@ void consumer_pull(struct consumer *c, const struct consumer_request *r, int64_t
         cancel(c, slice_from(r->data, sizeof PULL_CANCEL - 1), now);
     else if (r->reply.len == 0)
         cancel(c, pull_cancel_target(r->data), now);
-    else if (!is_push(c) && level_is_too_high(r->hdr))
+    else if (r->hdr.len > 0 && requests_list(r->hdr))
+        unfinished_list(c, r, now);
+    else if (!is_push(c) && r->hdr.len > 0 && level_is_too_high(r->hdr))
         (void)refuse(c, r->reply, "412 Required Api Level");
     else
         pull(c, r, now);

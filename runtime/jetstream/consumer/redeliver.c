@@ -121,6 +121,34 @@ void retry(struct consumer *c, uint64_t seq, int64_t now)
         exhaust(c, seq, deliveries + 1, now);
 }
 
+void delay_redelivery(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
+{
+    int64_t ack_wait = ack_wait_of(c, seq), then = stamp_of(c, now) + span(wait) - ack_wait;
+    const int64_t second = wall_of(c, now) / NS_PER_SECOND;
+    if (then < CONSUMER_TIME_MIN)
+        then = CONSUMER_TIME_MIN;
+    const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, seqmap_get(&state_of(c)->pending, seq)->a, seq,
+                                     1, then};
+    seq_queue_remove(&c->again, seq);
+    (void)decide(c, &e, now);
+    (void)remark(c, (struct remark){.kind = REMARK_QUEUED, .key = seq}, now);
+    (void)remark(
+        c, (struct remark){REMARK_DELAYED, seq, .a = second > 1 ? (uint64_t)second : 1, .b = ack_wait}, now);
+    expect_ack(c, seq, then - c->stamp_offset);
+}
+
+bool back_off(struct consumer *c, uint64_t seq, int64_t now)
+{
+    if (c->settings.backoff.len == 0 || remark_on(c, REMARK_GONE, seq).a != 0)
+        return false;
+    const uint64_t deliveries = counted_deliveries(c, seq);
+    /* A message does not wait after its last delivery, nor after one that has reached no worker. */
+    if (!may_deliver_again(c, deliveries) || deliveries == redeliveries_of(c, seq))
+        return false;
+    delay_redelivery(c, seq, consumer_settings_backoff(&c->settings, deliveries), now);
+    return true;
+}
+
 void retry_early(struct consumer *c, uint64_t seq, int64_t now)
 {
     retry(c, seq, now);
@@ -187,7 +215,11 @@ void check_due(struct consumer *c, int64_t now)
         qsort(due, count, sizeof due[0], rising);
     for (size_t i = 0; i < count; i++) {
         /* A message can appear several times, because each delivery adds an entry to the heap. */
-        if (i == 0 || due[i] != due[i - 1])
+        if (i > 0 && due[i] == due[i - 1])
+            continue;
+        const bool has_timed_out = c->settings.backoff.len > 0 && awaits_ack(c, due[i]) != NULL &&
+                                   remark_on(c, REMARK_DELAYED, due[i]).a == 0;
+        if (!has_timed_out || !back_off(c, due[i], now))
             retry(c, due[i], now);
     }
     first = due_heap_first(&c->due);

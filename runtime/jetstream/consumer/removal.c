@@ -181,7 +181,7 @@ static bool is_counted(const struct consumer *c, uint64_t seq)
 void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
 {
     if (c->stream->evicted)
-        warn_of_eviction(c, seq, now);
+        missed_note_removal(c, seq, now);
     if (seq >= c->next)
         undo_note_position(c);
     if (seq <= state_of(c)->lasts_through)
@@ -299,7 +299,7 @@ void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t 
 void consumer_removed_unknown(struct consumer *c, int64_t now)
 {
     if (c->stream->evicted)
-        warn_of_overtaking(c, now);
+        missed_note_overtaking(c, now);
     forget_missing(c, 1, UINT64_MAX, SLICE_EMPTY, now);
     skip_removed(c, 0, false, now);
     count_restart(c);

@@ -66,6 +66,7 @@ static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, i
         return SENT_ELSE;
     }
     enum sent sent = record(c, m, now);
+    workers_note(c, m->msg.seq, false, 0);
     consumer_delivery_not_sent(c, m->msg.seq, stamp_of(c, now));
     return sent == SENT ? SENT_ELSE : sent;
 }
@@ -154,6 +155,7 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
         return SENT_ELSE;
     }
     enum sent sent = record(c, m, now);
+    workers_note(c, m->msg.seq, m->count == 1 && !m->waited, r->worker);
     members_note_delivery(c, r->reply, m->msg.seq, now);
     charge(c, r, size, now);
     return sent;

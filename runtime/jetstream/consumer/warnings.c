@@ -1,15 +1,11 @@
 /* Reports what keeps a consumer from doing what its user means. Settings that cannot work appear in the log
- * and in the consumer's info, and the log also reports jobs that a limit has removed. */
+ * and in the consumer's info. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "jetstream/config/metadata.h"
-#include "store/repair.h"
 #include <strings.h>
 
 #define UNREAD_TEXT "has messages to deliver, and no client has read it for a minute"
-
-#define EVICTION_APART (60 * NS_PER_SECOND)
-#define NO_DEAD_LETTER "without a dead letter"
 
 /* ---- settings ---- */
 
@@ -99,80 +95,6 @@ void warn_of_update(const struct consumer *c, const struct consumer_config *old)
     warn_of_settings(c, false);
 }
 
-/* ---- messages that a limit has removed ---- */
-
-static bool may_lose_jobs(const struct consumer *c)
-{
-    const struct stream_config *s = c->stream->config;
-    return c->settings.dead_letter.len > 0 &&
-           (s->max_age > 0 || s->allow_msg_ttl || s->max_msgs_per_subject > 0 ||
-            (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0)));
-}
-
-/* Returns true if the removal is a key-value bucket replacing a key's old value, which is by design. For a
- * bulk removal the subject is unknown, so this is assumed unless the bucket has a max_age. */
-static bool is_replaced_value(const struct consumer *c)
-{
-    const struct stream_config *s = c->stream->config;
-    struct store_subject_state on;
-    if (stream_kind_of(s->name) != STREAM_KIND_KV || s->max_msgs_per_subject <= 0)
-        return false;
-    if (c->stream->removed_subject.len == 0)
-        return s->max_age <= 0;
-    return store_subject_state(c->stream->store, c->stream->removed_subject, &on) == STORE_OK &&
-           on.msgs >= (uint64_t)s->max_msgs_per_subject;
-}
-
-/* Counts the messages. Returns the level of their log line, or 0 if there has just been one. */
-static int count_evictions(struct consumer *c, uint64_t count, int64_t now)
-{
-    c->evicted += count;
-    if (now < c->log_eviction_at[0] && now < c->log_eviction_at[1])
-        return 0;
-    bool warns = !is_replaced_value(c);
-    if (now < c->log_eviction_at[warns])
-        return 0;
-    c->log_eviction_at[0] = now + EVICTION_APART;
-    c->log_eviction_at[warns] = now + EVICTION_APART;
-    return warns ? 2 : 1;
-}
-
-void warn_of_eviction(struct consumer *c, uint64_t seq, int64_t now)
-{
-    if (!may_lose_jobs(c))
-        return;
-    const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
-    bool has_letter = e != NULL && (consumer_is_held(e->b) || remark_on(c, REMARK_REDRIVEN, seq).a != 0);
-    if (has_letter || (e == NULL && (seq < c->next || seq <= state_of(c)->lasts_through)))
-        return;
-    int level = count_evictions(c, 1, now);
-    if (level > 0)
-        consumer_log(c, level,
-                     "has lost message %llu to a limit of its stream, " NO_DEAD_LETTER " (%llu so far)",
-                     (unsigned long long)seq, (unsigned long long)c->evicted);
-}
-
-/* The subjects of the removed messages are unknown. A consumer with filters therefore needs a backlog, and
- * counts no more than that. */
-void warn_of_overtaking(struct consumer *c, int64_t now)
-{
-    if (!may_lose_jobs(c))
-        return;
-    uint64_t first = store_trusted_first(c->stream->store);
-    const struct seqmap *pending = &state_of(c)->pending;
-    for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL && e->key < first;
-         e = seqmap_after(pending, e->key))
-        warn_of_eviction(c, e->key, now);
-    uint64_t count = c->next < first && !in_lasts(c) ? first - c->next : 0;
-    if (filter_of(c).count > 0 && c->ahead < count)
-        count = c->ahead;
-    int level = count > 0 ? count_evictions(c, count, now) : 0;
-    if (level > 0)
-        consumer_log(c, level,
-                     "had not read sequences %llu to %llu, which its stream has removed " NO_DEAD_LETTER,
-                     (unsigned long long)c->next, (unsigned long long)first - 1);
-}
-
 /* ---- the info ---- */
 
 const char *problem_text(const struct consumer *c, int64_t now)
@@ -186,6 +108,8 @@ void warnings_write(struct codec_json_writer *w, const struct consumer *c, int64
     const char *problem = problem_text(c, now);
     if (problem != NULL)
         codec_json_put_string(w, "midge_problem", slice_str(problem));
+    if (c->missed.count > 0)
+        codec_json_put_uint(w, "midge_missed", c->missed.count);
     for (size_t i = 0; i < WARNINGS; i++) {
         if (!warnings[i].applies(c))
             continue;

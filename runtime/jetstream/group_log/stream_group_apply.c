@@ -321,7 +321,7 @@ static void purged(void *ctx, const struct js_failure *why, uint64_t count)
     if (g->next < end) /* A purge can move the last sequence past numbers that no message has used. */
         g->next = end;
     if (group_leads(g) && entry_read(buf_view(&g->purge), &room, &e) == ENTRY_OK &&
-        e.purge.requester.reply.len > 0)
+        e.purge.requester.reply.len + e.purge.requester.client.len > 0)
         g->sink.purged(g->sink.ctx, &e.purge, why, count);
     entry_scratch_free(&room);
     buf_free(&g->purge);

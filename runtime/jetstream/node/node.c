@@ -168,6 +168,7 @@ static void make_engines(struct js_node *n)
                                                .alternates = api_alternates,
                                                .failed_streams = api_failed_streams,
                                                .has_failed = api_has_failed},
+                                      .change_log = o->log,
                                       .server = o->server,
                                       .version = o->version,
                                       .domain = o->domain,

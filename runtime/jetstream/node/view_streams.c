@@ -13,6 +13,9 @@
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/service.h"
 #include "jetstream/stream/tiering.h"
+#include "jetstream/stream/unmatched.h"
+
+#include <midge/quote.h>
 
 /* The streams and consumers that one step checks. A stream's consumers are all checked in the same step. */
 #define ITEMS_PER_STEP     256
@@ -179,8 +182,23 @@ static void check_targets(const struct hosted_stream *h, struct finding about,
     }
 }
 
+static void put_unmatched(void *ctx, slice subject, uint64_t jobs)
+{
+    struct codec_out *detail = ctx;
+    char count[32];
+    snprintf(count, sizeof count, "%s%llu on ", detail->len > 0 ? ", " : "", (unsigned long long)jobs);
+    codec_out_put(detail, slice_str(count));
+    codec_quote(detail, slice_first(subject, 128));
+}
+
 static void check_jobs(const struct hosted_stream *h, struct finding about, const struct finding_sink *sink)
 {
+    struct codec_out unmatched = js_out();
+    if (hosted_stream_leads(h) && hosted_stream_is_ready(h))
+        stream_each_unmatched(h->engine, put_unmatched, &unmatched);
+    if (unmatched.len > 0 && codec_out_ok(&unmatched))
+        problem_report(sink, PROBLEM_JOBS_UNMATCHED, about, "%.*s", LOG_SLICE(codec_out_slice(&unmatched)));
+    free(unmatched.ptr);
     const struct overdue_jobs jobs = stream_overdue_jobs(h->engine);
     if (jobs.count > 0 && js_shard_wall(h->shard) - jobs.since >= OVERDUE_REPORT_NS)
         problem_report(sink, PROBLEM_JOBS_OVERDUE, about, "%llu, of which the first is message %llu",

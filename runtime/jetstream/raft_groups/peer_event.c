@@ -141,6 +141,7 @@ void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer 
         .account_nrg = (s->flags & FLAG_ACCOUNT_NRG) != 0,
         .has_tier = (s->flags & JS_PEER_TIER) != 0,
         .reports_erases = (s->flags & JS_PEER_REPORTS_ERASES) != 0,
+        .knows_backoff = (s->flags & JS_PEER_BACKOFF) != 0,
         .is_midge = (s->flags & JS_PEER_MIDGE) != 0,
         .has_open_port = (s->flags & JS_PEER_HTTP_PASSWORD) == 0,
         .has_clock = has_clock,

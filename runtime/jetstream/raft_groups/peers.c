@@ -326,6 +326,7 @@ static void add_self(struct peer_table *b)
                                .online = true,
                                .jetstream = true,
                                .account_nrg = true,
+                               .knows_backoff = true,
                                .is_midge = true};
     k->heard = env_mono_ns(o->env);
 }

@@ -27,6 +27,8 @@ raft_id js_peer_id(slice server_name);
 #define JS_PEER_JETSTREAM_FEATURES (UINT64_C(1) << 30)
 /* The server's replicas report their erases (node/replica/erasure.h). */
 #define JS_PEER_REPORTS_ERASES (UINT64_C(1) << 17)
+/* The server knows the consumer setting midge.backoff. */
+#define JS_PEER_BACKOFF (UINT64_C(1) << 12)
 /* The server's monitoring port has a password. */
 #define JS_PEER_HTTP_PASSWORD (UINT64_C(1) << 20)
 #define JS_PEER_TIER          (UINT64_C(1) << 26)
@@ -54,6 +56,7 @@ struct js_peer {
      * dead letters, the queues of MQTT sessions, handovers and meta entries above META_ENTRY_OLDER_MAX. */
     bool is_midge;
     bool reports_erases; /* it announces JS_PEER_REPORTS_ERASES */
+    bool knows_backoff;  /* it announces JS_PEER_BACKOFF */
     bool has_tier;       /* its configuration has a tier */
     bool has_open_port;  /* It has reported since this process began, and without JS_PEER_HTTP_PASSWORD. */
     bool has_clock;

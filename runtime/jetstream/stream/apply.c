@@ -267,7 +267,9 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
     expiry_stored(s, d->ttl, sooner(d->ts, stream_wall(s, now)));
     if (s->tier != NULL && is_replicated(s))
         registry_assume_stored(&s->consumer_registry, *seq - 1);
-    registry_stored(&s->consumer_registry, *seq, d->subject);
+    if (!registry_stored(&s->consumer_registry, *seq, d->subject) &&
+        s->config.retention == RETENTION_WORKQUEUE)
+        unmatched_note(&s->consumer_registry.unmatched, d->subject);
     schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, now);
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)

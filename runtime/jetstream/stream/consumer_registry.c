@@ -27,6 +27,7 @@ void registry_free(struct consumer_registry *m)
     buf_free(&m->settled);
     buf_free(&m->unproven);
     seqmap_free(&m->leaving);
+    unmatched_free(&m->unmatched);
     free(m->list);
 }
 
@@ -298,6 +299,7 @@ void registry_fetched(const struct consumer_registry *m)
 struct with_matches {
     struct consumer_registry *consumer_registry;
     uint64_t seq;
+    bool has_match;
 };
 
 static bool note_new(void *ctx, void *who)
@@ -310,6 +312,7 @@ static bool note_new(void *ctx, void *who)
         n->consumer_registry->with_matches = m;
     }
     m->last_new = n->seq;
+    n->has_match = true;
     return true;
 }
 
@@ -324,20 +327,21 @@ static void note_all(struct with_matches *n)
 void registry_assume_stored(struct consumer_registry *m, uint64_t last)
 {
     if (last > m->noted_through) {
-        note_all(&(struct with_matches){m, m->noted_through + 1});
-        note_all(&(struct with_matches){m, last});
+        note_all(&(struct with_matches){m, m->noted_through + 1, false});
+        note_all(&(struct with_matches){m, last, false});
     }
     m->noted_through = last;
 }
 
-void registry_stored(struct consumer_registry *m, uint64_t seq, slice subject)
+bool registry_stored(struct consumer_registry *m, uint64_t seq, slice subject)
 {
-    struct with_matches n = {m, seq};
+    struct with_matches n = {m, seq, false};
     m->noted_through = seq;
     if (m->holder != NULL)
         m->holder->stored(m->holder, seq, subject);
     if (m->count > 0)
         filter_index_each(m->filters, subject, note_new, &n);
+    return n.has_match;
 }
 
 static bool reads_nothing(void *ctx, void *who)

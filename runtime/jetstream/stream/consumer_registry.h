@@ -11,6 +11,7 @@
 
 #include "jetstream/consumer/filter_index.h"
 #include "jetstream/stream/holder.h"
+#include "jetstream/stream/unmatched.h"
 #include "store/format/bytes.h"
 #include "store/consumer/seqmap.h"
 
@@ -80,6 +81,7 @@ struct consumer_registry {
     bool owes_sweep;        /* A removal by retention has failed, or may have been rolled back. */
     /* The range of sequences that were acknowledged before this replica stored them, or 0. */
     uint64_t early_from, early_to;
+    struct unmatched_jobs unmatched;
 };
 
 /* Initializes a zeroed registry. `seed` is random. */
@@ -93,8 +95,9 @@ void registry_free(struct consumer_registry *);
 const struct stream_consumer *registry_find(const struct consumer_registry *, slice name);
 /* Notifies all consumers that the store has completed a read from disk. */
 void registry_fetched(const struct consumer_registry *);
-/* Records a stored message for the consumers whose filters match. registry_notify wakes them. */
-void registry_stored(struct consumer_registry *, uint64_t seq, slice subject);
+/* Records a stored message for the consumers whose filters match. registry_notify wakes them.
+ * Returns false if no filter matches. */
+bool registry_stored(struct consumer_registry *, uint64_t seq, slice subject);
 /* Records every sequence after the last recorded one, through `last`, as a possible match of all consumers. A
  * replica's catch-up skips the messages in the tier, which it gets only through the manifest. */
 void registry_assume_stored(struct consumer_registry *, uint64_t last);

@@ -588,6 +588,8 @@ static void notify_fetched(struct stream *s)
     for (size_t i = 0; i < count; i++)
         list[i].fn(list[i].ctx, NULL, 0);
     free(list);
+    if (s->consumer_registry.unmatched.is_reading)
+        unmatched_check_oldest(s);
     registry_fetched(&s->consumer_registry);
 }
 

@@ -20,8 +20,10 @@ enum remark_kind {
     /* The key of these kinds is the sequence of a pending message. The remark ends when the message is no
      * longer pending. */
     REMARK_QUEUED = 1, /* The message is due for redelivery. a: its position among such messages. */
-    REMARK_DELAYED,    /* A NAK has delayed the message. b: the ack wait that its delivery time assumes. */
-    REMARK_REASON,     /* text: the reason that a client gave for terminating the message. */
+    /* A NAK or a backoff has delayed the message. a: when, in seconds of the Unix epoch, or 1 if that is
+     * unknown. b: the ack wait that its delivery time assumes. */
+    REMARK_DELAYED,
+    REMARK_REASON, /* text: the reason that a client gave for terminating the message. */
     /* The message was redriven. a: the next consumer sequence at that time. b: the time of the redrive. */
     REMARK_REDRIVEN,
     /* The other kinds: */

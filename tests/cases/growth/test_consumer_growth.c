@@ -181,7 +181,60 @@ static void a_woken_consumer_starts_at_its_message(void)
         must_not_grow("consumers", work_of_consumers(loops, SMALL / 10), work_of_consumers(loops, SMALL));
 }
 
+static void list_page(struct rig *r, const char *body, const char *wanted)
+{
+    const char *hdr = "NATS/1.0\r\nNats-Required-Api-Level: midge\r\n\r\n";
+    sim_client_send(r->client, "HPUB $JS.API.CONSUMER.MSG.NEXT.S.C reply %zu %zu\r\n%s%s\r\n", strlen(hdr),
+                    strlen(hdr) + strlen(body), hdr, body);
+    sim_client_expect(r->client, wanted);
+}
+
+/* A worker has `unfinished` messages. Returns the work of two pages of the list, a skip, the counts of the
+ * info, and the scans for problems of ten seconds. */
+static uint64_t work_of_listing(unsigned unfinished, uint64_t *work_of_rare_state)
+{
+    enum { BATCH = 5000 };
+    char text[256];
+    struct rig r = start(1, "\"storage\":\"memory\",\"retention\":\"workqueue\",\"max_age\":86400000000000");
+    request(&r, "$JS.API.CONSUMER.CREATE.S.C",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\",\"mem_"
+            "storage\":true,"
+            "\"max_ack_pending\":-1,\"ack_wait\":86400000000000}}",
+            "\"num_pending\"");
+    for (unsigned sent = 0; sent < unfinished; sent += BATCH) {
+        sim_client_send(r.client, "PUB $JS.API.CONSUMER.MSG.NEXT.S.C out 4\r\n%d\r\n", BATCH);
+        for (unsigned i = 0; i < BATCH; i++)
+            sim_client_send(r.client, "PUB s.x 0\r\n\r\n");
+        snprintf(text, sizeof text, " $JS.ACK.S.C.1.%u.", sent + BATCH);
+        sim_client_expect(r.client, text);
+    }
+    sim_server_run(r.server, SECOND);
+    sim_client_sync(r.client);
+    map_work = 0;
+    list_page(&r, "{\"limit\":50}", "\"next_seq\":51}");
+    snprintf(text, sizeof text, "{\"start_seq\":%u}", unfinished - 9);
+    list_page(&r, text, "\"worker\":{");
+    snprintf(text, sizeof text, "$JS.ACK.S.C.0.%u.0.0.0", unfinished / 2);
+    request(&r, text, "+SKIP", "\"result\":\"skipped\"");
+    snprintf(text, sizeof text, "\"num_ack_pending\":%u,", unfinished - 1);
+    request(&r, "$JS.API.CONSUMER.INFO.S.C", "", text);
+    sim_server_run(r.server, 11 * SECOND);
+    const uint64_t work = map_work;
+    list_page(&r, "{\"state\":\"held\"}", "\"messages\":[],\"next_seq\":");
+    *work_of_rare_state = map_work - work;
+    sim_server_free(r.server);
+    return work;
+}
+
+static void a_page_costs_the_same_with_a_million_unfinished_messages(void)
+{
+    uint64_t few, many;
+    must_not_grow("pages", work_of_listing(100000, &few), work_of_listing(1000000, &many));
+    must_not_grow("pages of a rare state", few, many);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_page_costs_the_same_with_a_million_unfinished_messages),
     UNIT_TEST(an_ack_or_a_removal_costs_what_it_settles),
     UNIT_TEST(a_message_costs_the_same_with_many_filters),
     UNIT_TEST(a_woken_consumer_starts_at_its_message),

@@ -864,6 +864,110 @@ static void jobs_use_up_their_deliveries(void)
     end();
 }
 
+static void create_on(unsigned servers, const char *config)
+{
+    char all[256];
+    begin(servers);
+    snprintf(all, sizeof all, "\"num_replicas\":%u,%s", servers, config);
+    NEED(create(all) && (servers == 1 || rig_lead(&rig, 0)));
+}
+
+static void add_led_consumer(const char *config)
+{
+    add_consumer(config);
+    NEED(rig.count == 1 || rig_lead_consumer(&rig, 0, "c"));
+}
+
+static void a_limit_removes_jobs(void)
+{
+    static const char *const streams[] = {"\"retention\":\"workqueue\",\"max_msgs\":4",
+                                          "\"retention\":\"interest\",\"max_msgs\":4", "\"max_msgs\":4",
+                                          "\"retention\":\"workqueue\",\"max_age\":20000000000"};
+    for (unsigned i = 0; i < 2 * sizeof streams / sizeof streams[0]; i++) {
+        create_on(i % 2 == 0 ? 1 : 3, streams[i / 2]);
+        add_led_consumer(EXPLICIT);
+        NEED(rig_publish(&rig, 0, 1, 2, 1, 20) && rig_consume(&rig, "c", 2) &&
+             rig_publish(&rig, 0, 3, i / 2 == 3 ? 8 : 12, 1, 20));
+        warns(0, PROBLEM_MESSAGES_MISSED, "'A > S > c' (messages removed unfinished: 6)");
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.c", "", "\"midge_missed\":6"));
+        clears(0, PROBLEM_MESSAGES_MISSED);
+        end();
+    }
+}
+
+static void intended_removals_are_no_problem(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        /* A worker that keeps up, a purge and a delete. */
+        create_on(servers, "\"retention\":\"workqueue\",\"max_msgs\":4,\"max_age\":30000000000");
+        add_led_consumer(EXPLICIT);
+        for (unsigned n = 0; n < 12; n += 3)
+            NEED(rig_publish(&rig, 0, n + 1, n + 3, 1, 20) && rig_consume(&rig, "c", 3));
+        NEED(rig_publish(&rig, 0, 13, 16, 1, 20));
+        api("STREAM.MSG.DELETE.S", "{\"seq\":14}");
+        api("STREAM.PURGE.S", "");
+        wait_seconds(90);
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.c", "", "\"config\"") &&
+                  !strstr(rig.reply, "midge_missed"));
+        /* The replaced values of a bucket whose reader is slow. */
+        api("STREAM.CREATE.KV_B",
+            "{\"name\":\"KV_B\",\"subjects\":[\"k\"],\"max_msgs_per_subject\":1,\"max_bytes\":99999}");
+        api("CONSUMER.CREATE.KV_B.c", "{\"stream_name\":\"KV_B\",\"config\":{" EXPLICIT "}}");
+        for (unsigned n = 0; n < 5; n++)
+            NEED(rig_await(&rig, 0, "k", "v", "\"seq\"") &&
+                 (n > 0 || rig_expect(&rig, 0, "$JS.API.CONSUMER.MSG.NEXT.KV_B.c", "", "$JS.ACK.")));
+        /* A consumer of a limits stream that nobody uses counts, and raises no problem. */
+        api("STREAM.CREATE.L", "{\"name\":\"L\",\"max_msgs\":1}");
+        api("CONSUMER.CREATE.L.c", "{\"stream_name\":\"L\",\"config\":{" EXPLICIT "}}");
+        NEED(rig_await(&rig, 0, "L", "v", "\"seq\"") && rig_await(&rig, 0, "L", "v", "\"seq\""));
+        wait_seconds(15);
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.L.c", "", "\"midge_missed\":1"));
+        CU_ASSERT_EQUAL(count_lines("Problem "), 0);
+        end();
+    }
+}
+
+static void jobs_match_no_consumer(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        create_on(servers, "\"retention\":\"workqueue\"");
+        add_led_consumer(EXPLICIT ",\"filter_subject\":\"s.1\"");
+        NEED(rig_publish(&rig, 0, 1, 6, 2, 20)); /* The oldest job has its consumer. */
+        warns(0, PROBLEM_JOBS_UNMATCHED, "'A > S' (3 on \"s.0\")");
+        api("CONSUMER.CREATE.S.d",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"d\",\"ack_policy\":\"explicit\","
+            "\"filter_subject\":\"s.0\"}}");
+        clears(0, PROBLEM_JOBS_UNMATCHED);
+        api("CONSUMER.DELETE.S.c", "");
+        wait_seconds(80);
+        CU_ASSERT(health_has(0, "", "3 on \\\"s.1\\\""));
+        end();
+    }
+}
+
+static void a_client_publishes_without_permission(void)
+{
+    begin(1);
+    start_alone("accounts { SYS { users: [{user: s, password: s}] }, A { users: [{user: a, password: a, "
+                "permissions: {publish: \"meters.>\"}}] } }");
+    struct sim_client *c = sim_client_new(rig.servers[0], true);
+    for (int i = 0; i < 40; i++) {
+        sim_client_send(c, "PUB $JS.API.STREAM.LIST 0\r\n\r\n%s", i == 0 ? "PUB once 0\r\n\r\n" : "");
+        sim_client_sync(c);
+        wait_seconds(1);
+    }
+    wait_seconds(60);
+    CU_ASSERT_EQUAL(count_lines("Problem "), 0);
+    for (int i = 0; i < 40; i++) {
+        sim_client_send(c, "PUB meter.7 0\r\n\r\n");
+        sim_client_sync(c);
+        wait_seconds(1);
+    }
+    warns(0, PROBLEM_PUBLISHES_DENIED, "publishes are dropped for lack of permission");
+    clears(0, PROBLEM_PUBLISHES_DENIED);
+    end();
+}
+
 static void an_account_loses_jetstream(void)
 {
     begin(1);
@@ -902,6 +1006,11 @@ static const struct {
     [PROBLEM_STREAM_SLOW] = {.run = each_fsync_takes_seconds},
     [PROBLEM_MESSAGES_DROPPED] = {.run = a_buffer_overflows},
     [PROBLEM_MESSAGES_EXHAUSTED] = {.run = jobs_use_up_their_deliveries},
+    [PROBLEM_MESSAGES_MISSED] = {.run = a_limit_removes_jobs},
+    [PROBLEM_JOBS_UNMATCHED] = {.run = jobs_match_no_consumer},
+    [PROBLEM_PUBLISHES_DENIED] = {.run = a_client_publishes_without_permission},
+    [PROBLEM_DEAD_LETTERS_WAITING] = {.file = "tests/programs/alerts_test.yml"},
+    [PROBLEM_CONSUMER_BEHIND] = {.file = "tests/programs/alerts_test.yml"},
     [PROBLEM_JETSTREAM_DISABLED] = {.run = an_account_loses_jetstream},
     [PROBLEM_PUBLISHES_REFUSED] = {.run = limits_are_reached},
     [PROBLEM_STORAGE_NEAR_LIMIT] = {.run = limits_are_reached},
@@ -1392,6 +1501,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_member_that_hung_before_an_election_is_offline),
     UNIT_TEST(a_consumer_on_a_member_without_room_is_offline),
     UNIT_TEST(bounded_streams_are_no_problem),
+    UNIT_TEST(intended_removals_are_no_problem),
     UNIT_TEST(a_problem_is_silenced_for_one_stream_or_consumer),
     UNIT_TEST(an_offline_server_keeps_its_name_across_restarts),
     UNIT_TEST(a_full_disk_is_one_problem_until_it_has_room),

@@ -34,6 +34,8 @@ static void reply_for_cloned_task(const struct js_clustered *c, const struct js_
     bool has_info = result.state.len > 0 || result.object.len > 0;
     if (result.cluster.len == 0)
         result.cluster = js_node_r1_info(n);
+    if (!c->ended && (t->kind == JS_STREAM_PURGE || t->kind == JS_MSG_DELETE))
+        js_api_log_change(n->api, t, &result);
     if (!result.elsewhere && !c->ended && !(has_info && c->failed))
         js_api_reply_applied(n->api, &request, t->consumer, &result, js_node_wall(n));
 }

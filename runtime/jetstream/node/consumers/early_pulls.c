@@ -35,8 +35,7 @@ static bool serve_if_due(void *ctx, struct held_request *p)
     struct hosted_consumer *c = ctx;
     const struct js_shard *s = c->stream->shard;
     const struct internal_msg *m = &p->msg;
-    const struct consumer_request r = {
-        .subject = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
+    const struct consumer_request r = hosted_consumer_request(c, m);
     if (s->loop->now < m->came + GRACE && !js_reply_has_interest(c, m->reply))
         return false;
     consumer_pull(c->engine, &r, js_shard_now(s));

@@ -6,6 +6,7 @@
 #include "jetstream/config/effects.h"
 #include "jetstream/api/reset.h"
 #include "jetstream/config/consumer_settings.h"
+#include "jetstream/consumer/unfinished.h"
 #include "jetstream/consumer/yield_pulls.h"
 #include "jetstream/directory/stored.h"
 #include "jetstream/group_log/consumer_group.h"
@@ -22,6 +23,7 @@
 #include "store/format/bytes.h"
 
 #include <inttypes.h>
+#include <midge/headers.h>
 
 /* The most messages that one consumer delivers before the others get their turn. */
 #define DELIVERIES_PER_TURN 256
@@ -350,8 +352,17 @@ static void serve_deferred_pull(struct hosted_stream *h, const struct stream_mes
 static bool postpone(void *ctx, const struct consumer_request *r)
 {
     struct hosted_consumer *c = ctx;
-    const struct stream_message m = {
+    struct stream_message m = {
         .subject = consumer_name(c->engine), .reply = r->reply, .hdr = r->hdr, .data = r->data};
+    uint8_t room[1024];
+    struct codec_out hdr = codec_out_on(room, sizeof room);
+    /* Only the headers can keep the name of a local worker meanwhile. */
+    if (r->cid != 0 && c->stream->replica != NULL) {
+        char worker[UNFINISHED_WORKER_MAX];
+        codec_headers_set(&hdr, r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER),
+                          unfinished_worker_text(worker, r->cid, r->server));
+        m.hdr = codec_out_ok(&hdr) ? codec_out_slice(&hdr) : m.hdr;
+    }
     return replica_defer_read(c->stream, &m, serve_deferred_pull);
 }
 
@@ -538,10 +549,19 @@ static bool reset(struct hosted_consumer *c, const struct consumer_request *r, i
     return true;
 }
 
+struct consumer_request hosted_consumer_request(const struct hosted_consumer *c, const struct internal_msg *l)
+{
+    struct consumer_request r = {.subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
+    if (l->reply.len > 0 && l->from == FROM_CLIENT) {
+        r.cid = l->client;
+        r.server = c->stream->shard->node->options.server;
+    }
+    return r;
+}
+
 bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg *l)
 {
-    const struct consumer_request r = {
-        .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
+    const struct consumer_request r = hosted_consumer_request(c, l);
     if (c->state == HOSTED_CONSUMER_CLOSED || c->state == HOSTED_CONSUMER_RETIRED)
         return true;
     if (c->state == HOSTED_CONSUMER_STARTING || !stream_ready(c->stream->engine))

@@ -178,6 +178,8 @@ bool hosted_consumer_describe(const struct hosted_consumer *, bool as_created, s
 void hosted_consumers_advise_deleted(const struct hosted_stream *);
 /* Serves a request that a handover has held. Returns false if it has to be offered again. */
 bool hosted_consumer_serve(struct hosted_consumer *, const struct internal_msg *);
+/* Returns the request as the engine takes it. It points into the message. */
+struct consumer_request hosted_consumer_request(const struct hosted_consumer *, const struct internal_msg *);
 /* Tells the consumer's readers that this server stops. */
 void hosted_consumer_announce_shutdown(struct hosted_consumer *);
 /* If the consumer feeds a mirror or source, and this server does not lead its stream, makes the mirror or

@@ -30,8 +30,9 @@ struct js_waiter *js_waiter_new(struct js_node *n, struct js_task *t)
 
 struct js_waiter *js_waiter_copy(struct js_node *n, const struct js_task *r)
 {
-    struct copied_waiter *c = must_malloc(sizeof *c + r->account.len + r->stream.len + r->consumer.len +
-                                          r->client.len + r->subject.len + r->reply.len);
+    const slice filter = r->kind == JS_STREAM_PURGE ? r->purge.filter : SLICE_EMPTY;
+    struct copied_waiter *c = must_malloc(sizeof *c + filter.len + r->account.len + r->stream.len +
+                                          r->consumer.len + r->client.len + r->subject.len + r->reply.len);
     uint8_t *to = c->bytes;
     c->task = (struct js_task){.kind = r->kind,
                                .account = bytes_keep(&to, r->account),
@@ -40,6 +41,11 @@ struct js_waiter *js_waiter_copy(struct js_node *n, const struct js_task *r)
                                .client = bytes_keep(&to, r->client),
                                .subject = bytes_keep(&to, r->subject),
                                .reply = bytes_keep(&to, r->reply)};
+    /* The log of changes names what was removed. */
+    if (r->kind == JS_STREAM_PURGE)
+        c->task.purge.filter = bytes_keep(&to, filter);
+    else if (r->kind == JS_MSG_DELETE)
+        c->task.remove.seq = r->remove.seq;
     c->waiter = waiter_for(n, &c->task);
     c->waiter.copied = true;
     return &c->waiter;

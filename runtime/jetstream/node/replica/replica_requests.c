@@ -8,14 +8,14 @@ static bool needs_read_index(const struct replica *r)
     return r != NULL && r->member.group != NULL && replica_role(r) != GROUP_ALONE;
 }
 
-static void answer(struct replica *r, enum js_task_kind kind, const struct entry_requester *who,
+static void answer(struct replica *r, struct js_task request, const struct entry_requester *who,
                    const struct js_failure *why, uint64_t count, bool erases)
 {
-    const struct js_task request = {.kind = kind,
-                                    .account = r->member.stream->account->name,
-                                    .client = who->client,
-                                    .subject = who->subject,
-                                    .reply = who->reply};
+    request.account = r->member.stream->account->name;
+    request.stream = slice_str(r->member.stream->name);
+    request.client = who->client;
+    request.subject = who->subject;
+    request.reply = who->reply;
     struct js_waiter *w = js_waiter_copy(r->member.node, &request);
     w->count = count;
     js_waiter_set_result(w, why);
@@ -27,12 +27,14 @@ static void answer(struct replica *r, enum js_task_kind kind, const struct entry
 
 void replica_on_purged(void *ctx, const struct entry_purge *p, const struct js_failure *why, uint64_t count)
 {
-    answer(ctx, JS_STREAM_PURGE, &p->requester, why, count, false);
+    answer(ctx, (struct js_task){.kind = JS_STREAM_PURGE, .purge.filter = p->request.filter}, &p->requester,
+           why, count, false);
 }
 
 void replica_on_removed(void *ctx, const struct entry_remove *e, const struct js_failure *why)
 {
-    answer(ctx, JS_MSG_DELETE, &e->requester, why, 0, !e->no_erase);
+    answer(ctx, (struct js_task){.kind = JS_MSG_DELETE, .remove.seq = e->seq}, &e->requester, why, 0,
+           !e->no_erase);
 }
 
 static struct entry_requester requester_of(const struct js_task *t)

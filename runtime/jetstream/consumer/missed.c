@@ -1,0 +1,127 @@
+/* Counts the messages that a limit of the stream has removed before the consumer had finished them.
+ * problems.c reports them. A consumer with dead letters also logs them, at most once a minute, because it
+ * promises that no job gets lost. */
+#include "jetstream/consumer/consumer_private.h"
+
+#include "store/repair.h"
+
+#define LOG_APART      (60 * NS_PER_SECOND)
+#define NO_DEAD_LETTER "without a dead letter"
+
+static bool has_stream_limit(const struct stream_config *s)
+{
+    return s->max_age > 0 || s->allow_msg_ttl ||
+           (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0));
+}
+
+/* MQTT's streams count their losses by session. */
+static bool counts_removals(const struct consumer *c)
+{
+    const struct stream_config *s = c->stream->config;
+    return (c->settings.dead_letter.len > 0 || (c->config.durable_name.len > 0 && !c->config.direct)) &&
+           (has_stream_limit(s) || s->max_msgs_per_subject > 0) &&
+           !slice_starts(s->name, SLICE_LIT("$MQTT_"));
+}
+
+/* Returns true if the removal is a key-value bucket replacing a key's old value, which is by design. For a
+ * bulk removal the subject is unknown, so this is assumed unless the bucket has a max_age. */
+static bool is_replaced_value(const struct consumer *c)
+{
+    const struct stream_config *s = c->stream->config;
+    struct store_subject_state on;
+    if (!slice_starts(s->name, SLICE_LIT("KV_")) || s->max_msgs_per_subject <= 0)
+        return false;
+    if (c->stream->removed_subject.len == 0 || !has_stream_limit(s))
+        return s->max_age <= 0;
+    return store_subject_state(c->stream->store, c->stream->removed_subject, &on) == STORE_OK &&
+           on.msgs >= (uint64_t)s->max_msgs_per_subject;
+}
+
+/* Counts the messages. They are `lost` unless a worker may still finish them. Returns the level of their log
+ * line, or 0 if there is none. */
+static int count(struct consumer *c, uint64_t messages, bool are_lost, int64_t now)
+{
+    struct missed *m = &c->missed;
+    const bool warns = !is_replaced_value(c);
+    m->count += warns ? messages : 0;
+    if (warns && are_lost)
+        m->lost_at = now > 0 ? now : 1;
+    if (c->settings.dead_letter.len == 0)
+        return 0;
+    m->without_letter += messages;
+    if (now < m->log_at[warns])
+        return 0;
+    m->log_at[0] = m->log_at[warns] = now + LOG_APART;
+    return warns ? 2 : 1;
+}
+
+static bool is_in_first_attempt(const struct consumer *c, uint64_t seq)
+{
+    return awaits_ack(c, seq) != NULL && redeliveries_of(c, seq) == 0 && !seq_queue_has(&c->again, seq) &&
+           remark_on(c, REMARK_DELAYED, seq).a == 0;
+}
+
+static bool is_unfinished(const struct consumer *c, uint64_t seq)
+{
+    const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
+    if (e != NULL) /* A held or redriven message has its dead letter, and one that is gone was counted. */
+        return !consumer_is_held(e->b) && remark_on(c, REMARK_REDRIVEN, seq).a == 0 &&
+               remark_on(c, REMARK_GONE, seq).a == 0;
+    return (seq >= c->next && seq > state_of(c)->lasts_through) ||
+           (keeps_interest(c) && redeliveries_of(c, seq) > 0);
+}
+
+void missed_note_removal(struct consumer *c, uint64_t seq, int64_t now)
+{
+    if (!counts_removals(c) || !is_unfinished(c, seq))
+        return;
+    if (seq > c->missed.through && seq < store_trusted_first(c->stream->store))
+        c->missed.through = seq;
+    int level = count(c, 1, keeps_interest(c) || !is_in_first_attempt(c, seq), now);
+    if (level > 0)
+        consumer_log(c, level,
+                     "has lost message %llu to a limit of its stream, " NO_DEAD_LETTER " (%llu so far)",
+                     (unsigned long long)seq, (unsigned long long)c->missed.without_letter);
+}
+
+/* The subjects of the removed messages are unknown. So the consumer counts no more than its backlog, which
+ * without filters includes the messages that it has not counted yet. */
+void missed_note_overtaking(struct consumer *c, int64_t now)
+{
+    if (!counts_removals(c))
+        return;
+    const uint64_t first = store_trusted_first(c->stream->store);
+    const struct seqmap *pending = &state_of(c)->pending;
+    for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL && e->key < first;
+         e = seqmap_after(pending, e->key))
+        missed_note_removal(c, e->key, now);
+    const uint64_t from = c->next > c->missed.through ? c->next : c->missed.through + 1;
+    const uint64_t backlog =
+        c->ahead + (filter_of(c).count == 0 && first > c->counted ? first - c->counted : 0);
+    uint64_t messages = from < first && !in_lasts(c) ? first - from : 0;
+    messages = messages < backlog ? messages : backlog;
+    if (messages == 0)
+        return;
+    c->missed.through = first - 1;
+    int level = count(c, messages, true, now);
+    if (level > 0)
+        consumer_log(c, level,
+                     "had not read sequences %llu to %llu, which its stream has removed " NO_DEAD_LETTER,
+                     (unsigned long long)from, (unsigned long long)first - 1);
+}
+
+/* Under interest or work queue retention, missing messages can also result from the last acks before a crash.
+ * So the consumer must have delivered nothing for max_age, and it raises a problem only if the stream has got
+ * no message for that long either. */
+void missed_note_resumption(struct consumer *c, int64_t now)
+{
+    const struct consumer_state *s = state_of(c);
+    struct store_state st;
+    const int64_t max_age = c->stream->config->max_age, expired = wall_of(c, now) - span(max_age);
+    if (max_age <= 0 || (keeps_interest(c) && (s->delivered_at > expired || c->created > expired)))
+        return;
+    missed_note_overtaking(c, now);
+    store_state(c->stream->store, &st);
+    if (keeps_interest(c) && st.last_ts > expired)
+        c->missed.lost_at = 0;
+}

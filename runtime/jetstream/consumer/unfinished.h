@@ -1,0 +1,38 @@
+/* unfinished.h: the protocol by which a client lists a consumer's unfinished messages, and skips one or makes
+ * it a dead letter (docs/pending.md).
+ *
+ * The requests use subjects that workers use anyway: the list is a pull request with UNFINISHED_LEVEL, and
+ * the other two are payloads of an ack. So permissions, grants, imports and leaf nodes need no rule for them,
+ * and a server that does not know them refuses or ignores them without a delivery. Any thread.
+ *
+ * Tests: test_unfinished, test_consumer_growth, commands_why */
+#ifndef JETSTREAM_CONSUMER_UNFINISHED_H
+#define JETSTREAM_CONSUMER_UNFINISHED_H
+
+#include "codec/sink.h"
+
+#define UNFINISHED_LEVEL_HEADER "Nats-Required-Api-Level"
+#define UNFINISHED_LEVEL        "midge"
+#define UNFINISHED_SKIP         "+SKIP"
+#define UNFINISHED_DEAD_LETTER  "+DEAD" /* A blank and a reason may follow. */
+
+/* The server of a requester, and each leaf connection on the way, adds one such header for each entry of its
+ * subscribe deny list. The list omits the subjects that they match. */
+#define UNFINISHED_DENIED_HEADER "Midge-Denied"
+/* A worker's server adds this header, with the value "CID SERVER", to a pull for another server. */
+#define UNFINISHED_WORKER_HEADER "Midge-Worker"
+
+enum { UNFINISHED_SERVER_MAX = 256, UNFINISHED_WORKER_MAX = 21 + UNFINISHED_SERVER_MAX }; /* bytes */
+
+/* Returns the value of that header, which points into `room`. */
+static inline slice unfinished_worker_text(char room[UNFINISHED_WORKER_MAX], uint64_t cid, slice server)
+{
+    uint8_t digits[20];
+    const slice number = sink_digits(digits, cid), name = slice_first(server, UNFINISHED_SERVER_MAX);
+    memcpy(room, number.ptr, number.len);
+    room[number.len] = ' ';
+    memcpy(room + number.len + 1, slice_ptr(name), name.len);
+    return slice_make(room, number.len + 1 + name.len);
+}
+
+#endif

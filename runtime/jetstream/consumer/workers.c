@@ -1,0 +1,142 @@
+/* Remembers which connection has got each pending message, for the list of unfinished messages.
+ *
+ * A delivery must stay cheap, so consecutive first deliveries to one worker share a record, and an ack
+ * touches nothing. Records of finished messages are dropped when their number has doubled. Nothing is stored:
+ * a new leader does not know the workers of earlier deliveries, and neither does one that lacks memory. */
+#include "jetstream/consumer/consumer_private.h"
+
+#include "base/array.h"
+#include "base/must.h"
+#include "jetstream/consumer/unfinished.h"
+
+#include <midge/headers.h>
+
+enum { SERVER_SHIFT = 56, SERVERS_MAX = 255, RUNS_MIN = 16, OTHERS_SPARE = 256 };
+#define CID_MASK ((UINT64_C(1) << SERVER_SHIFT) - 1)
+
+static uint64_t worker_of(struct workers *w, slice server, uint64_t cid)
+{
+    size_t i = 0;
+    if (cid == 0 || cid > CID_MASK || server.len > UNFINISHED_SERVER_MAX)
+        return 0;
+    while (i < w->server_count && !slice_eq_str(server, w->servers[i]))
+        i++;
+    if (i == SERVERS_MAX)
+        return 0;
+    if (i == w->server_count) {
+        w->servers = must_realloc(w->servers, (i + 1) * sizeof *w->servers);
+        w->servers[w->server_count++] = must_text(server.ptr, server.len);
+    }
+    return (uint64_t)i << SERVER_SHIFT | cid;
+}
+
+uint64_t worker_of_request(struct consumer *c, const struct consumer_request *r)
+{
+    slice value;
+    uint64_t cid = 0;
+    size_t at = 0;
+    /* The connections of an importing account are not this account's to see. */
+    if (c->config.ack_policy == CONSUMER_ACK_NONE || slice_starts(r->reply, SLICE_LIT("_R_.")))
+        return 0;
+    if (r->cid != 0)
+        return worker_of(&c->workers, r->server, r->cid);
+    if (r->hdr.len == 0 || !codec_headers_get(r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER), &value))
+        return 0;
+    for (; at < value.len && value.ptr[at] >= '0' && value.ptr[at] <= '9' && cid <= CID_MASK; at++)
+        cid = cid * 10 + (uint64_t)(value.ptr[at] - '0');
+    return worker_of(&c->workers, slice_from(value, at + 1), cid);
+}
+
+/* Drops the runs without a pending message, except the last. */
+static void drop_finished_runs(struct workers *w, const struct seqmap *pending)
+{
+    const struct seqmap_entry *e = seqmap_after(pending, 0);
+    size_t kept = 0;
+    for (size_t i = 0; i < w->count; i++) {
+        if (e != NULL && e->key < w->runs[i].first)
+            e = seqmap_after(pending, w->runs[i].first - 1);
+        if (i + 1 == w->count || (e != NULL && e->key < w->runs[i + 1].first))
+            w->runs[kept++] = w->runs[i];
+    }
+    w->count = kept;
+}
+
+static void add_run(struct consumer *c, struct worker_run run)
+{
+    struct workers *w = &c->workers;
+    if (w->count == w->cap) {
+        drop_finished_runs(w, &state_of(c)->pending);
+        if (!ARRAY_RESERVE(w->runs, w->cap, 2 * w->count + 1, RUNS_MIN)) {
+            workers_reset(c);
+            return;
+        }
+    }
+    w->runs[w->count++] = w->last = run;
+}
+
+static void drop_finished_others(struct workers *w, const struct seqmap *pending)
+{
+    const struct seqmap_entry *e;
+    for (uint64_t seq = 0; (e = seqmap_after(&w->others, seq)) != NULL;) {
+        seq = e->key;
+        if (seqmap_get(pending, seq) == NULL)
+            seqmap_remove(&w->others, seq);
+    }
+}
+
+void workers_add(struct consumer *c, uint64_t seq, bool is_in_order, uint64_t worker)
+{
+    struct workers *w = &c->workers;
+    if (is_in_order && seq > w->last.first) {
+        add_run(c, (struct worker_run){seq, worker});
+        return;
+    }
+    if (w->others.count > 2 * state_of(c)->pending.count + OTHERS_SPARE)
+        drop_finished_others(w, &state_of(c)->pending);
+    seqmap_put(&w->others, seq)->a = worker;
+}
+
+static uint64_t find_worker(const struct consumer *c, uint64_t seq)
+{
+    const struct workers *w = &c->workers;
+    const struct seqmap_entry *e = seqmap_get(&w->others, seq);
+    size_t low = 0, high = w->count;
+    if (e != NULL || redeliveries_of(c, seq) > 0)
+        return e != NULL ? e->a : 0;
+    while (low < high) {
+        size_t mid = (low + high) / 2;
+        if (w->runs[mid].first <= seq)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low > 0 ? w->runs[low - 1].worker : 0;
+}
+
+void workers_write(struct codec_json_writer *w, const struct consumer *c, uint64_t seq)
+{
+    const uint64_t worker = find_worker(c, seq);
+    if (worker == 0)
+        return;
+    codec_json_key(w, SLICE_LIT("worker"));
+    codec_json_object(w);
+    codec_json_put_string(w, "server", slice_str(c->workers.servers[worker >> SERVER_SHIFT]));
+    codec_json_put_uint(w, "cid", worker & CID_MASK);
+    codec_json_object_end(w);
+}
+
+void workers_reset(struct consumer *c)
+{
+    struct workers *w = &c->workers;
+    free(w->runs);
+    seqmap_free(&w->others);
+    *w = (struct workers){.servers = w->servers, .server_count = w->server_count};
+}
+
+void workers_free(struct consumer *c)
+{
+    workers_reset(c);
+    for (size_t i = 0; i < c->workers.server_count; i++)
+        free(c->workers.servers[i]);
+    free(c->workers.servers);
+}

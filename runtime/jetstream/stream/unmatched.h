@@ -1,0 +1,35 @@
+/* unmatched.h: finds the subjects of a work queue's jobs that no consumer's filter matches.
+ *
+ * Nothing removes such a job, so it is found when it is stored, or at the latest when it has become the
+ * oldest message. The stream remembers a few of those subjects, and each search checks them again. Its cost
+ * therefore does not depend on the number of messages.
+ *
+ * Owner thread: the stream's. A zeroed struct is empty. */
+#ifndef JETSTREAM_STREAM_UNMATCHED_H
+#define JETSTREAM_STREAM_UNMATCHED_H
+
+#include <midge/slice.h>
+#include <stdint.h>
+
+enum { UNMATCHED_SUBJECTS = 4, UNMATCHED_SUBJECT_MAX = 4096 /* bytes; a longer subject is not reported */ };
+
+struct unmatched_jobs {
+    char *subjects[UNMATCHED_SUBJECTS];
+    size_t count;
+    /* The oldest message and the digest of the consumers' filters, when that message was last checked. */
+    uint64_t checked_seq, checked_filters;
+    bool is_reading; /* The store reads that message, which may leave its cache before the next search. */
+};
+
+struct stream;
+
+/* Remembers the subject of a job without a consumer, if there is room. */
+void unmatched_note(struct unmatched_jobs *, slice subject);
+/* Checks the oldest job. Call it again after the store's read if that sets `is_reading`. */
+void unmatched_check_oldest(struct stream *);
+void unmatched_free(struct unmatched_jobs *);
+/* Calls `fn` with up to UNMATCHED_SUBJECTS such subjects that have jobs now, and with the number of those
+ * jobs. */
+void stream_each_unmatched(struct stream *, void (*fn)(void *ctx, slice subject, uint64_t jobs), void *ctx);
+
+#endif
