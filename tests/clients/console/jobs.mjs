@@ -332,6 +332,13 @@ export async function messaging(user, site) {
     await user.fill({ to: 'nobody.home' });
     await user.click('Send');
     await user.sees('Nobody listens on nobody.home');
+    await user.fill({ to: 'service.echo', mode: 'trace' });
+    await user.click('Send');
+    await user.sees('service.echo of connection', '.trace');
+    await user.fill({ to: 'service.ecoh' });
+    await user.click('Send');
+    await user.sees('Nothing takes a message on service.ecoh', '.trace');
+    await user.sees('service.echo', '.trace');
     await user.fill({ to: 'a b' });
     await user.click('Send');
     await user.sees('"a b" is not a subject');

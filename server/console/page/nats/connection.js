@@ -81,6 +81,11 @@ export class Connection extends EventTarget {
         this.#inbox = `${inboxPrefix}.${randomToken()}`;
     }
 
+    /** The prefix of this connection's reply subjects. */
+    get inbox() {
+        return this.#inbox;
+    }
+
     /** Connects, and rejects if that first attempt fails. */
     async open() {
         await this.#dial();

@@ -10,6 +10,7 @@ import { h, keep, show } from '../ui/dom.js';
 import { messageBody, messageLine, MessageList } from '../ui/message.js';
 import { explain } from '../ui/panel.js';
 import { badge, button, card, commandBox, empty, head, heading } from '../ui/widgets.js';
+import { showTrace } from './trace.js';
 
 const TICK_MS = 250;
 const SHOWN_MAX = 200;
@@ -19,7 +20,7 @@ const KEPT_PER_TICK = 100;
 const RECEIVED_PER_TICK = 1000;
 const BYTES_PER_TICK = 2 << 20;
 
-const MODES = { publish: 'Publish', stream: 'Publish to a stream', request: 'Request' };
+const MODES = { publish: 'Publish', stream: 'Publish to a stream', request: 'Request', trace: 'Trace only' };
 
 /** @type {(text: string) => Fields} */
 const readHeaderLines = (text) =>
@@ -38,7 +39,8 @@ const readHeaderLines = (text) =>
  * @param {{ subject?: string, mode?: keyof typeof MODES }} start With a mode, the user cannot choose another.
  * @returns {import('../ui/dialog.js').Action}
  */
-export function publishAction({ nc, js }, start) {
+export function publishAction(context, start) {
+    const { nc, js } = context;
     const target = input('to', start.subject, 'orders.new'),
         mode = select('mode', MODES, start.mode);
     const body = textarea('payload', '', 5, '{"item": "apple", "count": 3}'),
@@ -58,14 +60,15 @@ export function publishAction({ nc, js }, start) {
                 headers = readHeaderLines(lines.value),
                 kind = mode.value;
             checkSubject(subject);
-            const name = kind === 'request' ? 'request' : 'pub',
+            const name = kind === 'request' || kind === 'trace' ? kind : 'pub',
                 options = { jetstream: kind === 'stream', header: headers.map((pair) => pair.join(':')) };
             return {
                 command: fitsOperand(data)
                     ? js.command(name, [subject, body.value], options)
-                    : js.command(name, [subject], options, data),
+                    : js.command(name, [subject], { ...options, 'force-stdin': kind === 'trace' }, data),
                 async run() {
                     answer.replaceChildren();
+                    if (kind === 'trace') return showTrace(context, { subject, headers, data }, answer);
                     if (kind === 'publish')
                         return nc.publish({ subject, headers, data }).then(() => `Published to ${subject}`);
                     if (kind === 'stream') {

@@ -1,0 +1,113 @@
+// Shows where a message would go, and why not.
+import { includes } from '../nats/rights.js';
+import { filtersOf, trace } from '../nats/trace.js';
+import { h } from '../ui/dom.js';
+import { facts, notice } from '../ui/widgets.js';
+
+const SHOWN_MAX = 50;
+const PEERS = { 1: 'Route', 2: 'Gateway', 4: 'Leaf connection' };
+
+/** @typedef {[label: string, value: string]} Fact */
+
+/** @type {(before: string, value: unknown) => string} */
+const part = (before, value) => (value === undefined || value === '' ? '' : `${before}${value}`);
+
+/** @type {(event: Config) => Fact} */
+function describeEvent(e) {
+    const peer = PEERS[/** @type {keyof typeof PEERS} */ (Number(e.kind))],
+        error = part('. ', e.error);
+    if (e.type === 'in')
+        return peer
+            ? ['From', `${e.name ?? 'another server'}${error}`]
+            : ['Permission', `${e.error ? 'refused' : 'allowed'}${part(': ', e.midge_rule)}`];
+    if (e.type === 'sm') return ['Mapping', e.to ? `the subject becomes ${e.to}` : 'it drops the message'];
+    if (e.type === 'si' || e.type === 'se')
+        return [
+            e.type === 'si' ? 'Service import' : 'Stream export',
+            e.acc ? `to account ${e.acc} as ${e.to}` : 'to another account',
+        ];
+    if (e.type === 'js')
+        return [
+            'Stream',
+            `${e.stream ?? 'a stream'}${e.nointerest ? '. It drops the message, which no consumer needs' : ''}${error}`,
+        ];
+    if (peer) return [peer, `to ${e.name ?? 'another server, which has interest'}${error}`];
+    const who = e.cid === undefined ? 'a client' : `${e.sub} of connection ${e.cid}${part(' named ', e.name)}`;
+    return [
+        e.midge_mqtt ? 'MQTT subscriber' : 'Subscriber',
+        `${who}${part(' in account ', e.acc)}${part(', chosen from the queue group ', e.queue)}${error}`,
+    ];
+}
+
+/** @type {(consumer: Config, subject: string) => Fact} */
+function describeConsumer(c, subject) {
+    const filters = filtersOf(c.config),
+        most = Number(c.config.max_ack_pending);
+    if (!filters.some((filter) => includes(filter, subject)))
+        return ['Not for consumer', `${c.name}, whose filter is ${filters.join(', ')}`];
+    const isIdle = c.config.deliver_subject ? !c.push_bound : Number(c.num_waiting) + Number(c.num_ack_pending) === 0;
+    const remarks = [
+        `${c.name}; not delivered yet: ${c.num_pending}, without an ack: ${c.num_ack_pending}`,
+        c.paused && 'It is paused',
+        isIdle && 'No worker is reading it now',
+        most > 0 && Number(c.num_ack_pending) >= most && 'It has reached max_ack_pending',
+        c.midge_missed && `A limit has removed ${c.midge_missed} messages before it had finished them`,
+        ...(c.midge_problems ?? []).map((/** @type {Config} */ problem) => `It ${problem.text}`),
+    ];
+    return ['Consumer', remarks.filter(Boolean).join('. ')];
+}
+
+/** @type {(stream: import('../nats/trace.js').Trace['streams'][0]) => Fact[]} */
+function describeStream({ info: { config, state }, subject, consumers }) {
+    const described = (consumers ?? []).map((c) => describeConsumer(c, subject)).sort(([a], [b]) => a.localeCompare(b));
+    const isFull = Number(config.max_msgs) > 0 && Number(state.messages) >= Number(config.max_msgs);
+    const lacksConsumer = consumers?.length !== 0 || config.retention !== 'limits';
+    const warnings = [
+        config.sealed && 'It is sealed, so it refuses all messages',
+        isFull &&
+            `It has reached max_msgs, so ${config.discard === 'new' ? 'it refuses new messages' : 'each new message removes the oldest'}`,
+        consumers === undefined && 'This user may not list its consumers',
+        consumers && lacksConsumer && described[0]?.[0] !== 'Consumer' && `No consumer matches ${subject}`,
+    ];
+    return [
+        ['Retention', config.retention],
+        ...warnings.filter(Boolean).map((text) => /** @type {Fact} */ (['Warning', text])),
+        ...described,
+    ];
+}
+
+/** @type {(title: string, list: Fact[]) => Child} */
+const section = (title, list) => [
+    h('b', '', title),
+    facts(list.length > SHOWN_MAX ? [...list.slice(0, SHOWN_MAX), ['More', `${list.length - SHOWN_MAX}`]] : list),
+];
+
+/**
+ * Traces the message, shows the result in `box`, and returns a report.
+ * @type {(context: Context, message: Message, box: HTMLElement) => Promise<string>}
+ */
+export async function showTrace(context, message, box) {
+    const { servers, silent, mapped, refusal, isTaken, streams, nearest } = await trace(context, message);
+    box.append(
+        h(
+            'div',
+            'stack trace',
+            !isTaken && notice('warning', refusal ?? `Nothing takes a message on ${mapped || message.subject}.`),
+            silent > 0 && notice('warning', `Servers that have sent no trace in time: ${silent}`),
+            servers.map(({ server, events }) => section(`Server ${server?.name}`, events.map(describeEvent))),
+            streams.map((stream) => section(`Stream ${stream.info.config.name}`, describeStream(stream))),
+            nearest.length > 0 &&
+                section(
+                    'Similar subjects that something takes',
+                    nearest.map(({ subject, taker }) => [subject, taker]),
+                ),
+            servers[0].events[0].midge_anonymous &&
+                h(
+                    'p',
+                    'soft',
+                    'This user may not publish to its inbox, so receivers are not named and other servers are not followed.',
+                ),
+        ),
+    );
+    return 'Traced, and not delivered';
+}
