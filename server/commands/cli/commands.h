@@ -30,6 +30,14 @@ void run_stream_subjects(void);
 extern const struct command object_commands[], context_commands[], server_commands[], completion_commands[];
 void context_print_names(void);
 
+/* pending.c, work.c and trace.c */
+extern const struct flag pending_flags[], skip_flags[], dead_letter_flags[], work_flags[], trace_flags[];
+void run_pending(void);
+void run_skip(void);
+void run_dead_letter(void);
+void run_work(void);
+void run_trace(void);
+
 /* passwd.c */
 extern const struct flag passwd_flags[];
 void run_passwd(void);

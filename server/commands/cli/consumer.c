@@ -1,23 +1,23 @@
 /* midge consumer: creating, showing, changing and deleting consumers, and taking their messages. */
 #include "jetstream/config/errors.h"
+#include "jetstream/config/js_time.h"
 #include "jetstream/config/metadata.h"
 #include "server/commands/cli/api.h"
+#include "server/commands/cli/backoff.h"
 #include "server/commands/cli/commands.h"
 #include "server/commands/cli/declare/mistakes.h"
 #include "server/commands/cli/declare/risks.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/output.h"
 #include "server/commands/cli/metadata.h"
+#include "server/commands/cli/message_json.h"
+#include "server/commands/cli/pulls.h"
 #include "server/commands/cli/question.h"
 #include "server/commands/cli/settings.h"
 #include "server/commands/cli/translate.h"
 
 #include <midge/ack.h>
-#include <midge/headers.h>
 #include <stdlib.h>
-
-enum { STATUS_NO_MESSAGES = 404, STATUS_TIMEOUT = 408, STATUS_WRONG_PIN = 423, BACKOFF_STEPS_MAX = 1000 };
-#define RETRY_PAUSE (NS_PER_SECOND / 10)
 
 static const struct flag config_flags[] = {
     {"description", FLAG_TEXT, "TEXT", "description", "a description"},
@@ -28,8 +28,8 @@ static const struct flag config_flags[] = {
     {"wait", FLAG_DURATION, "DURATION", "ack_wait",
      "time until a message without an ack is delivered again (30s)"},
     {"max-deliver", FLAG_NUMBER, "N", "max_deliver", "deliveries of one message"},
-    {"backoff", FLAG_DURATIONS, "LIST", "backoff",
-     "the waits between deliveries, such as 1s,10s,1m; linear; or none"},
+    {"backoff", FLAG_DURATIONS, "LIST", NULL,
+     "the waits after failed deliveries, such as 1s,10s,1m; linear; or none"},
     {"backoff-steps", FLAG_NUMBER, "N", NULL, "the number of linear waits (10)"},
     {"backoff-min", FLAG_DURATION, "DURATION", NULL, "... the first (1m)"},
     {"backoff-max", FLAG_DURATION, "DURATION", NULL, "... and their bound (20m)"},
@@ -81,17 +81,19 @@ static const struct flag ls_flags[] = {
 static const struct flag next_flags[] = {
     {"count", FLAG_NUMBER, "N", NULL, "take N messages"},
     {"ack", FLAG_SWITCH, NULL, NULL, "acknowledge each (on; --no-ack turns it off)"},
-    {"group", FLAG_TEXT, "NAME", "group", "pull in this priority group (the consumer's first)"},
+    FLAG_GROUP,
     {"nak", FLAG_SWITCH, NULL, NULL, "ask for each to be delivered again"},
     {"term", FLAG_SWITCH, NULL, NULL, "give each up"},
     {"wait", FLAG_DURATION, "DURATION", NULL, "wait this long before the ack"},
     {"raw r", FLAG_SWITCH, NULL, NULL, "print only payloads, unescaped"},
+    FLAG_JSON_LINES,
     FLAG_TRANSLATE,
     FLAGS_END,
 };
 static const struct flag reset_flags[] = {
-    {"sequence seq", FLAG_NUMBER, "SEQUENCE", "seq",
+    {"sequence seq", FLAG_NUMBER, "SEQUENCE", NULL,
      "deliver from this message on (the first without an ack)"},
+    {"time", FLAG_TEXT, "TIME", NULL, "... or from a time such as 2030-01-31T08:00:00Z, or a duration ago"},
     FLAG_FORCE,
     FLAGS_END,
 };
@@ -109,18 +111,6 @@ static const struct flag redrive_flags[] = {
 };
 static const struct flag release_flags[] = {
     {"key", FLAG_TEXT, "KEY", NULL, "only the held messages of this key"}, FLAG_FORCE, FLAGS_END};
-
-static slice consumer_label(void)
-{
-    return cli_format("consumer %s > %s", operand_name(0, "stream"), operand_name(1, "consumer"));
-}
-
-/* Sends a request about the consumer that the operands name. */
-static slice call_consumer_api(const char *verb, slice body)
-{
-    slice what = consumer_label();
-    return api_call(what, cli_format("CONSUMER.%s.%s.%s", verb, operand(0), operand(1)), body);
-}
 
 static slice with_start(slice config, const char *start)
 {
@@ -148,29 +138,13 @@ static slice with_start(slice config, const char *start)
                     json_of_time(-ns));
 }
 
-static slice linear_backoff(void)
-{
-    int64_t steps = flag_number("backoff-steps", 10), least = flag_number("backoff-min", 60 * NS_PER_SECOND),
-            most = flag_number("backoff-max", 1200 * NS_PER_SECOND);
-    struct json_list waits = json_list_new();
-    if (steps < 1 || steps > BACKOFF_STEPS_MAX || least <= 0 || most < least)
-        cli_fail(CLI_USAGE, "a linear backoff has 1 to %d steps, and a minimum between 0 and its maximum",
-                 BACKOFF_STEPS_MAX);
-    for (int64_t i = 0; i < steps; i++)
-        json_list_add(&waits, json_of_int(least + (most - least) / steps * i));
-    return json_list_end(&waits);
-}
-
 static slice with_flags(slice config)
 {
     if (flag_on("pull") && flag_given("target"))
         cli_fail(CLI_USAGE, "--pull and --target exclude each other");
     if (flag_given("deliver"))
         config = with_start(config, flag_text("deliver"));
-    config = flags_apply(config);
-    slice backoff = slice_str(flag_text("backoff"));
-    if (slice_eq_str(backoff, "linear") || slice_eq_str(backoff, "none"))
-        config = json_set(config, "backoff", slice_eq_str(backoff, "none") ? SLICE_EMPTY : linear_backoff());
+    config = backoff_apply(flags_apply(config));
     if (flag_given("sample"))
         config = json_set(config, "sample_freq",
                           flag_number("sample", 0) > 0 ? json_of_text(slice_str(flag_text("sample")))
@@ -198,7 +172,8 @@ static void print_optional_settings(slice c)
             replicas = json_get_int(c, "num_replicas");
     for (struct json_walk w = json_walk_of(json_get(c, "backoff")); json_next(&w);)
         json_list_add(&waits, json_of_text(output_duration(json_get_int(w.value, ""))));
-    output_field("Backoff", json_get_list(json_list_end(&waits), ""));
+    output_field("Backoff", backoff_setting(c));
+    output_field("Backoff as ack waits", json_get_list(json_list_end(&waits), ""));
     output_field("Inactive threshold", idle > 0 ? output_duration(idle) : SLICE_EMPTY);
     output_field("Start sequence", json_get(c, "opt_start_seq"));
     output_field("Start time", json_get_text(c, "opt_start_time"));
@@ -241,6 +216,7 @@ static void print_info(slice info)
     output_field("Redelivered", output_count(json_get_int(info, "num_redelivered")));
     output_field("Unprocessed", output_count(json_get_int(info, "num_pending")));
     output_field("Waiting pulls", output_count(json_get_int(info, "num_waiting")));
+    output_field("Lost to a limit", json_get(info, "midge_missed"));
     print_members("Ordering", json_get(info, "midge_ordering"));
     print_members("Dead letters", json_get(info, "midge_dead_letter"));
     print_members("Stuck message", json_get(info, "midge_stuck"));
@@ -259,9 +235,12 @@ static void print_info(slice info)
 static slice put_consumer(slice config, const char *action)
 {
     if (api_needs_midge(config))
-        cli_fail(CLI_FAILED, "%.*s: ordering by key and dead letters need a midge server",
+        cli_fail(CLI_FAILED,
+                 "%.*s: its midge. settings, such as ordering by key and dead letters, need a midge server",
                  CLI_S(consumer_label()));
-    return api_try_put_consumer(operand(0), operand(1), config, action);
+    const slice reply = api_try_put_consumer(operand(0), operand(1), config, action);
+    return backoff_fall_back(&config, reply) ? api_try_put_consumer(operand(0), operand(1), config, action)
+                                             : reply;
 }
 
 static void note_mistakes(slice info, slice after)
@@ -337,7 +316,7 @@ static void check_removals(slice given, slice after, slice stored)
 
 static void run_edit(void)
 {
-    slice info = call_consumer_api("INFO", SLICE_EMPTY), before = json_get(info, "config"),
+    slice info = consumer_call("INFO", SLICE_EMPTY), before = json_get(info, "config"),
           given = metadata_keep_settings(before, config_from_file(before)),
           after = metadata_with_pin(with_flags(given));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
@@ -379,7 +358,7 @@ static void run_edit(void)
 
 static void run_info(void)
 {
-    print_info(call_consumer_api("INFO", SLICE_EMPTY));
+    print_info(consumer_call("INFO", SLICE_EMPTY));
 }
 
 /* Returns the consumer's state for a list. That has the names of its problems, if it has any. */
@@ -428,15 +407,17 @@ static void run_ls(void)
 static void print_and_ack(const struct nats_message *m, bool acks)
 {
     struct codec_ack_reply place = {.delivered = 0};
-    struct nats_message confirmation;
     slice payload = translate(m->subject, m->payload);
     if (translate_has_failed())
         cli_fail(CLI_FAILED, "the message was not acknowledged");
-    if (flag_on("raw")) {
+    codec_ack_reply_read(m->reply, &place);
+    if (flag_on("json")) {
+        message_print_json(
+            json_set(message_json(m, payload, &place), "deliveries", json_of_int((int64_t)place.delivered)));
+    } else if (flag_on("raw")) {
         output_raw(payload);
         output_raw(SLICE_LIT("\n"));
     } else {
-        codec_ack_reply_read(m->reply, &place);
         printf("[%llu] ", (unsigned long long)place.stream_seq);
         output_escaped(stdout, m->subject, false);
         output_line(", delivery %llu, %llu more", (unsigned long long)place.delivered,
@@ -448,60 +429,23 @@ static void print_and_ack(const struct nats_message *m, bool acks)
     if (!acks || (flag_number("ack", 1) == 0 && !flag_on("nak") && !flag_on("term")))
         return;
     slice ack = slice_str(flag_on("term") ? "+TERM" : flag_on("nak") ? "-NAK" : "+ACK");
-    if (!connection_request(m->reply, SLICE_EMPTY, ack, &confirmation, connection_deadline()) ||
-        confirmation.status != 0)
+    if (!puller_ack(m, ack))
         cli_fail(CLI_NO_REPLY, "the ack was not confirmed, so the message may be delivered again");
-}
-
-/* Pulls one message, and repeats the pull during an election. */
-static void pull_one(slice request, slice inbox, int64_t wait, struct nats_message *m)
-{
-    slice subject = api_subject(cli_format("CONSUMER.MSG.NEXT.%s.%s", operand(0), operand(1)));
-    for (int64_t end = cli_now() + wait, left = wait; left > 0; left = end - cli_now()) {
-        bool got;
-        connection_publish(subject, inbox, SLICE_EMPTY, json_set(request, "expires", json_of_int(left)));
-        while ((got = connection_next(m, end + NS_PER_SECOND)) && m->sid == CONNECTION_INBOX_SID) {
-        }
-        if (!got || m->status == STATUS_NO_MESSAGES || m->status == STATUS_TIMEOUT)
-            break;
-        if (m->status == 0)
-            return;
-        if (m->status == STATUS_WRONG_PIN)
-            request = json_set(request, "id", SLICE_EMPTY);
-        else if (m->status != STATUS_NO_RESPONDERS && !slice_eq_str(m->description, "Leadership Change") &&
-                 !slice_eq_str(m->description, "Server Shutdown"))
-            cli_fail(CLI_FAILED, "%.*s: %u %.*s", CLI_S(consumer_label()), m->status, CLI_S(m->description));
-        connection_sleep(RETRY_PAUSE);
-    }
-    cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(consumer_label()),
-             CLI_S(output_duration(wait)));
 }
 
 static void run_next(void)
 {
     if (flag_on("ack") + flag_on("nak") + flag_on("term") > 1)
         cli_fail(CLI_USAGE, "--ack, --nak and --term exclude each other");
-    slice config = json_get(call_consumer_api("INFO", SLICE_EMPTY), "config");
-    struct json_walk groups = json_walk_of(json_get(config, "priority_groups"));
-    slice request = flags_apply(
-        json_set(SLICE_LIT("{\"batch\":1}"), "group", json_next(&groups) ? groups.value : SLICE_EMPTY));
-    char pin[64] = "";
-    slice inbox = cli_format("%.*s.next", CLI_S(connection_inbox()));
-    int64_t wait = settings_get()->timeout, most = json_get_int(config, "max_expires"),
-            count = flag_number("count", 1);
-    wait = most > 0 && most < wait ? most : wait;
-    /* A delivery has the subject of its message, not of the inbox, so it needs a subscription of its own to
-     * be recognized. */
-    connection_subscribe(inbox, NULL);
+    struct puller puller = puller_open();
+    const int64_t count = flag_number("count", 1);
     for (int64_t n = 0; n < count || count < 0; n++) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
-        slice id;
-        pull_one(json_set(request, "id", pin[0] != '\0' ? json_of_text(slice_str(pin)) : SLICE_EMPTY), inbox,
-                 wait, &m);
-        if (codec_headers_get(m.headers, SLICE_LIT("Nats-Pin-Id"), &id))
-            snprintf(pin, sizeof pin, "%.*s", CLI_S(id));
-        print_and_ack(&m, !slice_eq_str(json_get_text(config, "ack_policy"), "none"));
+        if (!puller_next(&puller, &m))
+            cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(consumer_label()),
+                     CLI_S(output_duration(puller.wait)));
+        print_and_ack(&m, !slice_eq_str(json_get_text(puller.config, "ack_policy"), "none"));
         cli_scope_end(outer);
     }
 }
@@ -513,7 +457,7 @@ static void run_pause(void)
     slice until = duration_read(text, &ns) ? json_of_time(ns) : json_of_text(text);
     if (!duration_read(text, &ns) && strchr(operand(2), 'T') == NULL)
         cli_fail(CLI_USAGE, "UNTIL must be a duration such as 2h or a time such as 2030-01-31T08:00:00Z");
-    slice reply = call_consumer_api("PAUSE", json_set(SLICE_LIT("{}"), "pause_until", until));
+    slice reply = consumer_call("PAUSE", json_set(SLICE_LIT("{}"), "pause_until", until));
     if (!json_get_bool(reply, "paused"))
         cli_fail(CLI_FAILED, "%.*s is not paused, because that time has passed", CLI_S(consumer_label()));
     output_line("Consumer %s > %s is paused until %.*s", operand(0), operand(1),
@@ -522,27 +466,66 @@ static void run_pause(void)
 
 static void run_resume(void)
 {
-    call_consumer_api("PAUSE", SLICE_EMPTY);
+    consumer_call("PAUSE", SLICE_EMPTY);
     output_line("Consumer %s > %s was resumed", operand(0), operand(1));
+}
+
+/* Returns the sequence of the first message that was stored at --time or later, or of the next one to come.
+ */
+static int64_t sequence_at_time(void)
+{
+    const slice text = slice_str(flag_text("time")), what = cli_format("stream %s", operand(0));
+    struct js_time parsed;
+    int64_t ago;
+    const bool is_duration = duration_read(text, &ago) && ago >= 0;
+    if (flag_given("sequence"))
+        cli_fail(CLI_USAGE, "--sequence and --time exclude each other");
+    if (!is_duration && !js_time_read(text, &parsed))
+        cli_fail(CLI_USAGE, "--time takes a time such as 2030-01-31T08:00:00Z or a duration such as 2h");
+    /* The end is read first, so that a message which arrives meanwhile is not skipped. */
+    const slice stream = api_call(what, cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY);
+    /* The Go server takes a time beyond the range of its clock for another one. */
+    if (!is_duration && js_time_ns(parsed) == INT64_MAX)
+        return api_sum(json_get_int(stream, "state.last_seq"), 1);
+    if (!is_duration && js_time_ns(parsed) <= 0)
+        return json_get_int(stream, "state.first_seq") > 0 ? json_get_int(stream, "state.first_seq") : 1;
+    const slice reply = api_try(cli_format("STREAM.MSG.GET.%s", operand(0)),
+                                json_set(SLICE_LIT("{\"next_by_subj\":\">\"}"), "start_time",
+                                         is_duration ? json_of_time(-ago) : json_of_text(text)));
+    return api_error(reply) == API_NO_MESSAGE ? api_sum(json_get_int(stream, "state.last_seq"), 1)
+                                              : json_get_int(api_check(reply, what), "message.seq");
 }
 
 static void run_reset(void)
 {
     /* Check that the consumer exists, because a reset of an unknown consumer gets no reply. */
-    slice info = call_consumer_api("INFO", SLICE_EMPTY);
-    const struct risks risks = risks_of_reset(info, optional_stream_info(), flag_number("sequence", 0));
+    slice info = consumer_call("INFO", SLICE_EMPTY);
+    const int64_t seq = flag_given("time") ? sequence_at_time() : flag_number("sequence", 0);
+    const struct risks risks = risks_of_reset(info, optional_stream_info(), seq);
     risks_confirm_always(
         &risks, consumer_label(),
         cli_format("reset %.*s, which forgets its acks or skips messages", CLI_S(consumer_label())));
-    slice reply = call_consumer_api("RESET", flags_apply(SLICE_LIT("{}")));
+    slice reply =
+        consumer_call("RESET", json_set(SLICE_LIT("{}"), "seq", seq != 0 ? json_of_int(seq) : SLICE_EMPTY));
     output_line("Consumer %s > %s goes on at message %lld", operand(0), operand(1),
                 (long long)json_get_int(reply, "reset_seq"));
+}
+
+static void run_unpin(void)
+{
+    const slice info = consumer_call("INFO", SLICE_EMPTY);
+    struct json_walk groups = json_walk_of(json_get(info, "config.priority_groups"));
+    if (!json_next(&groups) || !slice_eq_str(json_get_text(info, "config.priority_policy"), "pinned_client"))
+        cli_fail(CLI_FAILED, "%.*s does not have the priority policy pinned_client", CLI_S(consumer_label()));
+    consumer_call("UNPIN", json_set(SLICE_LIT("{}"), "group",
+                                    operand(2) != NULL ? json_of_text(slice_str(operand(2))) : groups.value));
+    output_line("Consumer %s > %s was unpinned", operand(0), operand(1));
 }
 
 /* Fails unless the server is midge and has the consumer. Returns the consumer's info. */
 static slice need_midge(void)
 {
-    slice info = call_consumer_api("INFO", SLICE_EMPTY); /* An unknown consumer would have no responder. */
+    slice info = consumer_call("INFO", SLICE_EMPTY); /* An unknown consumer would have no responder. */
     if (!slice_eq_str(connection_info()->go, "midge"))
         cli_fail(CLI_FAILED, "%.*s: dead letters need a midge server", CLI_S(consumer_label()));
     return info;
@@ -607,7 +590,7 @@ static void run_release(void)
     risks_confirm_always(&risks, consumer_label(),
                          cli_format("acknowledge the messages that %.*s holds", CLI_S(consumer_label())));
     for (bool more = true; more;) {
-        slice reply = call_consumer_api("RELEASE", request);
+        slice reply = consumer_call("RELEASE", request);
         released = api_sum(released, json_get_int(reply, "released"));
         more = json_get_bool(reply, "more");
     }
@@ -632,7 +615,7 @@ static void run_rm(void)
 {
     slice what = consumer_label(), removed = removed_with_consumer();
     question_confirm("delete %.*s%.*s", CLI_S(what), CLI_S(removed));
-    call_consumer_api("DELETE", SLICE_EMPTY);
+    consumer_call("DELETE", SLICE_EMPTY);
     output_line("Consumer %s > %s was deleted", operand(0), operand(1));
 }
 
@@ -645,10 +628,23 @@ const struct command consumer_commands[] = {
      "Change a consumer's configuration.", NULL},
     {"next", "STREAM CONSUMER", run_next, next_flags, NULL, "Take the next message, and acknowledge it.",
      NULL},
+    {"work", "STREAM CONSUMER PROGRAM...", run_work, work_flags, NULL,
+     "Run a program for each message.\n"
+     "Write -- before PROGRAM. It gets the payload as its standard input, and no shell is involved.\n"
+     "Exit code 0 acknowledges the message, 65 gives it up, and any other has it delivered again.",
+     NULL},
+    {"pending", "STREAM CONSUMER", run_pending, pending_flags, NULL,
+     "List the unfinished messages, and the workers that have them.", NULL},
+    {"skip", "STREAM CONSUMER SEQUENCE", run_skip, skip_flags, NULL, "Count an unfinished message as done.",
+     NULL},
+    {"dead-letter", "STREAM CONSUMER SEQUENCE", run_dead_letter, skip_flags, dead_letter_flags,
+     "Make an unfinished message a dead letter now.", NULL},
     {"pause", "STREAM CONSUMER UNTIL", run_pause, pause_flags, NULL,
      "Stop deliveries for a duration or until a time.", NULL},
     {"resume", "STREAM CONSUMER", run_resume, pause_flags, NULL, "End a pause.", NULL},
     {"reset", "STREAM CONSUMER", run_reset, reset_flags, NULL, "Move a consumer to another message.", NULL},
+    {"unpin", "STREAM CONSUMER [GROUP]", run_unpin, pause_flags, NULL,
+     "Let another client take the place of the pinned one.", NULL},
     {"redrive", "STREAM CONSUMER", run_redrive, redrive_flags, NULL, "Give a consumer its dead letters back.",
      NULL},
     {"release", "STREAM CONSUMER", run_release, release_flags, NULL,

@@ -9,6 +9,7 @@
 #include "server/commands/cli/bucket.h"
 #include "server/commands/cli/commands.h"
 #include "server/commands/cli/json.h"
+#include "server/commands/cli/message_json.h"
 #include "server/commands/cli/output.h"
 #include "server/commands/cli/question.h"
 #include "server/commands/cli/reader.h"
@@ -60,6 +61,7 @@ static const struct flag del_flags[] = {FLAG_FORCE, FLAGS_END};
 static const struct flag watch_flags[] = {
     {"updates", FLAG_SWITCH, NULL, NULL, "leave out the present values"},
     {"count", FLAG_NUMBER, "N", NULL, "exit after N entries"},
+    FLAG_JSON_LINES,
     FLAG_TRANSLATE,
     FLAGS_END,
 };
@@ -482,6 +484,15 @@ static bool print_entry(void *ctx, const struct nats_message *m, const struct co
     char time[TIME_TEXT_MAX];
     slice operation = operation_of(m->headers);
     int64_t *left = ctx;
+    if (flag_on("json")) {
+        slice json = message_json(
+            m, slice_eq_str(operation, "PUT") ? translate(m->subject, m->payload) : m->payload, place);
+        json = json_set(json_set(json, "key", json_of_text(key_of(m->subject))), "operation",
+                        json_of_text(operation));
+        message_print_json(json_set(json, "revision", json_get(json, "seq")));
+        output_flush();
+        return --*left != 0;
+    }
     output_escaped(stdout,
                    cli_format("[%.*s] %.*s %s > %.*s%s",
                               CLI_S(output_time(time_text(place->timestamp, time))), CLI_S(operation),

@@ -3,6 +3,8 @@
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/commands.h"
 #include "server/commands/cli/json.h"
+#include "server/commands/cli/lines.h"
+#include "server/commands/cli/message_json.h"
 #include "server/commands/cli/output.h"
 #include "server/commands/cli/reader.h"
 #include "server/commands/cli/settings.h"
@@ -20,12 +22,15 @@ enum { FLUSH_EVERY = 4096 };
 
 const struct flag pub_flags[] = {
     FLAG_HEADER,
+    FLAG_TEMPLATES,
     {"reply", FLAG_TEXT, "SUBJECT", NULL, "set the reply subject"},
     {"count", FLAG_NUMBER, "N", NULL,
      "publish N messages; {{Count}} in the subject, the body or a header is the number"},
     {"sleep", FLAG_DURATION, "DURATION", NULL, "wait between messages"},
     {"jetstream J", FLAG_SWITCH, NULL, NULL, "wait for the acknowledgement of a stream"},
     {"force-stdin", FLAG_SWITCH, NULL, NULL, "read the body from the standard input, even from a terminal"},
+    {"lines", FLAG_SWITCH, NULL, NULL, "publish one message for each line of the standard input"},
+    {"json j", FLAG_SWITCH, NULL, NULL, "with --jetstream, print each acknowledgement as a line of JSON"},
     {"quiet q", FLAG_SWITCH, NULL, NULL, "print nothing"},
     FLAGS_END,
 };
@@ -44,26 +49,31 @@ const struct flag sub_flags[] = {
     {"since", FLAG_DURATION, "DURATION", NULL, "... from the first message that is younger than this"},
     {"terminate-at-end T", FLAG_SWITCH, NULL, NULL, "... and exit after its last message"},
     FLAG_RAW,
+    FLAG_JSON_LINES,
     FLAG_TRANSLATE,
     FLAGS_END,
 };
 
 const struct flag request_flags[] = {
     FLAG_HEADER,
+    FLAG_TEMPLATES,
     {"count", FLAG_NUMBER, "N", NULL, "send N requests"},
     {"replies", FLAG_NUMBER, "N", NULL, "wait for N replies; 0: for all that come within the timeout"},
     {"force-stdin", FLAG_SWITCH, NULL, NULL, "read the body from the standard input, even from a terminal"},
     FLAG_RAW,
+    FLAG_JSON_LINES,
     FLAG_TRANSLATE,
     FLAGS_END,
 };
 
 const struct flag reply_flags[] = {
     FLAG_HEADER,
+    FLAG_TEMPLATES,
     {"echo", FLAG_SWITCH, NULL, NULL, "reply with the request's payload; the default without BODY"},
     {"queue q", FLAG_TEXT, "NAME", NULL, "the queue group (NATS-RPLY-22, as with the `nats` tool)"},
     {"count", FLAG_NUMBER, "N", NULL, "exit after N requests"},
     {"sleep", FLAG_DURATION, "DURATION", NULL, "wait before each reply"},
+    FLAG_JSON_LINES,
     FLAGS_END,
 };
 
@@ -87,10 +97,42 @@ static slice read_input(void)
 
 static void print_ack(slice ack)
 {
-    if (!flag_on("quiet"))
+    if (flag_on("json"))
+        message_print_json(json_format(ack, 0));
+    else if (!flag_on("quiet"))
         output_line("Stored in %.*s as message %lld%s", CLI_S(json_get_text(ack, "stream")),
                     (long long)json_get_int(ack, "seq"),
                     json_get_bool(ack, "duplicate") ? " (a duplicate)" : "");
+}
+
+static void publish(slice subject, slice reply, slice headers, slice body)
+{
+    if (flag_on("jetstream"))
+        print_ack(api_publish(subject, headers, body));
+    else
+        connection_publish(subject, reply, headers, body);
+}
+
+static void publish_lines(slice reply, slice headers)
+{
+    struct lines lines = lines_open((size_t)connection_max_payload());
+    int64_t n = 0;
+    for (slice line; lines_next(&lines, &line);) {
+        struct arena *outer = cli_scope_begin();
+        if (n++ > 0 && flag_given("sleep")) {
+            connection_flush();
+            connection_sleep(flag_number("sleep", 0));
+        }
+        publish(subject_of(n), reply, template_fill(headers, n, NULL), line);
+        /* The next line may take long, as from `tail -f`. */
+        if (!lines_has_next(&lines) && !flag_on("jetstream"))
+            connection_flush();
+        if (!lines_has_next(&lines))
+            output_flush();
+        cli_scope_end(outer);
+    }
+    if (!flag_on("quiet") && !flag_on("jetstream"))
+        output_line("Published %lld messages to %s", (long long)n, operand(0));
 }
 
 void run_pub(void)
@@ -100,16 +142,21 @@ void run_pub(void)
     int64_t count = flag_number("count", 1), pause = flag_number("sleep", 0), bytes = 0;
     if (reply.len > 0 && flag_on("jetstream"))
         cli_fail(CLI_USAGE, "--jetstream needs the reply subject for itself");
+    if (flag_on("json") && !flag_on("jetstream"))
+        cli_fail(CLI_USAGE, "--json prints acknowledgements, so it needs --jetstream");
+    if (flag_on("lines") && (operand(1) != NULL || flag_given("count")))
+        cli_fail(CLI_USAGE, "--lines takes neither a BODY nor --count");
+    if (flag_on("lines")) {
+        publish_lines(reply, headers);
+        return;
+    }
     slice input = read_input();
     connection_info();
     for (int64_t n = 1; n <= count || count < 0; n++) {
         struct arena *outer = cli_scope_begin();
         slice subject = n == 1 ? first : subject_of(n), body = body_of(input, n);
         bytes += (int64_t)body.len;
-        if (flag_on("jetstream"))
-            print_ack(api_publish(subject, template_fill(headers, n, NULL), body));
-        else
-            connection_publish(subject, reply, template_fill(headers, n, NULL), body);
+        publish(subject, reply, template_fill(headers, n, NULL), body);
         if (pause > 0 || n % FLUSH_EVERY == 0)
             connection_flush();
         if (count > 1 && (flag_on("quiet") || !flag_on("jetstream")))
@@ -134,8 +181,18 @@ static void print_raw(const struct nats_message *m)
     output_raw(SLICE_LIT("\n"));
 }
 
+static void print_json(const struct nats_message *m, const struct codec_ack_reply *place)
+{
+    message_print_json(
+        message_json(m, flag_on("headers-only") ? SLICE_EMPTY : translate(m->subject, m->payload), place));
+}
+
 static void print_received(const struct nats_message *m, int64_t n)
 {
+    if (flag_on("json")) {
+        print_json(m, NULL);
+        return;
+    }
     printf("[#%lld] ", (long long)n);
     output_escaped(stdout, m->subject, false);
     if (m->reply.len > 0) {
@@ -186,7 +243,9 @@ static bool print_stored(void *ctx, const struct nats_message *m, const struct c
     char time[TIME_TEXT_MAX];
     int64_t *shown = ctx;
     ++*shown;
-    if (flag_on("raw")) {
+    if (flag_on("json")) {
+        print_json(m, place);
+    } else if (flag_on("raw")) {
         print_raw(m);
     } else {
         output_line("[#%lld] %.*s, sequence %llu at %.*s", (long long)*shown, CLI_S(m->subject),
@@ -244,7 +303,7 @@ void run_sub(void)
         bool got = connection_next(&m, wait > 0 ? cli_now() + wait : CLI_NEVER);
         if (!got && count > 0)
             cli_fail(CLI_NO_REPLY, "%lld of %lld messages came in time", (long long)n - 1, (long long)count);
-        if (got && flag_on("raw"))
+        if (got && flag_on("raw") && !flag_on("json"))
             print_raw(&m);
         else if (got)
             print_received(&m, n);
@@ -265,7 +324,9 @@ static void request_once(slice subject, slice headers, slice body)
          (got < wanted || wanted <= 0) && connection_await(inbox, &m, deadline); got++) {
         if (m.status == STATUS_NO_RESPONDERS)
             cli_fail(CLI_NO_REPLY, "no responders on %.*s", CLI_S(subject));
-        if (flag_on("raw"))
+        if (flag_on("json"))
+            print_json(&m, NULL);
+        else if (flag_on("raw"))
             print_raw(&m);
         else
             output_message(m.headers, translate(subject, m.payload));

@@ -18,6 +18,9 @@
       "Send a request and print its reply.\nWithout BODY it is read from the standard input.", NULL) \
     X("reply", "SUBJECT [BODY]", run_reply, reply_flags, NULL, \
       "Answer requests.\n{{Request}} in BODY stands for the request's payload.", NULL) \
+    X("trace", "SUBJECT [BODY]", run_trace, trace_flags, NULL, \
+      "Show where a message would go, and why not.\n" \
+      "Run it as the publisher's user. Nothing is delivered without --deliver.", NULL) \
     X("stream str st s", "", NULL, NULL, NULL, "Manage, view, back up and restore streams.", stream_commands) \
     X("consumer con c", "", NULL, NULL, NULL, "Manage consumers, and take messages.", consumer_commands) \
     X("kv", "", NULL, NULL, NULL, "Use key-value buckets.", kv_commands) \

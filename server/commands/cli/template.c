@@ -57,6 +57,8 @@ static bool value_of(slice words, int64_t n, const slice *request, slice *value)
 slice template_fill(slice text, int64_t n, const slice *request)
 {
     struct codec_out out = cli_buffer();
+    if (flag_number("templates", 1) == 0)
+        return text;
     while (text.len > 0) {
         slice rest = slice_from(text, 2), value = slice_make(slice_ptr(text), 1);
         slice words = slice_starts(text, SLICE_LIT("{{")) ? cli_split(&rest, '}') : SLICE_EMPTY;

@@ -10,6 +10,12 @@
         "header H", FLAG_TEXT, "NAME:VALUE", NULL, "add a header; may be repeated" \
     }
 
+#define FLAG_TEMPLATES                                                         \
+    {                                                                          \
+        "templates", FLAG_SWITCH, NULL, NULL,                                  \
+            "fill in {{Count}} and the like (on; --no-templates turns it off)" \
+    }
+
 /* Replaces the templates for message number `n`. `request` is the value of {{Request}}, or NULL. Unknown
  * templates stay as they are. */
 slice template_fill(slice text, int64_t n, const slice *request);

@@ -1,0 +1,19 @@
+/* backoff.h: --backoff of `consumer add` and `consumer edit`.
+ *
+ * The flag sets midge.backoff. Where a server does not know that setting, the command sends the API's
+ * `backoff` instead, and says what that does. Configurations are JSON texts in the current scope (cli.h). */
+#ifndef SERVER_CLI_BACKOFF_H
+#define SERVER_CLI_BACKOFF_H
+
+#include "server/commands/cli/cli.h"
+
+/* Returns the configuration with the flag applied. */
+slice backoff_apply(slice config);
+/* If the flag's setting is why the server has refused `*config`, replaces it by the API's backoff and returns
+ * true.
+ */
+bool backoff_fall_back(slice *config, slice reply);
+/* Returns the value of midge.backoff, or an empty slice. */
+slice backoff_setting(slice config);
+
+#endif

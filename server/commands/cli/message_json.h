@@ -1,0 +1,21 @@
+/* message_json.h: --json of the commands that print messages. Results live in the current scope (cli.h). */
+#ifndef SERVER_CLI_MESSAGE_JSON_H
+#define SERVER_CLI_MESSAGE_JSON_H
+
+#include "server/commands/cli/connection.h"
+
+#include <midge/ack.h>
+
+#define FLAG_JSON_LINES                                                            \
+    {                                                                              \
+        "json j", FLAG_SWITCH, NULL, NULL, "print a line of JSON for each message" \
+    }
+
+/* Returns the message as an object with the members of a stored message, and with `headers` and `text`, which
+ * need no decoding. `payload` replaces the message's own. `place` is NULL unless a consumer has delivered it.
+ */
+slice message_json(const struct nats_message *, slice payload, const struct codec_ack_reply *place);
+/* Prints the object as one line. */
+void message_print_json(slice json);
+
+#endif

@@ -1,0 +1,32 @@
+/* pulls.h: takes single messages from the consumer that the first two operands name.
+ *
+ * A puller lives until the process exits. The functions fail as api.h does. */
+#ifndef SERVER_CLI_PULLS_H
+#define SERVER_CLI_PULLS_H
+
+#include "server/commands/cli/connection.h"
+
+#define FLAG_GROUP                                                                                \
+    {                                                                                             \
+        "group", FLAG_TEXT, "NAME", "group", "pull in this priority group (the consumer's first)" \
+    }
+
+struct puller {
+    slice config; /* the consumer's, as JSON */
+    slice request, inbox;
+    int64_t wait; /* the ns for which one pull waits */
+    char pin[64];
+};
+
+/* Returns "consumer STREAM > CONSUMER", for errors. */
+slice consumer_label(void);
+/* Sends a request about that consumer, and fails on an error. */
+slice consumer_call(const char *verb, slice body);
+
+struct puller puller_open(void);
+/* Pulls one message, and repeats the pull during an election. Returns false if none came within `wait`. */
+bool puller_next(struct puller *, struct nats_message *);
+/* Sends an ack of any kind. Returns whether the server has confirmed it. */
+bool puller_ack(const struct nats_message *, slice ack);
+
+#endif

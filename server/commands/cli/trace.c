@@ -1,0 +1,422 @@
+/* midge trace: shows where a message would go, and why not (docs/troubleshooting.md).
+ *
+ * The servers trace the message itself (delivery/msg_trace.h). What happens after a stream has stored it, and
+ * what resembles its subject, comes from ordinary requests (trace_private.h). */
+#include "delivery/msg_trace_request.h"
+#include "server/commands/cli/api.h"
+#include "server/commands/cli/commands.h"
+#include "server/commands/cli/json.h"
+#include "server/commands/cli/output.h"
+#include "server/commands/cli/template.h"
+#include "server/commands/cli/trace_private.h"
+
+#include <midge/headers.h>
+#include <midge/subject.h>
+#include <stdlib.h>
+
+enum {
+    KIND_CLIENT = 0,
+    KIND_ROUTE = 1,
+    KIND_GATEWAY = 2,
+    SUBSCRIBERS_SHOWN = 20,
+    STREAMS_MAX = 16,
+    TYPOS_CLOSE = 2
+};
+
+const struct flag trace_flags[] = {
+    FLAG_HEADER,
+    {"deliver", FLAG_SWITCH, NULL, NULL, "also deliver the message"},
+    {"force-stdin", FLAG_SWITCH, NULL, NULL, "read the body from the standard input"},
+    FLAG_JSON,
+    FLAGS_END,
+};
+
+struct trace {
+    slice subject, body;
+    bool has_inbox;           /* The user may receive replies. */
+    struct json_list servers; /* the trace of each server, as it has sent it */
+    size_t expected;          /* the number of servers that have got the message */
+    /* What the events say: */
+    slice mapped;  /* the subject after the mappings of the first server */
+    slice refusal; /* why the first server has refused the message */
+    slice rule;
+    bool is_anonymous, has_import, is_dropped;
+    size_t takers;
+    struct json_list stored; /* the events of streams */
+};
+
+/* ---- tracing ---- */
+
+/* An older Go server would deliver the message. */
+static void check_version(void)
+{
+    char *rest;
+    const char *version = cli_str(connection_info()->version);
+    const long major = strtol(version, &rest, 10), minor = *rest == '.' ? strtol(rest + 1, NULL, 10) : 0;
+    if (major < 2 || (major == 2 && minor < 11))
+        cli_fail(CLI_FAILED, "the server has version %s, and traces need 2.11", version);
+}
+
+static bool is_type(slice event, const char *type)
+{
+    return slice_eq_str(json_get_text(event, "type"), type);
+}
+
+static void read_event(struct trace *t, slice e, bool is_first_server)
+{
+    const bool has_error = json_get(e, "error").len > 0;
+    if (is_type(e, "in") && is_first_server) {
+        t->refusal = json_get_text(e, "error");
+        t->rule = json_get_text(e, "midge_rule");
+        t->is_anonymous = json_get_bool(e, "midge_anonymous");
+    } else if (is_type(e, "sm") && is_first_server && !t->has_import) {
+        t->mapped = json_get_text(e, "to");
+        t->is_dropped = t->mapped.len == 0;
+    } else if (is_type(e, "si") || is_type(e, "se")) {
+        t->has_import = true;
+        t->takers++;
+    } else if (is_type(e, "js")) {
+        json_list_add(&t->stored, e);
+        t->takers += !has_error && !json_get_bool(e, "nointerest");
+    } else if (is_type(e, "eg") && !has_error) {
+        const bool is_followed = json_get_int(e, "kind") != KIND_CLIENT && json_get(e, "hop").len > 0;
+        t->expected += is_followed;
+        t->takers += !is_followed;
+    }
+}
+
+static void add_server(struct trace *t, slice json)
+{
+    struct json_walk events = json_walk_of(json_get(json, "events"));
+    if (!json_next(&events))
+        return;
+    const bool is_first = json_get_int(events.value, "kind") == KIND_CLIENT;
+    json_list_add(&t->servers, json);
+    do
+        read_event(t, events.value, is_first);
+    while (json_next(&events));
+}
+
+static slice headers_for(slice inbox, bool delivers)
+{
+    struct codec_out out = cli_buffer();
+    const slice given = given_headers();
+    codec_headers_begin(&out, 0, SLICE_EMPTY);
+    codec_headers_field(&out, SLICE_LIT(MSG_TRACE_DEST), inbox);
+    codec_headers_field(&out, SLICE_LIT(MSG_TRACE_EXPLAIN), SLICE_LIT("true"));
+    codec_headers_field(&out, SLICE_LIT("Nats-Trace-Only"), slice_str(delivers ? "false" : "true"));
+    codec_out_put(&out, given.len > 0 ? slice_from(given, strlen("NATS/1.0\r\n")) : SLICE_LIT("\r\n"));
+    return codec_out_slice(&out);
+}
+
+/* Sends the message, and collects the traces. Returns false if the server refuses to trace for this user. */
+static bool send_traced(struct trace *t, bool delivers)
+{
+    const slice inbox = connection_inbox();
+    struct nats_message m;
+    bool is_denied = false;
+    *t = (struct trace){.subject = t->subject,
+                        .body = t->body,
+                        .has_inbox = t->has_inbox,
+                        .mapped = t->subject,
+                        .servers = json_list_new(),
+                        .expected = 1,
+                        .stored = json_list_new()};
+    connection_expect_denial(true);
+    connection_publish(t->subject, SLICE_EMPTY, headers_for(inbox, delivers), t->body);
+    connection_flush();
+    /* A server sends the trace of a refused message before its PONG. */
+    for (const int64_t deadline = connection_deadline();
+         t->servers.count < t->expected && connection_next(&m, is_denied || !t->has_inbox ? 0 : deadline);) {
+        is_denied |= m.status == STATUS_DENIED;
+        if (slice_eq(m.subject, inbox) && json_is_object(m.payload))
+            add_server(t, m.payload);
+    }
+    connection_expect_denial(false);
+    if (t->servers.count == 0 && !is_denied && t->has_inbox)
+        cli_fail(CLI_NO_REPLY, "the server has sent no trace");
+    return t->servers.count > 0;
+}
+
+static bool may_receive_replies(void)
+{
+    struct nats_message m;
+    connection_expect_denial(true);
+    connection_inbox();
+    connection_flush();
+    const bool is_denied = connection_next(&m, 0) && m.status == STATUS_DENIED;
+    connection_expect_denial(false);
+    return !is_denied;
+}
+
+static slice find_entry(slice list, slice subject)
+{
+    for (struct json_walk w = json_walk_of(list); json_next(&w);) {
+        if (codec_subject_matches(json_get_text(w.value, ""), subject))
+            return w.value;
+    }
+    return SLICE_EMPTY;
+}
+
+/* Finds the rule in the user's own permissions, for a server that does not name it. Returns whether it
+ * refuses. */
+static bool look_up_rule(struct trace *t, slice publish)
+{
+    const slice denied = find_entry(json_get(publish, "deny"), t->mapped),
+                allowed = find_entry(json_get(publish, "allow"), t->mapped);
+    const bool has_allow = json_item_count(json_get(publish, "allow")) > 0;
+    t->rule = denied.len > 0    ? cli_format("deny entry \"%.*s\"", CLI_S(json_get_text(denied, "")))
+              : allowed.len > 0 ? cli_format("allow entry \"%.*s\"", CLI_S(json_get_text(allowed, "")))
+                                : slice_str(has_allow ? "not in the allow list" : "");
+    return denied.len > 0 || (has_allow && allowed.len == 0);
+}
+
+/* ---- streams ---- */
+
+/* Returns the subject under which a stream of the user's account stores the message, or an empty slice. */
+static slice stored_subject(const struct trace *t, slice name)
+{
+    for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); json_next(&w);) {
+        if (slice_eq(json_get_text(w.value, "stream"), name) && json_get(w.value, "subject").len > 0)
+            return json_get_text(w.value, "subject");
+    }
+    const slice info = api_optional(api_subject(cli_format("STREAM.INFO.%.*s", CLI_S(name))), SLICE_EMPTY);
+    const slice transform = json_get(info, "config.subject_transform"),
+                source = json_get_text(transform, "src");
+    return transform.len > 0 && (source.len == 0 || codec_subject_matches(source, t->mapped)) ? SLICE_EMPTY
+                                                                                              : t->mapped;
+}
+
+/* The API also knows a stream that is offline. The events may name a stream of another account. */
+static slice describe_streams(const struct trace *t)
+{
+    const slice reply = api_optional(api_subject(SLICE_LIT("STREAM.NAMES")),
+                                     json_set(SLICE_LIT("{}"), "subject", json_of_text(t->mapped)));
+    struct json_list all = json_list_new(), named = json_list_new();
+    for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); !t->has_import && json_next(&w);) {
+        if (name_is_token(cli_str(json_get_text(w.value, "stream"))))
+            json_list_add(&named, json_get(w.value, "stream"));
+    }
+    for (struct json_walk w =
+             json_walk_of(reply.len > 0 ? json_get(reply, "streams") : json_list_end(&named));
+         json_next(&w) && all.count < STREAMS_MAX;) {
+        const slice name = json_get_text(w.value, "");
+        json_list_add(
+            &all, trace_describe_stream(name, stored_subject(t, name), t->body.len + given_headers().len));
+    }
+    return json_list_end(&all);
+}
+
+static bool has_matching_consumer(slice streams)
+{
+    for (struct json_walk s = json_walk_of(streams); json_next(&s);) {
+        for (struct json_walk w = json_walk_of(json_get(s.value, "consumers")); json_next(&w);) {
+            if (json_get_bool(w.value, "matches"))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* ---- printing ---- */
+
+static slice part(const char *before, slice object, const char *member)
+{
+    const slice text = json_get_text(object, member);
+    return text.len > 0 ? cli_format("%s%.*s", before, CLI_S(text)) : SLICE_EMPTY;
+}
+
+static void print_subscriber(slice e)
+{
+    const char *label = json_get_bool(e, "midge_mqtt") ? "MQTT subscriber" : "Subscriber";
+    const slice who = json_get(e, "cid").len == 0
+                          ? SLICE_LIT("a client")
+                          : cli_format("%.*s of connection %lld%.*s%.*s%.*s", CLI_S(json_get_text(e, "sub")),
+                                       (long long)json_get_int(e, "cid"), CLI_S(part(" named ", e, "name")),
+                                       CLI_S(part(" in account ", e, "acc")),
+                                       CLI_S(part(", chosen from the queue group ", e, "queue")));
+    output_field(label, cli_format("%.*s%.*s", CLI_S(who), CLI_S(part(". ", e, "error"))));
+}
+
+static void print_peer(slice e)
+{
+    const int64_t kind = json_get_int(e, "kind");
+    const slice name = json_get_text(e, "name");
+    output_field(kind == KIND_ROUTE     ? "Route"
+                 : kind == KIND_GATEWAY ? "Gateway"
+                                        : "Leaf connection",
+                 cli_format("to %.*s%.*s%.*s",
+                            CLI_S(name.len > 0 ? name : SLICE_LIT("another server, which has interest")),
+                            CLI_S(part(" in account ", e, "acc")), CLI_S(part(". ", e, "error"))));
+}
+
+static void print_event(slice e, slice *subject, size_t *subscribers)
+{
+    const slice to = json_get_text(e, "to"), stream = json_get_text(e, "stream");
+    if (is_type(e, "in")) {
+        *subject = json_get_text(e, "subj");
+        if (json_get_int(e, "kind") != KIND_CLIENT)
+            output_field("From", cli_format("%.*s%.*s", CLI_S(json_get_text(e, "name")),
+                                            CLI_S(part(". Refused: ", e, "error"))));
+    } else if (is_type(e, "sm")) {
+        output_field("Mapping", to.len > 0 ? cli_format("%.*s becomes %.*s", CLI_S(*subject), CLI_S(to))
+                                           : SLICE_LIT("it drops the message"));
+        *subject = to;
+    } else if (is_type(e, "si") || is_type(e, "se")) {
+        output_field(is_type(e, "si") ? "Service import" : "Stream export",
+                     to.len > 0
+                         ? cli_format("to account %.*s as %.*s", CLI_S(json_get_text(e, "acc")), CLI_S(to))
+                         : SLICE_LIT("to another account"));
+    } else if (is_type(e, "js")) {
+        output_field(
+            "Stream",
+            cli_format("%.*s%.*s%s%.*s", CLI_S(stream.len > 0 ? stream : SLICE_LIT("a stream")),
+                       CLI_S(slice_eq(json_get_text(e, "subject"), *subject) ? SLICE_EMPTY
+                                                                             : part(" as ", e, "subject")),
+                       json_get_bool(e, "nointerest") ? ". It drops the message, which no consumer needs"
+                                                      : "",
+                       CLI_S(part(". It refuses the message: ", e, "error"))));
+    } else if (is_type(e, "eg") && json_get_int(e, "kind") != KIND_CLIENT) {
+        print_peer(e);
+    } else if (is_type(e, "eg") && (json_get(e, "error").len > 0 || (*subscribers)++ < SUBSCRIBERS_SHOWN)) {
+        print_subscriber(e);
+    }
+}
+
+static void print_server(const struct trace *t, slice json, bool is_first)
+{
+    slice subject = t->subject;
+    size_t subscribers = 0;
+    output_line("Server %.*s", CLI_S(json_get_text(json, "server.name")));
+    if (is_first)
+        output_field("Permission", cli_format("%s%s%.*s", t->refusal.len > 0 ? "refused" : "allowed",
+                                              t->rule.len > 0 ? ": " : "", CLI_S(t->rule)));
+    for (struct json_walk w = json_walk_of(json_get(json, "events")); json_next(&w);)
+        print_event(w.value, &subject, &subscribers);
+    if (subscribers > SUBSCRIBERS_SHOWN)
+        output_field("Subscribers", cli_format("%zu more; --json has all", subscribers - SUBSCRIBERS_SHOWN));
+}
+
+static slice first_event(slice server)
+{
+    struct json_walk w = json_walk_of(json_get(server, "events"));
+    return json_next(&w) ? w.value : SLICE_EMPTY;
+}
+
+static void print_report(const struct trace *t, slice report)
+{
+    const slice servers = json_get(report, "servers");
+    for (int pass = 0; pass < 2; pass++) {
+        for (struct json_walk w = json_walk_of(servers); json_next(&w);) {
+            const bool is_first = json_get_int(first_event(w.value), "kind") == KIND_CLIENT;
+            if (is_first && pass == 0)
+                output_line("Message on %.*s%.*s%.*s", CLI_S(t->subject),
+                            CLI_S(part(" of user ", report, "user")),
+                            CLI_S(part(" in account ", first_event(w.value), "acc")));
+            if (is_first == (pass == 0))
+                print_server(t, w.value, is_first);
+        }
+    }
+    for (struct json_walk w = json_walk_of(json_get(report, "streams")); json_next(&w);)
+        trace_print_stream(w.value);
+    if (json_item_count(json_get(report, "nearest")) > 0)
+        output_line("Similar subjects that something takes");
+    for (struct json_walk w = json_walk_of(json_get(report, "nearest")); json_next(&w);)
+        output_line("  %.*s (%.*s)", CLI_S(json_get_text(w.value, "subject")),
+                    CLI_S(json_get_text(w.value, "taken_by")));
+    for (struct json_walk w = json_walk_of(json_get(report, "notes")); json_next(&w);)
+        output_line("%.*s", CLI_S(json_get_text(w.value, "")));
+}
+
+static slice notes_on(const struct trace *t, slice publish, bool was_delivered)
+{
+    const slice allowed = json_get_list(publish, "allow");
+    const struct {
+        bool applies;
+        slice text;
+    } notes[] = {
+        {t->refusal.len > 0 && allowed.len > 0,
+         cli_format("This user's allow list for publishing: %.*s", CLI_S(allowed))},
+        {t->refusal.len > 0 && !slice_eq(t->mapped, t->subject),
+         SLICE_LIT("Permissions apply to the subject after the mapping.")},
+        {t->servers.count < t->expected, cli_format("%zu of %zu servers have sent no trace in time.",
+                                                    t->expected - t->servers.count, t->expected)},
+        {t->is_anonymous && t->refusal.len == 0,
+         SLICE_LIT("This user may not use traces, so receivers are not named and other servers are not "
+                   "followed. A user who may "
+                   "publish and subscribe to its inbox sees them.")},
+        {t->has_import,
+         SLICE_LIT("The trace goes on in another account only where its import or export has allow_trace.")},
+        {t->takers == 0 && t->refusal.len == 0 && !t->is_dropped && t->stored.count == 0,
+         SLICE_LIT("No import or export carries the message. If its receiver is in another account, that "
+                   "needs an export and an "
+                   "import of this subject.")},
+        {t->takers > 0 && t->refusal.len == 0,
+         slice_str(was_delivered ? "The message was delivered."
+                                 : "The message would be taken. Nothing was delivered.")},
+    };
+    struct json_list all = json_list_new();
+    for (size_t i = 0; i < sizeof notes / sizeof notes[0]; i++) {
+        if (notes[i].applies)
+            json_list_add(&all, json_of_text(notes[i].text));
+    }
+    return json_list_end(&all);
+}
+
+static slice make_report(const struct trace *t, slice user, bool was_delivered)
+{
+    const bool goes_on = t->has_inbox && t->refusal.len == 0 && !t->is_dropped;
+    const slice streams = goes_on ? describe_streams(t) : SLICE_LIT("[]");
+    /* A subscriber of a wide wildcard may take a mistyped subject too, so close ones are shown then as well.
+     */
+    const size_t typos = t->takers > 0 ? TYPOS_CLOSE : TYPOS_CLOSE + t->mapped.len / 2;
+    const slice nearest = goes_on && !has_matching_consumer(streams)
+                              ? trace_find_nearest(t->mapped, streams, typos)
+                              : SLICE_LIT("[]");
+    slice r = json_set(json_set(SLICE_LIT("{}"), "subject", json_of_text(t->subject)), "user",
+                       json_get(user, "data.user"));
+    r = json_set(r, "allowed", slice_str(t->refusal.len == 0 ? "true" : "false"));
+    r = json_set(r, "rule", t->rule.len > 0 ? json_of_text(t->rule) : SLICE_EMPTY);
+    r = json_set(r, "taken", slice_str(t->takers > 0 ? "true" : "false"));
+    r = json_set(json_set(r, "servers", json_list_end(&t->servers)), "streams", streams);
+    return json_set(json_set(r, "nearest", nearest), "notes",
+                    notes_on(t, json_get(user, "data.permissions.publish"), was_delivered));
+}
+
+void run_trace(void)
+{
+    struct trace t = {.subject = connection_subject(operand(0), false), .body = slice_str(operand(1))};
+    if (flag_on("force-stdin"))
+        t.body = connection_read_payload("-");
+    check_version();
+    t.has_inbox = may_receive_replies();
+    const slice user = t.has_inbox ? api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY) : SLICE_EMPTY;
+    const slice publish = json_get(user, "data.permissions.publish");
+    if (!send_traced(&t, false)) {
+        if (look_up_rule(&t, publish))
+            cli_fail(CLI_FAILED, "this user may not publish to %.*s: %.*s", CLI_S(t.subject), CLI_S(t.rule));
+        cli_fail(CLI_FAILED, "this server traces only for a user who may publish and subscribe to %s.>",
+                 connection_inbox_prefix());
+    }
+    const bool delivers = flag_on("deliver") && t.refusal.len == 0;
+    if (delivers && t.is_anonymous) {
+        connection_publish(t.subject, SLICE_EMPTY, given_headers(), t.body);
+        connection_flush();
+    } else if (delivers && !send_traced(&t, true)) {
+        cli_fail(CLI_FAILED, "the server has refused the second trace");
+    }
+    if (t.rule.len == 0)
+        look_up_rule(&t, publish);
+    const slice report = make_report(&t, user, delivers);
+    if (flag_on("json"))
+        json_print(report);
+    else
+        print_report(&t, report);
+    output_flush();
+    if (t.refusal.len > 0)
+        cli_fail(CLI_FAILED, "the message is refused: %.*s", CLI_S(t.refusal));
+    if (t.takers == 0)
+        cli_fail(CLI_NO_REPLY, "nothing takes a message on %.*s%s",
+                 CLI_S(t.is_dropped ? t.subject : t.mapped),
+                 t.servers.count < t.expected ? ", as far as the servers have replied" : "");
+}

@@ -1,0 +1,231 @@
+/* midge consumer work: runs a program for each message of a consumer (docs/commands.md).
+ *
+ * The program's arguments are those of the command line. All that a publisher has chosen reaches it through
+ * its standard input and its environment, and never through a shell. */
+#include "server/commands/cli/backoff.h"
+#include "server/commands/cli/commands.h"
+#include "server/commands/cli/files.h"
+#include "server/commands/cli/interrupt.h"
+#include "server/commands/cli/json.h"
+#include "server/commands/cli/message_json.h"
+#include "server/commands/cli/pulls.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum {
+    EXIT_GIVE_UP = 65,       /* EX_DATAERR of sysexits.h */
+    VARIABLE_MAX = 64 << 10, /* bytes; the kernel refuses a variable of twice that size */
+    ACK_ATTEMPTS = 5,
+};
+#define POLL_MIN (NS_PER_SECOND / 2000)
+#define POLL_MAX (NS_PER_SECOND / 20)
+
+const struct flag work_flags[] = {
+    {"count", FLAG_NUMBER, "N", NULL, "exit after N messages"},
+    {"idle", FLAG_DURATION, "DURATION", NULL, "exit after this time without a message"},
+    {"max-time", FLAG_DURATION, "DURATION", NULL,
+     "kill the program after this time, which counts as a failure"},
+    {"delay", FLAG_DURATION, "DURATION", NULL, "the wait after a failure (the consumer's backoff, or 1s)"},
+    FLAG_GROUP,
+    FLAGS_END,
+};
+
+static pid_t running; /* the program, which leads a process group of its own; 0: none */
+
+static void kill_program(void)
+{
+    if (running > 0)
+        kill(-running, SIGKILL);
+}
+
+static char *writable(slice text)
+{
+    return memcpy(cli_alloc(text.len + 1), slice_ptr(text), text.len);
+}
+
+/* Returns a file in memory with the payload. Unlike a pipe, it needs no attention while the program runs. */
+static int open_input(slice payload)
+{
+    const int fd = memfd_create("payload", MFD_CLOEXEC);
+    path_check(fd >= 0, "create", "the program's input");
+    for (size_t at = 0; at < payload.len;) {
+        const ssize_t put = pwrite(fd, payload.ptr + at, payload.len - at, (off_t)at);
+        path_check(put > 0, "write", "the program's input");
+        at += (size_t)put;
+    }
+    return fd;
+}
+
+/* Returns the environment with the message's variables. setenv would never free their values. */
+static char **environment_for(const struct nats_message *m, const struct codec_ack_reply *place)
+{
+    const struct {
+        const char *name;
+        slice value;
+    } own[] = {{"MIDGE_JOB_SUBJECT", m->subject},
+               {"MIDGE_JOB_SEQUENCE", json_of_int((int64_t)place->stream_seq)},
+               {"MIDGE_JOB_DELIVERIES", json_of_int((int64_t)place->delivered)},
+               {"MIDGE_JOB_HEADERS", json_get(message_json(m, SLICE_EMPTY, NULL), "headers")}};
+    size_t count = 0, n = 0;
+    while (environ[count] != NULL)
+        count++;
+    char **all = cli_alloc((count + sizeof own / sizeof own[0] + 1) * sizeof *all);
+    for (size_t i = 0; i < count; i++) {
+        if (!slice_starts(slice_str(environ[i]), SLICE_LIT("MIDGE_JOB_")))
+            all[n++] = environ[i];
+    }
+    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
+        if (own[i].value.len > 0 && own[i].value.len <= VARIABLE_MAX)
+            all[n++] = writable(cli_format("%s=%.*s", own[i].name, CLI_S(own[i].value)));
+    }
+    return all;
+}
+
+/* Starts the program, and returns 0 or the errno. */
+static int start_program(const struct nats_message *m, const struct codec_ack_reply *place)
+{
+    char **argv = cli_alloc(operand_count() * sizeof *argv);
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    const int input = open_input(m->payload);
+    for (size_t i = 2; i < operand_count(); i++)
+        argv[i - 2] = writable(slice_str(operand(i)));
+    path_check(posix_spawn_file_actions_init(&actions) == 0 && posix_spawnattr_init(&attributes) == 0 &&
+                   posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO) == 0 &&
+                   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP) == 0,
+               "run", argv[0]);
+    const int error = posix_spawnp(&running, argv[0], &actions, &attributes, argv, environment_for(m, place));
+    posix_spawn_file_actions_destroy(&actions);
+    posix_spawnattr_destroy(&attributes);
+    close(input);
+    return error;
+}
+
+/* Returns the element of the plain backoff for this delivery, which is also its ack wait, or 0. */
+static int64_t plain_backoff(slice config, uint64_t delivery)
+{
+    int64_t wait = 0;
+    for (struct json_walk w = json_walk_of(json_get(config, "backoff")); delivery > 0 && json_next(&w);
+         delivery--)
+        wait = json_get_int(w.value, "");
+    return wait;
+}
+
+/* Waits for the program, and sends in-progress acks meanwhile. Returns its wait status. */
+static int await_program(const struct nats_message *m, int64_t ack_wait)
+{
+    const int64_t began = cli_now(), most = flag_number("max-time", 0);
+    int status = 0;
+    for (int64_t pause = POLL_MIN, reported = began;; pause = 2 * pause < POLL_MAX ? 2 * pause : POLL_MAX) {
+        const pid_t ended = waitpid(running, &status, WNOHANG);
+        path_check(ended >= 0, "wait for", operand(2));
+        if (ended > 0)
+            break;
+        struct arena *outer = cli_scope_begin();
+        if (most > 0 && cli_now() - began > most)
+            kill_program();
+        if (cli_now() - reported >= ack_wait / 3) {
+            connection_publish(m->reply, SLICE_EMPTY, SLICE_EMPTY, SLICE_LIT("+WPI"));
+            reported = cli_now();
+        }
+        connection_sleep(pause);
+        cli_scope_end(outer);
+    }
+    running = 0;
+    return status;
+}
+
+static slice nak_for(slice config, uint64_t delivery)
+{
+    if (backoff_setting(config).len > 0 && !flag_given("delay"))
+        return SLICE_LIT("-NAK");
+    const int64_t planned = plain_backoff(config, delivery);
+    return cli_format("-NAK {\"delay\":%lld}",
+                      (long long)flag_number("delay", planned > 0 ? planned : NS_PER_SECOND));
+}
+
+static void send_result(const struct nats_message *m, const struct codec_ack_reply *place, slice config,
+                        int status)
+{
+    const bool gives_up = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_GIVE_UP;
+    const slice why = WIFEXITED(status) ? cli_format("exit code %d", WEXITSTATUS(status))
+                                        : cli_format("signal %d", WTERMSIG(status));
+    const slice ack = status == 0 ? SLICE_LIT("+ACK")
+                      : gives_up  ? cli_format("+TERM %.*s", CLI_S(why))
+                                  : nak_for(config, place->delivered);
+    int attempts = 1;
+    if (status != 0)
+        cli_note("message %llu %s in delivery %llu: %.*s", (unsigned long long)place->stream_seq,
+                 gives_up ? "is given up" : "has failed", (unsigned long long)place->delivered, CLI_S(why));
+    for (; !puller_ack(m, ack); attempts++) {
+        if (attempts == ACK_ATTEMPTS) {
+            cli_note("warning: the ack of message %llu was not confirmed, so it may be delivered again",
+                     (unsigned long long)place->stream_seq);
+            return;
+        }
+        connection_sleep(NS_PER_SECOND);
+    }
+}
+
+/* A signal takes effect after the job, so that stopping a worker fails none. */
+static void run_job(const struct nats_message *m, slice config)
+{
+    struct codec_ack_reply place = {.delivered = 0};
+    codec_ack_reply_read(m->reply, &place);
+    const int64_t planned = plain_backoff(config, place.delivered);
+    interrupt_undo_with(kill_program);
+    const int error = start_program(m, &place);
+    if (error != 0) {
+        running = 0;
+        (void)puller_ack(m,
+                         SLICE_LIT("-NAK {\"delay\":0}")); /* Without it, the ack wait returns the message. */
+        errno = error;
+        path_fail("run", operand(2));
+    }
+    send_result(m, &place, config,
+                await_program(m, planned > 0 ? planned : json_get_int(config, "ack_wait")));
+    interrupt_undo_with(NULL);
+}
+
+/* Fails unless the program exists, so that a typo does not use up a delivery. */
+static void check_program(const char *name)
+{
+    const char *path = getenv("PATH");
+    bool exists = strchr(name, '/') != NULL ? access(name, X_OK) == 0 : path == NULL;
+    for (slice rest = slice_str(strchr(name, '/') == NULL ? path : ""); !exists && rest.len > 0;) {
+        const slice directory = cli_split(&rest, ':');
+        exists = access(cli_str(cli_format("%.*s%s%s", CLI_S(directory), directory.len > 0 ? "/" : "", name)),
+                        X_OK) == 0;
+    }
+    path_check(exists, "run", name);
+}
+
+void run_work(void)
+{
+    const int64_t count = flag_number("count", 0), idle = flag_number("idle", 0);
+    check_program(operand(2));
+    struct puller puller = puller_open();
+    if (!slice_eq_str(json_get_text(puller.config, "ack_policy"), "explicit") ||
+        json_get(puller.config, "deliver_subject").len > 0)
+        cli_fail(CLI_FAILED, "%.*s must be a pull consumer with the ack policy explicit",
+                 CLI_S(consumer_label()));
+    puller.wait = idle > 0 && idle < puller.wait ? idle : puller.wait;
+    connection_enable_reconnect();
+    for (int64_t done = 0, busy_at = cli_now();
+         (count <= 0 || done < count) && (idle <= 0 || cli_now() - busy_at < idle);) {
+        struct arena *outer = cli_scope_begin();
+        struct nats_message m;
+        if (puller_next(&puller, &m)) {
+            run_job(&m, puller.config);
+            busy_at = cli_now();
+            done++;
+        }
+        cli_scope_end(outer);
+    }
+}

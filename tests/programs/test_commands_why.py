@@ -1,0 +1,426 @@
+#!/usr/bin/env python3
+"""test_commands_why.py BUILD: traces, unfinished messages, backoff, the log of changes and the commands for scripts,
+on one server and on three."""
+import base64
+import json
+import re
+import signal
+import socket
+import subprocess
+import sys
+import time
+
+sys.dont_write_bytecode = True
+from test_commands import GO, MIDGE, NO_REPLY, NOT_FOUND, REFUSED, USAGE, Client, main  # noqa: E402
+
+ACCOUNTS = """no_auth_user: admin
+accounts {
+  SHOP {
+    jetstream: on
+    users: [{user: admin, password: p}
+      {user: till, password: p, permissions {publish {allow: ["orders.>", "jobs.>", "old.>"], deny: "orders.secret"}}}
+      {user: meter, password: p, permissions {publish: "orders.>", subscribe {deny: ">"}}}
+      GRANTED
+      {user: puller, password: p, permissions {publish: "$JS.API.CONSUMER.MSG.NEXT.JOBS.mail",
+                                               subscribe {deny: "jobs.mail.hr"}}}]
+    mappings {"old.*": "orders.$1", "moved": "nowhere"}
+    exports: [{stream: "news.>"}, {service: "$JS.API.CONSUMER.MSG.NEXT.JOBS.mail", response_type: stream}]
+  }
+  OTHER {
+    users: [{user: other, password: p}]
+    imports: [{stream {account: SHOP, subject: "news.>"}}
+      {service {account: SHOP, subject: "$JS.API.CONSUMER.MSG.NEXT.JOBS.mail"}, to: "shop.CONSUMER.MSG.NEXT.JOBS.mail"}]
+  }
+  SYS {users: [{user: sys, password: p}]}
+}
+system_account: SYS
+"""
+GRANTED = '{user: granted, password: p, permissions {use_consumer: "JOBS.mail", publish: "jobs.>", inbox: _INBOX_g}}'
+
+
+def login(user):
+    return ["--user", user, "--password", "p"]
+
+
+def serve(p, count, more="", programs=()):
+    """Starts the servers, and returns their client ports. The commands use the last one."""
+    routes, ports, own = [p.port() for _ in range(count)], [], p.program
+    for i, route in enumerate(routes):
+        urls = json.dumps([f"nats://127.0.0.1:{r}" for r in routes])
+        cluster = f"cluster {{name: c, listen: 127.0.0.1:{route}, routes: {urls}}}\n" if count > 1 else ""
+        p.program = programs[i] if programs else own
+        accounts = ACCOUNTS.replace("GRANTED", GRANTED if p.program == MIDGE else "")
+        config = f"jetstream {{store_dir: js{i}}}\n{cluster}{accounts}{more if i == 0 else ''}"
+        ports.append(p.serve(config, f"n{i}")[1])
+    p.program = own
+    while count > 1 and len(re.findall("meta leader|current", attempt(p, "cluster", "info", *login("sys")).stdout)) < 3:
+        time.sleep(0.1)
+    return ports
+
+
+def attempt(p, *args, code=None):
+    r = subprocess.run([MIDGE, *map(str, args)], cwd=p.dir, env=p.env, stdin=subprocess.DEVNULL, capture_output=True,
+                       text=True, timeout=120)
+    assert code in (None, r.returncode), r
+    return r
+
+
+def until(check):
+    while not (result := check()):
+        time.sleep(0.05)
+    return result
+
+
+def on_one_and_three(test):
+    """Runs the test on one midge and on three."""
+    def variant(count):
+        return lambda p: test(p, count) if p.program == MIDGE else None
+    globals()[f"test_{test.__name__}_on_one"], globals()[f"test_{test.__name__}_on_three"] = variant(1), variant(3)
+
+
+def add_queue(p, count, *options, limits=()):
+    p.run("stream", "add", "JOBS", "--subjects", "jobs.>", "--retention", "workqueue", "--replicas", count, *limits)
+    p.run("stream", "add", "DEAD", "--subjects", "dead", "--replicas", count)
+    p.run("consumer", "add", "JOBS", "mail", "--filter", "jobs.mail.>", *options)
+
+
+def publish(p, *names):
+    for name in names:
+        p.run("pub", "-J", f"jobs.mail.{name}", name)
+
+
+def pull(client):
+    """Takes one job, and returns its ack subject."""
+    return client.request("$JS.API.CONSUMER.MSG.NEXT.JOBS.mail", b"1")[0]
+
+
+def pending(p, *options):
+    return [json.loads(line) for line in p.run("consumer", "pending", "JOBS", "mail", "--json", *options).splitlines()]
+
+
+def trace(p, *args, code=0):
+    return attempt(p, "trace", *args, code=code).stdout
+
+
+@on_one_and_three
+def the_list_names_states_and_workers(p, count):
+    ports = serve(p, count)
+    add_queue(p, count, "--wait", "1h", "--max-deliver", "2")
+    publish(p, *"abcdef")
+    workers = [Client(ports[i % count], {"name": f"w{i}"}) for i in range(3)]
+    acks = [pull(workers[i % 3]) for i in range(6)]
+    workers[0].request(acks[3], b'-NAK {"delay":3600000000000}')
+    workers[0].request(acks[4], b"-NAK")
+    workers[0].request(pull(workers[0]), b"-NAK")
+    workers[0].request(acks[1], b"-NAK")
+    pull(workers[2])
+    workers[0].request(acks[5], b"-NAK")
+    rows = pending(p)
+    assert [(r["stream_seq"], r["subject"][-1], r["state"], r["deliveries"]) for r in rows] == [
+        (1, "a", "with_worker", 1), (2, "b", "with_worker", 2), (3, "c", "with_worker", 1), (4, "d", "delayed", 1),
+        (5, "e", "exhausted", 2), (6, "f", "due", 1)], rows
+    assert [(r["worker"]["name"], r["worker"]["server"]) for r in rows[:3]] == [
+        ("w0", "n0"), ("w2", f"n{2 % count}"), ("w2", f"n{2 % count}")], rows
+    assert all(r["stored"][:19] <= r["since"][:19] < r["until"] for r in rows[:4]), rows
+    assert [r["stream_seq"] for r in pending(p, "--state", "exhausted")] == [5]
+    assert [r["stream_seq"] for r in pending(p, "--from", 3, "--count", 2)] == [3, 4]
+    assert re.search(r"^1 +jobs.mail.a .* with_worker .* w0, connection \d+ at n0, user admin",
+                     p.run("consumer", "pending", "JOBS", "mail"), re.M)
+    assert p.json("consumer", "info", "JOBS", "mail")["delivered"]["consumer_seq"] == 8
+    p.run("consumer", "pending", "JOBS", "none", code=NOT_FOUND)
+    if count > 1:
+        p.run("cluster", "step-down", "JOBS", "mail")
+        assert [r["state"] for r in pending(p)] == [r["state"] for r in rows]
+
+
+@on_one_and_three
+def the_list_needs_only_the_right_to_pull(p, count):
+    ports = serve(p, count)
+    add_queue(p, count, "--wait", "1h")
+    publish(p, "a", "hr")
+    worker = Client(ports[0], {"name": "private"})
+    pull(worker), pull(worker)
+    for options in login("granted"), login("puller"), [*login("other"), "--js-api-prefix", "shop"]:
+        rows = pending(p, *options)
+        assert [r.get("subject") for r in rows] == ["jobs.mail.a", None if "puller" in options else "jobs.mail.hr"]
+        assert set(rows[0]["worker"]) == {"server", "cid"}, rows
+    assert "Permissions Violation" in p.run("consumer", "pending", "JOBS", "mail", *login("till"), code=REFUSED)
+    assert "Permissions Violation" in p.run("consumer", "skip", "JOBS", "mail", 1, "-f", *login("puller"), code=REFUSED)
+    p.run("consumer", "skip", "JOBS", "mail", 1, "-f", *login("granted"))
+    assert [r["stream_seq"] for r in pending(p)] == [2]
+
+
+def test_the_list_through_a_leaf_node(p):
+    if p.program != MIDGE:
+        return
+    hub = p.port()
+    user = '{user: leaf, password: p, permissions {use_consumer: "JOBS.mail"}}'
+    _, port = p.serve(f"jetstream {{store_dir: js, domain: hub}}\nleafnodes {{listen: 127.0.0.1:{hub}}}\n"
+                      f"no_auth_user: a\naccounts {{A {{jetstream: on, users: [{{user: a, password: p}}, {user}]}}}}")
+    add_queue(p, 1, "--wait", "1h")
+    publish(p, "a")
+    pull(Client(port))
+    p.serve(f'leafnodes {{remotes: [{{url: "nats://leaf:p@127.0.0.1:{hub}"}}]}}', "leaf")
+    until(lambda: attempt(p, "consumer", "info", "JOBS", "mail", "--js-domain", "hub").returncode == 0)
+    assert [r["subject"] for r in pending(p, "--js-domain", "hub")] == ["jobs.mail.a"]
+    p.run("consumer", "skip", "JOBS", "mail", 1, "-f", "--js-domain", "hub")
+    assert pending(p, "--js-domain", "hub") == []
+
+
+@on_one_and_three
+def skips_and_dead_letters_say_what_happened(p, count):
+    ports = serve(p, count)
+    add_queue(p, count, "--wait", "1h")
+    publish(p, *"abcd")
+    worker = Client(ports[0])
+    acks = [pull(worker) for _ in range(3)]
+    p.run("consumer", "skip", "JOBS", "mail", 1, code=USAGE)
+    assert p.json("consumer", "skip", "JOBS", "mail", 1, "-f")["result"] == "skipped"
+    assert "finished already" in p.run("consumer", "skip", "JOBS", "mail", 1, "-f", code=REFUSED)
+    assert "not reached" in p.run("consumer", "skip", "JOBS", "mail", 4, "-f", code=REFUSED)
+    assert "no midge.dead_letter" in p.run("consumer", "dead-letter", "JOBS", "mail", 2, "-f", code=REFUSED)
+    p.run("consumer", "edit", "JOBS", "mail", "--dead-letter", "dead")
+    p.run("consumer", "dead-letter", "JOBS", "mail", 2, "-f", "--reason", "poison")
+    until(lambda: p.json("stream", "info", "JOBS")["state"]["messages"] == 2)
+    assert "Midge-Dead-Letter-Detail: poison" in p.run("stream", "get", "DEAD", 1)
+    worker.request(acks[2], b"-NAK")
+    pull(worker)
+    assert json.loads(worker.request(acks[2], b"+SKIP")[1])["result"] == "delivered_again"
+    p.run("stream", "rm", "DEAD", "-f")
+    p.run("consumer", "dead-letter", "JOBS", "mail", 3, "-f")
+    assert [r["state"] for r in pending(p)] == ["awaits_dead_letter"]
+    assert "already" in p.run("consumer", "skip", "JOBS", "mail", 3, "-f", code=REFUSED)
+
+
+@on_one_and_three
+def a_trace_finds_each_mistake(p, count):
+    mqtt = p.port()
+    ports = serve(p, count, f"mqtt {{listen: 127.0.0.1:{mqtt}}}")
+    add_queue(p, count, "--wait", "1h", "--max-pending", 1, limits=["--max-msgs", 2])
+    billing = Client(ports[0], {"name": "billing"})
+    billing.socket.sendall(b"SUB orders.new 2\r\n")
+    lamp = socket.create_connection(("127.0.0.1", mqtt), timeout=60)
+    lamp.sendall(b"\x10\x10\0\x04MQTT\x04\x02\0\0\0\x04lamp" + b"\x82\x0d\0\x01\0\x08cmd/lamp\0")
+    assert lamp.makefile("rb").read(9)[4] == 0x90
+    until(lambda: "named billing" in attempt(p, "trace", "orders.new").stdout)
+    assert "old.new becomes orders.new" in trace(p, "old.new")
+    assert "moved becomes nowhere" in trace(p, "moved", code=NO_REPLY)
+    assert re.search(r"MQTT subscriber: +cmd.lamp", until(lambda: attempt(p, "trace", "cmd.lamp").stdout))
+    assert "orders.new (subscriber billing)" in trace(p, "order.new", code=NO_REPLY)
+    assert "jobs.> (stream JOBS)" in trace(p, "job.mail.a", code=NO_REPLY)
+    assert re.search(r"no consumer matches jobs.email.a.*jobs.mail.> \(consumer mail\)", trace(p, "jobs.email.a"), re.S)
+    assert "export and an import" in trace(p, "orders.new", *login("other"), code=NO_REPLY)
+    other = Client(ports[-1], {"user": "other", "pass": "p"})
+    other.socket.sendall(b"SUB news.> 2\r\n")
+    until(lambda: "to account OTHER" in attempt(p, "trace", "news.x").stdout)
+    assert "no worker is pulling" in trace(p, "jobs.mail.a")
+    assert p.json("stream", "info", "JOBS")["state"]["last_seq"] == 0
+    publish(p, *"abc")
+    hung = Client(ports[0], {"name": "hung"})
+    pull(hung)
+    p.run("consumer", "pause", "JOBS", "mail", "1h")
+    report = trace(p, "jobs.mail.a")
+    for finding in ("reached max_msgs (2)", "removed 1 messages", "is paused", "reached max_ack_pending",
+                    "message 2 is", "worker: hung"):
+        assert finding in report, (finding, report)
+    assert p.json("trace", "jobs.mail.a")["streams"][0]["consumers"][0]["matches"]
+    trace(p, "orders.new", "real", "--deliver")
+    assert billing.receive()[1].endswith(b"real")
+
+
+@on_one_and_three
+def a_trace_shows_only_what_the_user_may_see(p, count):
+    ports = serve(p, count)
+    add_queue(p, count)
+    p.run("consumer", "add", "JOBS", "hidden", "--filter", "jobs.hidden")
+    spy = Client(ports[-1], {"name": "private"})
+    spy.socket.sendall(b"SUB orders.* 2\r\nSUB _INBOX.*.* 3\r\n")
+    spy.request(spy.inbox, b"")
+    assert 'refused: deny entry "orders.secret"' in trace(p, "orders.secret", *login("till"), code=REFUSED)
+    assert 'refused: deny entry "orders.secret"' in trace(p, "old.secret", *login("till"), code=REFUSED)
+    assert "refused: not in the allow list" in trace(p, "order.new", *login("meter"), code=REFUSED)
+    for user in "till", "meter":
+        report = p.json("trace", "orders.new", *login(user))
+        assert report["rule"] == 'allow entry "orders.>"' and report["taken"]
+        assert not re.search(r"private|orders\.\*", json.dumps(report)), report
+    assert spy.request(spy.inbox, b"nothing before")[1] == b"nothing before"
+    assert "JOBS" not in trace(p, "jobs.hidden", *login("till"))
+    report = trace(p, "jobs.mail.a", *login("granted"))
+    assert re.search(r"Consumer: +mail", report) and "hidden" not in report
+    assert "orders" not in trace(p, "order.new", *login("other"), code=NO_REPLY)
+
+
+def test_a_trace_on_either_server(p):
+    ports = serve(p, 1)
+    add_queue(p, 1)
+    billing = Client(ports[0], {"name": "billing"})
+    billing.socket.sendall(b"SUB orders.new 2\r\n")
+    billing.request(billing.inbox, b"")
+    assert re.search("old.new becomes orders.new.*named billing", trace(p, "old.new"), re.S)
+    assert re.search(r"Stream: +JOBS.*Consumer: +mail", trace(p, "jobs.mail.a"), re.S)
+    assert "orders.new (subscriber billing)" in trace(p, "order.new", code=NO_REPLY)
+    attempt(p, "trace", "orders.secret", *login("till"), code=REFUSED)
+    assert billing.request(billing.inbox, b"nothing before")[1] == b"nothing before"
+    assert p.json("stream", "info", "JOBS")["state"]["last_seq"] == 0
+    if p.program == GO:
+        publish(p, "a")
+        assert "Go server" in p.run("consumer", "pending", "JOBS", "mail", code=REFUSED)
+        assert p.json("consumer", "info", "JOBS", "mail")["num_pending"] == 1
+
+
+@on_one_and_three
+def backoff_delays_a_plain_nak(p, count):
+    serve(p, count)
+    add_queue(p, count, "--backoff", "1h,1d", "--wait", "45s")
+    config = p.json("consumer", "info", "JOBS", "mail")["config"]
+    assert (config["metadata"]["midge.backoff"], config["ack_wait"]) == ("1h0m0s,24h0m0s", 45 * 10**9)
+    assert "backoff" not in config
+    publish(p, "a", "b")
+    p.run("consumer", "next", "JOBS", "mail", "--nak")
+    assert p.run("consumer", "next", "JOBS", "mail", "--raw") == "b\n"
+    assert [r["state"] for r in pending(p)] == ["delayed"]
+    assert "midge.backoff" not in p.json("consumer", "edit", "JOBS", "mail", "--backoff", "none")["config"]["metadata"]
+
+
+def test_backoff_beside_a_go_server(p):
+    if p.program != GO:
+        return
+    ports = serve(p, 3, programs=[GO, MIDGE, MIDGE])
+    p.run("stream", "add", "S", "--replicas", 3)
+    for i, port in enumerate(ports[:2]):
+        r = attempt(p, "consumer", "add", "S", f"c{i}", "--backoff", "1s,1m", "--json", "-s", f"127.0.0.1:{port}", code=0)
+        config = json.loads(r.stdout)["config"]
+        assert "NAK" in r.stderr and config["backoff"] == [10**9, 60 * 10**9] and "midge.backoff" not in r.stdout
+
+
+@on_one_and_three
+def the_log_names_who_has_changed_something(p, count):
+    ports = serve(p, count)
+    p.run("stream", "add", "S", "--subjects", "s", "--replicas", count)
+    p.run("consumer", "add", "S", "C")
+    p.run("consumer", "add", "S", "E", "--ephemeral", "--inactive-threshold", "1h")
+    p.run("pub", "-J", "s", "x", "--count", 3)
+    p.run("stream", "backup", "S", "saved")
+    client = Client(ports[0])
+    client.call("$JS.API.STREAM.UPDATE.S", p.json("stream", "info", "S")["config"])
+    client.request("$JS.API.STREAM.PURGE.NONE", b"")
+    for command in ("stream edit S --description d", "consumer edit S C --max-pending 5", "consumer pause S C 1h",
+                    "consumer resume S C", "consumer reset S C --sequence 2 -f", "stream rmm S 1 -f", "stream purge S -f",
+                    "consumer rm S E -f", "consumer rm S C -f", "stream rm S -f", "stream restore saved"):
+        p.run(*command.split(), "--connection-name", 'ops "1"')
+
+    def lines():
+        return re.findall(r"JetStream change: (.*)", "".join(f.read_text() for f in p.dir.glob("n?.log")))
+
+    who = r' by user "admin" of account "SHOP", connection \d+ named "ops \\"1\\"" from "127.0.0.1" at server "n\d"$'
+    consumer, stream = 'consumer "C" of stream "S" in account "SHOP"', 'stream "S" in account "SHOP"'
+    wanted = sorted([f"update of {stream}", f"update of {consumer}", f"pause of {consumer}", f"resume of {consumer}",
+                     f"reset request for {consumer} (to sequence 2)", f"message delete in {stream} (sequence 1)",
+                     f"purge of {stream} (messages: 2)", f"delete of {consumer}", f"delete of {stream}",
+                     f"restore of {stream}"])
+    until(lambda: any(line.startswith("restore") for line in lines()))
+    assert sorted(re.sub(who, "", line) for line in lines()) == wanted, lines()
+    client.send("$JS.API.STREAM.PURGE.S", b'{"filter":"s"}')
+    until(lambda: any(' on "s" (messages: 3)' in line for line in lines()))
+    for _ in range(200):
+        client.call("$JS.API.STREAM.PURGE.S", {})
+    p.run("stream", "rm", "S", "-f")
+    until(lambda: sum(line.startswith("delete of stream") for line in lines()) == 2)
+    assert len(lines()) < 60
+
+
+def test_lines_json_and_templates(p):
+    p.serve("jetstream {store_dir: js}\nmax_payload: 4096")
+    p.run("stream", "add", "S", "--subjects", "s.*")
+    sub = p.start("sub", "s.*", "--json", "--count", "5")
+    assert "4 messages" in p.run("pub", "s.{{Count}}", "--lines", stdin=b"\xef\xbb\xbfa\r\n\n{{Count}}\n\xff")
+    assert p.json("pub", "-J", "s.x", "{{Time}}", "-H", "K: {{ID}}", "--no-templates")["seq"] == 5
+    got = [json.loads(line) for line in sub.communicate()[0].splitlines()]
+    assert [(m["subject"], m.get("text")) for m in got] == [
+        ("s.1", "a"), ("s.2", ""), ("s.3", "{{Count}}"), ("s.4", None), ("s.x", "{{Time}}")]
+    assert base64.b64decode(got[3]["data"]) == b"\xff" and got[4]["headers"] == {"K": ["{{ID}}"]}
+    assert "line 2 is too long" in p.run("pub", "t", "--lines", stdin=b"a\n" + b"x" * 200000, code=REFUSED)
+    p.run("pub", "t", "body", "--lines", code=USAGE)
+    assert p.json("sub", "--stream", "S", "--last", "-T")["seq"] == 5
+    p.run("consumer", "add", "S", "C")
+    assert {"seq": 1, "deliveries": 1, "text": "a"}.items() <= p.json("consumer", "next", "S", "C").items()
+    p.start("reply", "echo")
+    assert p.json("request", "echo", "{{Count}}", "--no-templates")["text"] == "{{Count}}"
+    p.run("kv", "add", "B")
+    p.run("kv", "put", "B", "k", "v")
+    assert {"key": "k", "operation": "PUT", "text": "v"}.items() <= p.json("kv", "watch", "B", "--count", 1).items()
+    follower = subprocess.Popen([MIDGE, "pub", "s.slow", "--lines"], env=p.env, stdin=subprocess.PIPE,
+                                stdout=subprocess.DEVNULL)
+    p.processes.append(follower)
+    follower.stdin.write(b"early\n")
+    follower.stdin.flush()
+    until(lambda: p.json("stream", "info", "S")["state"]["last_seq"] == 6)
+
+
+def reset_and_unpin(p, count):
+    serve(p, count)
+    p.run("stream", "add", "S", "--subjects", "s", "--replicas", count)
+    (p.dir / "c.json").write_text(json.dumps({"ack_policy": "explicit", "priority_groups": ["g"],
+                                              "priority_policy": "pinned_client", "priority_timeout": 3600 * 10**9}))
+    p.run("consumer", "add", "S", "C", "--config", "c.json")
+    p.run("pub", "-J", "s", "{{Count}}", "--count", 3)
+    second = p.json("stream", "get", "S", 2)["time"]
+    for when, seq in ("2999-01-01T00:00:00Z", 4), ("1h", 1), (second, 2):
+        assert p.run("consumer", "reset", "S", "C", "--time", when, "-f").split()[-1] == str(seq), when
+    p.run("consumer", "reset", "S", "C", "--time", "yesterday", "-f", code=USAGE)
+    assert p.run("consumer", "next", "S", "C", "--raw") == "2\n"
+    p.run("consumer", "next", "S", "C", "--timeout", "1s", code=NO_REPLY)
+    p.run("consumer", "unpin", "S", "C")
+    assert p.run("consumer", "next", "S", "C", "--raw") == "3\n"
+
+
+on_one_and_three(reset_and_unpin)
+
+
+def test_reset_and_unpin_on_the_go_server(p):
+    if p.program == GO:
+        reset_and_unpin(p, 1)
+
+
+JOB = """
+import os, sys, time
+body, env = sys.stdin.read(), os.environ
+print(env["MIDGE_JOB_SUBJECT"], env["MIDGE_JOB_DELIVERIES"], env.get("MIDGE_JOB_HEADERS"), body, flush=True)
+while body == "waits" and not os.path.exists("go-on"):
+    time.sleep(0.02)
+sys.exit(65 if body == "bad" else 1 if body == "flaky" and env["MIDGE_JOB_DELIVERIES"] == "1" else 0)
+"""
+
+
+@on_one_and_three
+def a_worker_acks_by_the_exit_code(p, count):
+    serve(p, count)
+    add_queue(p, count, "--dead-letter", "dead", "--backoff", "10ms")
+    work, program = ["consumer", "work", "JOBS", "mail"], ["--", sys.executable, "-c", JOB]
+    p.run("pub", "-J", "jobs.mail.$(touch${IFS}x)", "`touch x`", "-H", "K: v")
+    publish(p, "bad", "flaky")
+    assert "cannot run" in p.run(*work, "--", "no-such-program", code=REFUSED)
+    assert p.run(*work, "--count", 4, *program).splitlines() == [
+        'jobs.mail.$(touch${IFS}x) 1 {"K":["v"]} `touch x`', "jobs.mail.bad 1 None bad", "jobs.mail.flaky 1 None flaky",
+        "jobs.mail.flaky 2 None flaky"]
+    until(lambda: p.json("stream", "info", "JOBS")["state"]["messages"] == 0)
+    assert not (p.dir / "x").exists() and "Detail: exit code 65" in p.run("stream", "get", "DEAD", 1)
+
+    p.run("consumer", "edit", "JOBS", "mail", "--wait", "3s", "--backoff", "1h")
+    publish(p, "waits")
+    worker = p.start(*work, *program, ready=False)
+    first = until(lambda: pending(p))[0]
+    until(lambda: pending(p)[0]["since"] > first["since"])
+    worker.send_signal(signal.SIGTERM)
+    (p.dir / "go-on").touch()
+    assert worker.wait() == -signal.SIGTERM and pending(p) == []
+
+    (p.dir / "go-on").unlink()
+    publish(p, "waits")
+    assert "signal 9" in attempt(p, *work, "--count", 1, "--max-time", "100ms", *program, code=0).stderr
+    assert [r["state"] for r in pending(p)] == ["delayed"]
+    p.run(*work, "--idle", "100ms", *program)
+
+
+if __name__ == "__main__":
+    sys.exit(main(globals()))
