@@ -1094,7 +1094,8 @@ def test_habits_of_the_nats_tool(p):
                                               "priority_policy": "pinned_client"}))
     config = p.json("consumer", "add", "S", "--config", "c.json", "--sample", "10", "--backoff", "linear",
                     "--backoff-steps", "2", "--backoff-max", "3m")["config"]
-    assert (config["sample_freq"], config["backoff"]) == ("10", [60 * 10**9, 120 * 10**9])
+    waits = config["metadata"].get("midge.backoff") or config["backoff"]  # The latter on the Go server.
+    assert config["sample_freq"] == "10" and waits in ("1m0s,2m0s", [60 * 10**9, 120 * 10**9])
     assert p.run("consumer", "next", "S", "C", "--count", "2").count("delivery 1") == 2
 
 

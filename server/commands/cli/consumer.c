@@ -172,8 +172,10 @@ static void print_optional_settings(slice c)
             replicas = json_get_int(c, "num_replicas");
     for (struct json_walk w = json_walk_of(json_get(c, "backoff")); json_next(&w);)
         json_list_add(&waits, json_of_text(output_duration(json_get_int(w.value, ""))));
-    output_field("Backoff", backoff_setting(c));
-    output_field("Backoff as ack waits", json_get_list(json_list_end(&waits), ""));
+    slice setting = backoff_setting(c);
+    for (int64_t ns; setting.len > 0 && duration_read(cli_split(&setting, ','), &ns);)
+        json_list_add(&waits, json_of_text(output_duration(ns)));
+    output_field("Backoff", json_get_list(json_list_end(&waits), ""));
     output_field("Inactive threshold", idle > 0 ? output_duration(idle) : SLICE_EMPTY);
     output_field("Start sequence", json_get(c, "opt_start_seq"));
     output_field("Start time", json_get_text(c, "opt_start_time"));
