@@ -48,6 +48,8 @@ struct jsz {
     struct jsz_stream *documents;
     /* If it is set, each stream's loop calls this with its index for each of its streams. */
     void (*visit)(void *ctx, unsigned loop, struct hosted_stream *);
+    /* If it is set, the API loop calls this before the first visit. */
+    void (*prepare_visits)(void *ctx);
     void *visit_ctx;
     /* The number of streams that the account `options.account` has on disk, if that account has no
      * JetStream. */

@@ -243,6 +243,8 @@ static void list_accounts_on_api_loop(struct net_task *task, struct net_loop *l)
     choose_page(z);
     if (z->options.account.len > 0 && z->shown == 0)
         js_view_unserved(z->node, count_unserved, z);
+    if (z->prepare_visits != NULL)
+        z->prepare_visits(z->visit_ctx);
     struct net_loops *loops = l->group;
     /* The count is kept in `n`, because the last loop to finish frees g. */
     for (unsigned i = 0, n = g->count; i < n; i++)

@@ -66,6 +66,7 @@ struct consumer_row {
     struct position_row delivered, floor;
     struct group_row group;
     double ack_pending, redelivered, waiting, pending;
+    double missed, oldest_waiting; /* Only /metrics sets them. The latter is in seconds. */
     bool paused, has_delivered, has_floor, has_group, has_ordering, has_dead_letter;
 };
 
@@ -123,6 +124,8 @@ struct stream_row {
     struct origin_row mirror;
     struct codec_json_array sources;   /* The items are of type struct origin_row. */
     struct codec_json_array consumers; /* The items are of type struct consumer_row. */
+    double
+        dead_letters; /* Only /metrics sets it. It is NAN if no consumer's dead letters go to the stream. */
     bool has_group, has_state, has_mirror;
 };
 

@@ -215,6 +215,17 @@ static void put_refused_and_skipped(struct writer *w)
     }
 }
 
+static void put_dead_letters(struct writer *w)
+{
+    static const struct metric metric = {"stream_dead_letters", "Dead letters that the stream holds.", 0};
+    for (size_t i = 0; i < w->rows.count; i++) {
+        if (isnan(w->rows.streams[i].dead_letters))
+            continue;
+        begin_stream_sample(w, &metric, &w->rows.streams[i]);
+        metrics_end_sample(w->m, w->rows.streams[i].dead_letters);
+    }
+}
+
 /* Writes the series about the repair of replicas. Only streams that have had damage have samples. */
 static void put_repairs(struct writer *w)
 {
@@ -449,7 +460,7 @@ static double worst_lag(const struct group_row *g)
  * feature, and only on their leader. */
 static void put_consumer_features(struct writer *w)
 {
-    enum { REPLICATED, ORDERED, DEAD_LETTERS, ANY };
+    enum { REPLICATED, ORDERED, DEAD_LETTERS, MISSED, ANY };
     static const struct {
         struct metric metric;
         int feature;
@@ -468,6 +479,9 @@ static void put_consumer_features(struct writer *w)
          DEAD_LETTERS},
         {{"consumer_dead_letter_failing", "1: dead letters cannot be stored now.", 0}, DEAD_LETTERS},
         {{"consumer_unread", "1: messages wait, and no client has read the consumer for a minute.", 0}, ANY},
+        {{"consumer_oldest_waiting_seconds", "Age of the oldest unfinished message; 0: none.", 0}, ANY},
+        {{"consumer_missed_messages", "Unfinished messages that limits have removed under this leader.", 0},
+         MISSED},
     };
     for (size_t m = 0; m < COUNT(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++) {
@@ -475,11 +489,12 @@ static void put_consumer_features(struct writer *w)
                 struct consumer_row *c = (struct consumer_row *)w->rows.streams[i].consumers.items + k;
                 const struct ordering_row *o = &c->ordering;
                 const struct dead_letter_row *d = &c->dead_letter;
-                const bool has[] = {c->group.replicas.count > 0, c->has_ordering, c->has_dead_letter, true};
+                const bool has[] = {c->group.replicas.count > 0, c->has_ordering, c->has_dead_letter,
+                                    c->missed > 0, true};
                 const double values[COUNT(all)] = {
-                    worst_lag(&c->group), o->active_keys, o->blocked_keys, o->waiting, o->full,
-                    d->pending,           d->stored,      d->failures,     d->evicted, d->error.len > 0,
-                    c->problem.len > 0};
+                    worst_lag(&c->group), o->active_keys,    o->blocked_keys, o->waiting, o->full,
+                    d->pending,           d->stored,         d->failures,     d->evicted, d->error.len > 0,
+                    c->problem.len > 0,   c->oldest_waiting, c->missed};
                 if (!has[all[m].feature] || !leads(w, &c->group))
                     continue;
                 begin_consumer_sample(w, &all[m].metric, &w->rows.streams[i], c);
@@ -522,6 +537,7 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
     put_accounts(&w);
     put_streams(&w);
     put_refused_and_skipped(&w);
+    put_dead_letters(&w);
     put_repairs(&w);
     put_tier_service(&w);
     put_tiers(&w);

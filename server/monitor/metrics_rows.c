@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/must.h"
 #include "jetstream/node/view_figures.h"
+#include "server/monitor/metrics_dead_letters.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@ struct copied_stream {
     struct copied_stream *next;
     struct js_stream_figures figures;
     slice details;
+    double dead_letters;
     struct copied_consumer *consumers; /* The first METRICS_ROWS of `consumer_count`. */
     size_t consumer_count, leaderless_consumers;
 };
@@ -35,6 +37,7 @@ struct loop_copies {
 
 struct metrics_collector {
     const struct jsz *z;
+    struct dead_letter_subjects dead_letters;
     unsigned count;
     struct loop_copies loops[];
 };
@@ -90,7 +93,8 @@ static void copy_consumer(void *ctx, const struct js_consumer_view *v)
 
 static void copy_stream(void *ctx, unsigned loop, struct hosted_stream *h)
 {
-    struct loop_copies *l = &((struct metrics_collector *)ctx)->loops[loop];
+    struct metrics_collector *c = ctx;
+    struct loop_copies *l = &c->loops[loop];
     struct copied_stream *s = arena_alloc(l->arena, sizeof *s);
     if (s == NULL)
         return;
@@ -102,11 +106,18 @@ static void copy_stream(void *ctx, unsigned loop, struct hosted_stream *h)
     struct codec_json_writer w = begin_details(l);
     js_view_stream_details(h, &w);
     s->details = end_details(l, &w);
+    s->dead_letters = metrics_dead_letters_count(&c->dead_letters, h, &s->figures);
     l->streams = s;
     l->count++;
     l->consumers_end = &s->consumers;
     if (s->figures.has_state)
         js_view_consumers(h, false, copy_consumer, l);
+}
+
+static void find_dead_letters(void *ctx)
+{
+    struct metrics_collector *c = ctx;
+    metrics_dead_letters_find(&c->dead_letters, c->z->node);
 }
 
 struct metrics_collector *metrics_collect(struct jsz *z)
@@ -120,6 +131,7 @@ struct metrics_collector *metrics_collect(struct jsz *z)
         text_init(&c->loops[i].details);
     }
     z->visit = copy_stream;
+    z->prepare_visits = find_dead_letters;
     z->visit_ctx = c;
     return c;
 }
@@ -130,6 +142,8 @@ void metrics_collector_free(struct metrics_collector *c)
         arena_free(c->loops[i].arena);
         text_free(&c->loops[i].details);
     }
+    if (c != NULL)
+        metrics_dead_letters_forget(&c->dead_letters);
     free(c);
 }
 
@@ -159,6 +173,9 @@ static bool fill_consumer(const struct jsz *z, const struct copied_consumer *c, 
     row->redelivered = (double)f->redelivered;
     row->waiting = (double)f->waiting;
     row->pending = (double)f->pending;
+    row->missed = (double)f->missed;
+    if (f->oldest_waiting != STORE_TIME_NONE && f->oldest_waiting < z->now)
+        row->oldest_waiting = ((double)z->now - (double)f->oldest_waiting) / 1e9;
     return true;
 }
 
@@ -177,6 +194,7 @@ static bool fill_stream(const struct jsz *z, const struct copied_stream *s, stru
     row->limits.max_messages = (double)f->max_msgs;
     row->limits.max_bytes = (double)f->max_bytes;
     row->has_state = f->has_state;
+    row->dead_letters = s->dead_letters;
     row->state.messages = (double)f->numbers.state.msgs;
     row->state.bytes = (double)f->numbers.state.bytes;
     row->state.first = (double)f->numbers.state.first;

@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 import time
+import urllib.request
 
 sys.dont_write_bytecode = True
 from test_commands import GO, MIDGE, NO_REPLY, NOT_FOUND, REFUSED, USAGE, Client, main  # noqa: E402
@@ -42,7 +43,7 @@ def login(user):
     return ["--user", user, "--password", "p"]
 
 
-def serve(p, count, more="", programs=()):
+def serve(p, count, more="", programs=(), monitors=()):
     """Starts the servers, and returns their client ports. The commands use the last one."""
     routes, ports, own = [p.port() for _ in range(count)], [], p.program
     for i, route in enumerate(routes):
@@ -51,7 +52,8 @@ def serve(p, count, more="", programs=()):
         p.program = programs[i] if programs else own
         accounts = ACCOUNTS.replace("GRANTED", GRANTED if p.program == MIDGE else "")
         config = f"jetstream {{store_dir: js{i}}}\n{cluster}{accounts}{more if i == 0 else ''}"
-        ports.append(p.serve(config, f"n{i}")[1])
+        http = f"http: 127.0.0.1:{monitors[i]}\n" if monitors else ""
+        ports.append(p.serve(http + config, f"n{i}")[1])
     p.program = own
     while count > 1 and len(re.findall("meta leader|current", attempt(p, "cluster", "info", *login("sys")).stdout)) < 3:
         time.sleep(0.1)
@@ -165,6 +167,29 @@ def test_the_list_through_a_leaf_node(p):
     assert [r["subject"] for r in pending(p, "--js-domain", "hub")] == ["jobs.mail.a"]
     p.run("consumer", "skip", "JOBS", "mail", 1, "-f", "--js-domain", "hub")
     assert pending(p, "--js-domain", "hub") == []
+
+
+@on_one_and_three
+def metrics_show_late_and_lost_work(p, count):
+    monitors = [p.port() for _ in range(count)]
+    ports = serve(p, count, monitors=monitors)
+
+    def values(name):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        pages = "".join(opener.open(f"http://127.0.0.1:{m}/metrics").read().decode() for m in monitors)
+        return [float(value) for value in re.findall(rf"^jetstream_{name}{{.*}} (\S+)$", pages, re.M)]
+
+    add_queue(p, count, "--wait", "1h", "--dead-letter", "dead", limits=("--max-msgs", 2))
+    p.run("stream", "edit", "DEAD", "--subjects", "dead,other", "-f")
+    p.run("pub", "-J", "other", "no dead letter")
+    until(lambda: values("stream_dead_letters") == [0] * count)
+    assert (values("consumer_oldest_waiting_seconds"), values("consumer_missed_messages")) == ([0], [])
+    publish(p, *"abc")
+    until(lambda: values("consumer_missed_messages") == [1])
+    assert 0 < until(lambda: max(values("consumer_oldest_waiting_seconds"))) < 600
+    pull(Client(ports[0]))
+    p.run("consumer", "dead-letter", "JOBS", "mail", 2, "-f")
+    until(lambda: values("stream_dead_letters") == [1] * count)
 
 
 @on_one_and_three
@@ -288,7 +313,8 @@ def test_backoff_beside_a_go_server(p):
     ports = serve(p, 3, programs=[GO, MIDGE, MIDGE])
     p.run("stream", "add", "S", "--replicas", 3)
     for i, port in enumerate(ports[:2]):
-        r = attempt(p, "consumer", "add", "S", f"c{i}", "--backoff", "1s,1m", "--json", "-s", f"127.0.0.1:{port}", code=0)
+        r = attempt(p, "consumer", "add", "S", f"c{i}", "--backoff", "1s,1m", "--json", "-s", f"127.0.0.1:{port}",
+                    code=0)
         config = json.loads(r.stdout)["config"]
         assert "NAK" in r.stderr and config["backoff"] == [10**9, 60 * 10**9] and "midge.backoff" not in r.stdout
 
@@ -305,7 +331,8 @@ def the_log_names_who_has_changed_something(p, count):
     client.call("$JS.API.STREAM.UPDATE.S", p.json("stream", "info", "S")["config"])
     client.request("$JS.API.STREAM.PURGE.NONE", b"")
     for command in ("stream edit S --description d", "consumer edit S C --max-pending 5", "consumer pause S C 1h",
-                    "consumer resume S C", "consumer reset S C --sequence 2 -f", "stream rmm S 1 -f", "stream purge S -f",
+                    "consumer resume S C", "consumer reset S C --sequence 2 -f", "stream rmm S 1 -f",
+                    "stream purge S -f",
                     "consumer rm S E -f", "consumer rm S C -f", "stream rm S -f", "stream restore saved"):
         p.run(*command.split(), "--connection-name", 'ops "1"')
 

@@ -10,7 +10,9 @@ struct consumer_figures {
     struct consumer_position delivered, floor;
     int64_t last_delivery, last_ack; /* Unix time in ns, or STORE_TIME_NONE */
     uint64_t ack_pending, redelivered, waiting, pending;
-    const char *problem; /* A static text that says why no client gets its messages, or NULL. */
+    uint64_t missed;        /* See consumer_missed. Only a leader sets this and `oldest_waiting`. */
+    int64_t oldest_waiting; /* See consumer_oldest_waiting. */
+    const char *problem;    /* A static text that says why no client gets its messages, or NULL. */
 };
 
 /* These return what consumer_monitor_info_write and consumer_follower_info_write show. */

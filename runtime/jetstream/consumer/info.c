@@ -1,6 +1,7 @@
 /* The consumer's info document (jetstream-api.md 9.2). */
 #include "jetstream/consumer/consumer_private.h"
 #include "jetstream/consumer/figures.h"
+#include "jetstream/consumer/problems.h"
 
 static void put_position(struct codec_json_writer *w, const char *key, struct consumer_position p,
                          int64_t active)
@@ -121,6 +122,8 @@ struct consumer_figures consumer_monitor_figures(struct consumer *c, int64_t now
     bring_up_to_date(c, now);
     struct consumer_figures f = figures_of(c, true);
     f.problem = problem_text(c, now);
+    f.missed = consumer_missed(c);
+    f.oldest_waiting = consumer_oldest_waiting(c);
     return f;
 }
 

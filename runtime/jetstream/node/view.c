@@ -3,6 +3,7 @@
 
 #include "jetstream/assignments/assignment.h"
 #include "jetstream/assignments/meta_engine.h"
+#include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/config/tier_settings.h"
 #include "jetstream/node/clustered/clustered.h"
@@ -56,6 +57,46 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
                                      .reserved_storage = reserved_here(n, m, a->account->name, STORE_FILE),
                                      .requests = m->requests,
                                      .errors = m->errors});
+    }
+}
+
+struct dead_letter_walk {
+    void (*fn)(void *ctx, const struct js_dead_letter_view *);
+    void *ctx;
+    slice pattern;
+};
+
+static void report_dead_letter_stream(void *ctx, const void *owner)
+{
+    const struct dead_letter_walk *w = ctx;
+    const struct catalog_stream *s = owner;
+    w->fn(w->ctx, &(struct js_dead_letter_view){
+                      .account = s->account->name, .stream = s->name, .pattern = w->pattern});
+}
+
+static void walk_dead_letters(const struct catalog_stream *s, struct dead_letter_walk w)
+{
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct catalog_consumer *c = s->consumers.items[i].value;
+        const struct consumer_settings settings = consumer_settings_of(&c->config);
+        if (settings.dead_letter.len == 0)
+            continue;
+        char text[CONSUMER_SETTING_TEXT_MAX];
+        struct codec_out out = codec_out_on(text, sizeof text);
+        consumer_settings_put_pattern(&settings, &out);
+        w.pattern = codec_out_slice(&out);
+        subject_owners_each(&s->account->subject_owners, w.pattern, report_dead_letter_stream, &w);
+    }
+}
+
+void js_view_dead_letters(const struct js_node *n, void (*fn)(void *ctx, const struct js_dead_letter_view *),
+                          void *ctx)
+{
+    JS_ASSERT_API_LOOP(n);
+    for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
+        const struct catalog_account *m = catalog_account(n->meta, a->account->name);
+        for (size_t i = 0; m != NULL && i < m->streams.count; i++)
+            walk_dead_letters(m->streams.items[i].value, (struct dead_letter_walk){.fn = fn, .ctx = ctx});
     }
 }
 
@@ -337,6 +378,12 @@ struct js_stream_figures js_view_stream_figures(struct hosted_stream *h)
         .max_bytes = config->max_bytes,
         .has_state = has_counts(h),
         .numbers = has_counts(h) ? stream_figures_of(h->engine) : (struct stream_figures){}};
+}
+
+uint64_t js_view_stream_count(struct hosted_stream *h, struct store_filter filter)
+{
+    JS_ASSERT_OWNER(h->shard);
+    return stream_count_at_most(h->engine, filter);
 }
 
 void js_view_stream_details(struct hosted_stream *h, struct codec_json_writer *w)

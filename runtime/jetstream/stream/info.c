@@ -4,6 +4,8 @@
 
 #include "jetstream/config/js_time.h"
 
+#define COUNT_BUDGET 1000 /* messages that a count for monitoring may look at */
+
 #define LOST_LISTED_MAX 100000 /* sequences */
 #define LOST_MAX        256    /* ranges that a reply lists */
 
@@ -42,6 +44,17 @@ struct stream_figures stream_figures_of(struct stream *s)
     store_state(s->store, &f.state);
     f.state.num_subjects += tiering_folded_subjects(s);
     return f;
+}
+
+uint64_t stream_count_at_most(struct stream *s, struct store_filter filter)
+{
+    struct store_cursor cursor = {0};
+    struct store_state st;
+    const bool is_known = store_pending_piece(s->store, filter, 0, false, COUNT_BUDGET, &cursor) == STORE_OK;
+    const uint64_t matches = cursor.count;
+    store_abandon(s->store, &cursor);
+    store_state(s->store, &st);
+    return is_known ? matches : st.msgs;
 }
 
 void stream_tier_state_write(struct stream *s, struct codec_json_writer *w)
