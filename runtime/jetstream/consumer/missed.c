@@ -20,7 +20,7 @@ static bool counts_removals(const struct consumer *c)
     const struct stream_config *s = c->stream->config;
     return (c->settings.dead_letter.len > 0 || (c->config.durable_name.len > 0 && !c->config.direct)) &&
            (has_stream_limit(s) || s->max_msgs_per_subject > 0) &&
-           !slice_starts(s->name, SLICE_LIT("$MQTT_"));
+           !stream_kind_is_mqtt(stream_kind_of(s->name));
 }
 
 /* Returns true if the removal is a key-value bucket replacing a key's old value, which is by design. For a
@@ -29,7 +29,7 @@ static bool is_replaced_value(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
     struct store_subject_state on;
-    if (!slice_starts(s->name, SLICE_LIT("KV_")) || s->max_msgs_per_subject <= 0)
+    if (stream_kind_of(s->name) != STREAM_KIND_KV || s->max_msgs_per_subject <= 0)
         return false;
     if (c->stream->removed_subject.len == 0 || !has_stream_limit(s))
         return s->max_age <= 0;
