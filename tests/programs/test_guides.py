@@ -43,6 +43,7 @@ PAGES: dict[str, tuple[str, ...]] = {
     "docs/monitoring.md": ("curl",),
     "docs/upgrading.md": (),
     "docs/errors.md": (),
+    "docs/troubleshooting.md": (),
     "docs/fuzzing.md": (),
 }
 BLOCK = re.compile(r"(?:^<!-- ([^\n]*) -->\n)?^```(\w*)\n(.*?)^```\n", re.M | re.S)
