@@ -26,7 +26,7 @@ interface StoredMessage extends Message {
 interface ServerInfo {
     server_name: string;
     server_id: string;
-    version: string;
+    version?: string;
     go?: string;
     max_payload: number;
     auth_required?: boolean;

@@ -22,7 +22,7 @@ static void check_limits(struct json_list *warnings, slice info, slice subject, 
                     max_size = json_get_int(c, "max_msg_size"), bytes = json_get_int(info, "state.bytes"),
                     messages = json_get_int(info, "state.messages");
     const long long usual = messages > 0 ? bytes / messages : 0,
-                    own = (long long)(size + subject.len + RECORD_BYTES);
+                    own = (long long)size + (long long)subject.len + RECORD_BYTES;
     const char *effect = slice_eq_str(json_get_text(c, "discard"), "new")
                              ? "so it refuses new messages"
                              : "so each new message removes the oldest, finished or not";
