@@ -29,6 +29,7 @@ endforeach()
 midge_warnings_for(script.c witness.c world_keys.c ../server/embed/no_stacks.c)
 target_sources(fuzz_world PRIVATE script.c witness.c world_keys.c ../server/embed/no_stacks.c)
 target_sources(fuzz_member PRIVATE ../server/embed/no_stacks.c)
+target_sources(fuzz_post PRIVATE ../server/embed/no_stacks.c)
 
 target_sources(fuzz_commands PRIVATE script.c)
 target_link_libraries(fuzz_commands PRIVATE midge-commands)

@@ -34,7 +34,7 @@ LAYERS = (
     "jetstream/node/consumers", "jetstream/node/backup", "jetstream/node/control", "jetstream/node/recovery",
     "jetstream/node/requests", "jetstream/node/clustered", "jetstream/node",
     "mqtt/format", "mqtt/core", "mqtt/retained", "mqtt/session", "mqtt/publish", "mqtt/upkeep", "mqtt/connection",
-    "mqtt",
+    "mqtt", "http",
     *(f"server/{part}" for part in ("process", "heap", "http_client", "s3", "oidc", "config", "console", "ocsp",
                                     "wiring", "operator", "monitor", "system")),
     "server",

@@ -229,6 +229,7 @@ static struct account_config *all_configs(const struct builder *b)
         return NULL;
     if (cfg->account_count > 0)
         memcpy(all + 1, cfg->accounts, cfg->account_count * sizeof *all);
+    all[0].stamped = cfg->stamped;
     all[0].mappings = cfg->mappings;
     all[0].mapping_count = cfg->mapping_count;
     for (size_t i = 0; i < b->t->account_count; i++)

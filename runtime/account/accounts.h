@@ -52,6 +52,7 @@ struct account_config {
     size_t import_count;
     const struct mapping_config *mappings;
     size_t mapping_count;
+    struct stamped_subjects stamped;
     slice trace_dest;   /* for messages with W3C trace headers; may be empty */
     int trace_sampling; /* percent of them */
     struct jwt *claims; /* operator mode: that describe it; the table takes a reference */
@@ -78,7 +79,8 @@ struct accounts_config {
     size_t account_count;
     const struct mapping_config *mappings; /* of $G */
     size_t mapping_count;
-    slice cluster;            /* that this server is in, for mappings; may be empty */
+    struct stamped_subjects stamped; /* of $G */
+    slice cluster;                   /* that this server is in, for mappings; may be empty */
     bool jetstream_elsewhere; /* other servers of the cluster have it: requests go there by the system account
                                */
     const struct user_config *users;

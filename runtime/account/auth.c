@@ -835,3 +835,14 @@ void auth_cancel(struct auth *a, struct epoch_reader *r)
     a->verdict = AUTH_REFUSED;
     OPENSSL_cleanse(a->password, sizeof(a->password));
 }
+
+slice auth_verified_name(const struct auth *a, const struct accounts *t)
+{
+    const struct jwt *user = a->login.user;
+    /* The key in a JWT of the auth callout service is made for one connection. */
+    if (user != NULL)
+        return user->name.len > 0 || a->login.called_out ? user->name : user->subject;
+    if (a->reason == AUTH_OIDC)
+        return auth_oidc_user(a);
+    return accounts_is_hidden_user(t, a->user) ? SLICE_EMPTY : a->user;
+}

@@ -207,4 +207,8 @@ bool auth_identity_text(const struct auth_request *req, char *to, size_t size);
 /* "authentication error" with the identity that was sent, for the log (15.1); NUL-terminated. */
 void auth_error_text(const struct auth_request *req, char *to, size_t size);
 
+/* After AUTH_OK, returns the name of the user as whom the server has admitted the peer. It is never a secret,
+ * and is empty for a token and for a server without logins. It is valid as long as `user` and `login`. */
+slice auth_verified_name(const struct auth *a, const struct accounts *t);
+
 #endif

@@ -1,4 +1,5 @@
 #include "account/claimed.h"
+#include "codec/bytes.h"
 
 #include "account/grants.h"
 #include "account/callout.h"
@@ -234,10 +235,24 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX])
     return ok;
 }
 
+static bool convert_stamp_tags(struct claimed_world *w, const struct jwt *t, struct account_config *out)
+{
+    const slice prefix = SLICE_LIT("stamp_publisher:");
+    slice *subjects = arena_array(w->arena, t->tags.count + 1, sizeof *subjects);
+    out->stamped = (struct stamped_subjects){.subjects = subjects, .ignores_case = true};
+    for (size_t i = 0; subjects != NULL && i < t->tags.count; i++) {
+        if (bytes_equal_folded(slice_first(t->tags.items[i], prefix.len), prefix))
+            subjects[out->stamped.count++] = slice_from(t->tags.items[i], prefix.len);
+    }
+    return subjects != NULL;
+}
+
 bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_config *out)
 {
     *out = (struct account_config){.name = t->subject, .nkey = t->subject, .claims = t};
     convert_limits(&t->account, out);
+    if (!convert_stamp_tags(w, t, out))
+        return false;
     if (t->account.has_trace && codec_subject_is_destination(t->account.trace.destination)) {
         int64_t sampling = t->account.trace.sampling;
         out->trace_dest = t->account.trace.destination;

@@ -21,6 +21,13 @@
 #include "base/epoch.h"
 #include <midge/slice.h>
 
+/* The subjects on which the server names the publisher (delivery/stamp.h). */
+struct stamped_subjects {
+    const slice *subjects;
+    size_t count;
+    bool ignores_case; /* They come from a JWT's tags, which its tools write in lower case. */
+};
+
 struct account;
 struct account_config;
 struct transform;
@@ -118,8 +125,9 @@ struct share {
     struct account *account;
     slice name;
     struct account_mappings *mappings; /* NULL: none */
-    slice trace_dest;                  /* of messages with W3C trace headers; empty: they are not traced */
-    int trace_sampling;                /* percent */
+    struct stamped_subjects stamped;
+    slice trace_dest;   /* of messages with W3C trace headers; empty: they are not traced */
+    int trace_sampling; /* percent */
     struct share_export *service_exports, *stream_exports;
     size_t service_export_count, stream_export_count;
     struct service_import *services;

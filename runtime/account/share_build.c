@@ -513,6 +513,10 @@ static bool allocate_share(struct builder *b, struct share *s, const struct acco
     for (size_t i = 0; i < c->export_count; i++)
         services += c->exports[i].service;
     s->name = arena_copy(b->arena, c->name);
+    slice *stamped = c->stamped.count == 0 ? NULL : arena_array(b->arena, c->stamped.count, sizeof *stamped);
+    for (size_t i = 0; stamped != NULL && i < c->stamped.count; i++)
+        stamped[i] = arena_copy(b->arena, c->stamped.subjects[i]);
+    s->stamped = (struct stamped_subjects){stamped, c->stamped.count, c->stamped.ignores_case};
     s->trace_dest = arena_copy(b->arena, c->trace_dest);
     s->trace_sampling = c->trace_sampling;
     s->service_exports = arena_array(b->arena, services, sizeof *s->service_exports);

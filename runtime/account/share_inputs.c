@@ -67,6 +67,9 @@ static void put_mapping(struct writer *w, const struct mapping_config *m)
 static void put_account(struct writer *w, const struct account_config *a)
 {
     put_text(w, a->name);
+    put_number(w, (int64_t)a->stamped.count);
+    for (size_t i = 0; i < a->stamped.count; i++)
+        put_text(w, a->stamped.subjects[i]);
     put_text(w, a->trace_dest);
     put_number(w, a->trace_sampling);
     put_number(w, a->jetstream.enabled);

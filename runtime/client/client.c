@@ -62,6 +62,8 @@ void client_err(struct client *c, const char *fmt, ...)
     size_t len = before.len + (n < 0 ? 0 : (size_t)n < room ? (size_t)n : room - 1);
     memcpy(line + len, after.ptr, after.len);
     client_send(c, slice_make(line, len + after.len));
+    if (c->speech != NULL && c->speech->error != NULL)
+        c->speech->error(c, slice_make(line + before.len, len - before.len));
 }
 
 enum { LOG_CLIENTS_BURST = 1000, LOG_CLIENTS_RATE = 20 };
@@ -281,6 +283,7 @@ static void on_free(struct net_conn *conn)
     free(c->expired);
     free(c->first_label);
     free(c->proxy);
+    free(c->stamp);
     free(c->label);
     free(c);
 }
@@ -328,7 +331,8 @@ static void make_label(struct client *c, slice forwarded)
     static const char *const names[] = {[CLIENT_PLAIN] = "cid",
                                         [CLIENT_WEBSOCKET] = "wid",
                                         [CLIENT_MQTT] = "mid",
-                                        [CLIENT_MQTT_WEBSOCKET] = "mid_ws"};
+                                        [CLIENT_MQTT_WEBSOCKET] = "mid_ws",
+                                        [CLIENT_HTTP] = "hid"};
     char text[160];
     bool v6 = strchr(c->ip, ':') != NULL;
     bool by6 = forwarded.len > 0 && memchr(forwarded.ptr, ':', forwarded.len) != NULL;
@@ -520,5 +524,6 @@ slice client_kind_text(enum client_kind kind)
 {
     return kind == CLIENT_PLAIN       ? SLICE_LIT("nats")
            : kind == CLIENT_WEBSOCKET ? SLICE_LIT("websocket")
+           : kind == CLIENT_HTTP      ? SLICE_LIT("http")
                                       : SLICE_LIT("mqtt");
 }

@@ -50,7 +50,7 @@ enum close_reason {
     CLOSE_PROXY_REQUIRED,
 };
 
-/* "nats", "websocket" or "mqtt". */
+/* "nats", "websocket", "mqtt" or "http". */
 slice client_kind_text(enum client_kind kind);
 
 /* "Client Closed" ...; "Unknown State" for other numbers. */

@@ -219,7 +219,7 @@ static bool try_auth_callout(struct client *c, struct auth_attempt *t)
     if (t->auth.sentinel)
         said.jwt = trust_sentinel_text(trust);
     else if (trust == NULL && c->speech != NULL && said.pass.len > 0 && !is_user_jwt(said.pass))
-        said.jwt = SLICE_EMPTY; /* The MQTT login has also copied the password into `jwt`. */
+        said.jwt = SLICE_EMPTY; /* An MQTT or HTTP login has also copied the password into `jwt`. */
     t->asked = true;
     t->client = c;
     t->loop = c->conn.loop;
@@ -457,8 +457,9 @@ static struct auth_attempt *new_attempt(struct client *c)
     static const unsigned types[] = {[CLIENT_PLAIN] = ACCOUNT_CONN_STANDARD,
                                      [CLIENT_WEBSOCKET] = ACCOUNT_CONN_WEBSOCKET,
                                      [CLIENT_MQTT] = ACCOUNT_CONN_MQTT,
-                                     [CLIENT_MQTT_WEBSOCKET] = ACCOUNT_CONN_MQTT_WS};
-    bool standard = c->kind == CLIENT_WEBSOCKET && client_listener(c)->standard;
+                                     [CLIENT_MQTT_WEBSOCKET] = ACCOUNT_CONN_MQTT_WS,
+                                     [CLIENT_HTTP] = ACCOUNT_CONN_WEBSOCKET};
+    bool standard = client_listener(c) != NULL && client_listener(c)->standard;
     t->request.connection_type =
         c->in_process ? ACCOUNT_CONN_IN_PROCESS : types[standard ? CLIENT_PLAIN : c->kind];
     t->request.nonce = slice_str(c->nonce);

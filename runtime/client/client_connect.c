@@ -107,7 +107,8 @@ void client_connect(struct client *c, slice json)
         principal_end_login(&c->principal, c->conn.loop);
         c->authenticated = false;
         free(c->proxy);
-        c->proxy = NULL;
+        free(c->stamp);
+        c->proxy = c->stamp = NULL;
     }
     c->connected = true;
     apply_options(c);

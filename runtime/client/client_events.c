@@ -265,6 +265,13 @@ static inline void apply_backpressure(struct client *c, struct delivery *d)
         client_keep_pace(c, &d->pacing);
 }
 
+void client_apply_backpressure(struct client *c)
+{
+    c->stall_budget = STALL_BUDGET;
+    apply_backpressure(c, client_delivery(c));
+    c->origin.stall = 0;
+}
+
 static bool may_go_on(const struct client *c)
 {
     return !c->conn.closing && c->conn.parked == 0 && c->stage == STAGE_OPEN && c->conn.sink == NULL;

@@ -67,7 +67,7 @@ void client_extend_label(struct client *c)
     struct codec_out out = codec_out_on(text, sizeof text);
     put_text(&out, c->label);
     slice parts[2] = {describe_client(client_said(c), part, sizeof part / 2),
-                      c->speech != NULL ? SLICE_EMPTY
+                      client_is_mqtt(c) ? SLICE_EMPTY
                                         : describe_identity(c, part + sizeof part / 2, sizeof part / 2)};
     for (int i = 0; i < 2; i++) {
         if (parts[i].len == 0)

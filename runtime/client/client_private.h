@@ -10,7 +10,7 @@
 static inline const struct client_listener *client_listener(const struct client *c)
 {
     const struct client_settings *s = client_settings(c->host);
-    return c->kind == CLIENT_PLAIN ? NULL : c->kind == CLIENT_WEBSOCKET ? &s->websocket : &s->mqtt;
+    return c->kind == CLIENT_PLAIN ? NULL : client_is_mqtt(c) ? &s->mqtt : &s->websocket;
 }
 
 /* Of TLS: MQTT over WebSocket has that of the WebSocket port. */
@@ -79,6 +79,8 @@ static inline bool client_checks_each_publish(const struct client *c)
     return c->principal.rate != NULL || c->retired_at != 0;
 }
 size_t client_bytes(struct net_conn *conn, slice in);
+/* Pauses the connection if its last message has asked for that. For protocols that publish one at a time. */
+void client_apply_backpressure(struct client *c);
 void client_sunk(struct net_conn *conn);
 void client_events_free(struct client *c);
 

@@ -53,9 +53,11 @@ struct pending_pub {
 struct client_speech {
     /* Parses received bytes, and returns how many it has consumed, like net_conn_handler.bytes. */
     size_t (*bytes)(struct client *c, slice in);
-    /* The login has succeeded, and the client is bound to its account. */
+    /* Optional. The login has succeeded, and the client is bound to its account. */
     void (*let_in)(struct client *c);
-    void (*refused)(struct client *c); /* The login was refused. The client is closed next. */
+    void (*refused)(struct client *c); /* Optional. The login was refused. The client is closed next. */
+    /* Optional. Gets the text of each -ERR that a NATS client would get. */
+    void (*error)(struct client *c, slice text);
     /* Optional. A reload, a JWT update or a new login may have changed its permissions or limits; the
      * subscriptions in `subs` have been checked already. It may close the client. */
     void (*reauthorized)(struct client *c);
@@ -129,6 +131,7 @@ struct client {
     void *own; /* The state that the protocol in `speech` keeps for this client. */
     /* The cookies of a WebSocket handshake, until CONNECT has used them, or NULL. */
     struct client_cookies *cookies;
+    char *stamp;              /* The value that names its user (delivery/stamp.h), or NULL. */
     const char *needs_secret; /* that of its websocket_request, or NULL */
     /* The list `expired` has subscriptions that the client's loop must remove. */
     _Atomic bool attention;
@@ -148,6 +151,11 @@ struct client {
     uint16_t port;
     char nonce[16]; /* 15 characters, or empty */
 };
+
+static inline bool client_is_mqtt(const struct client *c)
+{
+    return c->kind == CLIENT_MQTT || c->kind == CLIENT_MQTT_WEBSOCKET;
+}
 
 static inline struct delivery *client_delivery(const struct client *c)
 {
@@ -219,6 +227,12 @@ slice client_map_subject(struct client *c, slice subject);
 /* Counts a message that the client publishes, which has a header, and checks the permissions for its mapped
  * subject. Returns false, and logs the reason, if it is refused. */
 bool client_admit(struct client *c, struct message *m);
+/* Returns whether the client may publish the message on its mapped subject, with what its headers ask for. If
+ * not, it reports a violation. The reply subject is not checked. */
+bool client_may_publish_message(struct client *c, const struct message *m);
+/* Counts and publishes a message that has passed that check, and returns the number of its receivers. It may
+ * pause the connection for a slow one. */
+uint32_t client_publish_message(struct client *c, const struct message *m);
 /* Logs the rule behind a violation, unless it is the same as last time. That takes a line of its own, because
  * programs match the Go server's line. */
 void client_log_rule(struct client *c, bool publish, slice subject, slice queue);

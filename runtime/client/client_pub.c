@@ -6,6 +6,7 @@
 #include "delivery/api_guard.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
+#include "delivery/stamp.h"
 #include "delivery/targets.h"
 
 #include "base/duration.h"
@@ -403,9 +404,56 @@ static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct
                : delivery_publish_matched(d, &c->origin, c->principal.account, m);
 }
 
+bool client_may_publish_message(struct client *c, const struct message *m)
+{
+    return (is_free(c, m->subject) || may_publish(c, m->subject)) && may_use_targets(c, m, NULL, NULL);
+}
+
+static inline uint32_t give_unstamped(struct client *c, struct message *m)
+{
+    if (delivery_screens(client_delivery(c), m->subject))
+        return give_screened(c, m);
+    return delivery_publish_matched(client_delivery(c), &c->origin, c->principal.account, m);
+}
+
+static __attribute__((noinline)) uint32_t give_stamped(struct client *c, const struct share *share,
+                                                       struct message *m)
+{
+    struct stamped room;
+    struct message *stamped = stamp_published(share, m, c->stamp, &room);
+    const uint32_t takers = stamped != NULL ? give_unstamped(c, stamped) : 0;
+    stamp_release(&room);
+    if (stamped == NULL) {
+        client_log(c, LOG_ERR, "out of memory");
+        client_close(c, CLOSE_PROTOCOL);
+    }
+    return takers;
+}
+
+static inline uint32_t give_matched(struct client *c, const struct share *share, struct message *m)
+{
+    return stamp_is_on(share) ? give_stamped(c, share, m) : give_unstamped(c, m);
+}
+
+uint32_t client_publish_message(struct client *c, const struct message *m)
+{
+    struct account *a = c->principal.account;
+    const struct share *share = account_share(a);
+    struct message_sizes sizes;
+    count(c, 1, message_size(m));
+    if (!delivery_has_interest(client_delivery(c), &c->origin, a, share, m->subject))
+        return 0;
+    struct message sized = *m;
+    message_sizes(&sized, &sizes);
+    const uint32_t takers = give_matched(c, share, &sized);
+    client_apply_backpressure(c);
+    return takers;
+}
+
 /* (The message is made for who wants it: its frame is no burden for those that nobody does.) */
-static __attribute__((noinline)) uint32_t give(struct client *c, const struct codec_client_pub *pub,
-                                               slice subject, slice payload, struct body *body)
+static __attribute__((noinline)) uint32_t give(struct client *c, const struct share *share,
+                                               const struct codec_client_pub *pub, slice subject,
+                                               slice payload, struct body *body)
 {
     struct message m = {.subject = subject,
                         .reply = pub->reply,
@@ -414,9 +462,7 @@ static __attribute__((noinline)) uint32_t give(struct client *c, const struct co
                         .hdr_text = pub->hdr_text,
                         .size_text = pub->size_text,
                         .body = body};
-    if (delivery_screens(client_delivery(c), subject))
-        return give_screened(c, &m);
-    return delivery_publish_matched(client_delivery(c), &c->origin, c->principal.account, &m);
+    return give_matched(c, share, &m);
 }
 
 static inline __attribute__((always_inline)) void
@@ -427,9 +473,9 @@ publish_admitted(struct client *c, const struct share *share, const struct codec
         client_ok(c);
     uint32_t copies =
         delivery_has_interest(client_delivery(c), &c->origin, c->principal.account, share, subject)
-            ? give(c, pub, subject, payload, body)
+            ? give(c, share, pub, subject, payload, body)
             : 0;
-    if (copies == 0 && pub->reply.len > 0 && c->no_responders)
+    if (copies == 0 && pub->reply.len > 0 && c->no_responders && !c->conn.closing)
         send_no_responders(c, subject, pub->reply);
 }
 
@@ -564,10 +610,12 @@ static inline __attribute__((always_inline)) bool is_allowed_in_run(struct clien
             (c->principal.perms == NULL || !may_be_call(c, share, subject)));
 }
 
-static bool has_plain_headers(const struct client *c, const struct codec_client_pub *pub)
+static bool has_plain_headers(const struct client *c, const struct share *share,
+                              const struct codec_client_pub *pub)
 {
     const slice hdr = slice_first(pub->payload, pub->hdr_size);
     return delivery_run_allows_headers(c->principal.account, hdr) &&
+           !(stamp_is_on(share) && stamp_is_in(hdr)) &&
            (c->principal.perms == NULL || !targets_are_in_headers(hdr));
 }
 
@@ -582,7 +630,7 @@ static inline __attribute__((always_inline)) bool next_is_plain(const struct cli
            (ev->kind == CODEC_CLIENT_PUB || ev->kind == CODEC_CLIENT_HPUB) && pub->payload_complete &&
            client_pub_line_is_plain(c, pub) &&
            (pub->reply.len == 0 || has_plain_reply(c, share, pub->subject, pub->reply)) &&
-           (pub->hdr_size == 0 || has_plain_headers(c, pub));
+           (pub->hdr_size == 0 || has_plain_headers(c, share, pub));
 }
 
 static enum mapping_kind mapping_of(const struct share *share, slice subject)
@@ -607,7 +655,8 @@ static size_t gather_run(struct client *c, slice in, struct codec_client_event e
     if (mapping == MAPPING_FIXED)
         *mapped = delivery_map_subject(d, share, first);
     const slice routed = mapping == MAPPING_FIXED ? *mapped : first;
-    if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_run(c, share, routed))
+    if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_run(c, share, routed) ||
+        (stamp_is_on(share) && stamp_is_chosen(share, routed)))
         return 0;
     /* The reply subjects of a run are judged by the subject that the client has sent. */
     if (mapping == MAPPING_FIXED && c->principal.perms != NULL && targets_is_jetstream_subject(routed) &&
@@ -616,7 +665,7 @@ static size_t gather_run(struct client *c, slice in, struct codec_client_event e
     const enum run_scope scope = delivery_run_begin(d, &c->origin, a, routed);
     if (scope == RUN_IMPOSSIBLE)
         return 0;
-    const bool may_vary = scope == RUN_MANY_SUBJECTS && mapping == MAPPING_KEEPS;
+    const bool may_vary = scope == RUN_MANY_SUBJECTS && mapping == MAPPING_KEEPS && !stamp_is_on(share);
     size_t n = 1;
     for (; n < RUN_MESSAGES_MAX && next_is_plain(c, share, &parser, &in, &events[n]); n++) {
         const slice subject = events[n].pub.subject;

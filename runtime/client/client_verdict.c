@@ -3,6 +3,7 @@
 #include "base/must.h"
 #include "client/client_view.h"
 #include "client/log_peers.h"
+#include "delivery/stamp.h"
 
 #include <stdlib.h>
 
@@ -22,7 +23,7 @@ static void refuse_as(struct client *c, const struct auth_request *req, enum clo
     auth_error_text(req, text, sizeof text);
     client_log(c, LOG_ERR, "%s", text);
     client_err(c, "Authorization Violation");
-    if (c->speech != NULL)
+    if (c->speech != NULL && c->speech->refused != NULL)
         c->speech->refused(c);
     client_report(c, CLIENT_REFUSED, told != NULL ? told : close_reason_text(why), req->no_connect);
     c->refused_by = NULL;
@@ -53,7 +54,8 @@ static void finish_connect(struct client *c, const struct auth_request *req, boo
         return;
     }
     if (c->speech != NULL) {
-        c->speech->let_in(c);
+        if (c->speech->let_in != NULL)
+            c->speech->let_in(c);
         return;
     }
     if (first)
@@ -246,6 +248,8 @@ void client_apply_auth_result(struct client *c, struct auth_attempt *t)
         auth_cancel(&t->auth, &c->conn.loop->reader);
         return;
     }
+    free(c->stamp);
+    c->stamp = stamp_value_new(auth_verified_name(&t->auth, accounts_now(&c->host->accounts)), "");
     adopt_identity(c, &t->auth);
     keep_proxy(c, &t->auth);
     principal_begin_login(&c->principal, &c->conn, c->host->env, &t->auth.login, on_expired, c);

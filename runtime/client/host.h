@@ -32,6 +32,7 @@ enum client_kind {
     CLIENT_WEBSOCKET,
     CLIENT_MQTT,
     CLIENT_MQTT_WEBSOCKET,
+    CLIENT_HTTP, /* It sends POSTs to the WebSocket port. */
 };
 
 /* What the websocket or mqtt block has in place of what the server says for all. */

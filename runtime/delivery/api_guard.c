@@ -8,7 +8,7 @@
 #include <midge/subject.h>
 
 enum {
-    STEPS_MAX = 256, /* subjects that one search looks at; a longer search counts as leading to the API */
+    STEPS_MAX = 256,      /* subjects that one search looks at; a longer search counts as reaching its goal */
     IMPORTS_COMPARED = 8, /* With more, a match in the sublist is cheaper. */
     LOGGED_MAX = 200      /* bytes of a subject */
 };
@@ -38,7 +38,7 @@ bool api_guard_is_call(slice subject)
 
 struct search {
     unsigned budget;
-    bool (*accepts)(void *ctx, slice call); /* NULL: the search accepts no call */
+    bool (*is_goal)(void *ctx, struct account *, slice subject);
     void *ctx;
 };
 
@@ -50,7 +50,7 @@ struct arrival {
     struct search *search;
 };
 
-static bool cannot_reach_api(struct arrival *, const struct share *, slice subject);
+static bool misses_goal(struct arrival *, const struct share *, slice subject);
 
 static bool has_passed_export(const struct import_step *s, const struct service_import *im)
 {
@@ -60,7 +60,7 @@ static bool has_passed_export(const struct import_step *s, const struct service_
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): DELIVERY_DEPTH_MAX bounds it. */
-static bool import_cannot_reach_api(const struct arrival *at, const struct sub *sub, slice subject)
+static bool import_misses_goal(const struct arrival *at, const struct sub *sub, slice subject)
 {
     struct delivery *d = at->delivery;
     const struct service_import *im = (const struct service_import *)sub->target;
@@ -69,18 +69,17 @@ static bool import_cannot_reach_api(const struct arrival *at, const struct sub *
         return true;
     const struct import_step step = {im, im->export, at->steps};
     const slice there = import_exporter_subject(im, subject, &d->levels[d->depth].subject);
-    return there.len > 0 && cannot_reach_api(&(struct arrival){d, im->exporter->account, &step, at->search},
-                                             im->exporter, there);
+    return there.len > 0 &&
+           misses_goal(&(struct arrival){d, im->exporter->account, &step, at->search}, im->exporter, there);
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static bool mapped_cannot_reach_api(void *arrival, slice subject)
+static bool mapped_misses_goal(void *arrival, slice subject)
 {
     const struct arrival *at = arrival;
     struct delivery *d = at->delivery;
     struct search *s = at->search;
-    if (s->budget == 0 ||
-        (api_guard_is_call(subject) && (s->accepts == NULL || !s->accepts(s->ctx, subject))))
+    if (s->budget == 0 || s->is_goal(s->ctx, at->account, subject))
         return false;
     s->budget--;
     if (d->depth + 1 == DELIVERY_DEPTH_MAX) /* No publish gets further. */
@@ -89,18 +88,18 @@ static bool mapped_cannot_reach_api(void *arrival, slice subject)
     d->depth++;
     const struct sublist_result *r = delivery_match(d, at->account, subject);
     for (uint32_t i = 0; stays && i < r->plain_count; i++)
-        stays = import_cannot_reach_api(at, r->plain[i], subject);
+        stays = import_misses_goal(at, r->plain[i], subject);
     d->depth--;
     return stays;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static bool cannot_reach_api(struct arrival *at, const struct share *share, slice subject)
+static bool misses_goal(struct arrival *at, const struct share *share, slice subject)
 {
     bool is_mapped = share != NULL && share->mappings != NULL &&
                      account_mappings_kind(share->mappings, subject) != MAPPING_KEEPS;
-    return is_mapped ? account_mappings_all(share->mappings, subject, mapped_cannot_reach_api, at)
-                     : mapped_cannot_reach_api(at, subject);
+    return is_mapped ? account_mappings_all(share->mappings, subject, mapped_misses_goal, at)
+                     : mapped_misses_goal(at, subject);
 }
 
 /* Returns true if the first byte shows that neither the API, a mapping nor an import takes the subject. */
@@ -119,23 +118,48 @@ static bool is_plainly_local(const struct share *share, slice subject)
     return true;
 }
 
+static bool is_call(void *ctx, struct account *a, slice subject)
+{
+    (void)ctx;
+    (void)a;
+    return api_guard_is_call(subject);
+}
+
 bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
 {
     if (is_plainly_local(account_share(a), subject))
         return false;
-    struct search search = {.budget = STEPS_MAX};
+    struct search search = {.budget = STEPS_MAX, .is_goal = is_call};
     subject = reply_prefix_strip(subject);
     /* The subject itself is checked too, because the server's own replies are not mapped. So a mapping away
      * from the API does not make it safe. */
     return api_guard_is_call(subject) ||
-           !cannot_reach_api(&(struct arrival){d, a, NULL, &search}, account_share(a), subject);
+           !misses_goal(&(struct arrival){d, a, NULL, &search}, account_share(a), subject);
+}
+
+bool api_guard_leads_to(struct delivery *d, struct account *a, slice subject,
+                        bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx)
+{
+    struct search search = {STEPS_MAX, is_goal, ctx};
+    return !mapped_misses_goal(&(struct arrival){d, a, NULL, &search}, subject);
+}
+
+struct acceptance {
+    bool (*accepts)(void *ctx, slice call);
+    void *ctx;
+};
+
+static bool is_refused_call(void *acceptance, struct account *a, slice subject)
+{
+    const struct acceptance *of = acceptance;
+    (void)a;
+    return api_guard_is_call(subject) && !of->accepts(of->ctx, subject);
 }
 
 bool api_guard_all_imported_calls(struct delivery *d, struct account *a, slice subject,
                                   bool (*accepts)(void *ctx, slice call), void *ctx)
 {
-    struct search search = {STEPS_MAX, accepts, ctx};
-    return mapped_cannot_reach_api(&(struct arrival){d, a, NULL, &search}, subject);
+    return !api_guard_leads_to(d, a, subject, is_refused_call, &(struct acceptance){accepts, ctx});
 }
 
 /* ---- messages that are not requests ---- */

@@ -34,6 +34,12 @@ static inline bool api_guard_reaches_api(struct delivery *d, struct account *a, 
     return subject.len > 0 && !api_guard_is_inbox(subject) && api_guard_follow(d, a, subject);
 }
 
+/* [online] Returns whether `is_goal` holds for a mapped subject, or for one that it becomes through service
+ * imports and the exporters' mappings. Returns true if the search is too long. `is_goal` must not match or
+ * publish. The match of the current message stays valid. */
+bool api_guard_leads_to(struct delivery *, struct account *, slice subject,
+                        bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx);
+
 /* [online] Follows a mapped subject through the service imports, and returns whether `accepts` is true for
  * each call of the API that it becomes. Returns false if the search is too long. `accepts` must not match or
  * publish. The match of the current message stays valid. */

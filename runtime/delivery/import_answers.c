@@ -170,7 +170,8 @@ static uint32_t forward_response(struct delivery *d, struct origin *from, struct
                             .body = m->body};
     if (!expect_reply_to_response(d, owner, a, &there, text, &back))
         return 0;
-    const struct crossing way = {a->requestor, account_share(a->requestor), NULL, m->subject};
+    const struct crossing way = {a->requestor, account_share(a->requestor), NULL, m->subject,
+                                 account_share(owner)};
     struct import_step step = {NULL, a->generation == d->generation ? a->export : NULL, d->steps};
     const bool was_unrequested = from->unrequested;
     d->steps = &step;

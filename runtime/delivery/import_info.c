@@ -77,18 +77,27 @@ static void build_request_info(const struct delivery *d, const struct origin *fr
     }
 }
 
+/* Returns whether the line, which is not the block's first, has a header that the guards judge, but follows a
+ * bare LF. They have then taken it for a part of the value before it. */
+static bool has_passed_unjudged(slice block, slice line)
+{
+    return (line.ptr - block.ptr < 2 || line.ptr[-2] != '\r') &&
+           targets_are_in_headers(slice_make(line.ptr - 1, line.len + 1));
+}
+
 /* Copies the block without its empty line, any Nats-Request-Info line, and any response topic, which would
  * name a subject of the exporter's account. Every line that is copied
  * ends in CR LF whatever the publisher sent, so that the header appended next starts a line of its own. */
 static void put_other_headers(struct codec_out *out, slice block)
 {
+    const slice whole = block;
     slice version = header_lines_next(&block);
     codec_out_put(out, slice_starts(version, SLICE_LIT("NATS/1.0")) ? version : SLICE_LIT("NATS/1.0"));
     codec_out_put(out, SLICE_LIT("\r\n"));
     while (block.len > 0) {
         slice line = header_lines_next(&block);
         if (line.len == 0 || slice_starts(line, SLICE_LIT(CLIENT_INFO_HEADER ":")) ||
-            slice_starts(line, SLICE_LIT(TARGETS_RESPONSE_TOPIC ":")))
+            slice_starts(line, SLICE_LIT(TARGETS_RESPONSE_TOPIC ":")) || has_passed_unjudged(whole, line))
             continue;
         codec_out_put(out, line);
         codec_out_put(out, SLICE_LIT("\r\n"));

@@ -1,5 +1,6 @@
 /* Forwards requests through service imports. */
 #include "delivery/import_private.h"
+#include "delivery/stamp.h"
 #include "delivery/import_stored.h"
 #include "delivery/api_guard.h"
 #include "account/permissions.h"
@@ -74,12 +75,9 @@ uint32_t import_enter(struct delivery *d, struct origin *from, struct account *t
     return n;
 }
 
-uint32_t import_cross(struct delivery *d, struct origin *from, const struct crossing *way, struct message *m)
+static uint32_t cross_mapped(struct delivery *d, struct origin *from, const struct crossing *way,
+                             slice unmapped, struct message *m)
 {
-    slice unmapped = m->subject;
-    m->subject = delivery_mapped(d, way->share, m->subject, d->depth + 1);
-    if (m->subject.len == 0)
-        return 0;
     enum mqtt_copy copy = from->mqtt_copy;
     const bool is_stored = mqtt_stored_topic(unmapped).len > 0 && mqtt_stored_topic(way->before).len > 0,
                has_copy = way->import != NULL && mqtt_copy_exists(from, m),
@@ -96,6 +94,21 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
     from->mqtt_copy = follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
     uint32_t n = d->trace == NULL ? import_enter(d, from, way->to, m) : import_enter_traced(d, from, way, m);
     from->mqtt_copy = copy;
+    return n;
+}
+
+uint32_t import_cross(struct delivery *d, struct origin *from, const struct crossing *way, struct message *m)
+{
+    const slice unmapped = m->subject;
+    m->subject = delivery_mapped(d, way->share, m->subject, d->depth + 1);
+    if (m->subject.len == 0)
+        return 0;
+    if (!stamp_is_on(way->share))
+        return cross_mapped(d, from, way, unmapped, m);
+    struct stamped room;
+    struct message *stamped = stamp_imported(way->share, m, way->from, way->before, &room);
+    const uint32_t n = stamped != NULL ? cross_mapped(d, from, way, unmapped, stamped) : 0;
+    stamp_release(&room);
     return n;
 }
 
@@ -175,7 +188,7 @@ static enum delivery_verdict forward_request(struct delivery *d, struct origin *
                             .number = m->number};
     struct import_step step = {im, im->export, d->steps};
     d->steps = &step; /* cppcheck-suppress autoVariables; until the end of this call */
-    const struct crossing way = {im->exporter->account, im->exporter, im, m->subject};
+    const struct crossing way = {im->exporter->account, im->exporter, im, m->subject, im->importer};
     uint32_t n = import_cross(d, from, &way, &there);
     d->steps = step.before;
     if (answer != NULL && n > 0 && d->trace != NULL && d->trace->start.only)

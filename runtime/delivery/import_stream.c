@@ -1,4 +1,5 @@
 #include "delivery/import_stream.h"
+#include "delivery/stamp.h"
 
 #include "delivery/mqtt_forward.h"
 #include "account/share.h"
@@ -105,10 +106,46 @@ static enum delivery_verdict take_dead_letter(struct delivery *d, struct origin 
     return verdict;
 }
 
+static const struct share *exporter_share(const struct stream_import *im)
+{
+    return im->exporter == NULL ? NULL : account_share(im->exporter);
+}
+
+/* `there` is the message `m` as the importer gets it. */
+static inline enum delivery_verdict offer_to_original(struct delivery *d, struct origin *from,
+                                                      const struct shadow *shadow, const struct message *m,
+                                                      struct message *there)
+{
+    if (delivery_kind(shadow->original) == DELIVERY_SERVICE) { /* The subscriber is a JetStream stream. */
+        if (is_forwarded(d, shadow->importer, shadow->import, m, there->subject))
+            return DELIVERY_NO;
+        if (is_dead_letter(there))
+            return take_dead_letter(d, from, shadow, *there);
+    }
+    enum mqtt_copy copy = from->mqtt_copy;
+    if (delivery_kind(shadow->original) == DELIVERY_MQTT)
+        from->mqtt_copy =
+            mqtt_copy_after_import(d, from, shadow->importer, shadow->import, m, there->subject);
+    enum delivery_verdict verdict = d->trace == NULL ? delivery_take(d, from, shadow->original, there)
+                                                     : take_traced(d, from, shadow, there);
+    from->mqtt_copy = copy;
+    return verdict;
+}
+
+/* A receiver may have created a shared body for the copy, which later receivers of `m` reuse. */
+static void keep_body(struct message *m, const struct message *there)
+{
+    m->body = there->body;
+    m->hdr = there->hdr;
+    m->data = there->data;
+}
+
 static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin *from, struct sub *sub,
                                                struct message *m)
 {
     struct shadow *shadow = (struct shadow *)sub->target;
+    const struct share *share = account_share(shadow->importer);
+    enum delivery_verdict verdict;
     /* A message that came through a service import is not forwarded through a stream import. */
     if (from->imported)
         return DELIVERY_NO;
@@ -116,21 +153,16 @@ static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin
     there.subject = local_subject(d, shadow->import, m->subject);
     if (there.subject.len == 0)
         return DELIVERY_NO;
-    if (delivery_kind(shadow->original) == DELIVERY_SERVICE) { /* The subscriber is a JetStream stream. */
-        if (is_forwarded(d, shadow->importer, shadow->import, m, there.subject))
-            return DELIVERY_NO;
-        if (is_dead_letter(&there))
-            return take_dead_letter(d, from, shadow, there);
+    if (stamp_is_on(share)) {
+        struct stamped room;
+        struct message *stamped =
+            stamp_imported(share, &there, exporter_share(shadow->import), m->subject, &room);
+        verdict = stamped != NULL ? offer_to_original(d, from, shadow, m, stamped) : DELIVERY_NO;
+        stamp_release(&room);
+    } else {
+        verdict = offer_to_original(d, from, shadow, m, &there);
     }
-    enum mqtt_copy copy = from->mqtt_copy;
-    if (delivery_kind(shadow->original) == DELIVERY_MQTT)
-        from->mqtt_copy = mqtt_copy_after_import(d, from, shadow->importer, shadow->import, m, there.subject);
-    enum delivery_verdict verdict = d->trace == NULL ? delivery_take(d, from, shadow->original, &there)
-                                                     : take_traced(d, from, shadow, &there);
-    from->mqtt_copy = copy;
-    m->body = there.body; /* The receiver may have created a shared body, which later receivers reuse. */
-    m->hdr = there.hdr;
-    m->data = there.data;
+    keep_body(m, &there);
     return verdict;
 }
 
@@ -149,42 +181,58 @@ static bool forward_to_leaf_traced(struct delivery *d, struct origin *from, cons
     return sent;
 }
 
-static bool forward_to_leaf(struct delivery *d, struct origin *from, struct account *a,
-                            const struct delivery_frame *to, struct message *m)
+static bool send_to_leaf(struct delivery *d, struct origin *from, const struct delivery_frame *to,
+                         const struct message *m, struct message *there)
 {
     struct shadow_peer *p = CONTAINER_OF(to->peer, struct shadow_peer, peer);
     struct delivery_frame frame = *to;
-    struct message there = *m;
-    (void)a;
-    there.subject = local_subject(d, p->import, m->subject);
-    if (there.subject.len == 0 || is_forwarded(d, p->importer, p->import, m, there.subject))
-        return false;
-    struct unchecked_letter room;
-    const bool is_marked = is_dead_letter(&there);
-    if (is_marked && !targets_mark_unchecked(&there, &room)) {
-        free(room.hdr.ptr);
-        return false;
-    }
     frame.peer = p->peer.behind;
     /* The message is new to the importer's account, also at the leaf cluster that has published it. */
     struct origin crossed = *from;
     crossed.imported = true;
-    crossed.mqtt_copy = mqtt_copy_after_import(d, from, p->importer, p->import, m, there.subject);
+    crossed.mqtt_copy = mqtt_copy_after_import(d, from, p->importer, p->import, m, there->subject);
     struct passed_imports passed = {.exporter = p->import->exporter, .subject = m->subject},
                           *outer = d->passed;
     d->passed = &passed; /* cppcheck-suppress autoVariables; until the end of this call */
-    bool sent = d->trace == NULL ? mqtt_copy_send(d, &crossed, p->importer, &frame, &there)
-                                 : forward_to_leaf_traced(d, &crossed, p, &frame, &there);
+    bool sent = d->trace == NULL ? mqtt_copy_send(d, &crossed, p->importer, &frame, there)
+                                 : forward_to_leaf_traced(d, &crossed, p, &frame, there);
     d->passed = outer;
     from->stall = crossed.stall;
-    if (is_marked) {
+    return sent;
+}
+
+static bool send_dead_letter_to_leaf(struct delivery *d, struct origin *from, const struct delivery_frame *to,
+                                     const struct message *m, struct message there)
+{
+    struct unchecked_letter room;
+    const bool is_marked = targets_mark_unchecked(&there, &room);
+    const bool sent = is_marked && send_to_leaf(d, from, to, m, &there);
+    if (is_marked) /* The body then belongs to the marked clone. */
         body_drop(there.body);
-        free(room.hdr.ptr);
-        return sent;
-    }
-    m->body = there.body;
-    m->hdr = there.hdr;
-    m->data = there.data;
+    free(room.hdr.ptr);
+    return sent;
+}
+
+static bool forward_to_leaf(struct delivery *d, struct origin *from, struct account *a,
+                            const struct delivery_frame *to, struct message *m)
+{
+    struct shadow_peer *p = CONTAINER_OF(to->peer, struct shadow_peer, peer);
+    const struct share *share = account_share(p->importer);
+    struct message there = *m;
+    struct stamped room;
+    (void)a;
+    there.subject = local_subject(d, p->import, m->subject);
+    if (there.subject.len == 0 || is_forwarded(d, p->importer, p->import, m, there.subject))
+        return false;
+    struct message *passed = stamp_is_on(share)
+                                 ? stamp_imported(share, &there, exporter_share(p->import), m->subject, &room)
+                                 : &there;
+    const bool sent =
+        passed != NULL && (is_dead_letter(passed) ? send_dead_letter_to_leaf(d, from, to, m, *passed)
+                                                  : send_to_leaf(d, from, to, m, passed));
+    if (stamp_is_on(share))
+        stamp_release(&room);
+    keep_body(m, &there);
     return sent;
 }
 

@@ -7,6 +7,7 @@
 #include "net/tls_dial.h"
 #include "net/walk.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -85,6 +86,24 @@ bool net_conn_move(struct net_conn *to, struct net_conn *from, const struct net_
     from->pipe = NULL;
     from->tls = NULL;
     net_conn_close_now(from, false);
+    return true;
+}
+
+bool net_conn_move_unread(struct net_conn *to, struct net_conn *from, const struct net_conn_handler *handler,
+                          size_t max_pending, slice unread)
+{
+    assert(unread.len > 0);
+    /* The bytes may lie in the spill of `from`, which the move frees. */
+    uint8_t *spill = malloc(unread.len);
+    if (spill != NULL)
+        memcpy(spill, unread.ptr, unread.len);
+    if (spill == NULL || !net_conn_move(to, from, handler, max_pending)) {
+        free(spill);
+        return false;
+    }
+    to->spill = spill;
+    to->spill_len = unread.len;
+    net_conn_pause(to, to->loop->now);
     return true;
 }
 

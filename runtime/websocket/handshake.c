@@ -217,7 +217,7 @@ static bool is_own_site(const struct seen *h, bool tls, const struct websocket_s
                         const struct websocket_origin *from)
 {
     struct websocket_origin own;
-    if (site->url.len > 0 && websocket_origin_read(site->url, &own) == NULL &&
+    if (site != NULL && site->url.len > 0 && websocket_origin_read(site->url, &own) == NULL &&
         websocket_same_origin(from, &own))
         return true;
     return (tls || has_loopback_host(h)) && websocket_origin_of_host(h->host, tls, &own) == NULL &&
@@ -282,6 +282,24 @@ static void distrust_foreign_page(const struct seen *h, bool tls, const struct w
         out->needs_secret = "it comes from a page of another site; list that in websocket.allowed_origins";
 }
 
+const char *websocket_check_sender(slice host, slice origin, bool tls, const struct websocket_settings *s)
+{
+    const struct seen h = {.host = host};
+    struct websocket_origin from;
+    if (s->local_only && !has_loopback_host(&h))
+        return "the port of --http_publish accepts only a loopback Host";
+    if (origin.len == 0)
+        return NULL;
+    bool is_allowed = websocket_origin_read(origin, &from) == NULL && from.host.len > 0;
+    if (is_allowed && !is_own_site(&h, tls, s->site, &from)) {
+        is_allowed = false;
+        for (size_t i = 0; i < s->origin_count; i++)
+            is_allowed |= websocket_same_origin(&from, &s->origins[i]);
+    }
+    return is_allowed ? NULL
+                      : "the request comes from a page whose origin is not in websocket.allowed_origins";
+}
+
 /* ---- validation ---- */
 
 static bool ends_with(slice s, const char *end)
@@ -317,6 +335,8 @@ static const char *find_fault(const struct seen *h, const struct websocket_reque
                               char text[WEBSOCKET_REASON_MAX])
 {
     *status = 403;
+    if (s->refuses_upgrades)
+        return "the port of --http_publish accepts no WebSocket connections";
     if (s->local_only && !has_loopback_host(h))
         return "the console's port accepts only a loopback 'Host'";
     if (s->local_only && r->path != WEBSOCKET_CLIENT)
@@ -387,6 +407,13 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
         out->without_body = slice_eq_str(h.method, "HEAD");
         return;
     }
+    out->forwarded = !s->local_only && is_address(h.forwarded) ? h.forwarded : SLICE_EMPTY;
+    if (s->takes_posts && (!h.upgrade || slice_eq_str(h.method, "POST"))) {
+        out->path = WEBSOCKET_POST;
+        out->status = slice_eq_str(h.method, "POST") ? 101 : 405;
+        out->without_body = slice_eq_str(h.method, "HEAD");
+        return;
+    }
     out->path = path_of(h.target);
     if (out->path == WEBSOCKET_CLIENT && h.mqtt != NULL && s->mqtt)
         out->path = WEBSOCKET_MQTT;
@@ -407,7 +434,6 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
         .whole = has_text(h.agent, "Version/") && has_text(h.agent, "Safari/"),
         .max_payload = s->max_payload,
     };
-    out->forwarded = !s->local_only && is_address(h.forwarded) ? h.forwarded : SLICE_EMPTY;
     memcpy(out->cookies, h.cookies, sizeof out->cookies);
     distrust_foreign_page(&h, tls, s, out);
 }

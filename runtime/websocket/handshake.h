@@ -8,10 +8,14 @@
 #include "websocket/site.h"
 #include "websocket/websocket.h"
 
+/* The most bytes of a head. */
+#define WEBSOCKET_HEAD_MAX 65536
+
 enum websocket_path {
     WEBSOCKET_CLIENT,
     WEBSOCKET_LEAF, /* the path ends in /leafnode */
     WEBSOCKET_MQTT, /* the path ends in /mqtt, or the request offers an MQTT sub-protocol */
+    WEBSOCKET_POST, /* The request is no upgrade, but publishes its body. */
 };
 
 enum websocket_cookie {
@@ -43,6 +47,9 @@ struct websocket_settings {
     /* Requires a loopback Host, refuses leaf nodes and MQTT, and ignores X-Forwarded-For. With `same_origin`,
      * a page of another site then cannot connect, even if its name resolves to a loopback address. */
     bool local_only;
+    bool takes_posts, refuses_upgrades;
+    const slice *passed_headers; /* the headers of a POST that its message keeps */
+    size_t passed_header_count;
     bool verifies;    /* The listener demands a certificate, which a browser shows for any page. */
     bool on_loopback; /* Only this machine can reach the listener, and so can any page in its browser. */
 };
@@ -51,7 +58,7 @@ struct websocket_settings {
 
 /* The result of validating a request. Its slices point into the head. */
 struct websocket_request {
-    int status; /* 101: upgrade; 200: `file`; 0: not HTTP; otherwise an error */
+    int status; /* 101: upgrade, or WEBSOCKET_POST; 200: `file`; 0: not HTTP; otherwise an error */
     /* The reason of an error, for the log. An error with an empty reason is not logged. */
     char reason[WEBSOCKET_REASON_MAX];
     bool keep_alive; /* another request may follow an error or a file */
@@ -61,6 +68,7 @@ struct websocket_request {
     const char *protocol; /* the sub-protocol to confirm; NULL: none */
     bool full_window;     /* confirm server_max_window_bits=15 */
     slice key;
+    slice unread; /* for WEBSOCKET_POST: the head and all that has come after it */
     struct websocket_params params;
     slice forwarded; /* X-Forwarded-For if it is an IP address, otherwise empty */
     slice cookies[WEBSOCKET_COOKIES];
@@ -80,6 +88,10 @@ bool websocket_may_begin(slice begun);
 /* Validates the complete `head` against `s` and fills `*out`. `tls` says whether it arrived over TLS. */
 void websocket_validate(slice head, bool tls, const struct websocket_settings *s,
                         struct websocket_request *out);
+
+/* Returns NULL if a POST with these Host and Origin headers may publish, and otherwise the reason. Browsers
+ * send an Origin with every POST, and other senders send none. */
+const char *websocket_check_sender(slice host, slice origin, bool tls, const struct websocket_settings *s);
 
 /* Writes the 101 response for a valid request to `out`. Returns its length, or 0 if the accept key cannot
  * be computed. The output is complete only if that length is at most `cap`. */

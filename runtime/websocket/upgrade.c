@@ -10,18 +10,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HEAD_MAX 65536
 /* The number of bytes of an incomplete request head that are checked for valid HTTP. */
 #define BEGIN_MAX    4096
 #define RESPONSE_MAX 65536
 #define MAX_PENDING  ((size_t)1 << 20)
 #define LINGER_NS    NS_PER_SECOND
+#define DRAIN_NS     (2 * NS_PER_SECOND)
 
 struct websocket_upgrade {
     struct net_conn conn; /* Must be the first member. */
     const struct websocket_upgrade_host *host;
     struct net_timer timer;
     size_t seen; /* The number of bytes already searched for the end of the request head. */
+    bool drains; /* It discards all input. */
 };
 
 static struct websocket_upgrade *upgrade_of(struct net_conn *c)
@@ -81,9 +82,10 @@ static void refuse(struct websocket_upgrade *d, const struct websocket_request *
     int n =
         snprintf(text, sizeof text,
                  "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\n"
-                 "Sec-Websocket-Version: 13\r\nX-Content-Type-Options: nosniff\r\nDate: %s\r\n"
+                 "%s\r\nX-Content-Type-Options: nosniff\r\nDate: %s\r\n"
                  "Content-Length: %zu\r\n%s\r\n%s%s",
-                 r->status, status, date, strlen(status) + 1, r->keep_alive ? "" : "Connection: close\r\n",
+                 r->status, status, r->path == WEBSOCKET_POST ? "Allow: POST" : "Sec-Websocket-Version: 13",
+                 date, strlen(status) + 1, r->keep_alive ? "" : "Connection: close\r\n",
                  r->without_body ? "" : status, r->without_body ? "" : "\n");
     net_conn_send(&d->conn, slice_make(text, (size_t)n));
     if (!r->keep_alive)
@@ -122,6 +124,8 @@ static void send_file(struct websocket_upgrade *d, const struct websocket_reques
 static size_t on_bytes(struct net_conn *c, slice in)
 {
     struct websocket_upgrade *d = upgrade_of(c);
+    if (d->drains)
+        return in.len;
     const struct websocket_upgrade_config *config = d->host->config(d->host->ctx);
     size_t len = websocket_head_end(in, d->seen);
     struct websocket_request r;
@@ -130,10 +134,10 @@ static size_t on_bytes(struct net_conn *c, slice in)
         refuse_malformed_http(d);
         return in.len;
     }
-    if (len == 0 && in.len <= HEAD_MAX)
+    if (len == 0 && in.len <= WEBSOCKET_HEAD_MAX)
         return 0;
     d->seen = 0;
-    if (len == 0 || len > HEAD_MAX) {
+    if (len == 0 || len > WEBSOCKET_HEAD_MAX) {
         r = (struct websocket_request){.status = 400, .reason = "HTTP request is too long"};
         refuse(d, &r);
         return in.len;
@@ -151,7 +155,8 @@ static size_t on_bytes(struct net_conn *c, slice in)
         refuse(d, &r);
         return len;
     }
-    if (in.len > len) {
+    r.unread = in;
+    if (in.len > len && r.path != WEBSOCKET_POST) {
         log_failure(d, false, "client sent data before handshake is complete");
         end(d, 0);
         return in.len;
@@ -241,29 +246,68 @@ static void on_free(struct net_conn *c)
     free(c);
 }
 
-void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l, struct env_pipe *pipe)
+static const struct net_conn_handler conn_handler = {.bytes = on_bytes,
+                                                     .secured = on_secured,
+                                                     .down = on_down,
+                                                     .late = on_late,
+                                                     .closed = on_closed,
+                                                     .free = on_free};
+
+static struct websocket_upgrade *new_upgrade(const struct websocket_upgrade_host *h)
 {
-    static const struct net_conn_handler handler = {.bytes = on_bytes,
-                                                    .secured = on_secured,
-                                                    .down = on_down,
-                                                    .late = on_late,
-                                                    .closed = on_closed,
-                                                    .free = on_free};
-    const struct websocket_upgrade_config *config = h->config(h->ctx);
     size_t size = (sizeof(struct websocket_upgrade) + OUTBOX_ALIGN - 1) / OUTBOX_ALIGN * OUTBOX_ALIGN;
     struct websocket_upgrade *d = must_aligned(OUTBOX_ALIGN, size);
     memset(d, 0, size);
-    int rc = net_conn_init(&d->conn, l, pipe, &handler, MAX_PENDING);
+    d->host = h;
+    return d;
+}
+
+static void set_deadline(struct websocket_upgrade *d)
+{
+    const int64_t configured = d->host->config(d->host->ctx)->timeout;
+    const int64_t timeout = d->drains ? DRAIN_NS : configured > 0 ? configured : WEBSOCKET_UPGRADE_TIMEOUT_NS;
+    net_arm(d->conn.loop, &d->timer, d->conn.loop->now + timeout, on_timeout, d);
+}
+
+void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l, struct env_pipe *pipe)
+{
+    struct net_tls_context *tls = h->config(h->ctx)->tls;
+    struct websocket_upgrade *d = new_upgrade(h);
+    int rc = net_conn_init(&d->conn, l, pipe, &conn_handler, MAX_PENDING);
     if (rc < 0) {
         log_err(h->log, "websocket connection: %s", strerror(-rc));
         free(d);
         return;
     }
-    d->host = h;
-    net_arm(l, &d->timer, l->now + (config->timeout > 0 ? config->timeout : WEBSOCKET_UPGRADE_TIMEOUT_NS),
-            on_timeout, d);
-    if (config->tls != NULL)
-        net_conn_tls(&d->conn, config->tls, SLICE_EMPTY);
+    set_deadline(d);
+    if (tls != NULL)
+        net_conn_tls(&d->conn, tls, SLICE_EMPTY);
     else
         net_conn_start(&d->conn);
+}
+
+bool websocket_hand_over(struct websocket_upgrade *d, const struct websocket_request *r, struct net_conn *to,
+                         const struct net_conn_handler *handler, size_t max_pending)
+{
+    return net_conn_move_unread(to, &d->conn, handler, max_pending, r->unread);
+}
+
+void websocket_take_back(const struct websocket_upgrade_host *h, struct net_conn *from, slice unread)
+{
+    struct websocket_upgrade *d = new_upgrade(h);
+    const size_t max_pending = from->out.max_pending;
+    d->drains = unread.len == 0;
+    if (from->gone || from->loop->stopping ||
+        !(d->drains ? net_conn_move(&d->conn, from, &conn_handler, max_pending)
+                    : net_conn_move_unread(&d->conn, from, &conn_handler, max_pending, unread))) {
+        free(d);
+        return;
+    }
+    set_deadline(d);
+    net_conn_start(&d->conn);
+}
+
+void websocket_drain(const struct websocket_upgrade_host *h, struct net_conn *from)
+{
+    websocket_take_back(h, from, SLICE_EMPTY);
 }

@@ -3,6 +3,7 @@
  *
  * The connection belongs to its loop and frees itself. For a valid upgrade request it calls `open`, which
  * creates a client, leaf node or MQTT connection that takes over the socket with websocket_upgrade_complete.
+ * A POST goes to `open` too if the listener takes them (http/http_publish.h).
  * An invalid request is logged and gets an HTTP error. A listener with a site (site.h) also serves its files.
  * With keep-alive, another request may follow an error or a file.
  *
@@ -18,10 +19,14 @@
 
 struct websocket_upgrade;
 
+/* The other servers that may have a stream for a POST. */
+enum websocket_peers { WEBSOCKET_NO_PEERS, WEBSOCKET_CLUSTER_PEERS, WEBSOCKET_LEAF_PEERS };
+
 struct websocket_upgrade_config {
     struct websocket_settings s;
     struct net_tls_context *tls; /* NULL: none */
     int64_t timeout;             /* ns from accept to upgrade; 0: WEBSOCKET_UPGRADE_TIMEOUT_NS */
+    enum websocket_peers peers;
 };
 
 /* The server's callbacks and state. The struct must outlive all its connections. */
@@ -50,5 +55,16 @@ void websocket_accept(const struct websocket_upgrade_host *h, struct net_loop *l
 bool websocket_upgrade_complete(struct websocket_upgrade *d, const struct websocket_request *r,
                                 struct net_conn *to, const struct net_conn_handler *handler,
                                 size_t max_pending);
+
+/* [from `open`] Like websocket_upgrade_complete for a POST. It sends nothing, and `to` reads the request. */
+bool websocket_hand_over(struct websocket_upgrade *d, const struct websocket_request *r, struct net_conn *to,
+                         const struct net_conn_handler *handler, size_t max_pending);
+
+/* [the connection's loop] Both take the socket of a connection that websocket_hand_over has made, and close
+ * that connection. If they fail, it stays as it is. websocket_take_back goes on with the next request, which
+ * begins with `unread`. websocket_drain discards input for a short time, because a close with unread input
+ * resets the connection, and the peer may then lose the response. */
+void websocket_take_back(const struct websocket_upgrade_host *h, struct net_conn *from, slice unread);
+void websocket_drain(const struct websocket_upgrade_host *h, struct net_conn *from);
 
 #endif

@@ -67,6 +67,7 @@ static const struct flag_name {
     {"store_dir", FLAG_STORE_DIR, TEXT},
     {"mqtt", FLAG_MQTT, INTEGER},
     {"console", FLAG_CONSOLE, INTEGER},
+    {"http_publish", FLAG_HTTP_PUBLISH, INTEGER},
     {"user", FLAG_USER, TEXT},
     {"pass", FLAG_PASS, TEXT},
     {"auth", FLAG_AUTH, TEXT},
@@ -373,17 +374,22 @@ static void apply_mqtt(const struct flags *f, struct options *o)
         o->server_name = SLICE_LIT("midge");
 }
 
-/* --console makes a WebSocket listener on loopback. That takes no setting from a websocket block without a
- * port, whose credentials would admit clients that the client port refuses. */
-static void apply_console(const struct flags *f, struct opt_websocket *w)
+/* --console and --http_publish make a WebSocket listener on loopback. That takes no login from a websocket
+ * block without a port, whose credentials would admit clients that the client port refuses. */
+static void apply_loopback_listener(const struct flags *f, struct opt_websocket *w)
 {
-    if (!f->values[FLAG_CONSOLE].set || f->values[FLAG_CONSOLE].number == 0)
+    const int64_t console = f->values[FLAG_CONSOLE].set ? f->values[FLAG_CONSOLE].number : 0;
+    const int64_t publish = f->values[FLAG_HTTP_PUBLISH].set ? f->values[FLAG_HTTP_PUBLISH].number : 0;
+    if (console == 0 && publish == 0)
         return;
     *w = (struct opt_websocket){
-        .l = {.host = SLICE_LIT("127.0.0.1"), .port = opt_port(f->values[FLAG_CONSOLE].number)},
+        .l = {.host = SLICE_LIT("127.0.0.1"), .port = opt_port(console != 0 ? console : publish)},
         .no_tls = true,
         .same_origin = true,
-        .console = true,
+        .console = console != 0,
+        .http_publish = publish != 0,
+        .http_publish_headers = w->http_publish_headers,
+        .flags_differ = console != 0 && publish != 0 && console != publish,
         .by_flag = true,
         .flag_conflict = w->l.port != 0,
     };
@@ -401,7 +407,7 @@ void flags_override(const struct flags *f, struct options *o)
     if (f->values[FLAG_PROFILE].set && f->values[FLAG_PROFILE].number != 0)
         o->prof_port = opt_port(f->values[FLAG_PROFILE].number);
     apply_mqtt(f, o);
-    apply_console(f, &o->websocket);
+    apply_loopback_listener(f, &o->websocket);
     apply_bool(f, FLAG_JETSTREAM, &o->jetstream.enabled);
     apply_text(f, FLAG_STORE_DIR, &o->jetstream.store_dir);
     apply_text(f, FLAG_NAME, &o->server_name);

@@ -43,6 +43,7 @@ enum flag_id {
     FLAG_STORE_DIR,
     FLAG_MQTT,
     FLAG_CONSOLE,
+    FLAG_HTTP_PUBLISH,
     FLAG_USER,
     FLAG_PASS,
     FLAG_AUTH,

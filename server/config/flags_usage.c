@@ -44,6 +44,7 @@ const char flags_usage[] =
     "    -sd, --store_dir <dir>           Set the storage directory\n"
     "        --mqtt <port>                Accept MQTT clients on this port; enables JetStream\n"
     "        --console <port>             Serve the browser console on this loopback port\n"
+    "        --http_publish <port>        Publish the bodies of POST requests to this loopback port\n"
     "\n"
     "Authorization Options:\n"
     "        --user <user>                User required for connections\n"

@@ -238,8 +238,11 @@ struct opt_websocket {
     int64_t ping_interval_ns; /* 0: the server's */
     bool console;
     slice console_url;
-    bool by_flag;       /* --console has made this listener */
-    bool flag_conflict; /* --console was given beside a configured listener */
+    bool http_publish;
+    struct opt_list http_publish_headers;
+    bool by_flag;       /* --console or --http_publish has made this listener */
+    bool flag_conflict; /* Such a flag was given beside a configured listener. */
+    bool flags_differ;  /* The two flags name different ports. */
 };
 
 /* The default time for the TLS handshake and the login of an MQTT device, which may be small and far away. */
@@ -404,10 +407,11 @@ struct options {
     size_t account_count;
     const struct mapping_config *mappings; /* of $G, the account of who has none */
     size_t mapping_count;
-    bool proxy_required;     /* of the single credentials */
-    struct opt_list proxies; /* public nkeys of trusted proxies */
-    slice no_auth_user;      /* name or nkey of one of users */
-    slice system_account;    /* as configured; empty: $SYS is made */
+    struct stamped_subjects stamped; /* of $G */
+    bool proxy_required;             /* of the single credentials */
+    struct opt_list proxies;         /* public nkeys of trusted proxies */
+    slice no_auth_user;              /* name or nkey of one of users */
+    slice system_account;            /* as configured; empty: $SYS is made */
     bool no_system_account;
     struct opt_operator operator;                         /* or users bring tokens */
     const struct callout_config *callout;                 /* auth_callout; NULL: none */

@@ -172,6 +172,11 @@ static bool set_imports(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
+static bool set_stamp_publisher(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return opt_read_stamped(r, e->value, &((struct account_block *)into)->config.stamped);
+}
+
 static bool set_account_mappings(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct account_config *c = &((struct account_block *)into)->config;
@@ -242,6 +247,8 @@ static const struct opt_key account_keys[] = {
     OPT_KEY("jetstream", OPT_BLOCK("boolean or block", set_jetstream, opt_account_jetstream_block),
             OPT_UNSET("`false`"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "Lets the account use JetStream. A block sets its limits."),
+    OPT_KEY("stamp_publisher", OPT_SET("subject or list", set_stamp_publisher), OPT_NONE, OPT_LIVE,
+            "midge only. The subjects whose messages [name their publisher](publisher.md) in a header."),
     OPT_KEY("msg_trace trace_dest", OPT_BLOCK("subject or block", set_msg_trace, opt_msg_trace_block),
             OPT_NONE, OPT_LIVE, "Where traces go for messages that have a W3C `traceparent` header."),
 };

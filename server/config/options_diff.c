@@ -662,12 +662,14 @@ static void compare_gateway(struct compare *c)
 
 /* ---- listeners of their own ---- */
 
-/* Their certificates may change, nothing else. */
+/* The certificates and the headers that a POST passes on may change, nothing else. */
 static void compare_websocket(struct compare *c)
 {
     slice a = opt_websocket_text(c->a, c->bound.websocket, c->arena),
           b = opt_websocket_text(c->b, c->bound.websocket, c->arena);
     fixed_text(c, "Websocket", a, b);
+    compare_list(c, "websocket http_publish_headers", &c->a->websocket.http_publish_headers,
+                 &c->b->websocket.http_publish_headers);
     if (!opt_same_secrets(&c->a->websocket.l, &c->b->websocket.l))
         fixed(c, "Websocket", SLICE_LIT("[REDACTED]"), SLICE_LIT("[REDACTED]"));
 }

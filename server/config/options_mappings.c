@@ -150,3 +150,19 @@ bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, const st
     }
     return true;
 }
+
+bool opt_read_stamped(struct opt_reader *r, const struct cfg_value *v, struct stamped_subjects *out)
+{
+    const size_t count = v->type == CFG_LIST ? v->list->count : 1;
+    slice *subjects = arena_array(r->arena, count + 1, sizeof *subjects);
+    for (size_t i = 0; subjects != NULL && i < count; i++) {
+        const struct cfg_value *item = v->type == CFG_LIST ? v->list->items[i] : v;
+        if (item->type != CFG_STRING || !codec_subject_is_valid(item->string)) {
+            opt_error(r, item, "stamp_publisher takes a list of subjects, such as [\"orders.>\"]");
+            return true;
+        }
+        subjects[i] = arena_copy(r->arena, item->string);
+    }
+    *out = (struct stamped_subjects){.subjects = subjects, .count = subjects != NULL ? count : 0};
+    return subjects != NULL;
+}

@@ -248,6 +248,11 @@ static bool set_nothing(struct opt_reader *r, void *into, const struct cfg_entry
  */
 
 /* Of $G. */
+static bool set_stamp_publisher(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return opt_read_stamped(r, e->value, &((struct options *)into)->stamped);
+}
+
 static bool set_mappings(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct options *o = into;
@@ -380,6 +385,9 @@ static const struct opt_key keys[] = {
     OPT_KEY("mappings maps", OPT_BLOCK("map", set_mappings, opt_destination_block), OPT_NONE, OPT_LIVE,
             "Subject mappings of the default account. Each source subject maps to a subject, a destination "
             "block or a list of such blocks."),
+    OPT_KEY("stamp_publisher", OPT_SET("subject or list", set_stamp_publisher), OPT_NONE, OPT_LIVE,
+            "midge only. The subjects of the default account whose messages [name their "
+            "publisher](publisher.md)."),
     OPT_KEY("proxies", OPT_BLOCK("block", opt_read_proxies, opt_proxies_block), OPT_NONE,
             OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Proxies that may vouch for the clients that they forward."),
     OPT_KEY("operator operators root roots root_operator root_operators",

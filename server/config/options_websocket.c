@@ -2,6 +2,7 @@
 #include "server/config/options_listener_private.h"
 
 #include "base/duration.h"
+#include "http/request.h"
 #include "websocket/handshake.h"
 #include <strings.h>
 
@@ -71,6 +72,23 @@ static bool set_headers(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
+static bool set_http_publish_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    const struct cfg_list *list;
+    if (!opt_list(r, e->value, &list))
+        return false;
+    slice *names = arena_array(r->arena, list->count + 1, sizeof *names);
+    for (size_t i = 0; names != NULL && i < list->count; i++) {
+        if (!opt_string(r, list->items[i], &names[i]))
+            return false;
+        const char *objection = http_header_objection(names[i]);
+        if (objection != NULL)
+            opt_error(r, list->items[i], "http_publish_headers: %s %s", opt_quote(r, names[i]), objection);
+    }
+    of(into)->http_publish_headers = (struct opt_list){names, names != NULL ? list->count : 0};
+    return names != NULL;
+}
+
 #define OPT_OWNER struct opt_websocket
 static const struct opt_key keys[] = {
     OPT_KEY("listen", OPT_SET("address", opt_set_listen), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
@@ -98,7 +116,8 @@ static const struct opt_key keys[] = {
             "Origins from which browsers may connect. Without it, [pages of other "
             "sites](security.md#pages-of-other-sites) must send a password."),
     OPT_KEY("handshake_timeout", OPT_FIELD_SET(OPT_DURATION, handshake_timeout_ns, set_handshake_timeout),
-            OPT_UNSET("1m"), OPT_RESTART("Websocket"), "Time in which the upgrade request must arrive."),
+            OPT_UNSET("1m"), OPT_RESTART("Websocket"),
+            "Time in which the upgrade request, or a whole POST, must arrive."),
     OPT_KEY("compression compress", OPT_FIELD(OPT_BOOL, compress), OPT_NONE, OPT_RESTART("Websocket"),
             "Offer permessage-deflate."),
     OPT_KEY("jwt_cookie", OPT_FIELD(OPT_STRING, jwt_cookie), OPT_NONE, OPT_RESTART("Websocket"),
@@ -118,6 +137,10 @@ static const struct opt_key keys[] = {
             "`console_url`."),
     OPT_KEY("console_url", OPT_FIELD(OPT_STRING, console_url), OPT_NONE, OPT_RESTART("Websocket"),
             "The URL at which browsers reach the console, such as that of a proxy that terminates TLS."),
+    OPT_KEY("http_publish", OPT_FIELD(OPT_BOOL, http_publish), OPT_NONE, OPT_RESTART("Websocket"),
+            "midge only. [Publish the body of each POST](http.md) on the subject in its path."),
+    OPT_KEY("http_publish_headers", OPT_SET("list", set_http_publish_headers), OPT_NONE, OPT_LIVE,
+            "midge only. The headers of a POST that its message keeps, beside `Content-Type`."),
 };
 #undef OPT_OWNER
 const struct opt_block opt_websocket_block = {OPT_KEYS("websocket", keys), OPT_IN_OPTIONS(websocket),
@@ -187,18 +210,32 @@ static const char *check_header(const struct options *o, const struct opt_pair *
     return NULL;
 }
 
+static const char *check_flags(const struct options *o)
+{
+    const struct opt_websocket *w = &o->websocket;
+    const char *key = w->console ? "console" : "http_publish";
+    if (w->flags_differ)
+        return "--console and --http_publish share one listener: give both the same port";
+    if (w->l.port < -1 || w->l.port > UINT16_MAX)
+        return text_or_oom_error(
+            arena_printf(o->arena, "--%s: a port is at most 65535, or -1 for any free one", key));
+    if (w->flag_conflict)
+        return text_or_oom_error(arena_printf(
+            o->arena,
+            "--%s cannot be used beside a WebSocket listener: set `%s: true` in the websocket block", key,
+            key));
+    if (o->tls != NULL && (o->tls->verify || o->tls->pinned.count > 0))
+        return text_or_oom_error(arena_printf(
+            o->arena,
+            "--%s would admit clients without a certificate: use a websocket block with tls and `%s: true`",
+            key, key));
+    return NULL;
+}
+
 static const char *check_console(const struct options *o)
 {
     const struct opt_websocket *w = &o->websocket;
     struct websocket_origin origin;
-    if (w->by_flag && (w->l.port < -1 || w->l.port > UINT16_MAX))
-        return "--console: a port is at most 65535, or -1 for any free one";
-    if (w->flag_conflict)
-        return "--console cannot be used beside a WebSocket listener: set `console: true` in the websocket "
-               "block";
-    if (w->by_flag && o->tls != NULL && (o->tls->verify || o->tls->pinned.count > 0))
-        return "--console would admit clients without a certificate: use a websocket block with tls and "
-               "`console: true`";
     if (w->console_url.len == 0)
         return !w->console || w->l.tls != NULL || websocket_is_loopback(w->l.host)
                    ? NULL
@@ -216,10 +253,14 @@ const char *opt_check_websocket(const struct options *o)
 {
     const struct opt_websocket *w = &o->websocket;
     if (w->l.port == 0)
-        return w->console ? "websocket: the console needs a port" : NULL;
+        return w->console        ? "websocket: the console needs a port"
+               : w->http_publish ? "websocket: http_publish needs a port"
+                                 : NULL;
     if (w->l.tls == NULL && !w->no_tls)
         return "websocket requires TLS configuration";
-    const char *wrong = check_console(o);
+    const char *wrong = w->by_flag ? check_flags(o) : NULL;
+    if (wrong == NULL)
+        wrong = check_console(o);
     for (size_t i = 0; i < w->origins.count && wrong == NULL; i++)
         wrong = check_origin(o, w->origins.items[i]);
     if (wrong == NULL)
@@ -264,8 +305,9 @@ slice opt_websocket_text(const struct options *o, int port, struct arena *arena)
     return arena_printf(
         arena,
         "{%.*s Advertise:%.*s NoTLS:%d SameOrigin:%d AllowedOrigins:%.*s Compression:%d "
-        "Cookies:[%.*s %.*s %.*s %.*s] Headers:%.*s HandshakeTimeout:%lld PingInterval:%lld%.*s}",
+        "Cookies:[%.*s %.*s %.*s %.*s] Headers:%.*s HandshakeTimeout:%lld PingInterval:%lld%.*s%s}",
         OPT_S(login), OPT_S(w->advertise), w->no_tls, w->same_origin, OPT_S(origins), w->compress,
         OPT_S(w->jwt_cookie), OPT_S(w->user_cookie), OPT_S(w->pass_cookie), OPT_S(w->token_cookie),
-        OPT_S(headers), (long long)w->handshake_timeout_ns, (long long)w->ping_interval_ns, OPT_S(console));
+        OPT_S(headers), (long long)w->handshake_timeout_ns, (long long)w->ping_interval_ns, OPT_S(console),
+        w->http_publish ? " HTTPPublish" : "");
 }

@@ -335,6 +335,7 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
     struct accounts_config config = {
         .accounts = o->accounts,
         .account_count = o->account_count,
+        .stamped = o->stamped,
         .mappings = o->mappings,
         .mapping_count = o->mapping_count,
         .users = o->users,

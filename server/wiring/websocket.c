@@ -6,6 +6,7 @@
 #include "client/log_peers.h"
 #include "client/client.h"
 #include "fabric/leaf/leaf_nodes.h"
+#include "http/http_publish.h"
 #include "net/addr.h"
 #include "mqtt/mqtt.h"
 #include "net/listener.h"
@@ -54,6 +55,9 @@ struct websocket_upgrade_config *websocket_config_new(const struct options *o, s
         websocket_origin_read(w->origins.items[i], &origins[i]);
     c->tls = tls;
     c->timeout = w->handshake_timeout_ns;
+    c->peers = o->leafnodes.port != 0 || o->leafnodes.remote_count > 0 ? WEBSOCKET_LEAF_PEERS
+               : o->cluster.port != 0 || o->gateway.name.len > 0       ? WEBSOCKET_CLUSTER_PEERS
+                                                                       : WEBSOCKET_NO_PEERS;
     c->s = (struct websocket_settings){
         .same_origin = w->same_origin,
         .origins = origins,
@@ -68,6 +72,10 @@ struct websocket_upgrade_config *websocket_config_new(const struct options *o, s
         .max_payload = o->max_payload > 0 ? (uint32_t)o->max_payload : UINT32_C(1) << 30,
         .site = site,
         .local_only = w->by_flag,
+        .takes_posts = w->http_publish,
+        .refuses_upgrades = w->by_flag && !w->console,
+        .passed_headers = w->http_publish_headers.items,
+        .passed_header_count = w->http_publish_headers.count,
         .verifies = w->l.tls != NULL && w->l.tls->verify,
         .on_loopback = websocket_is_loopback(w->l.host),
     };
@@ -111,7 +119,8 @@ static void on_open(void *ctx, struct websocket_upgrade *d, const struct websock
 {
     static const char *const peers[] = {[WEBSOCKET_CLIENT] = "a NATS client",
                                         [WEBSOCKET_LEAF] = "a leaf node",
-                                        [WEBSOCKET_MQTT] = "an MQTT client"};
+                                        [WEBSOCKET_MQTT] = "an MQTT client",
+                                        [WEBSOCKET_POST] = "a POST"};
     struct websocket_server *s = ctx;
     const struct options *o = client_settings(s->clients)->owner;
     struct websocket_request r = *upgrade;
@@ -131,6 +140,8 @@ static void on_open(void *ctx, struct websocket_upgrade *d, const struct websock
                     refusal);
     else if (r.path == WEBSOCKET_CLIENT)
         client_accept_websocket(s->clients, d, &r);
+    else if (r.path == WEBSOCKET_POST)
+        http_accept(s->clients, &s->upgrade, d, &r);
     else if (r.path == WEBSOCKET_MQTT)
         mqtt_accept_websocket(s->mqtt, d, &r);
     else if (!leaf_nodes_accept_websocket(atomic_load(&s->leafs), d, &r))
@@ -195,8 +206,12 @@ int websocket_server_listen(struct websocket_server *s, const struct options *o)
                 LOG_SLICE(l->host), port, errtext(bound, reason));
         return -1;
     }
-    log_inf(s->clients->log, "Listening for websocket clients on %s://%.*s:%d", l->tls != NULL ? "wss" : "ws",
-            LOG_SLICE(l->host), bound);
+    if (o->websocket.http_publish)
+        log_inf(s->clients->log, "Publishing POST requests to %s://%.*s:%d/SUBJECT",
+                l->tls != NULL ? "https" : "http", LOG_SLICE(l->host), bound);
+    if (!o->websocket.by_flag || o->websocket.console)
+        log_inf(s->clients->log, "Listening for websocket clients on %s://%.*s:%d",
+                l->tls != NULL ? "wss" : "ws", LOG_SLICE(l->host), bound);
     if (l->tls == NULL && !o->websocket.by_flag)
         log_wrn(s->clients->log, "Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
     if (o->websocket.console)

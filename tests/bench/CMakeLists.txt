@@ -55,6 +55,10 @@ foreach(load limit-load nats-load js-load mqtt-load fabric-load identity-load cl
     set_target_properties(${load} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 endforeach()
 
+midge_warnings_for(post_load.c)
+add_executable(post-load post_load.c)
+set_target_properties(post-load PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+
 # Ordering by key under load.
 midge_warnings_for(keys_load.c)
 add_executable(keys-load keys_load.c js_load_wire.c nats_load_net.c nats_load_measure.c

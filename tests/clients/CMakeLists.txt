@@ -32,7 +32,7 @@ midge_client_test(js_faults_large node tests/clients/faults.mjs 12 1 16000)
 foreach(test mosquitto browser)
     midge_client_test(${test} node tests/clients/${test}.mjs)
 endforeach()
-foreach(test accounts backup buckets callout commands dashboard differences grants guards keys keys_guards loops monitoring mqtt ocsp oidc origin
+foreach(test accounts backup buckets callout commands dashboard differences grants guards http keys keys_guards loops monitoring mqtt ocsp oidc origin
              many_loops pipeline replace resolvers rolling sourcing streams system_replies watching)
     midge_client_test(js_${test} node tests/clients/${test}.mjs)
 endforeach()

@@ -35,6 +35,8 @@ PAGES: dict[str, tuple[str, ...]] = {
     "docs/mirrors.md": (),
     "docs/pipeline.md": (),
     "docs/mqtt-websocket.md": ("mosquitto_pub", "mosquitto_sub"),
+    "docs/http.md": ("curl",),
+    "docs/publisher.md": (),
     "docs/tiered-storage.md": (),
     "docs/safe-defaults.md": (),
     "docs/security.md": (),
@@ -47,7 +49,7 @@ PAGES: dict[str, tuple[str, ...]] = {
     "docs/fuzzing.md": (),
 }
 BLOCK = re.compile(r"(?:^<!-- ([^\n]*) -->\n)?^```(\w*)\n(.*?)^```\n", re.M | re.S)
-PORT = re.compile(r"\b(?:[468]22\d|7422|1883)\b")
+PORT = re.compile(r"\b(?:[468]22\d|7422|1883|808\d)\b")
 counts = {"passed": 0, "failed": 0, "skipped": 0}
 
 # `./build.sh check` and `test` are what runs this program, and tests/prepare.sh has installed the npm packages.

@@ -55,6 +55,7 @@ static const struct {
     {"frozen", frozen_sim},
     {"api-target", api_target_sim},
     {"behalf", behalf_sim},
+    {"sender", sender_sim},
     {"failed-disk", failed_disk_sim},
     {"written", written_sim},
     {"jobs", jobs_sim},

@@ -120,6 +120,7 @@ static void destroy(struct link *l)
     free(f->issuer);
     free(f->tags);
     free((void *)(uintptr_t)f->rate_user.name.ptr);
+    free(f->stamp);
 }
 
 static bool text_contains(slice text, const char *part)

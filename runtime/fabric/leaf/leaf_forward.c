@@ -1,5 +1,6 @@
 /* Forwards messages over a leaf connection, in both directions: docs/spec/fabric.md 5.5.1 and 5.6. */
 #include "fabric/link/frame.h"
+#include "delivery/stamp.h"
 #include "account/mapping.h"
 #include "delivery/api_guard.h"
 #include "delivery/mqtt_copy.h"
@@ -413,7 +414,7 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
 {
     const struct principal *p = &leaf_of(l)->principal;
     const struct share *share = account_share(p->account);
-    return leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
+    return !stamp_is_on(share) && leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
            !is_letter_from_hub(l, slice_first(m->payload, m->hdr_size)) &&
            !leads_to_api(leaf_of(l), m->reply) &&
            !has_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size)) &&
@@ -433,6 +434,27 @@ static void end_capture(struct delivery *d, const struct leaf *f, struct origin 
     if (from->capture->is_repeat)
         m->subject = SLICE_EMPTY;
     from->capture = NULL;
+}
+
+static void publish_admitted(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
+                             struct message *m, bool lacks_copy)
+{
+    if (lacks_copy && (refers_targets(from) || !leaf_mqtt_copy_mapped(f, d, from, m)))
+        from->mqtt_copy = MQTT_COPY_NONE;
+    leaf_mqtt_copy_stored(f, d, sent, m);
+    (refers_targets(from) ? publish_referred : publish)(f, d, from, sent, m);
+}
+
+static void publish_stamped(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
+                            struct message *m, bool lacks_copy)
+{
+    struct stamped room;
+    struct message *stamped = stamp_from_leaf(m->share, m, f->stamp, &room);
+    if (stamped != NULL)
+        publish_admitted(f, d, from, sent, stamped, lacks_copy);
+    else
+        link_refuse(&f->link, "Protocol Violation", "out of memory");
+    stamp_release(&room);
 }
 
 /* A message that leaf_admits_to_run accepts may skip this function, so a new check belongs in both. */
@@ -471,12 +493,9 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
                       !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
-        if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message)) {
-            if (lacks_copy && (refers_targets(&from) || !leaf_mqtt_copy_mapped(f, d, &from, &m.message)))
-                from.mqtt_copy = MQTT_COPY_NONE;
-            leaf_mqtt_copy_stored(f, d, before, &m.message);
-            (refers_targets(&from) ? publish_referred : publish)(f, d, &from, before, &m.message);
-        }
+        if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message))
+            (stamp_is_on(m.message.share) ? publish_stamped : publish_admitted)(f, d, &from, before,
+                                                                                &m.message, lacks_copy);
     }
     traced_end(&t, d);
     frame_read_free(&m, &from);

@@ -2,6 +2,7 @@
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/must.h"
+#include "delivery/stamp.h"
 
 #include <stdlib.h>
 
@@ -19,6 +20,8 @@ bool leaf_take_login(struct leaf *f, struct auth *a)
     struct link *l = &f->link;
     principal_set_permissions(&f->principal, &l->conn.out, a->permissions);
     a->permissions = NULL;
+    free(f->stamp);
+    f->stamp = stamp_value_new(auth_verified_name(a, accounts_now(l->params->accounts)), "(leaf node)");
     char *name = must_text(slice_ptr(a->user), a->user.len);
     free((void *)(uintptr_t)f->rate_user.name.ptr);
     f->rate_user = (struct principal_user){slice_str(name), a->rate};

@@ -58,6 +58,8 @@ struct leaf {
     struct link link; /* first; its owner is the leaf_nodes */
     /* The configured user that the peer logged in as. The connection owns the name. */
     struct principal_user rate_user;
+    char *
+        stamp; /* The value that names its login (delivery/stamp.h). NULL on the spoke, and without a name. */
     struct rate_view rate; /* a copy for monitoring, under the outbox lock */
     /* The peer's identity. Its permissions apply through `rules`, except allow_responses. */
     struct principal principal;

@@ -1,5 +1,6 @@
 /* Validates, tracks and fires message schedules (docs/spec/jetstream-semantics.md 7). */
 #include "jetstream/stream/stream_private.h"
+#include "delivery/stamp_lines.h"
 
 #include "jetstream/config/js_time.h"
 #include "jetstream/consumer/dead_copy.h"
@@ -408,14 +409,15 @@ enum store_rc schedules_recover(struct stream *s, int64_t now)
 /* ---- firing ---- */
 
 /* Copies the headers for a fired message, except those that only concern the storing of the original. */
-static void copy_headers(struct codec_out *out, slice hdr)
+static void copy_headers(struct codec_out *out, slice hdr, bool keeps_stamp)
 {
     codec_headers_begin(out, 0, SLICE_EMPTY);
     for (size_t at = 0; at + 2 < hdr.len;) {
         const uint8_t *end = memchr(hdr.ptr + at, '\n', hdr.len - at);
         size_t len = end == NULL ? hdr.len - at : (size_t)(end - hdr.ptr) + 1 - at;
         slice line = slice_make(hdr.ptr + at, len);
-        if (at > 0 && len > 2 && copy_action_for(COPY_SCHEDULE, line, NULL) == COPY_KEEP)
+        if (at > 0 && len > 2 && copy_action_for(COPY_SCHEDULE, line, NULL) == COPY_KEEP &&
+            (keeps_stamp || !stamp_is_in(line)))
             codec_out_put(out, line);
         at += len;
     }
@@ -445,7 +447,8 @@ static void write_headers(struct codec_out *out, const struct store_msg *schedul
     uint8_t text[64];
     headers_read(&h, schedule->hdr);
     out->len = 0;
-    copy_headers(out, from->hdr);
+    /* The publisher of the source has not chosen the target. */
+    copy_headers(out, from->hdr, from->seq == schedule->seq);
     add(out, HEADER_SCHEDULER, schedule->subject);
     add(out, HEADER_SCHEDULE_NEXT, next == STORE_TIME_NONE ? SLICE_LIT("purge") : time_text(text, next));
     add(out, HEADER_TTL, header_value(&h, HEADER_SCHEDULE_TTL));

@@ -1,6 +1,7 @@
 /* Handles PUBLISH and PUBREL from MQTT clients, and sends their acknowledgements in order. */
 
 #include "mqtt/publish/publish.h"
+#include "delivery/stamp.h"
 #include "base/list.h"
 #include "base/must.h"
 #include <midge/fabric.h>
@@ -614,6 +615,18 @@ static void refuse_properties(struct client *c, const struct codec_mqtt_publish 
     ack_without_write(c, p, MQTT_NOT_ACCEPTED);
 }
 
+void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subject, struct codec_out *lines)
+{
+    const struct share *share = account_share(a);
+    if (!stamp_is_on(share) || !codec_out_ok(lines))
+        return;
+    const bool is_named = c != NULL && c->stamp != NULL && stamp_is_chosen(share, subject);
+    struct codec_out stamped = {.grow = delivery_text_grow};
+    stamp_put_lines(&stamped, codec_out_slice(lines), is_named ? slice_str(c->stamp) : SLICE_EMPTY);
+    free(lines->ptr);
+    *lines = stamped;
+}
+
 static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p, slice said)
 {
     slice subject = client_map_subject(c, said);
@@ -627,6 +640,7 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
     struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
     if (p->properties.len > 0)
         mqtt_properties_read(p->properties, mqtt_wall_ns(mqtt_of(c)->host) / 1000000, &lines, &reply);
+    mqtt_stamp_publisher(client_account(c), c, subject, &lines);
     const struct mqtt_publication pub = {.subject = subject,
                                          .payload = p->payload,
                                          .qos = p->qos,

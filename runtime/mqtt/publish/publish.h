@@ -53,6 +53,10 @@ struct mqtt_live_copy {
 bool mqtt_publish_awaited(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
                           struct mqtt_live_copy how);
 
+/* publish.c: applies the account's `stamp_publisher` to the header lines of a message. `c` is NULL for a will
+ * whose connection has closed, because other users can write the record that has kept it. */
+void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subject, struct codec_out *lines);
+
 /* publish.c: returns whether the check of the response topic among these properties has to wait for a peer
  * (client_awaits_peers). Call it again after MQTT_VERDICT_POLL. */
 bool mqtt_awaits_peers(struct client *c, slice subject, slice properties);

@@ -114,6 +114,7 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
                  (long long)s->session->lifecycle.connected,
                  s->session->client != NULL && !s->session->active ? "-last" : "");
     mqtt_properties_read(w->properties, mqtt_wall_ns(s->account->host) / 1000000, &lines, &reply);
+    mqtt_stamp_publisher(s->account->account, s->client, w->subject, &lines);
     const struct mqtt_publication p = {.subject = w->subject,
                                        .payload = w->payload,
                                        .qos = w->qos,

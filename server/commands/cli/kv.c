@@ -16,6 +16,8 @@
 #include "server/commands/cli/settings.h"
 #include "server/commands/cli/translate.h"
 
+#include "delivery/stamp_lines.h"
+
 #include <midge/headers.h>
 #include <stdlib.h>
 
@@ -319,6 +321,15 @@ static slice entry_of(int64_t revision)
     return entry;
 }
 
+/* Returns the text with the publisher that the server has stamped between `before` and `after`, or none. */
+static slice publisher_text(slice headers, const char *before, const char *after)
+{
+    slice name;
+    return codec_headers_get(headers, SLICE_LIT(STAMP_HEADER), &name)
+               ? cli_format("%s%.*s%s", before, CLI_S(name), after)
+               : SLICE_LIT("");
+}
+
 static void run_get(void)
 {
     slice entry = entry_of(flag_number("revision", 0)),
@@ -328,8 +339,9 @@ static void run_get(void)
     } else if (flag_on("raw")) {
         output_raw(value);
     } else {
-        output_line("%s > %s, revision %lld", bucket_operand(), operand(1),
-                    (long long)json_get_int(entry, "seq"));
+        output_line("%s > %s, revision %lld%.*s", bucket_operand(), operand(1),
+                    (long long)json_get_int(entry, "seq"),
+                    CLI_S(publisher_text(json_get_bytes(entry, "hdrs"), ", published by ", "")));
         output_message(SLICE_EMPTY, value);
     }
 }
@@ -436,9 +448,13 @@ static bool print_revision_entry(void *ctx, const struct nats_message *m, const 
     slice time = time_text(place->timestamp, buffer), operation = operation_of(m->headers);
     bool first = (*(int64_t *)ctx)++ == 0;
     if (flag_on("json")) {
-        output_raw(cli_format("%s\n  {\"revision\":%llu,\"operation\":%.*s,\"time\":\"%.*s\",\"data\":%.*s}",
-                              first ? "[" : ",", (unsigned long long)place->stream_seq,
-                              CLI_S(json_of_text(operation)), CLI_S(time), CLI_S(json_of_bytes(m->payload))));
+        const slice name = publisher_text(m->headers, "", "");
+        const slice member =
+            name.len > 0 ? cli_format(",\"publisher\":%.*s", CLI_S(json_of_text(name))) : name;
+        output_raw(cli_format(
+            "%s\n  {\"revision\":%llu,\"operation\":%.*s,\"time\":\"%.*s\",\"data\":%.*s%.*s}",
+            first ? "[" : ",", (unsigned long long)place->stream_seq, CLI_S(json_of_text(operation)),
+            CLI_S(time), CLI_S(json_of_bytes(m->payload)), CLI_S(member)));
         return true;
     }
     if (first)
@@ -448,6 +464,7 @@ static bool print_revision_entry(void *ctx, const struct nats_message *m, const 
                               CLI_S(operation), CLI_S(output_time(time))),
                    false);
     output_escaped(stdout, m->payload, false);
+    output_escaped(stdout, publisher_text(m->headers, "  [published by ", "]"), false);
     putchar('\n');
     return true;
 }

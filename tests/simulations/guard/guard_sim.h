@@ -33,4 +33,13 @@ extern struct behalf_totals {
     unsigned accepted, refused, read, written;
 } behalf_totals;
 
+/* Draws rights and stamped subjects, and lets senders publish over NATS, HTTP and MQTT, through a leaf node,
+ * an import, a schedule and a get. Each message must arrive if it is allowed, and name its true sender. */
+sim_run_fn sender_sim;
+
+/* What all runs of sender_sim have seen: stamps by their way in, and refused messages. */
+extern struct sender_totals {
+    unsigned named[8], refused;
+} sender_totals;
+
 #endif

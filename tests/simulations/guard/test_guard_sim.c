@@ -1,7 +1,9 @@
 /* The simulations of permissions and rate limits (guard_sim.h), and faults of earlier releases that
  * they must find. The linker puts the wrappers below in the place of the fixed functions. */
+#include "client/client_protocol.h"
 #include "delivery/api_guard.h"
 #include "delivery/get_reply.h"
+#include "delivery/stamp.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 #include "jetstream/api/screen.h"
@@ -32,9 +34,34 @@ static enum {
     STREAM_REPUBLISHES_ANYWHERE,
     GETS_IGNORE_DENY_ENTRIES,
     RESTORED_CONSUMERS_DELIVER_ANYWHERE,
+    LEAF_NODES_KEEP_THE_STAMP,
+    IMPORTS_KEEP_THE_STAMP,
+    HTTP_IGNORES_PERMISSIONS,
 } bug;
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
+
+WRAP(stamp_from_leaf);
+struct message *__wrap_stamp_from_leaf(const struct share *s, struct message *m, const char *value,
+                                       struct stamped *room)
+{
+    struct message *stamped = __real_stamp_from_leaf(s, m, value, room);
+    return bug == LEAF_NODES_KEEP_THE_STAMP ? m : stamped;
+}
+
+WRAP(stamp_imported);
+struct message *__wrap_stamp_imported(const struct share *s, struct message *m, const struct share *from,
+                                      slice before, struct stamped *room)
+{
+    struct message *stamped = __real_stamp_imported(s, m, from, before, room);
+    return bug == IMPORTS_KEEP_THE_STAMP ? m : stamped;
+}
+
+WRAP(client_may_publish_message);
+bool __wrap_client_may_publish_message(struct client *c, const struct message *m)
+{
+    return bug == HTTP_IGNORES_PERMISSIONS || __real_client_may_publish_message(c, m);
+}
 
 WRAP(permissions_needs_filter);
 bool __wrap_permissions_needs_filter(const struct permissions *p, slice subject, slice queue)
@@ -159,6 +186,16 @@ static void test_the_server_does_for_a_user_only_what_it_may(void)
         CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED, behalf_sim));
 }
 
+static void test_every_message_names_its_true_sender(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, sender_sim), 0);
+    CU_ASSERT(sender_totals.refused > 0);
+    for (size_t way = 0; way + 1 < sizeof sender_totals.named / sizeof sender_totals.named[0]; way++)
+        CU_ASSERT(sender_totals.named[way] > 0); /* The last way is a get, whose reply names nobody. */
+    for (unsigned which = LEAF_NODES_KEEP_THE_STAMP; which <= HTTP_IGNORES_PERMISSIONS; which++)
+        CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED, sender_sim));
+}
+
 static void test_only_requests_reach_the_api(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, api_target_sim), 0);
@@ -190,10 +227,8 @@ static void test_planted_faults_are_found(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_the_servers_agree_with_the_oracle),
-    UNIT_TEST(test_allowed_work_completes),
-    UNIT_TEST(test_only_requests_reach_the_api),
-    UNIT_TEST(test_the_server_does_for_a_user_only_what_it_may),
-    UNIT_TEST(test_planted_faults_are_found),
+    UNIT_TEST(test_the_servers_agree_with_the_oracle),           UNIT_TEST(test_allowed_work_completes),
+    UNIT_TEST(test_every_message_names_its_true_sender),         UNIT_TEST(test_only_requests_reach_the_api),
+    UNIT_TEST(test_the_server_does_for_a_user_only_what_it_may), UNIT_TEST(test_planted_faults_are_found),
 };
 UNIT_MAIN("guards, simulated", tests)

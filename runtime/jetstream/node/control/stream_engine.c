@@ -1,4 +1,5 @@
 /* Creates the engine of a hosted stream, and carries out its effects (control.h). */
+#include "delivery/stamp.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/hosted_log.h"
@@ -9,11 +10,28 @@
 
 /* ---- effects ---- */
 
+/* The sender of a get chooses its reply subject. On a stamped one, the reply would pass for a new message of
+ * the stored one's publisher. */
+static enum delivery_verdict send_reply(struct hosted_stream *h, struct js_outgoing out)
+{
+    if (out.hdr.len == 0 || !stamp_is_on(account_share(h->account)) ||
+        !stamp_is_chosen(account_share(h->account), out.to))
+        return js_shard_send(h->shard, h->account, &out);
+    struct stamped room;
+    struct message reply = {.hdr = out.hdr};
+    const struct message *plain = stamp_removed(&reply, &room);
+    out.hdr = plain != NULL ? plain->hdr : SLICE_EMPTY;
+    const enum delivery_verdict verdict =
+        plain != NULL ? js_shard_send(h->shard, h->account, &out) : DELIVERY_NO;
+    stamp_release(&room);
+    return verdict;
+}
+
 static void send_message(void *ctx, const struct stream_message *m)
 {
     struct hosted_stream *h = ctx;
     const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
-    js_shard_send(h->shard, h->account, &out);
+    send_reply(h, out);
 }
 
 static void send_republished(void *ctx, const struct stream_message *m)
@@ -37,7 +55,7 @@ static bool offer_message(void *ctx, const struct stream_message *m)
 {
     struct hosted_stream *h = ctx;
     const struct js_outgoing out = {.to = m->subject, .hdr = m->hdr, .data = m->data, .may_retry = true};
-    bool taken = js_shard_send(h->shard, h->account, &out) != DELIVERY_NOT_NOW;
+    bool taken = send_reply(h, out) != DELIVERY_NOT_NOW;
     h->control->receiver_full |= !taken;
     return taken;
 }

@@ -1,4 +1,5 @@
 #include "base/memory_budget.h"
+#include "delivery/stamp.h"
 #include "base/time_text.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
@@ -165,8 +166,8 @@ static bool post_unvouched(struct hosted_stream *h, struct delivery *d, struct o
     return taken;
 }
 
-static enum delivery_verdict take(struct delivery_service *ingress, struct delivery *d, struct origin *from,
-                                  struct message *m)
+static inline enum delivery_verdict enqueue(struct delivery_service *ingress, struct delivery *d,
+                                            struct origin *from, struct message *m)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     const struct js_node_options *o = &h->shard->node->options;
@@ -191,6 +192,29 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
     }
     m->reply = reply;
     return DELIVERY_YES;
+}
+
+/* Whoever creates a consumer chooses its deliver subject, so a stream would store the message under a subject
+ * on which its publisher has never sent it. */
+static __attribute__((noinline)) enum delivery_verdict
+take_delivery(struct delivery_service *ingress, struct delivery *d, struct origin *from, struct message *m)
+{
+    const struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
+    struct stamped room;
+    if (!stamp_is_on(account_share(h->account)))
+        return enqueue(ingress, d, from, m);
+    struct message *plain = stamp_removed(m, &room);
+    const enum delivery_verdict verdict = plain != NULL ? enqueue(ingress, d, from, plain) : DELIVERY_NO;
+    stamp_release(&room);
+    return verdict;
+}
+
+static enum delivery_verdict take(struct delivery_service *ingress, struct delivery *d, struct origin *from,
+                                  struct message *m)
+{
+    return m->hdr.len > 0 && slice_starts(m->reply, SLICE_LIT("$JS.ACK."))
+               ? take_delivery(ingress, d, from, m)
+               : enqueue(ingress, d, from, m);
 }
 
 /* Returns whether the stream accepts a run of messages in one call. A publisher can be paused only between

@@ -1,0 +1,128 @@
+#include "delivery/stamp.h"
+
+#include "codec/bytes.h"
+#include "delivery/api_guard.h"
+
+#include <midge/headers.h>
+#include <midge/subject.h>
+#include <stdlib.h>
+
+/* ---- subjects ---- */
+
+/* Returns whether streams answer on the subject: to gets, to pull requests, and to mirrors and sources. */
+static bool is_inbox(slice subject)
+{
+    return api_guard_is_inbox(subject) || slice_starts(subject, SLICE_LIT("_GR_.")) ||
+           slice_starts(subject, SLICE_LIT("$JS.")) || slice_starts(subject, SLICE_LIT("$JSC."));
+}
+
+static bool matches_folded(slice pattern, slice subject)
+{
+    slice wanted, token;
+    while (codec_subject_token(&pattern, &wanted)) {
+        if (!codec_subject_token(&subject, &token))
+            return false;
+        if (slice_eq_str(wanted, ">"))
+            return true;
+        if (!slice_eq_str(wanted, "*") && !bytes_equal_folded(wanted, token))
+            return false;
+    }
+    return !codec_subject_token(&subject, &token);
+}
+
+bool stamp_is_chosen(const struct share *s, slice subject)
+{
+    if (!stamp_is_on(s) || subject.len == 0 || is_inbox(subject) ||
+        slice_starts(subject, SLICE_LIT("$SYS.")) || slice_starts(subject, SLICE_LIT("$MQTT.")) ||
+        slice_starts(subject, SLICE_LIT("$NRG.")))
+        return false;
+    for (size_t i = 0; i < s->stamped.count; i++) {
+        const slice pattern = s->stamped.subjects[i];
+        if (s->stamped.ignores_case ? matches_folded(pattern, subject)
+                                    : codec_subject_matches(pattern, subject))
+            return true;
+    }
+    return false;
+}
+
+/* ---- messages ---- */
+
+static struct message *unchanged(struct message *m, struct stamped *room)
+{
+    room->hdr = (struct codec_out){.grow = delivery_text_grow};
+    room->message.body = NULL;
+    return m;
+}
+
+static struct message *with_value(struct message *m, slice value, struct stamped *room)
+{
+    slice lines = m->hdr;
+    unchanged(m, room);
+    if (value.len == 0 && !stamp_is_in(lines))
+        return m;
+    const slice status = stamp_take_line(&lines);
+    codec_out_put(&room->hdr, status.len == 0 || stamp_is_in(status) ? SLICE_LIT("NATS/1.0") : status);
+    codec_out_put(&room->hdr, SLICE_LIT("\r\n"));
+    stamp_put_lines(&room->hdr, lines, value);
+    codec_headers_end(&room->hdr);
+    if (!codec_out_ok(&room->hdr))
+        return NULL;
+    room->message = *m;
+    room->message.hdr = codec_out_slice(&room->hdr);
+    room->message.body = NULL; /* A shared body has the old headers. */
+    message_sizes(&room->message, &room->sizes);
+    return &room->message;
+}
+
+struct message *stamp_removed(struct message *m, struct stamped *room)
+{
+    return with_value(m, SLICE_EMPTY, room);
+}
+
+/* A consumer's delivery has two subjects, and subscribers see the stored one. */
+static bool has_chosen_subject(const struct share *s, const struct message *m)
+{
+    return stamp_is_chosen(s, m->subject) || stamp_is_chosen(s, m->shown);
+}
+
+struct message *stamp_published(const struct share *s, struct message *m, const char *value,
+                                struct stamped *room)
+{
+    return with_value(m, value != NULL && has_chosen_subject(s, m) ? slice_str(value) : SLICE_EMPTY, room);
+}
+
+struct message *stamp_from_leaf(const struct share *s, struct message *m, const char *value,
+                                struct stamped *room)
+{
+    return is_inbox(m->subject) ? unchanged(m, room) : stamp_published(s, m, value, room);
+}
+
+struct message *stamp_imported(const struct share *s, struct message *m, const struct share *from,
+                               slice before, struct stamped *room)
+{
+    slice earlier;
+    if (is_inbox(m->subject))
+        return unchanged(m, room);
+    if (from == NULL || !has_chosen_subject(s, m))
+        return stamp_removed(m, room);
+    struct codec_out value = {.grow = delivery_text_grow};
+    if ((stamp_is_chosen(from, before) || (m->shown.len > 0 && stamp_is_chosen(from, m->shown))) &&
+        codec_headers_get(m->hdr, SLICE_LIT(STAMP_HEADER), &earlier) && earlier.len > 0 &&
+        codec_headers_value_is_valid(earlier)) {
+        codec_out_put(&value, earlier);
+        codec_out_byte(&value, ' ');
+    }
+    codec_out_put(&value, SLICE_LIT("(account "));
+    stamp_put_name(&value, from->name);
+    codec_out_byte(&value, ')');
+    unchanged(m, room);
+    struct message *result = codec_out_ok(&value) ? with_value(m, codec_out_slice(&value), room) : NULL;
+    free(value.ptr);
+    return result;
+}
+
+void stamp_release(struct stamped *room)
+{
+    body_drop(room->message.body);
+    free(room->hdr.ptr);
+}

@@ -1,0 +1,102 @@
+#include "delivery/stamp_lines.h"
+
+#include "base/must.h"
+#include "codec/bytes.h"
+
+#include <midge/base64.h>
+#include <midge/headers.h>
+#include <stdio.h>
+
+static slice skip_blanks(slice text)
+{
+    while (text.len > 0 && text.ptr[0] <= ' ' && text.ptr[0] != '\r' && text.ptr[0] != '\n')
+        text = slice_from(text, 1);
+    return text;
+}
+
+/* If the text begins with this name and a colon, sets *value to the rest. Libraries differ in what they
+ * tolerate, so letter case and blanks do not count. */
+static bool begins_field(slice text, slice name, slice *value)
+{
+    text = skip_blanks(text);
+    if (!bytes_equal_folded(slice_first(text, name.len), name))
+        return false;
+    text = skip_blanks(slice_from(text, name.len));
+    *value = skip_blanks(slice_from(text, text.len > 0));
+    return slice_starts(text, SLICE_LIT(":"));
+}
+
+/* MQTT subscribers get Nmqtt-Property as the user property whose name it has in base64. */
+static bool begins_stamp(slice text)
+{
+    enum { NAME = sizeof STAMP_HEADER - 1, ENCODED = NAME / 3 * 4 };
+    static_assert(NAME % 3 == 0);
+    uint8_t name[ENCODED];
+    size_t len = 0, wrong_at;
+    slice value;
+    if (begins_field(text, SLICE_LIT(STAMP_HEADER), &value))
+        return true;
+    return begins_field(text, SLICE_LIT("Nmqtt-Property"), &value) && value.len > ENCODED &&
+           value.ptr[ENCODED] == ',' &&
+           codec_base64_decode(slice_first(value, ENCODED), CODEC_BASE64_STD, name, &len, &wrong_at) &&
+           bytes_equal_folded(slice_make(name, len), SLICE_LIT(STAMP_HEADER));
+}
+
+/* Some readers end a line at a bare CR or LF. */
+bool stamp_is_in(slice hdr)
+{
+    for (size_t at = 0; at < hdr.len; at++) {
+        if (hdr.ptr[at] != '\r' && hdr.ptr[at] != '\n' &&
+            (at == 0 || hdr.ptr[at - 1] == '\r' || hdr.ptr[at - 1] == '\n') &&
+            begins_stamp(slice_from(hdr, at)))
+            return true;
+    }
+    return false;
+}
+
+slice stamp_take_line(slice *rest)
+{
+    const uint8_t *end = rest->len == 0 ? NULL : memmem(rest->ptr, rest->len, "\r\n", 2);
+    const slice line = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
+    *rest = slice_from(*rest, end == NULL ? line.len : line.len + 2);
+    return line;
+}
+
+void stamp_put_lines(struct codec_out *out, slice lines, slice value)
+{
+    /* Only lines that end in CR LF are removed. The guards have read the block already, so no text that they
+     * took for a part of a value may become a header. */
+    for (slice line; (line = stamp_take_line(&lines)).len > 0;) {
+        if (stamp_is_in(line))
+            continue;
+        codec_out_put(out, line);
+        codec_out_put(out, SLICE_LIT("\r\n"));
+    }
+    /* The header is the last, so that no line of the publisher can continue it. */
+    if (value.len > 0)
+        codec_headers_field_unchecked(out, SLICE_LIT(STAMP_HEADER), value);
+}
+
+void stamp_put_name(struct codec_out *out, slice name)
+{
+    for (size_t i = 0; i < name.len; i++) {
+        const uint8_t c = name.ptr[i];
+        char escaped[sizeof "%00"];
+        if (c >= ' ' && c != 0x7f && c != '%' && c != '(' && (c != ' ' || (i > 0 && i + 1 < name.len))) {
+            codec_out_byte(out, (char)c);
+        } else {
+            snprintf(escaped, sizeof escaped, "%%%02X", c);
+            codec_out_put(out, slice_str(escaped));
+        }
+    }
+}
+
+char *stamp_value_new(slice name, const char *remark)
+{
+    char text[3 * STAMP_NAME_MAX];
+    struct codec_out out = codec_out_on(text, sizeof text);
+    if (name.len == 0 || name.len > STAMP_NAME_MAX)
+        return NULL;
+    stamp_put_name(&out, name);
+    return must_printf("%.*s%s%s", (int)out.len, text, remark[0] != '\0' ? " " : "", remark);
+}

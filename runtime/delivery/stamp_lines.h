@@ -1,0 +1,31 @@
+/* stamp_lines.h: finds, removes and writes the header line that names a publisher (stamp.h).
+ *
+ * The functions keep no state, and may run on any thread. They accept malformed header blocks, because the
+ * server passes those on to subscribers. */
+#ifndef DELIVERY_STAMP_LINES_H
+#define DELIVERY_STAMP_LINES_H
+
+#include <midge/memory.h>
+
+#define STAMP_HEADER "Midge-Publisher"
+
+/* A longer name gives no stamp. */
+enum { STAMP_NAME_MAX = 1024 };
+
+/* Returns whether any reader of headers might find the header in this block, or in these lines. */
+bool stamp_is_in(slice hdr);
+
+/* Returns the header's value for a user, which the caller frees, or NULL for an empty or too long name. The
+ * name is escaped, so that it cannot end in a remark such as " (leaf node)". `remark` may be empty. */
+char *stamp_value_new(slice name, const char *remark);
+
+/* Removes the first line from *rest, and returns it without its CR LF. */
+slice stamp_take_line(slice *rest);
+/* Appends the lines up to the first empty one, without the header, and then the header if there is a `value`.
+ */
+void stamp_put_lines(struct codec_out *out, slice lines, slice value);
+
+/* Appends the name, escaped as in a value. */
+void stamp_put_name(struct codec_out *out, slice name);
+
+#endif

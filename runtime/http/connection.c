@@ -1,0 +1,300 @@
+/* Reads the requests of one HTTP client, logs it in, and hands its socket back when it ends. */
+#include "base/duration.h"
+#include "base/must.h"
+#include "http/http_private.h"
+
+#include <openssl/crypto.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* Longer than the 60 to 90 seconds after which proxies and libraries drop an idle connection, so that they
+ * send no request into one that the server is closing. */
+#define IDLE_NS (120 * NS_PER_SECOND)
+/* A connection keeps the buffer of a message up to this size for the next one. */
+#define KEPT_BYTES 4096
+
+static const struct websocket_upgrade_config *config_of(const struct client *c)
+{
+    return client_settings(c->host)->upgrade;
+}
+
+/* ---- the end of a request ---- */
+
+static void on_deadline(void *client)
+{
+    struct client *c = client;
+    if (http_of(c)->phase == HTTP_IDLE)
+        client_close(c, CLOSE_STALE);
+    else
+        http_refuse(c, (struct http_response){.status = 408},
+                    "the request did not arrive within websocket.handshake_timeout");
+}
+
+static void set_deadline(struct client *c, int64_t after)
+{
+    net_arm(c->conn.loop, &http_of(c)->timer, c->conn.loop->now + after, on_deadline, c);
+}
+
+static void begin_request(struct client *c)
+{
+    const int64_t timeout = config_of(c)->timeout;
+    http_of(c)->phase = HTTP_HEAD;
+    set_deadline(c, timeout > 0 ? timeout : WEBSOCKET_UPGRADE_TIMEOUT_NS);
+}
+
+/* After an incomplete request, the start of the next one is unknown. */
+static bool must_close(const struct http *h)
+{
+    return h->phase != HTTP_WAITING || !h->request.keeps_alive;
+}
+
+static void end_request(struct client *c, bool closes)
+{
+    struct http *h = http_of(c);
+    h->has_unread_body = h->phase != HTTP_WAITING;
+    h->phase = HTTP_IDLE;
+    if (closes) {
+        client_close(c, h->has_unread_body ? CLOSE_PROTOCOL : CLOSE_CLIENT);
+        return;
+    }
+    if (h->message.cap > KEPT_BYTES) {
+        free(h->message.ptr);
+        h->message = (struct codec_out){.grow = delivery_text_grow};
+    }
+    set_deadline(c, IDLE_NS);
+    if (h->has_parked) {
+        h->has_parked = false;
+        net_conn_resume(&c->conn);
+    }
+}
+
+void http_answer(struct client *c, struct http_response r)
+{
+    r.closes |= must_close(http_of(c));
+    http_write_response(c, &r);
+    end_request(c, r.closes);
+}
+
+void http_refuse(struct client *c, struct http_response r, const char *format, ...)
+{
+    char cause[HTTP_CAUSE_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(cause, sizeof cause, format, args);
+    va_end(args);
+    r.closes |= must_close(http_of(c));
+    client_log(c, LOG_DBG, "HTTP request failed with %d: %s", r.status, cause);
+    http_write_error(c, r, cause);
+    end_request(c, r.closes);
+}
+
+/* ---- reading ---- */
+
+static void return_to_listener(struct client *c, slice unread)
+{
+    http_of(c)->phase = HTTP_IDLE;
+    http_of(c)->unread = unread;
+    client_close(c, CLOSE_CLIENT);
+}
+
+static void log_in(struct client *c, slice authorization)
+{
+    struct http *h = http_of(c);
+    struct codec_connect said;
+    uint8_t *room = must_malloc(authorization.len + 1);
+    codec_connect_defaults(&said);
+    said.verbose = said.pedantic = false;
+    h->authorization = must_text(authorization.ptr, authorization.len);
+    h->authorization_len = authorization.len;
+    if (http_credentials_read(authorization, room, &said))
+        client_login(c, &said);
+    else
+        http_refuse(c, (struct http_response){.status = 401},
+                    "Authorization must be \"Basic\" with a user and a password, or \"Bearer\" with a token");
+    free(room);
+}
+
+/* A proxy lets other people try theirs, so the time of the comparison must not tell how much was equal. */
+static bool has_same_credentials(const struct http *h, slice authorization)
+{
+    return h->authorization_len == authorization.len &&
+           CRYPTO_memcmp(h->authorization, slice_ptr(authorization), authorization.len) == 0;
+}
+
+/* Returns whether the message can grow by `more` bytes. Otherwise it refuses the request. */
+static bool has_room(struct client *c, uint64_t more)
+{
+    const struct http *h = http_of(c);
+    const uint64_t size = h->message.len - h->request.subject_len, most = client_max_payload(c);
+    if (!codec_out_ok(&h->message))
+        http_refuse(c, (struct http_response){.status = 503}, "out of memory");
+    else if (more > most || size + more > most)
+        http_refuse(c, (struct http_response){.status = 413},
+                    "the body and the headers exceed the max_payload of %u bytes", client_max_payload(c));
+    return !c->conn.closing;
+}
+
+/* Consumes the head if the body can follow. A head that waits for the login is read again after it. */
+static void read_head(struct client *c, slice *in)
+{
+    struct http *h = http_of(c);
+    const size_t len = websocket_head_end(*in, h->searched);
+    h->searched = len == 0 ? in->len : 0;
+    if ((len == 0 ? in->len : len) > WEBSOCKET_HEAD_MAX)
+        http_refuse(c, (struct http_response){.status = 431}, "the request head exceeds %d bytes",
+                    WEBSOCKET_HEAD_MAX);
+    if (len == 0 || c->conn.closing)
+        return;
+    const struct http_rules rules = {&config_of(c)->s, c->conn.tls != NULL,
+                                     client_settings(c->host)->max_control_line};
+    const struct http_request *r = &h->request;
+    h->message.len = 0;
+    h->request = http_request_read(&h->parser, slice_first(*in, len), &rules, &h->message);
+    if (!r->is_post || (h->authorization != NULL && !has_same_credentials(h, r->authorization)))
+        return_to_listener(c, *in);
+    else if (r->refusal != 0 && codec_out_ok(&h->message))
+        http_refuse(c, (struct http_response){.status = r->refusal}, "%s", r->cause);
+    else if (h->authorization == NULL && has_room(c, 0))
+        log_in(c, r->authorization);
+    if (c->conn.closing || c->conn.parked > 0 || !has_room(c, r->length))
+        return;
+    *in = slice_from(*in, len);
+    h->phase = HTTP_BODY;
+    if (r->expects_continue)
+        net_conn_send(&c->conn, SLICE_LIT("HTTP/1.1 100 Continue\r\n\r\n"));
+}
+
+static void read_body(struct client *c, slice *in)
+{
+    struct http *h = http_of(c);
+    struct codec_http_event e;
+    enum codec_rc rc;
+    while ((rc = codec_http_next(&h->parser, in, &e)) == CODEC_EVENT && e.kind != CODEC_HTTP_DONE) {
+        if (e.kind != CODEC_HTTP_DATA)
+            continue;
+        if (!has_room(c, e.data.len))
+            return;
+        codec_out_put(&h->message, e.data);
+    }
+    if (rc == CODEC_ERROR) {
+        http_refuse(c, (struct http_response){.status = 400}, "%s", codec_http_error_text(e.error.kind));
+    } else if (rc != CODEC_EVENT && in->len > WEBSOCKET_HEAD_MAX) {
+        http_refuse(c, (struct http_response){.status = 400}, "a line between the chunks is too long");
+    } else if (rc == CODEC_EVENT && has_room(c, 0)) {
+        h->phase = HTTP_WAITING;
+        http_begin_exchange(c);
+    }
+}
+
+static size_t on_bytes(struct client *c, slice all)
+{
+    struct http *h = http_of(c);
+    slice in = all;
+    delivery_begin_read(client_delivery(c));
+    while (in.len > 0 && h->phase != HTTP_WAITING && !c->conn.closing && c->conn.parked == 0 &&
+           !delivery_yields(client_delivery(c), &c->conn, in)) {
+        if (h->phase == HTTP_IDLE)
+            begin_request(c);
+        if (h->phase == HTTP_HEAD)
+            read_head(c, &in);
+        if (h->phase == HTTP_BODY)
+            read_body(c, &in);
+        if (h->phase == HTTP_HEAD || h->phase == HTTP_BODY)
+            break;
+    }
+    /* Parking costs two system calls, so it is left to senders that pipeline or may shut their side down. */
+    if (h->phase == HTTP_WAITING && !h->has_parked && (in.len > 0 || !h->request.keeps_alive)) {
+        h->has_parked = true;
+        net_conn_park(&c->conn);
+    }
+    return all.len - in.len;
+}
+
+/* ---- the client's life ---- */
+
+static void on_error(struct client *c, slice text)
+{
+    snprintf(http_of(c)->error, sizeof http_of(c)->error, "%.*s", LOG_SLICE(text));
+}
+
+/* Returns the status for a request that is open when the client closes, or 0 if nobody would read it. */
+static int status_of_close(enum close_reason why)
+{
+    switch (why) {
+    case CLOSE_CLIENT:
+    case CLOSE_READ:
+    case CLOSE_WRITE:
+    case CLOSE_SLOW_PENDING:
+    case CLOSE_SLOW_DEADLINE:
+        return 0;
+    case CLOSE_AUTH:
+    case CLOSE_AUTH_EXPIRED:
+    case CLOSE_REVOKED:
+    case CLOSE_MISSING_ACCOUNT:
+        return 401;
+    case CLOSE_TLS:
+    case CLOSE_PROXY_NOT_TRUSTED:
+    case CLOSE_PROXY_REQUIRED:
+        return 403;
+    default:
+        return 503;
+    }
+}
+
+static void last_words(struct client *c, enum close_reason why)
+{
+    struct http *h = http_of(c);
+    const int status = h->phase == HTTP_IDLE ? 0 : status_of_close(why);
+    net_disarm(c->conn.loop, &h->timer);
+    if (status != 0) {
+        /* A message that waits may have been published, so its sender must try again. */
+        const struct http_response r = {.status = h->phase == HTTP_WAITING ? 503 : status, .closes = true};
+        http_write_error(c, r, h->error[0] != '\0' ? h->error : close_reason_text(why));
+        h->has_unread_body = h->phase != HTTP_WAITING;
+    }
+    h->phase = HTTP_IDLE;
+    if (h->unread.len > 0)
+        websocket_take_back(h->listener, &c->conn, h->unread);
+    else if (h->has_unread_body)
+        websocket_drain(h->listener, &c->conn);
+}
+
+static void on_leaving(struct client *c, enum close_reason why)
+{
+    (void)why;
+    http_close_inbox(c);
+}
+
+static void on_free(struct client *c)
+{
+    struct http *h = http_of(c);
+    free(h->message.ptr);
+    free(h->authorization);
+    free(h);
+}
+
+void http_accept(struct client_host *host, const struct websocket_upgrade_host *listener,
+                 struct websocket_upgrade *d, const struct websocket_request *r)
+{
+    static const struct client_speech speech = {.bytes = on_bytes,
+                                                .error = on_error,
+                                                .last_words = last_words,
+                                                .leaving = on_leaving,
+                                                .free = on_free};
+    struct client *c = client_new();
+    if (!websocket_hand_over(d, r, &c->conn, &client_handler, client_settings(host)->max_pending)) {
+        free(c);
+        return;
+    }
+    struct http *h = must_malloc(sizeof *h);
+    *h = (struct http){.listener = listener, .message = {.grow = delivery_text_grow}};
+    c->own = h;
+    c->speech = &speech;
+    c->needs_secret = r->needs_secret;
+    client_begin(c, host, CLIENT_HTTP, r->forwarded);
+    /* Mappings and imports beyond this server must not turn the message into a call of the API. */
+    c->origin.unrequested = true;
+    begin_request(c);
+    client_begin_upgraded(c);
+}

@@ -1,0 +1,68 @@
+/* http_private.h: the state of one HTTP client, which the files of runtime/http share. */
+#ifndef HTTP_HTTP_PRIVATE_H
+#define HTTP_HTTP_PRIVATE_H
+
+#include "client/client_principal.h"
+#include "delivery/internal_sub.h"
+#include "http/http_publish.h"
+#include "http/request.h"
+
+enum http_phase {
+    HTTP_IDLE, /* No request is open. */
+    HTTP_HEAD, /* The head is incomplete, or waits for the login. */
+    HTTP_BODY,
+    HTTP_WAITING, /* The request is complete, and waits to be published or for its reply. */
+};
+
+enum { HTTP_CAUSE_MAX = 512 };
+
+struct http_inbox;
+
+struct http {
+    const struct websocket_upgrade_host *listener;
+    enum http_phase phase;
+    struct codec_http parser;
+    size_t searched; /* the bytes of an incomplete head that were searched for its end */
+    struct http_request request;
+    struct codec_out message; /* the subject, the header block and the body */
+    struct net_timer timer;   /* the deadline of the phase, or the next attempt to publish */
+    int64_t began;            /* when the request was complete */
+    uint64_t number;          /* of the request, which is the last token of its reply subject */
+    bool was_charged;         /* The request has passed the rate limit. */
+    bool has_stream;          /* This server knows a stream that takes the subject. */
+    bool has_parked;          /* Later requests stay unread until the response. */
+    struct http_inbox *inbox; /* NULL until a request needs a reply */
+    char *authorization;      /* what the client has logged in with; NULL before the login */
+    size_t authorization_len;
+    slice unread; /* While the client closes: the input with which the listener goes on. */
+    bool has_unread_body;
+    char error[HTTP_CAUSE_MAX]; /* the text of the last -ERR that a NATS client would have got */
+};
+
+static inline struct http *http_of(const struct client *c)
+{
+    return c->own;
+}
+
+/* response.c. These write a response, and do nothing else. */
+struct http_response {
+    int status;
+    slice type, body;
+    int64_t retry_ns; /* for Retry-After in a 429 or 503; 0 stands for a second */
+    bool closes;
+};
+void http_write_response(struct client *c, const struct http_response *);
+/* Writes {"error":{"code":STATUS,"description":CAUSE}} as the body of `r`. */
+void http_write_error(struct client *c, struct http_response r, const char *cause);
+
+/* connection.c. Both end the open request: the client goes on with the next one, or closes. */
+void http_answer(struct client *c, struct http_response r);
+[[gnu::format(printf, 3, 4)]] void http_refuse(struct client *c, struct http_response r, const char *format,
+                                               ...);
+
+/* exchange.c */
+/* Publishes the complete request, and responds now or later. */
+void http_begin_exchange(struct client *c);
+void http_close_inbox(struct client *c);
+
+#endif

@@ -1,0 +1,253 @@
+#include "http/request.h"
+
+#include "base/url.h"
+#include "codec/bytes.h"
+
+#include <midge/base64.h>
+#include <midge/duration.h>
+#include <midge/headers.h>
+#include <midge/subject.h>
+
+struct reading {
+    struct http_request r;
+    const struct http_rules *rules;
+    struct codec_out *message;
+    slice host, origin;
+    bool has_block, has_authorization, has_id, has_type;
+};
+
+/* Keeps the first refusal. */
+static void refuse(struct reading *at, int status, const char *cause)
+{
+    if (at->r.refusal != 0)
+        return;
+    at->r.refusal = status;
+    at->r.cause = cause;
+}
+
+static bool is(slice text, const char *word)
+{
+    return bytes_equal_folded(text, slice_str(word));
+}
+
+bool http_is_plain_text(slice text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if ((text.ptr[i] < ' ' && text.ptr[i] != '\t') || text.ptr[i] == 0x7f)
+            return false;
+    }
+    return true;
+}
+
+/* Returns the text before the first separator, and leaves the text after it in *rest. */
+static slice cut(slice *rest, char separator)
+{
+    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, separator, rest->len);
+    const slice first = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
+    *rest = end == NULL ? SLICE_EMPTY : slice_from(*rest, first.len + 1);
+    return first;
+}
+
+/* ---- the target ---- */
+
+static void read_subject(struct reading *at, slice escaped)
+{
+    const size_t start = at->message->len;
+    uint8_t *text = escaped.len == 0 ? NULL : codec_out_room(at->message, escaped.len);
+    size_t len = 0;
+    if (text == NULL) {
+        refuse(at, 400, "the path names no subject: post to /SUBJECT");
+        return;
+    }
+    const bool is_decoded = url_unescape(escaped, false, text, &len);
+    const slice subject = slice_make(text, is_decoded ? len : 0);
+    at->message->len = start + subject.len;
+    at->r.subject_len = subject.len;
+    if (!is_decoded)
+        refuse(at, 400, "the path has an invalid % escape");
+    else if (subject.len > at->rules->max_subject)
+        refuse(at, 414, "the subject is longer than max_control_line allows");
+    else if (!codec_subject_is_literal(subject) || !codec_subject_is_valid(subject) ||
+             !http_is_plain_text(subject))
+        refuse(at, 400, "the subject has a wildcard, an empty token, white space or a control character");
+}
+
+/* Other parameters are ignored, because senders of webhooks add their own. */
+static void read_query(struct reading *at, slice query)
+{
+    while (query.len > 0) {
+        slice value = cut(&query, '&'), unit;
+        const slice name = cut(&value, '=');
+        if (slice_eq_str(name, "timeout")) {
+            if (codec_duration_read(value, &at->r.timeout, &unit) != CODEC_DURATION_OK ||
+                at->r.timeout <= 0 || at->r.timeout > HTTP_TIMEOUT_MAX_NS)
+                refuse(at, 400, "timeout must be a duration such as 500ms or 10s, and at most 60s");
+        } else if (!slice_eq_str(name, "mode")) {
+            continue;
+        } else if (slice_eq_str(value, "publish")) {
+            at->r.mode = HTTP_PUBLISH;
+        } else if (slice_eq_str(value, "request")) {
+            at->r.mode = HTTP_REQUEST;
+        } else if (slice_eq_str(value, "stream")) {
+            at->r.mode = HTTP_STORE;
+        } else {
+            refuse(at, 400, "mode must be stream, publish or request");
+        }
+    }
+}
+
+static void read_start(struct reading *at, const struct codec_http_start *start)
+{
+    const bool is_path = slice_starts(start->target, SLICE_LIT("/"));
+    const struct url url = url_read(start->target, is_path ? URL_TARGET : URL_REFERENCE);
+    at->r.is_post = slice_eq_str(start->method, "POST");
+    at->r.is_version_10 = start->minor == 0;
+    read_subject(at, slice_starts(url.path, SLICE_LIT("/")) ? slice_from(url.path, 1) : SLICE_EMPTY);
+    read_query(at, url.query);
+}
+
+/* ---- headers ---- */
+
+const char *http_header_objection(slice name)
+{
+    static const char *const credentials[] = {"Authorization", "Proxy-Authorization", "Cookie"};
+    static const char *const prefixes[] = {"Midge-", "Nmqtt-", "Nats-Trace-", "Nats-Request-Info"};
+    if (!codec_headers_name_is_valid(name) || memchr(name.ptr, ' ', name.len) != NULL)
+        return "is not the name of a header";
+    if (memchr(name.ptr, '*', name.len) != NULL)
+        return "has a wildcard, but each header must be named";
+    for (size_t i = 0; i < sizeof credentials / sizeof credentials[0]; i++) {
+        if (is(name, credentials[i]))
+            return "holds credentials";
+    }
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (is(slice_first(name, strlen(prefixes[i])), prefixes[i]))
+            return "is the server's own";
+    }
+    return NULL;
+}
+
+static void pass_header(struct reading *at, slice name, slice value)
+{
+    if (!http_is_plain_text(value) || !codec_headers_value_is_valid(value)) {
+        refuse(at, 400, "the value of a header has a control character");
+        return;
+    }
+    if (!at->has_block)
+        codec_headers_begin(at->message, 0, SLICE_EMPTY);
+    at->has_block = true;
+    codec_headers_field(at->message, name, value);
+}
+
+static void expect_once(struct reading *at, bool *has, const char *cause)
+{
+    if (*has)
+        refuse(at, 400, cause);
+    *has = true;
+}
+
+static void read_id(struct reading *at, slice key)
+{
+    /* The IETF's draft makes the key a quoted string, and most senders leave the quotes out. */
+    if (key.len >= 2 && key.ptr[0] == '"' && key.ptr[key.len - 1] == '"')
+        key = slice_make(key.ptr + 1, key.len - 2);
+    expect_once(at, &at->has_id, "the request has more than one Idempotency-Key or Nats-Msg-Id");
+    if (key.len == 0)
+        refuse(at, 400, "the Idempotency-Key is empty");
+    pass_header(at, SLICE_LIT("Nats-Msg-Id"), key);
+}
+
+/* Returns the name as the configuration spells it, or an empty slice if it is not configured. */
+static slice configured_name(const struct websocket_settings *s, slice name)
+{
+    for (size_t i = 0; i < s->passed_header_count; i++) {
+        if (bytes_equal_folded(s->passed_headers[i], name))
+            return s->passed_headers[i];
+    }
+    return SLICE_EMPTY;
+}
+
+static void read_header(struct reading *at, const struct codec_http_header *h)
+{
+    const slice configured = configured_name(at->rules->listener, h->name);
+    if (h->id == CODEC_HTTP_HOST && at->host.len == 0)
+        at->host = h->value;
+    if (h->id == CODEC_HTTP_ORIGIN && at->origin.len == 0)
+        at->origin = h->value;
+    if (is(h->name, "Expect"))
+        at->r.expects_continue = is(h->value, "100-continue") && !at->r.is_version_10;
+    if (h->id == CODEC_HTTP_AUTHORIZATION) {
+        expect_once(at, &at->has_authorization, "the request has more than one Authorization");
+        at->r.authorization = h->value;
+    } else if (h->id == CODEC_HTTP_CONTENT_TYPE) {
+        expect_once(at, &at->has_type, "the request has more than one Content-Type");
+        pass_header(at, SLICE_LIT("Content-Type"), h->value);
+    } else if (is(h->name, "Idempotency-Key") || is(configured, "Nats-Msg-Id")) {
+        read_id(at, h->value);
+    } else if (configured.len > 0) {
+        pass_header(at, configured, h->value);
+    } else if (is(h->name, "Content-Encoding") && !is(h->value, "identity")) {
+        refuse(at, 415, "the body is encoded, and Content-Encoding is not in websocket.http_publish_headers");
+    }
+}
+
+static void read_end(struct reading *at, const struct codec_http_end *end)
+{
+    const char *cause = websocket_check_sender(at->host, at->origin, at->rules->has_tls, at->rules->listener);
+    if (cause != NULL)
+        refuse(at, 403, cause);
+    if (at->has_block)
+        codec_headers_end(at->message);
+    at->r.keeps_alive = end->keep_alive;
+    at->r.length = end->has_length ? end->length : 0;
+}
+
+struct http_request http_request_read(struct codec_http *parser, slice head, const struct http_rules *rules,
+                                      struct codec_out *message)
+{
+    struct reading at = {
+        .r = {.is_post = true, .timeout = HTTP_TIMEOUT_NS}, .rules = rules, .message = message};
+    struct codec_http_event e;
+    enum codec_rc rc;
+    const size_t start = message->len;
+    codec_http_init(parser, CODEC_HTTP_REQUESTS);
+    while ((rc = codec_http_next(parser, &head, &e)) == CODEC_EVENT && e.kind != CODEC_HTTP_END) {
+        if (e.kind == CODEC_HTTP_REQUEST)
+            read_start(&at, &e.start);
+        else
+            read_header(&at, &e.header);
+    }
+    if (rc == CODEC_EVENT)
+        read_end(&at, &e.end);
+    else
+        refuse(&at, 400, rc == CODEC_ERROR ? codec_http_error_text(e.error.kind) : "malformed HTTP request");
+    at.r.hdr_len = message->len - start - at.r.subject_len;
+    return at.r;
+}
+
+/* ---- credentials ---- */
+
+bool http_credentials_read(slice authorization, uint8_t *room, struct codec_connect *out)
+{
+    slice secret = authorization;
+    const slice scheme = cut(&secret, ' ');
+    size_t len = 0, wrong_at;
+    while (secret.len > 0 && secret.ptr[0] == ' ')
+        secret = slice_from(secret, 1);
+    if (authorization.len == 0)
+        return true;
+    if (is(scheme, "Basic") && codec_base64_decode(secret, CODEC_BASE64_STD, room, &len, &wrong_at)) {
+        secret = slice_make(room, len);
+        out->user = cut(&secret, ':');
+        /* A URL such as https://TOKEN@host sends the token as the user, as it does in NATS. */
+        if (secret.len == 0) {
+            secret = out->user;
+            out->user = SLICE_EMPTY;
+        }
+    } else if (!is(scheme, "Bearer")) {
+        return false;
+    }
+    /* The server's authentication mode decides whether the secret is a password, a token or a JWT. */
+    out->pass = out->auth_token = out->jwt = secret;
+    return secret.len > 0;
+}

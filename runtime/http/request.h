@@ -1,0 +1,55 @@
+/* request.h: turns the head of a POST into the subject and the headers of a message.
+ *
+ * The functions keep no state, and may run on any thread. */
+#ifndef HTTP_REQUEST_H
+#define HTTP_REQUEST_H
+
+#include "websocket/handshake.h"
+
+#include <midge/connect.h>
+#include <midge/http.h>
+#include <midge/memory.h>
+
+#define HTTP_TIMEOUT_NS     INT64_C(5000000000)
+#define HTTP_TIMEOUT_MAX_NS INT64_C(60000000000)
+
+enum http_mode {
+    HTTP_STORE,   /* The response follows a stream's PubAck. */
+    HTTP_PUBLISH, /* The response follows the publish. */
+    HTTP_REQUEST, /* The first reply becomes the response. */
+};
+
+struct http_rules {
+    const struct websocket_settings *listener;
+    bool has_tls;
+    size_t max_subject;
+};
+
+struct http_request {
+    int refusal;       /* an HTTP status; 0: the head is acceptable */
+    const char *cause; /* of the refusal; a static text */
+    bool is_post;      /* Otherwise the request is the listener's, and no other member has a meaning. */
+    bool expects_continue, keeps_alive, is_version_10;
+    enum http_mode mode;
+    int64_t timeout;     /* ns for which the server waits for the PubAck or the reply */
+    uint64_t length;     /* of the body; 0 if it is chunked */
+    slice authorization; /* points into the head */
+    size_t subject_len, hdr_len;
+};
+
+/* Parses a complete head, after which `parser` can go on with the body. Appends the subject and then the
+ * header block, which may be empty, to `message`. The caller checks `message` for a failed allocation. */
+struct http_request http_request_read(struct codec_http *parser, slice head, const struct http_rules *,
+                                      struct codec_out *message);
+
+/* Fills in the credentials from the value of an Authorization header, which may be empty. They point into
+ * that value or into `room`, which has its size. Returns false if the value is neither Basic nor Bearer. */
+bool http_credentials_read(slice authorization, uint8_t *room, struct codec_connect *out);
+
+/* Returns NULL if a configuration may pass this request header on to messages, and otherwise the reason. */
+const char *http_header_objection(slice name);
+
+/* Returns whether the text has no control character other than a tab. */
+bool http_is_plain_text(slice text);
+
+#endif
