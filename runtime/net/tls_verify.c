@@ -95,15 +95,25 @@ static void record_refusal(struct net_tls *t, X509_STORE_CTX *store, int error)
 
 /* ---- verification ---- */
 
-static bool has_signed(X509 *issuer, X509 *x)
+#if OPENSSL_VERSION_MAJOR >= 4
+typedef const X509 checked_certificate;
+#else
+typedef X509 checked_certificate;
+#endif
+
+static bool has_signed(X509 *issuer, checked_certificate *x)
 {
     return X509_check_issued(issuer, x) == X509_V_OK && X509_verify(x, X509_get0_pubkey(issuer)) == 1;
 }
 
 static bool is_current(X509_STORE_CTX *store, const X509 *x)
 {
+#if OPENSSL_VERSION_MAJOR >= 4
+    return X509_check_certificate_times(X509_STORE_CTX_get0_param(store), x, NULL) == 1;
+#else
     return X509_cmp_timeframe(X509_STORE_CTX_get0_param(store), X509_get0_notBefore(x),
                               X509_get0_notAfter(x)) == 0;
+#endif
 }
 
 /* Returns whether the peer has sent a current certificate with the name and key of `authority`. */
@@ -121,7 +131,7 @@ static bool peer_sent_renewal(X509_STORE_CTX *store, const X509 *authority)
 
 /* Returns a new reference to the trusted authority that signed x, or NULL. It prefers an authority that is
  * valid now. */
-static X509 *issuer_of(X509_STORE_CTX *store, X509 *x)
+static X509 *issuer_of(X509_STORE_CTX *store, checked_certificate *x)
 {
     STACK_OF(X509) *named = X509_STORE_CTX_get1_certs(store, X509_get_issuer_name(x));
     X509 *best = NULL;
@@ -207,7 +217,7 @@ static void read_roots(struct net_tls_context *ctx)
     pthread_mutex_unlock(&ctx->roots);
 }
 
-static int find_issuer(X509 **issuer, X509_STORE_CTX *store, X509 *x)
+static int find_issuer(X509 **issuer, X509_STORE_CTX *store, checked_certificate *x)
 {
     /* There is no session while OpenSSL builds the chain of the server's own certificate. */
     const struct net_tls *t = X509_STORE_CTX_get_app_data(store);
@@ -434,15 +444,15 @@ static bool trust_system(struct net_tls_context *ctx)
 
 /* Parses the authorities' extensions now. OpenSSL would parse them at their first use, in handshakes that may
  * run on several threads at once. */
-static void read_extensions(X509_STORE *store)
+static bool read_extensions(X509_STORE *store)
 {
-    STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(store);
-    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
-        X509 *authority = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
-        if (authority != NULL)
-            /* With purpose -1, the call only parses the extensions. */
-            (void)X509_check_purpose(authority, -1, 0);
-    }
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(store);
+    const bool is_listed = all != NULL;
+    for (int i = 0; i < sk_X509_num(all); i++)
+        /* With purpose -1, the call only parses the extensions. */
+        (void)X509_check_purpose(sk_X509_value(all, i), -1, 0);
+    sk_X509_pop_free(all, X509_free);
+    return is_listed;
 }
 
 static int by_digest(const void *a, const void *b)
@@ -453,15 +463,17 @@ static int by_digest(const void *a, const void *b)
 /* Returns false on allocation failure. */
 static bool list_authorities(struct net_tls_context *ctx)
 {
-    STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx->ssl));
-    ctx->authorities = must_calloc((size_t)sk_X509_OBJECT_num(objects) + 1, sizeof *ctx->authorities);
-    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
-        const X509 *x = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
-        if (x != NULL && X509_digest(x, EVP_sha256(), ctx->authorities[ctx->authority_count++], NULL) != 1)
-            return false;
-    }
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx->ssl));
+    if (all == NULL)
+        return false;
+    bool is_listed = true;
+    ctx->authorities = must_calloc((size_t)sk_X509_num(all) + 1, sizeof *ctx->authorities);
+    for (int i = 0; is_listed && i < sk_X509_num(all); i++)
+        is_listed = X509_digest(sk_X509_value(all, i), EVP_sha256(), ctx->authorities[ctx->authority_count++],
+                                NULL) == 1;
+    sk_X509_pop_free(all, X509_free);
     qsort(ctx->authorities, ctx->authority_count, sizeof *ctx->authorities, by_digest);
-    return true;
+    return is_listed;
 }
 
 bool net_tls_trust(struct net_tls_context *ctx, const char *ca_file)
@@ -470,10 +482,9 @@ bool net_tls_trust(struct net_tls_context *ctx, const char *ca_file)
     if (ca_file != NULL ? !load_authorities(ssl, ca_file) || !list_authorities(ctx) : !trust_system(ctx))
         return false;
     X509_STORE_set_get_issuer(SSL_CTX_get_cert_store(ssl), find_issuer);
-    read_extensions(SSL_CTX_get_cert_store(ssl));
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_cert_verify_callback(ssl, on_verify_certificate, NULL);
-    return true;
+    return read_extensions(SSL_CTX_get_cert_store(ssl));
 }
 
 /* ---- after a reload ---- */
