@@ -32,6 +32,7 @@ PAGES: dict[str, tuple[str, ...]] = {
     "docs/getting-started.md": (),
     "docs/jetstream.md": (),
     "docs/workers.md": ("node", "build/npm/node_modules/@nats-io/jetstream"),
+    "docs/buckets.md": ("node", "build/npm/node_modules/@nats-io/kv"),
     "docs/mirrors.md": (),
     "docs/pipeline.md": (),
     "docs/mqtt-websocket.md": ("mosquitto_pub", "mosquitto_sub"),

@@ -190,7 +190,7 @@ static void round_of(struct rot_world *m)
     rot_damage(m);
     if (m->report[0] != 0 || !rot_up(m))
         return;
-    /* Exemption "damaged last group, pending edits" (DISK-5): the start takes it for a torn write. */
+    /* Exemption "damaged last group, pending edits": the start takes it for a torn write. */
     if (rot_leaves_edits(m) && m->journal_hit && m->way == WAY_KILL && !storage_lost_claims(m->host.port)) {
         m->round = m->o->rounds;
         return;

@@ -66,7 +66,7 @@ static void on_help(void *ctx)
 
 /* ---- up and down ---- */
 
-/* Exemption "damaged journal, pending edits" (DISK-4): the replay ends at the damage, so
+/* Exemption "damaged journal, pending edits": the replay ends at the damage, so
  * a removed block may be back. The consumer may have an older state or lack its key, and starts again. */
 static void exempt_pending_edits(struct rot_stream *t)
 {

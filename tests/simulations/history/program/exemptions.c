@@ -170,7 +170,7 @@ static const struct exemption exemptions[] = {
     /* DISK-11: The removal of what a failed creation has left cannot be made durable either. */
     {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH "|^event . (stop|lame_duck)",
      {"^stream <S> .*during (failing|full)_disk.*inconclusive"}},
-    /* ORDER-11: A copy attaches again after a restore of either stream, and its origin then takes it for a new one. */
+    /* A copy attaches again after a restore of either stream, and its origin then takes it for a new one. */
     {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /(message|state)", "^api S.*REDRIVE",
      {"S .*'workqueue'", "^event (S|<S>) restore"}},
 };
