@@ -451,9 +451,8 @@ uint32_t client_publish_message(struct client *c, const struct message *m)
 }
 
 /* (The message is made for who wants it: its frame is no burden for those that nobody does.) */
-static __attribute__((noinline)) uint32_t give(struct client *c, const struct share *share,
-                                               const struct codec_client_pub *pub, slice subject,
-                                               slice payload, struct body *body)
+static __attribute__((noinline)) uint32_t give(struct client *c, const struct codec_client_pub *pub,
+                                               slice subject, slice payload, struct body *body)
 {
     struct message m = {.subject = subject,
                         .reply = pub->reply,
@@ -462,7 +461,7 @@ static __attribute__((noinline)) uint32_t give(struct client *c, const struct sh
                         .hdr_text = pub->hdr_text,
                         .size_text = pub->size_text,
                         .body = body};
-    return give_matched(c, share, &m);
+    return give_matched(c, account_share(c->principal.account), &m);
 }
 
 static inline __attribute__((always_inline)) void
@@ -473,7 +472,7 @@ publish_admitted(struct client *c, const struct share *share, const struct codec
         client_ok(c);
     uint32_t copies =
         delivery_has_interest(client_delivery(c), &c->origin, c->principal.account, share, subject)
-            ? give(c, share, pub, subject, payload, body)
+            ? give(c, pub, subject, payload, body)
             : 0;
     if (copies == 0 && pub->reply.len > 0 && c->no_responders && !c->conn.closing)
         send_no_responders(c, subject, pub->reply);
@@ -610,12 +609,10 @@ static inline __attribute__((always_inline)) bool is_allowed_in_run(struct clien
             (c->principal.perms == NULL || !may_be_call(c, share, subject)));
 }
 
-static bool has_plain_headers(const struct client *c, const struct share *share,
-                              const struct codec_client_pub *pub)
+static bool has_plain_headers(const struct client *c, const struct codec_client_pub *pub)
 {
     const slice hdr = slice_first(pub->payload, pub->hdr_size);
     return delivery_run_allows_headers(c->principal.account, hdr) &&
-           !(stamp_is_on(share) && stamp_is_in(hdr)) &&
            (c->principal.perms == NULL || !targets_are_in_headers(hdr));
 }
 
@@ -630,13 +627,26 @@ static inline __attribute__((always_inline)) bool next_is_plain(const struct cli
            (ev->kind == CODEC_CLIENT_PUB || ev->kind == CODEC_CLIENT_HPUB) && pub->payload_complete &&
            client_pub_line_is_plain(c, pub) &&
            (pub->reply.len == 0 || has_plain_reply(c, share, pub->subject, pub->reply)) &&
-           (pub->hdr_size == 0 || has_plain_headers(c, share, pub));
+           (pub->hdr_size == 0 || has_plain_headers(c, pub));
 }
 
 static enum mapping_kind mapping_of(const struct share *share, slice subject)
 {
     return share == NULL || share->mappings == NULL ? MAPPING_KEEPS
                                                     : account_mappings_kind(share->mappings, subject);
+}
+
+/* Returns how many of the first `n` messages neither get a stamp nor bring one. */
+static __attribute__((noinline)) size_t
+count_unstamped(const struct share *share, const struct codec_client_event *events, size_t n, slice mapped)
+{
+    for (size_t i = 0; i < n; i++) {
+        const struct codec_client_pub *pub = &events[i].pub;
+        if (stamp_is_chosen(share, mapped.len > 0 ? mapped : pub->subject) ||
+            stamp_is_in(slice_first(pub->payload, pub->hdr_size)))
+            return i;
+    }
+    return n;
 }
 
 /* Parses the messages of a run with a copy of the parser, and returns their number. If a mapping applies,
@@ -655,8 +665,7 @@ static size_t gather_run(struct client *c, slice in, struct codec_client_event e
     if (mapping == MAPPING_FIXED)
         *mapped = delivery_map_subject(d, share, first);
     const slice routed = mapping == MAPPING_FIXED ? *mapped : first;
-    if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_run(c, share, routed) ||
-        (stamp_is_on(share) && stamp_is_chosen(share, routed)))
+    if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_run(c, share, routed))
         return 0;
     /* The reply subjects of a run are judged by the subject that the client has sent. */
     if (mapping == MAPPING_FIXED && c->principal.perms != NULL && targets_is_jetstream_subject(routed) &&
@@ -665,7 +674,7 @@ static size_t gather_run(struct client *c, slice in, struct codec_client_event e
     const enum run_scope scope = delivery_run_begin(d, &c->origin, a, routed);
     if (scope == RUN_IMPOSSIBLE)
         return 0;
-    const bool may_vary = scope == RUN_MANY_SUBJECTS && mapping == MAPPING_KEEPS && !stamp_is_on(share);
+    const bool may_vary = scope == RUN_MANY_SUBJECTS && mapping == MAPPING_KEEPS;
     size_t n = 1;
     for (; n < RUN_MESSAGES_MAX && next_is_plain(c, share, &parser, &in, &events[n]); n++) {
         const slice subject = events[n].pub.subject;
@@ -674,7 +683,7 @@ static size_t gather_run(struct client *c, slice in, struct codec_client_event e
               is_allowed_in_run(c, share, subject) && mapping_of(share, subject) == MAPPING_KEEPS))
             break;
     }
-    return n;
+    return stamp_is_on(share) ? count_unstamped(share, events, n, *mapped) : n;
 }
 
 __attribute__((flatten)) size_t client_publish_run(struct client *c, slice *in)

@@ -18,7 +18,8 @@
 /* The time after which other servers have told this one of a stream that was just created. */
 #define SPREAD_NS (NS_PER_SECOND / 4)
 
-enum { INBOX_RANDOM = 15, INBOX_PREFIX = sizeof "_INBOX." + INBOX_RANDOM / 3 * 4, INBOX_MESSAGES = 64 };
+enum { INBOX_RANDOM = 15, INBOX_TOKEN = INBOX_RANDOM / 3 * 4, INBOX_MESSAGES = 64 };
+#define INBOX_PREFIX (sizeof "_INBOX." + INBOX_TOKEN)
 
 /* The server owns the subscription, so a sender needs no permission to subscribe for its PubAck. */
 struct http_inbox {
@@ -213,7 +214,7 @@ static bool on_reply(struct internal_sub *box, const struct internal_msg *m)
 static void open_inbox(struct client *c)
 {
     struct http_inbox *inbox = must_calloc(1, sizeof *inbox);
-    uint8_t random[INBOX_RANDOM], token[INBOX_RANDOM / 3 * 4];
+    uint8_t random[INBOX_RANDOM], token[INBOX_TOKEN];
     char pattern[INBOX_PREFIX + sizeof "*"];
     env_random(c->host->env, random, sizeof random);
     codec_base64_encode(slice_make(random, sizeof random), CODEC_BASE64_URL, token);

@@ -307,7 +307,8 @@ static void loop_main(void *arg)
     if (l->handler.start != NULL)
         l->handler.start(l->ctx);
     own_connection_loop = l->handler.is_worker ? NULL : l;
-    while (uv_run(&l->uv, UV_RUN_ONCE) != 0) {
+    /* Leaving libuv after each turn costs a hundred instructions, which a loop without JetStream saves. */
+    while (uv_run(&l->uv, l->wakes_workers ? UV_RUN_ONCE : UV_RUN_DEFAULT) != 0) {
         if (l->wakes_workers && !l->stopped)
             end_turn_and_borrow(l);
     }
@@ -375,6 +376,8 @@ static void real_loop_wake(struct env_loop *l)
 {
     struct real_loop *to = loop_of(l), *self = own_connection_loop;
     if (self != NULL && to->handler.is_worker && lender_is_open(&to->lender)) {
+        if (!self->wakes_workers)
+            uv_stop(&self->uv);
         self->wakes_workers = true;
         if (self->may_borrow && self->wanted == NULL) {
             self->wanted = to;

@@ -9,6 +9,8 @@
 #include "raft/raft.h"
 #include "store/format/bytes.h"
 
+#include <assert.h>
+
 struct proposals {
     struct byte_buf bytes; /* each entry follows its length as a u32 */
     size_t count;
@@ -47,6 +49,7 @@ static inline void proposals_discard(struct proposals *p, size_t at)
 /* Returns `count` entries that point into `bytes`. The caller frees the array. */
 static inline struct raft_entry *proposals_list(const struct proposals *p)
 {
+    assert(p->bytes.ptr != NULL);
     struct byte_reader r = byte_reader_of(buf_view(&p->bytes));
     struct raft_entry *list = must_malloc(p->count * sizeof *list);
     for (size_t i = 0; i < p->count; i++)
