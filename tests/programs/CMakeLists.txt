@@ -52,7 +52,7 @@ set_tests_properties(readme_builds PROPERTIES TIMEOUT 1800)
 
 midge_add_test(commands tests/programs/test_commands.py ${CMAKE_BINARY_DIR})
 set_tests_properties(commands PROPERTIES TIMEOUT 600)
-foreach(part everyday objects declare bench unrecovered risks looking replacing places descriptors why)
+foreach(part everyday objects declare bench unrecovered risks looking replacing places descriptors why inputs judge)
     midge_add_test(commands_${part} tests/programs/test_commands_${part}.py ${CMAKE_BINARY_DIR})
     set_tests_properties(commands_${part} PROPERTIES TIMEOUT 600)
 endforeach()

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """test_commands_declare.py BUILD: midge export and midge apply. With --all it tries 40 seeds instead of 2."""
+import difflib
 import json
 import os
 import pty
@@ -489,6 +490,38 @@ def generate(client, rng):
     client.call("$JS.API.STREAM.CREATE.S99", {"name": "S99", "subjects": ["o.*"], "retention": "workqueue"})
 
 
+def update_at_random(client, rng):
+    """Sends random updates, of which the server refuses some. They reach states that no creation does."""
+    def api(subject, body):
+        return json.loads(client.request("$JS.API." + subject, json.dumps(body).encode())[1])
+
+    for name in "KV_origin", "OBJ_origin":
+        client.call(f"$JS.API.STREAM.CREATE.{name}", {"name": name, "allow_direct": True})
+        for suffix, copy in ("mirror", {"mirror": {"name": name}}), ("source", {"sources": [{"name": name}]}):
+            client.call(f"$JS.API.STREAM.CREATE.{name}{suffix}", {"name": name + suffix, **copy})
+    items = list(everything(client).items())
+    for n in range(150):
+        key, c = rng.choice(items)
+        if isinstance(key, tuple):
+            c |= rng.choice([{"max_ack_pending": rng.choice([5, 5000])}, {"inactive_threshold": 0}, {"backoff": None},
+                             {"max_deliver": rng.choice([-1, 3])}, {"filter_subjects": None}, {"description": "new"},
+                             {"ack_wait": 7 * SECOND}])
+            api(f"CONSUMER.CREATE.{key[0]}.{key[1]}", {"stream_name": key[0], "config": c, "action": "update"})
+            continue
+        field, values = rng.choice([
+            ("mirror", [None]), ("mirror", [None]), ("sources", [None, [{"name": "KV_origin"}]]),
+            ("max_consumers", [-1, 1]),
+            ("subjects", [None, [f"new{n}.>"]]), ("retention", ["limits", "interest"]), ("discard", ["old", "new"]),
+            ("allow_direct", [True, False]), ("mirror_direct", [True, False]), ("max_msg_size", [-1, 100, 10**5]),
+            ("consumer_limits", [{}, {"max_ack_pending": 2000}, {"inactive_threshold": 10 * 86400 * SECOND}]),
+            ("max_age", [0, 86400 * SECOND]), ("subject_delete_marker_ttl", [0, 60 * SECOND]), ("first_seq", [0, 7]),
+            ("allow_msg_schedules", [True]), ("allow_atomic", [True]), ("deny_purge", [True]), ("republish", [None]),
+            ("sealed", [False, False, True]), ("allow_rollup_hdrs", [True, False]), ("max_msgs_per_subject", [-1, 3])])
+        changed = c | {field: rng.choice(values)}
+        if "error" not in api(f"STREAM.UPDATE.{key}", changed):
+            c.update(changed)
+
+
 def everything(client):
     """Returns the configurations as the server has them."""
     all = {}
@@ -521,6 +554,21 @@ def test_an_export_applies_to_the_same(p):
         for key, got in everything(Client(port)).items():
             assert got == expected.pop(key), (seed, got)
         assert not expected, seed
+        source.kill()
+        target.kill()
+
+
+def test_an_export_applies_after_updates(p):
+    for seed in range(40 if "--all" in sys.argv else 3):
+        source, port = p.serve(f"jetstream {{ store_dir: from{seed} }}")
+        client, rng = Client(port), random.Random(seed)
+        generate(client, rng)
+        update_at_random(client, rng)
+        exported = p.run("export")
+        assert apply(p, exported.encode("latin-1")).startswith("0 created, 0 updated"), seed
+        target, port = p.serve(f"jetstream {{ store_dir: to{seed} }}", name="t")
+        apply(p, exported.encode("latin-1"))
+        assert not (diff := "\n".join(difflib.unified_diff(exported.split("\n"), p.run("export").split("\n")))), diff
         source.kill()
         target.kill()
 

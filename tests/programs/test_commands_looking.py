@@ -127,6 +127,8 @@ def test_a_reader_without_gets(p):
     assert p.run("sub", "--stream", "I", "-rT", "--user", "puller") == "m\n"
     orphan(p, "I")
     assert "MSG.GET.I" in p.run("sub", "--stream", "I", "-rT", "--user", "puller", code=REFUSED)
+    p.run("consumer", "add", "I", "LATE", "--deliver", "new")
+    assert "MSG.GET.I" in p.run("sub", "--stream", "I", "-rT", "--user", "puller", code=REFUSED)
     assert p.json("stream", "info", "I")["state"]["messages"] == 1
 
 

@@ -20,7 +20,7 @@ def save(p, name, **members):
     (p.dir / f"nats/context/{name}.json").write_text(json.dumps({"url": p.env["NATS_URL"], **members}))
 
 
-def test_an_overridden_context_is_named_and_asked_about(p):
+def test_an_overridden_context_is_named_and_destroys_nothing(p):
     p.serve(ACCOUNTS)
     save(p, "staging", user="staging", password="s")
     purge = "--context", "staging", "stream", "purge", "S"
@@ -34,10 +34,17 @@ def test_an_overridden_context_is_named_and_asked_about(p):
     assert note in attempt(p, "--context", "staging", "stream", "ls").stderr
     (p.dir / "f").write_text("streams { S { max_msgs: 1 } }")
     for command in purge[2:], ("apply", "f"), ("stream", "edit", "S", "--max-msgs", 1), ("stream", "rm", "S"):
-        asked = attempt(p, *purge[:2], *command, "-f", answer="n")
-        assert asked.returncode == 1 and note in asked.stderr and "in account PROD" in asked.stderr, asked
-    in_script = attempt(p, *purge, "-f")
-    assert "Purged 1 messages" in in_script.stdout and note in in_script.stderr
+        for answer in None, "y":
+            run = attempt(p, *purge[:2], *command, "-f", answer=answer)
+            assert run.returncode == USAGE and note in run.stderr and "leads away" in run.stderr, run
+    assert attempt(p, *purge[:2], "stream", "edit", "S", "--deny-purge").returncode == USAGE
+    assert p.json("stream", "info", "S")["state"]["messages"] == 1
+    # A variable may complete a context that has no login, and renew a password.
+    save(p, "server")
+    assert "in account PROD" in attempt(p, "--context", "server", *purge[2:], "-f", answer="n").stderr
+    assert "Purged 1 messages" in p.run("--context", "server", *purge[2:], "-f")
+    save(p, "expired", user="prod", password="old")
+    p.run("--context", "expired", *purge[2:], "-f")
     p.env["NATS_SOCKS_PROXY"] = f"127.0.0.1:{p.port()}"
     assert "NATS_SOCKS_PROXY" in attempt(p, "rtt").stderr
 

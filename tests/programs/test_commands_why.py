@@ -389,13 +389,16 @@ def reset_and_unpin(p, count):
     p.run("stream", "add", "S", "--subjects", "s", "--replicas", count)
     (p.dir / "c.json").write_text(json.dumps({"ack_policy": "explicit", "priority_groups": ["g"],
                                               "priority_policy": "pinned_client", "priority_timeout": 3600 * 10**9}))
-    p.run("consumer", "add", "S", "C", "--config", "c.json")
+    p.run("consumer", "add", "S", "C", "--config", "c.json", "--wait", "1h")
     p.run("pub", "-J", "s", "{{Count}}", "--count", 3)
     second = p.json("stream", "get", "S", 2)["time"]
     for when, seq in ("2999-01-01T00:00:00Z", 4), ("1h", 1), (second, 2):
         assert p.run("consumer", "reset", "S", "C", "--time", when, "-f").split()[-1] == str(seq), when
     p.run("consumer", "reset", "S", "C", "--time", "yesterday", "-f", code=USAGE)
-    assert p.run("consumer", "next", "S", "C", "--raw") == "2\n"
+    # A worker that is killed leaves its pin behind.
+    killed = p.start("consumer", "next", "S", "C", "--raw", "--wait", "1h", ready=False)
+    assert killed.stdout.readline() == b"2\n"
+    killed.kill()
     p.run("consumer", "next", "S", "C", "--timeout", "1s", code=NO_REPLY)
     p.run("consumer", "unpin", "S", "C")
     assert p.run("consumer", "next", "S", "C", "--raw") == "3\n"

@@ -347,10 +347,10 @@ slice api_put_consumer(slice what, const char *stream, const char *name, slice c
     return api_check(api_try_put_consumer(stream, name, config, action), what);
 }
 
-void api_check_unchanged(const char *stream, const char *consumer, slice config)
+slice api_check_unchanged(const char *stream, const char *consumer, slice config)
 {
     if (question_is_skipped())
-        return;
+        return SLICE_EMPTY;
     slice what =
         consumer != NULL ? cli_format("consumer %s > %s", stream, consumer) : cli_format("stream %s", stream);
     slice now = api_call(what,
@@ -363,4 +363,5 @@ void api_check_unchanged(const char *stream, const char *consumer, slice config)
         cli_fail(CLI_FAILED,
                  "%.*s was changed by someone else meanwhile; nothing was sent, so run the command again",
                  CLI_S(what));
+    return now;
 }

@@ -64,8 +64,9 @@ void api_print_metadata(slice config);
 bool api_needs_midge(slice config);
 /* Fails if the configuration of the stream, or of its `consumer` if that is not NULL, differs from `config`.
  * Call it after a confirmation prompt, because an update sends a whole configuration and would undo a change
- * made meanwhile. It does nothing if prompts are skipped. */
-void api_check_unchanged(const char *stream, const char *consumer, slice config);
+ * made meanwhile. Returns the present info. If prompts are skipped it does nothing, and returns an empty
+ * slice. */
+slice api_check_unchanged(const char *stream, const char *consumer, slice config);
 /* Creates or updates a consumer, and returns its info. `action` is "create" or "update". */
 slice api_put_consumer(slice what, const char *stream, const char *name, slice config, const char *action);
 /* Like api_put_consumer, but the reply may hold an error. */

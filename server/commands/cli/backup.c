@@ -7,6 +7,7 @@
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/backup_earlier.h"
 #include "server/commands/cli/commands.h"
+#include "server/commands/cli/declare/config_file.h"
 #include "server/commands/cli/files.h"
 #include "server/commands/cli/interrupt.h"
 #include "server/commands/cli/json.h"
@@ -383,7 +384,7 @@ static slice without_members(slice json, const char *path, slice prefix)
 
 slice backup_config(const struct stream_backup *b)
 {
-    slice config = flags_apply(config_from_file(b->config));
+    slice config = flags_apply(config_file_of_stream(b->config));
     if (json_get_text(config, "placement.cluster").len + json_get_list(config, "placement.tags").len == 0)
         config = json_set(config, "placement", SLICE_EMPTY);
     /* This key is left over from an interrupted recovery. */

@@ -2,10 +2,19 @@
 
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
+#include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/output.h"
 #include "server/commands/cli/question.h"
 #include "server/commands/cli/stream_change.h"
+
+const struct flag bucket_origin_flags[] = {
+    {"mirror", FLAG_TEXT, "BUCKET", NULL, "mirror a bucket: NAME or NAME@DOMAIN"},
+    {"source", FLAG_TEXT, "BUCKET", NULL,
+     "take the entries of a bucket, named the same way; may be repeated"},
+    FLAG_FORCE,
+    FLAGS_END,
+};
 
 bool bucket_name_is_valid(const char *name)
 {
@@ -54,8 +63,13 @@ static slice with_flags(slice config)
 
 void bucket_add(enum bucket_kind kind)
 {
-    stream_create(cli_format("bucket %s", bucket_operand()),
-                  with_flags(bucket_config(kind, bucket_operand())));
+    slice config =
+        copies_with_flags(with_flags(bucket_config(kind, bucket_operand())), bucket_stream(kind, ""));
+    if (json_get(config, "mirror").len > 0)
+        config = json_set(config, "subjects", SLICE_EMPTY);
+    stream_create(
+        cli_format("bucket %s", operand(0)),
+        copies_with_transforms(bucket_stream(kind, operand(0)), SLICE_EMPTY, config, copies_origin_config));
     output_line("Bucket %s was created", operand(0));
 }
 

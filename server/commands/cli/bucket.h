@@ -3,7 +3,7 @@
 #ifndef SERVER_CLI_BUCKET_H
 #define SERVER_CLI_BUCKET_H
 
-#include "server/commands/cli/cli.h"
+#include "server/commands/cli/arguments.h"
 
 #define BUCKET_NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 /* The name of a bucket's stream is one of these prefixes, followed by the bucket's name. */
@@ -12,6 +12,9 @@
 
 enum { BUCKET_HISTORY_MAX = 64 };
 enum bucket_kind { BUCKET_KV, BUCKET_OBJECTS };
+
+/* The further flags of bucket_add. */
+extern const struct flag bucket_origin_flags[];
 
 bool bucket_name_is_valid(const char *name);
 /* Returns the first operand, and fails if it is not a valid bucket name. */

@@ -73,8 +73,4 @@ void run_backup(void);
 void run_verify_backup(void);
 void run_restore(void);
 
-/* stream.c: returns the JSON of the file that --config names, or `otherwise`. It may be an asset's whole
- * info. */
-slice config_from_file(slice otherwise);
-
 #endif

@@ -5,6 +5,7 @@
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/backoff.h"
 #include "server/commands/cli/commands.h"
+#include "server/commands/cli/declare/config_file.h"
 #include "server/commands/cli/declare/mistakes.h"
 #include "server/commands/cli/declare/risks.h"
 #include "server/commands/cli/json.h"
@@ -264,7 +265,7 @@ static void print_result(slice info, const char *done)
 
 static void run_add(void)
 {
-    slice config = with_flags(config_from_file(SLICE_LIT("{\"ack_policy\":\"explicit\"}")));
+    slice config = with_flags(config_file_of_consumer(SLICE_LIT("{\"ack_policy\":\"explicit\"}")));
     slice in_file =
         json_get_text(config, json_get_text(config, "durable_name").len > 0 ? "durable_name" : "name");
     if (operand(1) == NULL && in_file.len == 0)
@@ -276,6 +277,7 @@ static void run_add(void)
         json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
     operand_name(0, "stream");
     print_result(put_consumer(metadata_with_pin(config), "create"), "created");
+    mistakes_of_ack_wait(consumer_label(), config, config);
     note_mistakes(SLICE_EMPTY, config);
 }
 
@@ -319,7 +321,7 @@ static void check_removals(slice given, slice after, slice stored)
 static void run_edit(void)
 {
     slice info = consumer_call("INFO", SLICE_EMPTY), before = json_get(info, "config"),
-          given = metadata_keep_settings(before, config_from_file(before)),
+          given = metadata_keep_settings(before, config_file_of_consumer(before)),
           after = metadata_with_pin(with_flags(given));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff",
@@ -444,12 +446,15 @@ static void run_next(void)
     for (int64_t n = 0; n < count || count < 0; n++) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
-        if (!puller_next(&puller, &m))
+        if (!puller_next(&puller, &m)) {
+            puller_close(&puller);
             cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(consumer_label()),
                      CLI_S(output_duration(puller.wait)));
+        }
         print_and_ack(&m, !slice_eq_str(json_get_text(puller.config, "ack_policy"), "none"));
         cli_scope_end(outer);
     }
+    puller_close(&puller);
 }
 
 static void run_pause(void)

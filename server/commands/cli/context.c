@@ -62,7 +62,7 @@ static const char *existing_path_of(const char *name)
 
 static slice load(const char *name)
 {
-    return json_read_file(existing_path_of(name), SETTINGS_CONTEXT_MAX, CLI_FAILED);
+    return settings_context_of(json_read_file(existing_path_of(name), SETTINGS_CONTEXT_MAX, CLI_FAILED));
 }
 
 /* Replaces a file in one step. Only its owner may read it. */
@@ -313,8 +313,9 @@ static void run_ls(void)
         const char *name = cli_str(json_get_text(w.value, ""));
         slice context = cli_read_file(settings_path(cli_str(cli_format("context/%s" SUFFIX, name))),
                                       SETTINGS_CONTEXT_MAX);
-        slice about =
-            json_is_object(context) ? json_get_text(context, "description") : SLICE_LIT("(not JSON)");
+        const bool is_json = json_is_object(context);
+        context = settings_context_of(context);
+        slice about = is_json ? json_get_text(context, "description") : SLICE_LIT("(not JSON)");
         output_table_add(&t, (slice[]){slice_str(name), slice_str(is_selected(name) ? "yes" : ""),
                                        servers_of(context), about});
         all =

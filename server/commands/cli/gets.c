@@ -34,6 +34,20 @@ static void request_batch(const struct gets *g, size_t count, slice *replies)
     }
 }
 
+int64_t gets_last_sequence(const char *stream, slice filter, slice what)
+{
+    const slice reply = api_try(cli_format("STREAM.MSG.GET.%s", stream),
+                                json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(filter)));
+    if (api_error(reply) != API_NO_MESSAGE)
+        return json_get_int(api_check(reply, what), "message.seq");
+    if (!slice_eq_str(filter, ">"))
+        return 0;
+    /* For ">" a server looks only at the last sequence, whose message may have been removed. */
+    const int64_t of_one_token = gets_last_sequence(stream, SLICE_LIT("*"), what),
+                  of_several = gets_last_sequence(stream, SLICE_LIT("*.>"), what);
+    return of_one_token > of_several ? of_one_token : of_several;
+}
+
 static size_t least(size_t a, size_t b)
 {
     return a < b ? a : b;
@@ -42,13 +56,16 @@ static size_t least(size_t a, size_t b)
 size_t gets_next(struct gets *g, size_t most, slice **messages)
 {
     size_t wanted = g->width < WIDTH_MIN ? WIDTH_MIN : g->width, found = 0;
+    if (g->next > g->last)
+        return 0;
+    most = (uint64_t)(g->last - g->next) < most ? (size_t)(g->last - g->next) + 1 : most;
     size_t count = least(least(wanted, most), BYTES_MAX / (g->largest + 1) + 1);
     slice *replies = *messages = cli_alloc(count * sizeof *replies);
     request_batch(g, count, replies);
     for (size_t i = 0; i < count; i++) {
         slice message = json_get(replies[i], "message");
         int64_t seq = json_get_int(message, "seq");
-        if (seq < 1)
+        if (seq < 1 || seq > g->last)
             break;
         if (seq < g->next) /* An earlier request has returned the same message. */
             continue;

@@ -63,6 +63,8 @@ slice json_read_file(const char *path, size_t most, enum cli_exit code)
     struct codec_json_token t;
     enum codec_json_event e;
     size_t line = 1, column = 1;
+    if (slice_starts(text, SLICE_LIT("\xef\xbb\xbf"))) /* a UTF-8 byte order mark */
+        text = slice_from(text, 3);
     if (json_is_object(text))
         return text;
     codec_json_init(&p, text);

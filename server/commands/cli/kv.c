@@ -80,15 +80,16 @@ static slice subject_of(const char *key, bool pattern)
     return connection_subject(cli_str(cli_format("$KV.%s.%s", bucket_operand(), key)), pattern);
 }
 
+static slice bucket_mirror(void)
+{
+    return json_get(bucket_call(BUCKET_KV, bucket_operand(), "INFO", SLICE_EMPTY), "config.mirror");
+}
+
 /* Returns the subject under which the bucket stores a key. A mirror without transforms has those of its
  * origin. */
 static slice stored_subject_of(const char *key, bool pattern)
 {
-    slice own = subject_of(key, pattern);
-    slice mirror =
-        json_get(api_call(bucket_label(), cli_format("STREAM.INFO.KV_%s", bucket_operand()), SLICE_EMPTY),
-                 "config.mirror");
-    slice origin = json_get_text(mirror, "name");
+    slice own = subject_of(key, pattern), mirror = bucket_mirror(), origin = json_get_text(mirror, "name");
     if (!slice_starts(origin, SLICE_LIT("KV_")) || json_get(mirror, "subject_transforms").len > 0)
         return own;
     return cli_format("$KV.%.*s.%s", CLI_S(slice_from(origin, strlen("KV_"))), key);
@@ -133,7 +134,9 @@ static slice with_ttl(slice headers)
 static slice try_put(slice headers, slice value)
 {
     slice subject = subject_of(operand(1), false);
-    if (!slice_eq(subject, stored_subject_of(operand(1), false)))
+    const slice origin = json_get_text(bucket_mirror(), "name");
+    /* An origin of the same name has the same subjects, and may take the publish. */
+    if (origin.len > 0 && !slice_eq_str(origin, bucket_stream(BUCKET_KV, operand(0))))
         cli_fail(CLI_FAILED, "bucket %s is a mirror: change the key in its origin", bucket_operand());
     headers = with_ttl(headers);
     return api_try_publish(
@@ -475,6 +478,7 @@ static void run_history(void)
     subject_of(operand(1), false);
     struct reader_options o = reader_of(operand(1));
     o.policy = "all";
+    o.ends_as_begun = true;
     o.each = print_revision_entry;
     o.ctx = &shown;
     reader_run(&o);
@@ -536,7 +540,7 @@ static void run_watch(void)
 }
 
 const struct command kv_commands[] = {
-    {"add new", "BUCKET", run_add, add_flags, NULL, "Create a bucket.", NULL},
+    {"add new", "BUCKET", run_add, add_flags, bucket_origin_flags, "Create a bucket.", NULL},
     {"edit", "BUCKET", run_edit, add_flags, edit_flags, "Change a bucket's settings.", NULL},
     {"ls list", "[BUCKET] [PATTERN]", run_ls, ls_flags, NULL, "List the buckets, or the keys of one.", NULL},
     {"info status view", "BUCKET", run_info, json_flags, NULL, "Show a bucket's settings and size.", NULL},

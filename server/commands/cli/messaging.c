@@ -11,9 +11,11 @@
 #include "server/commands/cli/template.h"
 #include "server/commands/cli/translate.h"
 
+#include <midge/headers.h>
+#include <stdlib.h>
 #include <unistd.h>
 
-enum { FLUSH_EVERY = 4096 };
+enum { FLUSH_EVERY = 4096, STATUS_FIRST_ERROR = 400 };
 
 #define FLAG_RAW                                                           \
     {                                                                      \
@@ -265,18 +267,20 @@ static void read_stream(const char *policy)
     slice filter = connection_subject(operand(0) != NULL ? operand(0) : ">", true);
     const char *stream = chosen_stream(filter);
     connection_enable_reconnect();
-    reader_run(&(struct reader_options){.stream = stream,
-                                        .filter = filter,
-                                        .what = cli_format("stream %s", stream),
-                                        .policy = policy != NULL ? policy : "all",
-                                        .start_seq = (uint64_t)flag_number("start-sequence", 0),
-                                        .start_time = json_of_time(-flag_number("since", 0)),
-                                        .replay = "all",
-                                        .idle = flag_number("wait", 0),
-                                        .headers_only = flag_on("headers-only"),
-                                        .follows = !flag_on("terminate-at-end"),
-                                        .each = print_stored,
-                                        .ctx = &shown});
+    reader_run(
+        &(struct reader_options){.stream = stream,
+                                 .filter = filter,
+                                 .what = cli_format("stream %s", stream),
+                                 .policy = policy != NULL ? policy : "all",
+                                 .start_seq = (uint64_t)flag_number("start-sequence", 0),
+                                 .start_time = json_of_time(-flag_number("since", 0)),
+                                 .replay = "all",
+                                 .idle = flag_number("wait", 0),
+                                 .headers_only = flag_on("headers-only"),
+                                 .follows = !flag_on("terminate-at-end"),
+                                 .ends_as_begun = flag_on("terminate-at-end") && !flag_on("last-per-subject"),
+                                 .each = print_stored,
+                                 .ctx = &shown});
     if (shown < count && !flag_on("terminate-at-end"))
         cli_fail(CLI_NO_REPLY, "%lld of %lld messages came in time", (long long)shown, (long long)count);
 }
@@ -314,11 +318,27 @@ void run_sub(void)
     }
 }
 
-static void request_once(slice subject, slice headers, slice body)
+/* Returns the error that a service or the server reports in a reply's headers, or an empty slice. */
+static slice error_of(const struct nats_message *m)
+{
+    slice text = SLICE_EMPTY, code = SLICE_EMPTY;
+    if (m->status >= STATUS_FIRST_ERROR)
+        return cli_format("%.*s (%u)", CLI_S(m->description), m->status);
+    const bool has_text = codec_headers_get(m->headers, SLICE_LIT("Nats-Service-Error"), &text),
+               has_code = codec_headers_get(m->headers, SLICE_LIT("Nats-Service-Error-Code"), &code);
+    if (!has_text && !has_code)
+        return SLICE_EMPTY;
+    text = text.len > 0 ? text : SLICE_LIT("no description");
+    return code.len > 0 ? cli_format("%.*s (%.*s)", CLI_S(text), CLI_S(code)) : text;
+}
+
+/* Returns whether no reply was an error. */
+static bool request_once(slice subject, slice headers, slice body)
 {
     int64_t wanted = flag_number("replies", 1), got = 0;
     slice inbox = connection_inbox();
     struct nats_message m;
+    bool succeeded = true;
     connection_publish(subject, inbox, headers, body);
     for (int64_t deadline = connection_deadline();
          (got < wanted || wanted <= 0) && connection_await(inbox, &m, deadline); got++) {
@@ -331,21 +351,30 @@ static void request_once(slice subject, slice headers, slice body)
         else
             output_message(m.headers, translate(subject, m.payload));
         output_flush();
+        const slice error = error_of(&m);
+        if (error.len > 0)
+            cli_note("the reply on %.*s is an error: %.*s", CLI_S(subject), CLI_S(error));
+        succeeded = succeeded && error.len == 0;
     }
     if (got == 0 || got < wanted)
         cli_fail(CLI_NO_REPLY, "%s on %.*s within %.*s", got == 0 ? "no reply" : "too few replies",
                  CLI_S(subject), CLI_S(output_duration(settings_get()->timeout)));
+    return succeeded;
 }
 
 void run_request(void)
 {
     slice first = subject_of(1), headers = given_headers(), input = read_input();
+    bool succeeded = true;
     connection_info();
     for (int64_t n = 1; n <= flag_number("count", 1); n++) {
         struct arena *outer = cli_scope_begin();
-        request_once(n == 1 ? first : subject_of(n), template_fill(headers, n, NULL), body_of(input, n));
+        succeeded &=
+            request_once(n == 1 ? first : subject_of(n), template_fill(headers, n, NULL), body_of(input, n));
         cli_scope_end(outer);
     }
+    if (!succeeded)
+        exit(CLI_FAILED);
 }
 
 void run_reply(void)

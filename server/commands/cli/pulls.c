@@ -63,6 +63,25 @@ bool puller_next(struct puller *p, struct nats_message *m)
     return false;
 }
 
+static slice optional_call(const char *verb, slice body)
+{
+    return api_optional(api_subject(cli_format("CONSUMER.%s.%s.%s", verb, operand(0), operand(1))), body);
+}
+
+void puller_close(const struct puller *p)
+{
+    const slice info = p->pin[0] != '\0' ? optional_call("INFO", SLICE_EMPTY) : SLICE_EMPTY;
+    for (struct json_walk w = json_walk_of(json_get(info, "priority_groups")); json_next(&w);) {
+        if (!slice_eq_str(json_get_text(w.value, "pinned_client_id"), p->pin))
+            continue;
+        const slice reply =
+            optional_call("UNPIN", json_set(SLICE_LIT("{}"), "group", json_get(w.value, "group")));
+        if (reply.len == 0 || api_error(reply) != 0)
+            cli_note("warning: %.*s could not be unpinned, so other clients wait for its priority_timeout",
+                     CLI_S(consumer_label()));
+    }
+}
+
 bool puller_ack(const struct nats_message *m, slice ack)
 {
     struct nats_message confirmation;

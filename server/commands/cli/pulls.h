@@ -26,6 +26,9 @@ slice consumer_call(const char *verb, slice body);
 struct puller puller_open(void);
 /* Pulls one message, and repeats the pull during an election. Returns false if none came within `wait`. */
 bool puller_next(struct puller *, struct nats_message *);
+/* Gives up the pin of a priority group if the puller still has it, so that a worker need not wait for its
+ * timeout. */
+void puller_close(const struct puller *);
 /* Sends an ack of any kind. Returns whether the server has confirmed it. */
 bool puller_ack(const struct nats_message *, slice ack);
 

@@ -17,7 +17,8 @@ bool question_has_terminal(void)
 
 bool question_is_skipped(void)
 {
-    return flag_on("force") && !(settings_get()->overrides_context && question_has_terminal());
+    return flag_on("force") && !settings_get()->leaves_context &&
+           !(settings_get()->overrides_context && question_has_terminal());
 }
 
 /* Returns the description of the login's account for the prompt. If the user may not request its own info,
@@ -50,6 +51,10 @@ __attribute__((format(printf, 2, 0))) static void prompt_or_fail(bool names_plac
 {
     char what[QUESTION_MAX], answer[16];
     vsnprintf(what, sizeof what, fmt, args);
+    if (names_place && settings_get()->leaves_context)
+        cli_fail(CLI_USAGE,
+                 "a variable leads away from the context %s; unset it, or give its value as an option, to %s",
+                 settings_context_name(), what);
     if (!question_has_terminal())
         cli_fail(CLI_USAGE, "without a terminal, --force is needed to %s", what);
     fflush(stdout);

@@ -25,6 +25,7 @@ struct reader {
     int batch;                   /* The number of messages in one pull request. */
     int64_t active;              /* the time of the last message */
     uint64_t delivered;          /* The number of messages that the current consumer has delivered. */
+    int64_t left;                /* With ends_as_begun, the number of messages that are still to be read. */
     uint64_t next; /* The stream sequence at which the next consumer must start, or 0 to start by `policy`. */
 };
 
@@ -77,6 +78,7 @@ static int64_t create_consumer(struct reader *r)
         info = call_stream_api(r, "CONSUMER.CREATE", cli_format(".%016llx.%.*s", id, CLI_S(r->o->filter)),
                                json_set(request, "config.name", cli_format("\"%016llx\"", id)));
     }
+    r->left = r->again ? r->left : json_get_int(info, "num_pending");
     r->again = true;
     r->name = json_get_text(info, "name");
     r->delivered = 0;
@@ -96,7 +98,8 @@ static enum step handle_delivery(struct reader *r, const struct nats_message *m)
     r->delivered++;
     r->active = cli_now();
     r->next = place.stream_seq + 1;
-    return r->o->each(r->o->ctx, m, &place) && (r->o->follows || place.pending > 0) ? STEP_MORE : STEP_DONE;
+    const bool has_more = place.pending > 0 && (!r->o->ends_as_begun || --r->left > 0);
+    return r->o->each(r->o->ctx, m, &place) && (r->o->follows || has_more) ? STEP_MORE : STEP_DONE;
 }
 
 static enum step pull(struct reader *r, unsigned sid)

@@ -3,18 +3,20 @@
  * A work queue refuses a reader's consumer. An interest stream removes a message when its last consumer has
  * passed it, so there a reader would remove those that no other consumer needs, as after a restore. */
 #include "server/commands/cli/api.h"
-#include "server/commands/cli/declare/subjects.h"
+#include "server/commands/cli/declare/claims.h"
+#include "server/commands/cli/gets.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/reader_private.h"
 
 #define POLL_PAUSE (NS_PER_SECOND / 10)
 
-enum { POLLS_PER_CHECK = 10 };
+enum { POLLS_PER_CHECK = 10, COUNT_ATTEMPTS = 10 };
 
 struct position {
     struct reader_options *o;
     int64_t next;     /* the sequence to get; 0: by the start time */
     int64_t lasts_to; /* up to this sequence, only the last message of each subject counts */
+    int64_t end;      /* the last sequence when the reading began */
     int64_t created, active;
 };
 
@@ -23,30 +25,13 @@ static slice optional_stream_request(const struct reader_options *o, const char 
     return api_optional(api_subject(cli_format("%s.%s", verb, o->stream)), body);
 }
 
-/* Returns whether other consumers wait for every message of an interest stream. The counts of two consumers
- * add up only if their filters do not overlap. */
+/* Returns whether other consumers wait for every message of an interest stream. */
 static bool consumers_cover_all_messages(const struct reader_options *o, slice info)
 {
-    int64_t messages = json_get_int(info, "state.messages"), sum = 0;
-    slice consumers = messages > 0
-                          ? json_get(optional_stream_request(o, "CONSUMER.LIST", SLICE_EMPTY), "consumers")
-                          : SLICE_EMPTY;
-    struct owned_subjects filters = {.index.count = 0};
-    for (struct json_walk w = json_walk_of(consumers); json_next(&w);)
-        owned_subjects_add(&filters, subjects_filters_of(json_get(w.value, "config")), w.value.ptr);
-    for (struct json_walk w = json_walk_of(consumers); json_next(&w);) {
-        int64_t claimed =
-            api_sum(json_get_int(w.value, "num_pending"), json_get_int(w.value, "num_ack_pending"));
-        /* An ephemeral consumer may belong to another reader. */
-        if (json_get(w.value, "config.durable_name").len == 0)
-            continue;
-        if (claimed >= messages)
-            return true;
-        if (owned_subjects_find(&filters, subjects_filters_of(json_get(w.value, "config")),
-                                subject_owner_differs, w.value.ptr, NULL) == NULL)
-            sum = api_sum(sum, claimed);
-    }
-    return sum >= messages;
+    const int64_t messages = json_get_int(info, "state.messages");
+    return messages <= 0 ||
+           claims_at_least(json_get(optional_stream_request(o, "CONSUMER.LIST", SLICE_EMPTY), "consumers"),
+                           SLICE_LIT("[\">\"]")) >= messages;
 }
 
 static bool consumer_is_harmless(const struct reader_options *o, slice info)
@@ -72,8 +57,10 @@ static int64_t last_sequence_of(const struct reader_options *o, slice subject)
 static void start(struct position *p, slice info, const char *policy, int64_t sequence)
 {
     int64_t end = json_get_int(info, "state.last_seq"),
-            last = strcmp(policy, "last") == 0 ? last_sequence_of(p->o, p->o->filter) : 0;
+            last =
+                strcmp(policy, "last") == 0 ? gets_last_sequence(p->o->stream, p->o->filter, p->o->what) : 0;
     p->created = json_get_time(info, "created");
+    p->end = end;
     p->lasts_to = strcmp(policy, "last_per_subject") == 0 ? end : 0;
     p->next = sequence > 0 ? sequence
               : last > 0   ? last
@@ -91,7 +78,7 @@ static bool deliver_next_message(struct position *p, bool *done)
     slice stored = get(o, p->next > 0 ? json_set(request, "seq", json_of_int(p->next))
                                       : json_set(request, "start_time", o->start_time));
     int64_t seq = json_get_int(stored, "seq");
-    if (seq < 1 || seq < p->next)
+    if (seq < 1 || seq < p->next || (o->ends_as_begun && seq > p->end))
         return false;
     const struct nats_message m = {.subject = json_get_text(stored, "subject"),
                                    .headers = json_get_bytes(stored, "hdrs"),
@@ -120,18 +107,19 @@ static bool check_stream(struct position *p)
 }
 
 /* Returns whether the user lacks the permission for message gets, and so must read through a consumer. Fails
- * if the stream is a work queue or has no consumers. */
+ * unless that is known to remove nothing. Workers can finish messages between the counts of the stream and of
+ * its consumers, so those are compared several times. */
 static bool must_use_consumer(const struct reader_options *o, slice info)
 {
     if (optional_stream_request(o, "STREAM.MSG.GET", SLICE_LIT("{\"seq\":1}")).len > 0)
         return false;
-    if (slice_eq_str(json_get_text(info, "config.retention"), "workqueue") ||
-        (info.len > 0 && json_get_int(info, "state.consumer_count") == 0))
-        cli_fail(CLI_FAILED, "%.*s: reading it without removing messages needs the right to publish to %.*s",
-                 CLI_S(o->what), CLI_S(api_subject(cli_format("STREAM.MSG.GET.%s", o->stream))));
-    cli_note("warning: this user may not get messages, so it reads through a consumer; an interest stream "
-             "then removes those that no other consumer needs");
-    return true;
+    for (int i = 0; i < COUNT_ATTEMPTS && slice_eq_str(json_get_text(info, "config.retention"), "interest");
+         i++) {
+        if (consumer_is_harmless(o, optional_stream_request(o, "STREAM.INFO", SLICE_EMPTY)))
+            return true;
+    }
+    cli_fail(CLI_FAILED, "%.*s: reading it without removing messages needs the right to publish to %.*s",
+             CLI_S(o->what), CLI_S(api_subject(cli_format("STREAM.MSG.GET.%s", o->stream))));
 }
 
 bool reader_run_by_gets(struct reader_options *o)
@@ -144,7 +132,8 @@ bool reader_run_by_gets(struct reader_options *o)
         return false;
     /* The user may not read the stream's info, so the last sequence is taken from the last message. */
     if (info.len == 0)
-        info = cli_format("{\"state\":{\"last_seq\":%lld}}", (long long)last_sequence_of(o, SLICE_LIT(">")));
+        info = cli_format("{\"state\":{\"last_seq\":%lld}}",
+                          (long long)gets_last_sequence(o->stream, SLICE_LIT(">"), o->what));
     if (o->follows && slice_eq_str(json_get_text(info, "config.retention"), "workqueue"))
         cli_note("%.*s is a work queue, so a message that a worker finishes at once is not shown",
                  CLI_S(o->what));

@@ -5,6 +5,7 @@
 #include "server/commands/cli/table.h"
 #include "server/commands/cli/url_login.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -49,6 +50,18 @@ const char *settings_context_name(void)
     return name != NULL ? name : settings_name_in("context.txt");
 }
 
+slice settings_context_of(slice json)
+{
+    struct json_list all = json_list_new();
+    for (struct json_walk w = json_walk_of(json); json_next(&w);) {
+        uint8_t *key = cli_alloc(w.key.len + 1);
+        for (size_t i = 0; i < w.key.len; i++)
+            key[i] = (uint8_t)tolower(w.key.ptr[i]);
+        json_list_put(&all, slice_make(key, w.key.len), w.value);
+    }
+    return json_list_end_object(&all);
+}
+
 /* Returns the JSON of the context, or an empty slice if none is selected. */
 static slice read_context(void)
 {
@@ -59,7 +72,7 @@ static slice read_context(void)
         strchr(name, '/') != NULL ? name : settings_path(cli_str(cli_format("context/%s.json", name)));
     if (access(path, F_OK) != 0)
         cli_fail(CLI_USAGE, "there is no context \"%s\": %s is missing", name, path);
-    slice json = json_read_file(path, SETTINGS_CONTEXT_MAX, CLI_USAGE);
+    slice json = settings_context_of(json_read_file(path, SETTINGS_CONTEXT_MAX, CLI_USAGE));
     for (slice rest = SLICE_LIT("socks_proxy nsc"); rest.len > 0;) {
         const char *key = cli_str(cli_split(&rest, ' '));
         if (json_get_text(json, key).len > 0)
@@ -196,10 +209,22 @@ static const char *without_replaced_logins(const struct settings *s, slice conte
     return s->urls;
 }
 
-/* Warns of the variables that take the command to another server or account than the context has. Returns
- * whether --context names such a context. A password that the context lacks only completes its login, and so
- * does any server or login that a selected context lacks. */
-static bool note_overrides(const struct settings *s, slice context)
+/* Returns whether the variable of this key replaces the server or the user that the context names. Any other
+ * variable only completes its login, as a password does, or a token beside credentials. */
+static bool names_another_place(slice context, const char *key)
+{
+    if (names_have("url cert", slice_str(key)))
+        return json_get_text(context, key).len > 0;
+    if (names_have("token token_file", slice_str(key)))
+        return context_has_any(context, SLICE_LIT("user token token_file"));
+    return strcmp(key, "password") != 0 &&
+           context_has_any(context, SLICE_LIT("user token token_file creds nkey user_jwt user_seed"));
+}
+
+/* Warns of the variables that take the command to another server or account than the context has, and notes
+ * in the settings whether --context names that context. A password that the context lacks only completes its
+ * login, and so does any server or login that a selected context lacks. */
+static void note_overrides(struct settings *s, slice context)
 {
     const struct url_login in_url = url_login_first(json_get_text(context, "url"));
     if (in_url.user.len > 0)
@@ -233,6 +258,7 @@ static bool note_overrides(const struct settings *s, slice context)
             continue;
         names = cli_format("%.*s%s%s", CLI_S(names), count++ > 0 ? ", " : "", all[i].variable);
         server = server || i == 0;
+        s->leaves_context = s->leaves_context || (is_named && names_another_place(context, all[i].key));
     }
     if (count > 0)
         cli_note("%.*s %s the %s of the context %s", CLI_S(names), count == 1 ? "overrides" : "override",
@@ -240,7 +266,7 @@ static bool note_overrides(const struct settings *s, slice context)
                  : count == 1 ? "server"
                               : "server and the login",
                  settings_context_name());
-    return count > 0 && is_named;
+    s->overrides_context = count > 0 && is_named;
 }
 
 static void read_prefixes(struct settings *s, slice context)
@@ -277,7 +303,7 @@ const struct settings *settings_get(void)
     if (s.timeout <= 0)
         cli_fail(CLI_USAGE, "the timeout must be above 0");
     s.urls = setting("server", "NATS_URL", context, "url");
-    s.overrides_context = note_overrides(&s, context);
+    note_overrides(&s, context);
     s.urls = without_replaced_logins(&s, context);
     if (settings_variable("NATS_SOCKS_PROXY") != NULL)
         cli_note("warning: midge does not support NATS_SOCKS_PROXY, and connects directly");

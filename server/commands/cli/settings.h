@@ -19,9 +19,11 @@ struct settings {
     /* The prefix was given directly instead of as a domain, so it may lead to another account. */
     bool api_imported;
     bool tls_first;
-    bool overrides_context; /* a variable replaces the server or the login of the context that --context names
-                             */
-    int64_t timeout;        /* ns */
+    /* A variable replaces or supplies the server or the login of the context that --context names. */
+    bool overrides_context;
+    /* Such a variable names another server or user than the context does. */
+    bool leaves_context;
+    int64_t timeout; /* ns */
 };
 
 /* Returns the variable's value, or NULL if it is not set or empty. `name` may be NULL. */
@@ -39,6 +41,8 @@ enum { SETTINGS_CONTEXT_MAX = 1 << 20 }; /* bytes of a context's file */
 const char *settings_path(const char *name);
 /* Returns the context name that is stored in this file of the configuration directory, or NULL. */
 const char *settings_name_in(const char *file);
+/* Returns a context's JSON with its keys in lower case, because the `nats` tool reads them in any case. */
+slice settings_context_of(slice json);
 /* Returns the name of the context in use, or NULL. */
 const char *settings_context_name(void);
 

@@ -2,6 +2,8 @@
 #include "jetstream/config/tier_settings.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/commands.h"
+#include "server/commands/cli/declare/config_file.h"
+#include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/gets.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/output.h"
@@ -12,7 +14,7 @@
 
 #include <midge/duration.h>
 
-enum { CONFIG_MAX = 8 << 20, VIEW_COUNT = 10 };
+enum { VIEW_COUNT = 10 };
 
 static const struct flag config_flags[] = {
     {"subjects", FLAG_LIST, "LIST", "subjects", "the subjects that it stores (its name)"},
@@ -114,25 +116,6 @@ static slice info_of(const char *name)
     return api_call(stream_label(name), cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
 }
 
-slice config_from_file(slice otherwise)
-{
-    if (!flag_given("config"))
-        return otherwise;
-    slice json = json_read_file(flag_text("config"), CONFIG_MAX, CLI_USAGE);
-    return json_get(json, "config").len > 0 ? json_get(json, "config") : json;
-}
-
-static slice origin_of(const char *text)
-{
-    slice domain = slice_str(text);
-    if (json_is_object(domain))
-        return domain;
-    slice origin = json_set(SLICE_LIT("{}"), "name", json_of_text(cli_split(&domain, '@')));
-    if (domain.len == 0)
-        return origin;
-    return json_set(origin, "external.api", json_of_text(cli_format("$JS.%.*s.API", CLI_S(domain))));
-}
-
 /* Returns the configuration with the tier flags applied. A size of -1 or a duration of 0 removes its metadata
  * key. */
 static slice with_tier(slice config)
@@ -162,16 +145,7 @@ static slice with_tier(slice config)
 
 static slice with_flags(slice config)
 {
-    slice sources = SLICE_EMPTY;
-    const char *text;
-    for (size_t i = 0; (text = flag_text_at("source", i)) != NULL; i++)
-        sources = json_push(sources, origin_of(text));
-    if (sources.len > 0)
-        config = json_set(config, "sources", sources);
-    if (flag_given("mirror"))
-        config = json_set(config, "mirror",
-                          flag_text("mirror")[0] == '\0' ? SLICE_EMPTY : origin_of(flag_text("mirror")));
-    config = flags_apply(config);
+    config = flags_apply(copies_with_flags(config, ""));
     /* The server would put the stream's name in place of an empty list. */
     if (flag_given("subjects") && json_get_list(config, "subjects").len == 0 &&
         json_get(config, "sources").len + json_get(config, "mirror").len == 0)
@@ -284,7 +258,7 @@ static slice with_name(slice config, const char *name)
 
 static void run_add(void)
 {
-    slice config = with_flags(config_from_file(SLICE_LIT("{}")));
+    slice config = with_flags(config_file_of_stream(SLICE_LIT("{}")));
     const char *name =
         operand(0) != NULL ? operand_name(0, "stream") : cli_str(json_get_text(config, "name"));
     if (name[0] == '\0')
@@ -318,8 +292,8 @@ static void warn_of_inherited_denials(const char *name, slice config)
 static void run_copy(void)
 {
     const char *from = operand_name(0, "stream"), *name = operand_name(1, "stream");
-    slice original = json_set(json_get(info_of(from), "config"), "sealed", SLICE_EMPTY);
-    slice config = with_flags(config_from_file(inherited_config(original)));
+    slice original = stream_unsealed(json_get(info_of(from), "config"));
+    slice config = with_flags(config_file_of_stream(inherited_config(original)));
     bool copies = json_item_count(json_get(config, "sources")) > 0 || json_get(config, "mirror").len > 0;
     if (json_item_count(json_get(config, "subjects")) > 0 &&
         slice_eq(json_get(config, "subjects"), json_get(original, "subjects")))
@@ -427,8 +401,17 @@ static int64_t view_batches(struct gets *g, int64_t shown, int64_t count)
     return shown;
 }
 
-/* Message gets need no consumer, so this takes nothing from a work queue. A single get finds the start and
- * the end, and reports errors. */
+/* Returns the message that the request selects, or an empty slice if there is none. */
+static slice get_if_any(const char *name, slice request)
+{
+    const slice reply = api_try(cli_format("STREAM.MSG.GET.%s", name), request);
+    return api_error(reply) == API_NO_MESSAGE ? SLICE_EMPTY
+                                              : json_get(api_check(reply, stream_label(name)), "message");
+}
+
+/* Message gets need no consumer, so this takes nothing from a work queue. A single get finds the start, and
+ * reports errors. The view ends with the last message that existed when it began: a server audits each get
+ * that misses, so a view of those audits would otherwise feed itself. */
 static void run_view(void)
 {
     const char *name = operand_name(0, "stream");
@@ -438,22 +421,24 @@ static void run_view(void)
     if (operand(1) != NULL)
         count = operand_number(1, "COUNT");
     connection_enable_reconnect(); /* The server closes the connection while a pager blocks the output. */
-    for (bool more = true; more;) {
+    const int64_t last = gets_last_sequence(name, filter, stream_label(name));
+    for (bool more = last > 0; more && seq <= last;) {
         struct arena *outer = cli_scope_begin();
-        slice reply = api_try(cli_format("STREAM.MSG.GET.%s", name),
-                              shown == 0 && flag_given("since")
-                                  ? json_set(request, "start_time", json_of_time(-flag_number("since", 0)))
-                                  : json_set(request, "seq", json_of_int(seq > 0 ? seq : 1)));
-        more = api_error(reply) != API_NO_MESSAGE;
+        const slice message =
+            get_if_any(name, shown == 0 && flag_given("since")
+                                 ? json_set(request, "start_time", json_of_time(-flag_number("since", 0)))
+                                 : json_set(request, "seq", json_of_int(seq > 0 ? seq : 1)));
+        more = message.len > 0 && json_get_int(message, "seq") <= last;
         if (more) {
-            seq = api_sum(json_get_int(api_check(reply, stream_label(name)), "message.seq"), 1);
+            seq = api_sum(json_get_int(message, "seq"), 1);
             more = shown++ != count;
             if (more)
-                print_stored(json_get(reply, "message"));
+                print_stored(message);
             else
                 cli_note("more messages follow; --id %lld shows them", (long long)seq - 1);
         }
-        struct gets batches = {.stream = name, .filter = filter, .next = seq, .largest = reply.len};
+        struct gets batches = {
+            .stream = name, .filter = filter, .next = seq, .last = last, .largest = message.len};
         cli_scope_end(outer);
         if (more) {
             shown = view_batches(&batches, shown, count);
@@ -499,8 +484,8 @@ static void run_edit(void)
 {
     const char *name = operand_name(0, "stream");
     slice info = info_of(name),
-          given =
-              metadata_keep_settings(json_get(info, "config"), config_from_file(json_get(info, "config"))),
+          given = metadata_keep_settings(json_get(info, "config"),
+                                         config_file_of_stream(json_get(info, "config"))),
           updated = stream_update(stream_label(name), info, with_name(with_flags(given), name));
     print_result(updated.len == 0 && flag_on("json") && !flag_on("dry-run") ? info : updated, "updated");
 }

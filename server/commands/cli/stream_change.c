@@ -2,6 +2,7 @@
 
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
+#include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/declare/mistakes.h"
 #include "server/commands/cli/declare/risks.h"
 #include "server/commands/cli/metadata.h"
@@ -40,9 +41,23 @@ static void check_settings(slice title, slice before, slice after)
         cli_fail(CLI_FAILED, "%.*s: %.*s", CLI_S(title), CLI_S(why));
 }
 
+slice stream_creatable(slice config)
+{
+    return json_get(config, "mirror").len > 0 ? config : json_set(config, "mirror_direct", SLICE_EMPTY);
+}
+
+/* A seal sets discard new, which counters and schedules otherwise exclude. */
+slice stream_unsealed(slice config)
+{
+    if (json_get_bool(config, "sealed") &&
+        (json_get_bool(config, "allow_msg_counter") || json_get_bool(config, "allow_msg_schedules")))
+        config = json_set(config, "discard", SLICE_EMPTY);
+    return json_set(config, "sealed", SLICE_EMPTY);
+}
+
 slice stream_create(slice title, slice config)
 {
-    config = metadata_with_pin(config);
+    config = metadata_with_pin(flag_given("allow-mirror-direct") ? config : stream_creatable(config));
     check_settings(title, SLICE_EMPTY, config);
     stream_confirm_creation("create", title, config, SLICE_EMPTY);
     slice info = api_try(cli_format("STREAM.CREATE.%.*s", CLI_S(json_get_text(config, "name"))), config);
@@ -54,7 +69,7 @@ slice stream_update(slice title, slice info, slice after)
 {
     slice before = json_get(info, "config");
     const char *name = cli_str(json_get_text(before, "name"));
-    after = metadata_with_pin(after);
+    after = metadata_with_pin(copies_with_promoted_subjects(before, after));
     /* Keep the present mirror_direct, which follows the origin's setting. */
     if (json_get(after, "mirror").len > 0 && json_get(after, "mirror_direct").len == 0)
         after = json_set(after, "mirror_direct", json_get(before, "mirror_direct"));
@@ -66,13 +81,16 @@ slice stream_update(slice title, slice info, slice after)
         config_check_update(&streams, &changes, title);
     mistakes_of_stream(title, changes.before, changes.after);
     if (flag_on("dry-run") || !question_is_skipped()) {
-        const struct risks risks = risks_of_stream(&changes, info);
+        struct risks risks = risks_of_stream(&changes, info);
         if (flag_on("dry-run")) {
             risks_warn(&risks, title);
             return SLICE_EMPTY;
         }
-        if (risks_confirm(&risks, "change", title, RISKS_STOP))
-            api_check_unchanged(name, NULL, before);
+        for (bool asks = true; asks && risks_confirm(&risks, "change", title, RISKS_STOP);) {
+            const struct risks confirmed = risks;
+            risks = risks_of_stream(&changes, api_check_unchanged(name, NULL, before));
+            asks = risks_have_grown(&confirmed, &risks, title);
+        }
     }
     return api_call(title, cli_format("STREAM.UPDATE.%s", name), metadata_name_removals(before, after));
 }

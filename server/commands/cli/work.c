@@ -228,4 +228,5 @@ void run_work(void)
         }
         cli_scope_end(outer);
     }
+    puller_close(&puller);
 }

@@ -118,7 +118,7 @@ static void send_config(const struct item *item)
         return;
     }
     if (creates)
-        api_check(put_stream(item, "CREATE", json_set(item->wanted, "sealed", SLICE_EMPTY)), what);
+        api_check(put_stream(item, "CREATE", stream_creatable(stream_unsealed(item->wanted))), what);
     if (!creates || json_get_bool(item->wanted, "sealed"))
         api_check(put_stream(item, "UPDATE", item->wanted), what);
 }
@@ -149,11 +149,20 @@ static void warn_of_risks(const struct item *item)
     risks_warn(&item->risks, item_title(item));
 }
 
-static void check_unchanged(const struct item *item)
+/* Fails if someone has changed an item's configuration during the question. Returns whether the steps would
+ * now destroy more than the user has confirmed. */
+static bool needs_another_question(struct item *steps)
 {
-    if (item->changes.count > 0)
-        api_check_unchanged(item->stream, item->kind == ITEM_CONSUMER ? item->name : NULL,
-                            json_get(item->info, "config"));
+    bool grown = false;
+    for (struct item *step = steps; step != NULL; step = step->next_step) {
+        if (step->changes.count == 0)
+            continue;
+        const bool is_consumer = step->kind == ITEM_CONSUMER;
+        const slice info = api_check_unchanged(step->stream, is_consumer ? step->name : NULL,
+                                               json_get(step->info, "config"));
+        grown = (!is_consumer && !step->partial && declared_judge_again(step, info)) || grown;
+    }
+    return grown;
 }
 
 static void for_each(const struct item *steps, void (*visit)(const struct item *))
@@ -167,23 +176,23 @@ static void for_each(const struct item *steps, void (*visit)(const struct item *
 
 /* Shows the risky steps and prompts, or only warns of them. Without a terminal a seal also stops the command,
  * because a file is easily applied to the wrong stream. */
-static void confirm_risks(const struct item *steps)
+static void confirm_risks(struct item *steps)
 {
-    unsigned kinds = 0;
-    size_t risky = 0;
-    for (const struct item *step = steps; step != NULL; step = step->next_step) {
-        kinds |= step->risks.kinds;
-        risky += step->risks.kinds != 0;
-    }
-    if (kinds == 0 || question_is_skipped() ||
-        (!question_has_terminal() && (kinds & (RISKS_STOP | 1U << RISK_SEALS)) == 0)) {
-        for_each(steps, warn_of_risks);
-        return;
-    }
-    for_each(steps, show_risks);
-    question_confirm("apply %s, with the %s above", operand_count() == 1 ? operand(0) : "the files",
-                     risky == 1 ? "change" : "changes");
-    for_each(steps, check_unchanged);
+    do {
+        unsigned kinds = 0;
+        size_t risky = 0;
+        for (const struct item *step = steps; step != NULL; step = step->next_step) {
+            kinds |= step->risks.kinds;
+            risky += step->risks.kinds != 0;
+        }
+        if (!risks_need_question(kinds, RISKS_STOP | 1U << RISK_SEALS)) {
+            for_each(steps, warn_of_risks);
+            return;
+        }
+        for_each(steps, show_risks);
+        question_confirm("apply %s, with the %s above", operand_count() == 1 ? operand(0) : "the files",
+                         risky == 1 ? "change" : "changes");
+    } while (needs_another_question(steps));
 }
 
 /* Prints the items that no file declares, and returns their number. Ephemeral consumers and the streams of

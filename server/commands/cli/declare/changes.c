@@ -7,7 +7,7 @@
 
 enum { DEPTH_MAX = 4 };
 
-static bool is_unset(slice json)
+bool config_value_is_unset(slice json)
 {
     return json.len == 0 || names_have("null false 0 \"\" [] {}", json);
 }
@@ -43,7 +43,7 @@ static bool is_same(slice path, slice a, slice b)
         return same_set(a, b);
     if (names_have("opt_start_time mirror.opt_start_time", path) && json_get_time(a, "") != 0)
         return json_get_time(a, "") == json_get_time(b, "");
-    return is_unset(a) && is_unset(b);
+    return config_value_is_unset(a) && config_value_is_unset(b);
 }
 
 static bool is_object_or_absent(slice json)
@@ -79,7 +79,7 @@ static slice comparable(const struct config_kind *kind, slice config)
     slice filter = json_get(config, "filter_subject");
     if (kind->is_consumer)
         config = json_set(json_set(config, "name", SLICE_EMPTY), "pause_until", SLICE_EMPTY);
-    if (!is_unset(filter) && is_unset(json_get(config, "filter_subjects")))
+    if (!config_value_is_unset(filter) && config_value_is_unset(json_get(config, "filter_subjects")))
         config = json_set(json_set(config, "filter_subject", SLICE_EMPTY), "filter_subjects",
                           json_push(SLICE_EMPTY, filter));
     return json_format(config_readable(config_table(kind), config), 0);

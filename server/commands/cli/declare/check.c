@@ -1,5 +1,6 @@
 /* Checks the change of one item, and names the line at fault. */
 #include "server/commands/cli/arguments.h"
+#include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/declare/declare_private.h"
 #include "server/commands/cli/json.h"
 
@@ -32,8 +33,8 @@ void item_compare(struct item *item, const struct config_kind *kind)
 slice item_wanted(const struct item *item, slice declared)
 {
     slice before = item_present_config(item);
-    declared = item_complete_sources(item, before, declared);
     slice config = item->info.len == 0 ? item_new_config(item, declared) : item_merge(before, declared);
+    config = copies_with_promoted_subjects(before, config);
     int64_t age = json_get_int(declared, "max_age");
     if (age > 0 && age < json_get_int(config, "duplicate_window") &&
         json_get(declared, "duplicate_window").len == 0)
@@ -53,8 +54,7 @@ static bool is_possible(const struct item *item, const struct config_kind *kind,
  * such a field would otherwise never show. */
 static void note_kept_fields(const struct item *item, const struct config_kind *kind)
 {
-    slice fresh =
-        item_new_config(item, item_complete_sources(item, json_get(item->info, "config"), item->declared));
+    slice fresh = item_new_config(item, item->declared);
     const struct config_changes kept =
         config_compare(kind, kind->is_consumer ? config_inherit(kind->stream, fresh) : fresh, item->wanted);
     for (struct json_walk w = json_walk_of(kept.list); json_next(&w);) {

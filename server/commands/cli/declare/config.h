@@ -15,6 +15,9 @@ struct config_kind {
     const struct stream_config *(*find)(void *ctx, slice name); /* as in struct stream_rules; may be NULL */
 };
 
+/* A smaller duration without a unit is probably meant as seconds, and is refused. */
+#define CONFIG_PLAIN_DURATION_MIN (NS_PER_SECOND / 1000)
+
 /* ---- config.c ---- */
 
 const struct codec_json_table *config_table(const struct config_kind *);
@@ -42,6 +45,8 @@ struct config_changes {
     size_t count;
 };
 
+/* Returns whether the compact JSON is absent, null, false, zero or empty. */
+bool config_value_is_unset(slice json);
 /* Compares by meaning: defaults, formatting and the order of sets do not count. */
 struct config_changes config_compare(const struct config_kind *, slice before, slice after);
 /* Ends the command if the server would refuse the update. Only a dry run needs that. */

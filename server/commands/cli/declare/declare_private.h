@@ -49,9 +49,6 @@ slice item_title(const struct item *);
 struct item item_of_stream(const char *name);
 /* Returns the configuration that the declared fields give a new item. */
 slice item_new_config(const struct item *, slice declared);
-/* Returns `declared` with a transform for each source of a bucket, without which its keys cannot be read. A
- * source that `before` has without one stays so, because a transform would copy all its messages again. */
-slice item_complete_sources(const struct item *, slice before, slice declared);
 /* Returns the subject that a new interest stream has until its consumers exist. */
 slice item_placeholder(const struct item *);
 /* Returns the item's configuration on the server. If an interrupted apply has left the placeholder there, the
@@ -109,6 +106,9 @@ struct item **declared_read(struct item **end, const char *path);
 /* Compares the declared streams with the server and checks each change. Returns the steps, which `next_step`
  * links. */
 struct item *declared_plan(struct item *streams);
+/* Judges a step's change of an existing stream again by its present info. Returns whether it would now
+ * destroy more than the user has confirmed. */
+bool declared_judge_again(struct item *step, slice info);
 /* Returns the server's streams that the file does not have. Call it after declared_plan. */
 const struct item *declared_omitted(void);
 /* Prints a JSON object in the configuration language. */

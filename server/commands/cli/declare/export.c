@@ -2,6 +2,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/tier_settings.h"
 #include "server/commands/cli/commands.h"
+#include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/declare/declare_private.h"
 #include "server/commands/cli/json.h"
 
@@ -24,14 +25,14 @@ static slice without_state(const struct item *item, const struct config_kind *ki
 {
     for (struct json_walk w = json_walk_of(config); json_next(&w);) {
         bool unknown = config_field(config_table(kind), w.key) == NULL;
-        if (unknown && !names_have("null false 0 \"\" [] {}", w.value))
+        if (unknown && !config_value_is_unset(w.value))
             cli_note("%.*s: the field %.*s is unknown, and was left out", CLI_S(item_title(item)),
                      CLI_S(w.key));
         if (unknown || slice_eq_str(w.key, "pause_until") || slice_eq_str(w.value, "null"))
             config = json_set_key(config, w.key, SLICE_EMPTY);
     }
-    if (json_get(config, "mirror").len > 0 && json_get(config, "mirror.external").len == 0)
-        /* A mirror's mirror_direct follows its origin's setting. */
+    /* A local mirror's mirror_direct follows its origin's setting, and a promoted mirror's has no effect. */
+    if (json_get(config, "mirror.external").len == 0)
         config = json_set(config, "mirror_direct", SLICE_EMPTY);
     return json_set(config, "metadata." TIER_RECOVER_KEY, SLICE_EMPTY);
 }
@@ -59,6 +60,7 @@ static slice block_of(const struct item *item, const struct config_kind *kind, s
         slice fewer = json_set_key(declared, w.key, SLICE_EMPTY);
         declared = declared_fields_give_config(item, kind, fewer, config) ? fewer : declared;
     }
+    declared = copies_with_explicit_transforms(item->stream, declared);
     for (struct json_walk w = json_walk_of(config_readable(config_table(kind), declared)); json_next(&w);)
         block = json_set_key(block, item_key_of(item->kind, w.key), w.value);
     return block;
@@ -109,22 +111,75 @@ static slice take_object(struct codec_out *members)
 
 static struct codec_out blocks[ITEM_CONSUMER + 1];
 
-static void export_stream(const struct listed *stream)
+static bool is_exported(const struct listed *consumer)
+{
+    return !json_get_bool(consumer->config, "direct") && !json_get_bool(consumer->config, "sourcing");
+}
+
+static slice without_limit(const struct item *s, slice config, const char *limit, slice why)
+{
+    cli_note("warning: %.*s: %s was left out, because %.*s", CLI_S(item_title(s)), limit, CLI_S(why));
+    return json_set(config, limit, SLICE_EMPTY);
+}
+
+/* An update can set limits that the stream's consumers do not meet. A new stream would refuse those
+ * consumers, or change them. */
+static slice without_unmet_limits(const struct item *s, slice config, const struct listed *consumers)
+{
+    static const char *const inherited[] = {"max_ack_pending", "inactive_threshold"};
+    int64_t count = 0;
+    for (const struct listed *c = consumers; c->name.len > 0; c++) {
+        if (!is_exported(c))
+            continue;
+        count++;
+        for (size_t i = 0; i < sizeof inherited / sizeof inherited[0]; i++) {
+            const char *limit = cli_str(cli_format("consumer_limits.%s", inherited[i]));
+            const int64_t most = json_get_int(config, limit), own = json_get_int(c->config, inherited[i]);
+            if (most > 0 && (own == 0 || own > most))
+                config = without_limit(s, config, limit,
+                                       cli_format("consumer %.*s does not meet it", CLI_S(c->name)));
+        }
+    }
+    const int64_t most = json_get_int(config, "max_consumers");
+    return most > 0 && count > most
+               ? without_limit(s, config, "max_consumers", SLICE_LIT("it has more consumers"))
+               : config;
+}
+
+/* An origin's max_msg_size can be raised above that of its copy, but no such copy can be created. */
+static slice without_unmet_size(const struct item *s, slice config, const struct json_index *sizes)
+{
+    const slice mirror = json_get(config, "mirror");
+    const int64_t own = json_get_int(config, "max_msg_size");
+    for (struct json_walk w =
+             json_walk_of(mirror.len > 0 ? json_push(SLICE_EMPTY, mirror) : json_get(config, "sources"));
+         own > 0 && json_next(&w);) {
+        const slice origin = json_get_text(w.value, "name");
+        if (json_get(w.value, "external").len == 0 && json_get_int(json_index_get(sizes, origin), "") > own)
+            return without_limit(s, config, "max_msg_size",
+                                 cli_format("its origin %.*s takes larger messages", CLI_S(origin)));
+    }
+    return config;
+}
+
+/* `sizes` has the max_msg_size of each stream. */
+static void export_stream(const struct listed *stream, const struct json_index *sizes)
 {
     const char *name = cli_str(stream->name);
     const struct item s = item_of_stream(name);
-    for (const struct listed *c = sorted(item_infos(name), "durable_name"); c->name.len > 0; c++) {
-        if (json_get_bool(c->config, "direct") || json_get_bool(c->config, "sourcing"))
+    const struct listed *consumers = sorted(item_infos(name), "durable_name");
+    const slice config = without_unmet_limits(&s, without_unmet_size(&s, stream->config, sizes), consumers);
+    for (const struct listed *c = consumers; c->name.len > 0; c++) {
+        if (!is_exported(c))
             continue;
         struct arena *outer = cli_scope_begin();
         const struct item consumer = {.kind = ITEM_CONSUMER, .name = cli_str(c->name), .stream = name};
         append(&blocks[ITEM_CONSUMER], consumer.name,
-               block_of(&consumer, &(struct config_kind){.is_consumer = true, .stream = stream->config},
-                        c->config));
+               block_of(&consumer, &(struct config_kind){.is_consumer = true, .stream = config}, c->config));
         cli_scope_end(outer);
     }
     append(&blocks[s.kind], s.name,
-           json_set(block_of(&s, &(struct config_kind){.is_consumer = false}, stream->config),
+           json_set(block_of(&s, &(struct config_kind){.is_consumer = false}, config),
                     item_blocks[ITEM_CONSUMER], take_object(&blocks[ITEM_CONSUMER])));
 }
 
@@ -133,10 +188,15 @@ void run_export(void)
     slice all = SLICE_LIT("{}");
     for (size_t kind = 0; kind <= ITEM_CONSUMER; kind++)
         blocks[kind] = js_out();
-    for (const struct listed *s = sorted(item_infos(NULL), "name"); s->name.len > 0; s++) {
+    const struct listed *streams = sorted(item_infos(NULL), "name");
+    struct json_list listed_sizes = json_list_new();
+    for (const struct listed *s = streams; s->name.len > 0; s++)
+        json_list_put(&listed_sizes, s->name, json_of_int(json_get_int(s->config, "max_msg_size")));
+    const struct json_index sizes = json_index_of(json_list_end_object(&listed_sizes));
+    for (const struct listed *s = streams; s->name.len > 0; s++) {
         struct arena *outer = cli_scope_begin();
         if (!slice_starts(s->name, SLICE_LIT("$MQTT_")))
-            export_stream(s);
+            export_stream(s, &sizes);
         cli_scope_end(outer);
     }
     for (size_t kind = 0; kind < ITEM_CONSUMER; kind++)

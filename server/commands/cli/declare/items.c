@@ -41,43 +41,6 @@ slice item_merge(slice config, slice declared)
     return config;
 }
 
-/* Returns the transform by which client libraries give a source's keys to the bucket, or an empty slice. */
-static slice key_transform(const struct item *item, slice source)
-{
-    slice name = json_get_text(source, "name");
-    if (!slice_starts(name, SLICE_LIT(KV_PREFIX)) || json_get(source, "filter_subject").len > 0)
-        return SLICE_EMPTY;
-    slice from = cli_format("$KV.%.*s.>", CLI_S(slice_from(name, strlen(KV_PREFIX))));
-    slice transform = json_set(json_set(SLICE_LIT("{}"), "src", json_of_text(from)), "dest",
-                               json_of_text(cli_format("$KV.%s.>", item->name)));
-    return slice_eq_str(slice_from(name, strlen(KV_PREFIX)), item->name) ? SLICE_EMPTY
-                                                                         : json_push(SLICE_EMPTY, transform);
-}
-
-static bool has_plain_source(slice config, slice name)
-{
-    for (struct json_walk w = json_walk_of(json_get(config, "sources")); json_next(&w);) {
-        if (slice_eq(json_get_text(w.value, "name"), name) &&
-            json_item_count(json_get(w.value, "subject_transforms")) == 0)
-            return true;
-    }
-    return false;
-}
-
-slice item_complete_sources(const struct item *item, slice before, slice declared)
-{
-    struct json_list all = json_list_new();
-    if (item->kind != ITEM_BUCKET || json_item_count(json_get(declared, "sources")) == 0)
-        return declared;
-    for (struct json_walk w = json_walk_of(json_get(declared, "sources")); json_next(&w);) {
-        bool stays = json_get(w.value, "subject_transforms").len > 0 ||
-                     has_plain_source(before, json_get_text(w.value, "name"));
-        json_list_add(&all, stays ? w.value
-                                  : json_set(w.value, "subject_transforms", key_transform(item, w.value)));
-    }
-    return json_set(declared, "sources", json_list_end(&all));
-}
-
 slice item_new_config(const struct item *item, slice declared)
 {
     slice name = json_of_text(slice_str(item->name));

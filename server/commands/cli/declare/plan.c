@@ -2,6 +2,7 @@
 #include "base/names.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
+#include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/declare/declare_private.h"
 #include "server/commands/cli/declare/mistakes.h"
 #include "server/commands/cli/json.h"
@@ -228,6 +229,24 @@ static slice present_streams(const struct item *declared)
     return json_list_end(&found);
 }
 
+/* Implements copies_lookup. An origin that the file declares may not exist yet. */
+static slice planned_origin(slice source)
+{
+    const struct item *s = json_get_text(source, "external.api").len == 0
+                               ? names_get(&streams, json_get_text(source, "name"))
+                               : NULL;
+    return s == NULL         ? copies_origin_config(source)
+           : s->info.len > 0 ? json_get(s->info, "config")
+                             : item_new_config(s, s->declared);
+}
+
+bool declared_judge_again(struct item *step, slice info)
+{
+    const struct risks confirmed = step->risks;
+    step->risks = risks_of_planned_stream(&step->changes, info, planned_filters);
+    return risks_have_grown(&confirmed, &step->risks, item_title(step));
+}
+
 struct item *declared_plan(struct item *declared)
 {
     for (struct item *s = declared; s != NULL; s = s->next)
@@ -248,6 +267,9 @@ struct item *declared_plan(struct item *declared)
         s->info = w.value;
     }
     for (struct item *s = declared; s != NULL; s = s->next) {
+        if (s->kind != ITEM_STREAM)
+            s->declared =
+                copies_with_transforms(s->stream, json_get(s->info, "config"), s->declared, planned_origin);
         s->wanted = item_wanted(s, s->declared);
         parse(json_get(s->info, "config"), &s->present);
         parse(s->wanted, &s->planned);

@@ -2,11 +2,9 @@
 #include "base/spelling.h"
 #include "server/commands/cli/arguments.h"
 #include "server/commands/cli/bucket.h"
+#include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/declare/declare_private.h"
 #include "server/commands/cli/json.h"
-
-/* A smaller number without a unit is probably meant as seconds, and is refused. */
-#define PLAIN_DURATION_MIN (NS_PER_SECOND / 1000)
 
 __attribute__((noreturn)) static void refuse(const struct cfg_value *v, slice key, const char *wanted)
 {
@@ -62,7 +60,7 @@ static slice duration_of(const struct cfg_value *v, slice key)
     int64_t ns = 0;
     if (v->type == CFG_INTEGER && (v->integer == 0 || v->integer == -1))
         return json_of_int(0);
-    if (is_plain(v) && v->integer >= PLAIN_DURATION_MIN) /* nanoseconds, as the API writes them */
+    if (is_plain(v) && v->integer >= CONFIG_PLAIN_DURATION_MIN) /* nanoseconds, as the API writes them */
         return json_of_int(v->integer);
     if (v->type == CFG_STRING && !duration_read(v->string, &ns))
         refuse(v, key, "a duration such as \"30s\", \"1h30m\" or \"7d\"");
@@ -108,12 +106,12 @@ static slice metadata_of(const struct cfg_value *v, slice key)
 
 static slice block_of(const struct codec_json_table *, const struct cfg_value *, slice key, struct item *);
 
-/* Converts one value or list element to JSON. A mirror's or source's origin may be given by its name
- * alone. */
+/* Converts one value or list element to JSON. A mirror's or source's origin may be given as NAME or
+ * NAME@DOMAIN. */
 static slice element_of(const struct codec_json_field *f, const struct cfg_value *v, slice key)
 {
     if (f->table == &stream_source_table && v->type == CFG_STRING)
-        return json_set(SLICE_LIT("{}"), "name", text_of(v, key));
+        return copies_origin_of(v->string);
     if (f->table != NULL)
         return block_of(f->table, v, key, NULL);
     return f->type == CODEC_JSON_T_INTS ? number_of(f, v, key) : text_of(v, key);

@@ -1,13 +1,16 @@
 #include "server/commands/cli/declare/risks.h"
 
+#include "base/time_text.h"
 #include "interest/transform.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
+#include "server/commands/cli/declare/claims.h"
+#include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/declare/subjects.h"
 #include "server/commands/cli/output.h"
 #include "server/commands/cli/question.h"
+#include "server/commands/cli/settings.h"
 
-#include <midge/subject.h>
 #include <stdarg.h>
 
 enum { EFFECT_MAX = 512, PROBES_MAX = 16 };
@@ -15,10 +18,15 @@ enum { EFFECT_MAX = 512, PROBES_MAX = 16 };
 __attribute__((format(printf, 3, 4))) static void add_risk(struct risks *r, enum risk_kind kind,
                                                            const char *fmt, ...)
 {
-    static const char *const names[] = {"removes", "moves", "seals", "repeats", "final"};
-    static const char *const headlines[] = {"may remove messages", "takes messages out of a queue",
-                                            "seals it for good", "may copy messages again",
-                                            "cannot be undone"};
+    static const char *const names[] = {"removes", "moves",   "seals",  "repeats",
+                                        "final",   "refuses", "unknown"};
+    static const char *const headlines[] = {"may remove messages",
+                                            "takes messages out of a queue",
+                                            "seals it for good",
+                                            "may copy messages again",
+                                            "cannot be undone",
+                                            "makes it refuse new messages",
+                                            "may take messages out of a queue"};
     char text[EFFECT_MAX];
     va_list args;
     va_start(args, fmt);
@@ -48,43 +56,101 @@ static bool has_word(slice json, const char *path, const char *word)
 
 /* ---- limits ---- */
 
-/* Returns whether a lowered limit removes nothing. A stream with discard new loses only what exceeds the
- * limit when it is set. The factor of two is a margin for the messages that arrive until then. */
-static bool is_harmless(const struct config_changes *c, int64_t used, int64_t limit)
+static long long excess(int64_t used, int64_t limit)
 {
-    return has_word(c->after, "discard", "new") && used <= limit / 2;
+    return limit > 0 && used > limit ? used - limit : 0;
+}
+
+static void count_removed(struct risks *r, int64_t messages)
+{
+    r->removed = api_sum(r->removed, messages);
+}
+
+/* With discard new, max_msgs and max_bytes remove nothing, however much the stream has. */
+static void add_refusal_risks(struct risks *r, const struct config_changes *c, slice info)
+{
+    const long long messages = json_get_int(info, "state.messages"),
+                    bytes = json_get_int(info, "state.bytes"), most = json_get_int(c->after, "max_msgs"),
+                    most_bytes = json_get_int(c->after, "max_bytes");
+    if (is_lowered(c, "max_msgs") && messages >= most)
+        add_risk(r, RISK_REFUSES,
+                 "it keeps all its %lld messages, and refuses new ones until it has fewer than %lld",
+                 messages, most);
+    if (is_lowered(c, "max_bytes") && bytes >= most_bytes)
+        add_risk(r, RISK_REFUSES,
+                 "it keeps all its %.*s, and refuses new messages until it has less than %.*s",
+                 CLI_S(output_size(bytes)), CLI_S(output_size(most_bytes)));
+}
+
+/* With discard old they take effect at once, also if only the policy changes. */
+static void add_eviction_risks(struct risks *r, const struct config_changes *c, slice info)
+{
+    const long long messages = json_get_int(info, "state.messages"),
+                    bytes = json_get_int(info, "state.bytes"), most = json_get_int(c->after, "max_msgs"),
+                    most_bytes = json_get_int(c->after, "max_bytes");
+    const bool begins = has_word(c->before, "discard", "new");
+    if (is_lowered(c, "max_msgs") || (begins && excess(messages, most) > 0)) {
+        add_risk(r, RISK_REMOVES,
+                 "max_msgs removes %lld of its %lld messages now, and it never keeps more than %lld",
+                 excess(messages, most), messages, most);
+        count_removed(r, excess(messages, most));
+    }
+    if (is_lowered(c, "max_bytes") || (begins && excess(bytes, most_bytes) > 0)) {
+        add_risk(r, RISK_REMOVES,
+                 "max_bytes removes %s%.*s of its %.*s now, and it never keeps more than %.*s",
+                 bytes > most_bytes ? "at least " : "", CLI_S(output_size(excess(bytes, most_bytes))),
+                 CLI_S(output_size(bytes)), CLI_S(output_size(most_bytes)));
+        if (bytes > most_bytes && messages > 0 && bytes >= messages)
+            count_removed(r, excess(bytes, most_bytes) / (bytes / messages) + 1);
+    }
+}
+
+/* Returns a text such as "12" or "up to 12" for the messages that are older than `age`. */
+static slice count_older(struct risks *r, slice info, int64_t age)
+{
+    const int64_t messages = json_get_int(info, "state.messages"), now = json_get_time(info, "ts");
+    if (messages <= 0 || now - json_get_time(info, "state.first_ts") < age)
+        return SLICE_LIT("0");
+    /* The server's clock decides, and it may differ from ours. */
+    char time[TIME_TEXT_MAX];
+    const slice reply = api_optional(
+        api_subject(cli_format("STREAM.MSG.GET.%.*s", CLI_S(json_get_text(info, "config.name")))),
+        json_set(SLICE_LIT("{}"), "start_time", json_of_text(time_text(now - age, time))));
+    const int64_t kept = json_get_int(reply, "message.seq"),
+                  span = kept > 0 ? excess(kept, json_get_int(info, "state.first_seq")) : messages,
+                  count = span < messages ? span : messages;
+    /* A message's own TTL can outlast max_age, and so can an unfinished job of a queue. */
+    const bool is_exact =
+        (kept > 0 ? json_get_int(info, "state.num_deleted") == 0 : api_error(reply) == API_NO_MESSAGE) &&
+        has_word(info, "config.retention", "limits") && !json_get_bool(info, "config.allow_msg_ttl");
+    count_removed(r, count);
+    return cli_format("%s%lld", is_exact ? "" : "up to ", (long long)count);
 }
 
 static void add_limit_risks(struct risks *r, const struct config_changes *c, slice info)
 {
-    long long messages = json_get_int(info, "state.messages"), bytes = json_get_int(info, "state.bytes"),
-              most = json_get_int(c->after, "max_msgs"), most_bytes = json_get_int(c->after, "max_bytes"),
-              each = json_get_int(c->after, "max_msgs_per_subject"),
-              subjects = json_get_int(info, "state.num_subjects");
-    int64_t age = json_get_int(c->after, "max_age"), first = json_get_time(info, "state.first_ts"),
-            now = json_get_time(info, "ts");
-    if (is_lowered(c, "max_msgs") && !is_harmless(c, messages, most))
+    const long long messages = json_get_int(info, "state.messages"),
+                    most = json_get_int(c->after, "max_msgs"),
+                    most_bytes = json_get_int(c->after, "max_bytes"),
+                    each = json_get_int(c->after, "max_msgs_per_subject"),
+                    subjects = json_get_int(info, "state.num_subjects");
+    const int64_t age = json_get_int(c->after, "max_age");
+    (has_word(c->after, "discard", "new") ? add_refusal_risks : add_eviction_risks)(r, c, info);
+    if (is_lowered(c, "max_age")) {
+        const slice older = count_older(r, info, age);
         add_risk(r, RISK_REMOVES,
-                 "max_msgs removes %lld of its %lld messages now, and it never keeps more than %lld",
-                 messages > most ? messages - most : 0, messages, most);
-    if (is_lowered(c, "max_bytes") && !is_harmless(c, bytes, most_bytes))
-        add_risk(r, RISK_REMOVES, "max_bytes removes %.*s of its %.*s now, and it never keeps more than %.*s",
-                 CLI_S(output_size(bytes > most_bytes ? bytes - most_bytes : 0)), CLI_S(output_size(bytes)),
-                 CLI_S(output_size(most_bytes)));
-    if (is_lowered(c, "max_age"))
-        add_risk(
-            r, RISK_REMOVES, "max_age removes each message at the age of %.*s; it has %lld messages%s",
-            CLI_S(output_duration(age)), messages,
-            messages > 0 && now > first
-                ? cli_str(cli_format(", and the oldest is %.*s old",
-                                     CLI_S(output_duration((now - first) / NS_PER_SECOND * NS_PER_SECOND))))
-                : "");
-    if (is_lowered(c, "max_msgs_per_subject"))
+                 "max_age removes %.*s of its %lld messages now, and each at the age of %.*s", CLI_S(older),
+                 messages, CLI_S(output_duration(age)));
+    }
+    if (is_lowered(c, "max_msgs_per_subject")) {
+        const long long least = subjects > 0 && each <= messages / subjects ? messages - each * subjects : 0;
         add_risk(
             r, RISK_REMOVES,
             "max_msgs_per_subject keeps only the last %lld of each subject, and removes at least %lld of its "
             "%lld messages now",
-            each, subjects > 0 && each <= messages / subjects ? messages - each * subjects : 0, messages);
+            each, least, messages);
+        count_removed(r, least);
+    }
     if (has_word(c->after, "retention", "interest") && !has_word(c->before, "retention", "interest"))
         add_risk(r, RISK_REMOVES,
                  "interest retention removes those of its %lld messages that no consumer still needs",
@@ -164,16 +230,6 @@ static struct json_index index_of(slice sources, slice (*key_of)(slice))
     return json_index_of(json_list_end_object(&all));
 }
 
-/* Sends an API request about the source's origin. Returns the reply, or an empty slice if there is none or
- * the user lacks the permission. */
-static slice request_about_origin(slice source, const char *verb)
-{
-    slice api = json_get_text(source, "external.api"),
-          suffix = cli_format("%s.%.*s", verb, CLI_S(json_get_text(source, "name")));
-    slice subject = api.len > 0 ? cli_format("%.*s.%.*s", CLI_S(api), CLI_S(suffix)) : api_subject(suffix);
-    return codec_subject_is_destination(subject) ? api_optional(subject, SLICE_EMPTY) : SLICE_EMPTY;
-}
-
 static bool is_queue(slice origin)
 {
     return has_word(origin, "config.retention", "workqueue") ||
@@ -200,26 +256,52 @@ static long long count_unmatched(slice name, int64_t messages, slice filters)
     return left > 0 ? left : 0;
 }
 
-/* Returns how many messages of a queue no consumer waits for. `planned` may be NULL. */
-static long long count_unclaimed(slice source, slice origin, risks_planned_filters planned)
+/* Returns at least as many as the origin has messages that match the filters. */
+static int64_t count_matching(slice source, slice origin, slice filters)
 {
-    int64_t left = json_get_int(origin, "state.messages");
-    slice name = json_get_text(source, "name");
-    slice filters =
-        planned != NULL && json_get_text(source, "external.api").len == 0 ? planned(name) : SLICE_EMPTY;
-    if (filters.len > 0)
-        return count_unmatched(name, left, filters);
-    slice consumers =
-        left > 0 ? json_get(request_about_origin(source, "CONSUMER.LIST"), "consumers") : SLICE_EMPTY;
-    for (struct json_walk w = json_walk_of(consumers); left > 0 && json_next(&w);) {
-        int64_t claimed =
-            api_sum(json_get_int(w.value, "num_pending"), json_get_int(w.value, "num_ack_pending"));
-        left -= claimed > 0 ? claimed : 0;
+    const int64_t all = json_get_int(origin, "state.messages");
+    int64_t sum = 0;
+    if (slice_eq_str(filters, "[\">\"]") || json_item_count(filters) > PROBES_MAX)
+        return all;
+    for (struct json_walk w = json_walk_of(filters); json_next(&w);) {
+        const slice info = copies_request(source, "STREAM.INFO",
+                                          json_set(SLICE_LIT("{}"), "subjects_filter", w.value)),
+                    counts = json_get(info, "state.subjects");
+        if (json_get(info, "state").len == 0 ||
+            json_get_int(info, "total") > (int64_t)json_item_count(counts))
+            return all;
+        for (struct json_walk subject = json_walk_of(counts); json_next(&subject);)
+            sum = api_sum(sum, json_get_int(subject.value, ""));
     }
-    return left > 0 ? left : 0;
+    return sum < all ? sum : all;
 }
 
-/* Returns whether the stream may hold messages that the source will deliver. */
+static int64_t remainder_of(int64_t messages, int64_t claimed)
+{
+    return messages > claimed ? messages - claimed : 0;
+}
+
+/* Returns at most how many messages the source takes from a queue although no consumer waits for them.
+ * `planned` may be NULL. */
+static long long count_unclaimed(slice source, slice origin, risks_planned_filters planned)
+{
+    const slice name = json_get_text(source, "name"), own = patterns_of(source, false);
+    const slice filters =
+        planned != NULL && json_get_text(source, "external.api").len == 0 ? planned(name) : SLICE_EMPTY;
+    const slice consumers = filters.len == 0
+                                ? json_get(copies_request(source, "CONSUMER.LIST", SLICE_EMPTY), "consumers")
+                                : SLICE_EMPTY;
+    const int64_t messages = json_get_int(origin, "state.messages"),
+                  of_all = filters.len > 0
+                               ? count_unmatched(name, messages, filters)
+                               : remainder_of(messages, claims_at_least(consumers, SLICE_LIT("[\">\"]"))),
+                  of_own = of_all > 0 ? remainder_of(count_matching(source, origin, own),
+                                                     claims_at_least(consumers, own))
+                                      : 0;
+    return of_own < of_all ? of_own : of_all;
+}
+
+/* Returns whether the stream may hold messages that the source delivers. */
 static bool may_hold_sourced_messages(slice info, slice source, slice origin)
 {
     slice patterns = patterns_of(source, true), subjects = json_get(origin, "config.subjects");
@@ -233,6 +315,22 @@ static bool may_hold_sourced_messages(slice info, slice source, slice origin)
             api_subject(cli_format("STREAM.MSG.GET.%.*s", CLI_S(json_get_text(info, "config.name")))),
             json_set(SLICE_LIT("{}"), "last_by_subj", w.value));
         if (api_error(reply) != API_NO_MESSAGE)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether an earlier source of the same origin may have stored the source's messages under other
+ * subjects. */
+static bool may_hold_renamed_messages(slice info, slice source, slice origin)
+{
+    const slice filters = patterns_of(source, false);
+    for (struct json_walk w = json_walk_of(origins_of(json_get(info, "config"))); json_next(&w);) {
+        if (slice_eq(origin_key(w.value), origin_key(source)) &&
+            json_get(w.value, "subject_transforms").len + json_get(source, "subject_transforms").len > 0 &&
+            json_item_count(subjects_apart(filters, patterns_of(w.value, false))) <
+                json_item_count(filters) &&
+            may_hold_sourced_messages(info, w.value, origin))
             return true;
     }
     return false;
@@ -260,9 +358,15 @@ struct load {
 static void add_new_source_risks(struct risks *r, const struct config_changes *c, slice info, slice source,
                                  bool replaces, struct load *load, risks_planned_filters planned)
 {
-    slice origin = request_about_origin(source, "STREAM.INFO"), name = json_get_text(source, "name");
+    slice origin = copies_request(source, "STREAM.INFO", SLICE_EMPTY), name = json_get_text(source, "name");
     bool known = origin.len > 0 && api_error(origin) == 0;
     long long held = json_get_int(info, "state.messages"), offered = json_get_int(origin, "state.messages");
+    if (!known && !replaces && api_error(origin) != API_STREAM_NOT_FOUND)
+        add_risk(
+            r, RISK_UNKNOWN,
+            "this user gets no info about %.*s; if that is a work queue or an interest stream, it loses the "
+            "messages for which no consumer waits",
+            CLI_S(name));
     if (known ? offered == 0 : !replaces || api_error(origin) == API_STREAM_NOT_FOUND)
         return;
     slice amount = known ? cli_format("up to %lld messages", offered) : SLICE_LIT("the messages");
@@ -273,13 +377,15 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
     long long unclaimed = is_queue(origin) ? count_unclaimed(source, origin, planned) : 0;
     bool drops = full || trims_subjects(c->after) || json_get_int(c->after, "max_age") > 0 ||
                  has_word(c->after, "retention", "interest");
+    count_removed(r, unclaimed);
     if (unclaimed > 0)
         add_risk(r, drops ? RISK_REMOVES : RISK_MOVES,
                  "it takes up to %lld messages out of %.*s, where no consumer waits for them%s", unclaimed,
                  CLI_S(name), drops ? ", and may not keep them all" : "");
     /* A stream that has removed copied messages would copy them again, and deliver them to its consumers a
      * second time. */
-    bool again = held > 0 ? may_hold_sourced_messages(info, source, origin) : false;
+    bool again = held > 0 && (may_hold_sourced_messages(info, source, origin) ||
+                              may_hold_renamed_messages(info, source, origin));
     again = again || (replaces && json_get_int(info, "state.last_seq") > held);
     if (again)
         add_risk(r, RISK_REPEATS, "it may copy %.*s of %.*s a second time", CLI_S(amount), CLI_S(name));
@@ -295,7 +401,7 @@ static void add_ended_source_risks(struct risks *r, slice state, bool is_dropped
 {
     long long lag = json_get_int(state, "lag");
     bool fails = json_get(state, "error").len > 0;
-    if ((lag > 0 || fails) && (is_dropped || is_queue(request_about_origin(state, "STREAM.INFO"))))
+    if ((lag > 0 || fails) && (is_dropped || is_queue(copies_request(state, "STREAM.INFO", SLICE_EMPTY))))
         add_risk(r, RISK_REMOVES, "it has not copied %s%lld messages of %.*s, which that stream may remove",
                  fails ? "at least " : "", lag, CLI_S(json_get_text(state, "name")));
 }
@@ -346,6 +452,13 @@ static void add_origin_risks(struct risks *r, const struct config_changes *c, sl
             add_ended_source_risks(r, w.value,
                                    !was_mirror && json_index_get(&has_origin, origin_key(w.value)).len == 0);
     }
+    if (json_get(c->after, "mirror").len == 0 && copies_has_foreign_subjects(json_get(info, "config")) &&
+        json_get_int(state, "messages") > 0)
+        add_risk(
+            r, RISK_REMOVES,
+            "its %lld entries have the subjects of %.*s, so the bucket no longer finds them; to keep them, "
+            "create another bucket with this mirror as its source instead",
+            (long long)json_get_int(state, "messages"), CLI_S(json_get_text(info, "config.mirror.name")));
     if (was_mirror && json_get(c->after, "mirror").len == 0)
         add_risk(r, RISK_FINAL, "it can never be a mirror of %.*s again, and lags by %lld messages",
                  CLI_S(json_get_text(info, "config.mirror.name")),
@@ -534,13 +647,28 @@ void risks_confirm_always(const struct risks *r, slice title, slice action)
     question_confirm("%.*s", CLI_S(action));
 }
 
+bool risks_have_grown(const struct risks *confirmed, const struct risks *now, slice title)
+{
+    if ((now->kinds & ~confirmed->kinds) == 0 &&
+        now->removed <= api_sum(confirmed->removed, confirmed->removed / 10))
+        return false;
+    cli_note("%.*s: the change now does more than you have confirmed", CLI_S(title));
+    return true;
+}
+
+bool risks_need_question(unsigned kinds, unsigned stops)
+{
+    return kinds != 0 && !question_is_skipped() &&
+           (question_has_terminal() || (kinds & stops) != 0 || settings_get()->leaves_context);
+}
+
 bool risks_confirm(const struct risks *r, const char *verb, slice title, unsigned stops)
 {
-    if (r->kinds != 0 && !question_is_skipped() && !question_has_terminal() && (r->kinds & stops) != 0)
+    const bool asks = risks_need_question(r->kinds, stops);
+    if (asks && !question_has_terminal())
         question_confirm("%s %.*s, which %s: %.*s", verb, CLI_S(title), r->headline, CLI_S(effects_line(r)));
     risks_warn(r, title);
-    if (r->kinds == 0 || question_is_skipped() || !question_has_terminal())
-        return false;
-    question_confirm("%s %.*s, which %s", verb, CLI_S(title), r->headline);
-    return true;
+    if (asks)
+        question_confirm("%s %.*s, which %s", verb, CLI_S(title), r->headline);
+    return asks;
 }

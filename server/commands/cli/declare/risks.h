@@ -16,6 +16,8 @@ enum risk_kind {
     RISK_SEALS,
     RISK_REPEATS, /* Messages can be copied a second time. */
     RISK_FINAL,   /* No update takes the change back. */
+    RISK_REFUSES, /* The stream keeps its messages, but refuses new ones. */
+    RISK_UNKNOWN, /* The command cannot see the origin of a new source. */
 };
 
 /* The kinds for which a command without a terminal stops. The others get a warning there. */
@@ -26,6 +28,8 @@ struct risks {
     /* The summary of the most serious risk, such as "may remove messages", or NULL. */
     const char *headline;
     struct json_list effects; /* objects with a `kind`, and a `text` that says what will happen */
+    int64_t
+        removed; /* The sum of the messages that the effects count as removed or moved, some by estimate. */
 };
 
 /* `info` is the stream's, or empty for a creation. For a source that changes, this requests the infos of its
@@ -49,6 +53,11 @@ struct risks risks_of_reset(slice info, slice stream, int64_t seq);
 /* Returns what a release of the consumer's held messages removes. `retention` is empty if it is unknown. */
 struct risks risks_of_release(slice info, slice retention);
 
+/* Returns whether a later judgement has another kind of risk than the confirmed one, or removes over a tenth
+ * more messages, and then says so. The margin lets the questions end while messages arrive. */
+bool risks_have_grown(const struct risks *confirmed, const struct risks *now, slice title);
+/* Returns whether these kinds of risk need question_confirm. Without a terminal only those in `stops` do. */
+bool risks_need_question(unsigned kinds, unsigned stops);
 /* Prints a warning for each effect. `title` is a text such as "stream ORDERS". */
 void risks_warn(const struct risks *, slice title);
 /* Prompts on a terminal. Without one it fails for the kinds in `stops`, and warns of the others. Returns

@@ -2,6 +2,7 @@
  * messages that the file's end state keeps. */
 #include "server/commands/cli/declare/declare_private.h"
 #include "server/commands/cli/json.h"
+#include "server/commands/cli/stream_change.h"
 
 static struct item **append(struct item **end, struct item *step)
 {
@@ -147,7 +148,7 @@ static struct item **order_in_work_queue(struct item **end, const struct item *s
  * mirror cannot be added later, so such a stream has limits retention until then. */
 static slice config_of_prepared(const struct item *s, bool (*is_taken)(slice subject))
 {
-    slice config = json_set(s->wanted, "sealed", SLICE_EMPTY), placeholder = item_placeholder(s);
+    slice config = stream_unsealed(s->wanted), placeholder = item_placeholder(s);
     if (s->planned.has_mirror || is_taken(placeholder))
         return json_set(config, "retention", SLICE_LIT("\"limits\""));
     for (slice rest = SLICE_LIT("sources subject_transform republish"); rest.len > 0;)

@@ -11,6 +11,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <strings.h>
 #include <unistd.h>
 
 enum { IN_FLIGHT_BYTES = 8 << 20, LINKS_MAX = 8, RANDOM_LEN = 12 };
@@ -92,12 +93,16 @@ static bool take_chunk(void *ctx, const struct nats_message *m, const struct cod
     return download.received < download.size;
 }
 
-/* Compares two digests. Some client libraries leave out the base64 padding, or use the standard alphabet. */
+/* Compares two digests. Some client libraries name the algorithm in lower case, leave out the base64 padding,
+ * or use the standard alphabet. */
 static bool same_digest(slice ours, slice theirs)
 {
     if (theirs.len != ours.len && theirs.len != ours.len - 1)
         return false;
-    for (size_t i = 0; i < theirs.len; i++) {
+    const size_t prefix = strlen("SHA-256=");
+    if (strncasecmp(cli_str(ours), cli_str(theirs), prefix) != 0)
+        return false;
+    for (size_t i = prefix; i < theirs.len; i++) {
         uint8_t c = theirs.ptr[i];
         if (ours.ptr[i] != (c == '+' ? '-' : c == '/' ? '_' : c))
             return false;

@@ -231,7 +231,7 @@ static const struct flag watch_flags[] = {{"count", FLAG_NUMBER, "N", NULL, "exi
                                           FLAGS_END};
 
 const struct command object_commands[] = {
-    {"add", "BUCKET", run_add, add_flags, NULL, "Create a bucket.", NULL},
+    {"add", "BUCKET", run_add, add_flags, bucket_origin_flags, "Create a bucket.", NULL},
     {"ls list", "[BUCKET]", run_ls, ls_flags, NULL, "List the buckets, or the objects of one.", NULL},
     {"put", "BUCKET [FILE]", run_object_put, put_flags, NULL, "Store a file, or the standard input.", NULL},
     {"get", "BUCKET NAME", run_object_get, get_flags, NULL,
