@@ -825,6 +825,10 @@ static void release_some(struct consumer *c, int64_t now)
          n++) {
         struct store_msg m;
         uint64_t seq = e->key;
+        if (r->body.end_seq != 0 && seq > r->body.end_seq) {
+            e = NULL;
+            break;
+        }
         enum store_rc rc = consumer_is_held(e->b) ? load_pending(c, seq, &m, now) : STORE_NOT_FOUND;
         if (end_page(c, now))
             return;
