@@ -969,8 +969,9 @@ const struct problem_row problem_table[PROBLEMS] = {
             .several = "have messages that have used up max_deliver",
             .condition =
                 "A work queue or interest stream keeps messages that the consumer no longer delivers.",
-            .advice = "Raise `max_deliver` to deliver them again, or delete them. Dead letters keep such "
-                      "messages out of the queue.",
+            .advice = "Raise `max_deliver` to deliver them again, or delete them. A consumer with ordering "
+                      "or dead letters needs a reset instead. Dead letters keep such messages out of the "
+                      "queue.",
             .page = "ordering.md",
             .alert = "MidgeMessagesExhausted",
             .alert_minutes = 15,
