@@ -16,6 +16,7 @@ interface Message {
     data: Bytes;
     reply?: string;
     status?: number;
+    statusText?: string;
 }
 
 interface StoredMessage extends Message {
@@ -78,6 +79,8 @@ interface StreamInfo {
     created: string;
     cluster?: ClusterInfo;
     ts?: string;
+    /** The number of subjects that match a request's `subjects_filter`. A reply lists at most 100,000. */
+    total?: number;
     mirror?: SourceInfo;
     sources?: SourceInfo[];
     state: {
@@ -101,6 +104,18 @@ interface BlockedKey {
     waiting_seq?: Int;
 }
 
+/** An unfinished message of a consumer (docs/pending.md). */
+interface Job {
+    stream_seq: Int;
+    subject?: string;
+    stored?: string;
+    state: 'with_worker' | 'due' | 'delayed' | 'exhausted' | 'awaits_key' | 'awaits_dead_letter' | 'held';
+    deliveries: number;
+    since?: string;
+    /** The console adds the connection's `name`. */
+    worker?: { server: string; cid: number; name?: string };
+}
+
 interface ConsumerInfo {
     stream_name: string;
     name: string;
@@ -121,8 +136,10 @@ interface ConsumerInfo {
     /** The console adds the number of its dead letters. With `lettersAtMost`, that is all on its dead-letter subject. */
     letters?: number;
     lettersAtMost?: boolean;
-    /** The console adds when its oldest unacknowledged message was stored. */
-    oldest?: string;
+    /** Its dead letters could not be counted. */
+    lettersUnknown?: boolean;
+    /** The console adds the oldest message whose ack it waits for. */
+    oldest?: Job;
     midge_warnings?: string[];
     midge_blocked_keys?: BlockedKey[];
     midge_ordering?: { blocked_keys: number; look_ahead_full: boolean };
@@ -135,6 +152,8 @@ interface ObjectRecord {
     size: number;
     digest?: string;
     description?: string;
+    headers?: Record<string, string[]>;
+    metadata?: Record<string, string>;
     deleted?: boolean;
     options?: { link?: { bucket: string; name?: string } };
 }

@@ -56,7 +56,7 @@ async function readOnly(user, site) {
         [billing, 'Reset', { confirmation: 'billing' }, 'Reset', '$JS.API.CONSUMER.RESET.ORDERS.billing'],
         [billing, 'Delete', { confirmation: 'billing' }, 'Delete', '$JS.API.CONSUMER.DELETE.ORDERS.billing'],
         [dead, 'Redrive', {}, 'Redrive', '$JS.API.CONSUMER.REDRIVE.JOBS.workers'],
-        [dead, 'Discard', {}, 'Discard', '$JS.API.STREAM.MSG.DELETE.DEAD'],
+        [dead, 'Discard', {}, 'Discard', '$JS.API.CONSUMER.MSG.NEXT.JOBS.workers'],
         [dead, 'Release', { confirmation: 'workers' }, 'Release', '$JS.API.CONSUMER.RELEASE.JOBS.workers'],
         [['key', { bucket: 'settings', key: 'shop.name' }], 'Edit', { value: 'mine' }, 'Save', '$KV.settings.shop.name'],
         [['store', { bucket: 'files' }], 'Upload', { file: { name: 'mine', bytes: 'x' } }, 'Upload', '$O.files.C.']]) {

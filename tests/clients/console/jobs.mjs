@@ -135,6 +135,7 @@ export async function consumers(user, site) {
     await user.commit('Save', 'was updated');
     await user.sees('"max_ack_pending": 50');
     await user.click('Skip this message');
+    await user.sees('Skip message 54', 'dialog');
     await user.commit('Skip', 'Message 54 was skipped');
     await user.sees(/Oldest unacknowledged message.*Message 55 on/s);
 
@@ -194,12 +195,23 @@ export async function deadLetters(user, site) {
     await user.inspect('redrive');
     await user.commit('Redrive', 'Redrove 1 dead letter');
     assert.match(await site.run('midge consumer next JOBS workers'), /ada@example/);
-    await user.click('Discard', 'jobs.bob');
-    await user.commit('Discard', 'was discarded');
     await user.click('Release', 'bob');
     await user.sees('Its dead letter stays', 'dialog');
     await user.commit('Release', 'Released 1 message', 'workers');
     assert.match(await site.run('midge consumer next JOBS workers'), /later/);
+    await user.click('Discard', 'jobs.bob');
+    await user.commit('Discard', 'was discarded');
+
+    // A discard also releases the original that has stopped its key.
+    await site.run('midge pub -Jq jobs.eve hung && midge pub -Jq jobs.eve next && midge consumer next JOBS workers --no-ack');
+    await user.go('consumer', { stream: 'JOBS', consumer: 'workers' });
+    await user.click('Send to dead letters');
+    await user.sees('Send message 6', 'dialog');
+    await user.commit('Send', 'is a dead letter now');
+    await user.click('Dead letters');
+    await user.click('Discard', 'jobs.eve');
+    await user.commit('Discard', 'was discarded');
+    assert.match(await site.run('midge consumer next JOBS workers'), /next/);
     await user.go('consumer', { stream: 'JOBS', consumer: 'workers' });
     await user.sees(/Blocked keys.*cy/);
     await user.inspect('consumer-blocked');
@@ -243,6 +255,7 @@ export async function buckets(user, site) {
     await user.sees(/revision 4.*USD.*Another client has changed this key/s, 'dialog');
     assert.equal(await site.ask('midge kv get settings shop.currency --raw'), 'USD');
     await user.inspect('edit-key');
+    await user.consent();
     await user.commit('Save', 'revision 5');
     await user.lists('.messages .preview', ['EUR', 'USD', MARKUP]);
     await user.inspect('key');

@@ -156,8 +156,8 @@ async function theKeyEditorIsCareful(user, { nc, run }) {
     await user.click('Edit');
     await user.fill({ value: '{\n"a": 1,\n"b": \n}' });
     await user.press('Escape');
-    await user.click('Save');
-    await user.sees('the JSON is broken', 'dialog');
+    await user.sees('no longer valid JSON', 'dialog');
+    await user.lists('dialog button.primary:disabled', ['Save']);
     await user.inspect('edit-key-broken');
     assert.match(await value(), /"b": 2/);
     await user.fill({ value: '{\n"a": 1,\n"b": 3\n}' });
@@ -220,6 +220,7 @@ async function aWorkerIsFreed(user, { peer, run, monitor, paid }) {
     await user.sees(words, '.notice');
     await user.inspect('consumer-stalled');
     await user.click('Skip this message');
+    await user.sees('Skip message 2', 'dialog');
     await user.inspect('skip');
     await user.commit('Skip', 'Message 2 was skipped');
     await user.sees('Message 4 on');
@@ -230,7 +231,8 @@ async function aWorkerIsFreed(user, { peer, run, monitor, paid }) {
     await user.inspect('edit-consumer');
     assert.equal(await user.commit('Save', 'was updated'), 'midge consumer edit PAYMENTS billing --wait 2s --dead-letter dead.billing');
     await user.click('Send to dead letters');
-    await user.commit('Send', 'goes to the dead letters');
+    await user.sees('Send message 4', 'dialog');
+    await user.commit('Send', 'is a dead letter now');
     await soon('the last payment', async () => assert.deepEqual([...new Set(paid)], [1, 3, 5]));
     assert.match(await run('midge stream get DEAD --last-for dead.billing'), /given up in the console.*ORD-000004/s);
 }
@@ -261,7 +263,7 @@ async function aHangingWorkerIsSeen(user, { nc, run, take }) {
     await user.sees('with a workerorderedMessage 4', 'tr');
     await user.click('Send to dead letters', 'keys.b');
     await user.sees('Send message 4', 'dialog');
-    await user.commit('Send', 'Message 4 goes to the dead letters');
+    await user.commit('Send', 'Message 4 is a dead letter now');
     await soon('the dead letters', async () => assert.equal((await api(nc, 'STREAM.INFO.DEAD')).state.messages, 2));
 
     await run('midge consumer edit KEYS newer --dead-letter nowhere');

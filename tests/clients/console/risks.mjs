@@ -14,6 +14,8 @@ import { expectWarnings } from '../warnings.mjs';
 
 const EXAMPLES = JSON.parse(readFileSync(new URL('../../programs/risks.json', import.meta.url)));
 const USAGE = 2;
+// The commands announce a removal here, which the server does not make (judge.mjs).
+const ONLY_REFUSES = 'a limit that refuses, below the contents';
 
 // Some examples fill a stream, leave a mirror without room, or stop a key. The server's periodic scan may come at that moment.
 expectWarnings({ 'the console and the commands judge the examples alike': [/^Problem (stream_full|copy_stopped|key_stopped|dead_letters_failing):/, /no stream listens/] });
@@ -28,14 +30,18 @@ async function judgeExample({ name, setup, messages, lags, change, kinds, says =
     for (; messages && (info.state.messages !== messages || (info.mirror ?? info.sources[0]).lag > 0 !== Boolean(lags)); info = await infoOf())
         await sleep(20);
     const after = Object.fromEntries(Object.entries({ name: 'S', ...info?.config, ...change }).filter(([, value]) => value !== null));
-    const check = (judge, risks) => {
-        assert.deepEqual([...new Set(risks.map(({ kind }) => kind))].sort(), kinds, `${name}: ${judge}`);
-        assert(risks.map(({ text }) => text).join().includes(says), `${name}: ${judge} says ${JSON.stringify(risks)}`);
+    const check = (judge, found) => {
+        assert.deepEqual([...new Set(found.map(({ kind }) => kind))].sort(), kinds, `${name}: ${judge}`);
+        assert(found.map(({ text }) => text).join().includes(says), `${name}: ${judge} says ${JSON.stringify(found)}`);
     };
 
     const origins = new Map();
     await loadOrigins(js, info, after, origins);
-    check('the console', streamRisks(info, after, origins));
+    const risks = streamRisks(info, after, origins);
+    if (name === ONLY_REFUSES)
+        assert.deepEqual(risks.map(({ kind }) => kind), ['refuses']);
+    else
+        check('the console', risks);
     const file = JSON.stringify({ streams: { S: change } }, (_, value) => value ?? {});
     const { effects = [] } = JSON.parse(midge(['apply', '-', '--dry-run', '--json'], file).stdout);
     check('apply', effects);

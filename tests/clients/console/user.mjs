@@ -1,6 +1,7 @@
 // user.mjs: a user of the console in Chromium, who finds things by their labels.
 //
 // If SCREENSHOTS names a directory, `inspect` writes pictures of the view there: light, dark and narrow.
+// PATIENCE_MS is how long a step waits (60,000).
 // The functions that tab.run gets are evaluated in the page, which defines these names:
 /* global addEventListener, DataTransfer, document, location, window */
 import assert from 'node:assert/strict';
@@ -11,7 +12,7 @@ import { promisify } from 'node:util';
 import { Tab } from '../chromium.mjs';
 import { sleep } from '../peer.mjs';
 
-const PATIENCE_MS = 60000;
+const PATIENCE_MS = Number(process.env.PATIENCE_MS ?? 60000);
 
 // Waits until `check` passes, and returns its result.
 export async function soon(what, check) {
@@ -112,6 +113,7 @@ export class User {
     // Fills in fields by their names. A file is { name, bytes }.
     async fill(values) {
         for (const [name, value] of Object.entries(values)) {
+            await this.#counted();
             await soon(`the field ${name}`, () => this.tab.run((n, v) => {
                 const field = (document.querySelector('dialog') ?? document).querySelector(`[name="${n}"]:enabled`);
                 if (typeof v === 'string') {
@@ -127,16 +129,44 @@ export class User {
         }
     }
 
-    async press(key) {
-        const [windowsVirtualKeyCode, text] = { Enter: [13, '\r'], Tab: [9], Escape: [27], '/': [191, '/'] }[key];
-        await this.tab.send('Input.dispatchKeyEvent', { type: 'keyDown', key, windowsVirtualKeyCode, text });
-        await this.tab.send('Input.dispatchKeyEvent', { type: 'keyUp', key, windowsVirtualKeyCode });
+    // Waits until a dialog has counted what it would destroy, which can withdraw a confirmation.
+    #counted = () => this.lists('dialog [aria-busy]', []);
+
+    valueOf = (name) => soon(`the field ${name}`, () => this.tab.run((n) => document.querySelector(`[name="${n}"]`).value, name));
+
+    consent = () => soon('the consent', () => this.tab.run(() => document.querySelector('.consent:not([hidden]) input').click()));
+
+    async press(key, { ctrl = false } = {}) {
+        const [windowsVirtualKeyCode, text] = { Enter: [13, '\r'], Tab: [9], Escape: [27], '/': [191, '/'] }[key], modifiers = ctrl ? 2 : 0;
+        await this.tab.send('Input.dispatchKeyEvent', { type: 'keyDown', key, windowsVirtualKeyCode, modifiers, text: ctrl ? undefined : text });
+        await this.tab.send('Input.dispatchKeyEvent', { type: 'keyUp', key, windowsVirtualKeyCode, modifiers });
     }
+
+    // Clicks with the mouse. The second click of a double click has a `clickCount` of 2.
+    async clickAt(selector, clickCount) {
+        const [x, y] = await this.tab.run((s) => {
+            document.querySelector(s).scrollIntoView({ block: 'center' });
+            const box = document.querySelector(s).getBoundingClientRect();
+            return [box.x + 8, box.y + box.height / 2];
+        }, selector);
+        for (const type of ['mousePressed', 'mouseReleased'])
+            await this.tab.send('Input.dispatchMouseEvent', { type, x, y, button: 'left', clickCount });
+    }
+
+    // Stops the polls, as in a tab in the background, until the page is loaded again.
+    hide = () => this.tab.run(() => void Object.defineProperty(document, 'hidden', { value: true }));
+
+    // Passes the page's replies of the JetStream API through `change(endpoint, reply)`, which runs in the page.
+    rewriteReplies = (change) => this.tab.run(`async () => {
+        const { prototype } = (await import('./nats/jetstream.js')).JetStream, { call } = prototype;
+        prototype.call = async function (...request) { return (${change})(request[0], await call.apply(this, request)); };
+    }`);
 
     // Sends a form, waits for its report, and passes its command on. With `name`, the form must insist on that name.
     async commit(verb, report, name) {
         const form = (await this.texts('dialog')).length > 0 ? 'dialog' : 'main form';
         const isBlocked = () => this.tab.run((f) => document.querySelector(`${f} .actions.end .primary`).disabled, form);
+        await this.#counted();
         assert.equal(await isBlocked(), name !== undefined, `whether ${verb} asks for a name`);
         if (name !== undefined)
             await this.fill({ confirmation: name });

@@ -108,6 +108,9 @@ export function decodeAs(data, format) {
 export function decodePayload(payload, format = formatOf(payload)) {
     const { data } = payload,
         compression = compressionOf(payload);
+    const [unknown] = /\b(br|zstd|compress|snappy|s2|lz4)\b/i.exec(headerOf(payload, 'content-encoding')) ?? [];
+    if (unknown && data.length > 0)
+        return { text: decode(data), error: new DecodeError(`The console cannot expand ${unknown}.`) };
     if (compression === undefined) return decodeAs(data, format);
     return decompress(data, compression).then(
         (plain) => decodeAs(plain, format),

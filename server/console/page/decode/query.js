@@ -1,29 +1,62 @@
-// Decides whether a message matches what the user searches for. Texts are compared decoded, and in any letter case.
-import { parse, unescaped } from '../text/json.js';
+// Decides whether a message matches what the user searches for. Texts are compared decoded, in any letter case, and in
+// any Unicode normalization.
+import { unescaped } from '../text/json.js';
+import { folded } from '../text/match.js';
 import { decodePayload } from './payload.js';
 
 export const COMPARISONS = { '': 'contains', eq: 'is', ne: 'is not', gt: 'is above', lt: 'is below' };
 
-const NUMBER = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/;
-const INTEGER = /^-?\d{1,200}$/;
+const NUMBER = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d{1,3})?$/;
+const DECIMAL = /^[+-]?\d+(\.\d+)?$/;
+const INTEGER = /^[+-]?\d{1,200}$/;
+/** What people type for an amount. A version such as 1.2.3 is text. */
+const AMOUNT = /^(?!\d+(\.\d+){2,}$)[+-]?[$€£]?[.,]?\d[\d.,'_ ]*[$€£%]?$/;
 
-/** @type {(a: string, b: string) => number} compares numbers by their value, and anything else as text */
-function order(a, b) {
-    const read = INTEGER.test(a) && INTEGER.test(b) ? BigInt : NUMBER.test(a) && NUMBER.test(b) ? Number : String;
+/** A number of JSON, as the message spells it. */
+class Numeral {
+    /** @param {string} text */
+    constructor(text) {
+        this.text = text;
+    }
+}
+
+/** @type {(a: string, b: string, numeric: boolean) => number} */
+function order(a, b, numeric) {
+    const read = !numeric ? String : INTEGER.test(a) && INTEGER.test(b) ? BigInt : Number;
     return read(a) < read(b) ? -1 : read(a) > read(b) ? 1 : 0;
 }
 
-/** @type {(value: string, comparison: string | undefined, wanted: string) => boolean} */
+/**
+ * A string equals only the same text. One that holds a plain decimal, as a header or a price often does, is above or
+ * below a number by its value.
+ * @type {(value: string | Numeral, comparison: string | undefined, wanted: string) => boolean}
+ */
 function holds(value, comparison, wanted) {
-    if (comparison === 'eq' || comparison === 'ne') return (order(value, wanted) === 0) === (comparison === 'eq');
-    if (comparison !== 'gt' && comparison !== 'lt') return value.includes(wanted);
-    return NUMBER.test(value) === NUMBER.test(wanted) && order(value, wanted) === (comparison === 'gt' ? 1 : -1);
+    const isNumeral = value instanceof Numeral,
+        text = folded(isNumeral ? value.text : value);
+    if (comparison === 'eq' || comparison === 'ne')
+        return (order(text, wanted, isNumeral && NUMBER.test(wanted)) === 0) === (comparison === 'eq');
+    if (comparison !== 'gt' && comparison !== 'lt') return text.includes(wanted);
+    const numeric = isNumeral || DECIMAL.test(text);
+    return numeric === NUMBER.test(wanted) && order(text, wanted, numeric) === (comparison === 'gt' ? 1 : -1);
 }
+
+/** @param {Params} params Throws if the search cannot be read. */
+export function checkSearch({ search = '', field, compare }) {
+    if (compare && !field) throw new Error('Name the JSON field or the header to compare, such as customer.id.');
+    if (compare !== 'gt' && compare !== 'lt') return;
+    if (search === '') throw new Error('Enter the value to compare with.');
+    if (AMOUNT.test(folded(search)) && !NUMBER.test(folded(search)))
+        throw new Error(`"${search}" is not a number. Write it with digits and a decimal point only, such as 1990.50.`);
+}
+
+/** @type {(key: string, value: unknown, context: { source?: string }) => unknown} */
+const keepNumerals = (_, value, { source = '' }) => (typeof value === 'number' ? new Numeral(source) : value);
 
 /**
  * Returns the values at a path such as "customer.id". An array stands for each of its items, unless the path has an
  * index. A key may itself have dots.
- * @type {(json: string, path: string) => string[]}
+ * @type {(json: string, path: string) => (string | Numeral)[]}
  */
 function valuesAt(json, path) {
     const found = [];
@@ -31,19 +64,20 @@ function valuesAt(json, path) {
     const open = [];
     try {
         // trimStart also removes a byte order mark.
-        if (/^\s*[[{]/.test(json)) open.push([parse(json.trimStart()), path]);
+        if (/^\s*[[{]/.test(json)) open.push([JSON.parse(json.trimStart(), keepNumerals), path]);
     } catch {
         return []; // It is no JSON, so it has no fields.
     }
     for (const [value, rest] of open) {
-        if (typeof value !== 'object' || value === null) {
-            if (rest === '') found.push(`${value}`);
+        if (typeof value !== 'object' || value === null || value instanceof Numeral) {
+            if (rest === '') found.push(value instanceof Numeral ? value : `${value}`);
             continue;
         }
+        if (rest === '' && Object.keys(value).length === 0) found.push(JSON.stringify(value));
         const passes = rest === '' || (Array.isArray(value) && !/^\d+(\.|$)/.test(rest));
         for (const [key, inner] of Object.entries(value)) {
             if (passes) open.push([inner, rest]);
-            else if (`${rest}.`.startsWith(`${key.toLowerCase()}.`)) open.push([inner, rest.slice(key.length + 1)]);
+            else if (`${rest}.`.startsWith(`${folded(key)}.`)) open.push([inner, rest.slice(folded(key).length + 1)]);
         }
     }
     return found;
@@ -58,13 +92,13 @@ export const isSearch = ({ search, field }) => Boolean(search || field);
  * @type {(params: Params, undecoded?: () => void) => (message: Message) => boolean | Promise<boolean>}
  */
 export function matcher({ search = '', field = '', compare, format }, undecoded) {
-    const wanted = search.toLowerCase(),
-        name = field.toLowerCase();
+    const wanted = folded(search),
+        name = folded(field);
     const path = name.replace(/\[(\d+)\]/g, '.$1').replace(/^\$?\./, '');
     // The user may have copied the text from indented JSON.
     const forms = [...new Set([wanted, wanted.replaceAll('": ', '":')])];
-    const has = (/** @type {string} */ text) => forms.some((form) => text.toLowerCase().includes(form));
-    const fits = (/** @type {string} */ value) => holds(value.toLowerCase(), compare, wanted);
+    const has = (/** @type {string} */ text) => [folded(text)].some((all) => forms.some((form) => all.includes(form)));
+    const fits = (/** @type {string | Numeral} */ value) => holds(value, compare, wanted);
     /** @type {(message: Message) => boolean} */
     const inEnvelope = ({ subject, headers }) =>
         field

@@ -97,6 +97,11 @@ export class Connection extends EventTarget {
         this.#socket?.close();
     }
 
+    /** Whether the connection has ended for good. */
+    get isClosed() {
+        return this.#closed;
+    }
+
     /** A subject that was refused is not tried again until this call, so that polling does not fill the server's log. */
     forgetDenials() {
         this.#denied.clear();

@@ -21,7 +21,11 @@ const DIRECT_HEADERS = ['Nats-Stream', 'Nats-Subject', 'Nats-Sequence', 'Nats-Ti
 export class ApiError extends Error {
     /** @param {{ err_code: number, description: string }} error */
     constructor({ err_code: code, description }) {
-        super(description.charAt(0).toUpperCase() + description.slice(1));
+        super(
+            code === ERRORS.wrongSequence || code === ERRORS.sequenceInFlight
+                ? `The stream has refused it, because its last message is not the expected one (${description}).`
+                : description.charAt(0).toUpperCase() + description.slice(1),
+        );
         this.code = code;
     }
 }
@@ -181,16 +185,34 @@ export class JetStream {
      * @param {string} endpoint
      * @param {'streams' | 'consumers'} member
      * @param {object} [body]
+     * @param {(name: string) => void} [onMissing] gets the items whose servers have not replied
      * @returns {Promise<any[]>}
      */
-    async list(endpoint, member, body) {
+    async list(endpoint, member, body, onMissing) {
         const first = await this.call(endpoint, { ...body, offset: 0 });
         const offsets = Array.from(
             { length: Math.ceil(first.total / first.limit) - 1 },
             (_, i) => (i + 1) * first.limit,
         );
         const more = await mapSome(offsets, (offset) => this.call(endpoint, { ...body, offset }));
+        [first, ...more].flatMap((page) => page.missing ?? []).forEach((name) => onMissing?.(name));
         return [first, ...more].flatMap((page) => page[member] ?? []);
+    }
+
+    /**
+     * Throws if the stream or consumer exists, because a creation with equal settings succeeds without creating anything.
+     * @param {string} endpoint that of its info
+     * @param {string} what
+     */
+    async checkAbsent(endpoint, what) {
+        try {
+            if (!this.may(endpoint)) return;
+            await this.call(endpoint);
+        } catch (error) {
+            if (error instanceof PermissionError || hasCode(error, ERRORS.noStream, ERRORS.noConsumer)) return;
+            throw error;
+        }
+        throw new Error(`${what} exists already.`);
     }
 
     /** @type {(subject?: string) => Promise<string[]>} the streams that store the subject, or all */
@@ -253,18 +275,6 @@ export class JetStream {
             },
         );
         return messages;
-    }
-
-    /**
-     * Deletes a message that was read earlier. It reads the message again first, because a stream that was created
-     * again meanwhile has another one at that sequence.
-     * @param {string} stream
-     * @param {{ seq: bigint, time: string }} message
-     */
-    async deleteMessage(stream, { seq, time }) {
-        if ((await this.message(await this.streamInfo(stream), { seq }))?.time !== time)
-            throw new Error(`${stream} no longer has this message, so nothing was deleted.`);
-        await this.call(`STREAM.MSG.DELETE.${stream}`, { seq });
     }
 
     /**

@@ -2,12 +2,18 @@
 import { concat, decode, encode, randomToken, toBase64Url } from '../text/bytes.js';
 import { parseObject, stringify } from '../text/json.js';
 import { walk } from './browse.js';
-import { NoReplyError } from './connection.js';
-import { mapSome, token } from './jetstream.js';
+import { NoReplyError, PermissionError } from './connection.js';
+import { ApiError, ERRORS, hasCode, mapSome, token } from './jetstream.js';
 
 /** WebCrypto computes a digest only of bytes that are all in memory. */
 export const OBJECT_MAX = 512 << 20;
 const CHUNK = 128 << 10;
+const CHANGED = 'Another client has stored or deleted an object of that name meanwhile, so nothing was changed.';
+const CLEANUP_RETRY_MS = 1000;
+/** A running upload also has chunks that no record names, so only those that have not grown for so long are left over. */
+const LEFT_OVER_MS = 86400000;
+
+/** @typedef {{ nuid: string, chunks: number, lastSeq: bigint }} Leftover */
 
 /** @type {(bytes: Bytes) => Promise<string>} */
 const digestOf = async (bytes) => `SHA-256=${toBase64Url(await crypto.subtle.digest('SHA-256', bytes))}`;
@@ -56,18 +62,36 @@ export class ObjectStore {
     }
 
     /**
-     * Stores a file. An earlier object of its name stays until the new one is complete.
+     * Returns the last message on the subject of a record.
+     * @param {string} subject
+     */
+    async read(subject) {
+        const { js } = this.#context;
+        return js.message(await js.streamInfo(this.stream), { last_by_subj: subject });
+    }
+
+    /**
+     * Stores a file in place of `earlier`, whose description, headers and metadata stay. That object stays until the new
+     * one is complete. After a failure or a cancellation, the chunks are removed. Returns false if those of the earlier
+     * object could not be removed.
      * @param {File} file
      * @param {string} name
+     * @param {Awaited<ReturnType<ObjectStore['find']>>} earlier what the user has seen under that name
      * @param {(done: number) => void} onProgress
+     * @param {AbortSignal} cancelled
      */
-    async put(file, name, onProgress) {
-        const { nc } = this.#context;
+    async put(file, name, earlier, onProgress, cancelled) {
+        const { nc } = this.#context,
+            replaced = recordOf(earlier.message);
+        await this.#checkMayPurge(replaced);
         const bytes = new Uint8Array(await file.arrayBuffer());
         const chunk = nc.info.max_payload > 0 ? Math.min(CHUNK, nc.info.max_payload) : CHUNK;
         const offsets = Array.from({ length: Math.ceil(bytes.length / chunk) }, (_, i) => i * chunk);
         const record = {
             name,
+            description: replaced?.description,
+            headers: replaced?.headers,
+            metadata: replaced?.metadata,
             bucket: this.bucket,
             nuid: randomToken(),
             size: bytes.length,
@@ -76,12 +100,12 @@ export class ObjectStore {
             mtime: new Date().toISOString(),
             options: { max_chunk_size: chunk },
         };
-        let earlier,
-            recording = false;
+        let recording = false;
         try {
             // A chunk that was sent again could be stored out of order, so these requests are never repeated.
             let stored = 0;
             await mapSome(offsets, async (at) => {
+                cancelled.throwIfAborted();
                 const reply = parseObject(
                     decode(
                         (await nc.request(this.#chunks(record), bytes.subarray(at, at + chunk), { timeout: 60000 }))
@@ -92,19 +116,63 @@ export class ObjectStore {
                     throw new Error(`A chunk was refused: ${reply?.error?.description}`);
                 onProgress(++stored / offsets.length);
             });
-            earlier = await this.find(name);
+            const { message } = await this.find(name);
+            if (message?.seq !== earlier.message?.seq || message?.time !== earlier.message?.time)
+                throw new Error(CHANGED);
+            cancelled.throwIfAborted();
             recording = true;
             await this.#write(earlier.subject, record, earlier.message);
         } catch (error) {
             // Without a reply the record may be stored, and then needs its chunks.
-            if (!(recording && error instanceof NoReplyError))
-                await this.#purge(record).catch((cause) =>
-                    console.warn('The chunks of a failed upload remain.', cause),
-                );
-            throw error;
+            if (recording && error instanceof NoReplyError) throw error;
+            const cleanup = this.#purgeWhenConnected(record);
+            if (nc.online) await cleanup;
+            throw error instanceof NoReplyError ? new Error(`${error.message} The object was not stored.`) : error;
         }
-        await this.#purge(recordOf(earlier.message));
+        return this.#purge(replaced).then(
+            () => true,
+            () => false,
+        );
     }
+
+    /** Returns the uploads that no record names, and whose newest chunk is a day old. */
+    async leftovers() {
+        const { js } = this.#context,
+            prefix = `$O.${this.bucket}.C.`;
+        // The chunks are listed before the records, so an upload that ends meanwhile is seen with its record.
+        const info = await js.streamInfo(this.stream, { subjects_filter: `${prefix}*` }, 30000),
+            uploads = new Map(Object.entries(info.state.subjects ?? {}));
+        if (uploads.size < (info.total ?? 0)) throw new Error('The store has too many objects to look for leftovers.');
+        for await (const { messages } of walk(js, await js.streamInfo(this.stream), {
+            filter: `$O.${this.bucket}.M.>`,
+        })) {
+            for (const { seq, data } of messages) {
+                const record = parseObject(decode(data));
+                if (record === undefined)
+                    throw new Error(`The record in message ${seq} cannot be read, so it may name any chunks.`);
+                if (!record.deleted) uploads.delete(prefix + record.nuid);
+            }
+        }
+        const found = await mapSome([...uploads], async ([subject, chunks]) => {
+            const last = await js.message(info, { last_by_subj: subject });
+            return last && Date.parse(info.ts ?? '') - Date.parse(last.time) >= LEFT_OVER_MS
+                ? [{ nuid: subject.slice(prefix.length), chunks, lastSeq: last.seq }]
+                : [];
+        });
+        return found.flat();
+    }
+
+    /**
+     * Removes the chunks that `leftovers` has seen, and no later ones. Returns their number.
+     * @type {(leftover: Leftover) => Promise<number>}
+     */
+    purgeLeftover = async (leftover) =>
+        (
+            await this.#context.js.call(`STREAM.PURGE.${this.stream}`, {
+                filter: this.#chunks(leftover),
+                seq: leftover.lastSeq + 1n,
+            })
+        ).purged;
 
     /**
      * Returns the bytes of an object, after checking their digest.
@@ -134,8 +202,7 @@ export class ObjectStore {
     /** @param {StoredMessage} message the record as it was listed */
     async delete(message) {
         const record = recordOf(message);
-        // A purge of chunks that do not exist tests the right, before the record is gone.
-        await this.#purge(record?.nuid ? { nuid: randomToken() } : undefined);
+        await this.#checkMayPurge(record);
         await this.#write(
             message.subject,
             { ...record, deleted: true, size: 0, chunks: 0, digest: undefined },
@@ -156,12 +223,40 @@ export class ObjectStore {
      * @param {StoredMessage | undefined} earlier
      */
     #write(subject, record, earlier) {
-        return this.#context.js.request(subject, encode(stringify(record)), {
-            headers: [
-                ['Nats-Rollup', 'sub'],
-                ['Nats-Expected-Last-Subject-Sequence', `${earlier?.seq ?? 0}`],
-            ],
-        });
+        return this.#context.js
+            .request(subject, encode(stringify(record)), {
+                headers: [
+                    ['Nats-Rollup', 'sub'],
+                    ['Nats-Expected-Last-Subject-Sequence', `${earlier?.seq ?? 0}`],
+                ],
+            })
+            .catch((error) => {
+                throw hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight) ? new Error(CHANGED) : error;
+            });
+    }
+
+    /** @param {ObjectRecord | undefined} record A purge of chunks that do not exist tests the right, before the record is gone. */
+    #checkMayPurge(record) {
+        return this.#purge(record?.nuid ? { nuid: randomToken() } : undefined);
+    }
+
+    /** @param {{ nuid: string }} record Removes the chunks of a failed upload, if need be after a reconnect. Never rejects. */
+    async #purgeWhenConnected(record) {
+        const { nc } = this.#context;
+        while (!nc.isClosed) {
+            try {
+                return await this.#purge(record);
+            } catch (error) {
+                // These chunks are found as leftovers a day later.
+                if (
+                    error instanceof PermissionError ||
+                    error instanceof ApiError ||
+                    (nc.online && !(error instanceof NoReplyError))
+                )
+                    return console.warn('The chunks of a failed upload remain.', error);
+            }
+            await new Promise((done) => setTimeout(done, CLEANUP_RETRY_MS));
+        }
     }
 
     /** @param {{ nuid: string } | undefined} record A link has no chunks. */

@@ -21,14 +21,15 @@ export function checkSubject(subject, { wildcards = false } = {}) {
 
 /**
  * @param {Bytes} block
- * @returns {{ status?: number, headers: Fields }}
+ * @returns {{ status?: number, statusText?: string, headers: Fields }}
  */
 export function readHeaders(block) {
     if (block.length === 0) return { headers: [] };
     const [first, ...lines] = decode(block).split('\r\n');
-    const status = /^NATS\/1\.0 +(\d{3})/.exec(first)?.[1];
+    const [, status, statusText] = /^NATS\/1\.0 +(\d{3}) *(.*)/.exec(first) ?? [];
     return {
         status: status === undefined ? undefined : Number(status),
+        statusText,
         headers: lines
             .filter((line) => line !== '')
             .map((line) => {

@@ -40,3 +40,6 @@ export async function userInfo(nc) {
 
 /** @type {(pattern: string, subject: string) => boolean} whether the pattern matches all that the subject can match */
 export const includes = (pattern, subject) => covers(pattern, subject, false);
+
+/** @type {(a: string, b: string) => boolean} whether some subject matches both patterns */
+export const overlaps = (a, b) => covers(a, b, true);

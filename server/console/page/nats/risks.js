@@ -4,20 +4,24 @@
 // tests/programs/risks.json, so change all three together.
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
-import { plural, readDuration, size, writeDuration } from '../text/units.js';
+import { exact, plural, readDuration, size, writeDuration } from '../text/units.js';
 import { ERRORS, hasCode } from './jetstream.js';
-import { includes } from './rights.js';
+import { includes, overlaps } from './rights.js';
 
 /** The kinds of risk, the gravest first. */
-export const HEADLINES = {
+const HEADLINES = {
     removes: 'This change can remove messages.',
     moves: 'This change takes messages out of a queue.',
     seals: 'This seals the stream for good.',
     repeats: 'This change can copy messages again.',
     final: 'This change cannot be undone.',
+    refuses: 'After this change, the stream refuses publishers.',
 };
 
-/** @typedef {{ kind: keyof typeof HEADLINES, text: string }} Risk */
+/**
+ * A risk that grows with the stream names its cause in `of`, and has an `amount`.
+ * @typedef {{ kind: keyof typeof HEADLINES, text: string, of?: string, amount?: number }} Risk
+ */
 /**
  * What the server has said about a source. `info` is missing if its origin has not replied.
  * @typedef {{ info?: StreamInfo, absent?: boolean, unclaimed: number, copied: boolean }} Origin
@@ -71,45 +75,125 @@ function endedSources(info, after) {
     return originsOf(info).filter((state) => ended.has(originKey(state)) && (state.lag > 0 || state.error));
 }
 
-/** @type {(info: StreamInfo, after: Config) => Generator<Risk>} */
-function* limitRisks({ config: before, state, ts }, after) {
-    const lowered = (/** @type {string} */ key) =>
-        number(after[key]) > 0 && !(number(before[key]) > 0 && before[key] <= after[key]);
-    const [most, mostBytes, each] = [after.max_msgs, after.max_bytes, after.max_msgs_per_subject].map(number);
+/** @type {(before: Config, after: Config, key: string) => boolean} */
+const isLowered = (before, after, key) =>
+    number(after[key]) > 0 && !(number(before[key]) > 0 && before[key] <= after[key]);
+
+/**
+ * Judges max_msgs and max_bytes. A stream that refuses new messages keeps all that it has, also above its limit.
+ * @type {(info: StreamInfo, after: Config) => Generator<Risk>}
+ */
+function* capacityRisks({ config: before, state: { messages, bytes } }, after) {
+    const all = plural(messages, 'message'),
+        starts = before.discard === 'new' && after.discard !== 'new' && !after.sealed;
+    for (const [of, used, format] of /** @type {const} */ ([
+        ['max_msgs', messages, exact],
+        ['max_bytes', bytes, size],
+    ])) {
+        const most = number(after[of]),
+            excess = Math.max(0, used - most);
+        if (most === 0 || !(starts || isLowered(before, after, of))) continue;
+        if (after.discard === 'new') {
+            if (used >= most)
+                yield {
+                    kind: 'refuses',
+                    of,
+                    text: `It keeps all its ${all}, and takes no new one until it is below ${format(most)}.`,
+                };
+            continue;
+        }
+        const removed =
+            of === 'max_msgs'
+                ? `${exact(excess)} of its ${all} now`
+                : `${size(excess)} of its ${size(bytes)} now, which is about ${exact(Math.ceil((excess * messages) / (bytes || 1)))} of its ${all}`;
+        const instead = starts ? ' At that limit it removes the oldest messages instead of refusing new ones.' : '';
+        yield {
+            kind: 'removes',
+            of,
+            amount: excess,
+            text: `It removes ${removed}, and never keeps more than ${format(most)}.${instead}`,
+        };
+    }
+}
+
+/** @type {(info: StreamInfo, after: Config, aged?: number) => Generator<Risk>} */
+function* limitRisks(info, after, aged) {
+    const { config: before, state, ts } = info,
+        each = number(after.max_msgs_per_subject);
     const all = plural(state.messages, 'message'),
         age = Math.floor((Date.parse(ts ?? '') - Date.parse(state.first_ts)) / 1000);
-    // A stream that refuses new messages at a limit loses only what exceeds it when it is set. The margin is for
-    // those that arrive until then.
-    const harmless = (/** @type {number} */ used, /** @type {number} */ limit) =>
-        after.discard === 'new' && used <= limit / 2;
-    const texts = [
-        lowered('max_msgs') &&
-            !harmless(state.messages, most) &&
-            `It removes ${Math.max(0, state.messages - most)} of its ${all} now, and never keeps more than ${most}.`,
-        lowered('max_bytes') &&
-            !harmless(state.bytes, mostBytes) &&
-            `It removes ${size(Math.max(0, state.bytes - mostBytes))} of its ${size(state.bytes)} now, ` +
-                `and never keeps more than ${size(mostBytes)}.`,
-        lowered('max_age') &&
-            `It removes each message at the age of ${writeDuration(Math.ceil(number(after.max_age)))}. ` +
-                `It has ${all}` +
+    yield* capacityRisks(info, after);
+    if (isLowered(before, after, 'max_age'))
+        yield {
+            kind: 'removes',
+            of: 'max_age',
+            amount: aged ?? state.messages,
+            text:
+                `It removes each message at the age of ${writeDuration(Math.ceil(number(after.max_age)))}. ` +
+                `That is ${aged === undefined ? 'an unknown number' : `${hasGaps(state) && aged > 0 ? 'up to ' : ''}${exact(aged)}`} of its ${all} now` +
                 (state.messages > 0 && age > 0
                     ? `, and the oldest is ${writeDuration(BigInt(age) * 1000_000_000n)} old.`
                     : '.'),
-        lowered('max_msgs_per_subject') &&
-            `It keeps only the last ${each} of each subject, and removes at least ` +
-                `${Math.max(0, state.messages - each * (state.num_subjects ?? state.messages))} of its ${all} now.`,
-        after.retention === 'interest' &&
-            before.retention !== 'interest' &&
-            `It removes those of its ${all} that no consumer still needs.`,
-        number(after.first_seq) > number(before.first_seq) &&
-            'The Go server removes the messages before a raised first_seq.',
-        ((before.discard === 'new' && after.discard !== 'new' && !after.sealed && most + mostBytes > 0) ||
-            (before.discard_new_per_subject && !after.discard_new_per_subject && each > 0)) &&
-            `At a limit it removes the oldest messages instead of refusing new ones. It has ${all}.`,
-    ];
-    for (const text of texts.filter(Boolean)) yield { kind: 'removes', text };
+        };
+    if (isLowered(before, after, 'max_msgs_per_subject')) {
+        const subjects = state.num_subjects ?? state.messages,
+            amount = Math.max(0, state.messages - Math.max(0, subjects - 1) - each);
+        yield {
+            kind: 'removes',
+            of: 'max_msgs_per_subject',
+            amount,
+            text:
+                `It keeps only the last ${each} of each subject, and removes at least ` +
+                `${exact(Math.max(0, state.messages - each * subjects))} of its ${all} now, and at most ${exact(amount)}.`,
+        };
+    }
+    if (after.retention === 'interest' && before.retention !== 'interest')
+        yield {
+            kind: 'removes',
+            of: 'retention',
+            amount: state.messages,
+            text: `It removes those of its ${all} that no consumer still needs.`,
+        };
+    if (number(after.first_seq) > number(before.first_seq))
+        yield { kind: 'removes', text: 'The Go server removes the messages before a raised first_seq.' };
+    if (before.discard_new_per_subject && !after.discard_new_per_subject && each > 0)
+        yield {
+            kind: 'removes',
+            text: `At a limit it removes the oldest messages instead of refusing new ones. It has ${all}.`,
+        };
 }
+
+/** @type {(state: StreamInfo['state']) => boolean} */
+const hasGaps = ({ first_seq: first, last_seq: last, messages }) => BigInt(last) - BigInt(first) + 1n > messages;
+
+/**
+ * Returns how many messages a lowered max_age removes at once, or more if the stream has gaps. Returns undefined if the
+ * user may not read messages.
+ * @type {(js: Context['js'], info: StreamInfo, after: Config) => Promise<number | undefined>}
+ */
+export async function countAged(js, info, after) {
+    if (!isLowered(info.config, after, 'max_age') || !js.may(`STREAM.MSG.GET.${info.config.name}`)) return undefined;
+    const { state, ts = '' } = info,
+        cutoff = Date.parse(ts) - number(after.max_age) / 1e6;
+    if (state.messages === 0 || cutoff <= Date.parse(state.first_ts)) return 0;
+    return js.message(info, { start_time: new Date(cutoff).toISOString() }).then(
+        (kept) => (kept ? between(state.first_seq, kept.seq, state.messages) : state.messages),
+        () => undefined,
+    );
+}
+
+/**
+ * Returns what a form shows and compares for these risks, or undefined if there are none.
+ * @type {(risks: Risk[], name: string) => import('../ui/action.js').Loss | undefined}
+ */
+export const lossOf = (risks, name) =>
+    risks.length === 0
+        ? undefined
+        : {
+              name,
+              warning: [HEADLINES[risks[0].kind], ...risks.map(({ text }) => text)].join(' '),
+              amounts: Object.fromEntries(risks.map(({ kind, of, amount = 1 }, i) => [`${kind} ${of ?? i}`, amount])),
+          };
 
 /** @type {(info: StreamInfo, after: Config) => Generator<Risk>} */
 function* finalRisks({ config: before, mirror }, after) {
@@ -144,6 +228,11 @@ function* sourceRisks(info, after, origins) {
         const origin = origins.get(sourceKey(source)),
             state = origin?.info?.state,
             replaces = had.has(originKey(source));
+        if (origin && !state && !origin.absent && !replaces)
+            yield {
+                kind: 'moves',
+                text: `${source.name} cannot be read. If it is a work queue or an interest stream, this takes its messages out of it.`,
+            };
         if (origin === undefined || (state ? state.messages === 0 : !replaces || origin.absent)) continue;
         messages += state?.messages ?? Infinity;
         bytes += state?.bytes ?? Infinity;
@@ -156,6 +245,8 @@ function* sourceRisks(info, after, origins) {
         if (origin.unclaimed > 0) {
             yield {
                 kind: drops ? 'removes' : 'moves',
+                of: sourceKey(source),
+                amount: origin.unclaimed,
                 text:
                     `It takes up to ${plural(origin.unclaimed, 'message')} out of ${source.name}, ` +
                     `where no consumer waits for them${drops ? ', and may not keep them all' : ''}.`,
@@ -193,12 +284,13 @@ function* sourceRisks(info, after, origins) {
  * @param {StreamInfo | undefined} info undefined for a creation
  * @param {Config} after
  * @param {Origins} origins
+ * @param {number} [aged] the result of countAged
  * @returns {Risk[]}
  */
-export function streamRisks(info, after, origins) {
+export function streamRisks(info, after, origins, aged) {
     const kinds = Object.keys(HEADLINES);
     return [
-        ...(info ? limitRisks(info, after) : []),
+        ...(info ? limitRisks(info, after, aged) : []),
         ...sourceRisks(info, after, origins),
         ...(info ? finalRisks(info, after) : []),
     ].sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind));
@@ -223,6 +315,13 @@ async function holdsCopies(js, info, source, origin) {
     );
     return found.includes(true);
 }
+
+/** @type {(source: Config) => string[]} the subjects that a source takes from its origin */
+const takenBy = ({ filter_subject: filter, subject_transforms: transforms }) =>
+    list(transforms).length > 0 ? list(transforms).map(({ src }) => `${src || '>'}`) : [`${filter || '>'}`];
+
+/** @type {(a: Config, b: Config) => boolean} */
+const shareSubjects = (a, b) => takenBy(a).some((one) => takenBy(b).some((other) => overlaps(one, other)));
 
 /**
  * Asks the server about the origins that the change concerns. An origin may be unreachable or closed to this user.
@@ -258,8 +357,12 @@ export async function loadOrigins(js, info, after, origins) {
                 consumers.reduce((left, c) => left - c.num_pending - c.num_ack_pending, origin.info.state.messages),
             );
         }
-        origin.copied =
-            info !== undefined && info.state.messages > 0 && (await holdsCopies(js, info, source, origin.info));
+        // The copies of a source that this one replaces may have other subjects, because of a transform.
+        const earlier = originsOf(info?.config).filter(
+            (old) => originKey(old) === originKey(source) && shareSubjects(old, source),
+        );
+        for (const copier of info !== undefined && info.state.messages > 0 ? [source, ...earlier] : [])
+            origin.copied ||= await holdsCopies(js, /** @type {StreamInfo} */ (info), copier, origin.info);
         origins.set(sourceKey(source), origin);
     }
 }
@@ -272,7 +375,7 @@ const filtersIn = ({ filter_subjects: several, filter_subject: one }) =>
 const stopsKeys = ({ metadata }) => metadata?.['midge.stop_key'] === 'true';
 
 /** @type {(info: ConsumerInfo) => number} the messages that it has yet to deliver, awaits an ack for, or holds */
-const unfinished = (info) => info.num_pending + info.num_ack_pending + (info.midge_dead_letter?.held ?? 0);
+export const unfinished = (info) => info.num_pending + info.num_ack_pending + (info.midge_dead_letter?.held ?? 0);
 
 /** @type {(config: Config) => number} in ns. "auto" expires only the messages that max_age is about to remove. */
 function expiryOf({ metadata }) {
@@ -292,6 +395,8 @@ function* deadLetterRisks({ config: before, num_pending: waiting, midge_dead_let
     if (letters?.pending && !after.metadata?.['midge.dead_letter'])
         yield {
             kind: keeps ? 'final' : 'removes',
+            of: 'letters',
+            amount: letters.pending,
             text:
                 `It gives up ${plural(letters.pending, 'message')} whose dead letters are not stored yet` +
                 `${keeps ? '' : ', and the stream removes the terminated ones'}. ` +
@@ -316,14 +421,19 @@ export function consumerRisks(info, after, retention) {
         idle = number(after.inactive_threshold);
     const narrows = filtersIn(before).some((old) => !filtersIn(after).some((filter) => includes(filter, old)));
     /** @type {Risk[]} */
-    const removals = [
-        idle > 0 &&
-            idle < (number(before.inactive_threshold) || Infinity) &&
-            `The server deletes it with its position after ${writeDuration(Math.ceil(idle))} without a client.`,
-        retention === 'interest' &&
-            narrows &&
-            `The stream removes up to ${plural(unfinished(info), 'message')} that only its old filter needs.`,
-    ].flatMap((text) => (text ? [{ kind: 'removes', text }] : []));
+    const removals = [];
+    if (idle > 0 && idle < (number(before.inactive_threshold) || Infinity))
+        removals.push({
+            kind: 'removes',
+            text: `The server deletes it with its position after ${writeDuration(Math.ceil(idle))} without a client.`,
+        });
+    if (retention === 'interest' && narrows)
+        removals.push({
+            kind: 'removes',
+            of: 'filter',
+            amount: unfinished(info),
+            text: `The stream removes up to ${plural(unfinished(info), 'message')} that only its old filter needs.`,
+        });
     return [...removals, ...deadLetterRisks(info, after, retention)];
 }
 
@@ -331,10 +441,12 @@ export function consumerRisks(info, after, retention) {
 const between = (first, end, most = Infinity) => Math.min(most, number(BigInt(end) - (BigInt(first) || 1n)));
 
 /**
- * Returns the sentences that say what a reset skips and removes. Without `given` it goes on at the first message without an ack.
- * @type {(info: ConsumerInfo, stream: StreamInfo | undefined, given?: Int) => string[]}
+ * Counts the most that a reset skips and removes. Without `given` it goes on at the first message without an ack.
+ * @param {ConsumerInfo} info
+ * @param {StreamInfo | undefined} stream
+ * @param {Int} [given]
  */
-export function resetEffects(info, stream, given) {
+export function resetSkips(info, stream, given) {
     const { first_seq: first = 0, last_seq: last = 0, messages = 0 } = stream?.state ?? {},
         retention = stream?.config.retention,
         unacked = BigInt(info.ack_floor.stream_seq) + 1n;
@@ -344,6 +456,14 @@ export function resetEffects(info, stream, given) {
     const removed = retention === 'interest' ? between(first, seq, messages) : 0,
         skipped = between(first > unacked ? first : unacked, seq, unfinished(info)),
         future = stream ? between(BigInt(last) + 1n, seq) : 0;
+    return { seq, removed, skipped, future, lost: Math.max(removed, skipped) };
+}
+
+/** @type {(info: ConsumerInfo, stream: StreamInfo | undefined, given?: Int) => string[]} the sentences about a reset */
+export function resetEffects(info, stream, given) {
+    const { seq, removed, skipped, future } = resetSkips(info, stream, given),
+        retention = stream?.config.retention,
+        last = stream?.state.last_seq;
     const fate =
         retention === 'workqueue'
             ? ', which stay in the work queue'

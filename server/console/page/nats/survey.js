@@ -10,7 +10,8 @@ const FIRST_WAIT_MS = 400;
  * @typedef {object} Findings
  * @property {ConsumerInfo[]} consumers
  * @property {StreamInfo[]} infos of the streams
- * @property {string[]} missing the streams  that have not replied
+ * @property {string[]} missing the streams that have not replied
+ * @property {string[]} [silent] the consumers that have not replied
  * @property {number} streams how many streams were examined
  * @property {number} total how many there are
  * @property {boolean} done
@@ -30,11 +31,15 @@ async function survey({ js, signal }, found) {
             ({ config, state }) => state.consumer_count > 0 && !config.name.startsWith('$MQTT_'),
         );
         const lists = await mapSome(used, ({ config }) =>
-            js.list(`CONSUMER.LIST.${config.name}`, 'consumers').catch((error) => {
-                if (error instanceof PermissionError) found.denied = error;
-                else if (!hasCode(error, ERRORS.noStream)) throw error;
-                return [];
-            }),
+            js
+                .list(`CONSUMER.LIST.${config.name}`, 'consumers', {}, (name) =>
+                    (found.silent ??= []).push(`${config.name} / ${name}`),
+                )
+                .catch((error) => {
+                    if (error instanceof PermissionError) found.denied = error;
+                    else if (!hasCode(error, ERRORS.noStream)) throw error;
+                    return [];
+                }),
         );
         found.consumers = found.consumers.concat(lists.flat());
         found.infos = found.infos.concat(streams);

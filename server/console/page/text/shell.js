@@ -4,6 +4,7 @@ import { asText, encode } from './bytes.js';
 // A terminal would act on these characters, or would hide them from the user who checks the command.
 const INVISIBLE = /(?!\n)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;
 const OPERAND_MAX = 2000;
+const LINES_MAX = 20;
 
 /** @param {Bytes} bytes */
 function printf(bytes) {
@@ -54,3 +55,10 @@ export function commandLine(name, operands, options, input) {
     const text = asText(input);
     return `${text === undefined || INVISIBLE.test(text) ? printf(input) : `printf %s ${quote(text)}`} | ${line}`;
 }
+
+/** @type {<T>(steps: T[], command: (step: T) => string) => string} the commands of the first steps, one on each line */
+export const commandLines = (steps, command) =>
+    [
+        ...steps.slice(0, LINES_MAX).map(command),
+        ...(steps.length > LINES_MAX ? [`# and ${steps.length - LINES_MAX} more like these`] : []),
+    ].join('\n');

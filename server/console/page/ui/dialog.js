@@ -1,24 +1,11 @@
-// Forms that change something. Each shows the command that does the same, and one that destroys data asks for a name.
-import { h, keep, show } from './dom.js';
-import { explain, refresh } from './panel.js';
-import { button, commandBox, notice, toast } from './widgets.js';
+// The fields of forms, and the dialogs in which actions run.
+import { actionForm } from './action.js';
+import { h } from './dom.js';
+import { drafts } from './place.js';
+import { button, notice } from './widgets.js';
 
-/**
- * What a form would do with its present values.
- * @typedef {object} Plan
- * @property {string} command
- * @property {Child} [preview]
- * @property {{ name?: string, warning: string }} [destroys] what is lost, and any name that the user must type
- * @property {(progress: (done: number) => void, closed?: AbortSignal) => Promise<string>} run makes the change, and
- *     returns a report. A change of many steps ends when its dialog is closed.
- */
-
-/**
- * @typedef {object} Action
- * @property {string} verb the label of its button
- * @property {Child} [body]
- * @property {() => Plan} plan is called after each input, and throws if the values are wrong
- */
+/** @typedef {import('./action.js').Action} Action */
+/** @typedef {import('./action.js').Plan} Plan */
 
 /** @type {(label: string, control: HTMLElement, hint?: Child) => HTMLElement} */
 export const field = (label, control, hint) =>
@@ -50,96 +37,28 @@ export const select = (name, choices, value) =>
 export const fields = (...list) => h('div', 'fields', list);
 
 /**
- * @param {Action} action
- * @param {{ onDone?: () => void, cancel?: HTMLElement, closed?: AbortSignal }} [options]
- */
-export function actionForm({ verb, body, plan }, { onDone, cancel, closed } = {}) {
-    const typed = input('confirmation'),
-        prompt = h('span');
-    const confirmation = h('label', 'field', prompt, typed);
-    const preview = h('div', 'stack'),
-        warning = h('div', 'stack'),
-        command = h('div', 'stack'),
-        problem = h('div', 'stack');
-    const progress = h('progress', { hidden: true, 'aria-label': 'Progress' }),
-        submit = h('button', '', verb);
-    let running = false;
-
-    /** @param {boolean} complain whether to show what is wrong; a form that is being filled in is often incomplete */
-    const update = (complain) => {
-        /** @type {Plan | undefined} */
-        let next;
-        try {
-            next = plan();
-            show(problem);
-        } catch (error) {
-            show(problem, complain && explain(error));
-        }
-        show(preview, next?.preview);
-        show(warning, next?.destroys && notice('error', next.destroys.warning));
-        show(command, next && commandBox(next.command));
-        show(prompt, 'Type ', h('code', '', next?.destroys?.name), ' to confirm');
-        confirmation.hidden = next?.destroys?.name === undefined;
-        submit.className = next?.destroys ? 'primary danger' : 'primary';
-        submit.disabled = running || (next?.destroys?.name !== undefined && typed.value !== next.destroys.name);
-        return submit.disabled ? undefined : next;
-    };
-
-    const onsubmit = async (/** @type {Event} */ event) => {
-        event.preventDefault();
-        const next = update(true);
-        if (next === undefined) return;
-        running = submit.disabled = true;
-        try {
-            toast(await next.run((done) => Object.assign(progress, { hidden: false, value: done }), closed));
-            running = false;
-            update(false);
-            onDone?.();
-        } catch (error) {
-            running = false;
-            update(false);
-            show(problem, explain(error));
-            if (closed?.aborted) toast(error instanceof Error ? error.message : `${error}`, 'warning');
-        }
-        progress.hidden = true;
-        if (document.activeElement === document.body) submit.focus();
-        refresh();
-    };
-    const form = h(
-        'form',
-        {
-            class: 'stack',
-            onsubmit,
-            oninput: () => update(false),
-            onkeydown(/** @type {KeyboardEvent} */ event) {
-                if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) form.requestSubmit();
-            },
-        },
-        body,
-        preview,
-        command,
-        h('div', 'stack footer', warning, confirmation, problem, h('div', 'actions end', progress, cancel, submit)),
-    );
-    update(false);
-    return keep(form);
-}
-
-/**
- * Opens a form in a modal dialog.
+ * Opens a form in a modal dialog, unless one is open. Closing the dialog cancels its action.
  * @param {string} title
  * @param {Action} action
  */
 export function ask(title, action) {
+    if (document.querySelector('dialog[open]') !== null) return;
     const closing = new AbortController();
     const kept = notice('note', 'Escape does not discard what you have typed. Press Cancel for that.');
-    let hasText = false;
+    let hasText = drafts.has(action.draft ?? '');
+    const cancel = () => closing.abort(new Error('You have cancelled it, and nothing was changed.'));
+    const dismiss = () => {
+        drafts.delete(action.draft ?? '');
+        cancel(); // The close event comes later.
+        dialog.close();
+    };
     /** @type {HTMLDialogElement} */
     const dialog = h(
         'dialog',
         {
             'aria-labelledby': 'dialog-title',
             onclose() {
-                closing.abort();
+                cancel();
                 dialog.remove();
             },
             oninput: (/** @type {Event} */ event) => void (hasText ||= event.target instanceof HTMLTextAreaElement),
@@ -150,11 +69,8 @@ export function ask(title, action) {
             },
         },
         h('h2', { id: 'dialog-title' }, title),
-        actionForm(action, {
-            onDone: () => dialog.close(),
-            cancel: button('Cancel', () => dialog.close()),
-            closed: closing.signal,
-        }),
+        hasText && notice('note', 'This is what you had typed and not saved. Cancel discards it.'),
+        actionForm(action, { onDone: dismiss, cancel: button('Cancel', dismiss), cancelled: closing.signal }),
     );
     document.body.append(dialog);
     dialog.showModal();
@@ -163,5 +79,5 @@ export function ask(title, action) {
     first?.focus();
 }
 
-/** @type {(title: string, verb: string, plan: Plan) => void} opens a dialog without fields */
-export const confirm = (title, verb, plan) => ask(title, { verb, plan: () => plan });
+/** @type {(title: string, verb: string, plan: Plan, look?: Action['look']) => void} opens a dialog whose text is fixed */
+export const confirm = (title, verb, plan, look) => ask(title, { verb, plan: () => plan, look });

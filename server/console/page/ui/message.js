@@ -165,13 +165,14 @@ export function payload(message, fileName, { title, format: chosen, search } = {
 
 /** @type {(message: Message, viewing?: Viewing) => Child} */
 export function messageBody(message, viewing) {
-    const { subject, reply, headers } = message;
+    const { subject, reply, headers, status, statusText } = message;
     const list =
-        (headers.length > 0 || reply !== undefined) &&
+        (headers.length > 0 || reply !== undefined || status !== undefined) &&
         h(
             'div',
             'headers',
             facts([
+                ['Status', status === undefined ? undefined : `${status} ${statusText}`.trim()],
                 ['Reply to', reply],
                 ...headers.slice(0, HEADERS_MAX),
                 ['…', headers.length > HEADERS_MAX ? `${headers.length - HEADERS_MAX} more headers` : undefined],
@@ -220,6 +221,7 @@ export class MessageList {
     #rows = new Map();
     /** @type {Set<string>} */
     #opened = remembered('opened', () => new Set());
+    #isDrawn = false;
     #line;
     #details;
 
@@ -237,9 +239,18 @@ export class MessageList {
         return [...this.#rows.values()].some((row) => row.open) || isSelected(this.element);
     }
 
-    /** Whether new messages would push away what the user is reading, or has reached with the keyboard. */
+    /** @param {{ seq: bigint, time: string }} message Returns whether the user has left its line open, also before Back. */
+    hasOpened(message) {
+        return this.#opened.has(identity(message));
+    }
+
+    /**
+     * Whether new messages would push away what the user is reading, or has reached with the keyboard. Before the first
+     * draw, that is the page to which Back returns.
+     */
     get isInUse() {
         return (
+            !this.#isDrawn ||
             this.isOpen ||
             this.element.getBoundingClientRect().top < 0 ||
             this.element.querySelector(':focus-visible') !== null
@@ -248,6 +259,7 @@ export class MessageList {
 
     /** @param {M[]} messages */
     draw(messages) {
+        this.#isDrawn = true;
         this.#rows = new Map(
             messages.map((message) => [identity(message), this.#rows.get(identity(message)) ?? this.#row(message)]),
         );

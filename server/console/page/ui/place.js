@@ -8,6 +8,9 @@ const RESTORE_MS = 5000;
 const places = new Map();
 let present = new Map();
 
+/** @type {Map<string, Map<string, string>>} what the user has typed into forms that have left the page, by form and field */
+export const drafts = new Map();
+
 /**
  * Returns what the view has kept under this key when it last showed this entry, or else keeps the result of `create`.
  * @template T
@@ -20,9 +23,10 @@ export function remembered(key, create) {
     return present.get(key);
 }
 
-/** The places hold messages, which the next user must not see. */
+/** The places and the drafts hold messages, which the next user must not see. */
 export function forgetPlaces() {
     places.clear();
+    drafts.clear();
     present = new Map();
 }
 

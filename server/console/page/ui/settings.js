@@ -1,6 +1,7 @@
 // Edits a configuration through fields for its common settings, or as JSON. Members without a field are passed on unchanged.
 import { encode } from '../text/bytes.js';
 import { parse, parseObject, stringify } from '../text/json.js';
+import { joinSubjects, splitSubjects } from '../text/match.js';
 import { readDuration, readInteger, readSize, writeDuration, writeSize } from '../text/units.js';
 import { field, fields, input, select, textarea } from './dialog.js';
 import { h } from './dom.js';
@@ -8,13 +9,13 @@ import { table } from './table.js';
 
 /**
  * How a value is written in a field and in a command's option. `none` is the value of an empty field.
- * @typedef {{ read(text: string): unknown, write(value: any): string, none?: number | string, choices?: Record<string, string> }} Kind
+ * @typedef {{ read(text: string, before?: any): unknown, write(value: any): string, none?: number | string, choices?: Record<string, string> }} Kind
  */
 
 /** @satisfies {Record<string, Kind>} */
 export const KINDS = {
     text: { read: (text) => text, write: (value) => `${value}` },
-    list: { read: (text) => text.split(/[\s,]+/).filter(Boolean), write: (value) => [value].flat().join(',') },
+    list: { read: splitSubjects, write: (value) => joinSubjects([value].flat()) },
     count: { read: readInteger, write: (value) => `${value}`, none: -1 },
     size: { read: readSize, write: writeSize, none: -1 },
     duration: { read: readDuration, write: writeDuration, none: 0 },
@@ -116,11 +117,11 @@ export function settingsEditor(settings, base, { existing = false, json = true, 
         control.oninput = () => {
             try {
                 const typed = control.value.trim();
-                config = withValue(
-                    config,
-                    key,
-                    typed !== '' ? kind.read(typed) : existing ? kind.none : valueOf(base, key),
-                );
+                const value =
+                    typed !== '' ? kind.read(typed, valueOf(base, key)) : existing ? kind.none : valueOf(base, key);
+                if (typed !== '' && value === 0 && kind.none === -1)
+                    throw new Error('The server takes 0 for unlimited. Leave the field empty for that.');
+                config = withValue(config, key, value);
                 problems.delete(setting);
                 problems.delete(source);
                 source.value = stringify(config, 2);

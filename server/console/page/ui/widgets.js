@@ -14,6 +14,10 @@ export const notice = (kind, ...children) =>
 /** @type {(text: string, kind: Kind, title?: string) => HTMLElement} */
 export const badge = (text, kind, title) => h('span', { class: `badge ${kind}`, title: title ?? text }, text);
 
+/** @type {(isOnline: boolean, isPaused: boolean) => HTMLElement} the state of a view that follows new messages */
+export const liveBadge = (isOnline, isPaused) =>
+    !isOnline ? badge('not connected', 'warning') : isPaused ? badge('paused', 'note') : badge('live', 'good');
+
 /** @type {(text: string, onclick: () => unknown, style?: 'primary' | 'danger') => HTMLButtonElement} */
 export const button = (text, onclick, style) => h('button', { type: 'button', class: style, onclick }, text);
 
@@ -54,7 +58,7 @@ export const heading = (parents, title, badges, ...buttons) =>
 export const empty = (title, text, ...buttons) =>
     h('div', 'empty', h('h3', '', title), h('p', 'soft', text), actions(buttons));
 
-/** @type {(text: Child, title?: string) => HTMLElement} a name, of which at most two lines are shown */
+/** @type {(text: Child, title?: string) => HTMLElement} a name; outside a table's first column, two lines of it are shown */
 export const name = (text, title) => h('div', { class: 'name', title }, text);
 
 /** @type {(time: string | undefined) => HTMLElement | undefined} */
@@ -125,17 +129,15 @@ export function searchField(params, label, onChange) {
     return keep(input);
 }
 
-/** @type {(text: string, search?: string) => boolean} */
-export const contains = (text, search = '') => text.toLowerCase().includes(search.toLowerCase());
-
 /**
  * Returns a form whose fields are parameters of the view's address.
  * @param {Params} params
  * @param {[name: string, label: string, example: string | Record<string, string>][]} fields An object has the choices.
  * @param {string} verb
  * @param {Params} [reset] the other parameters that change when the form is sent
+ * @param {[label: string, changes: Params][]} [more] further buttons that send the form, with the parameters that they set
  */
-export function filterForm(params, fields, verb, reset) {
+export function filterForm(params, fields, verb, reset, more = []) {
     const inputs = fields.map(([key, , example]) =>
         typeof example === 'string'
             ? h('input', {
@@ -153,9 +155,10 @@ export function filterForm(params, fields, verb, reset) {
                   ),
               ),
     );
-    const onsubmit = (/** @type {Event} */ event) => {
+    const onsubmit = (/** @type {SubmitEvent} */ event) => {
         event.preventDefault();
-        go(changed({ ...reset, ...Object.fromEntries(inputs.map((input) => [input.name, input.value.trim()])) }));
+        const typed = Object.fromEntries(inputs.map((input) => [input.name, input.value.trim()]));
+        go(changed({ ...reset, ...typed, ...more.find(([text]) => text === event.submitter?.textContent)?.[1] }));
     };
     return keep(
         h(
@@ -163,6 +166,7 @@ export function filterForm(params, fields, verb, reset) {
             { class: 'filters', onsubmit },
             fields.map(([, label], i) => h('label', { 'data-name': inputs[i].name }, h('span', '', label), inputs[i])),
             h('button', 'primary', verb),
+            more.map(([label]) => h('button', '', label)),
         ),
     );
 }

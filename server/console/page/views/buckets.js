@@ -6,6 +6,7 @@ import { asText, encode } from '../text/bytes.js';
 import { jsonError } from '../text/json.js';
 import { withLineEnds } from '../text/lines.js';
 import { fitsOperand } from '../text/shell.js';
+import { contains } from '../text/match.js';
 import { count, exact, size, writeDuration } from '../text/units.js';
 import { address, go, link } from '../ui/address.js';
 import { ask, confirm, field, input, textarea } from '../ui/dialog.js';
@@ -20,13 +21,11 @@ import {
     badge,
     button,
     card,
-    contains,
     empty,
     head,
     heading,
     linkButton,
     name,
-    notice,
     replicas,
     searchField,
     tabs,
@@ -39,6 +38,7 @@ import { placeColumns, streamList } from './streams.js';
 import { noMatch, valuesLoader, valuesPager, valuesProgress, valuesTable } from './values.js';
 
 const HISTORY_MAX = 64;
+const CHANGED = 'This key has changed meanwhile, so nothing was done. Look at its value first.';
 const KEY = /^[\w/=-]+(\.[\w/=-]+)*$/;
 const PATTERN = /^(([\w/=-]+|\*)\.)*([\w/=-]+|\*|>)$/;
 
@@ -68,85 +68,104 @@ const mayWrite = ({ nc, js }, bucket, key = '>') =>
 const revisionLine = (m) =>
     messageLine(`${m.seq}`, m.time, [keyOf(m), ' ', [removal(m)].map((word) => word && badge(word, 'warning'))], m);
 
+/** @type {(js: Context['js'], bucket: string, key: string) => Promise<StoredMessage | undefined>} */
+const lastOf = async (js, bucket, key) =>
+    js.message(await js.streamInfo(`KV_${bucket}`), { last_by_subj: `$KV.${bucket}.${key}` });
+
+/** @type {(theirs: StoredMessage | undefined) => string} says what has become of a key while its editor was open */
+const conflictText = (theirs) =>
+    theirs === undefined || header(theirs, 'Nats-Marker-Reason')
+        ? 'This key has expired meanwhile, or was removed from its stream. Saving creates it again.'
+        : removal(theirs)
+          ? `This key was ${removal(theirs)} meanwhile. Saving creates it again.`
+          : 'Another client has changed this key meanwhile. Saving replaces the value that is shown above.';
+
 /**
- * Opens the editor of a key, which stores the value only if the key is still at the revision that the user has seen.
+ * Opens the editor of a key, which replaces only a value that the user has seen.
  * @param {Context} context
  * @param {StreamInfo} info
- * @param {{ key?: string, revision?: bigint, text?: string, ttl?: string }} start nothing for a new key
+ * @param {{ key?: string, seen?: StoredMessage, from?: StoredMessage, ttl?: string }} start nothing for a new key;
+ *     otherwise its last revision, and the one whose value the editor begins with
  */
-function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
+function editKey({ js }, info, { key: given, seen, from, ttl }) {
     const bucket = info.config.name.slice(3),
+        text = from ? asText(from.data) : '',
         keyField = input('key', given, 'shop.currency'),
-        value = textarea('value', text, 10),
-        conflict = h('div', 'stack');
-    const wasJson = /^\s*[[{]/.test(text) && jsonError(text) === undefined;
-    /** @type {string | undefined} the broken JSON of which the user has been warned */
-    let warnedOf;
+        value = textarea('value', text ?? '', 10);
+    const wasJson = text !== undefined && /^\s*[[{]/.test(text) && jsonError(text) === undefined;
+    const theirValue = drawnOnce((m) => [h('b', '', `The value of revision ${m.seq}`), payload(m, keyOf(m))]);
+    /** @type {StoredMessage | undefined} the key's last revision, as of the last look */
+    let last = seen;
     keyField.disabled = given !== undefined;
     ask(given === undefined ? `New key in ${bucket}` : `Edit ${given}`, {
         verb: 'Save',
+        draft: `key ${bucket} ${given} ${identity(from)}`,
         body: [
             field('Key', keyField),
-            field('Value', value, ttl && `It keeps its time to live of ${ttl}, which begins again.`),
-            conflict,
+            from && text === undefined
+                ? payload(from, keyOf(from))
+                : field('Value', value, ttl && `It keeps its time to live of ${ttl}, which begins again.`),
         ],
+        async look() {
+            last = await lastOf(js, bucket, given ?? keyField.value.trim());
+            if (given === undefined && last && !removal(last))
+                throw new Error(`The key ${keyOf(last)} exists already.`);
+        },
         plan() {
-            const key = keyField.value.trim(),
-                typed = withLineEnds(text, value.value),
-                data = encode(typed),
-                subject = `$KV.${bucket}.${key}`;
-            if (!KEY.test(key))
+            const key = given ?? keyField.value.trim(),
+                typed = withLineEnds(text ?? '', value.value),
+                data = from && text === undefined ? from.data : encode(typed),
+                subject = js.keySubject(`$KV.${bucket}.${key}`),
+                expected = last?.seq ?? 0n;
+            if (given === undefined && !KEY.test(key))
                 throw new Error('A key consists of letters, digits and - _ / =, with single dots between its parts.');
-            const broken = wasJson ? jsonError(typed) : undefined;
+            const broken = wasJson ? jsonError(typed) : undefined,
+                hasChanged = given !== undefined && identity(last) !== identity(seen),
+                theirs = hasChanged && last && !removal(last) ? last : undefined;
+            // That is so after a save whose reply was lost.
+            const isSaved = theirs?.data.length === data.length && theirs.data.every((byte, i) => byte === data[i]);
+            /** @type {Fields} */
+            const headers = [['Nats-Expected-Last-Subject-Sequence', `${expected}`]];
+            if (ttl) headers.push(['Nats-TTL', ttl]);
+            const warnings = [
+                hasChanged && !isSaved && conflictText(last),
+                broken && `This is no longer valid JSON. ${broken}`,
+            ].filter(Boolean);
             return {
-                preview: broken && notice('warning', h('b', '', 'This is no longer valid JSON. '), broken),
+                preview: theirs && theirValue(theirs),
+                destroys:
+                    warnings.length > 0
+                        ? { warning: warnings.join(' '), consent: 'Save it anyway', amounts: { [identity(last)]: 1 } }
+                        : undefined,
                 command:
-                    revision !== undefined
-                        ? js.command('kv update', [bucket, key, typed, revision], { ttl })
-                        : fitsOperand(data)
-                          ? js.command('kv create', [bucket, key, typed])
-                          : js.command('kv create', [bucket, key], {}, data),
+                    given === undefined
+                        ? js.command(
+                              'kv create',
+                              fitsOperand(data) ? [bucket, key, typed] : [bucket, key],
+                              {},
+                              fitsOperand(data) ? undefined : data,
+                          )
+                        : text !== undefined && KEY.test(key)
+                          ? js.command('kv update', [bucket, key, typed, expected], { ttl })
+                          : js.command(
+                                'pub',
+                                [subject],
+                                { jetstream: true, header: headers.map((pair) => pair.join(':')) },
+                                data,
+                            ),
                 async run() {
-                    if (broken !== undefined && warnedOf !== typed) {
-                        warnedOf = typed;
-                        throw new Error(
-                            'Nothing was saved, because the JSON is broken. Save again to store it anyway.',
-                        );
-                    }
-                    const last = revision === undefined ? await js.message(info, { last_by_subj: subject }) : undefined;
-                    const expected = revision ?? (last && removal(last) ? last.seq : 0n);
-                    /** @type {Fields} */
-                    const headers = [['Nats-Expected-Last-Subject-Sequence', `${expected}`]];
-                    try {
-                        const { seq } = await js.request(js.keySubject(subject), data, {
-                            headers: ttl ? [...headers, ['Nats-TTL', ttl]] : headers,
-                        });
-                        return `${key} was saved as revision ${seq}`;
-                    } catch (error) {
-                        if (!hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight)) throw error;
-                        if (revision === undefined) throw new Error(`The key ${key} exists already.`, { cause: error });
-                        const theirs = await js.message(info, { last_by_subj: subject });
-                        revision = theirs?.seq ?? 0n;
-                        conflict.replaceChildren(
-                            theirs && !removal(theirs)
-                                ? h(
-                                      'div',
-                                      'stack',
-                                      h('b', '', `The value of revision ${theirs.seq}`),
-                                      payload(theirs, key),
-                                  )
-                                : notice('note', 'The key is deleted now.'),
-                        );
-                        throw new Error(
-                            'Another client has changed this key meanwhile, so nothing was saved. ' +
-                                'Save again to replace its value with yours.',
-                            { cause: error },
-                        );
-                    }
+                    if (isSaved) return `${key} has this value already, as revision ${expected}`;
+                    const { seq } = await js.request(subject, data, { headers }).catch(explainConflict);
+                    return `${key} was saved as revision ${seq}`;
                 },
             };
         },
     });
+}
+
+/** @type {(error: unknown) => never} */
+function explainConflict(error) {
+    throw hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight) ? new Error(CHANGED) : error;
 }
 
 /** @type {(context: Context, bucket: string, last: StoredMessage, operation: 'DEL' | 'PURGE') => void} */
@@ -158,28 +177,32 @@ function removeKey({ js }, bucket, last, operation) {
         ['KV-Operation', operation],
         ['Nats-Expected-Last-Subject-Sequence', `${last.seq}`],
     ];
-    confirm(`${purges ? 'Purge' : 'Delete'} ${key}`, purges ? 'Purge' : 'Delete', {
-        destroys: {
-            name: key,
-            warning: purges
-                ? 'This deletes the key and its history for good.'
-                : 'This deletes the key. Its earlier values stay only as far as the bucket keeps a history.',
+    confirm(
+        `${purges ? 'Purge' : 'Delete'} ${key}`,
+        purges ? 'Purge' : 'Delete',
+        {
+            destroys: {
+                name: key,
+                warning: purges
+                    ? 'This deletes the key and its history for good.'
+                    : 'This deletes the key. Its earlier values stay only as far as the bucket keeps a history.',
+            },
+            command: js.command(purges ? 'kv purge' : 'kv del', [bucket, key], { force: true }),
+            async run() {
+                await js
+                    .request(js.keySubject(`$KV.${bucket}.${key}`), encode(''), {
+                        headers: purges ? [...headers, ['Nats-Rollup', 'sub']] : headers,
+                    })
+                    .catch(explainConflict);
+                go(address('bucket', { bucket }));
+                return `${key} was ${purges ? 'purged' : 'deleted'}`;
+            },
         },
-        command: js.command(purges ? 'kv purge' : 'kv del', [bucket, key], { force: true }),
-        async run() {
-            await js
-                .request(js.keySubject(`$KV.${bucket}.${key}`), encode(''), {
-                    headers: purges ? [...headers, ['Nats-Rollup', 'sub']] : headers,
-                })
-                .catch((error) => {
-                    throw hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight)
-                        ? new Error('Another client has changed this key meanwhile. Cancel, and look at its value.')
-                        : error;
-                });
-            go(address('bucket', { bucket }));
-            return `${key} was ${purges ? 'purged' : 'deleted'}`;
+        async () => {
+            // A bucket that was created again can have the same revision.
+            if (identity(await lastOf(js, bucket, key)) !== identity(last)) throw new Error(CHANGED);
         },
-    });
+    );
 }
 
 /** @type {View} */
@@ -188,12 +211,12 @@ export const bucketsView = (context) =>
         title: 'Key-value buckets',
         noun: 'bucket',
         purpose: 'A bucket keeps values under keys, with a history, and tells its watchers of each change.',
-        nameOf: (stream) => (stream.startsWith('KV_') ? stream.slice(3) : undefined),
+        nameOf: (stream, isOrdinary) => (!isOrdinary && stream.startsWith('KV_') ? stream.slice(3) : undefined),
         linkTo: (bucket) => link(bucket, 'bucket', { bucket }),
         columns: [
             ['Description', (s) => s.config.description && name(s.config.description), 'wide'],
             ...placeColumns(context),
-            ['Keys', (s) => count(s.state.num_subjects ?? 0), 'n', (s) => s.state.num_subjects ?? 0],
+            ['Keys, with deleted ones', (s) => count(s.state.num_subjects ?? 0), 'n', (s) => s.state.num_subjects ?? 0],
             ['History', (s) => `${s.config.max_msgs_per_subject}`, 'n'],
             ['Size', (s) => size(s.state.bytes), 'n', (s) => s.state.bytes],
             ['Last change', (s) => when(s.state.last_ts), 'n', (s) => timeKey(s.state.last_ts)],
@@ -238,7 +261,9 @@ function keysTab(context, bucket) {
     const load = valuesLoader(context, `KV_${bucket}`, {
         filter: (info) => (isPattern() ? prefixOf(info) + search() : '>'),
         exactly: (info) => (KEY.test(search()) ? prefixOf(info) + search() : undefined),
-        nameOf: (m) => (!removal(m) && (isPattern() || contains(keyOf(m), search())) ? keyOf(m) : undefined),
+        // A search also finds deleted keys, whose history can be restored.
+        nameOf: (m) =>
+            (search() !== '' || !removal(m)) && (isPattern() || contains(keyOf(m), search())) ? keyOf(m) : undefined,
     });
     return card(
         head('Keys', searchField(params, 'Text, or a pattern such as shop.*', refresh)),
@@ -252,7 +277,7 @@ function keysTab(context, bucket) {
                           params,
                           [
                               ['Key', (m) => name(link(m.name, 'key', { bucket, key: m.name }), m.name)],
-                              ['Value', (m) => preview(m), 'wide'],
+                              ['Value', (m) => (removal(m) ? badge(removal(m) ?? '', 'warning') : preview(m)), 'wide'],
                               ['Revision', (m) => `${m.seq}`, 'n'],
                               ['Size', (m) => size(m.data.length), 'n', (m) => m.data.length],
                               ['Changed', (m) => when(m.time), 'n', (m) => m.seq],
@@ -305,7 +330,7 @@ export function bucketView(context) {
                             'Delete',
                             () =>
                                 deleteStream(context, {
-                                    stream,
+                                    info,
                                     name: bucket,
                                     noun: 'bucket',
                                     command: 'kv del',
@@ -359,14 +384,13 @@ export function keyView(context) {
     const editButton = (label, m, style) =>
         !shown.info.config.mirror &&
         mayWrite(context, bucket, key) &&
-        asText(m.data) !== undefined &&
         button(
             label,
             () =>
                 editKey(context, shown.info, {
                     key,
-                    revision: shown.last?.seq,
-                    text: asText(m.data),
+                    seen: shown.last,
+                    from: m,
                     ttl: ttlOf(shown.last && !removal(shown.last) ? shown.last : m),
                 }),
             style,
@@ -385,7 +409,7 @@ export function keyView(context) {
             last &&
                 !info.config.mirror &&
                 mayWrite(context, bucket, key) && [
-                    editButton('Edit', last, 'primary'),
+                    asText(last.data) !== undefined && editButton('Edit', last, 'primary'),
                     !removal(last) && button('Delete', () => removeKey(context, bucket, last, 'DEL'), 'danger'),
                     button('Purge', () => removeKey(context, bucket, last, 'PURGE'), 'danger'),
                 ],

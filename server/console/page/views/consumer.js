@@ -1,126 +1,24 @@
 // One consumer: its lag, the message that it is waiting for, and its blocked keys.
-import { awaitedMessage, firstMatchFrom } from '../nats/awaited.js';
 import { token } from '../nats/jetstream.js';
-import { exact, localTime, plural } from '../text/units.js';
+import { exact, localTime } from '../text/units.js';
 import { address, link } from '../ui/address.js';
 import { chart, rateMeter } from '../ui/chart.js';
 import { h } from '../ui/dom.js';
-import { drawnOnce, messageBody } from '../ui/message.js';
 import { panel } from '../ui/panel.js';
 import { describe } from '../ui/settings.js';
-import {
-    actions,
-    badge,
-    button,
-    card,
-    head,
-    heading,
-    linkButton,
-    notice,
-    prose,
-    replicas,
-    tiles,
-    when,
-} from '../ui/widgets.js';
+import { badge, button, card, head, heading, linkButton, notice, prose, replicas, tiles, when } from '../ui/widgets.js';
 import {
     CONSUMER_SETTINGS,
     deleteConsumer,
     editConsumer,
-    maySettle,
     pauseConsumer,
     resetConsumer,
     resumeConsumer,
-    settle,
 } from './consumer_changes.js';
 import { countDeadLetters, deadLetterSubject, lettersText, problemsOf, stateOf } from './consumers.js';
 import { blockedKeys } from './dead_letter_changes.js';
+import { unfinishedMessages } from './jobs.js';
 import { configCard } from './stream.js';
-
-/** @type {(context: Context, c: ConsumerInfo, message: StoredMessage) => Child} offers to free the worker of a message */
-function remedies(context, c, message) {
-    const { midge_stuck: stuck } = c,
-        mayAck = maySettle(context, c, message.seq);
-    const hasLetters = deadLetterSubject(c) !== undefined;
-    return h(
-        'div',
-        'toolbar',
-        h(
-            'span',
-            '',
-            stuck
-                ? [
-                      h('b', '', `Delivered ${plural(stuck.deliveries, 'time')}`),
-                      ' without an ack. It has been redelivered since ',
-                      localTime(stuck.since),
-                      ' (',
-                      when(stuck.since),
-                      ').',
-                  ]
-                : 'A worker has not acknowledged it yet.',
-        ),
-        mayAck &&
-            actions(
-                button(
-                    'Skip this message',
-                    () => settle(context, c, message, false),
-                    stuck && !hasLetters ? 'primary' : undefined,
-                ),
-                hasLetters &&
-                    button('Send to dead letters', () => settle(context, c, message, true), stuck && 'primary'),
-            ),
-    );
-}
-
-/**
- * Shows the message whose ack the consumer waits for, or the next to be delivered if
- * all delivered ones are acknowledged. A job that a work queue still has although no delivery is open has been given up.
- * @type {(context: Context, stream: string, consumer: string) => Child}
- */
-function oldestMessage(context, stream, consumer) {
-    const { js } = context;
-    const body = drawnOnce(messageBody);
-    const load = async () => {
-        const [c, info] = await Promise.all([js.consumerInfo(stream, consumer), js.streamInfo(stream)]);
-        const firstFrom = (/** @type {bigint} */ seq) => firstMatchFrom(js, info, c, seq);
-        const floor = BigInt(c.ack_floor.stream_seq),
-            delivered = BigInt(c.delivered.stream_seq);
-        if (c.num_ack_pending > 0) {
-            const { message, isHeld } = await awaitedMessage(js, info, c);
-            // Only a redrive or a release frees a held message.
-            return { title: 'Oldest unacknowledged message', message, awaits: isHeld ? undefined : c };
-        }
-        const mayHaveGivenUp = c.config.max_deliver > 0 && deadLetterSubject(c) === undefined;
-        const left = !mayHaveGivenUp
-            ? undefined
-            : info.config.retention === 'workqueue'
-              ? await firstFrom(1n)
-              : c.num_redelivered > 0
-                ? await firstFrom(floor + 1n)
-                : undefined;
-        if (left !== undefined && left.seq <= delivered)
-            return { title: 'Oldest message that it has given up', message: left };
-        return { title: 'Next message', message: c.num_pending > 0 ? await firstFrom(delivered + 1n) : undefined };
-    };
-    return panel(context, load, ({ title, message: m, awaits }) => {
-        if (m === undefined) return undefined;
-        return card(
-            head(
-                title,
-                h(
-                    'span',
-                    'soft',
-                    link(`Message ${m.seq}`, 'message', { stream, seq: `${m.seq}` }),
-                    ' on ',
-                    h('code', 'plain', m.subject),
-                    ', stored ',
-                    when(m.time),
-                ),
-            ),
-            awaits && remedies(context, awaits, m),
-            body(m),
-        );
-    });
-}
 
 /** @type {View} */
 export function consumerView(context) {
@@ -133,7 +31,7 @@ export function consumerView(context) {
         settings = configCard();
     const may = (/** @type {string} */ verb) => js.may(`CONSUMER.${verb}.${stream}.${consumer}`);
     const parents = () => [link('Streams', 'streams'), link(stream, 'stream', { stream, tab: 'consumers' })];
-    const oldest = oldestMessage(context, stream, consumer);
+    const oldest = unfinishedMessages(context, stream, consumer);
     return panel(
         context,
         async () => (await countDeadLetters(context, [await js.consumerInfo(stream, consumer)])).consumers[0],

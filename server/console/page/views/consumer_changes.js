@@ -1,25 +1,27 @@
-// The dialogs that create, edit, pause, reset and delete a consumer, and free it of a message.
+// The dialogs that create, edit, pause, reset and delete a consumer.
 import { token } from '../nats/jetstream.js';
 import {
     consumerRisks,
-    HEADLINES,
     leavesJobsBehind,
+    lossOf,
     resetEffects,
+    resetSkips,
+    unfinished,
     withInheritedSettings,
     withKeptSettings,
     withNamedRemovals,
 } from '../nats/risks.js';
+import { jobsOf } from '../nats/unfinished.js';
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
-import { localTime, readDuration, readInteger, writeDuration } from '../text/units.js';
+import { joinSubjects, splitSubjects } from '../text/match.js';
+import { exact, localTime, plural, readDuration, readInteger, writeDuration } from '../text/units.js';
 import { address, go } from '../ui/address.js';
 import { ask, confirm, field, input } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { choice, differences, KINDS, settingsEditor } from '../ui/settings.js';
-import { deadLetterSubject } from './consumers.js';
-
-/** The start of a warning in a consumer's info (runtime/jetstream/consumer/warnings.c). */
-const NO_STREAM = /^no stream listens/;
+import { notice } from '../ui/widgets.js';
+import { countDeadLetters, filtersOf, lettersText } from './consumers.js';
 
 /** @type {import('../ui/settings.js').Setting[]} */
 export const CONSUMER_SETTINGS = [
@@ -89,13 +91,30 @@ export const CONSUMER_SETTINGS = [
 
 /** @param {Config} config The form has one field for all filters, with commas between them. */
 const withOneFilter = ({ filter_subjects: filters, ...rest }) =>
-    filters ? { ...rest, filter_subject: filters.join(',') } : rest;
+    filters ? { ...rest, filter_subject: joinSubjects(filters) } : rest;
 
-/** @type {(config: Config) => Config} */
-const withFilters = ({ filter_subject: filter, ...rest }) =>
-    `${filter}`.includes(',')
-        ? { ...rest, filter_subjects: `${filter}`.split(',').map((one) => one.trim()) }
-        : { ...rest, filter_subject: filter };
+/** @type {(config: Config, known?: string[]) => Config} */
+function withFilters({ filter_subject: filter, ...rest }, known) {
+    const filters = splitSubjects(`${filter ?? ''}`, known);
+    return filters.length > 1 ? { ...rest, filter_subjects: filters } : { ...rest, filter_subject: filters[0] };
+}
+
+/**
+ * Returns the present info of a consumer with the number of its dead letters. Throws if that is another consumer of the same name.
+ * @type {(context: Context, seen: ConsumerInfo) => Promise<ConsumerInfo>}
+ */
+async function readAgain(context, { stream_name: stream, name, created }) {
+    const info = await context.js.consumerInfo(stream, name);
+    if (info.created !== created)
+        throw new Error(`${name} was deleted and created again meanwhile. Cancel, and look at it.`);
+    return (await countDeadLetters(context, [info])).consumers[0];
+}
+
+/** @type {(info: ConsumerInfo) => string | false} names the consumer's dead letters, unless it has none */
+const itsLetters = (info) =>
+    info.lettersUnknown
+        ? 'any dead letters that it has'
+        : Boolean(info.letters) && `its dead letters (${lettersText(info, exact)})`;
 
 /** @type {(js: Context['js'], stream: string, before: Config, config: Config, action: 'create' | 'update') => Promise<unknown>} */
 function put(js, stream, before, config, action) {
@@ -115,6 +134,7 @@ export function createConsumer({ js }, stream) {
     ask(`New consumer of ${stream}`, {
         verb: 'Create',
         body: editor.element,
+        look: () => js.checkAbsent(`CONSUMER.INFO.${stream}.${name.value.trim()}`, `The consumer ${name.value.trim()}`),
         plan() {
             const consumer = token(name.value.trim()),
                 { config, options, input: json } = editor.read({ name: consumer, durable_name: consumer });
@@ -131,17 +151,24 @@ export function createConsumer({ js }, stream) {
 }
 
 /** @type {(context: Context, consumer: ConsumerInfo) => Promise<void>} */
-export async function editConsumer({ js }, info) {
-    const { stream_name: stream, name, config: before } = info;
+export async function editConsumer(context, info) {
+    const { js } = context,
+        { stream_name: stream, name, config: before } = info;
     // A user who may not read the stream's settings is asked as if it had interest retention.
     const streamConfig = (await js.streamInfo(stream).catch(() => undefined))?.config,
         retention = streamConfig?.retention ?? 'interest';
+    const [givenUp] = await jobsOf(context, info, { state: 'exhausted', most: 1 }).catch(() => []);
     let latest = info;
     const shown = withOneFilter(before),
         editor = settingsEditor(CONSUMER_SETTINGS, shown, { existing: true, complete: withKeptSettings });
     ask(`Edit ${name}`, {
         verb: 'Save',
         body: editor.element,
+        async look() {
+            latest = await js.consumerInfo(stream, name);
+            if (latest.created !== info.created || differences(before, latest.config).length > 0)
+                throw new Error('Another client has changed this consumer meanwhile. Cancel, and edit it again.');
+        },
         plan() {
             const { config: edited, changes, options, input: json } = editor.read({ name });
             if (changes.every(({ key }) => key === 'name')) throw new Error('Nothing has changed.');
@@ -157,7 +184,7 @@ export async function editConsumer({ js }, info) {
                           filter_subject: before.filter_subject,
                           filter_subjects: rest.filter_subjects ?? filters,
                       }
-                    : withFilters(edited);
+                    : withFilters(edited, filtersOf(info));
             const expected = withInheritedSettings(streamConfig, config);
             const stays = Object.keys(before.metadata ?? {}).find(
                 (key) => config.metadata?.[key] === undefined && expected.metadata[key] === before.metadata[key],
@@ -166,11 +193,16 @@ export async function editConsumer({ js }, info) {
                 throw new Error(
                     `${stays} cannot be unset, because the stream's metadata sets it. Remove it there first.`,
                 );
-            const risks = consumerRisks(latest, expected, retention),
-                warning = `${HEADLINES[risks[0]?.kind]} ${risks.map(({ text }) => text).join(' ')}`;
+            const risks = consumerRisks(latest, expected, retention);
+            const isOrdered = Boolean(expected.metadata['midge.order_by'] || expected.metadata['midge.dead_letter']);
+            const remains =
+                givenUp && isOrdered && changes.some(({ key }) => key === 'max_deliver' || key === 'midge.dead_letter')
+                    ? 'The messages that it has given up are neither delivered again nor become dead letters. ' +
+                      `To deliver them again, reset the consumer to sequence ${givenUp.stream_seq}.`
+                    : undefined;
             return {
-                preview: editor.preview(differences(shown, edited)),
-                destroys: risks.length > 0 ? { name, warning } : undefined,
+                preview: [editor.preview(differences(shown, edited)), remains && notice('note', remains)],
+                destroys: lossOf(risks, name),
                 command: js.command(
                     'consumer edit',
                     [stream, name],
@@ -178,86 +210,15 @@ export async function editConsumer({ js }, info) {
                     json && encode(stringify(withNamedRemovals(js, before, config))),
                 ),
                 async run() {
-                    latest = await js.consumerInfo(stream, name);
-                    if (differences(before, latest.config).length > 0)
-                        throw new Error(
-                            'Another client has changed this consumer meanwhile. Cancel, and edit it again.',
-                        );
-                    if (consumerRisks(latest, expected, retention).length > risks.length)
-                        throw new Error(
-                            'Nothing was changed yet, because of what the consumer holds now. Read the warning, and confirm it.',
-                        );
                     const leaves = retention === 'workqueue' && (await leavesJobsBehind(js, info, config));
                     await put(js, stream, before, config, 'update');
                     return leaves
                         ? `Consumer ${name} was updated. It does not go back for the older jobs of its new subjects: delete it and create it again to get them.`
-                        : `Consumer ${name} was updated`;
+                        : `Consumer ${name} was updated${remains ? `. ${remains}` : ''}`;
                 },
             };
         },
     });
-}
-
-/** @type {(consumer: ConsumerInfo, seq: bigint) => string} A count of 0 deliveries means the present delivery. */
-const ackSubject = ({ stream_name: stream, name }, seq) => `$JS.ACK.${stream}.${name}.0.${seq}.0.0.0`;
-
-/** @type {(context: Context, consumer: ConsumerInfo, seq: bigint) => boolean} */
-export const maySettle = ({ nc, js }, c, seq) => js.isLocal && nc.may(ackSubject(c, seq));
-
-/**
- * Replies to a delivery in the worker's place: an ack skips the message, and a termination makes it a dead letter.
- * @type {(context: Context, consumer: ConsumerInfo, message: StoredMessage, terminates: boolean) => void}
- */
-export function settle({ nc, js }, c, { seq, time, subject }, terminates) {
-    const to = ackSubject(c, seq),
-        body = terminates ? '+TERM given up in the console' : '+ACK';
-    const warning =
-        `${c.name} counts message ${seq} on ${subject} as done, although no worker has finished it, and goes on with the next. ` +
-        'A work queue or an interest stream may then remove it for good.';
-    confirm(
-        terminates ? `Send message ${seq} to the dead letters` : `Skip message ${seq}`,
-        terminates ? 'Send' : 'Skip',
-        {
-            preview: terminates
-                ? h(
-                      'p',
-                      '',
-                      `${c.name} gives the message up, and goes on. You can redrive it from the dead letters later.`,
-                      c.config.metadata?.['midge.stop_key'] === 'true' && ' Its key stays stopped until then.',
-                  )
-                : deadLetterSubject(c) === undefined &&
-                  h('p', '', 'To keep a copy instead, cancel, and give the consumer a dead-letter subject under Edit.'),
-            destroys: terminates ? undefined : { warning },
-            command: js.command('request', [to, body]),
-            async run() {
-                const [info, now] = await Promise.all([
-                    js.streamInfo(c.stream_name),
-                    js.consumerInfo(c.stream_name, c.name),
-                ]);
-                // An older message can keep the floor down, so a message that the info has named must be at its worker still.
-                const isAtWorker = (
-                    /** @type {ConsumerInfo} */ { midge_blocked_keys: keys, midge_dead_letter: letters },
-                ) =>
-                    BigInt(letters?.oldest_delivered_seq ?? 0) === seq ||
-                    keys?.some((key) => key.state === 'delivered' && BigInt(key.stream_seq) === seq);
-                if (
-                    now.ack_floor.stream_seq >= seq ||
-                    (isAtWorker(c) && !isAtWorker(now)) ||
-                    (await js.message(info, { seq }))?.time !== time
-                )
-                    throw new Error('The consumer no longer waits for this message, so nothing was changed.');
-                if (terminates && deadLetterSubject(now) === undefined)
-                    throw new Error('The consumer has no dead-letter subject any more.');
-                // The server's warning also considers mappings and imports, which the page cannot see.
-                if (terminates && now.midge_warnings?.some((text) => NO_STREAM.test(text)))
-                    throw new Error(
-                        `No stream takes ${deadLetterSubject(now)}, so nothing was changed. Create a stream for that subject first.`,
-                    );
-                await nc.request(to, encode(body));
-                return terminates ? `Message ${seq} goes to the dead letters` : `Message ${seq} was skipped`;
-            },
-        },
-    );
 }
 
 /** @type {Change} */
@@ -292,23 +253,49 @@ export function resumeConsumer({ js }, { stream_name: stream, name }) {
     });
 }
 
-/** @type {(context: Context, consumer: ConsumerInfo) => Promise<void>} */
-export async function resetConsumer({ js }, info) {
-    const { stream_name: stream, name } = info,
-        streamInfo = await js.streamInfo(stream).catch(() => undefined);
-    const start = input('sequence', '', 'the first without an ack');
+/** @type {Change} */
+export function resetConsumer(context, info) {
+    const { js } = context,
+        { stream_name: stream, name } = info,
+        start = input('sequence', '', 'the first without an ack');
+    /** @type {StreamInfo | undefined} */
+    let streamInfo;
+    start.disabled = ['new', 'last', 'last_per_subject'].includes(info.config.deliver_policy);
     ask(`Reset ${name}`, {
         verb: 'Reset',
-        body: field('Go on at sequence', start),
+        body: field(
+            'Go on at sequence',
+            start,
+            start.disabled &&
+                'A consumer that began at a last or a new message cannot go to a sequence. For a replay, create another consumer.',
+        ),
+        counts: true,
+        async look() {
+            [info, streamInfo] = await Promise.all([
+                readAgain(context, info),
+                js.streamInfo(stream).catch(() => undefined),
+            ]);
+        },
         plan() {
-            const seq = start.value.trim() ? readInteger(start.value.trim()) : undefined;
+            const seq = start.value.trim() ? readInteger(start.value.trim()) : undefined,
+                retention = streamInfo?.config.retention,
+                effects = resetEffects(info, streamInfo, seq),
+                letters = itsLetters(info);
+            const warning = [
+                'The consumer skips all earlier messages, and delivers the later ones again that the stream still has.',
+                retention === 'limits'
+                    ? 'That includes those that were acknowledged.'
+                    : retention &&
+                      'This stream has removed the messages that were finished, so those do not come again.',
+                ...effects,
+                letters &&
+                    `This keeps ${letters}. If a job is delivered again now, a later redrive runs it once more, so discard its letter.`,
+            ];
             return {
                 destroys: {
                     name,
-                    warning: [
-                        'The consumer skips all earlier messages, and delivers the later ones again, even if they were acknowledged.',
-                        ...resetEffects(info, streamInfo, seq),
-                    ].join(' '),
+                    warning: warning.filter(Boolean).join(' '),
+                    amounts: { skipped: resetSkips(info, streamInfo, seq).lost },
                 },
                 command: js.command('consumer reset', [stream, name], { sequence: seq, force: true }),
                 run: async () =>
@@ -319,18 +306,28 @@ export async function resetConsumer({ js }, info) {
 }
 
 /** @type {Change} */
-export function deleteConsumer({ js }, { stream_name: stream, name }) {
-    confirm(`Delete ${name}`, 'Delete', {
-        destroys: {
-            name,
-            warning:
-                'This deletes the consumer and its position for good. An interest stream also removes the messages that only it needed.',
-        },
-        command: js.command('consumer rm', [stream, name], { force: true }),
-        async run() {
-            await js.call(`CONSUMER.DELETE.${stream}.${name}`);
-            go(address('stream', { stream, tab: 'consumers' }));
-            return `Consumer ${name} was deleted`;
-        },
+export function deleteConsumer(context, info) {
+    const { js } = context,
+        { stream_name: stream, name } = info;
+    ask(`Delete ${name}`, {
+        verb: 'Delete',
+        counts: true,
+        look: async () => (info = await readAgain(context, info)),
+        plan: () => ({
+            destroys: {
+                name,
+                warning:
+                    `This deletes the consumer and its position for good. It has not finished ${plural(unfinished(info), 'message')}. ` +
+                    'An interest stream also removes the messages that only it needed.' +
+                    (itsLetters(info) ? ` Without the consumer, ${itsLetters(info)} cannot be redriven.` : ''),
+                amounts: { messages: unfinished(info), letters: info.letters ?? 0 },
+            },
+            command: js.command('consumer rm', [stream, name], { force: true }),
+            async run() {
+                await js.call(`CONSUMER.DELETE.${stream}.${name}`);
+                go(address('stream', { stream, tab: 'consumers' }));
+                return `Consumer ${name} was deleted`;
+            },
+        }),
     });
 }

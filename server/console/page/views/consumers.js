@@ -1,8 +1,9 @@
 // The list of consumers.
-import { filtersOf, oldestTimes } from '../nats/awaited.js';
 import { mapSome } from '../nats/jetstream.js';
 import { lettersByOrigin, letterStreams } from '../nats/letters.js';
 import { consumerSurvey } from '../nats/survey.js';
+import { oldestJobs } from '../nats/unfinished.js';
+import { contains } from '../text/match.js';
 import { count, exact, plural } from '../text/units.js';
 import { address, link } from '../ui/address.js';
 import { h } from '../ui/dom.js';
@@ -11,11 +12,11 @@ import { table, timeKey } from '../ui/table.js';
 import {
     badge,
     card,
-    contains,
     empty,
     heading,
     linkButton,
     name,
+    notice,
     offsetOf,
     PAGE,
     pager,
@@ -23,7 +24,8 @@ import {
     when,
 } from '../ui/widgets.js';
 
-const FILTERS_MAX = 20;
+const FILTERS_MAX = 100;
+const NAMED_MAX = 10;
 const SUBJECTS_MAX = 10000;
 
 /** The dashboard's words for the server's problems of a consumer, the gravest first (server/monitor/dashboard.html). */
@@ -57,11 +59,16 @@ export function stateOf(c) {
     if (c.letters) return ['has dead letters', 'note'];
     if (c.num_redelivered > c.num_ack_pending && deadLetterSubject(c) === undefined)
         return ['gave up messages', 'note'];
-    return c.num_pending + c.num_ack_pending > 0 ? ['has work', 'note'] : ['up to date', 'good'];
+    if (c.num_pending + c.num_ack_pending > 0) return ['has work', 'note'];
+    return c.lettersUnknown ? ['dead letters unknown', 'note'] : ['up to date', 'good'];
 }
 
 /** @type {(c: ConsumerInfo) => number} The gravest state has the lowest number. */
 export const calmOf = (c) => ({ error: 0, warning: 1, note: 2, good: 3 })[stateOf(c)[1]];
+
+/** @type {(c: ConsumerInfo) => string[]} */
+export const filtersOf = ({ config }) =>
+    config.filter_subjects ?? (config.filter_subject ? [config.filter_subject] : []);
 
 /** @type {(c: ConsumerInfo) => string} */
 export const idOf = (c) => `${c.stream_name} ${c.name}`;
@@ -77,8 +84,9 @@ const sum = (numbers) => [...numbers].reduce((all, n) => all + n, 0);
 
 /**
  * Returns the consumers with their `letters`, and the total. With `infos`, the total also has the letters in those streams
- * whose consumer is gone. The counts are left out if they are not cheap or not allowed.
- * @type {(context: Context, consumers: ConsumerInfo[], infos?: StreamInfo[]) => Promise<{ consumers: ConsumerInfo[], total?: number }>}
+ * whose consumer is gone. A count that is not cheap, not allowed or has failed is unknown, and `isPartial` then says that
+ * the total lacks it.
+ * @type {(context: Context, consumers: ConsumerInfo[], infos?: StreamInfo[]) => Promise<{ consumers: ConsumerInfo[], total?: number, isPartial: boolean }>}
  */
 export async function countDeadLetters({ js }, consumers, infos = []) {
     const users = Map.groupBy(consumers.filter(deadLetterSubject), deadLetterFilter),
@@ -93,16 +101,16 @@ export async function countDeadLetters({ js }, consumers, infos = []) {
                 messages = sum(Object.values(subjects));
             return { stream, subjects, messages, origins: await lettersByOrigin(js, info, filter, messages) };
         });
-    const isCheap = filters.length <= FILTERS_MAX && js.may('STREAM.NAMES');
-    const counts = isCheap && (await mapSome(filters, partsOf).catch(() => undefined));
-    if (!counts) return { consumers };
+    const counts = await mapSome(js.may('STREAM.NAMES') ? filters.slice(0, FILTERS_MAX) : [], (filter) =>
+        partsOf(filter).catch(() => undefined),
+    );
 
     /** @param {ConsumerInfo} c Consumers can share a subject, so only the letters' headers say whose they are. */
     const withLetters = (c) => {
         const parts = counts[filters.indexOf(deadLetterFilter(c))];
-        if (parts === undefined) return c;
+        if (parts === undefined) return { ...c, lettersUnknown: deadLetterSubject(c) !== undefined };
         const lettersAtMost = parts.some(({ origins }) => origins === undefined);
-        if (lettersAtMost && users.get(deadLetterFilter(c))?.length !== 1) return c;
+        if (lettersAtMost && users.get(deadLetterFilter(c))?.length !== 1) return { ...c, lettersUnknown: true };
         const letters = sum(parts.map(({ origins, messages }) => (origins ? (origins.get(idOf(c)) ?? 0) : messages)));
         return { ...c, letters, lettersAtMost };
     };
@@ -110,17 +118,24 @@ export async function countDeadLetters({ js }, consumers, infos = []) {
     const inWhole = await mapSome(whole, async (info) =>
         sum((await lettersByOrigin(js, info, '>', info.state.messages))?.values() ?? [info.state.messages]),
     );
-    const others = counts.flat().filter(({ stream }) => !whole.some(({ config }) => config.name === stream));
+    const others = counts
+        .flatMap((parts) => parts ?? [])
+        .filter(({ stream }) => !whole.some(({ config }) => config.name === stream));
     const bySubject = new Map(others.flatMap(({ subjects }) => Object.entries(subjects))); // Filters can overlap.
     return {
         consumers: consumers.map(withLetters),
         total: filters.length + whole.length > 0 ? sum(inWhole) + sum(bySubject.values()) : undefined,
+        isPartial: counts.filter(Boolean).length < filters.length,
     };
 }
 
 /** @type {(c: ConsumerInfo, format: (n: number) => string) => string | undefined} */
-export const lettersText = ({ letters, lettersAtMost }, format) =>
-    letters === undefined ? undefined : `${lettersAtMost ? 'up to ' : ''}${format(letters)}`;
+export const lettersText = ({ letters, lettersAtMost, lettersUnknown }, format) =>
+    lettersUnknown
+        ? 'unknown'
+        : letters === undefined
+          ? undefined
+          : `${lettersAtMost ? 'up to ' : ''}${format(letters)}`;
 
 /** @type {(c: ConsumerInfo) => HTMLElement} */
 export const consumerLink = (c) => name(link(c.name, 'consumer', { stream: c.stream_name, consumer: c.name }), c.name);
@@ -139,7 +154,12 @@ export const consumerTable = (params, consumers, skip, order) =>
             ['Pending', (c) => count(c.num_pending), 'n', (c) => c.num_pending],
             ['Without ack', (c) => count(c.num_ack_pending), 'n', (c) => c.num_ack_pending],
             // The key is the negated time, so that descending order begins with the longest wait.
-            ['Oldest without ack', (c) => when(c.oldest), 'n', (c) => (c.oldest ? -Date.parse(c.oldest) : undefined)],
+            [
+                'Oldest without ack',
+                (c) => when(c.oldest?.stored),
+                'n',
+                (c) => (c.oldest?.stored ? -Date.parse(c.oldest.stored) : undefined),
+            ],
             ['Redelivered', (c) => count(c.num_redelivered), 'n', (c) => c.num_redelivered],
             [
                 'Dead letters',
@@ -158,8 +178,20 @@ export const consumerTable = (params, consumers, skip, order) =>
         { params, order, id: idOf, cut: (all) => all.slice(skip, skip + PAGE) },
     );
 
+/** @type {(names: string[]) => string} */
+const someOf = (names) =>
+    names.slice(0, NAMED_MAX).join(', ') +
+    (names.length > NAMED_MAX ? `, and ${exact(names.length - NAMED_MAX)} more` : '');
+
+/** @type {(names?: string[]) => Child} names the consumers that a list lacks, because their servers have not replied */
+export const silentConsumers = (names = []) =>
+    names.length > 0 && notice('warning', `These consumers have not replied, and are not listed: ${someOf(names)}.`);
+
 /** @type {(found: import('../nats/survey.js').Findings) => Child} says what a survey lacks */
-export const surveyGaps = ({ streams, total, done, denied }) => [
+export const surveyGaps = ({ streams, total, done, denied, missing, silent }) => [
+    silentConsumers(silent),
+    missing.length > 0 &&
+        h('p', 'soft', `The consumers and messages of these streams are unknown: ${someOf(missing)}.`),
     denied && explain(denied),
     (!done || streams < total) &&
         h(
@@ -172,17 +204,18 @@ export const surveyGaps = ({ streams, total, done, denied }) => [
 ];
 
 /** @type {(c: ConsumerInfo) => number} in minutes, so that the rows of busy, healthy consumers do not change places */
-const longWait = (c) => (c.oldest ? Math.max(0, Math.floor((Date.now() - Date.parse(c.oldest)) / 60000)) : 0);
+const longWait = (c) =>
+    c.oldest?.stored ? Math.max(0, Math.floor((Date.now() - Date.parse(c.oldest.stored)) / 60000)) : 0;
 
 /** @type {View} */
 export function consumersView(context) {
     const { params } = context,
         survey = consumerSurvey(context),
-        withOldest = oldestTimes(context.js);
+        withOldest = oldestJobs(context);
     const load = async () => {
         const found = await survey();
         const { consumers } = await countDeadLetters(context, found.consumers);
-        return { ...found, consumers: await withOldest(consumers, found.infos) };
+        return { ...found, consumers: await withOldest(consumers) };
     };
     return [
         heading([], 'Consumers', undefined, searchField(params, 'Search', refresh)),

@@ -3,18 +3,21 @@ import { NoRespondersError } from '../nats/connection.js';
 import { ERRORS, hasCode, mapSome, token } from '../nats/jetstream.js';
 import { header } from '../nats/protocol.js';
 import { releaseEffects } from '../nats/risks.js';
+import { jobsOf } from '../nats/unfinished.js';
 import { stringify } from '../text/json.js';
+import { commandLines } from '../text/shell.js';
 import { exact, plural } from '../text/units.js';
 import { link } from '../ui/address.js';
-import { confirm } from '../ui/dialog.js';
+import { ask, confirm } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { table } from '../ui/table.js';
-import { actions, badge, button, facts, name, notice, toast } from '../ui/widgets.js';
-import { maySettle, settle } from './consumer_changes.js';
-import { consumerLink, deadLetterSubject, idOf } from './consumers.js';
+import { actions, badge, button, facts, name, notice } from '../ui/widgets.js';
+import { consumerLink, idOf } from './consumers.js';
+import { settleButtons } from './jobs.js';
 
 const REDRIVE_TIMEOUT_MS = 15000;
-const COMMANDS_MAX = 20;
+/** No stream reaches this sequence, so deleting it only tests the right to delete. */
+const NO_SEQUENCE = 1n << 62n;
 const REASONS_MAX = 5;
 /** The API does not say which dead letters are waiting for that ack, so the list cannot mark them. */
 const STAYS =
@@ -31,20 +34,36 @@ const STAYS =
  * @property {string} reason
  * @property {string} [detail]
  * @property {string} [deliveries]
+ * @property {string} [sequence] that of the original
+ * @property {string} [stored] when the original was stored
  */
 
 /** @type {(storedIn: string, message: StoredMessage) => DeadLetter | undefined} */
 export function deadLetterOf(storedIn, message) {
-    const [stream, consumer, subject = message.subject, reason = '', detail, deliveries] = [
+    const [stream, consumer, subject = message.subject, reason = '', detail, deliveries, sequence, stored] = [
         'Stream',
         'Consumer',
         'Subject',
         'Reason',
         'Detail',
         'Deliveries',
+        'Sequence',
+        'Time-Stamp',
     ].map((part) => header(message, `Midge-Dead-Letter-${part}`));
     return stream && consumer
-        ? { storedIn, seq: message.seq, time: message.time, stream, consumer, subject, reason, detail, deliveries }
+        ? {
+              storedIn,
+              seq: message.seq,
+              time: message.time,
+              stream,
+              consumer,
+              subject,
+              reason,
+              detail,
+              deliveries,
+              sequence,
+              stored,
+          }
         : undefined;
 }
 
@@ -125,13 +144,6 @@ export const mayDiscard = ({ js }, { storedIn }) => js.may(`STREAM.MSG.DELETE.${
 /** @type {(letters: DeadLetter[]) => string} */
 const these = ({ length }) => (length === 1 ? 'this dead letter' : plural(length, 'dead letter'));
 
-/** @type {<T>(steps: T[], command: (step: T) => string) => string} */
-const commandLines = (steps, command) =>
-    [
-        ...steps.slice(0, COMMANDS_MAX).map(command),
-        ...(steps.length > COMMANDS_MAX ? [`# and ${exact(steps.length - COMMANDS_MAX)} more like these`] : []),
-    ].join('\n');
-
 /** @param {DeadLetter[]} letters Lists what the question is about. */
 function byReason(letters) {
     const groups = [
@@ -182,43 +194,57 @@ export function redriveSome(context, letters) {
         if (last?.endpoint === endpoint && last.request.end_seq + 1n === letter.seq) last.request.end_seq++;
         else runs.push({ endpoint, request: { stream: storedIn, start_seq: letter.seq, end_seq: letter.seq } });
     }
-    confirm(`Redrive ${these(letters)}`, 'Redrive', {
-        preview:
-            letters.length === 1
-                ? h(
-                      'p',
-                      '',
-                      'The consumer ',
-                      h('b', '', consumer),
-                      ' delivers the message on ',
-                      h('code', 'plain', subject),
-                      ' again. No other consumer gets it. ',
-                      STAYS,
-                  )
-                : [
-                      h('p', '', 'Their consumers deliver these messages again. All other dead letters stay. ', STAYS),
-                      byReason(letters),
-                  ],
-        command: commandLines(runs, ({ endpoint, request }) =>
-            js.command('request', [js.subject(endpoint), stringify(request)]),
-        ),
-        async run(progress, closed) {
-            const tally = newTally();
-            await checkSameStream(context, letters);
-            try {
-                for (const [i, { endpoint, request }] of runs.entries()) {
-                    if (closed?.aborted) throw new Error('You have cancelled the rest.');
-                    await redrive(context, endpoint, request, tally);
-                    progress((i + 1) / runs.length);
+    confirm(
+        `Redrive ${these(letters)}`,
+        'Redrive',
+        {
+            preview:
+                letters.length === 1
+                    ? h(
+                          'p',
+                          '',
+                          'The consumer ',
+                          h('b', '', consumer),
+                          ' delivers the message on ',
+                          h('code', 'plain', subject),
+                          ' again. No other consumer gets it. ',
+                          STAYS,
+                      )
+                    : [
+                          h(
+                              'p',
+                              '',
+                              'Their consumers deliver these messages again. All other dead letters stay. ',
+                              STAYS,
+                          ),
+                          byReason(letters),
+                      ],
+            command: commandLines(runs, ({ endpoint, request }) =>
+                js.command('request', [js.subject(endpoint), stringify(request)]),
+            ),
+            async run(progress, cancelled) {
+                const tally = newTally();
+                try {
+                    for (const [i, { endpoint, request }] of runs.entries()) {
+                        if (cancelled.aborted) throw new Error('You have cancelled the rest.');
+                        await redrive(context, endpoint, request, tally).catch((error) => {
+                            // The letters of the other consumers are still redriven.
+                            if (!hasCode(error, ERRORS.noConsumer, ERRORS.noStream)) throw error;
+                            tally.left += Number(request.end_seq - request.start_seq + 1n);
+                            tally.reason = `the consumer ${endpoint.split('.').at(-1)} no longer exists`;
+                        });
+                        progress((i + 1) / runs.length);
+                    }
+                } catch (error) {
+                    throw tally.redriven > 0 && error instanceof Error
+                        ? new Error(`${error.message} Redriven so far: ${tally.redriven}.`)
+                        : error;
                 }
-            } catch (error) {
-                throw tally.redriven > 0 && error instanceof Error
-                    ? new Error(`${error.message} Redriven so far: ${tally.redriven}.`)
-                    : error;
-            }
-            return report(tally);
+                return report(tally);
+            },
         },
-    });
+        () => checkSameStream(context, letters),
+    );
 }
 
 /** @type {(context: Context, consumer: ConsumerInfo, key?: string) => void} */
@@ -238,67 +264,152 @@ export function redriveAll(context, { stream_name: stream, name: consumer }, key
     });
 }
 
-/** @type {(context: Context, letters: DeadLetter[]) => void} Only the question about several asks for a name. */
+/**
+ * Repeats a release until the server has no more to do, and returns the number of released messages.
+ * @type {(context: Context, endpoint: string, request: object) => Promise<number>}
+ */
+async function releaseHeld({ js }, endpoint, request) {
+    let released = 0;
+    for (let range = {}, more = true; more;) {
+        const reply = await js.call(endpoint, { ...request, ...range }, REDRIVE_TIMEOUT_MS);
+        released += reply.released ?? 0;
+        more = reply.more === true;
+        range = { start_seq: reply.next_seq };
+    }
+    return released;
+}
+
+/**
+ * Returns the letters whose originals their consumers hold. A redrive delivers a held message also without its letter.
+ * @type {(context: Context, letters: DeadLetter[]) => Promise<Set<DeadLetter>>}
+ */
+async function withHeldOriginals(context, letters) {
+    const groups = [...Map.groupBy(letters, ({ stream, consumer }) => `${stream} ${consumer}`).values()];
+    const found = await mapSome(groups, async (group) => {
+        const c = await context.js.consumerInfo(group[0].stream, group[0].consumer).catch((error) => {
+            if (!hasCode(error, ERRORS.noConsumer, ERRORS.noStream)) throw error;
+        });
+        if (!c?.midge_dead_letter?.held) return [];
+        const jobs = await jobsOf(context, c, { state: 'held', most: Infinity });
+        // A letter of an earlier stream of that name has the sequence of another message.
+        const held = new Set(jobs.map((job) => `${job.stream_seq} ${Date.parse(job.stored ?? '')}`));
+        return group.filter(({ sequence, stored = '' }) => held.has(`${sequence} ${Date.parse(stored)}`));
+    });
+    return new Set(found.flat());
+}
+
+/** @type {(letter: DeadLetter) => [endpoint: string, request: object]} the release of a letter's original alone */
+const releaseOf = ({ stream, consumer, sequence = '' }) => [
+    `CONSUMER.RELEASE.${stream}.${consumer}`,
+    { start_seq: BigInt(sequence), end_seq: BigInt(sequence) },
+];
+
+/** @type {(context: Context, storedIn: string, seq: bigint) => Promise<boolean>} false if another client has removed it */
+const erase = ({ js }, storedIn, seq) =>
+    js.call(`STREAM.MSG.DELETE.${storedIn}`, { seq }, REDRIVE_TIMEOUT_MS).then(
+        () => true,
+        (error) => {
+            if (
+                hasCode(error, ERRORS.noMessage, ERRORS.noSequence) ||
+                (hasCode(error, ERRORS.deleteFailed) && /not? .*found|EOF/i.test(error.message))
+            )
+                return false;
+            throw error;
+        },
+    );
+
+/**
+ * Erases dead letters, and releases their held originals, so that those jobs never run. Only the question about several
+ * asks for a name.
+ * @type {(context: Context, letters: DeadLetter[]) => void}
+ */
 export function discard(context, letters) {
     const { js } = context,
         [{ storedIn, subject }] = letters,
         isOne = letters.length === 1;
-    confirm(`Discard ${these(letters)}`, 'Discard', {
-        preview: !isOne && byReason(letters),
-        destroys: {
-            name: isOne ? undefined : storedIn,
-            warning:
-                `This erases ${isOne ? `the dead letter of ${subject}` : these(letters)} from ${storedIn} for good. ` +
-                'If a dead letter has stopped its key, release that key afterwards.',
-        },
-        command: commandLines(letters, ({ seq }) => js.command('stream rmm', [storedIn, seq], { force: true })),
-        async run(progress, closed) {
-            let erased = 0;
+    /** @type {Set<DeadLetter>} */
+    let held = new Set();
+    /** @type {import('../ui/action.js').Plan['run']} */
+    const run = async (progress, cancelled) => {
+        let erased = 0;
+        /** @param {DeadLetter} letter */
+        const discardOne = async (letter) => {
+            if (cancelled.aborted) throw new Error('You have cancelled the rest.');
+            if (held.has(letter)) await releaseHeld(context, ...releaseOf(letter));
+            if (await erase(context, storedIn, letter.seq)) progress(++erased / letters.length);
+        };
+        try {
+            // No release may happen if the letters cannot be erased.
+            if (held.size > 0) await erase(context, storedIn, NO_SEQUENCE);
+            // A consumer takes one release at a time.
+            for (const letter of held) await discardOne(letter);
+            await mapSome(
+                letters.filter((letter) => !held.has(letter)),
+                discardOne,
+            );
+        } catch (error) {
+            throw erased > 0 && error instanceof Error
+                ? new Error(`${error.message} Discarded so far: ${erased}.`)
+                : error;
+        }
+        return isOne && erased === 1 ? 'The dead letter was discarded' : `Discarded ${plural(erased, 'dead letter')}`;
+    };
+    ask(`Discard ${these(letters)}`, {
+        verb: 'Discard',
+        body: !isOne && byReason(letters),
+        counts: true,
+        async look() {
             await checkSameStream(context, letters);
-            await mapSome(letters, async ({ seq }) => {
-                if (closed?.aborted) throw new Error('You have cancelled the rest.');
-                await js.call(`STREAM.MSG.DELETE.${storedIn}`, { seq }, REDRIVE_TIMEOUT_MS).then(
-                    () => progress(++erased / letters.length),
-                    (error) => {
-                        // Another client has removed it meanwhile.
-                        if (
-                            !hasCode(error, ERRORS.noMessage, ERRORS.noSequence) &&
-                            !(hasCode(error, ERRORS.deleteFailed) && /not? .*found/i.test(error.message))
-                        )
-                            throw error;
-                    },
-                );
-            }).catch((error) => {
-                throw erased > 0 ? new Error(`${error.message} Discarded so far: ${erased}.`) : error;
-            });
-            return isOne ? 'The dead letter was discarded' : `Discarded ${plural(erased, 'dead letter')}`;
+            held = await withHeldOriginals(context, letters);
         },
+        plan: () => ({
+            destroys: {
+                name: isOne ? undefined : storedIn,
+                warning:
+                    `This erases ${isOne ? `the dead letter of ${subject}` : these(letters)} from ${storedIn} for good.` +
+                    (held.size > 0
+                        ? ` It also releases ${plural(held.size, 'held original')}, so that no redrive runs a discarded job. A key that was stopped goes on.`
+                        : ''),
+                amounts: { held: held.size },
+            },
+            command: commandLines(letters, (letter) => {
+                const [endpoint, request] = held.has(letter) ? releaseOf(letter) : [];
+                const erasure = js.command('stream rmm', [storedIn, letter.seq], { force: true });
+                return endpoint
+                    ? `${js.command('request', [js.subject(endpoint), stringify(request)])}\n${erasure}`
+                    : erasure;
+            }),
+            run,
+        }),
     });
 }
 
 /** @type {(context: Context, consumer: ConsumerInfo, key?: string) => Promise<void>} */
-export async function release({ js }, info, key) {
-    const { stream_name: stream, name: consumer } = info,
+export async function release(context, info, key) {
+    const { js } = context,
+        { stream_name: stream, name: consumer } = info,
         retention = (await js.streamInfo(stream).catch(() => undefined))?.config.retention;
-    confirm(key === undefined ? `Release all keys of ${consumer}` : `Release key ${key}`, 'Release', {
-        destroys: {
-            name: consumer,
-            warning: [
-                'The failed message counts as acknowledged, and the later messages of its key are delivered without it.',
-                'Its dead letter stays.',
-                ...releaseEffects(info, retention),
-            ].join(' '),
-        },
-        command: js.command('consumer release', [stream, consumer], { key, force: true }),
-        async run() {
-            let released = 0;
-            for (let more = true; more;) {
-                const reply = await js.call(`CONSUMER.RELEASE.${stream}.${consumer}`, { key }, REDRIVE_TIMEOUT_MS);
-                released += reply.released ?? 0;
-                more = reply.more === true;
-            }
-            return `Released ${plural(released, 'message')}`;
-        },
+    ask(key === undefined ? `Release all keys of ${consumer}` : `Release key ${key}`, {
+        verb: 'Release',
+        counts: true,
+        look: async () => (info = await js.consumerInfo(stream, consumer)),
+        plan: () => ({
+            destroys: {
+                name: consumer,
+                warning: [
+                    key === undefined ? `It holds ${plural(info.midge_dead_letter?.held ?? 0, 'message')} now.` : [],
+                    'The failed message counts as acknowledged, and the later messages of its key are delivered without it.',
+                    'Its dead letter stays.',
+                    releaseEffects(info, retention),
+                ]
+                    .flat()
+                    .join(' '),
+                amounts: { held: key === undefined ? (info.midge_dead_letter?.held ?? 0) : 1 },
+            },
+            command: js.command('consumer release', [stream, consumer], { key, force: true }),
+            run: async () =>
+                `Released ${plural(await releaseHeld(context, `CONSUMER.RELEASE.${stream}.${consumer}`, { key }), 'message')}`,
+        }),
     });
 }
 
@@ -306,26 +417,6 @@ export async function release({ js }, info, key) {
 export const mayRelease = ({ js }, c) => js.may(`CONSUMER.RELEASE.${c.stream_name}.${c.name}`);
 
 const KEY_STATES = { stopped: 'stopped', dead_letter: 'becoming a dead letter', delivered: 'with a worker' };
-
-/** @type {(context: Context, consumer: ConsumerInfo, seq: bigint) => Child} frees a key of the message that a worker has */
-function settleButtons(context, c, seq) {
-    const { js } = context;
-    const open = (/** @type {boolean} */ terminates) =>
-        js
-            .streamInfo(c.stream_name)
-            .then((info) => js.message(info, { seq }))
-            .then(
-                (m) => (m ? settle(context, c, m, terminates) : toast(`Message ${seq} is gone.`, 'warning')),
-                (error) => toast(error.message, 'warning'),
-            );
-    return (
-        maySettle(context, c, seq) &&
-        actions(
-            button('Skip', () => open(false)),
-            deadLetterSubject(c) !== undefined && button('Send to dead letters', () => open(true)),
-        )
-    );
-}
 
 /**
  * Lists the keys that hold up other messages. A consumer's info names its ten oldest.
@@ -359,7 +450,7 @@ export const blockedKeys = (context, consumers) =>
                 '',
                 (k) =>
                     k.state === 'delivered'
-                        ? settleButtons(context, k.consumer, BigInt(k.stream_seq))
+                        ? settleButtons(context, k.consumer, k.stream_seq)
                         : k.state === 'stopped' &&
                           k.key !== undefined &&
                           actions(

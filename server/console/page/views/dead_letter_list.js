@@ -98,16 +98,24 @@ export function lettersIn(context, storedIn, filter) {
 
     /** @type {Map<string, StoredMessage>} the messages of the page; the search keeps no payloads */
     let bodies = new Map();
+    /** @type {{ letters: DeadLetter[] }} the page as it was last shown, also before Back */
+    const last = remembered(`page ${storedIn}`, () => ({ letters: [] }));
     const load = async (/** @type {boolean} */ forced) => {
         const result = await find(forced);
         /** @type {DeadLetter[]} */
         const found = result.search.found,
             causes = Map.groupBy(found, causeOf);
         const chosen = params.reason ? (causes.get(params.reason) ?? []) : found.slice();
-        const offset = Math.max(
-            0,
-            Math.min(parseInt(params[offsetParam] ?? '') || 0, PAGE * Math.floor((chosen.length - 1) / PAGE)),
-        );
+        // While a line is open, the page keeps its letters, and new ones count as an earlier page.
+        const kept = new Set(last.letters.some((letter) => list.hasOpened(letter)) ? last.letters.map(identity) : []),
+            anchor = kept.size > 0 ? chosen.findIndex((letter) => kept.has(identity(letter))) : -1;
+        const offset =
+            anchor >= 0
+                ? anchor
+                : Math.max(
+                      0,
+                      Math.min(parseInt(params[offsetParam] ?? '') || 0, PAGE * Math.floor((chosen.length - 1) / PAGE)),
+                  );
         const letters = chosen.slice(offset, offset + PAGE),
             lacking = letters.filter((letter) => !bodies.has(identity(letter)));
         const read = (
@@ -121,15 +129,18 @@ export function lettersIn(context, storedIn, filter) {
         const rows = letters.flatMap((letter) =>
             [known.get(identity(letter))].flatMap((m) => (m ? [{ ...m, letter }] : [])),
         );
+        last.letters = letters;
         bodies = new Map(rows.map((m) => [identity(m), m]));
         return { ...result, causes, chosen, offset, rows };
     };
     /** @param {Params} changes */
     const change = (changes) => {
+        last.letters = [];
         setParams(params, { [offsetParam]: undefined, ...changes });
         refresh();
     };
 
+    const reasonsShown = () => parseInt(params.shown ?? '') || REASONS_SHOWN;
     /** @type {(causes: Map<string, DeadLetter[]>, isWhole: boolean) => Child} */
     const reasons = (causes, isWhole) => [
         table(
@@ -170,14 +181,15 @@ export function lettersIn(context, storedIn, filter) {
                 param: 'reasons',
                 order: '-Count',
                 id: ([cause]) => cause,
-                cut: (all) => all.slice(0, REASONS_SHOWN),
+                cut: (all) => all.slice(0, reasonsShown()),
             },
         ),
-        causes.size > REASONS_SHOWN &&
+        causes.size > reasonsShown() &&
             h(
-                'p',
-                'soft',
-                `There are ${plural(causes.size - REASONS_SHOWN, 'more reason')}. Search for their text to choose them.`,
+                'div',
+                'pager',
+                h('span', 'soft', `There are ${plural(causes.size - reasonsShown(), 'more reason')}.`),
+                button('Show more reasons', () => change({ shown: `${4 * reasonsShown()}` })),
             ),
     ];
 
@@ -222,8 +234,8 @@ export function lettersIn(context, storedIn, filter) {
                             'button',
                             {
                                 type: 'button',
-                                disabled: to < 0 || to >= chosen.length,
-                                onclick: () => change({ [offsetParam]: `${to || ''}` }),
+                                disabled: to <= -PAGE || to >= chosen.length,
+                                onclick: () => change({ [offsetParam]: `${Math.max(0, to) || ''}` }),
                             },
                             label,
                         );
@@ -238,7 +250,10 @@ export function lettersIn(context, storedIn, filter) {
                             checkbox('Select this page', isAll, () => tick(letters, !isAll)),
                             h('b', '', selected.length > 0 ? `${exact(selected.length)} selected` : all),
                             clear,
-                            actions(
+                            // The key makes new buttons, so the focus does not pass from the selection to all letters.
+                            h(
+                                'div',
+                                { class: 'actions', 'data-key': `${selected.length > 0}` },
                                 selected.length > 0
                                     ? mend(selected, ` ${exact(selected.length)} selected`, 'primary')
                                     : isWhole &&
@@ -250,7 +265,7 @@ export function lettersIn(context, storedIn, filter) {
                             ),
                         ),
                         element,
-                        chosen.length > PAGE &&
+                        (offset > 0 || chosen.length > PAGE) &&
                             h(
                                 'div',
                                 'pager',

@@ -1,6 +1,6 @@
 // Browses, searches and follows the messages of a stream.
 import { FORMATS } from '../decode/payload.js';
-import { COMPARISONS, isSearch, matcher } from '../decode/query.js';
+import { checkSearch, COMPARISONS, isSearch, matcher } from '../decode/query.js';
 import { page, Search, walk } from '../nats/browse.js';
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
@@ -21,10 +21,11 @@ import {
     filterForm,
     heading,
     linkButton,
+    liveBadge,
     notice,
     PAGE,
 } from '../ui/widgets.js';
-import { deadLetterOf, failure, mayRedrive, redriveSome } from './dead_letter_changes.js';
+import { deadLetterOf, discard, failure, mayRedrive, redriveSome } from './dead_letter_changes.js';
 
 const FOLLOWED_MAX = 200;
 const FOLLOW_MS = 500;
@@ -58,11 +59,20 @@ async function resolveStart({ js }, info, text) {
 
 /** @type {(context: Context, stream: string, message: StoredMessage) => void} */
 function deleteMessage({ js }, stream, { seq, time }) {
-    confirm(`Delete message ${seq}`, 'Delete', {
-        destroys: { name: stream, warning: `This erases the message from ${stream} for good.` },
-        command: js.command('stream rmm', [stream, seq], { force: true }),
-        run: () => js.deleteMessage(stream, { seq, time }).then(() => `Message ${seq} was deleted`),
-    });
+    confirm(
+        `Delete message ${seq}`,
+        'Delete',
+        {
+            destroys: { name: stream, warning: `This erases the message from ${stream} for good.` },
+            command: js.command('stream rmm', [stream, seq], { force: true }),
+            run: () => js.call(`STREAM.MSG.DELETE.${stream}`, { seq }).then(() => `Message ${seq} was deleted`),
+        },
+        async () => {
+            // A stream that was created again meanwhile has another message at that sequence.
+            if ((await js.message(await js.streamInfo(stream), { seq }))?.time !== time)
+                throw new Error(`${stream} no longer has this message, so nothing was deleted.`);
+        },
+    );
 }
 
 /** @type {(context: Context, stream: string, message: StoredMessage, ...more: Child[]) => Child} */
@@ -75,7 +85,11 @@ export function storedMessage(context, stream, message, ...more) {
             letter && mayRedrive(context, letter) && button('Redrive', () => redriveSome(context, [letter]), 'primary'),
             more,
             context.js.may(`STREAM.MSG.DELETE.${stream}`) &&
-                button('Delete message', () => deleteMessage(context, stream, message), 'danger'),
+                button(
+                    'Delete message',
+                    () => (letter ? discard(context, [letter]) : deleteMessage(context, stream, message)),
+                    'danger',
+                ),
         ),
     ];
 }
@@ -85,11 +99,12 @@ export function storedMessage(context, stream, message, ...more) {
  * @type {(context: Context, stream: string, list: MessageList<StoredMessage>, filter: string) => Child}
  */
 export function follower(context, stream, list, filter) {
-    const { js, params, signal } = context,
+    const { nc, js, params, signal } = context,
         filtered = filter !== '>' || isSearch(params);
     /** @type {{ messages: StoredMessage[], seen?: bigint, created?: string, skipped: bigint }} */
     let state = { messages: [], skipped: 0n };
     const load = async () => {
+        if (!nc.online) return { ...state, waiting: 0n };
         const before = state,
             info = await js.streamInfo(stream),
             last = BigInt(info.state.last_seq);
@@ -124,7 +139,7 @@ export function follower(context, stream, list, filter) {
             h(
                 'div',
                 'live soft',
-                list.isOpen ? badge('paused', 'note') : badge('live', 'good'),
+                liveBadge(nc.online, list.isOpen),
                 list.isOpen
                     ? `Close the open message, or clear the selection, to go on. ${plural(waiting, 'message')} arrived meanwhile.`
                     : 'New messages appear at the top.',
@@ -176,6 +191,7 @@ function pages(context, stream, list, filter) {
         load,
         ({ search, start, undecoded, info: { state }, latest }) => {
             const { found, resume } = search,
+                lines = list.draw(found), // An empty list is drawn too, or a removed line would count as open.
                 onward = resume !== undefined && `${resume}`;
             const newer = params.from ? onward : start < latest.state.last_seq && `${start + 1n}`;
             const older = params.from ? start > state.first_seq && start > 1n && `${start - 1n}` : onward;
@@ -198,7 +214,7 @@ function pages(context, stream, list, filter) {
                         `The search could not decode ${plural(undecoded.count, 'payload')}, and may have missed matches there.`,
                     ),
                 found.length > 0
-                    ? list.draw(found)
+                    ? lines
                     : search.state === 'ended' && empty('Nothing matches', `There is no such message${scope}.`),
                 search.state === 'ended' &&
                     h(
@@ -255,17 +271,12 @@ export function messageBrowser(context, stream) {
         ],
         'Apply',
         { to: undefined },
+        [params.live ? ['Stop following', { live: undefined }] : ['Follow live', { live: '1', from: undefined }]],
     );
     form.classList.add('query');
-    form.append(
-        params.live
-            ? linkButton('Stop following', changed({ live: undefined }))
-            : linkButton('Follow live', changed({ live: '1', from: undefined, to: undefined })),
-    );
     try {
         checkSubject(filter, { wildcards: true });
-        if (params.compare && !params.field)
-            throw new Error('Name the JSON field or the header to compare, such as customer.id.');
+        checkSearch(params);
     } catch (error) {
         return card(
             form,

@@ -3,16 +3,22 @@ import { ERRORS, hasCode, mapSome, token } from '../nats/jetstream.js';
 import { header } from '../nats/protocol.js';
 import { decode, encode } from '../text/bytes.js';
 import { parseObject } from '../text/json.js';
+import { contains, matchesTopic } from '../text/match.js';
 import { count } from '../text/units.js';
 import { address } from '../ui/address.js';
 import { h } from '../ui/dom.js';
-import { messageLine, MessageList, payload } from '../ui/message.js';
+import { messageBody, messageLine, MessageList } from '../ui/message.js';
 import { explain, panel, refresh } from '../ui/panel.js';
 import { isRunning } from '../ui/search.js';
-import { card, contains, empty, heading, name, searchField, tabs, when } from '../ui/widgets.js';
+import { badge, card, empty, heading, name, searchField, tabs, when } from '../ui/widgets.js';
 import { noMatch, valuesLoader, valuesPager, valuesProgress, valuesTable } from './values.js';
 
-const COUNTED_MAX = 1000;
+/** A count of a list's queues that has taken long is repeated only after so many times its duration. */
+const REST = 10;
+const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
+const CONNECTIONS_PAGE = 1000;
+const CONNECTIONS_MAX = 20000; // of each server
+const SESSIONS = '$MQTT_sess';
 const RETAINED = '$MQTT.rmsgs.';
 
 /** @type {(subject: string) => string} the inverse of the mapping in runtime/mqtt/topic.h */
@@ -51,24 +57,57 @@ const unused = () =>
         ' accepts MQTT clients.',
     ]);
 
+/** The headers that hold the properties of MQTT 5 (runtime/mqtt/format/properties.h), and their names for the user. */
+const PROPERTIES = new Map([
+    ['Nmqtt-Content-Type', 'Content-Type'],
+    ['Nmqtt-Content-Type64', 'Content type (base64)'],
+    ['Nmqtt-Reply', 'Response subject'],
+    ['Nmqtt-Correlation', 'Correlation data (base64)'],
+    ['Nmqtt-Format', 'Payload format'],
+    ['Nmqtt-Expires', 'Expires (Unix time in ms)'],
+    ['Nmqtt-Property', 'User property (base64)'],
+]);
+
+/** @type {(message: Message) => Fields} */
+const propertiesOf = ({ headers }) =>
+    headers
+        .filter(([key]) => PROPERTIES.has(key) || !/^(Nmqtt|Nats)-/.test(key))
+        .map(([key, value]) => [PROPERTIES.get(key) ?? key, value]);
+
+/** @type {(text: string, search?: string) => boolean} A search is a part of the text, or a topic filter. */
+const isFound = (text, search = '') => contains(text, search) || matchesTopic(text, search);
+
 /** @type {View} */
 function retained(context) {
     const { params } = context;
     const load = valuesLoader(context, '$MQTT_rmsgs', {
         filter: () => '>',
+        exactly: () =>
+            /^[\w-]+(\/[\w-]+)*$/
+                .exec(params.search?.trim() ?? '')?.[0]
+                .replaceAll('/', '.')
+                .replace(/^/, () => RETAINED),
         nameOf: (m) =>
             [topicOf(m.subject.slice(RETAINED.length))].find(
-                (topic) => !header(m, 'Nmqtt-RFlags')?.startsWith('-') && contains(topic, params.search),
+                (topic) => !header(m, 'Nmqtt-RFlags')?.startsWith('-') && isFound(topic, params.search),
             ),
     });
     const list = new MessageList(
         (/** @type {StoredMessage & { name: string }} */ m) =>
             messageLine(`QoS ${(parseInt(header(m, 'Nmqtt-RFlags') ?? '0', 16) >> 1) & 3}`, m.time, m.name, m),
-        (m) => payload(m, 'retained.bin'),
+        (m) => messageBody({ subject: 'retained.bin', data: m.data, headers: propertiesOf(m) }),
     );
+    /** @type {{ search?: string, found: Awaited<ReturnType<typeof load>> } | undefined} */
+    let shown;
+    // The list holds still while the user reads a message, which the device's next one would replace.
+    const loadUnlessRead = async (/** @type {boolean} */ forced) => {
+        if (shown === undefined || shown.search !== params.search || !list.isOpen || isRunning(shown.found))
+            shown = { search: params.search, found: await load(forced) };
+        return shown.found;
+    };
     return panel(
         context,
-        unlessMissing(load),
+        unlessMissing(loadUnlessRead),
         (found) =>
             found === undefined
                 ? unused()
@@ -88,14 +127,37 @@ function retained(context) {
     );
 }
 
+/** @param {string} id Returns the last token of the subject of a client's session record (runtime/mqtt/session/record.c). */
+async function hashOf(id) {
+    const alphabet = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
+    const digest = new Uint8Array(await crypto.subtle.digest('SHA-256', encode(id)), 0, 8);
+    return Array.from(digest, (byte) => alphabet[byte % alphabet.length]).join('');
+}
+
 /**
- * Counts the messages that wait for a session: in its queue, or in the consumers of its subscriptions.
- * @type {(context: Context, queues: string | undefined, record: Config) => Promise<number>}
+ * Returns the consumers of a session's shared subscriptions. The memberships of the record on PREFIX.HASH are on
+ * PREFIX.$share.CONSUMER.HASH.
+ * @type {(context: Context, subject: string, record: Config) => Promise<string[]>}
  */
-async function queued({ js }, queues, record) {
+async function sharedConsumers({ js }, subject, record) {
+    if (!Object.keys(record.subs ?? {}).some((filter) => filter.startsWith('$share.'))) return [];
+    const { state } = await js.streamInfo(SESSIONS, { subjects_filter: subject.replace(/[^.]+$/, '$$share.*.$&') });
+    return Object.keys(state.subjects ?? {}).map((membership) => membership.split('.').at(-2) ?? '');
+}
+
+/**
+ * Counts the messages that wait for a session: in its queue, and in the consumers of its subscriptions and groups.
+ * @type {(context: Context, queues: string | undefined, subject: string, record: Config) => Promise<number>}
+ */
+async function queued(context, queues, subject, record) {
+    const { js } = context;
+    const consumers = [
+        ...Object.values(record.cons ?? {}).map((c) => c.durable_name),
+        ...(await sharedConsumers(context, subject, record)),
+    ];
     const replies = await Promise.allSettled([
         ...(record.queue && queues ? [js.request(`${queues}.info`, encode(record.queue))] : []),
-        ...Object.values(record.cons ?? {}).map(async (c) => js.consumerInfo('$MQTT_msgs', token(c.durable_name))),
+        ...consumers.map(async (consumer) => js.consumerInfo('$MQTT_msgs', token(consumer))),
     ]);
     return replies.reduce((sum, reply) => {
         if (reply.status === 'rejected' && !hasCode(reply.reason, ERRORS.noConsumer)) throw reply.reason;
@@ -103,38 +165,71 @@ async function queued({ js }, queues, record) {
     }, 0);
 }
 
+/**
+ * Returns the IDs of the connected MQTT clients, or undefined if the user may not list connections or they are too many.
+ * @type {(context: Context) => Promise<Set<string> | undefined>}
+ */
+async function connectedClients({ nc, js }) {
+    const ids = new Set();
+    for (let offset = 0; js.isLocal && nc.may(CONNECTIONS); offset += CONNECTIONS_PAGE) {
+        const replies = await nc.gather(CONNECTIONS, encode(`{"offset":${offset},"limit":${CONNECTIONS_PAGE}}`));
+        const pages = replies.map(({ data }) => parseObject(decode(data))?.data);
+        if (pages.some((page) => page === undefined || page.total > CONNECTIONS_MAX)) break;
+        pages.flatMap((page) => page.connections ?? []).forEach((c) => ids.add(c.mqtt_client));
+        if (pages.every((page) => page.total <= offset + CONNECTIONS_PAGE)) return ids;
+    }
+    return undefined;
+}
+
+/** @type {(connected: Set<string> | undefined, id: string) => Child} */
+const presence = (connected, id) =>
+    connected &&
+    (connected.has(id)
+        ? badge('connected', 'good')
+        : badge('offline', 'note', 'No server that has replied has its connection.'));
+
 /** @type {View} */
 function sessions(context) {
-    const { js, params } = context;
-    const records = valuesLoader(context, '$MQTT_sess', {
+    const { nc, js, params } = context,
+        domain = js.isLocal && nc.info.domain ? `${nc.info.domain}.` : '';
+    const records = valuesLoader(context, SESSIONS, {
         filter: () => '>',
-        nameOf: (m) =>
-            [parseObject(decode(m.data))?.id].find(
-                (id) => typeof id === 'string' && id !== '' && contains(id, params.search),
-            ),
+        exactly: async () => `$MQTT.sess.${domain}${await hashOf(params.search?.trim() ?? '')}`,
+        nameOf(m) {
+            const { id } = parseObject(decode(m.data)) ?? {};
+            return typeof id === 'string' && id !== '' && isFound(id, params.search) ? id : undefined;
+        },
     });
+    /** @type {Map<string, number | undefined>} by the record's subject */
+    let counts = new Map();
+    /** @type {Set<string> | undefined} */
+    let connected;
+    let restsUntil = 0;
     const load = async (/** @type {boolean} */ forced) => {
         const found = await records(forced),
-            messages = js.streamInfo('$MQTT_msgs');
+            messages = js.streamInfo('$MQTT_msgs'),
+            began = Date.now();
         /** @type {unknown} */
         let failure;
         const failed = (/** @type {unknown} */ error) => void (failure = error);
         messages.catch(failed);
-        // A sorted list can be long, and each count is a request.
+        const known = began < restsUntil ? counts : new Map();
         const rows = await mapSome(found.rows, async (m) => {
             const record = parseObject(decode(m.data)) ?? {};
-            return {
-                ...m,
-                record,
-                queued:
-                    found.rows.length > COUNTED_MAX
-                        ? undefined
-                        : await messages
-                              .then(({ state }) => queued(context, state.midge_queues?.address, record))
-                              .catch(failed),
-            };
+            /** @type {number | undefined} */
+            const waiting =
+                known.get(m.subject) ??
+                (await messages
+                    .then(({ state }) => queued(context, state.midge_queues?.address, m.subject, record))
+                    .catch(failed));
+            return { ...m, record, queued: waiting };
         });
-        return { ...found, rows, failure };
+        counts = new Map(rows.map((row) => [row.subject, row.queued]));
+        if (known.size === 0) {
+            connected = await connectedClients(context).catch(() => undefined);
+            restsUntil = began + REST * (Date.now() - began);
+        }
+        return { ...found, rows, connected, failure };
     };
     return panel(
         context,
@@ -170,6 +265,7 @@ function sessions(context) {
                                         'n',
                                         (s) => s.queued,
                                     ],
+                                    ['Device', (s) => presence(found.connected, s.name), 'state'],
                                     ['Last change', (s) => when(s.time), 'n', (s) => s.seq],
                                 ],
                                 found.rows,
@@ -181,6 +277,12 @@ function sessions(context) {
                                   'A device that asks the server to keep its session will appear here, also while it is away.',
                               ),
                       valuesPager(params, found),
+                      found.rows.length > 0 &&
+                          h(
+                              'p',
+                              'soft',
+                              'Queued includes what waits for a shared subscription, and messages that have expired in the queue.',
+                          ),
                   ],
         { every: 5000, partial },
     );

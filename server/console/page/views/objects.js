@@ -1,10 +1,13 @@
 // Object stores: their objects, with upload and download. An object is only ever saved, and never shown.
 import { token } from '../nats/jetstream.js';
 import { OBJECT_MAX, ObjectStore, recordOf } from '../nats/objects.js';
-import { size } from '../text/units.js';
+import { contains } from '../text/match.js';
+import { commandLines } from '../text/shell.js';
+import { exact, localTime, plural, size } from '../text/units.js';
 import { address, link } from '../ui/address.js';
 import { ask, confirm, field, fields, input } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
+import { identity } from '../ui/message.js';
 import { panel, refresh } from '../ui/panel.js';
 import { isRunning } from '../ui/search.js';
 import { timeKey } from '../ui/table.js';
@@ -12,7 +15,6 @@ import {
     actions,
     button,
     card,
-    contains,
     empty,
     head,
     heading,
@@ -34,43 +36,55 @@ const TOO_LARGE = `The console handles objects of up to ${size(OBJECT_MAX)}. The
 function upload({ js }, store) {
     const chooser = h('input', { type: 'file', name: 'file' }),
         nameField = input('name', '', 'the name of the file');
-    /** @type {Set<string>} the names that have turned out to be taken */
-    const taken = new Set();
+    /** @type {{ name: string, found: Awaited<ReturnType<ObjectStore['find']>> } | undefined} as of the last look */
+    let earlier;
+    const chosenName = () => nameField.value.trim() || (chooser.files?.[0]?.name ?? '');
     ask(`Upload to ${store.bucket}`, {
         verb: 'Upload',
         body: fields(field('File', chooser), field('Name', nameField)),
+        look: async () => (earlier = { name: chosenName(), found: await store.find(chosenName()) }),
         plan() {
             const file = chooser.files?.[0];
             if (file === undefined) throw new Error('Choose a file.');
-            const object = nameField.value.trim() || file.name,
-                replaces = taken.has(object);
+            if (file.size > OBJECT_MAX) throw new Error(TOO_LARGE);
+            const object = chosenName(),
+                found = earlier?.name === object ? earlier.found : undefined,
+                replaced = recordOf(found?.message);
+            const command = js.command('object put', [store.bucket, file.name], {
+                name: object === file.name ? undefined : object,
+                description: replaced?.description || undefined,
+                header: Object.entries(replaced?.headers ?? {}).flatMap(([key, values]) =>
+                    [values].flat().map((value) => `${key}:${value}`),
+                ),
+                force: replaced !== undefined,
+            });
             return {
-                destroys: replaces
-                    ? { name: object, warning: 'This replaces the object of that name for good.' }
-                    : undefined,
-                command: js.command('object put', [store.bucket, file.name], {
-                    name: object === file.name ? undefined : object,
-                    force: replaces,
-                }),
-                async run(progress) {
-                    if (file.size > OBJECT_MAX) throw new Error(TOO_LARGE);
-                    if (!replaces && recordOf((await store.find(object)).message) !== undefined) {
-                        taken.add(object);
-                        throw new Error(
-                            'An object of that name exists. Choose another name, or confirm that you replace it.',
-                        );
-                    }
-                    await store.put(file, object, progress);
-                    return `Stored ${object}, ${size(file.size)}`;
+                destroys: replaced && {
+                    name: object,
+                    warning:
+                        `An object of that name exists, with ${size(replaced.size)}, stored ${localTime(found?.message?.time ?? '')}. ` +
+                        'This replaces its contents for good. Its description, headers and metadata stay.',
+                    amounts: { [identity(found?.message)]: 1 },
+                },
+                command:
+                    Object.keys(replaced?.metadata ?? {}).length > 0
+                        ? `${command}\n# The command does not keep the metadata.`
+                        : command,
+                async run(progress, cancelled) {
+                    if (found === undefined) throw new Error('The name has changed, so nothing was stored.');
+                    const isClean = await store.put(file, object, found, progress, cancelled);
+                    return `Stored ${object}, ${size(file.size)}${isClean ? '' : '. The chunks of the earlier object remain as leftovers.'}`;
                 },
             };
         },
     });
 }
 
-/** @type {(store: ObjectStore, record: ObjectRecord) => Promise<void>} */
-async function download(store, record) {
+/** @type {(store: ObjectStore, subject: string) => Promise<void>} The list may be old, so it reads the record again. */
+async function download(store, subject) {
     try {
+        const record = recordOf(await store.read(subject));
+        if (record === undefined || record.options?.link) throw new Error('The object was deleted meanwhile.');
         if (record.size > OBJECT_MAX) throw new Error(`${TOO_LARGE} Use midge object get.`);
         save(
             await store.get(record, (done) => toast(`Reading ${record.name}: ${Math.floor(100 * done)}%`, 'note')),
@@ -84,10 +98,69 @@ async function download(store, record) {
 
 /** @type {(context: Context, store: ObjectStore, row: StoredMessage & { name: string }) => void} */
 function deleteObject({ js }, store, row) {
-    confirm(`Delete ${row.name}`, 'Delete', {
-        destroys: { name: row.name, warning: 'This deletes the object for good.' },
-        command: js.command('object del', [store.bucket, row.name], { force: true }),
-        run: () => store.delete(row).then(() => `${row.name} was deleted`),
+    confirm(
+        `Delete ${row.name}`,
+        'Delete',
+        {
+            destroys: { name: row.name, warning: 'This deletes the object for good.' },
+            command: js.command('object del', [store.bucket, row.name], { force: true }),
+            run: () => store.delete(row).then(() => `${row.name} was deleted`),
+        },
+        async () => {
+            if (identity(await store.read(row.subject)) !== identity(row))
+                throw new Error(
+                    'The object was replaced or deleted meanwhile, so nothing was changed. Cancel, and look at it.',
+                );
+        },
+    );
+}
+
+/** @type {(context: Context, store: ObjectStore) => void} */
+function removeLeftovers({ js }, store) {
+    /** @type {import('../nats/objects.js').Leftover[] | undefined} */
+    let found;
+    ask(`Leftovers in ${store.bucket}`, {
+        verb: 'Remove',
+        body: h(
+            'p',
+            '',
+            'An interrupted upload leaves chunks that no object names. A running one looks the same, so only those without a new chunk for a day are removed.',
+        ),
+        counts: true,
+        look: async () => (found = await store.leftovers()),
+        plan() {
+            const leftovers = found ?? [],
+                chunks = leftovers.reduce((sum, leftover) => sum + leftover.chunks, 0);
+            return {
+                preview:
+                    chunks === 0 && h('p', 'soft', found ? 'There are no such leftovers.' : 'Looking for leftovers…'),
+                destroys:
+                    chunks > 0
+                        ? {
+                              name: store.bucket,
+                              warning: `This deletes ${plural(chunks, 'chunk')} of ${plural(leftovers.length, 'upload')} for good.`,
+                              amounts: Object.fromEntries(leftovers.map(({ nuid }) => [nuid, 1])),
+                          }
+                        : undefined,
+                command: commandLines(leftovers, ({ nuid, lastSeq }) =>
+                    js.command('stream purge', [store.stream], {
+                        subject: `$O.${store.bucket}.C.${nuid}`,
+                        seq: lastSeq + 1n,
+                        force: true,
+                    }),
+                ),
+                async run(progress, cancelled) {
+                    let purged = 0;
+                    for (const leftover of leftovers) {
+                        if (cancelled.aborted)
+                            throw new Error(`You have cancelled the rest. Removed so far: ${exact(purged)}.`);
+                        purged += await store.purgeLeftover(leftover);
+                        progress(purged / chunks);
+                    }
+                    return `Removed ${plural(purged, 'chunk')}`;
+                },
+            };
+        },
     });
 }
 
@@ -97,7 +170,7 @@ export const storesView = (context) =>
         title: 'Object stores',
         noun: 'store',
         purpose: 'An object store keeps files of any size under their names.',
-        nameOf: (stream) => (stream.startsWith('OBJ_') ? stream.slice(4) : undefined),
+        nameOf: (stream, isOrdinary) => (!isOrdinary && stream.startsWith('OBJ_') ? stream.slice(4) : undefined),
         linkTo: (bucket) => link(bucket, 'store', { bucket }),
         columns: [
             ['Description', (s) => s.config.description && name(s.config.description), 'wide'],
@@ -122,16 +195,22 @@ export function objectsView(context) {
         store = new ObjectStore(context, bucket),
         { stream } = store;
     const mayWrite = context.nc.may(`$O.${bucket}.M.*`);
-    const load = valuesLoader(context, stream, {
+    const records = valuesLoader(context, stream, {
         filter: () => `$O.${bucket}.M.>`,
         nameOf: (m) => [recordOf(m)?.name].find((object) => object !== undefined && contains(object, params.search)),
     });
-    /** @type {(record: ObjectRecord | undefined) => Child} */
-    const fetcher = (record) => {
-        const target = record?.options?.link;
+    // nats.js encodes some names differently, so one name can have two records. The newer one counts.
+    const load = async (/** @type {boolean} */ forced) => {
+        const found = await records(forced),
+            byName = Map.groupBy(found.rows, (m) => m.name);
+        return { ...found, rows: found.rows.filter((m) => byName.get(m.name)?.every(({ seq }) => seq <= m.seq)) };
+    };
+    /** @type {(message: StoredMessage) => Child} */
+    const fetcher = (message) => {
+        const target = recordOf(message)?.options?.link;
         return target
             ? linkButton('Follow the link', address('store', { bucket: target.bucket, search: target.name }))
-            : record && button('Download', () => download(store, record));
+            : button('Download', () => download(store, message.subject));
     };
     return [
         panel(
@@ -143,13 +222,16 @@ export function objectsView(context) {
                     bucket,
                     [h('span', 'soft', size(info.state.bytes)), replicas(info.cluster)],
                     mayWrite && button('Upload', () => upload(context, store), 'primary'),
+                    !info.config.mirror &&
+                        js.may(`STREAM.PURGE.${stream}`) &&
+                        button('Leftovers', () => removeLeftovers(context, store)),
                     linkButton('Settings', address('stream', { stream, tab: 'settings' })),
                     js.may(`STREAM.DELETE.${stream}`) &&
                         button(
                             'Delete',
                             () =>
                                 deleteStream(context, {
-                                    stream,
+                                    info,
                                     name: bucket,
                                     noun: 'store',
                                     command: 'object del',
@@ -183,7 +265,7 @@ export function objectsView(context) {
                                       '',
                                       (m) =>
                                           actions(
-                                              fetcher(recordOf(m)),
+                                              fetcher(m),
                                               mayWrite &&
                                                   button('Delete', () => deleteObject(context, store, m), 'danger'),
                                           ),

@@ -3,6 +3,7 @@
 import { PermissionError } from '../nats/connection.js';
 import { userInfo } from '../nats/rights.js';
 import { consumerSurvey } from '../nats/survey.js';
+import { oldestJobs, workerNames } from '../nats/unfinished.js';
 import { decode, encode } from '../text/bytes.js';
 import { parseObject } from '../text/json.js';
 import { count, exact, plural, size } from '../text/units.js';
@@ -12,21 +13,46 @@ import { h } from '../ui/dom.js';
 import { explain, panel } from '../ui/panel.js';
 import { table } from '../ui/table.js';
 import { badge, button, card, empty, head, heading, linkButton, name, notice, prose, tiles } from '../ui/widgets.js';
-import { countDeadLetters, problemsOf, surveyGaps } from './consumers.js';
+import { countDeadLetters, idOf, problemsOf, surveyGaps } from './consumers.js';
+import { workerOf } from './jobs.js';
 import { createStream } from './stream_changes.js';
 import { rateText } from './streams.js';
 
 const ROWS = 8;
 const PROBLEMS_MAX = 20;
 const ALIKE_MAX = 3;
+/** A message that has been delivered so often is listed, also before the server calls it a problem. */
+const DELIVERIES_MANY = 5;
 const CONNECTIONS_MAX = 256; // of each server
 
 const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
 
 /** @typedef {import('../nats/survey.js').Findings} Findings */
 
+/** @typedef {Awaited<ReturnType<typeof countDeadLetters>>} Letters */
+
 /** @type {Findings} */
 const NOTHING_FOUND = { consumers: [], infos: [], missing: [], streams: 0, total: 0, done: false };
+
+/** @type {(job: Job | undefined) => Child} */
+const jobText = (job) =>
+    job &&
+    ` Message ${job.stream_seq} was delivered ${plural(job.deliveries, 'time')} without an ack${job.worker ? `, last to ${workerOf(job)}` : ''}.`;
+
+/** @param {ConsumerInfo} c Returns the server's problems, or else a note about a message that keeps coming back. */
+const findingsOf = (c) =>
+    c.midge_problems?.length || (c.oldest?.deliveries ?? 0) < DELIVERIES_MANY
+        ? problemsOf(c)
+        : [
+              {
+                  name: 'redelivering',
+                  label: 'redelivering',
+                  severity: /** @type {const} */ ('note'),
+                  text: 'delivers a message again and again',
+                  detail: '',
+                  advice: 'Find out why the workers fail on it.',
+              },
+          ];
 
 /**
  * Lists the problems. A consumer's come with its info, from whichever server leads it. The others are those of the
@@ -38,13 +64,13 @@ function problemList({ consumers, infos, missing, done }, user) {
     const line = (label, kind, text, advice, open) =>
         h('li', '', h('div', '', badge(label, kind)), h('div', '', text, h('small', 'soft', prose(advice))), open);
     const reported = user?.midge_problems ?? [],
-        ofConsumers = consumers.flatMap((c) => problemsOf(c).map((p) => ({ c, p })));
+        ofConsumers = consumers.flatMap((c) => findingsOf(c).map((p) => ({ c, p })));
     const named = new Set(reported.flatMap((p) => p.items.map((item) => item.stream)));
     const lost = [
         ...missing,
         ...infos.filter(({ cluster }) => cluster?.name && !cluster.leader).map(({ config }) => config.name),
     ];
-    const leaderless = lost.filter((stream) => !named.has(stream));
+    const leaderless = [...new Set(lost)].filter((stream) => !named.has(stream));
     /** @type {(texts: Child[]) => Child} Problems with the same advice share a line. */
     const some = (texts) => [
         texts.slice(0, ALIKE_MAX).map((text) => h('div', '', text)),
@@ -104,6 +130,7 @@ function problemList({ consumers, infos, missing, done }, user) {
                         ` ${p.text}`,
                         p.detail && ` (${p.detail})`,
                         '.',
+                        jobText(c.oldest),
                     ]),
                 ),
                 advice,
@@ -139,8 +166,8 @@ const usage = (used, limit = -1, format) => [
     ],
 ];
 
-/** @type {(found: Findings, account: Config | undefined, letters: number | undefined) => Child} */
-function usageTiles({ infos, total }, account, letters) {
+/** @type {(found: Findings, account: Config | undefined, letters: Letters) => Child} */
+function usageTiles({ infos, total, missing }, account, { total: letters, isPartial }) {
     /** @type {(of: (info: StreamInfo) => number) => number} */
     const sum = (of) => infos.reduce((all, info) => all + of(info), 0);
     const stored = (/** @type {string} */ kind) =>
@@ -157,7 +184,16 @@ function usageTiles({ infos, total }, account, letters) {
         ['Memory storage', usage(account?.memory ?? stored('memory'), limits.max_memory, size)],
         [
             'Dead letters',
-            letters === undefined ? undefined : link(exact(letters), 'dead-letters'),
+            letters === undefined
+                ? undefined
+                : link(
+                      !isPartial && missing.length === 0
+                          ? exact(letters)
+                          : letters > 0
+                            ? `at least ${exact(letters)}`
+                            : 'unknown',
+                      'dead-letters',
+                  ),
             Boolean(letters) && 'warning',
         ],
     ]);
@@ -167,10 +203,12 @@ function usageTiles({ infos, total }, account, letters) {
 function jetStream(context) {
     const { nc, js, params } = context,
         survey = consumerSurvey(context),
-        ratesOf = rateMeters();
+        ratesOf = rateMeters(),
+        withOldest = oldestJobs(context),
+        withName = workerNames(context);
     /** @type {{ found: Findings, rates: Map<string, number | undefined> } | undefined} as of the last complete survey */
     let measured;
-    /** @type {{ found: Findings, account?: Config, letters?: number } | undefined} as of the last survey that has worked */
+    /** @type {{ found: Findings, account?: Config, letters: Letters } | undefined} as of the last survey that has worked */
     let last;
     const loadUsage = async () => {
         const found = await survey();
@@ -180,7 +218,21 @@ function jetStream(context) {
             js.may('INFO') ? js.call('INFO').catch(() => undefined) : undefined,
             countDeadLetters(context, found.consumers, found.infos),
         ]);
-        last = { found, account, letters: letters.total };
+        const troubled = found.consumers.filter(
+            (c) => c.midge_problems?.length || c.num_redelivered > 0 || c.midge_stuck,
+        );
+        const jobs = new Map(
+            await Promise.all(
+                (await withOldest(troubled)).map(
+                    async (c) => /** @type {const} */ ([idOf(c), c.oldest && (await withName(c.oldest))]),
+                ),
+            ),
+        );
+        last = {
+            found: { ...found, consumers: found.consumers.map((c) => ({ ...c, oldest: jobs.get(idOf(c)) })) },
+            account,
+            letters,
+        };
     };
     // The server still names its problems when JetStream does not reply, as after the loss of the quorum.
     const load = async () => {

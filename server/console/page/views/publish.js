@@ -4,12 +4,13 @@ import { checkSubject } from '../nats/protocol.js';
 import { encode } from '../text/bytes.js';
 import { fitsOperand } from '../text/shell.js';
 import { count, exact, plural } from '../text/units.js';
+import { actionForm } from '../ui/action.js';
 import { setParams } from '../ui/address.js';
-import { actionForm, field, fields, input, select, textarea } from '../ui/dialog.js';
+import { field, fields, input, select, textarea } from '../ui/dialog.js';
 import { h, keep, show } from '../ui/dom.js';
 import { messageBody, messageLine, MessageList } from '../ui/message.js';
 import { explain } from '../ui/panel.js';
-import { badge, button, card, commandBox, empty, head, heading } from '../ui/widgets.js';
+import { badge, button, card, commandBox, empty, head, heading, liveBadge } from '../ui/widgets.js';
 import { showTrace } from './trace.js';
 
 const TICK_MS = 250;
@@ -48,6 +49,7 @@ export function publishAction(context, start) {
         answer = h('div', 'stack');
     return {
         verb: 'Send',
+        draft: start.mode ? undefined : 'publish',
         body: [
             fields(field('Subject', target), !start.mode && field('Kind', mode)),
             field('Payload', body),
@@ -91,7 +93,7 @@ export function publishAction(context, start) {
                             messageBody(reply),
                         ),
                     );
-                    return 'A reply has arrived';
+                    return `A reply has arrived${reply.status === undefined ? '' : ` with the status ${reply.status}`}`;
                 },
             };
         },
@@ -102,6 +104,12 @@ export function publishAction(context, start) {
 const copied = (message) => ({ ...message, data: message.data.slice() });
 
 /** @typedef {Message & { seq: bigint, time: string }} Received */
+
+/** @param {Received[]} messages Returns as many of the first as a list may hold. */
+function newest(messages) {
+    let bytes = 0;
+    return messages.slice(0, SHOWN_MAX).filter(({ data }) => (bytes += data.length) - data.length < SHOWN_BYTES);
+}
 
 /**
  * Shows the latest messages of a subject until `signal` is aborted. Its memory and work are bounded at any rate.
@@ -114,11 +122,13 @@ function watch({ nc }, subject, signal, box) {
     );
     /** @type {Received[]} */
     let messages = [];
+    /** @type {Received[]} those that the list does not show yet, because the user is reading it */
+    let fresh = [];
     let received = 0,
         skipped = 0,
         absentMs = 0,
         interrupted = false;
-    let tick = { messages: 0, bytes: 0, stopped: 0, paused: false };
+    let tick = { messages: 0, bytes: 0, stopped: 0 };
     /** @type {Error | undefined} */
     let failure;
 
@@ -129,8 +139,8 @@ function watch({ nc }, subject, signal, box) {
             onMessage(size, read) {
                 received++;
                 tick.bytes += size;
-                if (++tick.messages <= KEPT_PER_TICK && !tick.paused)
-                    messages.unshift({ ...copied(read()), seq: BigInt(received), time: new Date().toISOString() });
+                if (++tick.messages <= KEPT_PER_TICK)
+                    fresh.unshift({ ...copied(read()), seq: BigInt(received), time: new Date().toISOString() });
                 else skipped++;
                 if (tick.messages >= RECEIVED_PER_TICK || tick.bytes >= BYTES_PER_TICK) {
                     tick.stopped = performance.now();
@@ -149,11 +159,7 @@ function watch({ nc }, subject, signal, box) {
                       h(
                           'div',
                           'live soft',
-                          signal.aborted
-                              ? badge('stopped', 'note')
-                              : list.isOpen
-                                ? badge('paused', 'note')
-                                : badge('live', 'good'),
+                          signal.aborted ? badge('stopped', 'note') : liveBadge(nc.online, list.isOpen),
                           `${plural(received, 'message')} received.`,
                           list.isOpen &&
                               !signal.aborted &&
@@ -162,7 +168,7 @@ function watch({ nc }, subject, signal, box) {
                               badge(
                                   `skipped ${exact(skipped)} of them`,
                                   'warning',
-                                  'They arrived too fast, or while a message was open.',
+                                  'They arrived too fast, or too many arrived while a message was open.',
                               ),
                           absentMs > 0 &&
                               badge(
@@ -187,11 +193,10 @@ function watch({ nc }, subject, signal, box) {
             absentMs += performance.now() - tick.stopped;
             unsubscribe = subscribe();
         }
-        tick = { messages: 0, bytes: 0, stopped: 0, paused: list.isOpen };
-        let bytes = 0;
-        messages = messages
-            .slice(0, SHOWN_MAX)
-            .filter(({ data }) => (bytes += data.length) - data.length < SHOWN_BYTES);
+        tick = { messages: 0, bytes: 0, stopped: 0 };
+        skipped += fresh.length - newest(fresh).length;
+        fresh = newest(fresh);
+        if (!list.isOpen) [messages, fresh] = [newest([...fresh, ...messages]), []];
         draw();
     }, TICK_MS);
     nc.addEventListener('change', () => (interrupted ||= !nc.online), { signal });

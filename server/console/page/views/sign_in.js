@@ -109,6 +109,7 @@ export async function signIn(main, { first, refusal }) {
             return undefined;
         }
     };
+    if (first) show(main, h('div', 'soft loading', 'Connecting…'));
     const automatic = first
         ? await attempt(async () => (hasReturned() ? finishSignIn(issuers) : undefined))
         : undefined;
@@ -146,6 +147,7 @@ export async function signIn(main, { first, refusal }) {
     /** @param {() => Promise<Login | undefined>} getLogin */
     const enter = async (getLogin) => {
         submit.disabled = true;
+        show(problem, h('p', 'soft', 'Signing in…'));
         const session = await attempt(getLogin);
         submit.disabled = false;
         if (session !== undefined) resolve(session);

@@ -1,5 +1,5 @@
 // One stream: its state, and tabs for its messages, consumers, subjects and settings.
-import { oldestTimes } from '../nats/awaited.js';
+import { oldestJobs } from '../nats/unfinished.js';
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
 import { encode } from '../text/bytes.js';
@@ -23,6 +23,7 @@ import {
     head,
     heading,
     name,
+    notice,
     offsetOf,
     pager,
     replicas,
@@ -31,7 +32,7 @@ import {
     when,
 } from '../ui/widgets.js';
 import { createConsumer } from './consumer_changes.js';
-import { consumerTable, countDeadLetters } from './consumers.js';
+import { consumerTable, countDeadLetters, silentConsumers } from './consumers.js';
 import { messageBrowser } from './messages.js';
 import { publishAction } from './publish.js';
 import { deleteStream, editStream, purgeStream, RETENTIONS, STREAM_SETTINGS } from './stream_changes.js';
@@ -71,13 +72,13 @@ function summary(context, stream) {
                     config.subjects?.some((/** @type {string} */ subject) => nc.may(subject)) &&
                         button('Publish', () => publishTo(context, info), 'primary'),
                     may('UPDATE') && button('Edit', () => editStream(context, info)),
-                    may('PURGE') && button('Purge', () => purgeStream(context, stream), 'danger'),
+                    may('PURGE') && button('Purge', () => purgeStream(context, info), 'danger'),
                     may('DELETE') &&
                         button(
                             'Delete',
                             () =>
                                 deleteStream(context, {
-                                    stream,
+                                    info,
                                     name: stream,
                                     noun: 'stream',
                                     command: 'stream rm',
@@ -107,31 +108,34 @@ function consumersTab(context, stream) {
         create = () => createConsumer(context, stream);
     const mayCreate = js.may(`CONSUMER.CREATE.${stream}.>`),
         endpoint = `CONSUMER.LIST.${stream}`;
-    const withOldest = oldestTimes(js);
+    const withOldest = oldestJobs(context);
     // Only a sorted list needs all pages.
     const load = async () => {
         const offset = offsetOf(params),
             isWhole = params.sort !== undefined;
+        /** @type {string[]} */
+        const missing = [];
         const reply = isWhole
-            ? { consumers: await js.list(endpoint, 'consumers') }
+            ? { consumers: await js.list(endpoint, 'consumers', {}, (consumer) => missing.push(consumer)), missing }
             : await js.call(endpoint, { offset });
         const { consumers } = await countDeadLetters(context, reply.consumers ?? []);
         return {
-            consumers: await withOldest(consumers, []),
+            consumers: await withOldest(consumers),
             total: reply.total ?? consumers.length,
+            silent: reply.missing,
             skip: isWhole ? offset : 0,
         };
     };
     return card(
         head('Consumers', mayCreate && button('New consumer', create)),
-        panel(context, load, ({ consumers, total, skip }) =>
-            total === 0
+        panel(context, load, ({ consumers, total, skip, silent }) =>
+            total === 0 && !silent?.length
                 ? empty(
                       'No consumers yet',
                       'A consumer hands the messages of this stream to workers, and remembers which they have acknowledged.',
                       mayCreate && button('Create the first consumer', create, 'primary'),
                   )
-                : [consumerTable(params, consumers, skip), pager(offsetOf(params), total)],
+                : [silentConsumers(silent), consumerTable(params, consumers, skip), pager(offsetOf(params), total)],
         ),
     );
 }
@@ -143,16 +147,15 @@ function subjectsTab(context, stream) {
         const { num_subjects: all = 0 } = (await js.streamInfo(stream)).state;
         if (all > SUBJECTS_LISTED_MAX && !params.subject) return { all };
         checkSubject(params.subject || '>', { wildcards: true });
-        const { subjects = {} } = (await js.streamInfo(stream, { subjects_filter: params.subject || '>' }, 30000))
-            .state;
-        return { all, rows: Object.entries(subjects).sort((a, b) => b[1] - a[1]) };
+        const { state, total } = await js.streamInfo(stream, { subjects_filter: params.subject || '>' }, 30000);
+        return { all, total, rows: Object.entries(state.subjects ?? {}).sort((a, b) => b[1] - a[1]) };
     };
     return card(
         filterForm(params, [['subject', 'Subject', 'orders.*']], 'Apply', { offset: undefined }),
         panel(
             context,
             load,
-            ({ all, rows }) => {
+            ({ all, total = 0, rows }) => {
                 if (rows === undefined)
                     return empty(
                         `${exact(all)} subjects`,
@@ -160,19 +163,26 @@ function subjectsTab(context, stream) {
                     );
                 return rows.length === 0
                     ? empty('No subjects', 'The stream has no message on such a subject.')
-                    : pagedTable(
-                          params,
-                          [
+                    : [
+                          total > rows.length &&
+                              notice(
+                                  'note',
+                                  `${exact(total)} subjects match. Only the first ${exact(rows.length)} in alphabetical order are listed and sorted, so use a narrower subject.`,
+                              ),
+                          pagedTable(
+                              params,
                               [
-                                  'Subject',
-                                  ([subject]) => name(link(subject, 'stream', { stream, subject }), subject),
-                                  '',
-                                  ([subject]) => subject,
+                                  [
+                                      'Subject',
+                                      ([subject]) => name(link(subject, 'stream', { stream, subject }), subject),
+                                      '',
+                                      ([subject]) => subject,
+                                  ],
+                                  ['Messages', ([, n]) => exact(n), 'n', ([, n]) => n],
                               ],
-                              ['Messages', ([, n]) => exact(n), 'n', ([, n]) => n],
-                          ],
-                          rows,
-                      );
+                              rows,
+                          ),
+                      ];
             },
             { every: 30000 },
         ),

@@ -1,16 +1,18 @@
 // The dialogs that create, edit, purge and delete a stream.
-import { token } from '../nats/jetstream.js';
+import { ERRORS, hasCode, token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
-import { HEADLINES, loadOrigins, streamRisks, withKeptSettings, withNamedRemovals } from '../nats/risks.js';
+import { countAged, loadOrigins, lossOf, streamRisks, withKeptSettings, withNamedRemovals } from '../nats/risks.js';
 import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
 import { plural, readInteger } from '../text/units.js';
 import { address, go } from '../ui/address.js';
-import { ask, confirm, field, fields, input } from '../ui/dialog.js';
+import { ask, field, fields, input } from '../ui/dialog.js';
 import { choice, differences, KINDS, settingsEditor } from '../ui/settings.js';
 
 /** @typedef {import('../ui/settings.js').Setting} Setting */
-/** @typedef {import('../ui/dialog.js').Plan} Plan */
+
+/** Counting the messages on a filter lists its subjects, which takes too long in a stream with more than these. */
+const SUBJECTS_MAX = 100000;
 
 /** @type {Record<string, string>} */
 export const RETENTIONS = { limits: 'Limits', workqueue: 'Work queue', interest: 'Interest' };
@@ -85,30 +87,6 @@ export const STREAM_SETTINGS = [
     ...STORAGE_SETTINGS,
 ];
 
-/**
- * Judges the changes of one dialog. The facts about origins arrive later than the typing, so `confirmed` gets them before the
- * change is sent, and stops it if they add to what the user has seen.
- * @type {(js: Context['js'], info?: StreamInfo) => (config: Config) => Pick<Plan, 'destroys'> & { confirmed(): Promise<void> }}
- */
-function judge(js, info) {
-    /** @type {import('../nats/risks.js').Origins} */
-    const origins = new Map();
-    return (config) => {
-        const seen = streamRisks(info, config, origins);
-        const warning = seen.length > 0 && `${HEADLINES[seen[0].kind]} ${seen.map(({ text }) => text).join(' ')}`;
-        return {
-            destroys: warning ? { name: config.name, warning } : undefined,
-            async confirmed() {
-                await loadOrigins(js, info, config, origins);
-                if (streamRisks(info, config, origins).length > seen.length)
-                    throw new Error(
-                        'Nothing was changed yet, because of what the origins hold. Read the warning, and confirm it.',
-                    );
-            },
-        };
-    };
-}
-
 /** @param {Context} context */
 export function createStream({ js }) {
     const name = input('name', '', 'ORDERS');
@@ -117,19 +95,25 @@ export function createStream({ js }) {
         { retention: 'limits', discard: 'old', storage: 'file' },
         { first: field('Name', name) },
     );
-    const risksOf = judge(js);
+    /** @type {import('../nats/risks.js').Origins} */
+    const origins = new Map();
+    const read = () => editor.read({ name: token(name.value.trim()) });
     ask('New stream', {
         verb: 'Create',
         body: editor.element,
+        async look() {
+            const { config } = read();
+            await js.checkAbsent(`STREAM.INFO.${config.name}`, `The stream ${config.name}`);
+            await loadOrigins(js, undefined, config, origins);
+        },
         plan() {
-            const stream = token(name.value.trim()),
-                { config, options, input: json } = editor.read({ name: stream });
-            const { destroys, confirmed } = risksOf(config);
+            const { config, options, input: json } = read(),
+                stream = config.name,
+                destroys = lossOf(streamRisks(undefined, config, origins), stream);
             return {
                 destroys,
                 command: js.command('stream add', [stream], { ...options, force: destroys !== undefined }, json),
                 async run() {
-                    await confirmed();
                     await js.call(`STREAM.CREATE.${stream}`, config);
                     go(address('stream', { stream }));
                     return `Stream ${stream} was created`;
@@ -144,10 +128,23 @@ export function editStream({ js }, info) {
     const before = info.config,
         stream = before.name,
         editor = settingsEditor(STREAM_SETTINGS, before, { existing: true, complete: withKeptSettings });
-    const risksOf = judge(js, info);
+    /** @type {import('../nats/risks.js').Origins} */
+    const origins = new Map();
+    /** @type {{ limit?: Int, count?: number }} the messages that are older than that max_age */
+    let aged = {};
     ask(`Edit ${stream}`, {
         verb: 'Save',
         body: editor.element,
+        counts: true,
+        async look() {
+            const latest = await js.streamInfo(stream),
+                { config } = editor.read({ name: stream });
+            if (latest.created !== info.created || differences(before, latest.config).length > 0)
+                throw new Error('Another client has changed this stream meanwhile. Cancel, and edit it again.');
+            await loadOrigins(js, latest, config, origins);
+            aged = { limit: config.max_age, count: await countAged(js, latest, config) };
+            info = latest;
+        },
         plan() {
             const { config, changes, options, input: json } = editor.read({ name: stream });
             if (changes.length === 0) throw new Error('Nothing has changed.');
@@ -159,7 +156,10 @@ export function editStream({ js }, info) {
                 config.duplicate_window > config.max_age
             )
                 config.duplicate_window = config.max_age;
-            const { destroys, confirmed } = risksOf(config);
+            const destroys = lossOf(
+                streamRisks(info, config, origins, aged.limit === config.max_age ? aged.count : undefined),
+                stream,
+            );
             return {
                 preview: editor.preview(differences(before, config)),
                 destroys,
@@ -170,9 +170,6 @@ export function editStream({ js }, info) {
                     json && encode(stringify(withNamedRemovals(js, before, config))),
                 ),
                 async run() {
-                    if (differences(before, (await js.streamInfo(stream)).config).length > 0)
-                        throw new Error('Another client has changed this stream meanwhile. Cancel, and edit it again.');
-                    await confirmed();
                     await js.call(`STREAM.UPDATE.${stream}`, withNamedRemovals(js, before, config));
                     return `Stream ${stream} was updated`;
                 },
@@ -181,21 +178,56 @@ export function editStream({ js }, info) {
     });
 }
 
-/** @type {(context: Context, stream: string) => void} */
-export function purgeStream({ js, params }, stream) {
-    const subject = input('subject', params.subject, 'all subjects'),
+/**
+ * Returns the present info of a stream. Throws if that is another stream of the same name.
+ * @type {(js: Context['js'], seen: StreamInfo, body?: object) => Promise<StreamInfo>}
+ */
+async function readAgain(js, { config, created }, body) {
+    const info = await js.streamInfo(config.name, body);
+    if (info.created !== created)
+        throw new Error(`${config.name} was deleted and created again meanwhile. Cancel, and look at it.`);
+    return info;
+}
+
+/** @type {(context: Context, info: StreamInfo) => void} */
+export function purgeStream({ js, params }, info) {
+    const stream = info.config.name,
+        subject = input('subject', params.subject, 'all subjects'),
         newest = input('keep', '', 'none');
+    /** @type {{ filter: string, messages: number } | undefined} */
+    let counted;
     ask(`Purge ${stream}`, {
         verb: 'Purge',
         body: fields(field('Only this subject', subject), field('Keep the newest', newest)),
+        counts: true,
+        async look() {
+            const filter = subject.value.trim(),
+                isCheap = filter !== '' && (info.state.num_subjects ?? 0) <= SUBJECTS_MAX;
+            info = await readAgain(js, info, isCheap ? { subjects_filter: filter } : undefined);
+            const counts = Object.values(info.state.subjects ?? {});
+            counted =
+                isCheap && counts.length >= (info.total ?? 0)
+                    ? { filter, messages: counts.reduce((sum, n) => sum + n, 0) }
+                    : undefined;
+        },
         plan() {
             const filter = subject.value.trim() || undefined,
                 keep = newest.value.trim() ? readInteger(newest.value.trim()) : undefined;
             if (filter !== undefined) checkSubject(filter, { wildcards: true });
+            const matching =
+                    filter === undefined
+                        ? info.state.messages
+                        : counted?.filter === filter
+                          ? counted.messages
+                          : undefined,
+                messages = Math.max(0, (matching ?? info.state.messages) - Number(keep ?? 0));
             return {
                 destroys: {
                     name: stream,
-                    warning: `This deletes all messages${filter ? ` on ${filter}` : ''}${keep ? ` but the newest ${keep}` : ''} for good.`,
+                    warning:
+                        `This deletes all messages${filter ? ` on ${filter}` : ''}${keep ? ` but the newest ${keep}` : ''} for good. ` +
+                        `That is ${matching === undefined ? 'up to ' : ''}${plural(messages, 'message')} now.`,
+                    amounts: { messages },
                 },
                 command: js.command('stream purge', [stream], { subject: filter, keep, force: true }),
                 run: async () =>
@@ -208,17 +240,33 @@ export function purgeStream({ js, params }, stream) {
 /**
  * Deletes a stream, or the bucket that it holds.
  * @param {Context} context
- * @param {{ stream: string, name: string, noun: string, command: string, list: string }} what
+ * @param {{ info: StreamInfo, name: string, noun: string, command: string, list: string }} what
  */
-export function deleteStream({ js }, { stream, name, noun, command, list }) {
-    confirm(`Delete ${name}`, 'Delete', {
-        destroys: { name, warning: `This deletes the ${noun} with all that it holds, for good.` },
-        command: js.command(command, [name], { force: true }),
-        async run() {
-            await js.call(`STREAM.DELETE.${token(stream)}`, undefined, 30000);
-            go(address(list));
-            return `The ${noun} ${name} was deleted`;
-        },
+export function deleteStream({ js }, { info, name, noun, command, list }) {
+    ask(`Delete ${name}`, {
+        verb: 'Delete',
+        counts: true,
+        // A stream without a leader has no info, and can still be deleted.
+        look: () =>
+            readAgain(js, info).then(
+                (latest) => (info = latest),
+                (error) => hasCode(error, ERRORS.unavailable) || Promise.reject(error),
+            ),
+        plan: () => ({
+            destroys: {
+                name,
+                warning:
+                    `This deletes the ${noun} with all that it holds, for good. ` +
+                    `That is ${plural(info.state.messages, 'message')} and ${plural(info.state.consumer_count, 'consumer')} now.`,
+                amounts: { messages: info.state.messages, consumers: info.state.consumer_count },
+            },
+            command: js.command(command, [name], { force: true }),
+            async run() {
+                await js.call(`STREAM.DELETE.${info.config.name}`, undefined, 30000);
+                go(address(list));
+                return `The ${noun} ${name} was deleted`;
+            },
+        }),
     });
 }
 
@@ -256,6 +304,8 @@ export function createBucket({ js }, { noun, command, page, settings, configOf }
     ask(`New ${noun}`, {
         verb: 'Create',
         body: editor.element,
+        look: () =>
+            js.checkAbsent(`STREAM.INFO.${configOf(name.value.trim()).name}`, `The ${noun} ${name.value.trim()}`),
         plan() {
             const bucket = name.value.trim(),
                 { config, options } = editor.read({});

@@ -1,6 +1,7 @@
 // The lists of streams, buckets and object stores, which differ only in their names and columns.
 import { PermissionError } from '../nats/connection.js';
-import { ERRORS, hasCode } from '../nats/jetstream.js';
+import { ERRORS, hasCode, mapSome } from '../nats/jetstream.js';
+import { contains } from '../text/match.js';
 import { count, size } from '../text/units.js';
 import { link } from '../ui/address.js';
 import { rateMeters } from '../ui/chart.js';
@@ -11,7 +12,6 @@ import {
     badge,
     button,
     card,
-    contains,
     empty,
     heading,
     name,
@@ -26,6 +26,7 @@ import { createStream, RETENTIONS } from './stream_changes.js';
 
 const INFO_TIMEOUT_MS = 1500;
 const NAMES_POLLED_MAX = 1024;
+const LOOKALIKES_MAX = 100;
 const NAMES_MS = 30000;
 
 /** @typedef {import('../ui/table.js').Column<StreamInfo & { rate?: number }>} Column */
@@ -37,7 +38,7 @@ export const rateText = (rate) => (rate === undefined ? undefined : `${count(rat
  * @typedef {object} Listing
  * @property {string} title
  * @property {string} noun
- * @property {(stream: string) => string | undefined} nameOf returns undefined for a stream of another kind
+ * @property {(stream: string, isOrdinary: boolean) => string | undefined} nameOf returns undefined for a stream of another kind
  * @property {(name: string) => HTMLElement} linkTo
  * @property {Column[]} columns
  * @property {string} purpose for the empty list
@@ -45,18 +46,33 @@ export const rateText = (rate) => (rate === undefined ? undefined : `${count(rat
  */
 
 /**
+ * Returns the streams that only have the name of a bucket or an object store, and store other subjects.
+ * @type {(js: Context['js'], names: string[]) => Promise<Set<string>>}
+ */
+async function lookalikes(js, names) {
+    const named = names.filter((stream) => /^(KV|OBJ)_/.test(stream));
+    const real = new Set(named.length === 0 ? [] : (await Promise.all(['$KV.>', '$O.>'].map(js.streamNames))).flat());
+    // A mirror has no subjects, and a stream that does not reply keeps the kind of its name.
+    const others = await mapSome(named.filter((stream) => !real.has(stream)).slice(0, LOOKALIKES_MAX), (stream) =>
+        js.streamInfo(stream, undefined, INFO_TIMEOUT_MS).catch(() => undefined),
+    );
+    return new Set(others.flatMap((info) => (info?.config.subjects?.length > 0 ? [info?.config.name] : [])));
+}
+
+/**
  * Fetches all names, but the state only of the streams on the page, unless the list is sorted by their state.
  * @param {Context} context
  * @param {Listing} listing
  */
-export function streamList(context, { title, noun, nameOf, linkTo, columns, purpose, create }) {
+export function streamList(context, { title, noun, nameOf: listedName, linkTo, columns, purpose, create }) {
     const { js, params } = context;
     const ratesOf = rateMeters(),
         mayCreate = js.may('STREAM.CREATE.*');
     /** @type {{ infos: Map<string, StreamInfo>, restsUntil: number } | undefined} */
     let all;
-    /** @type {{ list: string[], time: number }} */
-    let names = { list: [], time: 0 };
+    /** @type {{ list: string[], ordinary: Set<string>, time: number }} */
+    let names = { list: [], ordinary: new Set(), time: 0 };
+    const nameOf = (/** @type {string} */ stream) => listedName(stream, names.ordinary.has(stream));
     let typing = false;
 
     /** @param {string[]} streams A long list is read again only after ten times its duration. */
@@ -91,8 +107,10 @@ export function streamList(context, { title, noun, nameOf, linkTo, columns, purp
     let rates = ratesOf([]);
 
     const load = async (/** @type {boolean} */ forced) => {
-        if (names.list.length <= NAMES_POLLED_MAX || (forced && !typing) || Date.now() - names.time > NAMES_MS)
-            names = { list: await js.streamNames(), time: Date.now() };
+        if (names.list.length <= NAMES_POLLED_MAX || (forced && !typing) || Date.now() - names.time > NAMES_MS) {
+            const list = await js.streamNames();
+            names = { list, ordinary: await lookalikes(js, list), time: Date.now() };
+        }
         typing = false;
         const found = names.list.filter(
             (stream) => nameOf(stream) !== undefined && contains(nameOf(stream) ?? '', params.search),
@@ -200,7 +218,8 @@ export const streamsView = (context) =>
         purpose:
             'A stream stores the messages of some subjects, so that they can be read later, or worked off by consumers.',
         // The streams of buckets, object stores and MQTT have their own sections, and appear here only in a search.
-        nameOf: (stream) => (context.params.search || !/^(KV_|OBJ_|\$MQTT_)/.test(stream) ? stream : undefined),
+        nameOf: (stream, isOrdinary) =>
+            isOrdinary || context.params.search || !/^(KV_|OBJ_|\$MQTT_)/.test(stream) ? stream : undefined,
         linkTo: (stream) => link(stream, 'stream', { stream }),
         columns: [
             ['Subjects', (s) => name(h('code', 'plain', subjectsOf(s)), subjectsOf(s)), 'wide'],

@@ -1,5 +1,6 @@
 // Lists the last message of each subject: the keys of a bucket, the objects of a store, and MQTT's records.
 import { lastValues } from '../nats/browse.js';
+import { folded } from '../text/match.js';
 import { exact } from '../text/units.js';
 import { changed } from '../ui/address.js';
 import { h } from '../ui/dom.js';
@@ -12,13 +13,14 @@ const SIZE = 50;
 const SORTED_MAX = 10000;
 
 /**
- * Returns the `load` of a panel. A list that fits on one page is sorted by name.
+ * Returns the `load` of a panel. A list that fits on one page is sorted by name, and the entry that the search names
+ * comes first.
  * @param {Context} context
  * @param {string} stream
  * @param {object} query
  * @param {(info: StreamInfo) => string} query.filter
  * @param {(message: StoredMessage) => string | undefined} query.nameOf returns undefined for a message that is not listed
- * @param {(info: StreamInfo) => string | undefined} [query.exactly] the subject that the search names, which is found at any age
+ * @param {(info: StreamInfo) => string | undefined | Promise<string>} [query.exactly] the subject that the search names, which is found at any age
  */
 export function valuesLoader(context, stream, { filter, nameOf, exactly }) {
     const { js, params } = context;
@@ -26,7 +28,7 @@ export function valuesLoader(context, stream, { filter, nameOf, exactly }) {
         query: () => `${params.sort !== undefined} ${params.search ?? ''}`,
         async begin(info) {
             const from = sequenceOf(params.from),
-                subject = exactly?.(info);
+                subject = await exactly?.(info);
             const named =
                 subject === undefined || from !== undefined
                     ? undefined
@@ -49,7 +51,9 @@ export function valuesLoader(context, stream, { filter, nameOf, exactly }) {
         const rows = [...(named ? [named] : []), ...search.found].flatMap((m) =>
             [nameOf(m)].filter((name) => name !== undefined).map((name) => ({ ...m, name })),
         );
-        return { info, search, whole, rows: whole ? rows.sort((a, b) => collator.compare(a.name, b.name)) : rows };
+        const isNamed = (/** @type {string} */ name) => Number(folded(name) === folded(params.search ?? '').trim());
+        rows.sort((a, b) => isNamed(b.name) - isNamed(a.name) || (whole ? collator.compare(a.name, b.name) : 0));
+        return { info, search, whole, rows };
     };
 }
 

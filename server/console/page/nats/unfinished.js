@@ -1,0 +1,114 @@
+// A consumer's unfinished messages, as its leader lists them (docs/pending.md). The page infers none from counters.
+import { decode, encode } from '../text/bytes.js';
+import { parseObject, stringify } from '../text/json.js';
+import { PermissionError } from './connection.js';
+import { ApiError, mapSome } from './jetstream.js';
+
+const READS_MAX = 100; // consumers in each refresh
+const PAGE_MAX = 1000;
+/** A page is empty while the server reads a message from its disk. */
+const WAITS_MAX = 50;
+const WAIT_MS = 50;
+const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
+
+/** @type {Job['state'][]} the states in which a consumer waits for a worker's ack */
+export const AWAITED = ['with_worker', 'due', 'delayed'];
+
+/** @typedef {{ stream_name: string, name: string }} Named */
+
+/**
+ * Returns the first unfinished messages of a consumer.
+ * @type {(context: Context, consumer: Named, query: { start_seq?: Int, state?: Job['state'], most: number }) => Promise<Job[]>}
+ */
+export async function jobsOf({ nc, js }, { stream_name: stream, name }, { start_seq: start = 1, state, most }) {
+    const endpoint = `CONSUMER.MSG.NEXT.${stream}.${name}`;
+    if (!js.may(endpoint)) throw new PermissionError('publish', js.subject(endpoint));
+    /** @type {Job[]} */
+    const jobs = [];
+    for (let waits = 0; start && jobs.length < most;) {
+        const body = stringify({ start_seq: start, state, limit: Math.min(PAGE_MAX, most - jobs.length) });
+        const reply = await nc.request(js.subject(endpoint), encode(body), {
+            headers: [['Nats-Required-Api-Level', 'midge']],
+        });
+        const page = reply.status === undefined ? parseObject(decode(reply.data)) : undefined;
+        if (page === undefined) throw new Error(`The server that leads ${name} does not list unfinished messages.`);
+        if (page.error !== undefined) throw new ApiError(page.error);
+        jobs.push(...(page.messages ?? []));
+        if (page.next_seq === start) {
+            if (++waits > WAITS_MAX) throw new Error(`The server has not read message ${start} in time.`);
+            await new Promise((done) => setTimeout(done, WAIT_MS));
+        }
+        start = page.next_seq;
+    }
+    return jobs;
+}
+
+/** @type {(context: Context, consumer: Named, seq: bigint) => Promise<Job | undefined>} undefined if it is finished */
+export const jobAt = async (context, c, seq) =>
+    (await jobsOf(context, c, { start_seq: seq, most: 1 })).find((job) => BigInt(job.stream_seq) === seq);
+
+/** @type {(context: Context, consumer: Named) => Promise<Job | undefined>} the oldest message whose ack it waits for */
+export async function awaitedJob(context, c) {
+    const [first] = await jobsOf(context, c, { most: 1 });
+    if (first === undefined || AWAITED.includes(first.state)) return first;
+    const firsts = await Promise.all(AWAITED.map((state) => jobsOf(context, c, { state, most: 1 })));
+    return firsts.flat().sort((a, b) => Number(BigInt(a.stream_seq) - BigInt(b.stream_seq)))[0];
+}
+
+/**
+ * Returns a function that adds the name of its worker's connection to a job, if the user may list connections.
+ * @type {(context: Context) => (job: Job) => Promise<Job>}
+ */
+export function workerNames({ nc }) {
+    /** @type {Map<string, Promise<string | undefined>>} */
+    const names = new Map();
+    /** @param {NonNullable<Job['worker']>} worker */
+    const find = async ({ server, cid }) =>
+        (await nc.gather(CONNECTIONS, encode(stringify({ cid }))))
+            .map(({ data }) => parseObject(decode(data)))
+            .find((reply) => reply?.server?.name === server)?.data?.connections?.[0]?.name;
+    return async (job) => {
+        const { worker } = job;
+        if (worker === undefined || !nc.may(CONNECTIONS)) return job;
+        const key = `${worker.server} ${worker.cid}`;
+        if (!names.has(key))
+            names.set(
+                key,
+                find(worker).catch(() => undefined),
+            );
+        return { ...job, worker: { ...worker, name: await names.get(key) } };
+    };
+}
+
+/**
+ * Returns a function for a view to poll, which adds `oldest` to the consumers. They take turns if they are many. A
+ * consumer whose list cannot be read gets none.
+ * @type {(context: Context) => (consumers: ConsumerInfo[]) => Promise<ConsumerInfo[]>}
+ */
+export function oldestJobs(context) {
+    /** @type {Map<string, { version: string, turn: number, job?: Job }>} */
+    const known = new Map();
+    let turn = 0;
+    /** @type {(c: ConsumerInfo) => string} */
+    const keyOf = (c) => `${c.stream_name} ${c.name}`;
+    /** @type {(c: ConsumerInfo) => string} */
+    const versionOf = (c) => `${c.created} ${c.ack_floor.last_active} ${c.delivered.consumer_seq} ${c.num_ack_pending}`;
+    /** @type {(c: ConsumerInfo) => boolean} */
+    const isKnown = (c) => known.get(keyOf(c))?.version === versionOf(c);
+    return async (consumers) => {
+        const due = consumers
+            .filter((c) => c.num_ack_pending > 0 && !isKnown(c))
+            .sort((a, b) => (known.get(keyOf(a))?.turn ?? 0) - (known.get(keyOf(b))?.turn ?? 0));
+        turn++;
+        await mapSome(due.slice(0, READS_MAX), async (c) => {
+            known.set(keyOf(c), {
+                version: versionOf(c),
+                turn,
+                job: await awaitedJob(context, c).catch(() => undefined),
+            });
+        });
+        return consumers.map((c) =>
+            c.num_ack_pending > 0 && isKnown(c) ? { ...c, oldest: known.get(keyOf(c))?.job } : c,
+        );
+    };
+}

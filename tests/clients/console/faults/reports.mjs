@@ -1,0 +1,190 @@
+// reports.mjs: the page says what is so, or that it does not know.
+import assert from 'node:assert/strict';
+import { nats } from '../../peer.mjs';
+import { holds, QUEUE, store, stored } from './steps.mjs';
+
+export default {
+    async 'a lower limit that refuses removes nothing, until the stream discards'(user, site) {
+        await site.run('midge stream add S --discard new');
+        await site.fill(1000, () => 'S');
+        await user.go('stream', { stream: 'S' });
+        await user.click('Edit');
+        await user.fill({ max_msgs: '0' });
+        await user.click('Save');
+        await user.sees('takes 0 for unlimited', 'dialog');
+        await user.fill({ max_msgs: '300' });
+        await user.sees('refuses publishers. It keeps all its 1,000 messages', 'dialog');
+        await user.commit('Save', 'was updated', 'S');
+        await holds(site, 'S', 1000);
+        await user.go('stream', { stream: 'S' });
+        await user.click('Edit');
+        await user.fill({ discard: 'old' });
+        await user.sees('removes 700 of its 1,000 messages', 'dialog');
+        await user.commit('Save', 'was updated', 'S');
+        await holds(site, 'S', 300);
+    },
+
+    async 'a job whose dead letter finds no room is not reported as skipped'(user, site) {
+        await site.run(`${QUEUE} && midge stream edit DEAD --max-msgs 1 --discard new && midge pub -Jq dead.x full &&
+            midge consumer add JOBS w --wait 1h --dead-letter dead.w && midge pub -Jq jobs.a hung`);
+        await site.take('JOBS', 'w');
+        await user.go('consumer', { stream: 'JOBS', consumer: 'w' });
+        await user.click('Send to dead letters');
+        await user.click('Send');
+        await user.sees('No stream has stored its dead letter yet', 'dialog');
+        await user.click('Cancel');
+        await user.click('Skip', 'becoming a dead letter');
+        await user.sees('Skip message 1', 'dialog');
+        await user.click('Skip');
+        await user.sees(/Nothing was changed.*Make room/, 'dialog');
+    },
+
+    async 'Download gets a replacement that the list does not show yet'(user, site) {
+        await site.run('midge object add files');
+        await store(site, 'a', 'old');
+        await user.go('store', { bucket: 'files' });
+        await user.sees('Download');
+        await user.hide();
+        await store(site, 'a', 'newer');
+        await user.click('Download');
+        assert.equal(`${await user.downloaded('a')}`, 'newer');
+    },
+
+    async 'a user who may not purge replaces nothing'(user, site) {
+        await site.run('midge object add files');
+        await store(site, 'a', 'old');
+        await user.click('Sign in');
+        await user.fill({ user: 'writer', password: 'p' });
+        await user.press('Enter');
+        await user.sees('writer', 'header');
+        await user.go('store', { bucket: 'files' });
+        await user.click('Upload');
+        await user.fill({ file: { name: 'a', bytes: 'new' } });
+        await user.click('Upload');
+        await user.sees('An object of that name exists', 'dialog');
+        await user.fill({ confirmation: 'a' });
+        await user.click('Upload');
+        await user.sees('Missing permission', 'dialog');
+        assert.equal(await stored(site, 'a'), 'old');
+    },
+
+    async 'what exists is not reported as created'(user) {
+        for (const [page, params, opener] of [['streams', {}, 'New stream'], ['buckets', {}, 'New bucket'], ['stream', { stream: 'S', tab: 'consumers' }, 'New consumer']]) {
+            for (const exists of [false, true]) {
+                await user.go(page, params);
+                await user.click(opener);
+                await user.fill({ name: 'S' });
+                await (exists ? user.click('Create').then(() => user.sees('S exists already', 'dialog')) : user.commit('Create', 'was created'));
+            }
+        }
+    },
+
+    async 'a reset says that finished jobs are gone, and that dead letters stay'(user, site) {
+        await site.run(`${QUEUE} && midge consumer add JOBS w --dead-letter dead.w && midge pub -Jq jobs.a m --count 2 && midge consumer next JOBS w --term --count 2`);
+        await holds(site, 'DEAD', 2);
+        await user.go('consumer', { stream: 'JOBS', consumer: 'w' });
+        await user.click('Reset');
+        await user.sees(/those do not come again.*its dead letters \(2\).*runs it once more/, 'dialog');
+    },
+
+    async 'an ordered consumer says that a higher max_deliver brings no job back'(user, site) {
+        await site.run(`${QUEUE} && midge consumer add JOBS w --order-by subject --max-deliver 2 && midge pub -Jq jobs.a hopeless &&
+            midge consumer next JOBS w --nak --count 2`);
+        await user.go('consumer', { stream: 'JOBS', consumer: 'w' });
+        await user.sees('Oldest message that it has given up');
+        await user.click('Edit');
+        await user.fill({ max_deliver: '5' });
+        await user.commit('Save', 'reset the consumer to sequence 1');
+        await user.click('Reset');
+        await user.fill({ sequence: '1' });
+        await user.commit('Reset', 'goes on at message 1', 'w');
+        assert.equal((await site.take('JOBS', 'w')).string(), 'hopeless');
+    },
+
+    async 'the overview names a job that keeps coming back, and its worker'(user, site) {
+        await site.run(`${QUEUE} && midge consumer add JOBS w --order-by subject --wait 1h && midge pub -Jq jobs.a m && midge consumer next JOBS w --nak --count 28`);
+        await site.take('JOBS', 'w');
+        await user.go('overview');
+        await user.sees(/JOBS \/ w.*Message 1 was delivered 29 times without an ack, last to packer-7/, '.problems');
+    },
+
+    async 'dead letters are counted on many subjects, or are unknown'(user, site) {
+        await site.run(`midge stream add DEAD --subjects 'dead.>' && midge stream add S && midge pub -Jq S m`);
+        for (let i = 0; i < 25; i++)
+            await site.call(`CONSUMER.CREATE.S.c${i}`, { stream_name: 'S', config: { durable_name: `c${i}`, ack_policy: 'explicit', metadata: { 'midge.dead_letter': `dead.${i}` } } });
+        (await site.take('S', 'c24')).term();
+        await user.go('consumers');
+        await user.sees(/^c24has dead letters/m, 'tbody tr');
+        await user.rewriteReplies((endpoint, reply) => (endpoint === 'STREAM.INFO.DEAD' ? Promise.reject(new Error('Stream is offline'))
+            : endpoint === 'CONSUMER.LIST.S' ? { ...reply, missing: ['far'] } : reply));
+        await user.sees(/^c24dead letters unknown.*unknown/m, 'tbody tr');
+        await user.sees('have not replied, and are not listed: S / far');
+    },
+
+    async 'a session counts what waits for its shared subscription'(user, site) {
+        const device = await site.device({ clientId: 'sharer', clean: false, protocolVersion: 5, properties: { sessionExpiryInterval: 3600 } });
+        await device.subscribeAsync('$share/g/orders/#', { qos: 1 });
+        await device.endAsync();
+        const sender = await site.device({ clientId: 'office' });
+        for (let i = 0; i < 4; i++)
+            await sender.publishAsync('orders/new', 'x', { qos: 1 });
+        await sender.endAsync();
+        await user.go('mqtt', { tab: 'sessions', search: 'sharer' });
+        await user.lists('td[data-title=Queued], td[data-title=Device]', ['4', 'offline']);
+    },
+
+    async 'the list goes on after its open message is purged'(user, site) {
+        await site.run('midge stream add S && midge pub -Jq S old');
+        await user.go('stream', { stream: 'S' });
+        await user.expand('old');
+        await user.click('Purge');
+        await user.commit('Purge', 'Purged 1 message', 'S');
+        await user.lists('.messages summary', []);
+        await site.put('S', 'fresh');
+        await user.sees('fresh', '.messages');
+    },
+
+    async 'a list of subjects says that it is cut'(user, site) {
+        await site.run(`midge stream add S --subjects 's.*' --storage memory`);
+        await site.fill(100010, (i) => `s.${i}`);
+        await user.go('stream', { stream: 'S', tab: 'subjects', subject: '>' });
+        await user.sees('100,010 subjects match. Only the first 100,000');
+    },
+
+    async 'a reply shows its status, and a lost one is not called a failure'(user, site) {
+        const sub = site.nc.subscribe('service', { callback: (_, m) => m.respond('', { headers: nats.headers(404, 'No Such Order') }) });
+        await site.nc.flush();
+        await user.fill({ to: 'service', mode: 'request' });
+        await user.commit('Send', 'status 404');
+        await user.sees('Status404 No Such Order', '.reply');
+        sub.unsubscribe();
+        site.nc.subscribe('mute', { max: 1, callback: () => site.link.cut() });
+        await site.nc.flush();
+        await user.fill({ subject: 'other', to: 'mute' });
+        await user.click('Subscribe');
+        await user.click('Send');
+        await user.sees('may have carried it out all the same');
+        await user.sees('not connected', '.live');
+    },
+
+    async 'a subscription keeps what arrives while a message is open'(user, site) {
+        await user.fill({ subject: 'news' });
+        await user.click('Subscribe');
+        await user.fill({ to: 'news', payload: 'first' });
+        await user.commit('Send', 'Published');
+        await user.expand('first');
+        await user.sees('paused', '.live');
+        site.nc.publish('news', 'second');
+        await user.sees('2 messages received');
+        await user.expand('first');
+        await user.lists('.messages .preview', ['second', 'first']);
+    },
+
+    async 'a stream is not taken for a store because of its name'(user, site) {
+        await site.run('midge stream add OBJ_EVENTS --subjects events && midge object add files');
+        await user.go('stores');
+        await user.lists('td:first-child', ['files']);
+        await user.go('streams');
+        await user.lists('td:first-child', ['OBJ_EVENTS']);
+    },
+};
