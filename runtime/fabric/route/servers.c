@@ -252,10 +252,10 @@ void servers_discovered(const struct route *by, slice host, uint16_t port, slice
     struct fabric *f = fabric_of(by);
     const struct fabric_url url = {.host = host, .port = port};
     struct known_server *s = is_wanted(f, account) ? new_server(f, &url, account) : NULL;
-    if (s != NULL) {
-        s->gossip = gossip;
-        s->unpooled = !by->pooled;
-    }
+    if (s == NULL)
+        return;
+    s->gossip = gossip;
+    s->unpooled = !by->pooled;
     post_to_first_loop(s);
 }
 
