@@ -56,7 +56,7 @@ midge_module(client  DEPENDS midge-websocket midge-delivery midge-account midge-
 midge_module(fabric  DEPENDS midge-client midge-delivery midge-account midge-interest midge-net midge-codec)
 midge_module(jetstream DEPENDS midge-delivery midge-account midge-raft midge-tier midge-store midge-interest midge-net midge-codec)
 midge_module(mqtt    DEPENDS midge-jetstream midge-client midge-store midge-delivery midge-account midge-interest midge-net midge-codec)
-midge_module(http    DEPENDS midge-client midge-websocket midge-delivery midge-account midge-net midge-codec)
+midge_module(http    DEPENDS midge-jetstream midge-client midge-websocket midge-delivery midge-account midge-net midge-codec)
 midge_program(midge server DEPENDS midge-http midge-mqtt midge-jetstream midge-fabric midge-client midge-websocket midge-delivery
     midge-raft midge-store midge-account midge-interest midge-net midge-codec PkgConfig::ZLIB ${CMAKE_DL_LIBS})
 target_include_directories(midge-server SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})

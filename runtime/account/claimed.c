@@ -1,8 +1,8 @@
 #include "account/claimed.h"
-#include "codec/bytes.h"
 
 #include "account/grants.h"
 #include "account/callout.h"
+#include "identity/stamp_tags.h"
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -237,13 +237,10 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX])
 
 static bool convert_stamp_tags(struct claimed_world *w, const struct jwt *t, struct account_config *out)
 {
-    const slice prefix = SLICE_LIT("stamp_publisher:");
     slice *subjects = arena_array(w->arena, t->tags.count + 1, sizeof *subjects);
     out->stamped = (struct stamped_subjects){.subjects = subjects, .ignores_case = true};
-    for (size_t i = 0; subjects != NULL && i < t->tags.count; i++) {
-        if (bytes_equal_folded(slice_first(t->tags.items[i], prefix.len), prefix))
-            subjects[out->stamped.count++] = slice_from(t->tags.items[i], prefix.len);
-    }
+    for (size_t i = 0; subjects != NULL && i < t->tags.count; i++)
+        out->stamped.count += stamp_tag_read(t->tags.items[i], &subjects[out->stamped.count]);
     return subjects != NULL;
 }
 

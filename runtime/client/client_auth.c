@@ -144,7 +144,9 @@ static void on_callout_result(void *ctx, struct client_callout_result *r)
     c->auth = NULL;
     apply_callout_result(c, t, r);
     t->refusal = r->reason;
-    t->overloaded = r->overloaded;
+    /* A sender of webhooks gives up after a refusal, so a service that has not replied counts as away. */
+    t->overloaded =
+        r->overloaded || (c->kind == CLIENT_HTTP && r->verdict != LOGIN_OK && r->reason[0] == '\0');
     finish_attempt(c, t);
     net_conn_resume(&c->conn);
 }

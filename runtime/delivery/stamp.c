@@ -2,6 +2,8 @@
 
 #include "codec/bytes.h"
 #include "delivery/api_guard.h"
+#include "delivery/mqtt_forward.h"
+#include "account/reply_prefix.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -32,6 +34,8 @@ static bool matches_folded(slice pattern, slice subject)
 
 bool stamp_is_chosen(const struct share *s, slice subject)
 {
+    if (mqtt_stored_topic(subject).len > 0)
+        subject = mqtt_stored_topic(subject);
     if (!stamp_is_on(s) || subject.len == 0 || is_inbox(subject) ||
         slice_starts(subject, SLICE_LIT("$SYS.")) || slice_starts(subject, SLICE_LIT("$MQTT.")) ||
         slice_starts(subject, SLICE_LIT("$NRG.")))
@@ -94,6 +98,11 @@ struct message *stamp_published(const struct share *s, struct message *m, const 
 struct message *stamp_from_leaf(const struct share *s, struct message *m, const char *value,
                                 struct stamped *room)
 {
+    slice stream;
+    const bool is_stored = slice_starts(reply_prefix_strip(m->reply), SLICE_LIT("$JS.ACK.")) ||
+                           codec_headers_get(m->hdr, SLICE_LIT("Nats-Stream"), &stream);
+    if (is_inbox(m->subject) && !is_stored)
+        return stamp_removed(m, room);
     return is_inbox(m->subject) ? unchanged(m, room) : stamp_published(s, m, value, room);
 }
 
@@ -101,8 +110,9 @@ struct message *stamp_imported(const struct share *s, struct message *m, const s
                                slice before, struct stamped *room)
 {
     slice earlier;
+    /* An account with the setting lets no client put the header into an inbox, so it is a stream's. */
     if (is_inbox(m->subject))
-        return unchanged(m, room);
+        return stamp_is_on(from) ? unchanged(m, room) : stamp_removed(m, room);
     if (from == NULL || !has_chosen_subject(s, m))
         return stamp_removed(m, room);
     struct codec_out value = {.grow = delivery_text_grow};

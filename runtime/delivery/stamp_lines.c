@@ -77,12 +77,30 @@ void stamp_put_lines(struct codec_out *out, slice lines, slice value)
         codec_headers_field_unchecked(out, SLICE_LIT(STAMP_HEADER), value);
 }
 
+/* Returns the length of the Unicode space at the start of the text, or 0. Some libraries trim these too. */
+static size_t wide_space_len(slice text)
+{
+    static const char *const spaces[] = {"\xc2\x85",     "\xc2\xa0",     "\xe1\x9a\x80",
+                                         "\xe2\x80\xa8", "\xe2\x80\xa9", "\xe2\x80\xaf",
+                                         "\xe2\x81\x9f", "\xe3\x80\x80", "\xef\xbb\xbf"};
+    for (size_t i = 0; i < sizeof spaces / sizeof spaces[0]; i++) {
+        if (slice_starts(text, slice_str(spaces[i])))
+            return strlen(spaces[i]);
+    }
+    const bool is_u2000_to_u200b =
+        text.len >= 3 && slice_starts(text, SLICE_LIT("\xe2\x80")) && text.ptr[2] <= 0x8b;
+    return is_u2000_to_u200b ? 3 : 0;
+}
+
 void stamp_put_name(struct codec_out *out, slice name)
 {
-    for (size_t i = 0; i < name.len; i++) {
+    for (size_t i = 0, space_end = 0; i < name.len; i++) {
         const uint8_t c = name.ptr[i];
         char escaped[sizeof "%00"];
-        if (c >= ' ' && c != 0x7f && c != '%' && c != '(' && (c != ' ' || (i > 0 && i + 1 < name.len))) {
+        if (i >= space_end)
+            space_end = i + wide_space_len(slice_from(name, i));
+        if (i >= space_end && c >= ' ' && c != 0x7f && c != '%' && c != '(' &&
+            (c != ' ' || (i > 0 && i + 1 < name.len))) {
             codec_out_byte(out, (char)c);
         } else {
             snprintf(escaped, sizeof escaped, "%%%02X", c);

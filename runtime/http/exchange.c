@@ -4,6 +4,7 @@
 #include "delivery/api_guard.h"
 #include "http/http_private.h"
 #include "jetstream/config/errors.h"
+#include "jetstream/catalog/captures.h"
 
 #include <inttypes.h>
 #include <midge/base64.h>
@@ -19,7 +20,7 @@
 #define SPREAD_NS (NS_PER_SECOND / 4)
 
 enum { INBOX_RANDOM = 15, INBOX_TOKEN = INBOX_RANDOM / 3 * 4, INBOX_MESSAGES = 64 };
-#define INBOX_PREFIX (sizeof "_INBOX." + INBOX_TOKEN)
+#define NUMBER_ROOM sizeof "18446744073709551615"
 
 /* The server owns the subscription, so a sender needs no permission to subscribe for its PubAck. */
 struct http_inbox {
@@ -27,17 +28,17 @@ struct http_inbox {
     struct client *client;
     struct account *account; /* a reference */
     struct sub *sub;
-    char prefix[INBOX_PREFIX + 1]; /* "_INBOX.<random>." */
+    size_t own_len;    /* of the user's inbox prefix, with which `subject` begins */
+    size_t prefix_len; /* of "PREFIX.<random>." */
+    char subject[];
 };
 
-struct reply_subject {
-    char text[INBOX_PREFIX + sizeof "18446744073709551615"];
-};
-
-static slice reply_subject(const struct http *h, struct reply_subject *room)
+/* The result is valid until the next call. */
+static slice reply_subject(const struct http *h)
 {
-    const int n = snprintf(room->text, sizeof room->text, "%s%" PRIu64, h->inbox->prefix, h->number);
-    return slice_make(room->text, (size_t)n);
+    struct http_inbox *inbox = h->inbox;
+    const int n = snprintf(inbox->subject + inbox->prefix_len, NUMBER_ROOM, "%" PRIu64, h->number);
+    return slice_make(inbox->subject, inbox->prefix_len + (size_t)n);
 }
 
 static slice subject_of(const struct http *h)
@@ -64,9 +65,11 @@ static bool knows_all_streams(const struct client *c)
 {
     const struct delivery_host *host = c->host->delivery;
     const enum websocket_peers peers = client_settings(c->host)->upgrade->peers;
-    return peers == WEBSOCKET_NO_PEERS ||
-           (peers == WEBSOCKET_CLUSTER_PEERS && atomic_load(&host->catalog) != NULL &&
-            host->catalog_is_current != NULL && atomic_load(host->catalog_is_current));
+    struct catalog *catalog = atomic_load(&host->catalog);
+    if (peers == WEBSOCKET_NO_PEERS)
+        return catalog == NULL || !catalog_has_unrecovered(catalog);
+    return peers == WEBSOCKET_CLUSTER_PEERS && catalog != NULL && host->catalog_is_current != NULL &&
+           atomic_load(host->catalog_is_current);
 }
 
 /* Arranges another attempt, unless that would be after `until`. Nobody has got the message so far. */
@@ -100,9 +103,10 @@ static void on_no_responders(struct client *c, bool may_repeat)
         http_refuse(c, unavailable, "the stream for \"%.*s\" has no leader, or is offline",
                     LOG_SLICE(subject_of(h)));
     else if (!h->has_stream && !(may_repeat && retries(c, h->began + SPREAD_NS)))
-        http_refuse(c, unavailable,
-                    "no stream takes the subject \"%.*s\" now; one may be on a server that is away",
-                    LOG_SLICE(subject_of(h)));
+        http_refuse(
+            c, unavailable,
+            "no stream takes the subject \"%.*s\" now; one may be offline, or on a server that is away",
+            LOG_SLICE(subject_of(h)));
 }
 
 static void on_timeout(void *client)
@@ -199,8 +203,7 @@ static bool on_reply(struct internal_sub *box, const struct internal_msg *m)
 {
     struct client *c = ((struct http_inbox *)box)->client;
     const struct http *h = http_of(c);
-    struct reply_subject room;
-    if (h->phase != HTTP_WAITING || !slice_eq(m->subject, reply_subject(h, &room)))
+    if (h->phase != HTTP_WAITING || !slice_eq(m->subject, reply_subject(h)))
         return true;
     if (m->data.len == 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 503")))
         on_no_responders(c, false);
@@ -211,19 +214,28 @@ static bool on_reply(struct internal_sub *box, const struct internal_msg *m)
     return true;
 }
 
+/* A user with an inbox prefix of its own gets its replies there, so that other users cannot read them. */
 static void open_inbox(struct client *c)
 {
-    struct http_inbox *inbox = must_calloc(1, sizeof *inbox);
+    const slice own = permissions_inbox_prefix(c->principal.perms),
+                prefix = own.len > 0 ? own : SLICE_LIT("_INBOX");
+    struct http_inbox *inbox = http_of(c)->inbox;
+    if (inbox != NULL && slice_eq(slice_make(inbox->subject, inbox->own_len), prefix))
+        return;
+    http_close_inbox(c);
+    const size_t room = prefix.len + INBOX_TOKEN + 2 + NUMBER_ROOM;
     uint8_t random[INBOX_RANDOM], token[INBOX_TOKEN];
-    char pattern[INBOX_PREFIX + sizeof "*"];
+    inbox = must_calloc(1, sizeof *inbox + room);
     env_random(c->host->env, random, sizeof random);
     codec_base64_encode(slice_make(random, sizeof random), CODEC_BASE64_URL, token);
-    snprintf(inbox->prefix, sizeof inbox->prefix, "_INBOX.%.*s.", (int)sizeof token, token);
-    snprintf(pattern, sizeof pattern, "%s*", inbox->prefix);
+    snprintf(inbox->subject, room, "%.*s.%.*s.*", LOG_SLICE(prefix), (int)sizeof token, token);
+    inbox->own_len = prefix.len;
+    inbox->prefix_len = prefix.len + INBOX_TOKEN + 2;
     internal_sub_init(&inbox->box, client_delivery(c), INBOX_MESSAGES, SIZE_MAX, on_reply);
     inbox->client = c;
     inbox->account = account_ref(client_account(c));
-    inbox->sub = internal_sub_subscribe(&inbox->box, inbox->account, slice_str(pattern), SLICE_EMPTY, 0);
+    inbox->sub =
+        internal_sub_subscribe(&inbox->box, inbox->account, slice_str(inbox->subject), SLICE_EMPTY, 0);
     http_of(c)->inbox = inbox;
 }
 
@@ -304,10 +316,9 @@ static void attempt(void *client)
     struct delivery *d = client_delivery(c);
     const struct http_request *r = &h->request;
     const slice payload = slice_from(codec_out_slice(&h->message), r->subject_len);
-    struct reply_subject room;
     if (!is_within_rate(c))
         return;
-    if (r->mode != HTTP_PUBLISH && h->inbox == NULL)
+    if (r->mode != HTTP_PUBLISH)
         open_inbox(c);
     struct message m = {.subject = client_map_subject(c, subject_of(h)),
                         .hdr = slice_first(payload, r->hdr_len),
@@ -322,7 +333,7 @@ static void attempt(void *client)
         return;
     }
     h->number++;
-    m.reply = r->mode == HTTP_PUBLISH ? SLICE_EMPTY : reply_subject(h, &room);
+    m.reply = r->mode == HTTP_PUBLISH ? SLICE_EMPTY : reply_subject(h);
     const uint32_t takers = m.subject.len == 0 ? 0 : client_publish_message(c, &m);
     if (c->conn.closing)
         return;

@@ -18,6 +18,11 @@ bool catalog_has_captors(struct catalog *, slice account);
  * does not count: one on ">", or one with a leading wildcard if the pattern begins with an underscore. */
 bool catalog_stores_replies(struct catalog *, slice account, slice pattern);
 
+/* The catalog may lack the subjects of a stream that is on the disk but not open. These count such streams.
+ */
+void catalog_count_unrecovered(struct catalog *, bool is_unrecovered);
+bool catalog_has_unrecovered(struct catalog *);
+
 /* Returns whether the account has JetStream. */
 bool catalog_has_account(struct catalog *, slice account);
 

@@ -111,6 +111,19 @@ bool catalog_stores_replies(struct catalog *m, slice account, slice pattern)
     return stores;
 }
 
+void catalog_count_unrecovered(struct catalog *m, bool is_unrecovered)
+{
+    if (is_unrecovered)
+        atomic_fetch_add(&m->unrecovered, 1);
+    else
+        atomic_fetch_sub(&m->unrecovered, 1);
+}
+
+bool catalog_has_unrecovered(struct catalog *m)
+{
+    return atomic_load(&m->unrecovered) > 0;
+}
+
 bool catalog_has_account(struct catalog *m, slice account)
 {
     pthread_mutex_lock(&m->lock);

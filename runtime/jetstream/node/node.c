@@ -474,14 +474,14 @@ void js_node_free(struct js_node *n)
 {
     if (n->api != NULL)
         js_api_free(n->api);
-    if (n->meta != NULL)
-        js_meta_free(n->meta);
     free(n->accounts_by_name.items);
     while (n->accounts != NULL) {
         struct js_account *a = n->accounts;
         n->accounts = a->next;
         js_account_free(a);
     }
+    if (n->meta != NULL)
+        js_meta_free(n->meta);
     if (n->cluster != NULL)
         js_cluster_free(n->cluster);
     js_clustered_free(n);

@@ -2,6 +2,7 @@
 #include "server/commands/creds/commands_private.h"
 
 #include "server/commands/cli/json.h"
+#include "identity/stamp_tags.h"
 
 #include <limits.h>
 #include <midge/duration.h>
@@ -52,12 +53,16 @@ slice with_tag(slice nats, const char *tag)
 {
     /* The tag's name, with the colon if the tag has one. */
     const slice name = slice_make(tag, strcspn(tag, ":") + 1);
-    slice tags = SLICE_EMPTY;
+    slice tags = SLICE_EMPTY, subject = SLICE_EMPTY;
+    /* An account has one of these for each subject, and the name alone removes them all. */
+    const bool stamps = stamp_tag_read(slice_str(tag), &subject), adds = subject.len > 0;
     for (struct json_walk w = json_walk_of(json_member(nats, "tags")); json_next(&w);) {
         slice old = json_get_text(w.value, "");
-        if (!slice_eq_str(old, tag) && (strchr(tag, ':') == NULL || !slice_starts(old, name)))
+        if (!slice_eq_str(old, tag) && (adds || strchr(tag, ':') == NULL || !slice_starts(old, name)))
             tags = json_append(tags, w.value);
     }
+    if (stamps && !adds)
+        return json_with(nats, "tags", tags.len > 0 ? tags : SLICE_LIT("[]"));
     return json_with(nats, "tags", json_append(tags, json_text(slice_str(tag))));
 }
 

@@ -1,6 +1,8 @@
 /* POST requests to simulated servers (docs/http.md). */
+#include "delivery/stamp_lines.h"
 #include "sim/cluster_rig.h"
 #include "sim/sim_conn.h"
+#include "sim/sim_disk.h"
 #include "sim/sim_http.h"
 #include "simulations/guard/guard_rig.h"
 
@@ -310,6 +312,7 @@ static void test_tokens_and_jwts_log_in(void)
     CU_ASSERT_EQUAL(post("/a?mode=publish", "Authorization: Bearer u\r\n", ""), 401);
     end();
     start(operator_config(1, HTTP("")));
+    CU_ASSERT_FALSE(push(account_jwt(TRUSTED, OWNER, 0, "\"tags\":[\"stamp_publisher:a,b\"],")));
     CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "\"tags\":[\"stamp_publisher:orders.*\"],")));
     struct sim_client *reader = bearer(server, OWNER, 0, "");
     sim_client_send(reader, "SUB Orders.new 1\r\n");
@@ -330,6 +333,51 @@ static void test_tokens_and_jwts_log_in(void)
     CU_ASSERT(sim_client_closed(c));
     CU_ASSERT_EQUAL(post("/Orders.new?mode=publish", login, "x"), 401);
     end();
+}
+
+static void test_a_reply_stays_in_the_users_own_inbox(void)
+{
+    begin(LISTEN JETSTREAM HTTP("") USERS("", "permissions { publish: \">\", inbox: _INBOX_u }"));
+    struct sim_client *c = sim_peer_new(server, SIM_HTTP_PORT);
+    sim_http_send(c, "/n.a?mode=request", AS_U, "");
+    struct sim_msg *m = sim_conn_take(&admin, all, SECOND);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(m);
+    CU_ASSERT(slice_starts(slice_str(m->reply), SLICE_LIT("_INBOX_u.")));
+    sim_conn_publish(&admin, m->reply, "", "", SLICE_LIT("pong"));
+    CU_ASSERT(next_status(c) == 200 && says("pong"));
+    free(m);
+    finish();
+}
+
+static void test_an_outage_lets_the_sender_retry(void)
+{
+    const char *config = LISTEN JETSTREAM HTTP("") USERS("", "");
+    begin(config);
+    sim_conn_close(&admin);
+    sim_server_end(server, SIM_END_STOP);
+    CU_ASSERT_EQUAL(disk_unlink(sim_disk_base(sim_server_disk(server)), RIG_STREAM_DIR "/meta.sum"), 0);
+    sim_server_again(server, config);
+    sim_server_run(server, SECOND);
+    CU_ASSERT(post("/s.a", AS_U, "") == 503 && says("offline"));
+    end();
+    start(token_format(LISTEN HTTP("") "authorization { users: [{user: s, password: s}], auth_callout { "
+                                       "issuer: %s, auth_users: [s] } }",
+                       account_key(1)));
+    CU_ASSERT_EQUAL(post("/a?mode=publish", AS_U, ""), 503);
+    end();
+}
+
+static void test_no_name_passes_for_another(void)
+{
+    static const char *const names[][2] = {
+        {"ada lovelace", "ada lovelace"},     {" ada ", "%20ada%20"},
+        {"ada\xc2\xa0", "ada%C2%A0"},         {"\xef\xbb\xbfzo\xc3\xab", "%EF%BB%BFzo\xc3\xab"},
+        {"a (leaf node)", "a %28leaf node)"}, {"a\r\n%", "a%0D%0A%25"}};
+    for (size_t i = 0; i < COUNT(names); i++) {
+        char *value = stamp_value_new(slice_str(names[i][0]), "");
+        CU_ASSERT_STRING_EQUAL(value, names[i][1]);
+        free(value);
+    }
 }
 
 static void test_the_listener_publishes_only_if_it_is_told_to(void)
@@ -400,6 +448,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_no_way_leads_to_the_servers_subjects),
     UNIT_TEST(test_limits_apply),
     UNIT_TEST(test_tokens_and_jwts_log_in),
+    UNIT_TEST(test_a_reply_stays_in_the_users_own_inbox),
+    UNIT_TEST(test_an_outage_lets_the_sender_retry),
+    UNIT_TEST(test_no_name_passes_for_another),
     UNIT_TEST(test_the_listener_publishes_only_if_it_is_told_to),
     UNIT_TEST(test_a_sender_that_retries_has_each_event_once),
 };

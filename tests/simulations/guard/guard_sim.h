@@ -39,7 +39,7 @@ sim_run_fn sender_sim;
 
 /* What all runs of sender_sim have seen: stamps by their way in, and refused messages. */
 extern struct sender_totals {
-    unsigned named[8], refused;
+    unsigned named[10], refused;
 } sender_totals;
 
 #endif

@@ -26,7 +26,9 @@ enum way {
     BY_LEAF,
     BY_SERVICE_IMPORT,
     BY_STREAM_IMPORT,
+    BY_IMPORTED_MQTT,
     BY_SCHEDULE,
+    BY_REPLY,
     BY_GET,
     WAYS
 };
@@ -40,7 +42,7 @@ struct world {
     bool is_chosen[SUBJECTS], u_may[SUBJECTS], v_may[SUBJECTS], b_stamps;
     struct sim_server *first, *entry, *leaf;
     struct sim_conn observer;
-    struct sim_client *u, *b, *beyond, *mqtt, *http;
+    struct sim_client *u, *b, *beyond, *mqtt, *mqtt_b, *session, *http;
     unsigned inbox;
     char violation[512];
 };
@@ -73,11 +75,13 @@ static const char *config_of(const struct world *w, unsigned host, bool is_clust
         "mqtt { listen: \"10.0.0.%u:1883\" }\nleafnodes { listen: \"10.0.0.%u:7422\", no_advertise: true }\n"
         "websocket { listen: \"10.0.0.%u:8080\", no_tls: true, http_publish: true }\n"
         "accounts { A { jetstream: on, stamp_publisher: [%scron], exports: [{service: \"o.*\"}]\n"
-        "imports: [{stream: {account: B, subject: \"out.o.*\"}, to: \"o.*\"}]\n"
+        "imports: [{stream: {account: B, subject: \"out.o.*\"}, to: \"o.*\"}, {service: {account: B, "
+        "subject: help}}]\n"
         "users: [{user: s, password: s}, {user: site, password: p}, {user: u, password: p, permissions { "
         "publish: [%sx] }},"
         "{user: v, password: p, permissions { publish: [%sx] }}] }\n"
-        "B { %s users: [{user: b, password: p}], exports: [{stream: \"out.o.*\"}]\n"
+        "B { jetstream: on, %s users: [{user: b, password: p}], exports: [{stream: \"out.o.*\"}, {service: "
+        "help}]\n"
         "imports: [{service: {account: A, subject: \"o.*\"}, to: \"ask.o.*\"}] } }",
         host, host, is_clustered ? cluster : "", host, host, host, list_of(w->is_chosen), list_of(w->u_may),
         list_of(w->v_may), w->b_stamps ? "stamp_publisher: \">\"," : "");
@@ -140,6 +144,14 @@ static void open_world(struct world *w, uint64_t seed)
     w->http = sim_peer_new(w->entry, SIM_HTTP_PORT);
     w->mqtt = sim_peer_new(w->entry, 1883);
     sim_client_put(w->mqtt, SLICE_LIT("\x10\x14\0\4MQTT\5\xc2\0\0\0\0\1m\0\1v\0\1p"));
+    w->mqtt_b = sim_peer_new(w->entry, 1883);
+    sim_client_put(w->mqtt_b, SLICE_LIT("\x10\x14\0\4MQTT\5\xc2\0\0\0\0\1m\0\1b\0\1p"));
+    w->session = sim_peer_new(w->first, 1883);
+    sim_client_put(w->session, SLICE_LIT("\x10\x14\0\4MQTT\5\xc2\0\0\0\0\1n\0\1s\0\1s"));
+    sim_client_send(w->b, "SUB help 1\r\n");
+    sim_client_send(w->beyond, "SUB far 1\r\n");
+    sim_server_run(w->first, 8 * GUEST_SECOND);
+    sim_client_put(w->session, SLICE_LIT("\x82\x09\0\1\0\0\3o/+\1"));
     sim_server_run(w->first, 8 * GUEST_SECOND);
 }
 
@@ -172,27 +184,28 @@ static void send_nats(struct world *w, struct sim_client *c, const char *subject
                         strlen(block) + strlen(body), block, body);
 }
 
-static void send_mqtt(struct world *w, size_t subject, const char *body, uint16_t id)
+static void send_mqtt(struct world *w, struct sim_client *c, const char *prefix, size_t subject,
+                      const char *body, uint16_t id)
 {
     /* A value with a leading space takes the escaped form in a header. */
     const slice claims[] = {SLICE_LIT("\x26\0\17Midge-Publisher\0\4boss"),
                             SLICE_LIT("\x26\0\17midge-publisher\0\5 boss"), SLICE_EMPTY};
-    const char topic[] = {'o', '/', subjects[subject][2]};
+    const char *topic = token_format("%so/%c", prefix, subjects[subject][2]);
     uint8_t packet[128];
     const uint8_t qos = (uint8_t)rng_below(&w->rng, 3), release[] = {0x62, 2, 0, (uint8_t)id};
     const struct codec_mqtt_event e = {.type = CODEC_MQTT_PUBLISH,
                                        .version = 5,
-                                       .publish = {.topic = slice_make(topic, sizeof topic),
+                                       .publish = {.topic = slice_str(topic),
                                                    .qos = qos,
                                                    .packet_id = qos > 0 ? id : 0,
                                                    .properties = ANY(w, claims),
                                                    .payload = slice_str(body),
                                                    .size = (uint32_t)strlen(body),
                                                    .payload_complete = true}};
-    sim_client_put(w->mqtt, slice_make(packet, codec_mqtt_encode(&e, packet, sizeof packet)));
+    sim_client_put(c, slice_make(packet, codec_mqtt_encode(&e, packet, sizeof packet)));
     run(w);
-    if (qos == 2 && w->v_may[subject])
-        sim_client_put(w->mqtt, slice_make(release, sizeof release));
+    if (qos == 2 && (c == w->mqtt_b || w->v_may[subject]))
+        sim_client_put(c, slice_make(release, sizeof release));
 }
 
 /* Returns the value that the header must have on a chosen subject, "" for none, or NULL if nothing may
@@ -213,7 +226,7 @@ static const char *send_by(struct world *w, enum way way, size_t i, const char *
             fail(w, "allowed", way, "the status is wrong");
         return !may ? NULL : as_u ? "u" : "v";
     case BY_MQTT:
-        send_mqtt(w, i, body, id);
+        send_mqtt(w, w->mqtt, "", i, body, id);
         return w->v_may[i] ? "v" : NULL;
     case BY_LEAF:
         send_nats(w, w->beyond, subjects[i], "", body);
@@ -222,6 +235,9 @@ static const char *send_by(struct world *w, enum way way, size_t i, const char *
     case BY_STREAM_IMPORT:
         send_nats(w, w->b, token_format("%s.%s", way == BY_SERVICE_IMPORT ? "ask" : "out", subjects[i]), "",
                   body);
+        return w->b_stamps ? "b (account B)" : "(account B)";
+    case BY_IMPORTED_MQTT:
+        send_mqtt(w, w->mqtt_b, as_u ? "ask/" : "out/", i, body, id);
         return w->b_stamps ? "b (account B)" : "(account B)";
     case BY_SCHEDULE:
         send_nats(w, w->observer.client, "cron",
@@ -254,12 +270,45 @@ static void judge(struct world *w, enum way way, const struct sim_msg *m, const 
     sender_totals.named[way] += value[0] != '\0';
 }
 
+/* A service beyond an import or the leaf connection claims a name in its reply. */
+static void ask_service(struct world *w)
+{
+    const bool is_imported = rng_chance(&w->rng, 0.5);
+    struct sim_client *service = is_imported ? w->b : w->beyond;
+    const unsigned inbox = sim_conn_subscribe(&w->observer, "_INBOX.asked");
+    char reply[128];
+    sim_client_consume(service, sim_client_received(service).len);
+    sim_conn_publish(&w->observer, is_imported ? "help" : "far", "_INBOX.asked", "", SLICE_EMPTY);
+    run(w);
+    const char *request = strstr(sim_client_text(service), "MSG ");
+    if (request != NULL && sscanf(request, "MSG %*s %*s %127s", reply) == 1)
+        send_nats(w, service, reply, "", "pong");
+    struct sim_msg *m = sim_conn_take(&w->observer, inbox, GUEST_SECOND);
+    if (m != NULL)
+        judge(w, BY_REPLY, m, "");
+    else
+        fail(w, "allowed", BY_REPLY, "no reply has come");
+    free(m);
+    sim_conn_unsubscribe(&w->observer, inbox);
+}
+
+/* The session gets QoS 1 and 2 from MQTT's own stream, and not from the live message. */
+static void judge_session(struct world *w, enum way way)
+{
+    const slice got = sim_client_received(w->session);
+    if (got.len > 0 && memmem(got.ptr, got.len, "boss", strlen("boss")) != NULL)
+        fail(w, "forged", way, "an MQTT session has the claim");
+    sim_client_consume(w->session, got.len);
+}
+
 static void attempt(struct world *w, uint16_t id)
 {
     const enum way way = (enum way)rng_below(&w->rng, WAYS);
     const size_t i = rng_below(&w->rng, SUBJECTS);
     char body[16];
-    if (way == BY_GET && !w->is_chosen[i])
+    if (way == BY_REPLY)
+        ask_service(w);
+    if (way == BY_REPLY || (way == BY_GET && !w->is_chosen[i]))
         return;
     snprintf(body, sizeof body, "m%u", id);
     const char *value = send_by(w, way, i, body, id);
@@ -281,6 +330,7 @@ static void attempt(struct world *w, uint16_t id)
         judge(w, way, live, value);
     if (value != NULL && is_stored)
         judge(w, way, stored, value);
+    judge_session(w, way);
     sender_totals.refused += value == NULL;
     free(live);
     free(stored);

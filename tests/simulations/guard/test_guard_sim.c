@@ -190,8 +190,8 @@ static void test_every_message_names_its_true_sender(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, sender_sim), 0);
     CU_ASSERT(sender_totals.refused > 0);
-    for (size_t way = 0; way + 1 < sizeof sender_totals.named / sizeof sender_totals.named[0]; way++)
-        CU_ASSERT(sender_totals.named[way] > 0); /* The last way is a get, whose reply names nobody. */
+    for (size_t way = 0; way + 2 < sizeof sender_totals.named / sizeof sender_totals.named[0]; way++)
+        CU_ASSERT(sender_totals.named[way] > 0); /* The last two ways are replies, which name nobody. */
     for (unsigned which = LEAF_NODES_KEEP_THE_STAMP; which <= HTTP_IGNORES_PERMISSIONS; which++)
         CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED, sender_sim));
 }

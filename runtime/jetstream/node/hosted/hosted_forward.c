@@ -20,6 +20,7 @@
 #include "jetstream/mqtt_queues/wire.h"
 #include "jetstream/node/hosted/forward_private.h"
 #include "store/format/hash.h"
+#include "delivery/stamp.h"
 
 #include <midge/ack.h>
 #include <stdio.h>
@@ -507,6 +508,25 @@ static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct s
     return v;
 }
 
+/* A queue is one more way into the account. It does not know the login of a domain's leaf connection. */
+static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const struct source *s,
+                                              enum forward_way way, struct stream_message m, slice before,
+                                              int64_t now)
+{
+    const struct share *share = account_share(f->stream->account);
+    struct message copy = {.subject = m.subject, .hdr = m.hdr};
+    struct stamped room;
+    if (!stamp_is_on(share))
+        return store_copy(f, s, way, m, now);
+    const struct message *stamped =
+        s->account != NULL ? stamp_imported(share, &copy, account_share(s->account), before, &room)
+                           : stamp_removed(&copy, &room);
+    m.hdr = stamped != NULL ? stamped->hdr : SLICE_EMPTY;
+    const enum queues_verdict v = stamped != NULL ? store_copy(f, s, way, m, now) : QUEUES_NO_ROOM;
+    stamp_release(&room);
+    return v;
+}
+
 /* Returns QUEUES_STORED when no copy of the message is left to store. */
 static enum queues_verdict store_copies(struct hosted_forwarder *f, struct source *s,
                                         const struct internal_msg *l, int64_t now)
@@ -521,7 +541,7 @@ static enum queues_verdict store_copies(struct hosted_forwarder *f, struct sourc
         const struct stream_message m = {subject, reply, l->hdr, l->data};
         if (i < s->copies_taken)
             continue;
-        v = store_copy(f, s, way, m, now);
+        v = store_stamped_copy(f, s, way, m, l->shown, now);
         v = v == QUEUES_NEVER || v == QUEUES_KNOWN ? QUEUES_STORED : v;
         s->copies_taken += v == QUEUES_STORED;
     }

@@ -13,6 +13,7 @@
 #include "jetstream/stream/policy.h"
 #include "store/storage_edit.h"
 #include "store/storage_hold.h"
+#include "jetstream/catalog/captures.h"
 
 #include <midge/duration.h>
 
@@ -63,6 +64,7 @@ static struct js_unrecovered *mark_unrecovered(struct js_account *a, const char 
     *l = (struct js_unrecovered){.next = a->unrecovered};
     memcpy(l->name, name, len);
     a->unrecovered = l;
+    catalog_count_unrecovered(a->node->meta, true);
     return l;
 }
 
@@ -100,6 +102,7 @@ void js_load_mark_recovered(struct js_account *a, slice name)
             continue;
         }
         *at = l->next;
+        catalog_count_unrecovered(a->node->meta, false);
         free(l);
     }
 }
