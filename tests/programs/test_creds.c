@@ -90,6 +90,18 @@ static void test_change(void)
     jwt_unref(a);
 }
 
+static void test_an_account_keeps_each_stamp_tag(void)
+{
+    CU_ASSERT_EQUAL(run("account red --tag stamp_publisher:a --tag stamp_publisher:b"), 0);
+    CU_ASSERT_NOT_EQUAL(run("account red --tag stamp_publisher:c..d"), 0);
+    for (size_t expected = 2, round = 0; round < 2; round++, expected = 0) {
+        struct jwt *a = token(jwt_in_file(file("red/account.jwt", 0644), NULL));
+        CU_ASSERT_EQUAL(a->tags.count, expected);
+        jwt_unref(a);
+        CU_ASSERT_EQUAL(run("account red --tag stamp_publisher:"), 0);
+    }
+}
+
 static void test_refusals(void)
 {
     CU_ASSERT_EQUAL(run("operator Again"), 1);
@@ -119,6 +131,7 @@ static void test_show(void)
 }
 
 static const struct unit_test tests[] = {UNIT_TEST(test_chain), UNIT_TEST(test_change),
+                                         UNIT_TEST(test_an_account_keeps_each_stamp_tag),
                                          UNIT_TEST(test_refusals), UNIT_TEST(test_show)};
 
 UNIT_ENTRY(argc, argv)
