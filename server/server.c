@@ -435,6 +435,7 @@ static bool make_host(struct server *s, char *err)
     s->delivery.screen = js_screen;
     s->delivery.needs_screen = js_needs_screen;
     imports_init(&s->imports, &s->delivery, &h->accounts, s->settings->info.server_name);
+    s->imports.server_id = s->settings->info.server_id;
     const struct jwt_accounts_config config = {.host = h,
                                                .imports = &s->imports,
                                                .epochs = &s->epochs,

@@ -526,7 +526,7 @@ groups:
         labels: {severity: warning, problem: messages_exhausted}
         annotations:
           summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has messages that have used up max_deliver."
-          description: "Raise `max_deliver` to deliver them again, or delete them. A consumer with ordering or dead letters needs a reset instead. Dead letters keep such messages out of the queue."
+          description: "Raise `max_deliver` to deliver them again, or delete them. A consumer with ordering needs a reset instead. Dead letters keep such messages out of the queue."
 
       - alert: MidgeConsumerUnread
         expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="consumer_unread"}) > 0

@@ -970,8 +970,7 @@ const struct problem_row problem_table[PROBLEMS] = {
             .condition =
                 "A work queue or interest stream keeps messages that the consumer no longer delivers.",
             .advice = "Raise `max_deliver` to deliver them again, or delete them. A consumer with ordering "
-                      "or dead letters needs a reset instead. Dead letters keep such messages out of the "
-                      "queue.",
+                      "needs a reset instead. Dead letters keep such messages out of the queue.",
             .page = "ordering.md",
             .alert = "MidgeMessagesExhausted",
             .alert_minutes = 15,

@@ -79,7 +79,7 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
 {
     struct msg_trace *t = d->trace;
     bool follow = shadow->import->allow_trace;
-    msg_trace_stream(t, d, shadow->importer->name, there->subject);
+    msg_trace_stream(t, d, shadow->importer->name, there->subject, follow);
     if (!follow && t->start.only)
         return DELIVERY_YES;
     if (!follow)
@@ -171,7 +171,7 @@ static bool forward_to_leaf_traced(struct delivery *d, struct origin *from, cons
 {
     struct msg_trace *t = d->trace;
     bool follow = p->import->allow_trace;
-    msg_trace_stream(t, d, p->importer->name, there->subject);
+    msg_trace_stream(t, d, p->importer->name, there->subject, follow);
     if (!follow && t->start.only)
         return true;
     if (!follow)

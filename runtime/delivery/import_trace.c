@@ -48,8 +48,8 @@ uint32_t import_enter_traced(struct delivery *d, struct origin *from, const stru
     struct passage p;
     struct msg_trace *t = d->trace;
     slice dest = t->dest;
-    msg_trace_service(t, d, way->to->name, way->before, m->subject);
     map_trace_destination(d, way, &p);
+    msg_trace_service(t, d, way->to->name, way->before, m->subject, p.answer != NULL);
     if (p.answer == NULL && t->start.only)
         return 0;
     if (p.answer == NULL)

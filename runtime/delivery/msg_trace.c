@@ -58,9 +58,12 @@ void msg_trace_mapped(struct msg_trace *t, struct delivery *d, slice subject)
     codec_json_object_end(&w);
 }
 
-void msg_trace_service(struct msg_trace *t, struct delivery *d, slice account, slice from, slice to)
+void msg_trace_service(struct msg_trace *t, struct delivery *d, slice account, slice from, slice to,
+                       bool is_followed)
 {
     struct codec_json_writer w = add_event(t, d, "si");
+    if (t->start.explains && is_followed)
+        codec_json_put_bool(&w, "midge_followed", true);
     if (!t->start.is_anonymous) {
         codec_json_put_string(&w, "acc", account);
         codec_json_put_string(&w, "from", from);
@@ -69,9 +72,11 @@ void msg_trace_service(struct msg_trace *t, struct delivery *d, slice account, s
     codec_json_object_end(&w);
 }
 
-void msg_trace_stream(struct msg_trace *t, struct delivery *d, slice account, slice to)
+void msg_trace_stream(struct msg_trace *t, struct delivery *d, slice account, slice to, bool is_followed)
 {
     struct codec_json_writer w = add_event(t, d, "se");
+    if (t->start.explains && is_followed)
+        codec_json_put_bool(&w, "midge_followed", true);
     if (!t->start.is_anonymous) {
         codec_json_put_string(&w, "acc", account);
         codec_json_put_string(&w, "to", to);
@@ -102,10 +107,14 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
 
 /* ---- receivers that a trace-only message skips ---- */
 
+/* The receiver is a part of the server, such as the JetStream API. */
 static enum delivery_verdict skip_delivery(struct delivery *d, struct origin *from, struct sub *sub,
                                            struct message *m)
 {
-    (void)d;
+    if (d->trace->start.explains) {
+        struct codec_json_writer w = add_event(d->trace, d, "midge_server");
+        codec_json_object_end(&w);
+    }
     (void)from;
     (void)sub;
     (void)m;
@@ -123,7 +132,7 @@ static enum delivery_verdict serve_traced(struct delivery *d, struct origin *fro
         codec_json_object_end(&w);
         return DELIVERY_YES;
     }
-    return s->traces ? delivery_service_ops.take(d, from, sub, m) : DELIVERY_YES;
+    return s->traces ? delivery_service_ops.take(d, from, sub, m) : skip_delivery(d, from, sub, m);
 }
 
 static const struct delivery_ops trace_only_service_ops = {.take = serve_traced};

@@ -61,10 +61,12 @@ void msg_trace_rule(struct msg_trace *t, slice rule);
 void msg_trace_refused(struct msg_trace *t, slice why);
 /* Records that the subject was mapped to `subject`. */
 void msg_trace_mapped(struct msg_trace *t, struct delivery *d, slice subject);
-/* Records that a service import carried the message, or its response, to `account`. */
-void msg_trace_service(struct msg_trace *t, struct delivery *d, slice account, slice from, slice to);
+/* Records that a service import carried the message, or its response, to `account`. `is_followed` says
+ * that the trace goes on there. */
+void msg_trace_service(struct msg_trace *t, struct delivery *d, slice account, slice from, slice to,
+                       bool is_followed);
 /* Records that a stream import carried the message to `account`. */
-void msg_trace_stream(struct msg_trace *t, struct delivery *d, slice account, slice to);
+void msg_trace_stream(struct msg_trace *t, struct delivery *d, slice account, slice to, bool is_followed);
 /* Records the delivery to a client's subscription. `error` is NULL, or the reason why it failed. */
 void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, slice name,
                       const struct sub *sub, const char *error);
@@ -76,6 +78,8 @@ struct msg_trace_part;
 struct msg_trace_part *msg_trace_part_new(struct msg_trace *t);
 /* Returns whether the message is trace-only and must have no other effect. */
 bool msg_trace_part_only(const struct msg_trace_part *p);
+/* Returns whether the trace has MSG_TRACE_EXPLAIN. */
+bool msg_trace_part_explains(const struct msg_trace_part *p);
 /* [any loop, online] Ends the part; call it exactly once. `event` is a JSON object with a type and time,
  * or empty for no event. */
 void msg_trace_part_end(struct msg_trace_part *p, struct delivery *d, slice event);

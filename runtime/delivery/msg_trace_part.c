@@ -14,7 +14,7 @@ struct msg_trace_part {
 
 struct msg_trace_rest {
     atomic_uint missing; /* The number of unfinished parts, including the publisher's. */
-    bool only;
+    bool only, explains;
     enum encoding encoding;
     struct account *account; /* a reference */
     struct msg_trace_part *first, **end;
@@ -35,6 +35,7 @@ static struct msg_trace_rest *rest_new(const struct msg_trace_start *start)
     }
     atomic_init(&r->missing, 1);
     r->only = start->only;
+    r->explains = start->explains;
     r->encoding = start->encoding;
     r->end = &r->first;
     r->dest_len = start->dest.len;
@@ -60,6 +61,11 @@ struct msg_trace_part *msg_trace_part_new(struct msg_trace *t)
 bool msg_trace_part_only(const struct msg_trace_part *p)
 {
     return p->rest->only;
+}
+
+bool msg_trace_part_explains(const struct msg_trace_part *p)
+{
+    return p->rest->explains;
 }
 
 /* Inserts the parts' events before the closing bracket of the event list, with which the text ends. */

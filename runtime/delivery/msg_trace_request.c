@@ -146,7 +146,7 @@ bool msg_trace_parse_request(slice hdr, struct msg_trace_request *out)
         keep_first(&out->dest, &f, MSG_TRACE_DEST);
         keep_first(&out->obsolete, &f, "Nats-Trace-Origin-Account");
         keep_first(&out->hop, &f, MSG_TRACE_HOP);
-        keep_first(&only, &f, "Nats-Trace-Only");
+        keep_first(&only, &f, MSG_TRACE_ONLY);
         keep_first(&explains, &f, MSG_TRACE_EXPLAIN);
         keep_first(&accepted, &f, "Accept-Encoding");
         sampled = sampled || (equals_ignoring_case(f.name, "traceparent") && is_sampled(f.value));

@@ -5,7 +5,9 @@
  * on the requestor's loop, so only the server that holds the connection replies.
  *
  * The body USER_INFO_WITH_PROBLEMS adds this server's problems for `midge health`. They name streams and
- * consumers, so only a client without restricted permissions gets them. */
+ * consumers, so only a client without restricted permissions gets them. They are those of the last scan.
+ * With the body USER_INFO_SCAN the server first scans, and then replies with an empty object. Only one such
+ * scan runs at a time; meanwhile that request gets the ordinary reply. */
 #ifndef SERVER_USER_INFO_H
 #define SERVER_USER_INFO_H
 
@@ -13,6 +15,7 @@
 #include "server/config/server_info.h"
 
 #define USER_INFO_WITH_PROBLEMS "{\"midge_problems\":true}"
+#define USER_INFO_SCAN          "{\"midge_scan\":true}"
 
 struct monitor;
 
@@ -20,6 +23,7 @@ struct user_info {
     struct delivery_service service; /* Must be the first member. */
     struct server_info *server;
     struct monitor *monitor; /* The owner sets it before the loops start. */
+    _Atomic bool is_scanning;
 };
 
 /* [control thread] Initializes `u`, which must outlive the loops, and subscribes in the system account if

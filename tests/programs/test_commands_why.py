@@ -25,11 +25,13 @@ accounts {
       {user: puller, password: p, permissions {publish: "$JS.API.CONSUMER.MSG.NEXT.JOBS.mail",
                                                subscribe {deny: "jobs.mail.hr"}}}]
     mappings {"old.*": "orders.$1", "moved": "nowhere"}
-    exports: [{stream: "news.>"}, {service: "$JS.API.CONSUMER.MSG.NEXT.JOBS.mail", response_type: stream}]
+    exports: [{stream: "news.>"}, {stream: "sensor.>"}, {service: open, allow_trace: true}, {service: closed},
+              {service: "$JS.API.CONSUMER.MSG.NEXT.JOBS.mail", response_type: stream}]
   }
   OTHER {
     users: [{user: other, password: p}]
-    imports: [{stream {account: SHOP, subject: "news.>"}}
+    imports: [{stream {account: SHOP, subject: "news.>"}}, {stream {account: SHOP, subject: "sensor.>"}, prefix: shop}
+      {service {account: SHOP, subject: open}}, {service {account: SHOP, subject: closed}}
       {service {account: SHOP, subject: "$JS.API.CONSUMER.MSG.NEXT.JOBS.mail"}, to: "shop.CONSUMER.MSG.NEXT.JOBS.mail"}]
   }
   SYS {users: [{user: sys, password: p}]}
@@ -145,7 +147,7 @@ def the_list_needs_only_the_right_to_pull(p, count):
     for options in login("granted"), login("puller"), [*login("other"), "--js-api-prefix", "shop"]:
         rows = pending(p, *options)
         assert [r.get("subject") for r in rows] == ["jobs.mail.a", None if "puller" in options else "jobs.mail.hr"]
-        assert set(rows[0]["worker"]) == {"server", "cid"}, rows
+        assert set(rows[0]["worker"]) - {"server_id_prefix"} == {"server", "cid"}, rows
     assert "Permissions Violation" in p.run("consumer", "pending", "JOBS", "mail", *login("till"), code=REFUSED)
     assert "Permissions Violation" in p.run("consumer", "skip", "JOBS", "mail", 1, "-f", *login("puller"), code=REFUSED)
     p.run("consumer", "skip", "JOBS", "mail", 1, "-f", *login("granted"))
@@ -273,6 +275,116 @@ def a_trace_shows_only_what_the_user_may_see(p, count):
     report = trace(p, "jobs.mail.a", *login("granted"))
     assert re.search(r"Consumer: +mail", report) and "hidden" not in report
     assert "orders" not in trace(p, "order.new", *login("other"), code=NO_REPLY)
+
+
+def outcome(p, *args):
+    r = attempt(p, "trace", *args, "--json")
+    result = json.loads(r.stdout)["outcome"]
+    assert r.returncode == {"refused": REFUSED, "not_taken": NO_REPLY}.get(result, 0), r
+    return result
+
+
+@on_one_and_three
+def a_trace_says_only_what_it_knows_about_imports(p, count):
+    ports = serve(p, count)
+    Client(ports[0], {"user": "other", "pass": "p"}).socket.sendall(b"SUB sensor.> 2\r\n")
+    report = trace(p, "sensor.x", code=NO_REPLY)
+    assert "No import" not in report and "`prefix`" in report, report
+    assert "nothing takes it there" in trace(p, "open", *login("other"), code=NO_REPLY)
+    assert outcome(p, "closed", *login("other")) == "unknown"
+    responder = Client(ports[0])
+    responder.socket.sendall(b"SUB open 2\r\n")
+    until(lambda: outcome(p, "open", *login("other")) == "taken")
+
+
+def a_trace_agrees_with_a_publish(p, count):
+    serve(p, count)
+    cases = {"msgs": {"max_msgs": 1}, "bytes": {"max_bytes": 150}, "roomy": {"max_bytes": 300},
+             "per": {"max_msgs_per_subject": 1, "discard_new_per_subject": True},
+             "replaces": {"max_msgs": 1, "max_msgs_per_subject": 1}, "size": {"max_msg_size": 80}}
+    for name, limits in cases.items():
+        subject = f"jobs.{name}"
+        (p.dir / "s.json").write_text(json.dumps({"subjects": [subject], "discard": "new", **limits}))
+        p.run("stream", "add", name, "--config", "s.json", "--replicas", count)
+        p.run("pub", "-J", subject, "x" * 80)
+        for body in "x" * 80, "x" * 81:
+            said = outcome(p, subject, body)
+            restricted = outcome(p, subject, body, *login("till")) if p.program == MIDGE else "unknown"
+            happened = "refused" if attempt(p, "pub", "-J", subject, body).returncode else "taken"
+            assert said == happened or (p.program == GO and said == "unknown"), (name, len(body), said)
+            assert restricted in (happened, "unknown"), (name, len(body), restricted)
+
+
+on_one_and_three(a_trace_agrees_with_a_publish)
+
+
+def test_a_trace_of_a_go_server_does_not_contradict_a_publish(p):
+    if p.program == GO:
+        a_trace_agrees_with_a_publish(p, 1)
+
+
+@on_one_and_three
+def a_trace_leaves_its_headers_out(p, count):
+    serve(p, count)
+    p.run("stream", "add", "S", "--subjects", "s", "--max-msg-size", 100, "--replicas", count)
+    trace(p, "s", "x" * 100, "--deliver")
+    trace(p, "s", "x", "--deliver", "-H", "K: v")
+    first, second = p.json("stream", "get", "S", 1), p.json("stream", "get", "S", 2)
+    assert "hdrs" not in first and base64.b64decode(second["hdrs"]) == b"NATS/1.0\r\nK: v\r\n\r\n", (first, second)
+
+
+def test_a_trace_at_max_payload(p):
+    p.serve("jetstream {store_dir: js}\nmax_payload: 4096")
+    p.run("stream", "add", "S", "--subjects", "s")
+    p.run("stream", "add", "T", "--subjects", "t", "--max-msg-size", 4095)
+    assert outcome(p, "s", "x" * 4096) == "taken" and outcome(p, "t", "x" * 4096) == "refused"
+    assert "4097 bytes" in p.run("trace", "s", "x" * 4097, code=REFUSED)
+    trace(p, "s", "x" * 4096, "--deliver")
+    until(lambda: p.json("stream", "info", "S")["state"]["bytes"] > 4096)
+
+
+def test_a_trace_of_the_api_and_of_an_unrelated_subject(p):
+    p.serve("jetstream {store_dir: js}")
+    p.run("stream", "add", "A", "--subjects", "by.>")
+    report = trace(p, "$JS.API.STREAM.DELETE.A")
+    assert "by.>" not in report and (p.program == GO or "the server itself" in report), report
+    assert "by.>" not in trace(p, "hr.salary.paid", code=NO_REPLY)
+    assert "by.>" in trace(p, "bx.salary.paid", code=NO_REPLY)
+
+
+def test_the_list_after_a_restart_of_the_workers_server(p):
+    if p.program != MIDGE:
+        return
+    ports = serve(p, 3, "server_tags: [home]")
+    p.env["NATS_URL"] = f"127.0.0.1:{ports[0]}"
+    p.run("stream", "add", "JOBS", "--subjects", "jobs.>", "--tag", "home")
+    p.run("consumer", "add", "JOBS", "mail", "--wait", "1h")
+    publish(p, "a")
+    worker = Client(ports[2], {"name": "real"})
+    until(lambda: attempt(p, "consumer", "info", "JOBS", "mail", "-s", f"127.0.0.1:{ports[2]}").returncode == 0)
+    pull(worker)
+    before = pending(p)[0]["worker"]
+    assert before["name"] == "real"
+    p.processes[2].terminate()
+    p.processes[2].wait()
+    port = p.serve((p.dir / "n2.conf").read_text().split("\n", 2)[2], "n2")[1]
+    p.env["NATS_URL"] = f"127.0.0.1:{ports[0]}"
+    others = [Client(port, {"name": "innocent"}) for _ in range(before["cid"])]
+    after = until(lambda: (w := pending(p)[0]["worker"]).keys() & {"name", "reason"} and w)
+    assert others and "name" not in after and after["reason"] == "its server has restarted", after
+    assert "innocent" not in trace(p, "jobs.mail.a")
+
+
+def test_health_looks_again(p):
+    if p.program != MIDGE:
+        return
+    p.serve("jetstream {store_dir: js}")
+    p.run("stream", "add", "S", "--subjects", "s", "--max-msgs", 1, "--discard", "new")
+    for _ in range(2):
+        p.run("pub", "-J", "s", "x")
+        assert "stream_full" in attempt(p, "health", code=0).stderr
+        p.run("stream", "purge", "S", "-f")
+        assert "stream_full" not in attempt(p, "health", code=0).stderr
 
 
 def test_a_trace_on_either_server(p):

@@ -521,9 +521,10 @@ static uint32_t publish_marked(struct delivery *d, struct origin *from, struct a
     if (marks.granted)
         codec_headers_field_unchecked(&hdr, SLICE_LIT(GRANTS_HEADER), SLICE_LIT("true"));
     if (marks.worker && codec_headers_value_is_valid(d->host->imports->server_name))
-        codec_headers_field_unchecked(
-            &hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER),
-            unfinished_worker_text(worker, from->client->cid, d->host->imports->server_name));
+        codec_headers_field_unchecked(&hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER),
+                                      unfinished_worker_text(worker, from->client->cid,
+                                                             d->host->imports->server_name,
+                                                             d->host->imports->server_id));
     if (marks.denied)
         put_denied(&hdr, p->permissions);
     struct message marked = with_headers(m, &hdr, &sizes);

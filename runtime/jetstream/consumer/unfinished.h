@@ -19,20 +19,32 @@
 /* The server of a requester, and each leaf connection on the way, adds one such header for each entry of its
  * subscribe deny list. The list omits the subjects that they match. */
 #define UNFINISHED_DENIED_HEADER "Midge-Denied"
-/* A worker's server adds this header, with the value "CID SERVER", to a pull for another server. */
+/* A worker's server adds this header, with the value "CID SERVER ID", to a pull for another server. ID is the
+ * beginning of the server's ID, because a server that has restarted uses its connection IDs again. */
 #define UNFINISHED_WORKER_HEADER "Midge-Worker"
 
-enum { UNFINISHED_SERVER_MAX = 256, UNFINISHED_WORKER_MAX = 21 + UNFINISHED_SERVER_MAX }; /* bytes */
+enum { /* bytes */
+       UNFINISHED_NAME_MAX = 256,
+       UNFINISHED_ID_MAX = 10,
+       UNFINISHED_SERVER_MAX = UNFINISHED_NAME_MAX + 1 + UNFINISHED_ID_MAX,
+       UNFINISHED_WORKER_MAX = 21 + UNFINISHED_SERVER_MAX
+};
 
-/* Returns the value of that header, which points into `room`. */
-static inline slice unfinished_worker_text(char room[UNFINISHED_WORKER_MAX], uint64_t cid, slice server)
+/* Returns the value of that header, which points into `room`. The consumer's own server needs no `id`. */
+static inline slice unfinished_worker_text(char room[UNFINISHED_WORKER_MAX], uint64_t cid, slice server,
+                                           slice id)
 {
     uint8_t digits[20];
-    const slice number = sink_digits(digits, cid), name = slice_first(server, UNFINISHED_SERVER_MAX);
-    memcpy(room, number.ptr, number.len);
-    room[number.len] = ' ';
-    memcpy(room + number.len + 1, slice_ptr(name), name.len);
-    return slice_make(room, number.len + 1 + name.len);
+    const slice parts[] = {sink_digits(digits, cid), slice_first(server, UNFINISHED_NAME_MAX),
+                           slice_first(id, UNFINISHED_ID_MAX)};
+    size_t len = 0;
+    for (size_t i = 0; i < 3 && parts[i].len > 0; i++) {
+        if (i > 0)
+            room[len++] = ' ';
+        memcpy(room + len, parts[i].ptr, parts[i].len);
+        len += parts[i].len;
+    }
+    return slice_make(room, len);
 }
 
 #endif

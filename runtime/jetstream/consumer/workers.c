@@ -118,9 +118,12 @@ void workers_write(struct codec_json_writer *w, const struct consumer *c, uint64
     const uint64_t worker = find_worker(c, seq);
     if (worker == 0)
         return;
+    const char *server = c->workers.servers[worker >> SERVER_SHIFT], *id = strchr(server, ' ');
     codec_json_key(w, SLICE_LIT("worker"));
     codec_json_object(w);
-    codec_json_put_string(w, "server", slice_str(c->workers.servers[worker >> SERVER_SHIFT]));
+    codec_json_put_string(w, "server", slice_make(server, strcspn(server, " ")));
+    if (id != NULL)
+        codec_json_put_string(w, "server_id_prefix", slice_str(id + 1));
     codec_json_put_uint(w, "cid", worker & CID_MASK);
     codec_json_object_end(w);
 }

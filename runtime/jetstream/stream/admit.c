@@ -128,6 +128,12 @@ static enum verdict admit_limits(struct incoming *d)
     return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
 }
 
+/* A trace-only message does not reach the store, which would check the limits. */
+static enum verdict admit_traced_limits(struct incoming *d)
+{
+    return d->entry->trace_only ? admit_limits(d) : VERDICT_PASS;
+}
+
 /* A message that is committed without a sequence left for it would fail on every replica. */
 static enum verdict admit_sequence(struct incoming *d)
 {
@@ -180,8 +186,9 @@ static const struct rule {
     {admit_limits, STAGED},            /* direct: the store checks them */
     {admit_last_id, STAGED | HEADERS}, /* direct: rule_expected_last_id */
     {rule_counter, DIRECT},
-    {rule_size, DIRECT},        /* again, for a counter's new body */
-    {rule_server_room, DIRECT}, /* staged: admit_quota */
+    {rule_size, DIRECT},           /* again, for a counter's new body */
+    {rule_server_room, DIRECT},    /* staged: admit_quota */
+    {admit_traced_limits, DIRECT}, /* staged: admit_limits */
 };
 
 static const struct inflight no_batch;

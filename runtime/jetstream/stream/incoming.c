@@ -1,6 +1,8 @@
 /* Prepares and rewrites an incoming message before it is stored. */
 #include "jetstream/stream/stream_private.h"
 
+#include "delivery/msg_trace_request.h"
+
 #include <midge/headers.h>
 
 /* Empties and returns the one of the stream's two header buffers that does not hold the current headers. */
@@ -60,6 +62,22 @@ static bool drop_status(struct incoming *d)
     return use_rewritten_headers(d, out);
 }
 
+/* Removes the headers that `midge trace` has added, so that the stream judges and stores the user's own
+ * message. Returns false on allocation failure. */
+static bool drop_trace_headers(struct incoming *d)
+{
+    static const char *const names[] = {MSG_TRACE_DEST, MSG_TRACE_ONLY, MSG_TRACE_HOP, MSG_TRACE_EXPLAIN};
+    for (size_t i = 0; i < sizeof names / sizeof names[0] && d->hdr.len > 0; i++) {
+        struct codec_out *out = other_buffer(d);
+        codec_headers_strip(out, d->hdr, slice_str(names[i]));
+        if (!use_rewritten_headers(d, out))
+            return false;
+    }
+    if (slice_eq_str(d->hdr, "NATS/1.0\r\n\r\n"))
+        d->hdr = SLICE_EMPTY;
+    return true;
+}
+
 bool incoming_begin(struct incoming *d)
 {
     const struct stream_entry *e = d->entry;
@@ -76,7 +94,12 @@ bool incoming_begin(struct incoming *d)
     headers_read(&d->headers, d->hdr);
     if (header_found(&d->headers, HEADER_REQUEST_INFO) && !incoming_remove_header(d, HEADER_REQUEST_INFO))
         return false;
+    if (e->trace == NULL)
+        return true;
+    slice explains;
+    if (d->hdr.len > 0 && codec_headers_get(d->hdr, SLICE_LIT(MSG_TRACE_EXPLAIN), &explains))
+        return drop_trace_headers(d);
     /* The trace header is disabled in the stored message, so that later deliveries are not traced again. */
-    return e->trace == NULL || e->trace_only || !header_found(&d->headers, HEADER_TRACE_DEST) ||
+    return e->trace_only || !header_found(&d->headers, HEADER_TRACE_DEST) ||
            incoming_set_header(d, HEADER_TRACE_DEST, SLICE_LIT("trace disabled"));
 }

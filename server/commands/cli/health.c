@@ -69,13 +69,19 @@ static const char *check_monitoring(const char *url, bool is_last, enum cli_exit
 static slice request_problems(void)
 {
     struct nats_message m;
-    int64_t deadline = connection_deadline(), soon = cli_now() + NS_PER_SECOND;
+    int64_t deadline = connection_deadline(), soon = cli_now() + 2 * NS_PER_SECOND;
     if (!connection_is_logged_in())
         return SLICE_EMPTY;
     connection_expect_denial(true);
+    /* A slow scan gets half of the time. The reply then has the problems of the scan before it. */
+    const slice subject = SLICE_LIT("$SYS.REQ.USER.INFO");
+    deadline = soon < deadline ? soon : deadline;
+    if (connection_request(subject, SLICE_EMPTY, SLICE_LIT(USER_INFO_SCAN), &m,
+                           deadline - (deadline - cli_now()) / 2) &&
+        m.status != 0)
+        return SLICE_EMPTY;
     bool has_reply =
-        connection_request(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY, SLICE_LIT(USER_INFO_WITH_PROBLEMS),
-                           &m, soon < deadline ? soon : deadline);
+        connection_request(subject, SLICE_EMPTY, SLICE_LIT(USER_INFO_WITH_PROBLEMS), &m, deadline);
     return has_reply && m.status == 0 ? m.payload : SLICE_EMPTY;
 }
 

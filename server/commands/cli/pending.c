@@ -57,7 +57,10 @@ static slice connection_of(slice worker)
     struct json_walk found =
         json_walk_of(is_unavailable ? SLICE_EMPTY : json_get(m.payload, "data.connections"));
     slice kept = SLICE_LIT("{}");
-    if (json_next(&found)) {
+    const slice server_id = is_unavailable ? SLICE_EMPTY : json_get_text(m.payload, "server.id");
+    if (server_id.len > 0 && !slice_starts(server_id, json_get_text(worker, "server_id_prefix"))) {
+        kept = SLICE_LIT("{\"reason\":\"its server has restarted\"}");
+    } else if (json_next(&found)) {
         for (slice names = SLICE_LIT("name authorized_user ip port reason"); names.len > 0;) {
             const char *name = cli_str(cli_split(&names, ' '));
             kept = json_set(kept, name, json_get(found.value, name));

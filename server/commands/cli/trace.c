@@ -40,9 +40,13 @@ struct trace {
     slice mapped;  /* the subject after the mappings of the first server */
     slice refusal; /* why the first server has refused the message */
     slice rule;
-    bool is_anonymous, has_import, is_dropped;
-    size_t takers;
-    struct json_list stored; /* the events of streams */
+    bool is_anonymous, has_import, is_dropped, is_for_server;
+    bool has_hidden_account;  /* The trace ends at an import without allow_trace. */
+    size_t omitted;           /* bytes of the body that have made room for the headers of the trace */
+    size_t sent;              /* the size of the traced message */
+    size_t takers, uncertain; /* the receivers that take the message, and those that may */
+    struct json_list stored;  /* the events of streams */
+    slice stream_refusal;
 };
 
 /* ---- tracing ---- */
@@ -73,15 +77,25 @@ static void read_event(struct trace *t, slice e, bool is_first_server)
         t->mapped = json_get_text(e, "to");
         t->is_dropped = t->mapped.len == 0;
     } else if (is_type(e, "si") || is_type(e, "se")) {
+        /* The receivers in a followed account have their own events. Otherwise a stream export shows that a
+         * subscriber matches there, while a service import appears also without a responder. */
+        const bool is_hidden = !json_get_bool(e, "midge_followed");
         t->has_import = true;
+        t->has_hidden_account |= is_hidden;
+        t->takers += is_hidden && is_type(e, "se");
+        t->uncertain += is_hidden && is_type(e, "si");
+    } else if (is_type(e, "midge_server")) {
+        t->is_for_server = true;
         t->takers++;
     } else if (is_type(e, "js")) {
         json_list_add(&t->stored, e);
-        t->takers += !has_error && !json_get_bool(e, "nointerest");
     } else if (is_type(e, "eg") && !has_error) {
-        const bool is_followed = json_get_int(e, "kind") != KIND_CLIENT && json_get(e, "hop").len > 0;
-        t->expected += is_followed;
-        t->takers += !is_followed;
+        if (json_get_int(e, "kind") == KIND_CLIENT)
+            t->takers++;
+        else if (json_get(e, "hop").len > 0)
+            t->expected++;
+        else
+            t->uncertain++;
     }
 }
 
@@ -104,7 +118,7 @@ static slice headers_for(slice inbox, bool delivers)
     codec_headers_begin(&out, 0, SLICE_EMPTY);
     codec_headers_field(&out, SLICE_LIT(MSG_TRACE_DEST), inbox);
     codec_headers_field(&out, SLICE_LIT(MSG_TRACE_EXPLAIN), SLICE_LIT("true"));
-    codec_headers_field(&out, SLICE_LIT("Nats-Trace-Only"), slice_str(delivers ? "false" : "true"));
+    codec_headers_field(&out, SLICE_LIT(MSG_TRACE_ONLY), slice_str(delivers ? "false" : "true"));
     codec_out_put(&out, given.len > 0 ? slice_from(given, strlen("NATS/1.0\r\n")) : SLICE_LIT("\r\n"));
     return codec_out_slice(&out);
 }
@@ -122,8 +136,15 @@ static bool send_traced(struct trace *t, bool delivers)
                         .servers = json_list_new(),
                         .expected = 1,
                         .stored = json_list_new()};
+    const slice headers = headers_for(inbox, delivers);
+    const size_t most = (size_t)connection_max_payload();
+    if (headers.len > most)
+        cli_fail(CLI_FAILED, "max_payload (%zu bytes) leaves no room for the headers of a trace", most);
+    const slice body = slice_first(t->body, most - headers.len);
+    t->omitted = t->body.len - body.len;
+    t->sent = headers.len + body.len;
     connection_expect_denial(true);
-    connection_publish(t->subject, SLICE_EMPTY, headers_for(inbox, delivers), t->body);
+    connection_publish(t->subject, SLICE_EMPTY, headers, body);
     connection_flush();
     /* A server sends the trace of a refused message before its PONG. */
     for (const int64_t deadline = connection_deadline();
@@ -207,6 +228,43 @@ static slice describe_streams(const struct trace *t)
     return json_list_end(&all);
 }
 
+/* A Go server counts the headers of the trace against max_msg_size. */
+static bool may_blame_trace_headers(slice e)
+{
+    return !json_get_bool(e, "midge_checked") &&
+           slice_eq_str(json_get_text(e, "error"), "maximum payload exceeded");
+}
+
+/* An anonymous event names no stream, but only one stream of an account can take a subject. */
+static slice find_stream(const struct trace *t, slice streams, slice name)
+{
+    for (struct json_walk w = json_walk_of(streams); json_next(&w);) {
+        if (name.len > 0 ? slice_eq(json_get_text(w.value, "name"), name) : !t->has_import)
+            return w.value;
+    }
+    return SLICE_EMPTY;
+}
+
+/* Counts the streams that take the message or may, and finds a refusal. An anonymous trace does not ask a
+ * stream, and a Go server does not check its room. So only the stream's info can settle those. */
+static void judge_streams(struct trace *t, slice streams, bool was_delivered)
+{
+    for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); json_next(&w);) {
+        const slice e = w.value, info = find_stream(t, streams, json_get_text(e, "stream"));
+        const slice name = info.len > 0 ? json_get_text(info, "name") : json_get_text(e, "stream");
+        const bool is_exact = was_delivered || (json_get_bool(e, "midge_checked") && t->omitted == 0);
+        slice why = may_blame_trace_headers(e) && !was_delivered ? SLICE_EMPTY : json_get_text(e, "error");
+        if (why.len == 0 && !is_exact)
+            why = json_get_text(info, "refusal");
+        if (why.len > 0)
+            t->stream_refusal = cli_format("stream %.*s refuses the message: %.*s", CLI_S(name), CLI_S(why));
+        else if (!is_exact && (may_blame_trace_headers(e) || !json_get_bool(info, "has_room")))
+            t->uncertain++;
+        else
+            t->takers += !json_get_bool(e, "nointerest");
+    }
+}
+
 static bool has_matching_consumer(slice streams)
 {
     for (struct json_walk s = json_walk_of(streams); json_next(&s);) {
@@ -270,12 +328,16 @@ static void print_event(slice e, slice *subject, size_t *subscribers)
     } else if (is_type(e, "js")) {
         output_field(
             "Stream",
-            cli_format("%.*s%.*s%s%.*s", CLI_S(stream.len > 0 ? stream : SLICE_LIT("a stream")),
-                       CLI_S(slice_eq(json_get_text(e, "subject"), *subject) ? SLICE_EMPTY
-                                                                             : part(" as ", e, "subject")),
-                       json_get_bool(e, "nointerest") ? ". It drops the message, which no consumer needs"
-                                                      : "",
-                       CLI_S(part(". It refuses the message: ", e, "error"))));
+            cli_format(
+                "%.*s%.*s%s%.*s", CLI_S(stream.len > 0 ? stream : SLICE_LIT("a stream")),
+                CLI_S(slice_eq(json_get_text(e, "subject"), *subject) ? SLICE_EMPTY
+                                                                      : part(" as ", e, "subject")),
+                json_get_bool(e, "nointerest") ? ". It drops the message, which no consumer needs" : "",
+                CLI_S(may_blame_trace_headers(e)
+                          ? SLICE_LIT(". With the headers of the trace, the message exceeds its max_msg_size")
+                          : part(". It refuses the message: ", e, "error"))));
+    } else if (is_type(e, "midge_server")) {
+        output_field("Receiver", SLICE_LIT("the server itself"));
     } else if (is_type(e, "eg") && json_get_int(e, "kind") != KIND_CLIENT) {
         print_peer(e);
     } else if (is_type(e, "eg") && (json_get(e, "error").len > 0 || (*subscribers)++ < SUBSCRIBERS_SHOWN)) {
@@ -328,8 +390,18 @@ static void print_report(const struct trace *t, slice report)
         output_line("%.*s", CLI_S(json_get_text(w.value, "")));
 }
 
+enum outcome { TAKEN, REFUSED, NOT_TAKEN, UNKNOWN };
+
+static enum outcome outcome_of(const struct trace *t)
+{
+    if (t->refusal.len > 0 || t->stream_refusal.len > 0)
+        return REFUSED;
+    return t->takers > 0 ? TAKEN : t->uncertain > 0 ? UNKNOWN : NOT_TAKEN;
+}
+
 static slice notes_on(const struct trace *t, slice publish, bool was_delivered)
 {
+    const enum outcome outcome = outcome_of(t);
     const slice allowed = json_get_list(publish, "allow");
     const struct {
         bool applies;
@@ -345,15 +417,27 @@ static slice notes_on(const struct trace *t, slice publish, bool was_delivered)
          SLICE_LIT("This user may not use traces, so receivers are not named and other servers are not "
                    "followed. A user who may "
                    "publish and subscribe to its inbox sees them.")},
-        {t->has_import,
+        {t->omitted > 0,
+         cli_format(
+             "The trace has left out %zu bytes of the body, so that its own headers fit into max_payload.",
+             t->omitted)},
+        {t->has_hidden_account,
          SLICE_LIT("The trace goes on in another account only where its import or export has allow_trace.")},
-        {t->takers == 0 && t->refusal.len == 0 && !t->is_dropped && t->stored.count == 0,
-         SLICE_LIT("No import or export carries the message. If its receiver is in another account, that "
-                   "needs an export and an "
-                   "import of this subject.")},
-        {t->takers > 0 && t->refusal.len == 0,
-         slice_str(was_delivered ? "The message was delivered."
-                                 : "The message would be taken. Nothing was delivered.")},
+        {outcome == NOT_TAKEN && t->has_import,
+         SLICE_LIT("The message reaches the other account, but nothing takes it there.")},
+        {outcome == NOT_TAKEN && !t->has_import && !t->is_dropped && t->stored.count == 0,
+         SLICE_LIT(
+             "A trace shows a stream export only while the importing account has a matching subscriber. "
+             "A receiver in another account needs an export and an import, and must subscribe to the subject "
+             "that the import's `prefix` or `to` makes of this one.")},
+        {t->stream_refusal.len > 0 && t->takers > 0,
+         SLICE_LIT("A stream's refusal does not keep the message from its other receivers.")},
+        {outcome == TAKEN && t->uncertain > 0 && t->stored.count > 0,
+         SLICE_LIT("Something takes the message, but this trace cannot tell whether every receiver does.")},
+        {outcome == TAKEN, slice_str(was_delivered ? "The message was delivered."
+                                                   : "The message would be taken. Nothing was delivered.")},
+        {outcome == UNKNOWN, cli_format("This trace cannot tell whether the message is taken. %s",
+                                        was_delivered ? "It was published." : "Nothing was delivered.")},
     };
     struct json_list all = json_list_new();
     for (size_t i = 0; i < sizeof notes / sizeof notes[0]; i++) {
@@ -363,24 +447,41 @@ static slice notes_on(const struct trace *t, slice publish, bool was_delivered)
     return json_list_end(&all);
 }
 
-static slice make_report(const struct trace *t, slice user, bool was_delivered)
+static bool goes_on(const struct trace *t)
 {
-    const bool goes_on = t->has_inbox && t->refusal.len == 0 && !t->is_dropped;
-    const slice streams = goes_on ? describe_streams(t) : SLICE_LIT("[]");
+    return t->has_inbox && t->refusal.len == 0 && !t->is_dropped;
+}
+
+static slice make_report(const struct trace *t, slice user, slice streams, bool was_delivered)
+{
+    static const char *const outcomes[] = {"taken", "refused", "not_taken", "unknown"};
     /* A subscriber of a wide wildcard may take a mistyped subject too, so close ones are shown then as well.
      */
-    const size_t typos = t->takers > 0 ? TYPOS_CLOSE : TYPOS_CLOSE + t->mapped.len / 2;
-    const slice nearest = goes_on && !has_matching_consumer(streams)
+    const size_t typos =
+        outcome_of(t) == NOT_TAKEN && !t->has_import ? TYPOS_CLOSE + t->mapped.len / 2 : TYPOS_CLOSE;
+    const slice nearest = goes_on(t) && !t->is_for_server && !has_matching_consumer(streams)
                               ? trace_find_nearest(t->mapped, streams, typos)
                               : SLICE_LIT("[]");
     slice r = json_set(json_set(SLICE_LIT("{}"), "subject", json_of_text(t->subject)), "user",
                        json_get(user, "data.user"));
     r = json_set(r, "allowed", slice_str(t->refusal.len == 0 ? "true" : "false"));
     r = json_set(r, "rule", t->rule.len > 0 ? json_of_text(t->rule) : SLICE_EMPTY);
-    r = json_set(r, "taken", slice_str(t->takers > 0 ? "true" : "false"));
+    r = json_set(r, "taken", slice_str(outcome_of(t) == TAKEN ? "true" : "false"));
+    r = json_set(r, "outcome", json_of_text(slice_str(outcomes[outcome_of(t)])));
     r = json_set(json_set(r, "servers", json_list_end(&t->servers)), "streams", streams);
     return json_set(json_set(r, "nearest", nearest), "notes",
                     notes_on(t, json_get(user, "data.permissions.publish"), was_delivered));
+}
+
+/* Returns whether a delivery with the headers of a trace would arrive like one without, and be reported. */
+static bool can_trace_delivery(const struct trace *t)
+{
+    enum { LONGER_BY = 2 }; /* The second trace has "false" for "true", and perhaps a longer inbox. */
+    for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); json_next(&w);) {
+        if (may_blame_trace_headers(w.value))
+            return false;
+    }
+    return !t->is_anonymous && !t->is_for_server && t->sent + LONGER_BY <= (size_t)connection_max_payload();
 }
 
 void run_trace(void)
@@ -389,6 +490,10 @@ void run_trace(void)
     if (flag_on("force-stdin"))
         t.body = connection_read_payload("-");
     check_version();
+    const size_t size = t.body.len + given_headers().len;
+    if (size > (size_t)connection_max_payload())
+        cli_fail(CLI_FAILED, "the message is refused: it has %zu bytes, and max_payload is %lld", size,
+                 (long long)connection_max_payload());
     t.has_inbox = may_receive_replies();
     const slice user = t.has_inbox ? api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY) : SLICE_EMPTY;
     const slice publish = json_get(user, "data.permissions.publish");
@@ -399,15 +504,19 @@ void run_trace(void)
                  connection_inbox_prefix());
     }
     const bool delivers = flag_on("deliver") && t.refusal.len == 0;
-    if (delivers && t.is_anonymous) {
+    /* The streams are described as the message finds them. */
+    const slice streams = goes_on(&t) ? describe_streams(&t) : SLICE_LIT("[]");
+    const bool traces_delivery = delivers && can_trace_delivery(&t);
+    if (traces_delivery && !send_traced(&t, true))
+        cli_fail(CLI_FAILED, "the server has refused the second trace");
+    if (delivers && !traces_delivery) {
         connection_publish(t.subject, SLICE_EMPTY, given_headers(), t.body);
         connection_flush();
-    } else if (delivers && !send_traced(&t, true)) {
-        cli_fail(CLI_FAILED, "the server has refused the second trace");
     }
+    judge_streams(&t, streams, traces_delivery);
     if (t.rule.len == 0)
         look_up_rule(&t, publish);
-    const slice report = make_report(&t, user, delivers);
+    const slice report = make_report(&t, user, streams, delivers);
     if (flag_on("json"))
         json_print(report);
     else
@@ -415,7 +524,9 @@ void run_trace(void)
     output_flush();
     if (t.refusal.len > 0)
         cli_fail(CLI_FAILED, "the message is refused: %.*s", CLI_S(t.refusal));
-    if (t.takers == 0)
+    if (t.stream_refusal.len > 0)
+        cli_fail(CLI_FAILED, "%.*s", CLI_S(t.stream_refusal));
+    if (outcome_of(&t) == NOT_TAKEN)
         cli_fail(CLI_NO_REPLY, "nothing takes a message on %.*s%s",
                  CLI_S(t.is_dropped ? t.subject : t.mapped),
                  t.servers.count < t.expected ? ", as far as the servers have replied" : "");

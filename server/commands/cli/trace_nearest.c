@@ -36,8 +36,17 @@ static slice instantiate(slice pattern, slice subject)
     return codec_out_slice(&out);
 }
 
-/* Returns the number of typos between a subject and a pattern. A missing or an extra token at either end
- * counts as two, however long it is. */
+static size_t count_literal_bytes(slice pattern)
+{
+    size_t count = 0;
+    for (slice token; codec_subject_token(&pattern, &token);)
+        count += codec_subject_has_wildcard(token) ? 0 : token.len;
+    return count;
+}
+
+/* Returns the number of typos between a subject and a pattern, or SIZE_MAX if they would change more than
+ * half of the pattern's own text. A missing or an extra token at either end counts as two, however long it
+ * is. */
 static size_t distance_to(slice pattern, slice subject)
 {
     const slice like = instantiate(pattern, subject);
@@ -48,7 +57,9 @@ static size_t distance_to(slice pattern, slice subject)
     const bool is_part =
         head.len > 0 && ((slice_starts(longer, shorter) && tail.ptr[0] == '.') ||
                          (slice_eq(slice_from(longer, head.len), shorter) && head.ptr[head.len - 1] == '.'));
-    return is_part && typos > 2 ? 2 : typos;
+    if (is_part)
+        return typos > 2 ? 2 : typos;
+    return typos <= count_literal_bytes(pattern) / 2 ? typos : SIZE_MAX;
 }
 
 static void offer(struct search *s, slice pattern, const char *kind, slice name)

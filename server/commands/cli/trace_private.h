@@ -7,7 +7,8 @@
 #include "server/commands/cli/cli.h"
 
 /* trace_streams.c: returns the stream with its limits and consumers, as they concern a message of `size`
- * bytes that it stores on this subject. An empty subject is unknown. */
+ * bytes that it stores on this subject. An empty subject is unknown. The member `refusal` says why the stream
+ * is certain to refuse the message, and `has_room` that none of its limits can. */
 slice trace_describe_stream(slice name, slice subject, size_t size);
 void trace_print_stream(slice description);
 

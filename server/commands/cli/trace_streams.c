@@ -15,27 +15,46 @@ static void warn(struct json_list *warnings, slice text)
     json_list_add(warnings, json_of_text(text));
 }
 
+/* Returns why the stream refuses a message of this size, as far as its info shows that, or an empty slice. */
+static slice find_refusal(slice info, size_t size)
+{
+    const slice c = json_get(info, "config");
+    const long long max_msgs = json_get_int(c, "max_msgs"), max_size = json_get_int(c, "max_msg_size");
+    if (json_get_bool(c, "sealed"))
+        return SLICE_LIT("it is sealed");
+    if (max_size > 0 && (long long)size > max_size)
+        return cli_format("the message exceeds max_msg_size (%lld bytes)", max_size);
+    /* A message that replaces another, or that no consumer needs, takes no room. */
+    if (slice_eq_str(json_get_text(c, "discard"), "new") && max_msgs > 0 &&
+        json_get_int(info, "state.messages") >= max_msgs && json_get_int(c, "max_msgs_per_subject") <= 0 &&
+        !slice_eq_str(json_get_text(c, "retention"), "interest"))
+        return cli_format("it has reached max_msgs (%lld)", max_msgs);
+    return SLICE_EMPTY;
+}
+
+static bool has_room(slice c)
+{
+    return !slice_eq_str(json_get_text(c, "discard"), "new") ||
+           (json_get_int(c, "max_msgs") <= 0 && json_get_int(c, "max_bytes") <= 0 &&
+            !json_get_bool(c, "discard_new_per_subject"));
+}
+
 static void check_limits(struct json_list *warnings, slice info, slice subject, size_t size)
 {
     const slice c = json_get(info, "config");
     const long long max_msgs = json_get_int(c, "max_msgs"), max_bytes = json_get_int(c, "max_bytes"),
-                    max_size = json_get_int(c, "max_msg_size"), bytes = json_get_int(info, "state.bytes"),
+                    bytes = json_get_int(info, "state.bytes"),
                     messages = json_get_int(info, "state.messages");
     const long long usual = messages > 0 ? bytes / messages : 0,
                     own = (long long)size + (long long)subject.len + RECORD_BYTES;
     const char *effect = slice_eq_str(json_get_text(c, "discard"), "new")
-                             ? "so it refuses new messages"
+                             ? "so it refuses messages that need more room"
                              : "so each new message removes the oldest, finished or not";
-    if (json_get_bool(c, "sealed"))
-        warn(warnings, SLICE_LIT("it is sealed, so it refuses all messages"));
     if (max_msgs > 0 && messages >= max_msgs)
         warn(warnings, cli_format("it has reached max_msgs (%lld), %s", max_msgs, effect));
     if (max_bytes > 0 && api_sum(bytes, own > usual ? own : usual) > max_bytes)
         warn(warnings,
              cli_format("it has reached max_bytes (%.*s), %s", CLI_S(output_size(max_bytes)), effect));
-    if (max_size > 0 && (long long)size > max_size)
-        warn(warnings,
-             cli_format("it refuses this message, which exceeds max_msg_size (%lld bytes)", max_size));
     if (json_get_bool(c, "no_ack"))
         warn(warnings,
              SLICE_LIT("it has no_ack, so a publisher that waits for an acknowledgement times out"));
@@ -146,6 +165,9 @@ slice trace_describe_stream(slice name, slice subject, size_t size)
                  : json_get_text(info, "error.description"));
         return json_set(s, "warnings", json_list_end(&warnings));
     }
+    const slice refusal = find_refusal(info, size);
+    s = json_set(s, "refusal", refusal.len > 0 ? json_of_text(refusal) : SLICE_EMPTY);
+    s = json_set(s, "has_room", slice_str(has_room(json_get(info, "config")) ? "true" : "false"));
     check_limits(&warnings, info, subject, size);
     if (json_get(info, "cluster.name").len > 0 && json_get_text(info, "cluster.leader").len == 0)
         warn(&warnings, SLICE_LIT("it has no leader"));
@@ -162,9 +184,8 @@ slice trace_describe_stream(slice name, slice subject, size_t size)
                                                     : "this user does not get them listed"));
     else if (matching == 0 && (consumers.count > 0 || !slice_eq_str(retention, "limits")))
         warn(&warnings, cli_format("no consumer matches %.*s, so %s", CLI_S(subject),
-                                   slice_eq_str(retention, "interest")
-                                       ? "the stream drops the message"
-                                       : "the message is stored, and no worker gets it"));
+                                   slice_eq_str(retention, "interest") ? "the stream drops the message"
+                                                                       : "no worker gets the message"));
     s = json_set(json_set(s, "retention", json_of_text(retention)), "messages",
                  json_get(info, "state.messages"));
     s = json_set(json_set(s, "limits", describe_limits(json_get(info, "config"))), "republish",
@@ -189,6 +210,7 @@ void trace_print_stream(slice s)
     if (json_get(s, "republish").len > 0)
         output_field("Republishes", cli_format("%.*s to %.*s", CLI_S(json_get_text(s, "republish.src")),
                                                CLI_S(json_get_text(s, "republish.dest"))));
+    output_field("Refuses the message", json_get_text(s, "refusal"));
     print_warnings("Warning", s);
     for (struct json_walk w = json_walk_of(json_get(s, "consumers")); json_next(&w);) {
         const slice c = w.value, name = json_get_text(c, "name"), filters = json_get_list(c, "filters");

@@ -352,6 +352,15 @@ export async function messaging(user, site) {
     await user.click('Send');
     await user.sees('Nothing takes a message on service.ecoh', '.trace');
     await user.sees('service.echo', '.trace');
+    await user.sees('only while the importing account has a matching subscriber', '.trace');
+    await user.fill({ to: '$JS.API.INFO' });
+    await user.click('Send');
+    await user.sees('the server itself', '.trace');
+    await site.run('midge stream add FULL --subjects full --max-msgs 1 --discard new && midge pub -Jq full x');
+    await user.fill({ to: 'full' });
+    await user.click('Send');
+    await user.sees('Stream FULL refuses the message: maximum messages exceeded', '.trace');
+    await site.run('midge stream rm FULL -f');
     await user.fill({ to: 'a b' });
     await user.click('Send');
     await user.sees('"a b" is not a subject');

@@ -360,7 +360,7 @@ static bool postpone(void *ctx, const struct consumer_request *r)
     if (r->cid != 0 && c->stream->replica != NULL) {
         char worker[UNFINISHED_WORKER_MAX];
         codec_headers_set(&hdr, r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER),
-                          unfinished_worker_text(worker, r->cid, r->server));
+                          unfinished_worker_text(worker, r->cid, r->server, SLICE_EMPTY));
         m.hdr = codec_out_ok(&hdr) ? codec_out_slice(&hdr) : m.hdr;
     }
     return replica_defer_read(c->stream, &m, serve_deferred_pull);

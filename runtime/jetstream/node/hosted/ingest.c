@@ -277,6 +277,9 @@ void js_trace_report(struct hosted_stream *h, struct delivery *d, struct msg_tra
     codec_json_put_string(&w, "stream", slice_str(h->name));
     if (event->subject.len > 0)
         codec_json_put_string(&w, "subject", event->subject);
+    if (msg_trace_part_explains(
+            part)) /* Unlike a Go server, it has checked its limits, and for the true size. */
+        codec_json_put_bool(&w, "midge_checked", true);
     if (event->no_interest)
         codec_json_put_bool(&w, "nointerest", true);
     if (event->error != NULL)

@@ -7,14 +7,19 @@ const TIMEOUT_MS = 5000;
 const NEAREST = 3;
 const TYPOS_CLOSE = 2;
 const COMPARED_MAX = 256;
+/** @type {Trace['outcome'][]} The first that a receiver has is the message's. */
+const OUTCOMES = ['taken', 'unknown'];
+
+/** @typedef {{ outcome: Trace['outcome'], why?: string }} Verdict what one event says */
 
 /**
  * @typedef {object} Trace
  * @property {Config[]} servers the trace of each server, the publisher's first
  * @property {number} silent the servers that have got the message, and have sent no trace
  * @property {string} mapped the subject after the account's mappings
- * @property {string | undefined} refusal
- * @property {boolean} isTaken
+ * @property {string | undefined} refusal by the permissions or by a stream
+ * @property {'taken' | 'refused' | 'not_taken' | 'unknown'} outcome
+ * @property {number} omitted bytes of the payload that have made room for the headers of the trace
  * @property {{ info: Config, subject: string, consumers?: Config[] }[]} streams `consumers` is absent if it is denied.
  * @property {{ subject: string, taker: string }[]} nearest
  */
@@ -26,12 +31,32 @@ const eventsOf = (servers) => servers.flatMap((server) => server.events ?? []);
 const isFollowed = ({ type, hop, error }) => type === 'eg' && hop !== undefined && !error;
 
 /** @type {(event: Config) => boolean} */
-const takes = (e) => ['eg', 'js', 'si', 'se'].includes(e.type) && !e.error && !e.nointerest && !isFollowed(e);
+export const isImport = ({ type }) => type === 'si' || type === 'se';
+
+/** @type {(event: Config) => boolean} A Go server counts the headers of the trace against max_msg_size. */
+export const mayBlameTraceHeaders = (e) => !e.midge_checked && e.error === 'maximum payload exceeded';
+
+/**
+ * The receivers in a followed account or server have their own events. Otherwise a stream export shows that a
+ * subscriber matches there, while a service import appears also without a responder.
+ * @type {(event: Config) => Verdict}
+ */
+function judge(e) {
+    if (e.error || e.midge_followed || isFollowed(e)) return { outcome: 'not_taken' };
+    if (e.type === 'si' || (e.type === 'eg' && Number(e.kind) !== 0)) return { outcome: 'unknown' };
+    return { outcome: ['eg', 'se', 'midge_server'].includes(e.type) ? 'taken' : 'not_taken' };
+}
 
 /** @type {(config: Config) => string[]} */
 export const filtersOf = (config) => config.filter_subjects ?? [config.filter_subject || '>'];
 
-/** @type {(context: Context, message: Message) => Promise<Config[]>} */
+/** @type {(headers: Fields) => number} */
+const sizeOfHeaders = (headers) =>
+    headers.length === 0
+        ? 0
+        : encode(`NATS/1.0\r\n${headers.map(([name, value]) => `${name}: ${value}\r\n`).join('')}\r\n`).length;
+
+/** @type {(context: Context, message: Message) => Promise<{ servers: Config[], omitted: number }>} */
 async function collect({ nc }, { subject, headers, data }) {
     const [major, minor] = `${nc.info.version}`.split('.').map(Number);
     if (major < 2 || (major === 2 && minor < 11)) throw new Error('Traces need a server of version 2.11 or later.');
@@ -54,16 +79,16 @@ async function collect({ nc }, { subject, headers, data }) {
                 resolve(undefined);
         },
     });
+    /** @type {Fields} */
+    const all = [['Nats-Trace-Dest', dest], ['Nats-Trace-Only', 'true'], ['Midge-Trace-Explain', 'true'], ...headers];
+    const most = nc.info.max_payload > 0 ? nc.info.max_payload : Infinity,
+        size = sizeOfHeaders(headers) + data.length,
+        body = data.subarray(0, Math.max(0, most - sizeOfHeaders(all)));
     const timer = setTimeout(resolve, TIMEOUT_MS);
     try {
-        /** @type {Fields} */
-        const own = [
-            ['Nats-Trace-Dest', dest],
-            ['Nats-Trace-Only', 'true'],
-            ['Midge-Trace-Explain', 'true'],
-        ];
+        if (size > most) throw new Error(`The message has ${size} bytes, and the server allows ${most}.`);
         // The Go server sends the trace of a refused message too.
-        const sent = nc.publish({ subject, headers: [...own, ...headers], data }).catch((error) => {
+        const sent = nc.publish({ subject, headers: all, data: body }).catch((error) => {
             if (servers.length === 0) throw error;
         });
         await Promise.all([sent, promise]);
@@ -73,7 +98,7 @@ async function collect({ nc }, { subject, headers, data }) {
     }
     if (servers.length === 0)
         throw new Error(`The server has sent no trace. This user may need the right to publish to ${dest}.`);
-    return servers;
+    return { servers, omitted: data.length - body.length };
 }
 
 /** @type {(context: Context, endpoint: string, body?: Config) => Promise<Config | undefined>} What is denied is left out. */
@@ -147,31 +172,69 @@ async function findNearest(context, subject, streams, most) {
     return [...takers]
         .filter(([pattern]) => !includes(pattern, subject) && (!/^[$_]/.test(pattern) || pattern[0] === subject[0]))
         .map(([pattern, taker]) => ({ subject: pattern, taker, typos: typosBetween(pattern, subject) }))
-        .filter(({ typos }) => typos <= most)
+        .filter(({ subject: pattern, typos }) => typos <= Math.min(most, pattern.replace(/[.*>]/g, '').length / 2))
         .sort((a, b) => a.typos - b.typos)
         .slice(0, NEAREST);
 }
 
+/** @type {(info: Config, size: number) => string | undefined} why the stream is certain to refuse a message */
+function findRefusal({ config, state }, size) {
+    const most = Number(config.max_msgs);
+    if (config.sealed) return 'it is sealed';
+    if (Number(config.max_msg_size) > 0 && size > Number(config.max_msg_size))
+        return `the message exceeds max_msg_size (${config.max_msg_size} bytes)`;
+    // A message that replaces another, or that no consumer needs, takes no room.
+    const needsRoom = !(Number(config.max_msgs_per_subject) > 0) && config.retention !== 'interest';
+    return config.discard === 'new' && most > 0 && Number(state.messages) >= most && needsRoom
+        ? `it has reached max_msgs (${most})`
+        : undefined;
+}
+
+/** @type {(config: Config) => boolean} */
+const hasRoom = (c) =>
+    c.discard !== 'new' || !(Number(c.max_msgs) > 0 || Number(c.max_bytes) > 0 || c.discard_new_per_subject);
+
+/**
+ * An anonymous trace does not ask a stream, and a Go server does not check its room. So only the stream's info can
+ * settle those.
+ * @type {(event: Config, info: Config | undefined, size: number, omitted: number) => Verdict}
+ */
+function judgeStream(e, info, size, omitted) {
+    const isExact = e.midge_checked && omitted === 0;
+    const why = (!mayBlameTraceHeaders(e) && e.error) || (!isExact && info && findRefusal(info, size));
+    if (why) return { outcome: 'refused', why: `Stream ${e.stream ?? info?.config.name} refuses the message: ${why}` };
+    if (!isExact && (mayBlameTraceHeaders(e) || !info || !hasRoom(info.config))) return { outcome: 'unknown' };
+    return { outcome: e.nointerest ? 'not_taken' : 'taken' };
+}
+
 /** @type {(context: Context, message: Message) => Promise<Trace>} */
 export async function trace(context, message) {
-    const servers = await collect(context, message),
+    const { servers, omitted } = await collect(context, message),
         events = eventsOf(servers),
         [ingress, next] = servers[0].events;
     const mapped = next?.type === 'sm' ? (next.to ?? '') : message.subject,
         goesOn = !ingress.error && mapped !== '',
-        isTaken = events.some(takes);
+        hasImport = events.some(isImport),
+        size = sizeOfHeaders(message.headers) + message.data.length;
     const streams = goesOn ? await findStreams(context, mapped, events) : [];
     const hasConsumer = streams.some((s) =>
         s.consumers?.some((c) => filtersOf(c.config).some((f) => includes(f, s.subject))),
     );
-    const most = TYPOS_CLOSE + (isTaken ? 0 : mapped.length / 2);
+    /** @type {(event: Config) => Config | undefined} An anonymous event names no stream, but only one takes a subject. */
+    const infoOf = (e) => streams.find(({ info }) => (e.stream ? info.config.name === e.stream : !hasImport))?.info;
+    const verdicts = events.map((e) => (e.type === 'js' ? judgeStream(e, infoOf(e), size, omitted) : judge(e)));
+    const refusal = ingress.error ?? verdicts.find(({ why }) => why)?.why;
+    const outcome = refusal ? 'refused' : (OUTCOMES.find((o) => verdicts.some((v) => v.outcome === o)) ?? 'not_taken');
+    const most = TYPOS_CLOSE + (outcome === 'not_taken' && !hasImport ? mapped.length / 2 : 0),
+        mayBeTypo = goesOn && !hasConsumer && !events.some(({ type }) => type === 'midge_server');
     return {
         servers,
         silent: 1 + events.filter(isFollowed).length - servers.length,
         mapped,
-        refusal: ingress.error,
-        isTaken,
+        refusal,
+        outcome,
+        omitted,
         streams,
-        nearest: goesOn && !hasConsumer ? await findNearest(context, mapped, streams, most) : [],
+        nearest: mayBeTypo ? await findNearest(context, mapped, streams, most) : [],
     };
 }

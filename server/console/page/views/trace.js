@@ -1,6 +1,6 @@
 // Shows where a message would go, and why not.
 import { includes } from '../nats/rights.js';
-import { filtersOf, trace } from '../nats/trace.js';
+import { filtersOf, isImport, mayBlameTraceHeaders, trace } from '../nats/trace.js';
 import { h } from '../ui/dom.js';
 import { facts, notice } from '../ui/widgets.js';
 
@@ -21,11 +21,14 @@ function describeEvent(e) {
             ? ['From', `${e.name ?? 'another server'}${error}`]
             : ['Permission', `${e.error ? 'refused' : 'allowed'}${part(': ', e.midge_rule)}`];
     if (e.type === 'sm') return ['Mapping', e.to ? `the subject becomes ${e.to}` : 'it drops the message'];
-    if (e.type === 'si' || e.type === 'se')
+    if (isImport(e))
         return [
             e.type === 'si' ? 'Service import' : 'Stream export',
             e.acc ? `to account ${e.acc} as ${e.to}` : 'to another account',
         ];
+    if (e.type === 'midge_server') return ['Receiver', 'the server itself'];
+    if (e.type === 'js' && mayBlameTraceHeaders(e))
+        return ['Stream', `${e.stream}. With the headers of the trace, the message exceeds its max_msg_size`];
     if (e.type === 'js')
         return [
             'Stream',
@@ -65,7 +68,7 @@ function describeStream({ info: { config, state }, subject, consumers }) {
     const warnings = [
         config.sealed && 'It is sealed, so it refuses all messages',
         isFull &&
-            `It has reached max_msgs, so ${config.discard === 'new' ? 'it refuses new messages' : 'each new message removes the oldest'}`,
+            `It has reached max_msgs, so ${config.discard === 'new' ? 'it refuses messages that need more room' : 'each new message removes the oldest'}`,
         consumers === undefined && 'This user may not list its consumers',
         consumers && lacksConsumer && described[0]?.[0] !== 'Consumer' && `No consumer matches ${subject}`,
     ];
@@ -82,31 +85,51 @@ const section = (title, list) => [
     facts(list.length > SHOWN_MAX ? [...list.slice(0, SHOWN_MAX), ['More', `${list.length - SHOWN_MAX}`]] : list),
 ];
 
+/** @type {(result: import('../nats/trace.js').Trace, subject: string) => string[]} */
+function notesOn({ servers, mapped, outcome, omitted }, subject) {
+    const events = servers.flatMap((server) => server.events),
+        imports = events.filter(isImport),
+        isLost = outcome === 'not_taken' && mapped !== '' && !events.some(({ type }) => type === 'js');
+    return [
+        omitted > 0 &&
+            `The trace has left out ${omitted} bytes of the payload, so that its own headers fit into max_payload.`,
+        imports.some((e) => !e.midge_followed) &&
+            'The trace goes on in another account only where its import or export has allow_trace.',
+        isLost && imports.length > 0 && 'The message reaches the other account, but nothing takes it there.',
+        isLost &&
+            imports.length === 0 &&
+            'A trace shows a stream export only while the importing account has a matching subscriber. A receiver in ' +
+                "another account needs an export and an import, and must subscribe to the subject that the import's " +
+                `prefix or "to" makes of ${subject}.`,
+        events[0].midge_anonymous &&
+            'This user may not publish to its inbox, so receivers are not named and other servers are not followed.',
+    ].filter(Boolean);
+}
+
 /**
  * Traces the message, shows the result in `box`, and returns a report.
  * @type {(context: Context, message: Message, box: HTMLElement) => Promise<string>}
  */
 export async function showTrace(context, message, box) {
-    const { servers, silent, mapped, refusal, isTaken, streams, nearest } = await trace(context, message);
+    const result = await trace(context, message),
+        { servers, silent, refusal, outcome, streams, nearest } = result,
+        subject = result.mapped || message.subject;
     box.append(
         h(
             'div',
             'stack trace',
-            !isTaken && notice('warning', refusal ?? `Nothing takes a message on ${mapped || message.subject}.`),
+            refusal && notice('warning', refusal),
+            outcome === 'not_taken' && notice('warning', `Nothing takes a message on ${subject}.`),
+            outcome === 'unknown' && notice('warning', 'This trace cannot tell whether the message is taken.'),
             silent > 0 && notice('warning', `Servers that have sent no trace in time: ${silent}`),
             servers.map(({ server, events }) => section(`Server ${server?.name}`, events.map(describeEvent))),
             streams.map((stream) => section(`Stream ${stream.info.config.name}`, describeStream(stream))),
             nearest.length > 0 &&
                 section(
                     'Similar subjects that something takes',
-                    nearest.map(({ subject, taker }) => [subject, taker]),
+                    nearest.map((near) => [near.subject, near.taker]),
                 ),
-            servers[0].events[0].midge_anonymous &&
-                h(
-                    'p',
-                    'soft',
-                    'This user may not publish to its inbox, so receivers are not named and other servers are not followed.',
-                ),
+            notesOn(result, subject).map((text) => h('p', 'soft', text)),
         ),
     );
     return 'Traced, and not delivered';
