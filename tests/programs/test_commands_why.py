@@ -333,6 +333,17 @@ def a_trace_leaves_its_headers_out(p, count):
     assert "hdrs" not in first and base64.b64decode(second["hdrs"]) == b"NATS/1.0\r\nK: v\r\n\r\n", (first, second)
 
 
+def test_a_trace_finds_a_full_account(p):
+    if p.program != MIDGE:
+        return
+    p.serve("jetstream {store_dir: js}\nno_auth_user: a\n"
+            "accounts {A {jetstream {max_file: 300, max_mem: 0}, users: [{user: a, password: p}]}}")
+    p.run("stream", "add", "S", "--subjects", "s")
+    assert [outcome(p, "s", "x" * size) for size in (400, 200, 200)] == ["refused", "taken", "taken"]
+    p.run("pub", "-J", "s", "x" * 200)
+    assert outcome(p, "s", "x" * 200) == "refused"
+
+
 def test_a_trace_at_max_payload(p):
     p.serve("jetstream {store_dir: js}\nmax_payload: 4096")
     p.run("stream", "add", "S", "--subjects", "s")

@@ -128,10 +128,13 @@ static enum verdict admit_limits(struct incoming *d)
     return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
 }
 
-/* A trace-only message does not reach the store, which would check the limits. */
+/* A trace-only message does not reach the append, which would check the account's and the stream's limits. */
 static enum verdict admit_traced_limits(struct incoming *d)
 {
-    return d->entry->trace_only ? admit_limits(d) : VERDICT_PASS;
+    if (!d->entry->trace_only || policy_skips(d))
+        return VERDICT_PASS;
+    enum verdict v = admit_quota(d, message_size(d->s->config.storage, d->subject, d->hdr, d->data));
+    return v == VERDICT_PASS ? admit_limits(d) : v;
 }
 
 /* A message that is committed without a sequence left for it would fail on every replica. */

@@ -40,7 +40,7 @@ struct trace {
     slice mapped;  /* the subject after the mappings of the first server */
     slice refusal; /* why the first server has refused the message */
     slice rule;
-    bool is_anonymous, has_import, is_dropped, is_for_server;
+    bool is_anonymous, has_import, is_dropped, is_for_server, has_denied_receiver;
     bool has_hidden_account;  /* The trace ends at an import without allow_trace. */
     size_t omitted;           /* bytes of the body that have made room for the headers of the trace */
     size_t sent;              /* the size of the traced message */
@@ -89,7 +89,9 @@ static void read_event(struct trace *t, slice e, bool is_first_server)
         t->takers++;
     } else if (is_type(e, "js")) {
         json_list_add(&t->stored, e);
-    } else if (is_type(e, "eg") && !has_error) {
+    } else if (is_type(e, "eg") && has_error) {
+        t->has_denied_receiver = true;
+    } else if (is_type(e, "eg")) {
         if (json_get_int(e, "kind") == KIND_CLIENT)
             t->takers++;
         else if (json_get(e, "hop").len > 0)
@@ -425,7 +427,8 @@ static slice notes_on(const struct trace *t, slice publish, bool was_delivered)
          SLICE_LIT("The trace goes on in another account only where its import or export has allow_trace.")},
         {outcome == NOT_TAKEN && t->has_import,
          SLICE_LIT("The message reaches the other account, but nothing takes it there.")},
-        {outcome == NOT_TAKEN && !t->has_import && !t->is_dropped && t->stored.count == 0,
+        {outcome == NOT_TAKEN && !t->has_import && !t->is_dropped && !t->has_denied_receiver &&
+             t->stored.count == 0,
          SLICE_LIT(
              "A trace shows a stream export only while the importing account has a matching subscriber. "
              "A receiver in another account needs an export and an import, and must subscribe to the subject "

@@ -89,7 +89,7 @@ const section = (title, list) => [
 function notesOn({ servers, mapped, outcome, omitted }, subject) {
     const events = servers.flatMap((server) => server.events),
         imports = events.filter(isImport),
-        isLost = outcome === 'not_taken' && mapped !== '' && !events.some(({ type }) => type === 'js');
+        isLost = outcome === 'not_taken' && mapped !== '' && !events.some(({ type, error }) => type === 'js' || error);
     return [
         omitted > 0 &&
             `The trace has left out ${omitted} bytes of the payload, so that its own headers fit into max_payload.`,
