@@ -298,7 +298,7 @@ def a_trace_says_only_what_it_knows_about_imports(p, count):
 
 
 def a_trace_agrees_with_a_publish(p, count):
-    serve(p, count)
+    ports = serve(p, count)
     cases = {"msgs": {"max_msgs": 1}, "bytes": {"max_bytes": 150}, "roomy": {"max_bytes": 300},
              "per": {"max_msgs_per_subject": 1, "discard_new_per_subject": True},
              "replaces": {"max_msgs": 1, "max_msgs_per_subject": 1}, "size": {"max_msg_size": 80}}
@@ -307,8 +307,9 @@ def a_trace_agrees_with_a_publish(p, count):
         (p.dir / "s.json").write_text(json.dumps({"subjects": [subject], "discard": "new", **limits}))
         p.run("stream", "add", name, "--config", "s.json", "--replicas", count)
         p.run("pub", "-J", subject, "x" * 80)
+        until(lambda: all(outcome(p, subject, "-s", f"127.0.0.1:{port}") != "not_taken" for port in ports))
         for body in "x" * 80, "x" * 81:
-            said = outcome(p, subject, body)
+            [said] = {outcome(p, subject, body, "-s", f"127.0.0.1:{port}") for port in ports}
             restricted = outcome(p, subject, body, *login("till")) if p.program == MIDGE else "unknown"
             happened = "refused" if attempt(p, "pub", "-J", subject, body).returncode else "taken"
             assert said == happened or (p.program == GO and said == "unknown"), (name, len(body), said)

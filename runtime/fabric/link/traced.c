@@ -40,6 +40,7 @@ static void begin_trace(struct traced *t, struct link *l, struct delivery *d, st
                                           .size = message_size(m),
                                           .dest = ask->dest,
                                           .only = ask->only,
+                                          .explains = ask->explains,
                                           .encoding = ask->encoding};
     t->on = t->tells = true;
     t->hdr = (struct codec_out){.grow = NULL};
