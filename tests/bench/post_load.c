@@ -106,7 +106,7 @@ int main(int argc, char **argv)
         errx(2, "usage: post-load NATS_PORT HTTP_PORT SECONDS");
     for (int turn = 0; turn < 2 * TURNS; turn++)
         sums[turn % 2] += rate(turn % 2 == 1, argv[1 + turn % 2], strtod(argv[3], NULL));
-    printf("NATS %.0f/s, HTTP %.0f/s, which is %.0f %%\n", sums[0] / TURNS, sums[1] / TURNS,
+    printf("NATS %.0f/s, HTTP %.0f/s, which is %.0f %%\n", sums[0] / (double)TURNS, sums[1] / (double)TURNS,
            100 * sums[1] / sums[0]);
     return 0;
 }
