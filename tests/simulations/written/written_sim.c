@@ -409,12 +409,19 @@ static void play_round(struct simulation *g)
         configure(g, "STREAM.UPDATE", draw(g, STREAMS), scaled);
         work(g, draw(g, 4), 2 * SECOND);
     }
+    const int64_t began = sched_now(g->w.sched);
     crash(g);
+    const int64_t healed = sched_now(g->w.sched);
     world_recover(&g->w);
     for (unsigned stream = 0; stream < STREAMS; stream++) {
         request(g, "STREAM.INFO", stream, "", "\"desired\"");
         check_stream(g, stream);
     }
+    /* TCP doubles its pauses, so a delivery from before a cut can arrive as long after it as it has lasted.
+     */
+    const int64_t arrived = healed + (healed - began) + SECOND;
+    if (sched_now(g->w.sched) < arrived)
+        world_pass_time(&g->w, arrived - sched_now(g->w.sched));
     for (unsigned id = 0; id < g->count; id++) {
         g->messages[id].confirmed &= g->risk_until == 0; /* A consumer that goes back forgets acks. */
         g->messages[id].is_over = g->messages[id].confirmed;
