@@ -178,10 +178,11 @@ def test_a_digest_in_lower_case(p):
 def test_a_short_command_leaves_no_pin(p):
     p.serve(JETSTREAM)
     p.run("stream", "add", "S")
-    p.run("pub", "-J", "S", "m", "--count", 2)
+    p.run("pub", "-J", "S", "m", "--count", 3)
     apply(p, "streams { S { consumers { C { priority_policy: pinned_client, priority_groups: [main] } } } }")
-    for command in ["next", "S", "C"], ["work", "S", "C", "--count", 1, "true"]:
-        p.run("consumer", *command)
+    for command, code in ((["next", "S", "C"], 0), (["work", "S", "C", "--count", 1, "true"], 0),
+                          (["next", "S", "C", "--translate", "false"], REFUSED)):
+        assert attempt(p, "consumer", *command).returncode == code
         assert not any(g.get("pinned_client_id") for g in p.json("consumer", "info", "S", "C")["priority_groups"])
 
 

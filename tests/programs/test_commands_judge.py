@@ -2,6 +2,7 @@
 """test_commands_judge.py BUILD: the numbers that a command announces are what the server then removes.
 
 With --all it tries 300 seeds instead of 40."""
+import calendar
 import collections
 import json
 import os
@@ -83,8 +84,8 @@ def judge_one_change(p, client, rng, name):
     elif m := re.search(r"max_bytes removes (?:at least )?([\d.]+) (\w+) of", said):
         least = float(m[1]) * UNITS[m[2]]
         assert gone_bytes >= least * 0.95 and (gone_bytes > 0) == (least > 0), context
-    elif m := re.search(r"removes at least (\d+) of", said):
-        assert gone >= int(m[1]), context
+    elif m := re.search(r"removes at least (\d+) of .* at most (\d+)", said):
+        assert int(m[1]) <= gone <= int(m[2]) * (1 + margin), context
     else:
         assert gone == 0, context
     if "keeps all its" in said:
@@ -104,13 +105,13 @@ def test_a_shorter_age_is_counted(p):
     client = Client(p.serve(JETSTREAM)[1])
     p.run("stream", "add", "S")
     p.run("pub", "-J", "S", "old", "--count", 4)
-    time.sleep(2)
+    time.sleep(3)
     p.run("pub", "-J", "S", "new", "--count", 3)
     assert "removes 0 of its 7" in attempt(p, "stream", "edit", "S", "--max-age", "1h", "--dry-run").stderr
-    # The age is chosen from the time that has passed, and again if the command was too slow for it.
-    young, said = time.monotonic(), ""
+    # The limit falls just after the last old message. It is chosen again if the command was too slow for that.
+    last_old = calendar.timegm(time.strptime(p.json("stream", "get", "S", 4)["time"][:19], "%Y-%m-%dT%H:%M:%S")) + 1
     for _ in range(20):
-        age = f"{int((time.monotonic() - young + 1.5) * 1000)}ms"
+        age = f"{int((time.time() - last_old) * 1000)}ms"
         said = attempt(p, "stream", "edit", "S", "--max-age", age, "--dry-run").stderr
         if "removes 4 of its 7" in said:
             break

@@ -408,12 +408,15 @@ static void run_ls(void)
 
 /* Prints a pulled message and acknowledges it as the flags say. The output is flushed before the ack, so a
  * failed write loses nothing. */
-static void print_and_ack(const struct nats_message *m, bool acks)
+static void print_and_ack(const struct puller *puller, const struct nats_message *m)
 {
+    const bool acks = !slice_eq_str(json_get_text(puller->config, "ack_policy"), "none");
     struct codec_ack_reply place = {.delivered = 0};
     slice payload = translate(m->subject, m->payload);
-    if (translate_has_failed())
+    if (translate_has_failed()) {
+        puller_close(puller);
         cli_fail(CLI_FAILED, "the message was not acknowledged");
+    }
     codec_ack_reply_read(m->reply, &place);
     if (flag_on("json")) {
         message_print_json(
@@ -451,7 +454,7 @@ static void run_next(void)
             cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(consumer_label()),
                      CLI_S(output_duration(puller.wait)));
         }
-        print_and_ack(&m, !slice_eq_str(json_get_text(puller.config, "ack_policy"), "none"));
+        print_and_ack(&puller, &m);
         cli_scope_end(outer);
     }
     puller_close(&puller);

@@ -143,18 +143,22 @@ static void add_limit_risks(struct risks *r, const struct config_changes *c, sli
                  messages, CLI_S(output_duration(age)));
     }
     if (is_lowered(c, "max_msgs_per_subject")) {
-        const long long least = subjects > 0 && each <= messages / subjects ? messages - each * subjects : 0;
+        /* It removes the most if one subject has all the messages but one of each other subject. */
+        const long long least = subjects > 0 && each <= messages / subjects ? messages - each * subjects : 0,
+                        at_most = excess(messages, api_sum(subjects > 0 ? subjects - 1 : 0, each));
         add_risk(
             r, RISK_REMOVES,
             "max_msgs_per_subject keeps only the last %lld of each subject, and removes at least %lld of its "
-            "%lld messages now",
-            each, least, messages);
-        count_removed(r, least);
+            "%lld messages now, and at most %lld",
+            each, least, messages, at_most);
+        count_removed(r, at_most);
     }
-    if (has_word(c->after, "retention", "interest") && !has_word(c->before, "retention", "interest"))
+    if (has_word(c->after, "retention", "interest") && !has_word(c->before, "retention", "interest")) {
         add_risk(r, RISK_REMOVES,
                  "interest retention removes those of its %lld messages that no consumer still needs",
                  messages);
+        count_removed(r, messages);
+    }
     if (json_get_int(c->after, "first_seq") > json_get_int(c->before, "first_seq"))
         add_risk(r, RISK_REMOVES, "the Go server removes the messages before a raised first_seq");
     if ((has_word(c->before, "discard", "new") && !has_word(c->after, "discard", "new") &&
