@@ -33,12 +33,15 @@ export class ApiError extends Error {
 /** @type {(error: unknown, ...codes: number[]) => boolean} */
 export const hasCode = (error, ...codes) => error instanceof ApiError && codes.includes(error.code);
 
+/** @type {(name: string) => boolean} whether a stream or consumer can have this name */
+export const isName = (name) => /^[^ \t\r\n\f.*>/\\]+$/.test(name);
+
 /**
  * Returns the name of a stream or consumer. Throws if it would be more than one token of an API subject.
  * @param {string | undefined} name
  */
 export function token(name) {
-    if (!name || /[ \t\r\n\f.*>/\\]/.test(name))
+    if (!name || !isName(name))
         throw new Error(
             name ? `"${name}" is not a name. A name has no spaces, and none of . * > / \\` : 'Enter a name.',
         );

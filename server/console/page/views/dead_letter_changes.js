@@ -1,6 +1,6 @@
 // Reads a dead letter's headers, and has the dialogs that redrive and discard dead letters and release keys.
 import { NoRespondersError } from '../nats/connection.js';
-import { ERRORS, hasCode, mapSome, token } from '../nats/jetstream.js';
+import { ERRORS, hasCode, isName, mapSome, token } from '../nats/jetstream.js';
 import { header } from '../nats/protocol.js';
 import { releaseEffects } from '../nats/risks.js';
 import { jobsOf } from '../nats/unfinished.js';
@@ -34,6 +34,7 @@ const STAYS =
  * @property {string} reason
  * @property {string} [detail]
  * @property {string} [deliveries]
+ * @property {boolean} isSourced its stream has copied it from another
  * @property {string} [sequence] that of the original
  * @property {string} [stored] when the original was stored
  */
@@ -61,6 +62,7 @@ export function deadLetterOf(storedIn, message) {
               reason,
               detail,
               deliveries,
+              isSourced: header(message, 'Nats-Stream-Source') !== undefined,
               sequence,
               stored,
           }
@@ -281,10 +283,13 @@ async function releaseHeld({ js }, endpoint, request) {
 
 /**
  * Returns the letters whose originals their consumers hold. A redrive delivers a held message also without its letter.
+ * Discarding a copy of a letter leaves the job to the letter itself.
  * @type {(context: Context, letters: DeadLetter[]) => Promise<Set<DeadLetter>>}
  */
 async function withHeldOriginals(context, letters) {
-    const groups = [...Map.groupBy(letters, ({ stream, consumer }) => `${stream} ${consumer}`).values()];
+    if ((await context.js.streamInfo(letters[0].storedIn)).config.mirror) return new Set();
+    const own = letters.filter(({ isSourced, stream, consumer }) => !isSourced && isName(stream) && isName(consumer));
+    const groups = [...Map.groupBy(own, ({ stream, consumer }) => `${stream} ${consumer}`).values()];
     const found = await mapSome(groups, async (group) => {
         const c = await context.js.consumerInfo(group[0].stream, group[0].consumer).catch((error) => {
             if (!hasCode(error, ERRORS.noConsumer, ERRORS.noStream)) throw error;

@@ -132,6 +132,19 @@ export default {
         await holds(site, 'JOBS', 1);
     },
 
+    async 'deleting the copy of a letter, or an odd one, releases nothing'(user, site) {
+        await site.run(`${QUEUE} && midge stream add COPY --source DEAD && midge pub -Jq jobs.a m &&
+            midge consumer add JOBS w --dead-letter dead.w --order-by subject --stop-key true && midge consumer next JOBS w --term`);
+        await holds(site, 'COPY', 1);
+        await site.put('dead.odd', 'x', { 'Midge-Dead-Letter-Stream': 'no.name', 'Midge-Dead-Letter-Consumer': 'w' });
+        for (const [stream, seq] of [['COPY', '1'], ['DEAD', '2']]) {
+            await user.go('message', { stream, seq });
+            await user.click('Delete message');
+            await user.commit('Discard', 'was discarded');
+        }
+        assert.equal((await site.info('JOBS', 'w')).midge_dead_letter.held, 1);
+    },
+
     async 'a double click sends one message'(user, site) {
         await site.run('midge stream add S');
         await user.fill({ to: 'S', mode: 'stream' });

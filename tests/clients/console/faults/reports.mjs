@@ -108,6 +108,19 @@ export default {
         await user.sees(/JOBS \/ w.*Message 1 was delivered 29 times without an ack, last to packer-7/, '.problems');
     },
 
+    async 'the overview names the worker that hangs when nobody reads'(user, site) {
+        await site.run(`${QUEUE} && midge consumer add JOBS w --wait 200ms && midge pub -Jq jobs.a m`);
+        await site.take('JOBS', 'w');
+        await user.go('consumer', { stream: 'JOBS', consumer: 'w' });
+        await user.sees('waits for a worker', 'tbody');
+        // The reply is rewritten, because the real problem takes a minute to begin.
+        await user.rewriteReplies((_, reply) => ({
+            ...reply, consumers: reply.consumers?.map?.((c) => ({ ...c, midge_problems: [{ name: 'consumer_unread', severity: 'warning', text: 'has no reader', advice: '' }] })),
+        }));
+        await user.go('overview');
+        await user.sees('Message 1 was delivered 1 time without an ack, last to packer-7', '.problems');
+    },
+
     async 'dead letters are counted on many subjects, or are unknown'(user, site) {
         await site.run(`midge stream add DEAD --subjects 'dead.>' && midge stream add S && midge pub -Jq S m`);
         for (let i = 0; i < 25; i++)
@@ -165,6 +178,26 @@ export default {
         await user.click('Send');
         await user.sees('may have carried it out all the same');
         await user.sees('not connected', '.live');
+    },
+
+    async 'a watch is not live without a connection'(user, site) {
+        await site.run('midge kv add b');
+        await user.go('bucket', { bucket: 'b', tab: 'watch' });
+        await user.lists('.live .badge', ['live']);
+        site.link.cut();
+        await user.lists('.live .badge', ['not connected']);
+    },
+
+    async 'a source that gets a transform, or cannot be read, is announced'(user, site) {
+        await site.run(`midge stream add SITE --subjects 'invoice.>' && midge stream add ALL --source SITE && midge pub -Jq invoice.new m --count 3`);
+        await holds(site, 'ALL', 3);
+        const { config } = await site.call('STREAM.INFO.ALL');
+        await user.go('stream', { stream: 'ALL' });
+        await user.click('Edit');
+        await user.fill({ json: JSON.stringify({ ...config, sources: [{ name: 'SITE', subject_transforms: [{ src: 'invoice.>', dest: 'one.invoice.>' }] }] }) });
+        await user.sees('copy up to 3 messages of SITE a second time', 'dialog');
+        await user.fill({ json: JSON.stringify({ ...config, sources: [...config.sources, { name: 'FAR', external: { api: '$JS.far.API' } }] }) });
+        await user.sees('FAR cannot be read. If it is a work queue', 'dialog');
     },
 
     async 'a subscription keeps what arrives while a message is open'(user, site) {
