@@ -53,9 +53,12 @@ midge_client_test(js_console_decoders node tests/clients/console/decoders.mjs)
 midge_client_test(js_console_mending node tests/clients/console/mending.mjs)
 midge_client_test(js_console_judge node tests/clients/console/judge.mjs)
 midge_client_test(js_console_faults node tests/clients/console/faults.mjs)
+midge_client_test(js_console_cluster node tests/clients/console/cluster.mjs)
+midge_client_test(js_console_firefox node tests/clients/console/firefox.mjs)
 midge_client_test(js_console_full node tests/clients/console/full.mjs)
 set_tests_properties(client_js_console_full client_js_console_faults PROPERTIES TIMEOUT 1800)
-set_tests_properties(client_js_console client_js_console_decoders client_js_console_mending client_js_console_judge client_js_monitoring
+set_tests_properties(client_js_console client_js_console_decoders client_js_console_mending client_js_console_judge
+    client_js_console_cluster client_js_console_firefox client_js_monitoring
     client_js_dashboard client_js_grants PROPERTIES TIMEOUT 600)
 
 # Eclipse Paho has no file for pkg-config.

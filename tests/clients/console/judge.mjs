@@ -6,6 +6,7 @@ import { JetStream } from '../../../server/console/page/nats/jetstream.js';
 import { countAged, streamRisks } from '../../../server/console/page/nats/risks.js';
 import { Peer, runAll, sleep } from '../peer.mjs';
 import { expectWarnings, PLAIN_ERASE } from '../warnings.mjs';
+import { shell } from './shell.mjs';
 
 const [ROUNDS = 150, SEED = 1] = process.argv.slice(2).map(Number);
 const HOUR = 3600e9;
@@ -57,6 +58,16 @@ async function ages(js, nc) {
     assert.match(streamRisks(info, { max_age: limit }, new Map(), 7)[0].text, /That is 7 of its 12 messages now/);
 }
 
+async function aRestartKeepsTheExcess(js, nc, peer) {
+    const { config } = await js.call('STREAM.CREATE.FULL', { name: 'FULL', discard: 'new' });
+    await Promise.all(Array.from({ length: 9 }, () => nc.request('FULL', 'x', { timeout: 60000 })));
+    await js.call('STREAM.UPDATE.FULL', { ...config, max_msgs: 3, max_bytes: 100 });
+    await nc.close();
+    await peer.stop();
+    await peer.restart();
+    assert.equal(JSON.parse(await shell(peer, 'midge health --wait 60s >/dev/null; midge stream info FULL --json')).state.messages, 9);
+}
+
 expectWarnings({ '*': [PLAIN_ERASE, /^Problem (stream_full|publishes_refused):/] });
 
 await runAll({
@@ -66,7 +77,7 @@ await runAll({
         for (let i = 0; i < ROUNDS; i++)
             await round(js, nc, `S${i}`);
         await ages(js, nc);
-        await nc.close();
+        await aRestartKeepsTheExcess(js, nc, peer);
         return peer;
     },
 }, 500000);

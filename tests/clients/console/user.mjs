@@ -5,12 +5,12 @@
 // The functions that tab.run gets are evaluated in the page, which defines these names:
 /* global addEventListener, DataTransfer, document, location, window */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
-import { promisify } from 'node:util';
+import { join } from 'node:path';
 import { Tab } from '../chromium.mjs';
 import { sleep } from '../peer.mjs';
+
+export { shell } from './shell.mjs';
 
 const PATIENCE_MS = Number(process.env.PATIENCE_MS ?? 60000);
 
@@ -25,16 +25,6 @@ export async function soon(what, check) {
         }
         await sleep(pause);
     }
-}
-
-// Runs a line in a shell that finds `midge`, against this server. Returns what it has printed.
-export async function shell(peer, line, env = {}) {
-    const running = promisify(execFile)('sh', ['-c', line], {
-        cwd: peer.folder, maxBuffer: 1 << 26,
-        env: { PATH: `${dirname(resolve(process.env.SERVER_UNDER_TEST))}:${process.env.PATH}`, HOME: peer.folder, NATS_URL: `127.0.0.1:${peer.port}`, NATS_TIMEOUT: '60s', ...env },
-    });
-    running.child.stdin.end();
-    return (await running).stdout;
 }
 
 // Runs in the page. Returns each box whose content is too wide, with its widths and the first elements that stick out.
