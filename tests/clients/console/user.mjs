@@ -154,6 +154,7 @@ export class User {
 
     // Sends a form, waits for its report, and passes its command on. With `name`, the form must insist on that name.
     async commit(verb, report, name) {
+        await this.sees(verb, '.actions.end .primary'); // Some dialogs open only after a request.
         const form = (await this.texts('dialog')).length > 0 ? 'dialog' : 'main form';
         const isBlocked = () => this.tab.run((f) => document.querySelector(`${f} .actions.end .primary`).disabled, form);
         await this.#counted();
