@@ -113,7 +113,7 @@ interface Job {
     deliveries: number;
     since?: string;
     /** The console adds the connection's `name`. */
-    worker?: { server: string; cid: number; name?: string };
+    worker?: { server: string; server_id_prefix?: string; cid: number; name?: string };
 }
 
 interface ConsumerInfo {

@@ -62,15 +62,16 @@ export async function awaitedJob(context, c) {
 export function workerNames({ nc }) {
     /** @type {Map<string, Promise<string | undefined>>} */
     const names = new Map();
-    /** @param {NonNullable<Job['worker']>} worker */
-    const find = async ({ server, cid }) =>
+    /** @param {NonNullable<Job['worker']>} worker A server that has restarted gives the same IDs to other connections. */
+    const find = async ({ server, server_id_prefix: prefix = '', cid }) =>
         (await nc.gather(CONNECTIONS, encode(stringify({ cid }))))
             .map(({ data }) => parseObject(decode(data)))
-            .find((reply) => reply?.server?.name === server)?.data?.connections?.[0]?.name;
+            .find((reply) => reply?.server?.name === server && reply.server.id.startsWith(prefix))?.data
+            ?.connections?.[0]?.name;
     return async (job) => {
         const { worker } = job;
         if (worker === undefined || !nc.may(CONNECTIONS)) return job;
-        const key = `${worker.server} ${worker.cid}`;
+        const key = `${worker.server} ${worker.server_id_prefix} ${worker.cid}`;
         if (!names.has(key))
             names.set(
                 key,
