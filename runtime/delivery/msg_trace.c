@@ -98,7 +98,7 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
         codec_json_put_string(&w, "sub", t->subscriber != NULL ? t->subscription : sub_subject(sub));
         put_if_not_empty(&w, "queue", sub_queue(sub));
     }
-    if (delivery_kind(sub) == DELIVERY_MQTT)
+    if (t->start.explains && delivery_kind(sub) == DELIVERY_MQTT)
         codec_json_put_bool(&w, "midge_mqtt", true);
     if (error != NULL)
         codec_json_put_string(&w, "error", slice_str(error));

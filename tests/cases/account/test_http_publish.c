@@ -194,6 +194,21 @@ static void test_a_reload_reaches_a_kept_connection(void)
     finish();
 }
 
+static void test_a_reload_changes_headers_and_stamps(void)
+{
+    begin(LISTEN JETSTREAM HTTP("") USERS("", ""));
+    struct sim_client *c = sim_peer_new(server, SIM_HTTP_PORT);
+    sim_http_send(c, "/s.a", AS_U "X-Event: a\r\n", "x");
+    CU_ASSERT_EQUAL(next_status(c), 200);
+    CU_ASSERT_STRING_EQUAL(published(), "s.a x");
+    CU_ASSERT(sim_server_reload(server, LISTEN JETSTREAM HTTP("http_publish_headers: [X-Event]")
+                                            USERS("stamp_publisher: s.a", "")));
+    sim_http_send(c, "/s.a", AS_U "X-Event: a\r\n", "x");
+    CU_ASSERT_EQUAL(next_status(c), 200);
+    CU_ASSERT_STRING_EQUAL(published(), "s.a NATS/1.0\r\nX-Event: a\r\nMidge-Publisher: u\r\n\r\nx");
+    finish();
+}
+
 static void test_chunks_and_continue(void)
 {
     begin(LISTEN JETSTREAM HTTP("") "max_payload: 1000\n" USERS("", ""));
@@ -442,6 +457,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_subscribers_reply_is_no_puback),
     UNIT_TEST(test_each_request_on_a_connection_has_its_own_login),
     UNIT_TEST(test_a_reload_reaches_a_kept_connection),
+    UNIT_TEST(test_a_reload_changes_headers_and_stamps),
     UNIT_TEST(test_chunks_and_continue),
     UNIT_TEST(test_slow_and_endless_requests_end),
     UNIT_TEST(test_only_listed_pages_publish),

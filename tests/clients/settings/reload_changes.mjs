@@ -87,6 +87,9 @@ export function changesOf(site) {
         max_memory: 1 << 24, max_store: 1 << 29, max_streams: 50, max_consumers: 50, max_ack_pending: 50000, mem_max_stream_bytes: 1 << 20,
         disk_max_stream_bytes: 1 << 28, max_bytes_required: true, cluster_traffic: 'owner',
     });
+    add('Top level', ALL, '', { stamp_publisher: ['stamped.>'] });
+    add('accounts.NAME', ALL, 'accounts.A', { stamp_publisher: ['probe'] });
+    add('websocket', LEAF, 'websocket', { http_publish_headers: ['X-Event'] });
     add('accounts.NAME.msg_trace', ALL, 'accounts.A.msg_trace', { dest: 'traces', sampling: (block) => Object.assign(block, { dest: 'traces', sampling: 50 }) });
 
     add('oidc.issuers', LEAF, issuer, { issuer: `${ISSUER}/other` }, 'keys');
