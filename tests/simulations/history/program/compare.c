@@ -22,7 +22,7 @@ static const char *const uncompared[] = {
     "/mirror", "/sources", "/*[0-9]/mirror", "/*[0-9]/sources", "*/midge_tier", "*/state/consumer_count",
     "*/midge_dead_letter/stored", "*/midge_dead_letter/failures", "*/midge_dead_letter/error", "*/midge_problem",
     "*/midge_dead_letter/no_redrive_since", "*/midge_dead_letter/evicted", "*/state/midge_refused_copies",
-    "*/midge_replies", "*/midge_runs", "*/midge_problems", "*/midge_stuck",
+    "*/midge_replies", "*/midge_runs", "*/midge_problems", "*/midge_stuck", "*/midge_missed",
     /* How far a consumer has read past messages that it does not deliver. */
     "*/delivered/stream_seq", "*/ack_floor/stream_seq", "*/reset_seq", "*/midge_ordering", "*/midge_blocked_keys",
     /* The bytes of a torn record are reported as lost, although it was never acknowledged. */

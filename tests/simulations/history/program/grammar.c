@@ -400,6 +400,9 @@ const struct production program_grammar[] = {
     {"setting", 70, "wide", SEVEN(SEVEN("'k%':'',"))},
     {"setting", 70, "keys", "~order,(||'midge.max_pending_per_key':'2'),(|'midge.pin':'true'|'midge.look_ahead':'(1|4)')"},
     {"setting", 80, "dead", "'midge.dead_letter':'d.(x|x|{{key}})',&dead_setting"},
+    {"setting", 20, "", "'midge.backoff':'~waits'"},
+    {"waits", 1, "", "(1h|1h,2h)"},
+    {"waits", 3, "timers", "(45s|45s,1h)"},
     {"dead_setting", 35, "keys", "~order,'midge.stop_key':'true'"},
     {"dead_setting", 35, "timers", "'midge.expire_after':'(42s|102s)'"},
     {"order", 1, "", "'midge.order_by':'(subject|token:2|token:2,3|header:Key)'"},
@@ -461,7 +464,7 @@ const struct production program_grammar[] = {
     {"bad_consumer", 1, "", "('ack_policy':'x'|'opt_start_seq':3|'max_waiting':-1|'flow_control':true|'max_batch':-1)"},
     {"bad_consumer", 1, "", "('filter_subjects':['s.>','s.a.x']|'deliver_subject':'a.*'|'priority_groups':['a b'])"},
     {"bad_consumer", 1, "", "('direct':true|'sourcing':true,'max_batch':-1,'max_waiting':-1|'num_replicas':-1|'sample_freq':'x')"},
-    {"bad_consumer", 1, "", "'metadata':{'midge.(order_by|look_ahead|dead_letter|stop_key|expire_after|x)':'*'}"},
+    {"bad_consumer", 1, "", "'metadata':{'midge.(order_by|look_ahead|dead_letter|stop_key|expire_after|backoff|x)':'*'}"},
     {"bad_header", 1, "", "'Nats-(TTL|Rollup|Incr|Schedule|Schedule-Next|Scheduler|Expected-Last-Sequence)':'x'"},
     {"bad_header", 1, "", "'Nats-Schedule':'@daily','Nats-Schedule-(Target|Source|TTL|Rollup|Time-Zone)':'*'"},
 
