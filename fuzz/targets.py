@@ -14,8 +14,8 @@ from pathlib import Path
 
 Table = dict[str, list[str]]
 
-# A function that a source exports. The project's format starts its definition in the first column.
-EXPORTED = re.compile(r"^(?!static|typedef)[a-z][\w *]*[ *](\w+)\(", re.MULTILINE)
+# A function or table that a source exports. The project's format starts its definition in the first column.
+EXPORTED = re.compile(r"^(?!static|typedef)[a-z][\w *]*[ *](\w+)(?:\(|\[\] =)", re.MULTILINE)
 # A line of libFuzzer's -print_coverage.
 FUNCTION = re.compile(r"^(?:UN)?COVERED_FUNC: hits: \d+ edges: (\d+)/(\d+) \S+ (\S+):\d+$", re.MULTILINE)
 
