@@ -323,12 +323,22 @@ ON_BOTH(a_circle_of_push_consumers_ends)
 
 #define DIRECT ",'allow_direct':true"
 
-/* Returns how many of 40 gets have that text in their reply. */
+/* A replica of the origin serves all clients of its own server. So a cluster gets one more server, without a
+ * replica, whose clients reach the mirror too. */
+static void add_server_for_gets(void)
+{
+    if (rig.count == 1)
+        return;
+    rig_grow(&rig);
+    NEED(rig_await_monitor(&rig, rig.count - 1, "HEALTHZ", json("'status':'ok'")));
+}
+
+/* Returns how many of 40 gets through the last server have that text in their reply. */
 static unsigned replies_with(const char *subject, const char *body, const char *text)
 {
     unsigned count = 0;
     for (unsigned i = 0; i < 40; i++)
-        count += strstr(rig_request(&rig, i % rig.count, false, text_of(API "DIRECT.GET.%s", subject),
+        count += strstr(rig_request(&rig, rig.count - 1, false, text_of(API "DIRECT.GET.%s", subject),
                                     json(body), RIG_SECOND),
                         text) != NULL;
     return count;
@@ -340,6 +350,7 @@ ON_BOTH(a_mirror_serves_nothing_that_its_origin_has_removed)
     for (char key = 'a'; key <= 'c'; key++)
         publish(text_of("s.%c", key), 1);
     mirror("M", "S", DIRECT ",'mirror_direct':true");
+    add_server_for_gets();
     NEED(settles_at("M", 3));
     NEED(replies_with("S.s.a", "", "Nats-Stream: M") > 0);
     NEED(says(API "STREAM.PURGE.S", "{'filter':'s.a'}", "success"));
