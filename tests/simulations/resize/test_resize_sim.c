@@ -59,7 +59,7 @@ static void forgotten_acks_are_found(void)
 /* Only about one seed in 150 finds the next bug, so its search begins at one that is known to. */
 static const char *from_finding_seed(uint64_t seed, FILE *log)
 {
-    enum { FINDING_SEED = 148 };
+    enum { FINDING_SEED = 1037 };
     return resize_sim(FINDING_SEED - 1 + seed, log);
 }
 
