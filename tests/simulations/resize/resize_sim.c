@@ -14,7 +14,8 @@
 
 #define STREAM_INFO   "$JS.API.STREAM.INFO.S"
 #define CONSUMER_INFO "$JS.API.CONSUMER.INFO.S.w"
-#define COMMIT_INDEX  "/data/jetstream/SYS/_js_/_meta_/commit.idx"
+#define GROUPS        "/data/jetstream/SYS/_js_"
+#define COMMIT_INDEX  GROUPS "/_meta_/commit.idx"
 #define TIMEOUT       (300 * RIG_MS) /* short, so that changes overlap */
 #define CALM          (120 * RIG_SECOND)
 
@@ -209,29 +210,10 @@ static void cut_power(unsigned server, const struct byte_buf *earlier)
         violation("the commit index of s%u cannot be set back", server + 1);
 }
 
-/* The leader loses power just after a change has begun, and gets publishes as soon as it is back. If the
- * others are killed too, it runs for a while with the assignments from its own disk. */
-static void cut_power_in_a_change(void)
+/* Starts the leader after its power cut, and sends it publishes at once. If the others are killed first, it
+ * runs for a while with the assignments from its own disk. */
+static void return_after_power_cut(unsigned leader, bool is_alone)
 {
-    if (g.single && below(2) == 0) { /* A stream with one replica has no log that could protect it. */
-        events_end(&g.site);
-        rig_run(&g.rig, 5 * RIG_SECOND);
-        scale("$JS.API.STREAM.UPDATE.S", 1);
-        rig_run(&g.rig, 3 * RIG_SECOND);
-    }
-    unsigned leader = find_leader();
-    bool is_alone = fault_below(2) == 0;
-    struct byte_buf commit = {0};
-    if (site_is_up(&g.site, leader)) /* Without the file, `commit` stays empty. */
-        (void)files_read(volume_disk(g.rig.servers[leader]), COMMIT_INDEX, 64, &commit);
-    if (below(2) == 0)
-        scale("$JS.API.STREAM.UPDATE.S", 2 + below(4));
-    else if (site_is_up(&g.site, leader))
-        (void)event_apply(&g.site,
-                          (struct event){below(2) == 0 ? EVENT_MOVE : EVENT_REPLACE_PEER, leader, "S", 3});
-    rig_run(&g.rig, (int64_t)fault_below(fault_below(4) == 0 ? 30 : 1500) * RIG_MS);
-    cut_power(leader, &commit);
-    buf_free(&commit);
     for (unsigned i = 1; is_alone && i < SERVERS; i++)
         end_server((leader + i) % SERVERS, EVENT_BIT(EVENT_KILL));
     site_start(&g.site, leader);
@@ -253,6 +235,73 @@ static void cut_power_in_a_change(void)
     rig_run(&g.rig, 5 * RIG_SECOND);
     publish();
     site_start(&g.site, leader);
+}
+
+/* A stream with one replica has no log that could protect it. */
+static void shrink_to_one(void)
+{
+    events_end(&g.site);
+    rig_run(&g.rig, 5 * RIG_SECOND);
+    scale("$JS.API.STREAM.UPDATE.S", 1);
+    rig_run(&g.rig, 3 * RIG_SECOND);
+}
+
+/* The result is empty if the server is down, or lacks the file. */
+static struct byte_buf read_commit_index(unsigned server)
+{
+    struct byte_buf commit = {0};
+    if (site_is_up(&g.site, server))
+        (void)files_read(volume_disk(g.rig.servers[server]), COMMIT_INDEX, 64, &commit);
+    return commit;
+}
+
+/* The leader loses power just after a change has begun. */
+static void cut_power_in_a_change(void)
+{
+    if (g.single && below(2) == 0)
+        shrink_to_one();
+    unsigned leader = find_leader();
+    bool is_alone = fault_below(2) == 0;
+    struct byte_buf commit = read_commit_index(leader);
+    if (below(2) == 0)
+        scale("$JS.API.STREAM.UPDATE.S", 2 + below(4));
+    else if (site_is_up(&g.site, leader))
+        (void)event_apply(&g.site,
+                          (struct event){below(2) == 0 ? EVENT_MOVE : EVENT_REPLACE_PEER, leader, "S", 3});
+    rig_run(&g.rig, (int64_t)fault_below(fault_below(4) == 0 ? 30 : 1500) * RIG_MS);
+    cut_power(leader, &commit);
+    buf_free(&commit);
+    return_after_power_cut(leader, is_alone);
+}
+
+static bool has_consumer_log(unsigned server)
+{
+    struct files_list groups = {0};
+    bool found = false;
+    if (files_list_dir(volume_disk(g.rig.servers[server]), GROUPS, &groups) != STORE_OK)
+        return false;
+    for (size_t i = 0; i < groups.count; i++)
+        found |= strncmp(groups.names[i], "C-", 2) == 0;
+    files_free_list(&groups);
+    return found;
+}
+
+/* A stream with one replica is moved, and its server loses power just after the consumer has founded a Raft
+ * group. The server's table may then lack that group. */
+static void cut_power_in_a_founding(void)
+{
+    shrink_to_one();
+    for (unsigned i = 0; i < BURST; i++)
+        publish();
+    unsigned leader = find_leader();
+    struct byte_buf commit = read_commit_index(leader);
+    (void)event_apply(&g.site, (struct event){EVENT_MOVE, leader, "S", 3});
+    for (int64_t end = now() + 5 * RIG_SECOND; now() < end && !has_consumer_log(leader);)
+        rig_run(&g.rig, 5 * RIG_MS);
+    rig_run(&g.rig, (int64_t)fault_below(30) * RIG_MS);
+    cut_power(leader, &commit);
+    buf_free(&commit);
+    return_after_power_cut(leader, false);
 }
 
 /* The leader's fsyncs fail and drop their pages, while clients go on. It may end before the disk works. */
@@ -428,10 +477,12 @@ static void change_beside_a_dead_replica(void)
     }
 }
 
-const char *resize_sim(uint64_t seed, FILE *log)
+/* ---- runs ---- */
+
+static void begin(uint64_t seed, FILE *log, bool single)
 {
     static const char *const retentions[] = {"workqueue", "limits", "workqueue", "interest"};
-    g = (struct game){.log = log, .retention = retentions[seed % 4], .single = seed % 3 != 0};
+    g = (struct game){.log = log, .retention = retentions[seed % 4], .single = single};
     rig_open(&g.rig, seed, SERVERS, "");
     sim_server_log(g.rig.servers[0], log);
     rig_site(&g.rig, &g.site, log);
@@ -439,11 +490,29 @@ const char *resize_sim(uint64_t seed, FILE *log)
     g.site.changed = reset_links_at_times;
     await(is_created, "the stream");
     await(has_consumer, "the consumer");
+}
+
+static const char *finish(void)
+{
+    rig_close(&g.rig);
+    return g.violation[0] != '\0' ? g.violation : NULL;
+}
+
+const char *resize_sim(uint64_t seed, FILE *log)
+{
+    begin(seed, log, seed % 3 != 0);
     for (unsigned i = 0; i < STEPS && g.violation[0] == '\0'; i++)
         step();
     check();
     if (g.violation[0] == '\0')
         change_beside_a_dead_replica();
-    rig_close(&g.rig);
-    return g.violation[0] != '\0' ? g.violation : NULL;
+    return finish();
+}
+
+const char *resize_sim_founding(uint64_t seed, FILE *log)
+{
+    begin(seed, log, true);
+    cut_power_in_a_founding();
+    check();
+    return finish();
 }

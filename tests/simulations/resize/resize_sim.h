@@ -15,5 +15,7 @@
 
 /* Plays one seed. Returns the violation, or NULL. */
 sim_run_fn resize_sim;
+/* Does the same with a short run, whose only fault is a power cut just after the consumer founds a group. */
+sim_run_fn resize_sim_founding;
 
 #endif

@@ -56,16 +56,10 @@ static void forgotten_acks_are_found(void)
     CU_ASSERT(sim_seeds_find_bug(&bug, ACKS_FORGOTTEN, SEARCHED_SEEDS, resize_sim));
 }
 
-/* Only about one seed in 150 finds the next bug, so its search begins at one that is known to. */
-static const char *from_finding_seed(uint64_t seed, FILE *log)
-{
-    enum { FINDING_SEED = 1037 };
-    return resize_sim(FINDING_SEED - 1 + seed, log);
-}
-
+/* Only about one seed in 150 of the full simulation finds this bug, and one in ten of the short run. */
 static void a_stream_that_runs_past_its_log_is_found(void)
 {
-    CU_ASSERT(sim_seeds_find_bug(&bug, OLD_ASSIGNMENT, SEARCHED_SEEDS, from_finding_seed));
+    CU_ASSERT(sim_seeds_find_bug(&bug, OLD_ASSIGNMENT, SEARCHED_SEEDS, resize_sim_founding));
 }
 
 static const struct unit_test tests[] = {
