@@ -18,7 +18,7 @@ enum { SPACE, DATA, LIMITS };
 
 /* The sizes are 0 for a resource without a limit. They do not change after the start. */
 static struct limit {
-    int resource;
+    uint8_t resource; /* It converts to the enum of glibc and to the int of musl. */
     rlim_t given, lowered;
 } limits[LIMITS] = {[SPACE] = {.resource = RLIMIT_AS}, [DATA] = {.resource = RLIMIT_DATA}};
 
