@@ -3,6 +3,7 @@
  * promises that no job gets lost. */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "jetstream/consumer/missed_undo.h"
 #include "store/repair.h"
 
 #define LOG_APART      (60 * NS_PER_SECOND)
@@ -71,13 +72,41 @@ static bool is_unfinished(const struct consumer *c, uint64_t seq)
            (keeps_interest(c) && redeliveries_of(c, seq) > 0);
 }
 
+/* The report of a removal can follow the rollback that has undone it. */
+static bool is_missed(const struct consumer *c, uint64_t seq)
+{
+    slice subject;
+    return counts_removals(c) && is_unfinished(c, seq) &&
+           (c->stream->lost_from == 0 || store_subject_at(c->stream->store, seq, &subject) != STORE_OK);
+}
+
+bool missed_includes(const struct consumer *c, uint64_t seq)
+{
+    return c->stream->evicted && is_missed(c, seq) && !is_replaced_value(c);
+}
+
+void missed_take_back(struct consumer *c, uint64_t messages)
+{
+    struct missed *m = &c->missed;
+    const uint64_t first = store_trusted_first(c->stream->store);
+    m->count -= messages < m->count ? messages : m->count;
+    m->without_letter -= messages < m->without_letter ? messages : m->without_letter;
+    if (first > 0 && m->through >= first)
+        m->through = first - 1;
+    if (m->count == 0)
+        m->lost_at = 0;
+}
+
 void missed_note_removal(struct consumer *c, uint64_t seq, int64_t now)
 {
-    if (!counts_removals(c) || !is_unfinished(c, seq))
+    if (!is_missed(c, seq))
         return;
+    const uint64_t before = c->missed.count;
     if (seq > c->missed.through && seq < store_trusted_first(c->stream->store))
         c->missed.through = seq;
     int level = count(c, 1, keeps_interest(c) || !is_in_first_attempt(c, seq), now);
+    if (seq >= c->next)
+        undo_note_missed(c, c->missed.count - before);
     if (level > 0)
         consumer_log(c, level,
                      "has lost message %llu to a limit of its stream, " NO_DEAD_LETTER " (%llu so far)",
@@ -103,7 +132,10 @@ void missed_note_overtaking(struct consumer *c, int64_t now)
     if (messages == 0)
         return;
     c->missed.through = first - 1;
+    const uint64_t before = c->missed.count;
     int level = count(c, messages, true, now);
+    if (c->stream->evicted) /* What a new leader finds missing is durable. */
+        undo_note_missed(c, c->missed.count - before);
     if (level > 0)
         consumer_log(c, level,
                      "had not read sequences %llu to %llu, which its stream has removed " NO_DEAD_LETTER,

@@ -6,6 +6,7 @@
  */
 #include "jetstream/consumer/consumer_private.h"
 
+#include "jetstream/consumer/missed_undo.h"
 #include "store/absence.h"
 #include "store/tail.h"
 
@@ -15,6 +16,7 @@ struct undo_record {
     struct consumer_tracked message;
     size_t size; /* with the message's remarks, which follow */
     bool is_acknowledged;
+    bool is_missed; /* The count of missed messages includes it. */
 };
 
 static struct undo_record record_at(const struct consumer *c, size_t offset)
@@ -43,6 +45,7 @@ struct undo_position {
     uint64_t mark, next;
     /* The number of the stream's sequences that have no message. Only a rollback lowers it. */
     uint64_t removed;
+    uint64_t missed; /* how many of the undelivered messages were counted as missed */
 };
 
 static uint64_t removed_count(const struct consumer *c)
@@ -70,7 +73,7 @@ static uint64_t trim_positions(struct consumer *c, uint64_t durable)
     return 0;
 }
 
-void undo_note_position(struct consumer *c)
+static void note_position(struct consumer *c, uint64_t missed)
 {
     struct byte_buf *b = &c->undo_positions;
     struct undo_position last = {0};
@@ -82,9 +85,37 @@ void undo_note_position(struct consumer *c)
         memcpy(&last, b->ptr + b->len - sizeof last, sizeof last);
     /* A new filter applies from the stored cursor on, however far the consumer has looked beyond it. */
     uint64_t next = stored_cursor(c) < c->next ? stored_cursor(c) : c->next;
-    if (last.next == next)
+    if (last.next == next) {
         b->len -= sizeof last;
-    buf_bytes(b, &(struct undo_position){p.written, next, removed_count(c)}, sizeof last);
+        missed += last.missed;
+    }
+    buf_bytes(b, &(struct undo_position){p.written, next, removed_count(c), missed}, sizeof last);
+}
+
+void undo_note_position(struct consumer *c)
+{
+    note_position(c, 0);
+}
+
+void undo_note_missed(struct consumer *c, uint64_t messages)
+{
+    if (messages > 0)
+        note_position(c, messages);
+}
+
+/* Returns how many undelivered messages that count as missed a rollback has restored. A record can also cover
+ * durable removals, so the result is at most the number of messages that the stream has got back. */
+static uint64_t missed_and_restored(const struct consumer *c)
+{
+    const uint64_t removed = removed_count(c);
+    uint64_t restored = 0;
+    struct undo_position r;
+    for (size_t at = 0; at < c->undo_positions.len; at += sizeof r) {
+        memcpy(&r, c->undo_positions.ptr + at, sizeof r);
+        if (r.removed > removed)
+            restored = restored + r.missed < r.removed - removed ? restored + r.missed : r.removed - removed;
+    }
+    return restored;
 }
 
 /* Returns the lower position, where 0 stands for none. */
@@ -208,7 +239,7 @@ void undo_note(struct consumer *c, uint64_t seq)
             remark_write(&remarks, &one);
     }
     const struct undo_record r = {p.written, consumer_state_tracked(state_of(c), seq), sizeof r + remarks.len,
-                                  false};
+                                  false, missed_includes(c, seq)};
     if (buf_room(&c->undo, r.size) != NULL) {
         buf_bytes(&c->undo, &r, sizeof r);
         buf_slice(&c->undo, buf_view(&remarks));
@@ -231,10 +262,12 @@ static void restore_remarks(struct consumer *c, size_t at, int64_t now)
 void undo_removals(struct consumer *c, int64_t now)
 {
     bool complete = !c->undo.failed && !c->undo_positions.failed, any = false;
+    uint64_t not_missed = missed_and_restored(c);
     for (size_t at = 0; at < c->undo.len; at += record_at(c, at).size) {
         const struct consumer_tracked m = record_at(c, at).message;
         if (is_gone(c, m.sseq))
             continue;
+        not_missed += record_at(c, at).is_missed;
         if (record_at(c, at).is_acknowledged) {
             if (keeps_interest(c))
                 c->sink->settled(c->ctx, m.sseq);
@@ -245,6 +278,7 @@ void undo_removals(struct consumer *c, int64_t now)
         any = true;
     }
     buf_free(&c->undo);
+    missed_take_back(c, not_missed);
     uint64_t start = corrected_start(c);
     undo_position(c, start);
     if (c->begun.stream > state_of(c)->delivered.stream) /* The reply to the creation may still be due. */

@@ -430,11 +430,14 @@ static void report_removed(struct stream *s, int64_t now)
     bool many = m->many_gone, all_evicted = !m->some_requested;
     m->gone = (struct byte_buf){0};
     m->many_gone = m->some_requested = false;
-    while (!many && reader_left(&r) > 0) {
+    /* A bulk removal covers the queued ones. If a request has a part in it, the evictions are still reported
+     * singly, because consumers count them as missed. */
+    while ((!many || (!all_evicted && !gone.failed)) && reader_left(&r) > 0) {
         struct removal one = {take_u64(&r), now};
         s->view.evicted = take_u8(&r) != 0;
         s->view.removed_subject = take_bytes(&r, take_u32(&r));
-        filter_index_each(m->filters, s->view.removed_subject, notify_removed, &one);
+        if (!many || (s->view.evicted && one.seq != 0))
+            filter_index_each(m->filters, s->view.removed_subject, notify_removed, &one);
     }
     s->view.removed_subject = SLICE_EMPTY;
     buf_free(&gone);

@@ -166,11 +166,26 @@ static bool streams_differ(const struct stream_view *a, const struct stream_view
     return consumers_differ(a, b, a->consumers, f) || consumers_differ(a, b, b->consumers, f);
 }
 
+/* A script without a restart or a new leader can ask for this comparison with the setting "missed". */
+static bool missed_counts_differ(const struct stream_view *a, const struct stream_view *b, struct finding *f)
+{
+    JSON_EACH (c, a->consumers) {
+        snprintf(f->target, sizeof f->target, "%s.%s", a->name, c->key);
+        const struct json *expected = json_get(c, "midge_missed");
+        const struct json *found = json_get(json_get(b->consumers, c->key), "midge_missed");
+        if (expected != found && differ(expected, found, "/midge_missed", f))
+            return true;
+    }
+    return false;
+}
+
 bool views_differ(const struct world *reference, const struct world *subject, struct finding *f)
 {
     for (unsigned i = 0; i < STREAMS; i++) {
         if (((subject->run->scope & ~subject->run->excused) >> i & 1) != 0 &&
-            streams_differ(&reference->streams[i], &subject->streams[i], f))
+            (streams_differ(&reference->streams[i], &subject->streams[i], f) ||
+             (json_true_at(subject->settings, "missed") &&
+              missed_counts_differ(&reference->streams[i], &subject->streams[i], f))))
             return true;
     }
     return false;

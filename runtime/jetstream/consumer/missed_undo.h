@@ -1,0 +1,20 @@
+/* missed_undo.h: takes an eviction out of a consumer's count of missed messages if a failed write undoes it.
+ *
+ * missed.c keeps the count, and undo.c the removals that are not durable yet. All functions run on the
+ * stream's thread, and cannot fail. */
+#ifndef JETSTREAM_CONSUMER_MISSED_UNDO_H
+#define JETSTREAM_CONSUMER_MISSED_UNDO_H
+
+#include <stdint.h>
+
+struct consumer;
+
+/* Returns true if the count includes the removal that the stream is reporting. The consumer must not have
+ * forgotten the message yet. */
+bool missed_includes(const struct consumer *, uint64_t seq);
+/* Lowers the count by the messages that a rollback has restored. */
+void missed_take_back(struct consumer *, uint64_t messages);
+/* Notes that the count has risen by that many undelivered messages. */
+void undo_note_missed(struct consumer *, uint64_t messages);
+
+#endif
