@@ -157,7 +157,7 @@ static bool run_turns(struct lender *l)
         lender_record_turn(l, began, now);
         l->due = deadline_of(now, timeout_ms);
         if (wakeup_may_sleep(l->wakeup))
-            return l->due + MS > l->looks_at && timeout_ms != 0; /* Timers are exact to a millisecond. */
+            return l->due > l->looks_at - MS && timeout_ms != 0; /* Timers are exact to a millisecond. */
         if (now - began > LENDING_TURN_NS)
             break;
     }
