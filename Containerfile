@@ -1,6 +1,6 @@
 # Builds the image of midge from this source tree: `podman build --no-cache -t midge .`, or `docker build` with -f Containerfile.
 # A cached layer would keep the libraries of its time, without Debian's later security updates.
-# With --platform it cross-compiles, and needs no emulator. docs/containers.md describes the image.
+# With --platform it cross-compiles, and needs no emulator. docs/install.md describes the image.
 FROM --platform=$BUILDPLATFORM docker.io/library/debian:13 AS build
 ARG TARGETARCH
 WORKDIR /src

@@ -1,4 +1,4 @@
-# Three servers with JetStream, for development. docs/containers.md says how to use this file.
+# Three servers with JetStream, for development. docs/install.md says how to use this file.
 # The servers ask applications for no password, so their ports are published on this machine's loopback address only.
 name: midge
 

@@ -1,4 +1,4 @@
-# Values for the official NATS Helm chart: three midge servers with JetStream. See docs/containers.md.
+# Values for the official NATS Helm chart: three midge servers with JetStream. See docs/install.md.
 config:
   cluster:
     enabled: true

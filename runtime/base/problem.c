@@ -791,7 +791,7 @@ const struct problem_row problem_table[PROBLEMS] = {
                          "and is neither finished nor a dead letter.",
             .advice = "Check the dead-letter stream and the workers of its consumers. Redrive or release the "
                       "messages that they hold.",
-            .page = "ordering.md#expiry",
+            .page = "workers.md#expiry",
             .alert = "MidgeJobsOverdue",
             .alert_minutes = 5,
         },
@@ -818,7 +818,7 @@ const struct problem_row problem_table[PROBLEMS] = {
             .several = "have new dead letters",
             .condition = "Prometheus finds that more dead letters wait in the stream than an hour ago.",
             .advice = "Read them with `midge stream view`, remove the cause, and redrive them.",
-            .page = "ordering.md#redrive-dead-letters",
+            .page = "workers.md#redrive-dead-letters",
             .alert = "MidgeDeadLettersWaiting",
             .alert_minutes = 5,
             .expression =
@@ -912,7 +912,7 @@ const struct problem_row problem_table[PROBLEMS] = {
             .several = "have keys that a dead letter has stopped",
             .condition = "A dead letter holds its key, so the key's later messages wait.",
             .advice = "Redrive or release the dead letter.",
-            .page = "ordering.md",
+            .page = "workers.md#settings",
             .alert = "MidgeKeyStopped",
             .alert_minutes = 2,
         },
@@ -927,7 +927,7 @@ const struct problem_row problem_table[PROBLEMS] = {
             .condition = "The messages that wait for blocked keys have used up the look-ahead, and the "
                          "consumer gets no ack.",
             .advice = "Find the worker that does not acknowledge.",
-            .page = "ordering.md#look-ahead",
+            .page = "workers.md#look-ahead",
             .alert = "MidgeOrderingLookAheadFull",
             .alert_minutes = 5,
         },
@@ -971,7 +971,7 @@ const struct problem_row problem_table[PROBLEMS] = {
                 "A work queue or interest stream keeps messages that the consumer no longer delivers.",
             .advice = "Raise `max_deliver` to deliver them again, or delete them. A consumer with ordering "
                       "needs a reset instead. Dead letters keep such messages out of the queue.",
-            .page = "ordering.md",
+            .page = "workers.md#settings",
             .alert = "MidgeMessagesExhausted",
             .alert_minutes = 15,
         },

@@ -1,4 +1,4 @@
-/* stamp.h: the header in which the server names the verified publisher (docs/publisher.md).
+/* stamp.h: the header in which the server names the verified publisher (docs/http.md).
  *
  * An account with `stamp_publisher` takes the header from nobody. Every way into the account removes it, also
  * on other subjects, because streams can republish or schedule a message onto any subject. On the chosen

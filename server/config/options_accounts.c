@@ -247,8 +247,9 @@ static const struct opt_key account_keys[] = {
     OPT_KEY("jetstream", OPT_BLOCK("boolean or block", set_jetstream, opt_account_jetstream_block),
             OPT_UNSET("`false`"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "Lets the account use JetStream. A block sets its limits."),
-    OPT_KEY("stamp_publisher", OPT_SET("subject or list", set_stamp_publisher), OPT_NONE, OPT_LIVE,
-            "midge only. The subjects whose messages [name their publisher](publisher.md) in a header."),
+    OPT_KEY(
+        "stamp_publisher", OPT_SET("subject or list", set_stamp_publisher), OPT_NONE, OPT_LIVE,
+        "midge only. The subjects whose messages [name their publisher](http.md#who-published) in a header."),
     OPT_KEY("msg_trace trace_dest", OPT_BLOCK("subject or block", set_msg_trace, opt_msg_trace_block),
             OPT_NONE, OPT_LIVE, "Where traces go for messages that have a W3C `traceparent` header."),
 };

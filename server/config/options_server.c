@@ -337,7 +337,7 @@ static const struct opt_key keys[] = {
     OPT_KEY("dead_letter_subjects", OPT_SET("map", opt_read_dead_letter_subjects), OPT_UNSET("all"),
             OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "midge only. For each account, the list of subjects that its [dead "
-            "letters](ordering.md#permissions-and-loops) may have."),
+            "letters](workers.md#permissions-and-loops) may have."),
     OPT_KEY("safe_defaults", OPT_SET("release", opt_read_safe_defaults), OPT_NONE, OPT_PARTLY,
             "midge only. `\"0.6.0\"` turns on [that release's stricter policies](safe-defaults.md). A key in "
             "the file overrides it."),
@@ -387,7 +387,7 @@ static const struct opt_key keys[] = {
             "block or a list of such blocks."),
     OPT_KEY("stamp_publisher", OPT_SET("subject or list", set_stamp_publisher), OPT_NONE, OPT_LIVE,
             "midge only. The subjects of the default account whose messages [name their "
-            "publisher](publisher.md)."),
+            "publisher](http.md#who-published)."),
     OPT_KEY("proxies", OPT_BLOCK("block", opt_read_proxies, opt_proxies_block), OPT_NONE,
             OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Proxies that may vouch for the clients that they forward."),
     OPT_KEY("operator operators root roots root_operator root_operators",

@@ -104,7 +104,7 @@ interface BlockedKey {
     waiting_seq?: Int;
 }
 
-/** An unfinished message of a consumer (docs/pending.md). */
+/** An unfinished message of a consumer (docs/troubleshooting.md). */
 interface Job {
     stream_seq: Int;
     subject?: string;

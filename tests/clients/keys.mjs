@@ -1,4 +1,4 @@
-// keys.mjs: ordering by key and dead letters (docs/ordering.md) through the official JavaScript client, unchanged. The same
+// keys.mjs: ordering by key and dead letters (docs/workers.md) through the official JavaScript client, unchanged. The same
 // walk runs on one server and on three.
 import assert from 'node:assert/strict';
 import { until, withCluster } from './cluster.mjs';

@@ -1,4 +1,4 @@
-// pipeline.mjs: dead letters in daily use (docs/ordering.md): redrives, stopped keys, expiry, settings on the stream,
+// pipeline.mjs: dead letters in daily use (docs/workers.md): redrives, stopped keys, expiry, settings on the stream,
 // large messages and warnings. The same walk runs on one server and on three.
 import assert from 'node:assert/strict';
 import { until, withCluster } from './cluster.mjs';

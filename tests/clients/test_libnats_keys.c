@@ -1,4 +1,4 @@
-/* test_libnats_keys.c: ordering by key and dead letters (docs/ordering.md) through libnats, on one server and
+/* test_libnats_keys.c: ordering by key and dead letters (docs/workers.md) through libnats, on one server and
  * on three. libnats before 3.7 has no field for a consumer's metadata, so a request creates the consumer. */
 #include "peer.h"
 #include "unit.h"

@@ -30,7 +30,7 @@ static void warn_of_shared_subscription(struct route *r, slice queue)
     log_wrn(
         r->link.params->log,
         "Server \"%s\" does not know MQTT's shared subscriptions. A message that it routes can reach both an "
-        "MQTT member and a NATS member of a group: see docs/go-servers.md",
+        "MQTT member and a NATS member of a group: see docs/defects/go-servers.md",
         r->name);
 }
 

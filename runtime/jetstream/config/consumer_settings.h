@@ -1,4 +1,4 @@
-/* consumer_settings.h: the settings that midge reads from a consumer's metadata (docs/ordering.md).
+/* consumer_settings.h: the settings that midge reads from a consumer's metadata (docs/workers.md).
  *
  * Their keys begin with "midge.". The Go server stores them and ignores them. Pure functions; any thread.
  * Slices point into the configuration. */

@@ -1,4 +1,4 @@
-/* dead_copy.h: the headers of a dead letter, and the reply to it (docs/ordering.md).
+/* dead_copy.h: the headers of a dead letter, and the reply to it (docs/workers.md).
  *
  * Pure functions; any thread. */
 #ifndef JETSTREAM_DEAD_COPY_H

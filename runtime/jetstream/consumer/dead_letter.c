@@ -1,4 +1,4 @@
-/* Dead letters (docs/ordering.md).
+/* Dead letters (docs/workers.md).
  *
  * A message that is terminated or exhausted stays pending, with a mark in place of its delivery time. That
  * mark and the client's reason are all that is stored or replicated. The leader publishes a copy of each

@@ -1,4 +1,4 @@
-/* Makes dead letters of the messages that still wait for a delivery at midge.expire_after (docs/ordering.md).
+/* Makes dead letters of the messages that still wait for a delivery at midge.expire_after (docs/workers.md).
  *
  * Messages expire in stream order: first those that wait for their keys, then those that the consumer has not
  * read yet. It needs no client, and goes on during a pause, because the stream's own max_age does too. */

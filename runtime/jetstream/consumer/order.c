@@ -1,4 +1,4 @@
-/* Ordering by key (docs/ordering.md).
+/* Ordering by key (docs/workers.md).
  *
  * The consumer reads its stream in order. A message whose key is not free is *parked*: it becomes pending
  * with the mark CONSUMER_WAITING in place of a delivery time, and the consumer reads on. So the floor,

@@ -1,4 +1,4 @@
-/* Redrives dead letters to this consumer, and releases the keys that stopped at one (docs/ordering.md).
+/* Redrives dead letters to this consumer, and releases the keys that stopped at one (docs/workers.md).
  *
  * A redrive reads the dead-letter stream through the JetStream API, one letter at a time:
  *

@@ -283,7 +283,7 @@ static void warn_of_older_servers(struct queues *t)
     snprintf(line, sizeof line,
              "server \"%.*s\" does not support session queues, and loses their messages if it leads "
              "$MQTT_msgs or serves their clients. Stop it, and set mqtt.session_form to consumers first: see "
-             "docs/go-servers.md",
+             "docs/migrating.md",
              (int)name.len, (const char *)slice_ptr(name));
     t->sink.warn(t->sink.ctx, name.len > 0
                                   ? line

@@ -161,7 +161,7 @@ static void warn_of_peer(const struct peer_table *b, slice name, uint64_t flags)
         log_wrn(b->cluster->options.log,
                 "JetStream peer \"%.*s\" is a Go server. Until it is replaced, do not "
                 "scale or move streams, remove servers, change volumes or add clusters: see "
-                "docs/go-servers.md",
+                "docs/migrating.md",
                 LOG_SLICE(name));
 }
 

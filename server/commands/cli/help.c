@@ -1,5 +1,7 @@
 #include "server/commands/cli/help.h"
 
+#include "server/commands/cli/man_notes.h"
+
 enum { HELP_COLUMN = 30 };
 
 /* Returns "-f, --force" or "--size SIZE". */
@@ -135,6 +137,14 @@ void help_print_man_page(const struct command *top, const struct flag *common)
     man_flags(common);
     puts(".SH COMMANDS");
     man_commands(top->commands, top->names);
+    puts(".SH NOTES");
+    for (size_t i = 0; i < sizeof man_notes / sizeof man_notes[0]; i++) {
+        if (man_notes[i].title != NULL)
+            roff_line(".SS ", slice_str(man_notes[i].title));
+        else
+            puts(".PP");
+        roff_line("", slice_str(man_notes[i].text));
+    }
     puts(".SH FILES\n.TP\n.I ~/.config/nats/context/\nthe contexts, which the\n.B nats\ntool shares\n"
          ".SH EXIT STATUS\n"
          "0 for success; 1 if the server refused or a file could not be used; 2 for a wrong command line;\n"

@@ -4,7 +4,7 @@
  *   check.c   checks one item      consumers.c  checks consumers  steps.c   orders a stream's requests
  *   apply.c   sends them           export.c  the server's items   write.c   the file's text
  *
- * docs/declaring.md describes the file. Results live in the current scope, and a failure ends the process.
+ * docs/commands.md describes the file. Results live in the current scope, and a failure ends the process.
  *
  * Tests: commands_declare, commands_risks */
 #ifndef SERVER_CLI_DECLARE_PRIVATE_H
