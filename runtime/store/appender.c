@@ -52,6 +52,13 @@ int appender_flush(struct appender *a, struct disk_file *f)
     return rc;
 }
 
+void appender_restart(struct appender *a, size_t kept_max)
+{
+    if (a->cap > kept_max)
+        appender_free(a);
+    *a = (struct appender){.pages = a->pages, .cap = a->cap};
+}
+
 void appender_free(struct appender *a)
 {
     free(a->pages);

@@ -24,6 +24,7 @@
 #define SPARE         "midge.journal.spare"
 #define AHEAD_MAX     (1u << 20)  /* bytes */
 #define SMALL_GROUP   (16u << 10) /* bytes */
+#define GROUPS_KEPT   16          /* usual groups that the buffer may hold from one segment to the next */
 #define PIECE         64          /* pages by which a file grows ahead of its entries */
 
 /* The `block` of a void entry without a path says what its bytes are. */
@@ -663,7 +664,8 @@ int journal_roll(struct journal *j)
     if (j->file != NULL)
         disk_close(j->file);
     j->file = NULL;
-    appender_free(&j->out);
+    /* A busy journal would otherwise copy its buffer to new pages many times in each segment. */
+    appender_restart(&j->out, GROUPS_KEPT * j->usual_group);
     j->generation++;
     j->told_oldest = 0;
     if (!segment_path(j, j->generation, path))

@@ -57,6 +57,26 @@ static void pieces_of_any_length_follow_each_other(void)
     unlink(path);
 }
 
+static void a_restart_keeps_only_a_small_buffer_and_no_byte(void)
+{
+    char path[] = "/tmp/appender-XXXXXX";
+    struct appender a = {0};
+    struct disk_file *f;
+    close(mkstemp(path));
+    for (size_t length = 3 * DISK_PAGE + 5; length > 5; length -= DISK_PAGE + 1) {
+        CU_ASSERT_EQUAL_FATAL(disk_open(disk_posix(), path, FLAGS | DISK_TRUNC, &f), 0);
+        gather(&a, length);
+        CU_ASSERT(appender_flush(&a, f) == 0 && holds(disk_posix(), path, length, true));
+        disk_close(f);
+        gather(&a, 9);
+        appender_restart(&a, a.cap);
+        CU_ASSERT(a.pages != NULL && a.size == 0 && a.gathered == 0);
+    }
+    appender_restart(&a, a.cap - 1);
+    CU_ASSERT(a.pages == NULL && a.cap == 0);
+    unlink(path);
+}
+
 /* As with a disk whose sectors are larger than our pages. */
 static void what_the_system_refuses_goes_through_its_cache(void)
 {
@@ -96,6 +116,7 @@ static void a_power_cut_spares_what_shares_a_page_with_the_next_piece(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(pieces_of_any_length_follow_each_other),
+    UNIT_TEST(a_restart_keeps_only_a_small_buffer_and_no_byte),
     UNIT_TEST(what_the_system_refuses_goes_through_its_cache),
     UNIT_TEST(a_power_cut_spares_what_shares_a_page_with_the_next_piece),
 };
