@@ -56,7 +56,7 @@ if [ "${1:-}" = instructions ]; then
 fi
 if [[ ${1:-} =~ ^(page|speed|slow-disk|cloud-disk)$ ]]; then
     [ -n "${MIDGE:-}" ] || { ./build.sh build optimized programs tier-libnats && midge=$PWD/build/optimized/midge; }
-    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys,libnats}-load rolling-libnats bench_cloud
+    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys,libnats}-load rolling-libnats bench_cloud bench_replicator
     [ -x "$go" ] || tests/prepare.sh
     tests/certs.sh build/certs
     export MIDGE=$midge BASELINE=$baseline

@@ -7,7 +7,8 @@ delay_syncs.py adds the time to every fsync, and relays add the round trip betwe
 side, and take turns in each round: midge with `replica_ack: synced` and `written`, the Go server with its defaults, and
 the baseline with its defaults. The `written` cluster also has a sync interval, which only its streams with one replica
 use. The clients connect to the stream's leader. A cell has the median of the operations a second and its ratio to the
-Go server's; for requests that arrive at random, the mean time to a PubAck. Linux only.
+Go server's; for requests that arrive at random, the mean time to a PubAck. Without a round trip, the last column has the
+plain publishes on bench_replicator, which shows the machine's limit for `written`. Linux only.
 """
 import argparse
 import contextlib
@@ -43,8 +44,8 @@ def free_ports(count):
         return [s.getsockname()[1] for s in sockets]
 
 
-def start(stack, command):
-    process = subprocess.Popen(command, stderr=subprocess.DEVNULL, preexec_fn=os.setpgrp)
+def start(stack, command, stdout=None):
+    process = subprocess.Popen(command, stdout=stdout, stderr=subprocess.DEVNULL, preexec_fn=os.setpgrp)
     stack.callback(process.wait)
     stack.callback(os.killpg, process.pid, signal.SIGKILL)
     return process
@@ -102,12 +103,27 @@ class Cluster:
         return [float(figure) for figure in figures.split()]
 
 
+def measure_bare(load: tuple, options: argparse.Namespace) -> list[float]:
+    """Returns the same two figures for the bare replicator, or zeros for a load that it cannot play."""
+    _, replicas, _, kind, clients, amount = load
+    if kind != "publish" or options.rtt_ms:
+        return [0, 0]
+    with contextlib.ExitStack() as stack:
+        directory, port = stack.enter_context(tempfile.TemporaryDirectory(prefix="midge-cloud-disk-")), free_ports(1)[0]
+        delay = [DELAY_SYNCS, str(options.fsync_ms), f"{directory}/syncs"] if options.fsync_ms else []
+        process = start(stack, [*delay, options.bare, str(port), directory, str(replicas)], subprocess.PIPE)
+        stack.enter_context(process.stdout).readline()
+        figures = subprocess.check_output([options.load, kind, *map(str, (port, options.seconds, clients, amount))])
+    return [float(figure) for figure in figures.split()]
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--midge", default="build/release/midge")
     parser.add_argument("--go", default=os.environ.get("NATS_SERVER", "build/peer/nats-server"))
     parser.add_argument("--baseline", default=os.environ.get("BASELINE"))
     parser.add_argument("--load", default="build/release/bench/bench_cloud")
+    parser.add_argument("--bare", default="build/release/bench/bench_replicator")
     parser.add_argument("--fsync-ms", type=float, default=2)
     parser.add_argument("--rtt-ms", type=float, default=0)
     parser.add_argument("--seconds", type=float, default=2)
@@ -117,14 +133,16 @@ def main():
     sides = {"Go": (options.go, ""), **({"Baseline": (options.baseline, "")} if options.baseline else {}),
              "midge, default": (options.midge, ""),
              "midge, `written` or `2m`": (options.midge, 'replica_ack: written, sync_interval: "2m"')}
-    print(f"| Load | {' | '.join(sides)} |\n| --- |{' ---: |' * len(sides)}")
+    print(f"| Load | {' | '.join(sides)} | Bare |\n| --- |{' ---: |' * (len(sides) + 1)}")
     with contextlib.ExitStack() as stack:
         clusters = [Cluster(stack, program, keys, options) for program, keys in sides.values()]
         for load in (LOADS[name] for name in options.loads or LOADS):
-            rounds = [[cluster.measure(load, options) for cluster in clusters] for _ in range(options.rounds)]
-            rates, times = ([statistics.median(r[i][k] for r in rounds) for i in range(len(sides))] for k in (0, 1))
-            cells = ([f"{ms:.2f} ms" for ms in times] if load[3] == "random" else
-                     [f"{rates[0]:,.0f}", *(f"{rate:,.0f} ({rate / rates[0]:.2f})" for rate in rates[1:])])
+            rounds = [[*(cluster.measure(load, options) for cluster in clusters), measure_bare(load, options)]
+                      for _ in range(options.rounds)]
+            rates, times = ([statistics.median(r[k] for r in side) for side in zip(*rounds)] for k in (0, 1))
+            ratios = [f"{rate:,.0f} ({rate / rates[0]:.2f})" if rate else "" for rate in rates[1:]]
+            cells = ([f"{ms:.2f} ms" if ms else "" for ms in times] if load[3] == "random" else
+                     [f"{rates[0]:,.0f}", *ratios])
             print(f"| {load[0]} | {' | '.join(cells)} |", flush=True)
 
 
