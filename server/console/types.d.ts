@@ -112,8 +112,15 @@ interface Job {
     state: 'with_worker' | 'due' | 'delayed' | 'exhausted' | 'awaits_key' | 'awaits_dead_letter' | 'held';
     deliveries: number;
     since?: string;
-    /** The console adds the connection's `name`. */
-    worker?: { server: string; server_id_prefix?: string; cid: number; name?: string };
+    worker?: JobWorker;
+}
+
+interface JobWorker {
+    server: string;
+    server_id_prefix?: string;
+    cid: number;
+    /** The console adds the connection's name, or else its address, if the connection is open. */
+    name?: string;
 }
 
 interface ConsumerInfo {
@@ -128,6 +135,8 @@ interface ConsumerInfo {
     num_ack_pending: number;
     num_redelivered: number;
     num_waiting: number;
+    /** The console adds the worker that has the oldest job, or else has got the last. */
+    worker?: JobWorker;
     paused?: boolean;
 
     midge_problems?: (Problem & { detail: string; since: string })[];

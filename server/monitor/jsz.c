@@ -20,6 +20,7 @@ static const struct codec_json_field rows[] = {
     ROW(limit, "limit", CODEC_JSON_T_INT),
     ROW(raft, "raft", CODEC_JSON_T_BOOL),
     ROW(stream_leader_only, "stream_leader_only", CODEC_JSON_T_BOOL),
+    ROW(dead_letters, "midge_dead_letters", CODEC_JSON_T_BOOL),
 };
 static const struct codec_json_table table =
     CODEC_JSON_TABLE("server.JszEventOptions", struct jsz_options, rows);

@@ -11,6 +11,7 @@
 
 struct jsz_options {
     bool accounts, streams, consumers, direct, config, leader_only, raft, stream_leader_only;
+    bool dead_letters; /* The leader of each stream counts its dead letters by consumer. */
     int64_t offset, limit;
     slice account;
 };
@@ -46,6 +47,7 @@ struct jsz {
     bool refused; /* leader_only is set, and this server is not the meta leader */
     uint64_t streams, consumers, messages, bytes, streams_led, consumers_led;
     struct jsz_stream *documents;
+    struct dead_letter_subjects *dead_letters; /* NULL unless the options ask for them */
     /* If it is set, each stream's loop calls this with its index for each of its streams. */
     void (*visit)(void *ctx, unsigned loop, struct hosted_stream *);
     /* If it is set, the API loop calls this before the first visit. */

@@ -6,6 +6,7 @@
 #include "jetstream/raft_groups/manager.h"
 #include "base/must.h"
 #include "base/size.h"
+#include "server/monitor/dead_letters.h"
 #include "server/monitor/stall.h"
 
 #include <stdlib.h>
@@ -48,9 +49,13 @@ static struct jsz_stream *new_stream_json(const struct jsz *z, struct hosted_str
     w.indent = z->ask->json.indent;
     w.depth = z->ask->account.len > 0 ? 2 : 4; /* The nesting depth of this object in the response. */
     w.value = true;
+    codec_json_object(&w);
     js_view_write(h, &w,
                   (o->config ? JS_VIEW_CONFIG : 0) | (o->consumers ? JS_VIEW_CONSUMERS : 0) |
                       (o->direct ? JS_VIEW_DIRECT : 0) | (o->raft ? JS_VIEW_RAFT : 0));
+    if (z->dead_letters != NULL && v->leads)
+        dead_letter_subjects_write(z->dead_letters, z->node, h, &w);
+    codec_json_object_end(&w);
     return d;
 }
 
@@ -243,6 +248,10 @@ static void list_accounts_on_api_loop(struct net_task *task, struct net_loop *l)
     choose_page(z);
     if (z->options.account.len > 0 && z->shown == 0)
         js_view_unserved(z->node, count_unserved, z);
+    if (z->options.dead_letters) {
+        z->dead_letters = must_calloc(1, sizeof *z->dead_letters);
+        dead_letter_subjects_find(z->dead_letters, z->node, true);
+    }
     if (z->prepare_visits != NULL)
         z->prepare_visits(z->visit_ctx);
     struct net_loops *loops = l->group;
@@ -274,6 +283,9 @@ void jsz_free(struct jsz *z)
         free(d);
     }
     free_meta_json(&z->stats);
+    if (z->dead_letters != NULL)
+        dead_letter_subjects_free(z->dead_letters);
+    free(z->dead_letters);
     free(z->accounts);
     arena_free(z->arena);
     free(z);

@@ -74,12 +74,17 @@ ROW_TABLE(stream_config, ROW_NUMBER(stream_config_row, max_messages, "max_msgs")
           ROW_STRING(stream_config_row, storage, "storage"),
           ROW_STRING(stream_config_row, discard, "discard"), ROW_FLAG(stream_config_row, sealed, "sealed"));
 
+ROW_TABLE(letter_count, ROW_STRING(letter_count_row, stream, "stream"),
+          ROW_STRING(letter_count_row, consumer, "consumer"), ROW_NUMBER(letter_count_row, count, "count"),
+          ROW_NUMBER(letter_count_row, parts, "parts"), ROW_FLAG(letter_count_row, at_most, "at_most"));
+
 ROW_TABLE(stream, ROW_STRING(stream_row, name, "name"),
           ROW_STRING(stream_row, raft_group, "stream_raft_group"),
           ROW_OBJECT(stream_row, group, "cluster", group_table),
           ROW_OBJECT(stream_row, state, "state", state_table), ROW_STRING(stream_row, created, "created"),
           ROW_RAW(stream_row, config, "config"), ROW_OBJECT(stream_row, mirror, "mirror", origin_table),
           ROW_OBJECTS(stream_row, sources, "sources", origin_table),
+          ROW_OBJECTS(stream_row, letter_counts, "midge_dead_letters", letter_count_table),
           ROW_OBJECTS(stream_row, consumers, "consumer_detail", consumer_table));
 
 ROW_TABLE(account, ROW_STRING(account_row, id, "id"), ROW_STRING(account_row, name, "name"),

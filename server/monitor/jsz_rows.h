@@ -114,6 +114,13 @@ struct stream_config_row {
     bool sealed;
 };
 
+/* The dead letters that a stream holds for one consumer, whose subject leads to `parts` streams. */
+struct letter_count_row {
+    slice stream, consumer;
+    double count, parts;
+    bool at_most;
+};
+
 struct stream_row {
     struct stream_config_row limits; /* Only /metrics sets it. */
     slice labels;                    /* /metrics keeps the text of the row's labels here. */
@@ -122,8 +129,9 @@ struct stream_row {
     struct group_row group;
     struct state_row state;
     struct origin_row mirror;
-    struct codec_json_array sources;   /* The items are of type struct origin_row. */
-    struct codec_json_array consumers; /* The items are of type struct consumer_row. */
+    struct codec_json_array sources;       /* The items are of type struct origin_row. */
+    struct codec_json_array consumers;     /* The items are of type struct consumer_row. */
+    struct codec_json_array letter_counts; /* The items are of type struct letter_count_row. */
     double
         dead_letters; /* Only /metrics sets it. It is NAN if no consumer's dead letters go to the stream. */
     bool has_group, has_state, has_mirror;

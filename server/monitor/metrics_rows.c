@@ -3,7 +3,7 @@
 #include "base/arena.h"
 #include "base/must.h"
 #include "jetstream/node/view_figures.h"
-#include "server/monitor/metrics_dead_letters.h"
+#include "server/monitor/dead_letters.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -106,7 +106,7 @@ static void copy_stream(void *ctx, unsigned loop, struct hosted_stream *h)
     struct codec_json_writer w = begin_details(l);
     js_view_stream_details(h, &w);
     s->details = end_details(l, &w);
-    s->dead_letters = metrics_dead_letters_count(&c->dead_letters, h, &s->figures);
+    s->dead_letters = dead_letter_subjects_count(&c->dead_letters, h, &s->figures);
     l->streams = s;
     l->count++;
     l->consumers_end = &s->consumers;
@@ -117,7 +117,7 @@ static void copy_stream(void *ctx, unsigned loop, struct hosted_stream *h)
 static void find_dead_letters(void *ctx)
 {
     struct metrics_collector *c = ctx;
-    metrics_dead_letters_find(&c->dead_letters, c->z->node);
+    dead_letter_subjects_find(&c->dead_letters, c->z->node, false);
 }
 
 struct metrics_collector *metrics_collect(struct jsz *z)
@@ -143,7 +143,7 @@ void metrics_collector_free(struct metrics_collector *c)
         text_free(&c->loops[i].details);
     }
     if (c != NULL)
-        metrics_dead_letters_forget(&c->dead_letters);
+        dead_letter_subjects_free(&c->dead_letters);
     free(c);
 }
 

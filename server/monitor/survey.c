@@ -268,11 +268,12 @@ static void send_request(struct surveyor *s, size_t server, enum survey_request 
 static slice jsz_options(const struct survey *survey, enum survey_detail detail)
 {
     if (detail == SURVEY_ONLY_STREAMS)
-        return SLICE_LIT("{\"accounts\":true,\"streams\":true,\"limit\":100000}");
+        return SLICE_LIT("{\"accounts\":true,\"streams\":true,\"midge_dead_letters\":true,\"limit\":100000}");
     if (survey->table != NULL && !survey->local_only)
-        return SLICE_LIT("{\"accounts\":true,\"streams\":true,\"consumer\":true,\"limit\":100000}");
-    return SLICE_LIT(
-        "{\"accounts\":true,\"streams\":true,\"consumer\":true,\"config\":true,\"limit\":100000}");
+        return SLICE_LIT("{\"accounts\":true,\"streams\":true,\"consumer\":true,\"midge_dead_letters\":true,"
+                         "\"limit\":100000}");
+    return SLICE_LIT("{\"accounts\":true,\"streams\":true,\"consumer\":true,\"config\":true,\"midge_dead_"
+                     "letters\":true,\"limit\":100000}");
 }
 
 static void start_querying(void *ctx)

@@ -95,6 +95,8 @@ enum survey_state {
     X(ACK_FLOOR, "ack_floor") \
     X(BLOCKED_KEYS, "blocked_keys") \
     X(WAITING_MESSAGES, "waiting_messages") \
+    X(DEAD_LETTERS, "dead_letters") \
+    X(DEAD_AT_MOST, "dead_letters_at_most") \
     X(DEAD_PENDING, "dead_letters_pending") \
     X(DEAD_STORED, "dead_letters_stored") \
     X(DEAD_FAILURES, "dead_letter_failures")

@@ -42,6 +42,14 @@ struct evidence {
     bool by_leader;
 };
 
+/* What the leader of one stream has reported about the dead letters of consumers. */
+struct letter_count {
+    struct letter_count *next;
+    slice account;
+    const struct letter_count_row *rows;
+    size_t count;
+};
+
 struct merger {
     struct survey *survey;
     struct arena *scratch;
@@ -49,6 +57,7 @@ struct merger {
     size_t count;
     /* The account and the stream whose streams and consumers are being merged. */
     struct survey_item *account, *stream;
+    struct letter_count *letter_counts;
 };
 
 /* ---- sightings ---- */
@@ -426,6 +435,16 @@ static void take_stream_report(struct survey *s, struct survey_item *item, const
                                  LOG_SLICE(slice_first(r->state.tier.problem, FINDING_DETAIL_MAX))));
 }
 
+static void note_letter_counts(struct merger *m, const struct evidence *e)
+{
+    const struct codec_json_array *rows = &e->report->stream->letter_counts;
+    struct letter_count *c = e->by_leader && rows->count > 0 ? arena_alloc(m->scratch, sizeof *c) : NULL;
+    if (c == NULL)
+        return;
+    *c = (struct letter_count){m->letter_counts, e->list->name.account, rows->items, rows->count};
+    m->letter_counts = c;
+}
+
 static void add_stream(struct merger *m, const struct evidence *e)
 {
     struct survey_item *item = m->stream = new_item(m, &m->survey->streams, e, e->list->name.stream);
@@ -440,6 +459,7 @@ static void add_stream(struct merger *m, const struct evidence *e)
     if (e->report == NULL)
         return;
     take_stream_report(m->survey, item, e);
+    note_letter_counts(m, e);
     m->account->numbers[SURVEY_MESSAGES] += item->numbers[SURVEY_MESSAGES];
     /* Every replica counts against the account's limit. */
     m->account->numbers[slice_eq_str(config.storage, "memory") ? SURVEY_MEMORY : SURVEY_STORAGE] +=
@@ -581,6 +601,40 @@ static void make_items(struct merger *m)
     }
 }
 
+static int compare_consumer(const void *key, const void *item)
+{
+    const struct survey_item *i = item;
+    return by_name(key, &(struct sighting){.name = {i->account, i->stream, i->name}});
+}
+
+/* Gives each consumer the number of its dead letters. It stays unknown unless every stream that takes them
+ * has reported. */
+static void add_letter_counts(const struct merger *m)
+{
+    struct sum {
+        double letters, parts;
+        bool at_most;
+    };
+    const struct survey_list *all = &m->survey->consumers;
+    struct sum *sums =
+        m->letter_counts != NULL ? arena_array(m->scratch, all->count + 1, sizeof *sums) : NULL;
+    if (sums == NULL)
+        return;
+    memset(sums, 0, all->count * sizeof *sums);
+    for (const struct letter_count *c = m->letter_counts; c != NULL; c = c->next) {
+        for (const struct letter_count_row *r = c->rows; r < c->rows + c->count; r++) {
+            const struct sighting key = {.name = {c->account, r->stream, r->consumer}};
+            struct survey_item *item = bsearch(&key, all->items, all->count, sizeof *item, compare_consumer);
+            if (item == NULL)
+                continue;
+            struct sum *s = &sums[item - all->items];
+            *s = (struct sum){s->letters + r->count, s->parts + 1, s->at_most || r->at_most};
+            if (s->parts == r->parts)
+                item->numbers[s->at_most ? SURVEY_DEAD_AT_MOST : SURVEY_DEAD_LETTERS] = s->letters;
+        }
+    }
+}
+
 /* Adds a problem for each account that is near its limit, unless every reporting server lists its own
  * problems. One such server is not enough, because it knows only the accounts that have streams on it. */
 static void infer_account_problems(struct survey *s)
@@ -611,6 +665,7 @@ static bool merge(struct merger *m, const struct survey_replies *replies)
     if (!allocate_lists(m))
         return false;
     make_items(m);
+    add_letter_counts(m);
     infer_account_problems(s);
     survey_finish_problems(s);
     return !arena_failed(s->arena) && !arena_failed(m->scratch);

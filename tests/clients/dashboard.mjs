@@ -7,8 +7,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Tab } from './chromium.mjs';
-import { ACCOUNTS, addConsumer, addExamples, addStream, closeCluster, eventually, HOSTILE, jetstreamOn, startCluster } from './monitored.mjs';
-import { nats, runAll } from './peer.mjs';
+import { ACCOUNTS, addConsumer, addExamples, addStream, api, closeCluster, eventually, HOSTILE, jetstreamOn, startCluster } from './monitored.mjs';
+import { load, nats, runAll } from './peer.mjs';
 import { expectWarnings, PLAINTEXT } from './warnings.mjs';
 
 const NODE = 'production-messaging-eu-central-1-availability-zone-a-node-'; // wider than a phone's screen
@@ -115,10 +115,49 @@ async function watchFailures(tab, peers) {
 }
 
 expectWarnings({
-    '*': [PLAINTEXT, /^Problem /, /^Healthcheck failed/],
+    '*': [PLAINTEXT, /^Problem /, /^Healthcheck failed/, /no stream listens/],
 });
 
+// Two consumers share a subject, and the letters of a third lie in two streams.
+async function countDeadLetters(tab, peers, nc) {
+    const counts = (expected) => rows(tab, (r) => assert.deepEqual(Object.fromEntries(r.map((c) => [c.Consumer, c['Dead letters']])), expected));
+    await addStream(nc, { name: 'DEAD', subjects: ['dead.shared', 'dead.jobs.keyed.a'], num_replicas: 3 });
+    await addStream(nc, { name: 'JOBS', subjects: ['jobs.>'], retention: 'workqueue', num_replicas: 3 });
+    await addStream(nc, { name: 'MORE', subjects: ['dead.jobs.keyed.b'], num_replicas: 3 });
+    const js = load('@nats-io/jetstream').jetstream(nc, { timeout: 60000 });
+    for (const [name, subject, failures] of [['w', 'dead.shared', 10], ['other', 'dead.shared', 2], ['keyed', 'dead.jobs.keyed.{{key}}', 2]]) {
+        await addConsumer(nc, 'JOBS', name, { filter_subject: `jobs.${name}.*`, metadata: { 'midge.dead_letter': subject, 'midge.order_by': 'token:3' } });
+        for (let i = 0; i < failures; i++) {
+            await js.publish(`jobs.${name}.${'ab'[i % 2]}`, 'job');
+            (await (await js.consumers.get('JOBS', name)).next({ expires: 60000 })).term();
+        }
+    }
+    await tab.visit(`${peers[0].url}/dashboard#consumers`);
+    await counts({ keyed: '2', other: '2', w: '10' });
+    assert.equal((await nc.request('$JS.API.CONSUMER.REDRIVE.JOBS.w', '{"max":5}', { timeout: 60000 })).json().redriven, 5);
+    await counts({ keyed: '2', other: '2', w: '5' });
+    let leader;
+    while ((leader = (await api(nc, 'CONSUMER.INFO.JOBS.w')).cluster.leader) === 's0')
+        await api(nc, 'CONSUMER.LEADER.STEPDOWN.JOBS.w');
+    await peers[leader.at(-1)].stop('SIGKILL');
+    await rows(tab, (r) => assert.deepEqual(r.map((c) => [c.State, c['Dead letters']]).sort(), [['degraded', '2'], ['degraded', '2'], ['degraded', '5']]));
+    await api(nc, 'STREAM.DELETE.DEAD');
+    await counts({ keyed: '1', other: 'unknown', w: 'unknown' });
+}
+
 await runAll({
+    async 'the dashboard counts the dead letters that exist, after a redrive and the loss of a leader'() {
+        const peers = await startCluster((i) => `${jetstreamOn(i)}${ACCOUNTS}`), nc = await peers[0].connect({ user: 'app', pass: 'p' });
+        const tab = await Tab.open();
+        try {
+            await countDeadLetters(tab, peers, nc);
+        } finally {
+            await tab.close();
+        }
+        await nc.close();
+        return closeCluster(peers);
+    },
+
     async 'the dashboard follows a cluster through failures, behind a password and a base path'() {
         const peers = await startCluster((i) => `${jetstreamOn(i)}${ACCOUNTS}\nhttp_base_path: /ops\nhttp_user: ops\nhttp_password: secret`, undefined, NODE);
         const nc = await peers[0].connect({ user: 'app', pass: 'p', name: `<u>${HOSTILE}` });

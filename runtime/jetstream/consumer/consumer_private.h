@@ -585,7 +585,8 @@ static inline void workers_note(struct consumer *c, uint64_t seq, bool is_in_ord
     if (!is_in_order || worker != c->workers.last.worker || seq < c->workers.last.first)
         workers_add(c, seq, is_in_order, worker);
 }
-/* Writes the member `worker` for a pending message, if this leader knows it. */
+/* Writes the member `worker` for a pending message, if this leader knows it. With the sequence 0 it writes
+ * `last_worker`, which has got the latest first delivery. */
 void workers_write(struct codec_json_writer *, const struct consumer *, uint64_t seq);
 /* Forgets all deliveries. The workers of waiting pull requests stay valid. */
 void workers_reset(struct consumer *);

@@ -236,6 +236,12 @@ bool dead_copy_is_from(slice hdr, slice account, slice domain)
            (named.len == 0 || slice_eq(named, domain));
 }
 
+void dead_copy_names(slice hdr, slice *stream, slice *consumer)
+{
+    *stream = value_of(hdr, OURS "Stream");
+    *consumer = value_of(hdr, OURS "Consumer");
+}
+
 bool dead_copy_is_namesake(slice hdr, const struct dead_origin *o)
 {
     return slice_eq(value_of(hdr, OURS "Consumer"), o->consumer) &&

@@ -58,6 +58,8 @@ bool dead_copy_is_unchecked(slice hdr);
 /* Returns true if the headers name the stream and consumer of `origin`, but another account or domain. */
 bool dead_copy_is_namesake(slice hdr, const struct dead_origin *origin);
 
+/* Sets the stream and the consumer that a dead letter names. The slices point into its headers. */
+void dead_copy_names(slice hdr, slice *stream, slice *consumer);
 /* Returns true if the headers claim to be those of a dead letter. */
 bool dead_copy_is_claimed(slice hdr);
 /* Returns true if the headers claim to be those of a dead letter of some consumer in this account and domain.

@@ -212,6 +212,7 @@ static void put_page(struct codec_json_writer *w, const struct consumer *c, cons
     put_ack_prefix(w, c, "ack_prefix", c->stream->ack_v2);
     if (c->stream->domain.len > 0)
         put_ack_prefix(w, c, "domain_ack_prefix", true);
+    workers_write(w, c, 0);
     codec_json_key(w, SLICE_LIT("messages"));
     codec_json_array(w);
     for (unsigned examined = 0;

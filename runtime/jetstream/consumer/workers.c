@@ -113,19 +113,24 @@ static uint64_t find_worker(const struct consumer *c, uint64_t seq)
     return low > 0 ? w->runs[low - 1].worker : 0;
 }
 
-void workers_write(struct codec_json_writer *w, const struct consumer *c, uint64_t seq)
+static void put_worker(struct codec_json_writer *w, const struct consumer *c, slice key, uint64_t worker)
 {
-    const uint64_t worker = find_worker(c, seq);
     if (worker == 0)
         return;
     const char *server = c->workers.servers[worker >> SERVER_SHIFT], *id = strchr(server, ' ');
-    codec_json_key(w, SLICE_LIT("worker"));
+    codec_json_key(w, key);
     codec_json_object(w);
     codec_json_put_string(w, "server", slice_make(server, strcspn(server, " ")));
     if (id != NULL)
         codec_json_put_string(w, "server_id_prefix", slice_str(id + 1));
     codec_json_put_uint(w, "cid", worker & CID_MASK);
     codec_json_object_end(w);
+}
+
+void workers_write(struct codec_json_writer *w, const struct consumer *c, uint64_t seq)
+{
+    put_worker(w, c, seq == 0 ? SLICE_LIT("last_worker") : SLICE_LIT("worker"),
+               seq == 0 ? c->workers.last.worker : find_worker(c, seq));
 }
 
 void workers_reset(struct consumer *c)

@@ -14,6 +14,7 @@ enum {
     /* The most filters that are passed to the store, which uses them to skip messages without reading
      * them. */
     STORE_FILTERS_MAX = 64,
+    LOOK_BATCHES_MAX = 16384 / QUEUES_BATCH, /* The most reads for one request about a backlog. */
 };
 
 /* ---- the ring ---- */
@@ -389,6 +390,50 @@ enum store_rc queue_refill(struct queues *t, struct queue *q)
             q->rest = q->rest_bytes = 0;
     }
     return rc;
+}
+
+/* Adds the unexpired messages of from..last that match the filter to *count. Without a queue, all that match
+ * count. */
+static bool add_unexpired(struct queues *t, const struct queue *q, struct store_filter filter, uint64_t from,
+                          uint64_t last, uint64_t *count)
+{
+    static const struct queue none;
+    struct batch b = {.next = from};
+    enum store_rc rc = STORE_OK;
+    for (unsigned reads = 0; rc == STORE_OK && b.next <= last && reads < LOOK_BATCHES_MAX; reads++) {
+        b.count = 0;
+        rc =
+            store_batch(stream_store(t->stream), filter, b.next, b.messages, QUEUES_BATCH, &b.count, &b.next);
+        for (const struct store_msg *m = b.messages; m < b.messages + b.count && m->seq <= last; m++) {
+            const struct queue_item item = item_of(m, true);
+            *count += (q == NULL || queue_delivers(t, q, m->seq, m->subject)) &&
+                      !queue_item_has_expired(t, q != NULL ? q : &none, &item);
+        }
+    }
+    return rc == STORE_EOF || b.next > last;
+}
+
+bool queue_count_unexpired(struct queues *t, const struct queue *q, uint64_t *count)
+{
+    *count = queue_messages(q);
+    if (!queue_has_expired_unsent(t, q))
+        return true;
+    *count = 0;
+    for (uint32_t i = 0; i < q->listed; i++)
+        *count += !queue_item_has_expired(t, q, queue_item_at(q, i));
+    slice subjects[STORE_FILTERS_MAX];
+    struct byte_buf text = {0};
+    const struct store_filter filter = {.subjects = subjects, .count = cover_filters(q, subjects, &text)};
+    const bool is_complete = q->rest == 0 || add_unexpired(t, q, filter, q->rest_from, q->newest, count);
+    buf_free(&text);
+    return is_complete;
+}
+
+bool queues_count_unexpired_for(struct queues *t, const struct holder_consumer *c, uint64_t *count)
+{
+    *count = 0;
+    return add_unexpired(t, NULL, (struct store_filter){.subjects = &c->filter, .count = 1}, c->delivered + 1,
+                         stream_visible(t->stream), count);
 }
 
 /* Raises the position of each paused filter to at least `position`, and returns the lowest of their

@@ -144,9 +144,7 @@ static bool withholds_too_much(const struct queues *t, const struct queue *q)
             (l->bytes > 0 && q->withheld.bytes > l->bytes));
 }
 
-/* Returns whether an unsent message has expired behind the front of the queue, where trimming does not reach
- * it. */
-static bool has_expired_behind_front(const struct queues *t, const struct queue *q)
+bool queue_has_expired_unsent(const struct queues *t, const struct queue *q)
 {
     uint32_t sent = q->reader.sent;
     return queue_messages(q) > sent &&
@@ -197,7 +195,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         const char *reason = expired ? NULL : exceeded(t, q, exempt(t, q));
         if (!expired && reason == NULL)
             return STORE_OK;
-        if (!expired && q->excess == 0 && has_expired_behind_front(t, q)) {
+        if (!expired && q->excess == 0 && queue_has_expired_unsent(t, q)) {
             queue_recount_unsent(t, q);
             return STORE_MORE;
         }

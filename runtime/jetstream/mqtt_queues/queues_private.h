@@ -430,6 +430,14 @@ bool queues_have_sent_out(const struct queues *, slice hdr);
 
 /* ---- groups.c ---- */
 
+/* Returns whether an unsent message has expired. Trimming does not reach one that is behind the front. */
+bool queue_has_expired_unsent(const struct queues *, const struct queue *);
+/* These count the messages that wait and have not expired: those of a queue, or those that a consumer has yet
+ * to deliver. They change nothing, and return false if they would have to read the disk or too many messages.
+ */
+bool queue_count_unexpired(struct queues *, const struct queue *, uint64_t *count);
+bool queues_count_unexpired_for(struct queues *, const struct holder_consumer *, uint64_t *count);
+
 /* Adds a queue for each group's consumer that has none. */
 void queues_find_groups(struct queues *);
 /* Brings a group's queue in line with its consumer, or deletes it if that is gone. */

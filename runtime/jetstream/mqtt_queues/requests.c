@@ -465,10 +465,30 @@ static void on_info(struct queues *t, const struct stream_message *m)
         refuse(t, m->reply, QUEUE_MISSING, "queue not found", 0);
         return;
     }
-    put_number(&b, "{\"num_pending\":", queue_messages(q) + q->withheld.messages);
+    uint64_t unexpired;
+    const bool is_exact = queue_count_unexpired(t, q, &unexpired);
+    put_number(&b, "{\"num_pending\":", (is_exact ? unexpired : queue_messages(q)) + q->withheld.messages);
+    if (!is_exact)
+        buf_slice(&b, SLICE_LIT(",\"at_most\":true"));
     put_number(&b, ",\"bytes\":", queue_bytes(q) + q->withheld.bytes);
     put_number(&b, ",\"dropped\":", q->dropped);
     reply_now(t, m->reply, &b);
+}
+
+static void on_unexpired(struct queues *t, const struct stream_message *m)
+{
+    struct holder_consumer c;
+    struct byte_buf b = {0};
+    uint64_t count;
+    if (!stream_consumer_from(t->stream, m->data, 0, &c) || !slice_eq(c.name, m->data) ||
+        !slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS))) {
+        refuse(t, m->reply, QUEUE_MISSING, "consumer not found", 0);
+    } else if (!queues_count_unexpired_for(t, &c, &count)) {
+        refuse(t, m->reply, QUEUE_BAD_REQUEST, "the messages cannot be counted now", 0);
+    } else {
+        put_number(&b, "{\"num_pending\":", count);
+        reply_now(t, m->reply, &b);
+    }
 }
 
 static void on_ping(struct queues *t, const struct stream_message *m)
@@ -536,6 +556,7 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
                  {"flush", on_flush},
                  {"ping", on_ping},
                  {"info", on_info},
+                 {"unexpired", on_unexpired},
                  {"whole", on_restore_complete},
                  {"sweep", on_sweep},
                  {"uncaptured", on_uncaptured},

@@ -11,7 +11,8 @@
  *   ack     struct queue_ack   none, but a follower gets an error if its ticket, which is `seq`, is unknown
  *   delete  name [uv fence]    success
  *   sweep   name, uv fence     as delete, but a queue with a connected session stays
- *   info    name               num_pending, bytes, dropped
+ *   info    name               num_pending, bytes, dropped; at_most, if expired messages may be counted
+ *   unexpired  a consumer      num_pending, without expired messages; an error if they cannot be counted
  *   ping    inbox              link, store; incomplete and seq, the stream's end, if queues may be missing;
  *                              captors, if the account has streams that may capture topics
  *   whole   uv link, inbox     success; reports that every record has its queue again (mqtt/restore.c)

@@ -63,15 +63,19 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
 struct dead_letter_walk {
     void (*fn)(void *ctx, const struct js_dead_letter_view *);
     void *ctx;
-    slice pattern;
+    struct js_dead_letter_view view;
 };
+
+static void count_dead_letter_stream(void *ctx, const void *)
+{
+    ((struct dead_letter_walk *)ctx)->view.streams++;
+}
 
 static void report_dead_letter_stream(void *ctx, const void *owner)
 {
-    const struct dead_letter_walk *w = ctx;
-    const struct catalog_stream *s = owner;
-    w->fn(w->ctx, &(struct js_dead_letter_view){
-                      .account = s->account->name, .stream = s->name, .pattern = w->pattern});
+    struct dead_letter_walk *w = ctx;
+    w->view.stream = ((const struct catalog_stream *)owner)->name;
+    w->fn(w->ctx, &w->view);
 }
 
 static void walk_dead_letters(const struct catalog_stream *s, struct dead_letter_walk w)
@@ -84,8 +88,12 @@ static void walk_dead_letters(const struct catalog_stream *s, struct dead_letter
         char text[CONSUMER_SETTING_TEXT_MAX];
         struct codec_out out = codec_out_on(text, sizeof text);
         consumer_settings_put_pattern(&settings, &out);
-        w.pattern = codec_out_slice(&out);
-        subject_owners_each(&s->account->subject_owners, w.pattern, report_dead_letter_stream, &w);
+        w.view = (struct js_dead_letter_view){.account = s->account->name,
+                                              .pattern = codec_out_slice(&out),
+                                              .origin = s->name,
+                                              .consumer = c->name};
+        subject_owners_each(&s->account->subject_owners, w.view.pattern, count_dead_letter_stream, &w);
+        subject_owners_each(&s->account->subject_owners, w.view.pattern, report_dead_letter_stream, &w);
     }
 }
 
@@ -386,6 +394,12 @@ uint64_t js_view_stream_count(struct hosted_stream *h, struct store_filter filte
     return stream_count_at_most(h->engine, filter);
 }
 
+struct store *js_view_stream_store(struct hosted_stream *h)
+{
+    JS_ASSERT_OWNER(h->shard);
+    return stream_store(h->engine);
+}
+
 void js_view_stream_details(struct hosted_stream *h, struct codec_json_writer *w)
 {
     if (replica_group(h) != NULL)
@@ -398,7 +412,6 @@ void js_view_stream_details(struct hosted_stream *h, struct codec_json_writer *w
 void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int parts)
 {
     JS_ASSERT_OWNER(h->shard);
-    codec_json_object(w);
     codec_json_put_string(w, "name", slice_str(h->name));
     js_time_put(w, "created", stream_created(h->engine));
     put_cluster(h, false, NULL, w);
@@ -419,7 +432,6 @@ void js_view_write(struct hosted_stream *h, struct codec_json_writer *w, int par
     write_origins(h, w);
     if (parts & JS_VIEW_RAFT)
         write_groups(h, w, (parts & JS_VIEW_CONSUMERS) != 0);
-    codec_json_object_end(w);
 }
 
 /* ---- the node ---- */

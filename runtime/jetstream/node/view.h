@@ -100,7 +100,8 @@ enum js_view_parts {
 /* Calls `fn` for the Raft group of the stream, and for those of its consumers on this server. */
 void js_view_groups(const struct hosted_stream *,
                     void (*fn)(void *ctx, slice name, const struct raft_group *), void *ctx);
-/* Writes the stream as a JSON object of /jsz. `parts` is a set of enum js_view_parts. */
+/* Writes the members of the stream's object in /jsz, which the caller has opened. `parts` is a set of enum
+ * js_view_parts. */
 void js_view_write(struct hosted_stream *, struct codec_json_writer *, int parts);
 
 struct js_set_aside_totals {

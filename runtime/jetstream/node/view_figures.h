@@ -23,10 +23,14 @@ struct js_stream_figures js_view_stream_figures(struct hosted_stream *);
 void js_view_stream_details(struct hosted_stream *, struct codec_json_writer *);
 /* See stream_count_at_most. The stream must have its state. */
 uint64_t js_view_stream_count(struct hosted_stream *, struct store_filter);
+/* Returns the store, which the caller may only read. The stream must have its state. */
+struct store *js_view_stream_store(struct hosted_stream *);
 
 /* A stream stores the dead letters of a consumer of its account, whose subjects match the pattern. */
 struct js_dead_letter_view {
     slice account, stream, pattern;
+    slice origin, consumer; /* The consumer's stream, and its name. */
+    size_t streams;         /* The number of streams that store this consumer's dead letters. */
 };
 /* [API loop] Calls `fn` for each such pair of a stream and a consumer. Mappings and imports are ignored. */
 void js_view_dead_letters(const struct js_node *, void (*fn)(void *ctx, const struct js_dead_letter_view *),

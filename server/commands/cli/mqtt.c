@@ -136,11 +136,10 @@ static slice filters_of(slice record)
     return json_list_end(&filters);
 }
 
-/* Sends a request about the session's queue (jetstream/mqtt_queues/wire.h), and returns the reply, or "{}" if
- * there is no queue. *address caches the subject prefix of these requests, and is empty at first. */
-static slice request_from_queue(slice *address, slice record, const char *member, const char *verb)
+/* Sends a request of jetstream/mqtt_queues/wire.h, and returns the reply, or "{}" if the name is empty or the
+ * server has no queues. *address caches the subject prefix of these requests, and is empty at first. */
+static slice request_from_queues(slice *address, slice name, const char *verb)
 {
-    slice name = json_get_text(record, member);
     struct nats_message m;
     if (name.len > 0 && address->len == 0)
         *address = json_get_text(
@@ -152,7 +151,13 @@ static slice request_from_queue(slice *address, slice record, const char *member
     connection_publish(cli_format("%.*s.%s", CLI_S(*address), verb), inbox, SLICE_EMPTY, name);
     if (!connection_await(inbox, &m, connection_deadline()) || m.status != 0)
         cli_fail(CLI_FAILED, "no reply on %.*s.%s", CLI_S(*address), verb);
-    slice reply = cli_format("%.*s", CLI_S(m.payload));
+    return cli_format("%.*s", CLI_S(m.payload));
+}
+
+/* Sends a request about the session's queue, and returns the reply, or "{}" if there is no queue. */
+static slice request_from_queue(slice *address, slice record, const char *member, const char *verb)
+{
+    slice reply = request_from_queues(address, json_get_text(record, member), verb);
     return api_error(reply) == API_CONSUMER_NOT_FOUND ? SLICE_LIT("{}")
                                                       : api_check(reply, SLICE_LIT("the session's queue"));
 }
@@ -165,24 +170,31 @@ static const char *form_of(slice record)
     return queue ? "queue" : consumers ? "consumers" : "none";
 }
 
-static int64_t count_queued_in_consumer(slice consumer)
+struct queued {
+    int64_t count;
+    bool at_most; /* The count may include expired messages. */
+};
+
+static void add_queued_in_consumer(slice *address, slice consumer, struct queued *q)
 {
     slice info = api_try(cli_format("CONSUMER.INFO.$MQTT_msgs.%.*s", CLI_S(consumer)), SLICE_EMPTY);
     if (api_error(info) == API_CONSUMER_NOT_FOUND)
-        return 0;
-    api_check(info, SLICE_LIT("an MQTT session"));
-    return api_sum(json_get_int(info, "num_pending"), json_get_int(info, "num_ack_pending"));
+        return;
+    int64_t pending = json_get_int(api_check(info, SLICE_LIT("an MQTT session")), "num_pending");
+    slice unexpired = pending > 0 ? request_from_queues(address, consumer, "unexpired") : info;
+    if (json_get(unexpired, "num_pending").len > 0)
+        pending = json_get_int(unexpired, "num_pending");
+    q->at_most |= api_error(unexpired) != 0;
+    q->count = api_sum(q->count, api_sum(pending, json_get_int(info, "num_ack_pending")));
 }
 
-/* Counts the messages in the session's consumers and in those of its groups. */
-static int64_t count_queued_for_session(const struct stored *session)
+/* Adds the messages in the session's consumers and in those of its groups. */
+static void add_queued_in_consumers(slice *address, const struct stored *session, struct queued *q)
 {
-    int64_t queued = 0;
     for (struct json_walk w = json_walk_of(json_get(session->json, "cons")); json_next(&w);)
-        queued = api_sum(queued, count_queued_in_consumer(json_get_text(w.value, "durable_name")));
+        add_queued_in_consumer(address, json_get_text(w.value, "durable_name"), q);
     for (struct stored membership = {0}; next_membership(session, &membership);)
-        queued = api_sum(queued, count_queued_in_consumer(consumer_of(&membership)));
-    return queued;
+        add_queued_in_consumer(address, consumer_of(&membership), q);
 }
 
 /* Finds the session record of the client ID with this hash. The record's subject may contain a JetStream
@@ -247,14 +259,16 @@ static void list_session(slice *address, const struct stored *session, const cha
     if (id.len == 0)
         return;
     slice queue = request_from_queue(address, record, "queue", "info");
-    int64_t queued = api_sum(count_queued_for_session(session), json_get_int(queue, "num_pending")),
-            dropped = json_get_int(queue, "dropped");
-    output_table_add(t, (slice[]){id, output_count(queued), output_count(dropped), slice_str(form),
-                                  json_get_list(filters, "")});
+    struct queued waits = {json_get_int(queue, "num_pending"), json_get(queue, "at_most").len > 0};
+    add_queued_in_consumers(address, session, &waits);
+    const int64_t queued = waits.count, dropped = json_get_int(queue, "dropped");
+    output_table_add(
+        t, (slice[]){id, cli_format("%s%.*s", waits.at_most ? "up to " : "", CLI_S(output_count(queued))),
+                     output_count(dropped), slice_str(form), json_get_list(filters, "")});
     codec_json_raw(
-        all,
-        cli_format("{\"id\":%.*s,\"queued\":%lld,\"filters\":%.*s,\"dropped\":%lld,\"form\":\"%s\"}",
-                   CLI_S(json_of_text(id)), (long long)queued, CLI_S(filters), (long long)dropped, form));
+        all, cli_format("{\"id\":%.*s,\"queued\":%lld,\"filters\":%.*s,\"dropped\":%lld,\"form\":\"%s\"%s}",
+                        CLI_S(json_of_text(id)), (long long)queued, CLI_S(filters), (long long)dropped, form,
+                        waits.at_most ? ",\"queued_at_most\":true" : ""));
 }
 
 /* Fails if the API prefix is an import. Requests for queues and connections do not follow an import, and

@@ -14,8 +14,6 @@ import { expectWarnings } from '../warnings.mjs';
 
 const EXAMPLES = JSON.parse(readFileSync(new URL('../../programs/risks.json', import.meta.url)));
 const USAGE = 2;
-// The commands announce a removal here, which the server does not make (judge.mjs).
-const ONLY_REFUSES = 'a limit that refuses, below the contents';
 
 // Some examples fill a stream, leave a mirror without room, or stop a key. The server's periodic scan may come at that moment.
 expectWarnings({ 'the console and the commands judge the examples alike': [/^Problem (stream_full|copy_stopped|key_stopped|dead_letters_failing):/, /no stream listens/] });
@@ -37,11 +35,7 @@ async function judgeExample({ name, setup, messages, lags, change, kinds, says =
 
     const origins = new Map();
     await loadOrigins(js, info, after, origins);
-    const risks = streamRisks(info, after, origins);
-    if (name === ONLY_REFUSES)
-        assert.deepEqual(risks.map(({ kind }) => kind), ['refuses']);
-    else
-        check('the console', risks);
+    check('the console', streamRisks(info, after, origins));
     const file = JSON.stringify({ streams: { S: change } }, (_, value) => value ?? {});
     const { effects = [] } = JSON.parse(midge(['apply', '-', '--dry-run', '--json'], file).stdout);
     check('apply', effects);

@@ -6,7 +6,9 @@ import { header } from './protocol.js';
 
 /** @typedef {import('./jetstream.js').JetStream} JetStream */
 
-const STREAMS_MAX = 200;
+const STREAMS_MAX = 200; // that one call reads
+/** After this time, a stream without dead letters is read again. */
+const VERDICT_MS = 300000;
 const READ_MAX = 1000;
 const READ_BYTES = 8 << 20;
 
@@ -27,25 +29,40 @@ function originOf(message) {
     return stream && consumer ? `${stream} ${consumer}` : undefined;
 }
 
+/** @type {WeakMap<JetStream, Map<string, { at: number, hasLetters: boolean }>>} by a stream's name and creation time */
+const verdicts = new WeakMap();
+
 /**
- * Returns the streams whose oldest message is a dead letter. That also finds the letters of a deleted consumer. A stream
- * that cannot be read is left out.
+ * Returns the streams whose oldest or newest message is a dead letter. That also finds the letters of a deleted consumer.
+ * Many streams take turns over several calls. A stream that cannot be read is left out.
  * @type {(js: JetStream, infos: StreamInfo[]) => Promise<StreamInfo[]>}
  */
 export async function letterStreams(js, infos) {
+    const known = verdicts.get(js) ?? new Map();
+    verdicts.set(js, known);
+    /** @type {(info: StreamInfo) => string} */
+    const keyOf = ({ config, created }) => `${config.name} ${created}`;
+    /** @type {(info: StreamInfo) => number} */
+    const readAt = (info) => known.get(keyOf(info))?.at ?? 0;
     const candidates = infos
         .filter(({ config, state }) => state.messages > 0 && !config.mirror && !config.sources?.length)
         .filter(({ config }) => !/^(KV_|OBJ_|\$MQTT_)/.test(config.name) && js.may(`STREAM.MSG.GET.${config.name}`))
-        .filter(({ cluster }) => !cluster?.name || cluster.leader)
-        .sort((a, b) => a.state.consumer_count - b.state.consumer_count)
-        .slice(0, STREAMS_MAX);
-    const verdicts = await mapSome(candidates, (info) =>
-        cached(js, info.config.name, info.created, async () => {
-            const first = await js.message(info, { seq: 1n, next_by_subj: '>' });
-            return first !== undefined && originOf(first) !== undefined;
-        }).catch(() => false),
-    );
-    return candidates.filter((_, i) => verdicts[i]);
+        .filter(({ cluster }) => !cluster?.name || cluster.leader);
+    const due = candidates
+        .filter((info) => !known.get(keyOf(info))?.hasLetters && Date.now() - readAt(info) >= VERDICT_MS)
+        .sort((a, b) => readAt(a) - readAt(b) || a.state.consumer_count - b.state.consumer_count);
+    await mapSome(due.slice(0, STREAMS_MAX), async (info) => {
+        const ends = await Promise.all(
+            [{ seq: 1n, next_by_subj: '>' }, { last_by_subj: '>' }].map((query) =>
+                js.message(info, query).catch(() => undefined),
+            ),
+        );
+        known.set(keyOf(info), {
+            at: Date.now(),
+            hasLetters: ends.some((m) => m !== undefined && originOf(m) !== undefined),
+        });
+    });
+    return candidates.filter((info) => known.get(keyOf(info))?.hasLetters);
 }
 
 /**

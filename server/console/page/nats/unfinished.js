@@ -6,6 +6,7 @@ import { ApiError, mapSome } from './jetstream.js';
 
 const READS_MAX = 100; // consumers in each refresh
 const PAGE_MAX = 1000;
+const SUSPECTS_MAX = 100; // jobs in each state
 /** A page is empty while the server reads a message from its disk. */
 const WAITS_MAX = 50;
 const WAIT_MS = 50;
@@ -16,23 +17,35 @@ export const AWAITED = ['with_worker', 'due', 'delayed'];
 
 /** @typedef {{ stream_name: string, name: string }} Named */
 
-/**
- * Returns the first unfinished messages of a consumer.
- * @type {(context: Context, consumer: Named, query: { start_seq?: Int, state?: Job['state'], most: number }) => Promise<Job[]>}
- */
-export async function jobsOf({ nc, js }, { stream_name: stream, name }, { start_seq: start = 1, state, most }) {
+/** @type {(context: Context, consumer: Named, query: object) => Promise<Config>} */
+async function pageOf({ nc, js }, { stream_name: stream, name }, query) {
     const endpoint = `CONSUMER.MSG.NEXT.${stream}.${name}`;
     if (!js.may(endpoint)) throw new PermissionError('publish', js.subject(endpoint));
+    const reply = await nc.request(js.subject(endpoint), encode(stringify(query)), {
+        headers: [['Nats-Required-Api-Level', 'midge']],
+    });
+    const page = reply.status === undefined ? parseObject(decode(reply.data)) : undefined;
+    if (page === undefined) throw new Error(`The server that leads ${name} does not list unfinished messages.`);
+    if (page.error !== undefined) throw new ApiError(page.error);
+    return page;
+}
+
+/** @type {(context: Context, consumer: Named) => Promise<JobWorker | undefined>} the worker of its latest first delivery */
+export const lastWorker = async (context, c) => (await pageOf(context, c, { limit: 1 })).last_worker;
+
+/**
+ * Returns the first unfinished messages of a consumer. It reads no page that begins after `end`.
+ * @type {(context: Context, consumer: Named, query: { start_seq?: Int, end?: bigint, state?: Job['state'], most: number }) => Promise<Job[]>}
+ */
+export async function jobsOf(context, c, { start_seq: start = 1, end, state, most }) {
     /** @type {Job[]} */
     const jobs = [];
-    for (let waits = 0; start && jobs.length < most;) {
-        const body = stringify({ start_seq: start, state, limit: Math.min(PAGE_MAX, most - jobs.length) });
-        const reply = await nc.request(js.subject(endpoint), encode(body), {
-            headers: [['Nats-Required-Api-Level', 'midge']],
+    for (let waits = 0; start && jobs.length < most && (end === undefined || start <= end);) {
+        const page = await pageOf(context, c, {
+            start_seq: start,
+            state,
+            limit: Math.min(PAGE_MAX, most - jobs.length),
         });
-        const page = reply.status === undefined ? parseObject(decode(reply.data)) : undefined;
-        if (page === undefined) throw new Error(`The server that leads ${name} does not list unfinished messages.`);
-        if (page.error !== undefined) throw new ApiError(page.error);
         jobs.push(...(page.messages ?? []));
         if (page.next_seq === start) {
             if (++waits > WAITS_MAX) throw new Error(`The server has not read message ${start} in time.`);
@@ -55,19 +68,38 @@ export async function awaitedJob(context, c) {
     return firsts.flat().sort((a, b) => Number(BigInt(a.stream_seq) - BigInt(b.stream_seq)))[0];
 }
 
+/** @type {(context: Context, consumer: Named) => Promise<Job | undefined>} the oldest of the messages that were delivered most often */
+export async function mostDeliveredJob(context, c) {
+    const lists = await Promise.all(AWAITED.map((state) => jobsOf(context, c, { state, most: SUSPECTS_MAX })));
+    return lists
+        .flat()
+        .sort((a, b) => b.deliveries - a.deliveries || Number(BigInt(a.stream_seq) - BigInt(b.stream_seq)))[0];
+}
+
+/** @type {(c: ConsumerInfo) => boolean} No worker has a pull waiting, and none has got or acknowledged a message for an ack wait. */
+export const isIdle = ({ config, paused, num_waiting: pulls, ts = '', delivered, ack_floor: floor }) =>
+    !config.deliver_subject &&
+    !paused &&
+    pulls === 0 &&
+    [delivered, floor].every(
+        ({ last_active: at }) => !at || Date.parse(ts) - Date.parse(at) >= Number(config.ack_wait) / 1e6,
+    );
+
 /**
  * Returns a function that adds the name of its worker's connection to a job, if the user may list connections.
- * @type {(context: Context) => (job: Job) => Promise<Job>}
+ * @type {(context: Context) => <T extends { worker?: JobWorker }>(job: T) => Promise<T>}
  */
 export function workerNames({ nc }) {
     /** @type {Map<string, Promise<string | undefined>>} */
     const names = new Map();
-    /** @param {NonNullable<Job['worker']>} worker A server that has restarted gives the same IDs to other connections. */
-    const find = async ({ server, server_id_prefix: prefix = '', cid }) =>
-        (await nc.gather(CONNECTIONS, encode(stringify({ cid }))))
+    /** @param {JobWorker} worker A server that has restarted gives the same IDs to other connections. */
+    const find = async ({ server, server_id_prefix: prefix = '', cid }) => {
+        const open = (await nc.gather(CONNECTIONS, encode(stringify({ cid }))))
             .map(({ data }) => parseObject(decode(data)))
             .find((reply) => reply?.server?.name === server && reply.server.id.startsWith(prefix))?.data
-            ?.connections?.[0]?.name;
+            ?.connections?.[0];
+        return open && (open.name || `${open.ip}:${open.port}`);
+    };
     return async (job) => {
         const { worker } = job;
         if (worker === undefined || !nc.may(CONNECTIONS)) return job;
@@ -83,10 +115,10 @@ export function workerNames({ nc }) {
 
 /**
  * Returns a function for a view to poll, which adds `oldest` to the consumers. They take turns if they are many. A
- * consumer whose list cannot be read gets none.
- * @type {(context: Context) => (consumers: ConsumerInfo[]) => Promise<ConsumerInfo[]>}
+ * consumer whose list cannot be read gets none. `choose` can pick another job than the oldest.
+ * @type {(context: Context, choose?: typeof awaitedJob) => (consumers: ConsumerInfo[]) => Promise<ConsumerInfo[]>}
  */
-export function oldestJobs(context) {
+export function oldestJobs(context, choose = awaitedJob) {
     /** @type {Map<string, { version: string, turn: number, job?: Job }>} */
     const known = new Map();
     let turn = 0;
@@ -96,16 +128,18 @@ export function oldestJobs(context) {
     const versionOf = (c) => `${c.created} ${c.ack_floor.last_active} ${c.delivered.consumer_seq} ${c.num_ack_pending}`;
     /** @type {(c: ConsumerInfo) => boolean} */
     const isKnown = (c) => known.get(keyOf(c))?.version === versionOf(c);
+    /** @type {(c: ConsumerInfo) => boolean} The end of an ack wait changes no number of the consumer. */
+    const mayBeDue = (c) => isIdle(c) && known.get(keyOf(c))?.job?.state === 'with_worker';
     return async (consumers) => {
         const due = consumers
-            .filter((c) => c.num_ack_pending > 0 && !isKnown(c))
+            .filter((c) => c.num_ack_pending > 0 && (!isKnown(c) || mayBeDue(c)))
             .sort((a, b) => (known.get(keyOf(a))?.turn ?? 0) - (known.get(keyOf(b))?.turn ?? 0));
         turn++;
         await mapSome(due.slice(0, READS_MAX), async (c) => {
             known.set(keyOf(c), {
                 version: versionOf(c),
                 turn,
-                job: await awaitedJob(context, c).catch(() => undefined),
+                job: await choose(context, c).catch(() => undefined),
             });
         });
         return consumers.map((c) =>

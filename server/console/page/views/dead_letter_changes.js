@@ -1,9 +1,9 @@
 // Reads a dead letter's headers, and has the dialogs that redrive and discard dead letters and release keys.
-import { NoRespondersError } from '../nats/connection.js';
+import { NoRespondersError, PermissionError } from '../nats/connection.js';
 import { ERRORS, hasCode, isName, mapSome, token } from '../nats/jetstream.js';
 import { header } from '../nats/protocol.js';
 import { releaseEffects } from '../nats/risks.js';
-import { jobsOf } from '../nats/unfinished.js';
+import { AWAITED, jobsOf } from '../nats/unfinished.js';
 import { stringify } from '../text/json.js';
 import { commandLines } from '../text/shell.js';
 import { exact, plural } from '../text/units.js';
@@ -19,7 +19,6 @@ const REDRIVE_TIMEOUT_MS = 15000;
 /** No stream reaches this sequence, so deleting it only tests the right to delete. */
 const NO_SEQUENCE = 1n << 62n;
 const REASONS_MAX = 5;
-/** The API does not say which dead letters are waiting for that ack, so the list cannot mark them. */
 const STAYS =
     'If its stream has a limit such as a maximum age, a redriven message stays listed until a worker acknowledges it.';
 
@@ -94,10 +93,10 @@ export function failure({ stream, consumer, subject, reason, detail, deliveries 
     );
 }
 
-/** @typedef {{ redriven: number, skipped: number, left: number, reason: string }} Tally */
+/** @typedef {{ redriven: number, skipped: number, left: number, held: number, reason: string }} Tally */
 
 /** @type {() => Tally} */
-const newTally = () => ({ redriven: 0, skipped: 0, left: 0, reason: '' });
+const newTally = () => ({ redriven: 0, skipped: 0, left: 0, held: 0, reason: '' });
 
 /**
  * Repeats a redrive until the server has no more to do, and adds its results to the tally.
@@ -117,6 +116,7 @@ async function redrive({ js }, endpoint, request, tally) {
         tally.redriven += reply.redriven ?? 0;
         tally.skipped += reply.skipped ?? 0;
         tally.left += reply.left ?? 0;
+        tally.held += reply.without_letter ?? 0;
         tally.reason = reply.left_reason ?? tally.reason;
         more = reply.more === true;
         range = { start_seq: reply.next_seq, end_seq: reply.end_seq };
@@ -125,13 +125,19 @@ async function redrive({ js }, endpoint, request, tally) {
 }
 
 /** @param {Tally} tally */
-function report({ redriven, skipped, left, reason }) {
+function report({ redriven, skipped, left, held, reason }) {
+    const stays =
+        held > 0
+            ? `Not redriven: ${plural(held, 'held message')} whose dead letter was deleted or has expired. Release those, or use midge consumer redrive --without-letter.`
+            : undefined;
     if (left > 0)
         throw new Error(`${plural(left, 'dead letter')} cannot be redriven: ${reason}. Redriven: ${redriven}.`);
     if (redriven + skipped === 0)
-        throw new Error(`There was nothing to redrive. What is still listed may have been redriven already. ${STAYS}`);
+        throw new Error(
+            `There was nothing to redrive. ${stays ?? `What is still listed may have been redriven already. ${STAYS}`}`,
+        );
     const late = skipped > 0 ? `, and deleted ${exact(skipped)} that a worker had finished after all` : '';
-    return `Redrove ${plural(redriven, 'dead letter')}${late}${redriven > 0 ? `. ${STAYS}` : ''}`;
+    return `Redrove ${plural(redriven, 'dead letter')}${late}${stays || redriven > 0 ? `. ${stays ?? STAYS}` : ''}`;
 }
 
 /** @type {(letter: DeadLetter) => string} */
@@ -282,26 +288,53 @@ async function releaseHeld({ js }, endpoint, request) {
 }
 
 /**
- * Returns the letters whose originals their consumers hold. A redrive delivers a held message also without its letter.
- * Discarding a copy of a letter leaves the job to the letter itself.
- * @type {(context: Context, letters: DeadLetter[]) => Promise<Set<DeadLetter>>}
+ * Returns the letters whose originals are among the jobs that `list` returns for a consumer and a range of sequences.
+ * @type {(context: Context, letters: DeadLetter[], list: (c: ConsumerInfo, range: { start_seq: bigint, end: bigint, most: number }) => Promise<Job[]>) => Promise<Set<DeadLetter>>}
  */
-async function withHeldOriginals(context, letters) {
-    if ((await context.js.streamInfo(letters[0].storedIn)).config.mirror) return new Set();
-    const own = letters.filter(({ isSourced, stream, consumer }) => !isSourced && isName(stream) && isName(consumer));
+async function withOriginals(context, letters, list) {
+    const own = letters.filter(
+        ({ stream, consumer, sequence = '' }) => isName(stream) && isName(consumer) && /^[1-9]\d{0,17}$/.test(sequence),
+    );
     const groups = [...Map.groupBy(own, ({ stream, consumer }) => `${stream} ${consumer}`).values()];
     const found = await mapSome(groups, async (group) => {
         const c = await context.js.consumerInfo(group[0].stream, group[0].consumer).catch((error) => {
             if (!hasCode(error, ERRORS.noConsumer, ERRORS.noStream)) throw error;
         });
-        if (!c?.midge_dead_letter?.held) return [];
-        const jobs = await jobsOf(context, c, { state: 'held', most: Infinity });
+        const sequences = group.map(({ sequence = '' }) => BigInt(sequence)).sort((a, b) => Number(a - b));
+        const jobs = c
+            ? await list(c, { start_seq: sequences[0], end: sequences[sequences.length - 1], most: Infinity })
+            : [];
         // A letter of an earlier stream of that name has the sequence of another message.
-        const held = new Set(jobs.map((job) => `${job.stream_seq} ${Date.parse(job.stored ?? '')}`));
-        return group.filter(({ sequence, stored = '' }) => held.has(`${sequence} ${Date.parse(stored)}`));
+        const known = new Set(jobs.map((job) => `${job.stream_seq} ${Date.parse(job.stored ?? '')}`));
+        return group.filter(({ sequence, stored = '' }) => known.has(`${sequence} ${Date.parse(stored)}`));
     });
     return new Set(found.flat());
 }
+
+/**
+ * Returns the letters whose originals their consumers hold. Discarding a copy of a letter leaves the job to the letter itself.
+ * @type {(context: Context, letters: DeadLetter[]) => Promise<Set<DeadLetter>>}
+ */
+async function withHeldOriginals(context, letters) {
+    if ((await context.js.streamInfo(letters[0].storedIn)).config.mirror) return new Set();
+    return withOriginals(
+        context,
+        letters.filter(({ isSourced }) => !isSourced),
+        async (c, range) => (c.midge_dead_letter?.held ? jobsOf(context, c, { ...range, state: 'held' }) : []),
+    );
+}
+
+/**
+ * Returns the letters whose jobs a redrive or a reset has given back to their consumers, as far as the user may list those.
+ * @type {(context: Context, letters: DeadLetter[]) => Promise<Set<DeadLetter>>}
+ */
+export const withRunningJobs = (context, letters) =>
+    withOriginals(context, letters, async (c, range) =>
+        (await jobsOf(context, c, range)).filter(({ state }) => AWAITED.includes(state) || state === 'awaits_key'),
+    ).catch((error) => {
+        if (!(error instanceof PermissionError)) throw error;
+        return new Set();
+    });
 
 /** @type {(letter: DeadLetter) => [endpoint: string, request: object]} the release of a letter's original alone */
 const releaseOf = ({ stream, consumer, sequence = '' }) => [
@@ -333,7 +366,8 @@ export function discard(context, letters) {
         [{ storedIn, subject }] = letters,
         isOne = letters.length === 1;
     /** @type {Set<DeadLetter>} */
-    let held = new Set();
+    let held = new Set(),
+        running = new Set();
     /** @type {import('../ui/action.js').Plan['run']} */
     const run = async (progress, cancelled) => {
         let erased = 0;
@@ -365,7 +399,10 @@ export function discard(context, letters) {
         counts: true,
         async look() {
             await checkSameStream(context, letters);
-            held = await withHeldOriginals(context, letters);
+            [held, running] = await Promise.all([
+                withHeldOriginals(context, letters),
+                withRunningJobs(context, letters),
+            ]);
         },
         plan: () => ({
             destroys: {
@@ -374,8 +411,11 @@ export function discard(context, letters) {
                     `This erases ${isOne ? `the dead letter of ${subject}` : these(letters)} from ${storedIn} for good.` +
                     (held.size > 0
                         ? ` It also releases ${plural(held.size, 'held original')}, so that no redrive runs a discarded job. A key that was stopped goes on.`
+                        : '') +
+                    (running.size > 0
+                        ? ` It does not stop ${plural(running.size, 'job')} that the consumer has got back already. Skip those on the consumer's page.`
                         : ''),
-                amounts: { held: held.size },
+                amounts: { held: held.size, running: running.size },
             },
             command: commandLines(letters, (letter) => {
                 const [endpoint, request] = held.has(letter) ? releaseOf(letter) : [];

@@ -18,6 +18,7 @@ import {
     mayRedrive,
     reasonOf,
     redriveSome,
+    withRunningJobs,
 } from './dead_letter_changes.js';
 
 const LETTERS_MAX = 200000;
@@ -61,6 +62,11 @@ export function lettersIn(context, storedIn, filter) {
                 'span',
                 'why',
                 badge(reasonOf(m.letter), 'error'),
+                h(
+                    'span',
+                    { class: 'badge note running', 'data-letter': identity(m), hidden: true },
+                    'waits for its ack',
+                ),
                 m.letter.detail && h('small', { title: m.letter.detail }, m.letter.detail),
             ),
             preview(m),
@@ -131,7 +137,9 @@ export function lettersIn(context, storedIn, filter) {
         );
         last.letters = letters;
         bodies = new Map(rows.map((m) => [identity(m), m]));
-        return { ...result, causes, chosen, offset, rows };
+        // The letters are listed also while their consumers are offline.
+        const running = await withRunningJobs(context, letters).catch(() => undefined);
+        return { ...result, causes, chosen, offset, rows, running: running && new Set([...running].map(identity)) };
     };
     /** @param {Params} changes */
     const change = (changes) => {
@@ -199,7 +207,7 @@ export function lettersIn(context, storedIn, filter) {
             panel(
                 context,
                 load,
-                ({ search, seen, causes, chosen, offset, rows }) => {
+                ({ search, seen, causes, chosen, offset, rows, running }) => {
                     const isWhole = search.state === 'ended',
                         narrowed = Boolean(params.search || params.reason);
                     const progress = searchProgress(
@@ -228,6 +236,11 @@ export function lettersIn(context, storedIn, filter) {
                     const element = list.draw(rows),
                         isAll = letters.every((letter) => ticked.has(identity(letter)));
                     element.querySelectorAll('input').forEach((box) => (box.checked = ticked.has(box.value)));
+                    element
+                        .querySelectorAll('.running')
+                        .forEach((mark) =>
+                            mark.toggleAttribute('hidden', !running?.has(mark.getAttribute('data-letter') ?? '')),
+                        );
                     /** @type {(label: string, to: number) => Child} */
                     const turn = (label, to) =>
                         h(
@@ -243,6 +256,8 @@ export function lettersIn(context, storedIn, filter) {
                         progress,
                         search.resume !== undefined &&
                             notice('note', `Only the newest ${exact(LETTERS_MAX)} are counted and chosen.`),
+                        running === undefined &&
+                            h('p', 'soft', 'A consumer does not reply, so its redriven letters are not marked.'),
                         reasons(causes, isWhole),
                         h(
                             'div',

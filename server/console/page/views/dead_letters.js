@@ -94,6 +94,8 @@ export function deadLettersView(context) {
             'p',
             'soft',
             "A message that a consumer has given up becomes a dead letter. Redrive it, and the consumer's workers get it again.",
+            !params.consumer &&
+                ' The letters of a deleted consumer are listed if their stream begins or ends with a dead letter.',
         ),
         panel(
             context,

@@ -31,7 +31,7 @@ const STATES = {
     held: 'held for a redrive',
 };
 
-/** @type {(job: Job) => string | undefined} */
+/** @type {(job: { worker?: JobWorker }) => string | undefined} */
 export const workerOf = ({ worker }) =>
     worker && `${worker.name ? `${worker.name}, ` : ''}connection ${worker.cid} at ${worker.server}`;
 
@@ -185,7 +185,7 @@ export function unfinishedMessages(context, stream, consumer) {
         /** @type {Error | undefined} */
         let failure;
         const listed = await jobsOf(context, c, { most: PAGE + 1 }).catch((error) => ((failure = error), []));
-        const jobs = await Promise.all(listed.map(withName));
+        const jobs = await Promise.all(listed.map((job) => withName(job)));
         const awaited =
             jobs.find(({ state }) => AWAITED.includes(state)) ??
             (jobs.length > PAGE ? await awaitedJob(context, c).then((job) => job && withName(job)) : undefined);

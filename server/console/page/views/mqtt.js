@@ -145,24 +145,51 @@ async function sharedConsumers({ js }, subject, record) {
     return Object.keys(state.subjects ?? {}).map((membership) => membership.split('.').at(-2) ?? '');
 }
 
+/** @typedef {{ messages: number, isAtMost?: boolean }} Queued With `isAtMost`, expired messages may be counted. */
+
+/** @type {(error: unknown) => Queued} */
+function noneIfMissing(error) {
+    if (!hasCode(error, ERRORS.noConsumer)) throw error;
+    return { messages: 0 };
+}
+
+/** @type {(context: Context, queues: string | undefined, consumer: string) => Promise<Queued>} */
+async function queuedInConsumer({ js }, queues, consumer) {
+    const { num_pending: pending, num_ack_pending: sent } = await js.consumerInfo('$MQTT_msgs', token(consumer));
+    if (pending === 0 || queues === undefined) return { messages: pending + sent };
+    return js.request(`${queues}.unexpired`, encode(consumer)).then(
+        (reply) => ({ messages: reply.num_pending + sent }),
+        () => ({ messages: pending + sent, isAtMost: true }),
+    );
+}
+
 /**
  * Counts the messages that wait for a session: in its queue, and in the consumers of its subscriptions and groups.
- * @type {(context: Context, queues: string | undefined, subject: string, record: Config) => Promise<number>}
+ * `groups` keeps the counts of consumers, which many sessions can share.
+ * @type {(context: Context, queues: string | undefined, subject: string, record: Config, groups: Map<string, Promise<Queued>>) => Promise<Queued>}
  */
-async function queued(context, queues, subject, record) {
-    const { js } = context;
+async function queued(context, queues, subject, record, groups) {
     const consumers = [
         ...Object.values(record.cons ?? {}).map((c) => c.durable_name),
         ...(await sharedConsumers(context, subject, record)),
     ];
-    const replies = await Promise.allSettled([
-        ...(record.queue && queues ? [js.request(`${queues}.info`, encode(record.queue))] : []),
-        ...consumers.map(async (consumer) => js.consumerInfo('$MQTT_msgs', token(consumer))),
-    ]);
-    return replies.reduce((sum, reply) => {
-        if (reply.status === 'rejected' && !hasCode(reply.reason, ERRORS.noConsumer)) throw reply.reason;
-        return reply.status === 'fulfilled' ? sum + reply.value.num_pending + (reply.value.num_ack_pending ?? 0) : sum;
-    }, 0);
+    /** @type {Promise<Queued>[]} */
+    const counts = consumers.map((consumer) => {
+        const counted = groups.get(consumer) ?? queuedInConsumer(context, queues, consumer).catch(noneIfMissing);
+        groups.set(consumer, counted);
+        return counted;
+    });
+    if (record.queue && queues)
+        counts.push(
+            context.js
+                .request(`${queues}.info`, encode(record.queue))
+                .then((reply) => ({ messages: reply.num_pending, isAtMost: reply.at_most }), noneIfMissing),
+        );
+    const parts = await Promise.all(counts);
+    return {
+        messages: parts.reduce((sum, { messages }) => sum + messages, 0),
+        isAtMost: parts.some((part) => part.isAtMost),
+    };
 }
 
 /**
@@ -200,7 +227,7 @@ function sessions(context) {
             return typeof id === 'string' && id !== '' && isFound(id, params.search) ? id : undefined;
         },
     });
-    /** @type {Map<string, number | undefined>} by the record's subject */
+    /** @type {Map<string, Queued | undefined>} by the record's subject */
     let counts = new Map();
     /** @type {Set<string> | undefined} */
     let connected;
@@ -213,14 +240,15 @@ function sessions(context) {
         let failure;
         const failed = (/** @type {unknown} */ error) => void (failure = error);
         messages.catch(failed);
-        const known = began < restsUntil ? counts : new Map();
+        const known = began < restsUntil ? counts : new Map(),
+            groups = new Map();
         const rows = await mapSome(found.rows, async (m) => {
             const record = parseObject(decode(m.data)) ?? {};
-            /** @type {number | undefined} */
+            /** @type {Queued | undefined} */
             const waiting =
                 known.get(m.subject) ??
                 (await messages
-                    .then(({ state }) => queued(context, state.midge_queues?.address, m.subject, record))
+                    .then(({ state }) => queued(context, state.midge_queues?.address, m.subject, record, groups))
                     .catch(failed));
             return { ...m, record, queued: waiting };
         });
@@ -261,9 +289,11 @@ function sessions(context) {
                                     ],
                                     [
                                         'Queued',
-                                        (s) => (s.queued === undefined ? undefined : count(s.queued)),
+                                        (s) =>
+                                            s.queued &&
+                                            `${s.queued.isAtMost ? 'up to ' : ''}${count(s.queued.messages)}`,
                                         'n',
-                                        (s) => s.queued,
+                                        (s) => s.queued?.messages,
                                     ],
                                     ['Device', (s) => presence(found.connected, s.name), 'state'],
                                     ['Last change', (s) => when(s.time), 'n', (s) => s.seq],
@@ -277,12 +307,7 @@ function sessions(context) {
                                   'A device that asks the server to keep its session will appear here, also while it is away.',
                               ),
                       valuesPager(params, found),
-                      found.rows.length > 0 &&
-                          h(
-                              'p',
-                              'soft',
-                              'Queued includes what waits for a shared subscription, and messages that have expired in the queue.',
-                          ),
+                      found.rows.length > 0 && h('p', 'soft', 'Queued includes what waits for a shared subscription.'),
                   ],
         { every: 5000, partial },
     );

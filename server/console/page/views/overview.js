@@ -3,7 +3,7 @@
 import { PermissionError } from '../nats/connection.js';
 import { userInfo } from '../nats/rights.js';
 import { consumerSurvey } from '../nats/survey.js';
-import { oldestJobs, workerNames } from '../nats/unfinished.js';
+import { isIdle, lastWorker, mostDeliveredJob, oldestJobs, workerNames } from '../nats/unfinished.js';
 import { decode, encode } from '../text/bytes.js';
 import { parseObject } from '../text/json.js';
 import { count, exact, plural, size } from '../text/units.js';
@@ -23,6 +23,7 @@ const PROBLEMS_MAX = 20;
 const ALIKE_MAX = 3;
 /** A message that has been delivered so often is listed, also before the server calls it a problem. */
 const DELIVERIES_MANY = 5;
+const WORKERS_MAX = 20; // that are looked up in each refresh
 const CONNECTIONS_MAX = 256; // of each server
 
 const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
@@ -34,25 +35,65 @@ const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
 /** @type {Findings} */
 const NOTHING_FOUND = { consumers: [], infos: [], missing: [], streams: 0, total: 0, done: false };
 
-/** @type {(job: Job | undefined) => Child} */
-const jobText = (job) =>
-    job &&
-    ` Message ${job.stream_seq} was delivered ${plural(job.deliveries, 'time')} without an ack${job.worker ? `, last to ${workerOf(job)}` : ''}.`;
+/** @type {(c: ConsumerInfo) => Child} */
+const jobText = ({ oldest: job, worker }) =>
+    job
+        ? ` Message ${job.stream_seq} was delivered ${plural(job.deliveries, 'time')} without an ack${worker ? `, last to ${workerOf({ worker })}` : ''}.`
+        : worker && ` Its last message went to ${workerOf({ worker })}.`;
 
-/** @param {ConsumerInfo} c Returns the server's problems, or else a note about a message that keeps coming back. */
-const findingsOf = (c) =>
-    c.midge_problems?.length || (c.oldest?.deliveries ?? 0) < DELIVERIES_MANY
-        ? problemsOf(c)
-        : [
-              {
-                  name: 'redelivering',
-                  label: 'redelivering',
-                  severity: /** @type {const} */ ('note'),
-                  text: 'delivers a message again and again',
-                  detail: '',
-                  advice: 'Find out why the workers fail on it.',
-              },
-          ];
+/** @type {(c: ConsumerInfo) => boolean} */
+const isUnread = (c) => c.midge_problems?.some((p) => p.name === 'consumer_unread') ?? false;
+
+/** @type {(c: ConsumerInfo) => boolean} Work waits, and no worker asks for it. */
+const lacksPulls = (c) => isUnread(c) || (isIdle(c) && c.oldest?.state === 'due');
+
+/** @typedef {Omit<ReturnType<typeof problemsOf>[number], 'since'>} Finding */
+
+/** @type {Finding} */
+const SILENT_WORKER = {
+    name: 'silent_worker',
+    label: 'worker silent',
+    severity: 'warning',
+    text: 'has a worker that is connected, but asks for no more messages',
+    detail: '',
+    advice: 'Find out whether that worker hangs, and restart it.',
+};
+
+/** @type {Finding} */
+const REDELIVERING = {
+    name: 'redelivering',
+    label: 'redelivering',
+    severity: 'note',
+    text: 'delivers a message again and again',
+    detail: '',
+    advice: 'Find out why the workers fail on it.',
+};
+
+/** @param {ConsumerInfo} c Returns the server's problems, with what the consumer's jobs and workers add to them. */
+function findingsOf(c) {
+    const problems = problemsOf(c);
+    // Only an open connection has a name.
+    if (lacksPulls(c) && c.worker?.name !== undefined)
+        return [...problems.filter((p) => p.name !== 'consumer_unread'), SILENT_WORKER];
+    return problems.length === 0 && (c.oldest?.deliveries ?? 0) >= DELIVERIES_MANY ? [REDELIVERING] : problems;
+}
+
+/**
+ * Adds the worker to the consumers that have something to report. Each call looks at the connections anew.
+ * @type {(context: Context, consumers: ConsumerInfo[]) => Promise<ConsumerInfo[]>}
+ */
+function withWorkers(context, consumers) {
+    const withName = workerNames(context),
+        named = new Set(consumers.filter((c) => lacksPulls(c) || findingsOf(c).length > 0).slice(0, WORKERS_MAX));
+    return Promise.all(
+        consumers.map(async (c) => {
+            const worker = c.oldest?.worker;
+            if (!named.has(c)) return { ...c, worker };
+            const isJobless = c.num_ack_pending === 0 && isUnread(c) && !c.config.deliver_subject;
+            return withName({ ...c, worker: isJobless ? await lastWorker(context, c).catch(() => undefined) : worker });
+        }),
+    );
+}
 
 /**
  * Lists the problems. A consumer's come with its info, from whichever server leads it. The others are those of the
@@ -130,7 +171,7 @@ function problemList({ consumers, infos, missing, done }, user) {
                         ` ${p.text}`,
                         p.detail && ` (${p.detail})`,
                         '.',
-                        jobText(c.oldest),
+                        jobText(c),
                     ]),
                 ),
                 advice,
@@ -204,8 +245,7 @@ function jetStream(context) {
     const { nc, js, params } = context,
         survey = consumerSurvey(context),
         ratesOf = rateMeters(),
-        withOldest = oldestJobs(context),
-        withName = workerNames(context);
+        withOldest = oldestJobs(context, mostDeliveredJob);
     /** @type {{ found: Findings, rates: Map<string, number | undefined> } | undefined} as of the last complete survey */
     let measured;
     /** @type {{ found: Findings, account?: Config, letters: Letters } | undefined} as of the last survey that has worked */
@@ -219,17 +259,11 @@ function jetStream(context) {
             countDeadLetters(context, found.consumers, found.infos),
         ]);
         const troubled = found.consumers.filter(
-            (c) => c.midge_problems?.length || c.num_redelivered > 0 || c.midge_stuck,
+            (c) => c.midge_problems?.length || c.num_redelivered > 0 || c.midge_stuck || isIdle(c),
         );
-        const jobs = new Map(
-            await Promise.all(
-                (await withOldest(troubled)).map(
-                    async (c) => /** @type {const} */ ([idOf(c), c.oldest && (await withName(c.oldest))]),
-                ),
-            ),
-        );
+        const examined = new Map((await withWorkers(context, await withOldest(troubled))).map((c) => [idOf(c), c]));
         last = {
-            found: { ...found, consumers: found.consumers.map((c) => ({ ...c, oldest: jobs.get(idOf(c)) })) },
+            found: { ...found, consumers: found.consumers.map((c) => examined.get(idOf(c)) ?? c) },
             account,
             letters,
         };

@@ -1,6 +1,6 @@
 // reports.mjs: the page says what is so, or that it does not know.
 import assert from 'node:assert/strict';
-import { nats } from '../../peer.mjs';
+import { load, nats } from '../../peer.mjs';
 import { holds, QUEUE, store, stored } from './steps.mjs';
 
 export default {
@@ -108,17 +108,62 @@ export default {
         await user.sees(/JOBS \/ w.*Message 1 was delivered 29 times without an ack, last to packer-7/, '.problems');
     },
 
-    async 'the overview names the worker that hangs when nobody reads'(user, site) {
-        await site.run(`${QUEUE} && midge consumer add JOBS w --wait 200ms && midge pub -Jq jobs.a m`);
+    async 'the overview names a job that keeps coming back after an older one'(user, site) {
+        await site.run(`${QUEUE} && midge consumer add JOBS w --order-by subject --wait 1h && midge pub -Jq jobs.a slow && midge pub -Jq jobs.b m &&
+            midge consumer next JOBS w --no-ack && midge consumer next JOBS w --nak --count 29`);
+        await user.go('overview');
+        await user.sees('Message 2 was delivered 29 times without an ack', '.problems');
+    },
+
+    async 'the overview names a worker that hangs, for as long as it is connected'(user, site) {
+        await site.run(`${QUEUE} && midge consumer add JOBS w --wait 500ms --max-deliver 3 --dead-letter dead.w && midge pub -Jq jobs.a m --count 30`);
+        const nc = await site.peer.connect(), consumer = await load('@nats-io/jetstream').jetstream(nc).consumers.get('JOBS', 'w');
+        // This is the loop of docs/workers.md, which never finishes its first job.
+        const jobs = await consumer.consume({ max_messages: 10 });
+        await jobs[Symbol.asyncIterator]().next();
+        await user.go('overview');
+        await user.sees(/worker silentJOBS \/ w has a worker that is connected.*Message 1 was .* last to 127.0.0.1:\d+, connection/, '.problems');
+        await nc.close();
+        await user.lists('.problems .badge', []);
+    },
+
+    async 'the overview names a silent worker whose job has become a dead letter'(user, site) {
+        await site.run(`${QUEUE} && midge consumer add JOBS w --wait 200ms --max-deliver 1 --dead-letter dead.w && midge pub -Jq jobs.a m --count 2`);
         await site.take('JOBS', 'w');
-        await user.go('consumer', { stream: 'JOBS', consumer: 'w' });
-        await user.sees('waits for a worker', 'tbody');
+        await holds(site, 'DEAD', 1);
         // The reply is rewritten, because the real problem takes a minute to begin.
         await user.rewriteReplies((_, reply) => ({
             ...reply, consumers: reply.consumers?.map?.((c) => ({ ...c, midge_problems: [{ name: 'consumer_unread', severity: 'warning', text: 'has no reader', advice: '' }] })),
         }));
         await user.go('overview');
-        await user.sees('Message 1 was delivered 1 time without an ack, last to packer-7', '.problems');
+        await user.sees(/worker silent.*Its last message went to packer-7/, '.problems');
+    },
+
+    async 'a redriven letter is marked until its job is acknowledged'(user, site) {
+        await site.run(`midge stream add DEAD --subjects 'dead.>' && midge stream add S --max-age 1h && midge consumer add S w --dead-letter dead.w &&
+            midge pub -Jq S m --count 2 && midge consumer next S w --term --count 2`);
+        await holds(site, 'DEAD', 2);
+        await site.run('midge consumer redrive S w --count 1');
+        await user.go('dead-letters');
+        await user.lists('.running:not([hidden])', ['waits for its ack']);
+        await user.click('Discard all 2');
+        await user.sees('It does not stop 1 job', 'dialog');
+        await user.click('Cancel');
+        await site.run('midge consumer next S w');
+        await user.lists('.running:not([hidden])', []);
+    },
+
+    async 'the letters of a deleted consumer are found among many streams, and after other messages'(user, site) {
+        for (let i = 0; i < 205; i++) {
+            await site.call(`STREAM.CREATE.A${i}`, { name: `A${i}`, storage: 'memory' });
+            await site.put(`A${i}`, 'm');
+        }
+        await site.run(`${QUEUE} && midge pub -Jq dead.note other && midge consumer add JOBS w --dead-letter dead.w && midge pub -Jq jobs.a orphan &&
+            midge consumer next JOBS w --term`);
+        await holds(site, 'DEAD', 2);
+        await site.run('midge consumer rm JOBS w --force');
+        await user.go('dead-letters');
+        await user.sees('orphan', '.letters');
     },
 
     async 'dead letters are counted on many subjects, or are unknown'(user, site) {
@@ -144,6 +189,23 @@ export default {
         await sender.endAsync();
         await user.go('mqtt', { tab: 'sessions', search: 'sharer' });
         await user.lists('td[data-title=Queued], td[data-title=Device]', ['4', 'offline']);
+    },
+
+    async 'a session counts no message that has expired'(user, site) {
+        const options = { clean: false, protocolVersion: 5, properties: { sessionExpiryInterval: 3600 } };
+        for (const [clientId, filter] of [['waiter-1', 'offers/#'], ['waiter-2', '$share/g/offers/#']]) {
+            const device = await site.device({ clientId, ...options });
+            await device.subscribeAsync(filter, { qos: 1 });
+            await device.endAsync();
+        }
+        // The lasting message at the front keeps the others in the queue, and they are more than it lists in memory.
+        const sender = await site.device({ clientId: 'shop', protocolVersion: 5 });
+        await Promise.all(Array.from({ length: 100 }, (_, i) =>
+            sender.publishAsync('offers/new', 'x', { qos: 1, properties: i % 25 === 0 ? {} : { messageExpiryInterval: 1 } })));
+        await sender.endAsync();
+        await user.go('mqtt', { tab: 'sessions', search: 'waiter' });
+        await user.lists('td[data-title=Queued]', ['4', '4']);
+        assert.deepEqual(JSON.parse(await site.run('midge mqtt ls --json')).filter(({ id }) => id.startsWith('waiter')).map((s) => s.queued), [4, 4]);
     },
 
     async 'the list goes on after its open message is purged'(user, site) {
