@@ -1,7 +1,7 @@
 # midge: a NATS server in C.
 # Each folder is a module that is picked up whole: a new .c, grammar or test needs no line here.
 cmake_minimum_required(VERSION 4.4)
-project(midge VERSION 0.6.0 LANGUAGES C)
+project(midge VERSION 0.7.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)

@@ -1,8 +1,8 @@
 /* `safe_defaults`: one key that turns on the stricter policies of a release. */
 #include "server/config/options_read_private.h"
 
-enum release { RELEASE_0_6_0 };
-static const char *const releases[] = {[RELEASE_0_6_0] = "0.6.0"};
+enum release { RELEASE_0_6_0, RELEASE_0_7_0 };
+static const char *const releases[] = {[RELEASE_0_6_0] = "0.6.0", [RELEASE_0_7_0] = "0.7.0"};
 #define RELEASE_COUNT (sizeof releases / sizeof releases[0])
 
 /* The member of struct options must be a bool, and its path must be that of the key. */
@@ -53,7 +53,7 @@ bool opt_read_safe_defaults(struct opt_reader *r, void *into, const struct cfg_e
         if (!e->value->used)
             opt_error(r, e->value,
                       "safe_defaults must name a release that this server knows, such as \"%s\", got %s",
-                      releases[RELEASE_COUNT - 1], opt_show(r, e->value));
+                      releases[safe_keys[KEY_COUNT - 1].since], opt_show(r, e->value));
         return true;
     }
     o->safe_defaults = arena_copy(r->arena, e->value->string);
@@ -73,6 +73,5 @@ const char *options_safe_default(const struct options *o, size_t i, bool *on)
 
 const char *options_newer_safe_defaults(const struct options *o)
 {
-    const char *latest = releases[RELEASE_COUNT - 1];
-    return slice_eq_str(o->safe_defaults, latest) ? NULL : latest;
+    return key_of(o->safe_defaults, KEY_COUNT - 1) != NULL ? NULL : releases[safe_keys[KEY_COUNT - 1].since];
 }

@@ -12,7 +12,7 @@ extern "C" {
 #endif
 
 #define CODEC_VERSION_MAJOR 0
-#define CODEC_VERSION_MINOR 6
+#define CODEC_VERSION_MINOR 7
 #define CODEC_VERSION_PATCH 0
 
 /* For comparisons: version 1.2.3 is 10203. */

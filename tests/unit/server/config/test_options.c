@@ -749,6 +749,10 @@ static void test_safe_defaults(void)
     }
     done(&l);
 
+    l = load_text("safe_defaults: \"0.7.0\"");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(l.o);
+    CU_ASSERT_TRUE(l.o->hardening.check_targets && options_newer_safe_defaults(l.o) == NULL);
+    done(&l);
     l = load_text("safe_defaults: \"9.9.9\"");
     CU_ASSERT_PTR_NULL(l.o);
     done(&l);
