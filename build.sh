@@ -42,7 +42,7 @@ Without apt-get or root, it names what is missing, and goes on if that is option
   coverage                run the tests of `test all`, and report the lines and branches that they take
   coverage codec          the same for the codec toolkit under its own unit tests
   coverage PATH           list the branches of a file or directory that the last of those runs did not take
-  parity                  play all scenarios on midge and on the Go server, and rewrite docs/evidence.md
+  parity                  play all scenarios on midge and on the Go server, and rewrite differences.md
   parity differences      rewrite the list of the pages in docs/differences, without running a test
   install [DESTDIR=DIR] [PREFIX=DIR]
                           install the server, its tools, the libraries, headers and documents (/usr/local)

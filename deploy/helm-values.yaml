@@ -9,7 +9,7 @@ config:
       pvc:
         size: 10Gi
   merge:
-    # Turns on the safer behaviours of that release: see docs/safe-defaults.md. The Go server lacks this key.
+    # Turns on the safer behaviours of that release: see docs/security.md. The Go server lacks this key.
     safe_defaults: "0.6.0"
     # `midge cluster` needs this user. Clients without credentials use the default account.
     accounts:

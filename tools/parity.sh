@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # parity.sh [FILTER]: runs all scenarios and real clients on midge (1 and 4 loops) and on the Go server, runs the unit
-# tests, and rewrites the summary in docs/evidence.md. The tests of each item go to build/parity/items.md. Nothing is run twice.
+# tests, and rewrites the summary in differences.md. The tests of each item go to build/parity/items.md. Nothing is run twice.
 # parity.sh differences: runs nothing, and rewrites only the links from docs/internals/README.md to docs/differences/.
 #
 # With a FILTER (as for scenario --only) it runs only those scenarios and changes no document.
@@ -126,14 +126,14 @@ for source in tests/{unit,cases,simulations,raft_process}/**/test_*.c; do
     printf '%s\t%s\t\t%s\n' $status "$name" "$ids" >>"$out/unit.tsv"
 done
 
-say "writing docs/evidence.md and $out/items.md"
+say "writing differences.md and $out/items.md"
 for column in "$out"/*.tsv; do LC_ALL=C sort -t $'\t' -k 2,2 -o "$column" "$column"; done # they came as they ended
 {
     cat <<'TEXT'
 # Evidence for each item
 
 `./build.sh parity` writes this page; do not edit it. Each row is an item of an acceptance list in [spec](../../docs/spec/), with the
-tests that name it in a `covers:` line. [The summary](../../docs/evidence.md) names the commit.
+tests that name it in a `covers:` line. [The summary](../../differences.md#evidence-of-compatibility) names the commit.
 
 | Column | Counts |
 | --- | --- |
@@ -146,12 +146,12 @@ TEXT
     awk -v summary="$out/summary.md" -f tools/parity.awk docs/spec/*.md "$out"/{go,midge1,midge4,unit}.tsv
 } >"$out/items.md"
 {
-    sed '/^<!-- Generated /q' docs/evidence.md
+    sed '/^<!-- Generated /q' differences.md
     printf '\nThese results are of %s, beside the Go server %s.\n\n' "$("$midge" --version | tail -1)" "$("$go" -v | cut -d v -f 3)"
     cat "$out/summary.md"
     echo
-    sed -n '/^<!-- End of the generated part/,$p' docs/evidence.md
-} >"$out/evidence.md"
-mv "$out/evidence.md" docs/evidence.md
+    sed -n '/^<!-- End of the generated part/,$p' differences.md
+} >"$out/differences.md"
+mv "$out/differences.md" differences.md
 write_differences
 exit "$failed"

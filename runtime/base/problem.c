@@ -350,7 +350,7 @@ const struct problem_row problem_table[PROBLEMS] = {
             .one = "has set data aside",
             .condition = "The store has streams or consumers that were set aside.",
             .advice = "Restore or discard the items.",
-            .page = "volumes.md#data-that-was-set-aside",
+            .page = "reconfiguring.md#data-that-was-set-aside",
             .alert = "MidgeDataSetAside",
             .alert_minutes = 5,
         },
@@ -776,7 +776,7 @@ const struct problem_row problem_table[PROBLEMS] = {
                          "JetStream API, or a republished message was withheld for that in the last minute.",
             .advice = "Change that subject, or delete the consumer. If nobody intended it, check who may "
                       "configure the stream.",
-            .page = "security-reference.md#only-requests-reach-the-jetstream-api",
+            .page = "security.md#only-requests-reach-the-jetstream-api",
             .label = "target",
             .alert = "MidgeTargetIsApi",
         },

@@ -2,8 +2,8 @@
  *
  * These *targets* are its reply subject or MQTT response topic, the target and source of a schedule, and
  * whatever a request to the JetStream API configures. delivery_host.judge_request reads those requests, and
- * applies the rules of this file to them. docs/security-reference.md states the rules. api_guard.h keeps all
- * targets from the API, whatever the user may do.
+ * applies the rules of this file to them. docs/internals/permissions.md states the rules. api_guard.h keeps
+ * all targets from the API, whatever the user may do.
  *
  * The functions run on the publisher's loop, which must be online. They keep nothing but the principal's
  * reply_memo. On allocation failure they refuse the message.

@@ -15,7 +15,7 @@ static const char *const releases[] = {[RELEASE_0_6_0] = "0.6.0", [RELEASE_0_7_0
     }
 
 /* A value sets the keys of its release and of all earlier ones. The rows of a published release never change:
- * a new key gets the next release. docs/safe-defaults.md has a row for each key. */
+ * a new key gets the next release. docs/security.md has a row for each key. */
 static const struct safe_key {
     const char *path;
     size_t offset;

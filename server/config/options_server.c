@@ -339,7 +339,8 @@ static const struct opt_key keys[] = {
             "midge only. For each account, the list of subjects that its [dead "
             "letters](workers.md#permissions-and-loops) may have."),
     OPT_KEY("safe_defaults", OPT_SET("release", opt_read_safe_defaults), OPT_NONE, OPT_PARTLY,
-            "midge only. `\"0.6.0\"` turns on [that release's stricter policies](safe-defaults.md). A key in "
+            "midge only. `\"0.6.0\"` turns on [that release's stricter policies](security.md#safe-defaults). "
+            "A key in "
             "the file overrides it."),
     OPT_KEY("hardening", OPT_BLOCK("block", opt_read_hardening, opt_hardening_block), OPT_NONE, OPT_PARTLY,
             "midge only. [Closes ways past a guard](security.md#a-hardened-server) that the Go server leaves "

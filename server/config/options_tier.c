@@ -80,9 +80,9 @@ static const struct opt_key keys[] = {
             OPT_UNSET("`AWS_CA_BUNDLE`, or the system's authorities"),
             OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED),
             "Authorities that the certificates of the endpoint and of STS are checked against."),
-    OPT_KEY(
-        "access_key", OPT_FIELD(OPT_SECRET, access_key), OPT_NONE, OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED),
-        "Without it, the [other sources of credentials](tier-reference.md#sources-of-credentials) apply."),
+    OPT_KEY("access_key", OPT_FIELD(OPT_SECRET, access_key), OPT_NONE,
+            OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED),
+            "Without it, the [other sources of credentials](tiered-storage.md#credentials) apply."),
     OPT_KEY("secret_key", OPT_FIELD(OPT_SECRET, secret_key), OPT_NONE,
             OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED), "The secret of `access_key`."),
     OPT_KEY("session_token", OPT_FIELD(OPT_SECRET, session_token), OPT_NONE,

@@ -1,7 +1,7 @@
-/* The notices of -t about what the server does for a user (docs/security-reference.md), and about quotas. */
+/* The notices of -t about what the server does for a user (docs/security.md), and about quotas. */
 #include "server/config/options_read_private.h"
 
-#define SEE " (docs/security-reference.md)"
+#define SEE " (docs/security.md)"
 
 static bool may_call_some(const struct permissions *p, const char *local, const char *in_domain)
 {

@@ -132,10 +132,10 @@ static const struct opt_key keys[] = {
             "Headers that are added to the upgrade response."),
     OPT_KEY("ping_interval", OPT_FIELD_SET(OPT_DURATION, ping_interval_ns, set_ping_interval),
             OPT_UNSET("the server's"), OPT_RESTART("Websocket"), "Time between PINGs to a WebSocket client."),
-    OPT_KEY(
-        "console", OPT_FIELD(OPT_BOOL, console), OPT_NONE, OPT_RESTART("Websocket"),
-        "midge only. Serve [the console](console.md) on this listener. Needs `tls`, a loopback `host`, or "
-        "`console_url`."),
+    OPT_KEY("console", OPT_FIELD(OPT_BOOL, console), OPT_NONE, OPT_RESTART("Websocket"),
+            "midge only. Serve [the console](operations.md#the-console) on this listener. Needs `tls`, a "
+            "loopback `host`, or "
+            "`console_url`."),
     OPT_KEY("console_url", OPT_FIELD(OPT_STRING, console_url), OPT_NONE, OPT_RESTART("Websocket"),
             "midge only. The URL at which browsers reach the console, such as that of a proxy that "
             "terminates TLS."),

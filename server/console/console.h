@@ -1,7 +1,7 @@
 /* console.h: the files of the browser console (page/), and the headers with which they are served.
  *
  * The console is an ordinary WebSocket client, so the server has no other part in it. The functions run on
- * the main thread, and their results live as long as the arena of the options. See docs/console.md.
+ * the main thread, and their results live as long as the arena of the options. See docs/operations.md.
  *
  * Tests: test_websocket_site, client_js_console */
 #ifndef SERVER_CONSOLE_CONSOLE_H

@@ -23,7 +23,7 @@ from test_commands import MIDGE, ROOT, Client, Place, on_alarm  # noqa: E402
 
 PAGE = (ROOT / "docs/backup.md").read_text()
 ACCOUNTS, = re.findall(r"^```conf\n(.*?)^```", PAGE, re.M | re.S)
-BACK_UP, RESTORE, RESTORE_ON_ONE, ALL_ACCOUNTS, ONE_STREAM, COPY, FIRST_PASS, SECOND_PASS = re.findall(
+BACK_UP, ALL_ACCOUNTS, RESTORE, RESTORE_ON_ONE, ONE_STREAM, COPY, FIRST_PASS, SECOND_PASS = re.findall(
     r"^```sh\n(.*?)^```", PAGE, re.M | re.S)
 SHOP, FLEET = {"user": "shop", "pass": "a"}, {"user": "fleet", "pass": "c"}
 KEYS, ROUNDS = 8, 24

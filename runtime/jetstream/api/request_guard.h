@@ -1,5 +1,5 @@
 /* request_guard.h: authorizes what a stream or consumer will do (config/effects.h) with the permissions of
- * the user who configures it. docs/security-reference.md states the rules.
+ * the user who configures it. docs/internals/permissions.md states the rules.
  *
  * Only the server with the user's connection knows those permissions. So every server has this guard, also
  * one without JetStream. The functions run on the publisher's loop, which must be online, and keep nothing.

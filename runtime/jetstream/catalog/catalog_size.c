@@ -1,4 +1,4 @@
-/* Limits configurations to the size that their files and Raft entries can have (docs/bounds.md). */
+/* Limits configurations to the size that their files and Raft entries can have (docs/errors.md). */
 #include "jetstream/catalog/catalog_private.h"
 #include "store/meta_file.h"
 

@@ -21,7 +21,7 @@ import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, PLAIN_ERASE, PLAIN_WEBSOCKET,
 const { createUser } = load('@nats-io/nkeys');
 const ADMIN = { env: { NATS_USER: 'admin', NATS_PASSWORD: 's3cret' }, nats: { user: 'admin', pass: 's3cret' }, mqtt: { username: 'admin', password: 's3cret' } };
 // The permissions that the guide recommends for a reader, but for the request that lets the page hide its buttons.
-const VIEWER = /user: viewer.*?(permissions \{.*?\})/s.exec(readFileSync('docs/console.md', 'utf8'))[1].replace('"$SYS.REQ.USER.INFO",', '');
+const VIEWER = /user: viewer.*?(permissions \{.*?\})/s.exec(readFileSync('docs/operations.md', 'utf8'))[1].replace('"$SYS.REQ.USER.INFO",', '');
 
 const seedOf = (pair) => new TextDecoder().decode(pair.getSeed());
 const credentials = (pair, jwt) => `-----BEGIN NATS USER JWT-----\n${jwt}\n------END NATS USER JWT------\n\n` +

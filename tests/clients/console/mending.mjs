@@ -12,7 +12,7 @@ import { expectWarnings, PLAINTEXT, PLAIN_ERASE } from '../warnings.mjs';
 
 const [msgpack, pako] = ['@msgpack/msgpack', 'pako'].map((name) => load(name, 'encoders'));
 const ORDERS = Number(process.env.ORDERS ?? 20000);
-const VIEWER = /user: viewer.*?(permissions \{.*?\})/s.exec(readFileSync('docs/console.md', 'utf8'))[1];
+const VIEWER = /user: viewer.*?(permissions \{.*?\})/s.exec(readFileSync('docs/operations.md', 'utf8'))[1];
 const ADMIN = { user: 'admin', password: 's3cret' };
 const [FULL, TEMPLATE] = ['SMTP 550: mailbox is full', 'template "invoice" not found'];
 

@@ -1,4 +1,4 @@
-// names.mjs [SEEDS [FIRST]]: draws the names that people choose (docs/names.md), and takes them through system requests, a
+// names.mjs [SEEDS [FIRST]]: draws the names that people choose (docs/errors.md), and takes them through system requests, a
 // crash, a repair, a purge, a cluster and MQTT.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';

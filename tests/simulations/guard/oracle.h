@@ -1,4 +1,4 @@
-/* oracle.h: who may send and receive what, by "What the lists judge" in docs/security-reference.md.
+/* oracle.h: who may send and receive what, by "What the lists judge" in docs/internals/permissions.md.
  * It shares no code with the server, not even the matching of subjects. All functions are pure. */
 #ifndef SIM_GUARD_ORACLE_H
 #define SIM_GUARD_ORACLE_H

@@ -738,7 +738,7 @@ static void test_safe_defaults(void)
     CU_ASSERT_TRUE(l.o->hardening.check_targets && !l.o->hardening.limit_consumers);
     CU_ASSERT_PTR_NULL(options_newer_safe_defaults(l.o));
     config_folder_leave(&folder);
-    FILE *f = fopen("docs/safe-defaults.md", "r");
+    FILE *f = fopen("docs/security.md", "r");
     config_folder_enter(&folder);
     CU_ASSERT_PTR_NOT_NULL_FATAL(f);
     page[fread(page, 1, sizeof page - 1, f)] = '\0';
