@@ -4,7 +4,6 @@
 #include "base/container_of.h"
 #include "base/must.h"
 #include "base/disk_posix_private.h"
-#include "base/open_directory.h"
 #include "base/refusal.h"
 
 #include <dirent.h>
@@ -12,6 +11,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdatomic.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -19,6 +19,7 @@
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -290,33 +291,46 @@ static int posix_file_stat(struct disk_file *f, struct disk_stat *out)
 }
 
 /* The kernel's struct statx, which musl before 1.2.5 does not declare. */
-struct birth_stat {
+struct extended_stat {
     uint32_t mask;
-    uint8_t before[76];
-    int64_t seconds;
-    uint32_t nanoseconds;
-    uint8_t after[164];
+    uint8_t before_mode[24];
+    uint16_t mode;
+    uint64_t inode, size, blocks, attributes_mask;
+    struct extended_time {
+        int64_t seconds;
+        uint32_t nanoseconds, reserved;
+    } atime, btime, ctime, mtime;
+    uint32_t special_major, special_minor, major, minor;
+    uint8_t after[112];
 };
-_Static_assert(sizeof(struct birth_stat) == 256, "the layout is the same on every architecture");
-#define BIRTH_MASK 0x800u
+static_assert(sizeof(struct extended_stat) == 256 && offsetof(struct extended_stat, btime) == 80,
+              "the layout is the same on every architecture");
+enum : uint32_t { NEEDED_MASK = 0x3c1 /* type, mtime, ctime, inode and size */, BIRTH_MASK = 0x800 };
 
-/* Returns 0 if the file system has no birth time, or if a sandbox forbids the call. */
-static uint64_t birth_ns(const char *path)
-{
-    struct birth_stat b = {0};
-    if (syscall(SYS_statx, AT_FDCWD, path, 0, BIRTH_MASK, &b) != 0 || (b.mask & BIRTH_MASK) == 0)
-        return 0;
-    return (uint64_t)b.seconds * 1000 * MS + b.nanoseconds;
-}
-
+/* One statx has all members. A sandbox may forbid that call, and a file system may have no birth time. */
 static int posix_stat(struct disk *d, const char *path, struct disk_stat *out)
 {
     blocking_call("stat");
     (void)d;
+    struct extended_stat x = {};
     struct stat st;
-    int rc = refusal_note(fill_stat(stat(path, &st), &st, out), path);
+    const bool is_extended = syscall(SYS_statx, AT_FDCWD, path, 0, NEEDED_MASK | BIRTH_MASK, &x) == 0;
+    if (!is_extended && errno == ENOENT)
+        return refusal_note(-ENOENT, path);
+    int rc = 0;
+    if (is_extended && (x.mask & NEEDED_MASK) == NEEDED_MASK)
+        st = (struct stat){.st_size = (off_t)x.size,
+                           .st_mtim = {x.mtime.seconds, x.mtime.nanoseconds},
+                           .st_ctim = {x.ctime.seconds, x.ctime.nanoseconds},
+                           .st_mode = x.mode,
+                           .st_ino = x.inode,
+                           .st_dev = makedev(x.major, x.minor)};
+    else
+        rc = stat(path, &st);
+    rc = refusal_note(fill_stat(rc, &st, out), path);
     if (rc == 0 && out->is_dir) {
-        uint64_t birth = birth_ns(path);
+        const uint64_t birth =
+            (x.mask & BIRTH_MASK) != 0 ? (uint64_t)x.btime.seconds * 1000 * MS + x.btime.nanoseconds : 0;
         out->identity = birth != 0 ? birth : (uint64_t)st.st_ino;
     }
     return rc;
@@ -350,17 +364,22 @@ static int posix_rmdir(struct disk *d, const char *path)
     return refusal_note(result(rmdir(path)), path);
 }
 
-static bool entry_is_dir(DIR *dir, const struct dirent *e)
+/* The kernel's struct linux_dirent64. */
+struct directory_entry {
+    uint64_t inode, offset;
+    uint16_t size;
+    uint8_t type;
+    char name[];
+};
+
+static bool entry_is_dir(int dir, const char *name, uint8_t type)
 {
     struct stat st;
-    if (e->d_type != DT_UNKNOWN && e->d_type != DT_LNK)
-        return e->d_type == DT_DIR;
-    const int fd = dirfd(dir);
-    if (fd < 0)
-        return false;
-    if (fstatat(fd, e->d_name, &st, 0) == 0)
+    if (type != DT_UNKNOWN && type != DT_LNK)
+        return type == DT_DIR;
+    if (fstatat(dir, name, &st, 0) == 0)
         return S_ISDIR(st.st_mode);
-    return fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(st.st_mode);
+    return fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(st.st_mode);
 }
 
 static bool posix_is_link(struct disk *d, const char *path)
@@ -371,27 +390,39 @@ static bool posix_is_link(struct disk *d, const char *path)
     return lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
 }
 
+/* Passes the entries of one getdents64 to `fn`. Returns false if that wants no more. */
+static bool visit_entries(int dir, const char *entries, size_t len, disk_list_fn fn, void *ctx)
+{
+    struct directory_entry e;
+    for (size_t at = 0; at < len; at += e.size) {
+        const char *name = entries + at + offsetof(struct directory_entry, name);
+        memcpy(&e, entries + at, offsetof(struct directory_entry, name));
+        if (strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
+            fn(ctx, name, entry_is_dir(dir, name, e.type)) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* fdopendir would add three system calls to these four, and a start or a stop lists several directories for
+ * each stream. */
 static int posix_list(struct disk *d, const char *path, disk_list_fn fn, void *ctx)
 {
+    enum { ENTRIES_SIZE = 32 * 1024 };
     blocking_call("list");
     (void)d;
-    DIR *dir = open_directory(path);
-    if (dir == NULL)
+    const int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
         return refusal_note(-errno, path);
-    int rc = 0;
-    for (;;) {
-        errno = 0;
-        struct dirent *e = readdir(dir);
-        if (e == NULL) {
-            rc = -errno;
-            break;
-        }
-        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
-            continue;
-        if (fn(ctx, e->d_name, entry_is_dir(dir, e)) != 0)
-            break;
-    }
-    closedir(dir);
+    char *entries = must_malloc(ENTRIES_SIZE);
+    long n;
+    do
+        n = syscall(SYS_getdents64, dir, entries, ENTRIES_SIZE);
+    while (n > 0 && visit_entries(dir, entries, (size_t)n, fn, ctx));
+    /* A directory that was removed meanwhile has no more entries, as with readdir. */
+    const int rc = n < 0 && errno != ENOENT ? -errno : 0;
+    free(entries);
+    close(dir);
     return rc;
 }
 

@@ -457,15 +457,17 @@ enum store_rc files_make_dir(struct disk *d, const char *dir)
 enum store_rc files_make_dirs(struct disk *d, const char *dir, bool fresh)
 {
     char path[DISK_PATH_MAX];
+    struct disk_stat st;
     size_t len = strlen(dir);
     if (len >= sizeof path)
         return STORE_INVALID;
+    if (!fresh && disk_stat(d, dir, &st) == 0)
+        return STORE_OK;
     for (size_t i = 1; i <= len; i++) {
         if (dir[i] != '/' && dir[i] != 0)
             continue;
         memcpy(path, dir, i);
         path[i] = 0;
-        struct disk_stat st;
         bool there = disk_stat(d, path, &st) == 0;
         if (there && (!fresh || names_in(dir + i) >= FRESH_LEVELS))
             continue;
