@@ -285,12 +285,13 @@ static int keep_open(struct raft_files *f, const char *name, int flags, bool syn
     return syncs_name ? disk_sync_dir(f->disk, f->dir) : 0;
 }
 
-int raft_files_renew_promise(const struct raft_files *f)
+int raft_files_renew_promise(struct raft_files *f)
 {
     char path[DISK_PATH_MAX];
     if (!path_of(f, "promise.idx", path))
         return -ENAMETOOLONG;
     int rc = files_errno(files_renew(f->disk, path, UINT64_MAX, f->dir));
+    f->promise_renewed = rc == 0;
     return rc == -ENOENT ? 0 : rc;
 }
 
@@ -317,7 +318,7 @@ static int load_promise(struct raft_files *f, struct raft_vote_state *out)
     size_t len;
     /* Its last sync may have failed, and the next one in place would say nothing of that. A group that the
      * journal is creating has had none. */
-    int rc = f->journaled ? 0 : raft_files_renew_promise(f);
+    int rc = f->journaled || f->promise_renewed ? 0 : raft_files_renew_promise(f);
     if (rc == 0)
         rc = load(f, "promise.idx", &bytes, &len);
     if (rc != 0)
@@ -838,6 +839,22 @@ int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_fi
     if (rc != 0)
         return rc;
     rc = put_snapshot(f, "snap", &d);
+    free(d.bytes);
+    return rc;
+}
+
+int raft_files_journal_snapshot(const struct raft_files *f, struct storage_port *port,
+                                const struct raft_snapshot_file *s)
+{
+    char path[DISK_PATH_MAX];
+    struct raft_snapshot_draft d;
+    if (snprintf(path, sizeof path, "%s/snapshots/snap.%llu.%llu", f->dir, (unsigned long long)s->term,
+                 (unsigned long long)s->index) >= DISK_PATH_MAX)
+        return -ENAMETOOLONG;
+    int rc = raft_files_draft_snapshot(f, s, &d);
+    if (rc != 0)
+        return rc;
+    rc = storage_put_later(port, path, slice_make(d.bytes, d.len));
     free(d.bytes);
     return rc;
 }

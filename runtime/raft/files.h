@@ -42,7 +42,8 @@ struct raft_files {
     struct disk_file *commit;
     uint8_t peers_sum[STORE_SUM_SIZE]; /* of what both files of the peers hold, if `peers_known` */
     bool peers_known, peers_durable;
-    bool journaled; /* raft_files_create or raft_files_prepare_journal has succeeded */
+    bool promise_renewed; /* raft_files_renew_promise has succeeded since the files were opened. */
+    bool journaled;       /* raft_files_create or raft_files_prepare_journal has succeeded */
     bool
         is_read_early; /* a start reads the peers before it replays the journal, so they are synced at once */
     bool ends_with_journal; /* a replay drops unsynced entries, because receipts commit none in the meta group
@@ -95,7 +96,7 @@ int raft_files_make_promise(struct raft_files *f, const struct raft_promise *p,
 /* ... from which this puts them into the file after a crash, unless it says something later. Not synced. */
 int raft_files_put_told(struct raft_files *f, slice told);
 /* A copy of promise.idx, synced, takes its place. 0 when there is none. Before raft_files_put_promise. */
-int raft_files_renew_promise(const struct raft_files *f);
+int raft_files_renew_promise(struct raft_files *f);
 /* promise.idx alone: not yet synced. */
 int raft_files_put_promise(struct raft_files *f, const struct raft_promise *p);
 int raft_files_sync_promise(struct raft_files *f);
@@ -125,7 +126,10 @@ int raft_files_load_snapshot(struct raft_files *f, uint64_t most, struct raft_sn
                              raft_id *ids);
 /* Written and synced; older ones are removed with raft_files_drop_snapshots. */
 int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_file *s);
-/* The same in two steps: the bytes of the file (free them), and [any one thread, beside the owner] the disk.
+/* Hands the file to the storage as an edit. It is durable only after that storage's next group commit. */
+int raft_files_journal_snapshot(const struct raft_files *f, struct storage_port *port,
+                                const struct raft_snapshot_file *s);
+/* Saving in two steps: the bytes of the file (free them), and [any one thread, beside the owner] the disk.
  */
 struct raft_snapshot_draft {
     uint64_t term, index;

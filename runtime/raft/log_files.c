@@ -537,6 +537,15 @@ static void file_close(struct raft_log *base)
 
 /* ---- opening ---- */
 
+uint64_t raft_log_file_bytes(const struct raft_log *base)
+{
+    const struct file_log *l = CONTAINER_OF(base, const struct file_log, base);
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < l->block_count; i++)
+        bytes += l->blocks[i].size;
+    return bytes;
+}
+
 int raft_log_open_files(const struct raft_log_files *config, struct raft_log **out, bool *damaged)
 {
     static const struct raft_log_ops ops = {.append = file_append,

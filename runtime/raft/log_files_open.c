@@ -188,6 +188,12 @@ static int recover(struct file_log *l, bool *damaged)
         if (rc != 0)
             return rc;
     }
+    /* A stop leaves the blocks that its snapshot has replaced (node_snapshot.c), and so can a crash. */
+    while (l->block_count > 0 && l->blocks[0].size > 0 && l->blocks[0].last < l->base.first) {
+        rc = log_remove_block(l, 0);
+        if (rc != 0)
+            return rc;
+    }
     /* All of it is on the disk before anything is built on it: also what was cut off, or it would come back.
      * Where a storage's journal makes it durable no sync has failed but those that replay.c has made up for.
      */

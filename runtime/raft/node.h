@@ -121,7 +121,8 @@ bool raft_node_sync_extend(struct raft_node *n);
 bool raft_node_owes_sync(const struct raft_node *n);
 bool raft_node_has_port(const struct raft_node *n);
 
-/* Save the upper layer's state at the applied index as a snapshot, synced, and compact the log. */
+/* Save the upper layer's state at the applied index as a snapshot, synced, and compact the log. After
+ * storage_begin_stop the storage may be left to save it, and the next start then compacts the log. */
 enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, bool force);
 /* The same without waiting for the disk. draft takes the state at the applied index, in place of an earlier
  * draft. save_draft, when all that the state speaks of is durable, has the storage write it; the log is

@@ -4,8 +4,11 @@
 
 #include "base/sync_exemption.h"
 #include "base/container_of.h"
+#include "store/storage_stop.h"
 
 #include <stdlib.h>
+
+#define SMALL_BYTES (128u << 10)
 
 static enum raft_rc get_snapshot_head(const struct raft_node *n, bool force, struct raft_snapshot_file *s)
 {
@@ -35,6 +38,16 @@ void raft_node_void_drafts(struct raft_node *n)
     n->saving.is_void = true;
 }
 
+/* Returns true if the snapshot can share the fsyncs of the server's stop. Its log then stays until the next
+ * start, because a block may go only after the fsync of the snapshot's own file. A start reads that log, so
+ * it has to be short. The meta group is read before the journal's replay. */
+static bool shares_stop(const struct raft_node *n, slice state)
+{
+    return n->port != NULL && storage_is_stopping(n->port) && n->config.raft.managed && !n->volatile_log &&
+           !storage_is_scarce(storage_of(n->port)) && state.len <= SMALL_BYTES &&
+           raft_log_file_bytes(n->log) <= SMALL_BYTES;
+}
+
 enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, bool force)
 {
     BLOCKING_EXEMPT(SYNC_FOR_SNAPSHOT);
@@ -43,10 +56,12 @@ enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, b
     if (rc != RAFT_OK)
         return rc;
     /* A failed snapshot does not put the node into its error state, because the log still has all entries. */
-    if (raft_files_save_snapshot(&n->files, &s) != 0)
+    const bool is_shared = shares_stop(n, state);
+    if ((is_shared ? raft_files_journal_snapshot(&n->files, n->port, &s)
+                   : raft_files_save_snapshot(&n->files, &s)) != 0)
         return RAFT_WRITE_ERROR;
     raft_node_void_drafts(n);
-    return report_snapshot_saved(n, now, s.index, state.len);
+    return is_shared ? RAFT_OK : report_snapshot_saved(n, now, s.index, state.len);
 }
 
 /* ---- saving through the storage ---- */

@@ -7,7 +7,7 @@
  *
  * Owner thread: the port's.
  *
- * Tests: test_large_stop */
+ * Tests: test_large_stop, test_replicated_stop */
 #ifndef STORE_STORAGE_STOP_H
 #define STORE_STORAGE_STOP_H
 
