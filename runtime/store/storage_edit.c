@@ -10,7 +10,9 @@
 #include <stdlib.h>
 
 #define REMAINS_MAX 1024
+#define DIRECT_MAX  8          /* So many edits of a job may create their files without a rename. */
 #define EDIT_MAX    (1u << 30) /* bytes */
+#define SECTOR      512u       /* bytes */
 
 /* ---- lists ---- */
 
@@ -365,12 +367,39 @@ static int stage_replacement(struct storage *st, const struct journal_entry *e)
     return storage_write_at(st->opt.disk, staged, DISK_CREATE | DISK_TRUNC, 0, e->bytes);
 }
 
-/* Does the part of an edit that needs disk space, and that leaves the files' valid contents unchanged. */
-static int stage(struct storage *st, const struct journal_entry *e)
+/* Returns how many of the first edits may create a missing file under its own name, which saves the rename.
+ * Nothing reads a new directory before its meta.inf, or a first blocks.db before its witness. */
+static size_t count_direct(const struct storage_edits *l)
+{
+    size_t count = 0;
+    if (l->items[0].kind != JOURNAL_MKDIR)
+        return l->count == 1 && slice_eq_str(path_name(l->items[0].path), "blocks.db");
+    while (count < l->count && count < DIRECT_MAX && l->items[count].kind != JOURNAL_REMOVE &&
+           !slice_eq_str(path_name(l->items[count].path), "meta.inf"))
+        count++;
+    return count;
+}
+
+/* Writes a file that does not exist yet, and sets *is_created if it exists afterwards. Stages any other. */
+static int create_or_stage(struct storage *st, const struct journal_entry *e, bool *is_created)
+{
+    struct disk_file *f;
+    int rc = disk_open_lasting(st->opt.disk, path_of(e), DISK_WRITE | DISK_CREATE | DISK_EXCL, &f);
+    if (rc < 0)
+        return rc == -EEXIST ? stage_replacement(st, e) : rc;
+    *is_created = true;
+    const ssize_t n = e->bytes.len > 0 ? disk_pwrite(f, e->bytes.ptr, e->bytes.len, 0) : 0;
+    rc = disk_close(f);
+    return n < 0 ? (int)n : rc;
+}
+
+/* Does the part of an edit that needs disk space, and that leaves the files' valid contents unchanged.
+ * `is_created` is NULL unless the edit may create its file directly. */
+static int stage(struct storage *st, const struct journal_entry *e, bool *is_created)
 {
     struct disk *d = st->opt.disk;
     if (journal_replaces(e))
-        return stage_replacement(st, e);
+        return is_created != NULL ? create_or_stage(st, e, is_created) : stage_replacement(st, e);
     int rc = e->kind == JOURNAL_MKDIR ? storage_make_dir(d, path_of(e), e->offset)
              : e->kind == JOURNAL_WRITE
                  ? storage_write_at(d, path_of(e), e->offset == 0 ? DISK_CREATE : 0, e->offset, e->bytes)
@@ -380,14 +409,14 @@ static int stage(struct storage *st, const struct journal_entry *e)
     return rc;
 }
 
-static void unstage(struct storage *st, const struct storage_edits *l)
+static void unstage(struct storage *st, const struct storage_edits *l, const bool created[DIRECT_MAX])
 {
     char staged[DISK_PATH_MAX];
     for (size_t i = l->count; i-- > 0;) {
         name_staged(&l->items[i], staged);
         if (journal_replaces(&l->items[i]))
-            /* A staged file that stays is overwritten by the next one. */
-            (void)disk_unlink(st->opt.disk, staged);
+            /* A file that stays is overwritten by the next one. */
+            (void)disk_unlink(st->opt.disk, i < DIRECT_MAX && created[i] ? path_of(&l->items[i]) : staged);
         else if (l->items[i].kind == JOURNAL_MKDIR)
             (void)disk_rmdir(st->opt.disk, path_of(&l->items[i]));
     }
@@ -424,28 +453,34 @@ static bool replaces_metadata(const struct storage_edits *l, char dir[DISK_PATH_
     return false;
 }
 
-/* ---- the small files of a stop ----
+/* ---- small files that are written in place ----
  *
- * A stop replaces such files for every stream and consumer that has changed. A rename over a file costs a new
- * inode, a write to the device and the release of the old block, and so takes several times as long as a
- * write in place. A kill cannot interrupt the write of one page, and after a power cut the replay repairs it.
+ * A stop replaces such files for every stream and consumer that has changed, and each sync interval does so
+ * for those consumers. A rename over a file costs a new inode, a write to the device and the release of the
+ * old block, and so takes several times as long as a write in place. A kill cannot interrupt the write of one
+ * page, and after a power cut the replay repairs it.
  */
 
-static bool are_small_files_of_stop(const struct storage *st, const struct storage_edits *l)
+/* A running server writes only what a device cannot tear, because its files can outlive their journal, as in
+ * a copy. */
+static bool are_small_files(const struct storage *st, const struct storage_edits *l, bool is_stopping)
 {
-    bool are = st->is_stopping && !storage_is_scarce(st);
+    bool are = !storage_is_scarce(st);
     for (size_t i = 0; are && i < l->count; i++) {
         const struct journal_entry *e = &l->items[i];
         const slice name = path_name(e->path);
-        are = journal_replaces(e) && e->bytes.len <= DISK_PAGE &&
-              (slice_eq_str(name, "index.db") || slice_eq_str(name, "o.dat") || slice_eq_str(name, "o.log"));
+        are = journal_replaces(e) && e->bytes.len <= (is_stopping ? DISK_PAGE : SECTOR) &&
+              (slice_eq_str(name, "o.dat") || slice_eq_str(name, "o.log") ||
+               (is_stopping && slice_eq_str(name, "index.db")));
     }
     return are;
 }
 
-/* Returns true if the file has its new content. Only a log may shrink, because its reader ignores a stale
- * end. A file whose fsync has failed needs a new inode. */
-static bool overwrite(struct storage *st, const struct journal_entry *e)
+enum overwritten { OVERWRITTEN, UNTOUCHED, SPOILED };
+
+/* Only a log may shrink, because its reader ignores a stale end. A file whose fsync has failed needs a new
+ * inode. */
+static enum overwritten overwrite(struct storage *st, const struct journal_entry *e, int flags)
 {
     struct disk_file *file;
     struct disk_stat old;
@@ -453,54 +488,61 @@ static bool overwrite(struct storage *st, const struct journal_entry *e)
     const bool is_suspect = f != NULL && f->edited.suspect;
     if (f != NULL)
         storage_file_unref(f);
-    if (is_suspect || disk_open_lasting(st->opt.disk, path_of(e), DISK_WRITE | DISK_CREATE, &file) != 0)
-        return false;
-    const bool is_written = disk_file_stat(file, &old) == 0 &&
-                            (old.size <= e->bytes.len || e->kind == JOURNAL_WRITE) &&
-                            disk_pwrite(file, e->bytes.ptr, e->bytes.len, 0) >= 0 &&
+    if (is_suspect || disk_open_lasting(st->opt.disk, path_of(e), DISK_WRITE | flags, &file) != 0)
+        return UNTOUCHED;
+    const bool fits =
+        disk_file_stat(file, &old) == 0 && (old.size <= e->bytes.len || e->kind == JOURNAL_WRITE);
+    const bool is_written = fits && disk_pwrite(file, e->bytes.ptr, e->bytes.len, 0) >= 0 &&
                             (old.size <= e->bytes.len || disk_truncate(file, e->bytes.len) == 0);
-    return disk_close(file) == 0 && is_written;
+    const bool is_closed = disk_close(file) == 0;
+    return !fits ? UNTOUCHED : is_written && is_closed ? OVERWRITTEN : SPOILED;
 }
 
-/* An edit that fails is owed, so the journal stays unless a later attempt succeeds. */
-static int apply_in_place(struct storage *st, const struct storage_edits *l)
+/* An edit that fails is owed, so the journal stays unless a later attempt succeeds. Returns false and changes
+ * nothing if the job is to be staged instead, so that its failure leaves the files of a running server as
+ * they were. */
+static bool apply_in_place(struct storage *st, const struct storage_edits *l, int *first_rc)
 {
-    int first_rc = 0;
-    pthread_mutex_lock(&st->edit_lock);
+    const bool is_stopping = st->is_stopping;
+    if (!are_small_files(st, l, is_stopping))
+        return false;
     for (size_t i = 0; i < l->count; i++) {
         const struct journal_entry *e = &l->items[i];
         bool begun = true;
-        const bool is_written = overwrite(st, e);
-        int rc = is_written ? 0 : stage_replacement(st, e);
-        if (is_written || rc < 0)
+        const enum overwritten result = overwrite(st, e, is_stopping ? DISK_CREATE : 0);
+        if (result == UNTOUCHED && i == 0 && !is_stopping)
+            return false;
+        int rc = result == OVERWRITTEN ? 0 : stage_replacement(st, e);
+        if (result == OVERWRITTEN || rc < 0)
             note_edit(st, e, rc);
         else
             rc = put_in_place(st, e, &begun);
-        first_rc = first_rc == 0 ? rc : first_rc;
+        *first_rc = *first_rc == 0 ? rc : *first_rc;
     }
-    pthread_mutex_unlock(&st->edit_lock);
-    return first_rc;
+    return true;
 }
 
 /* ---- a job's edits ---- */
 
-int storage_edits_apply(struct storage *st, const struct storage_edits *l)
+static int apply_staged(struct storage *st, const struct storage_edits *l)
 {
     char dir[DISK_PATH_MAX];
     struct path_lock lock;
+    bool created[DIRECT_MAX] = {};
+    const size_t direct = count_direct(l);
     int rc = 0;
-    if (l->count == 0)
-        return 0;
-    if (are_small_files_of_stop(st, l))
-        return apply_in_place(st, l);
-    pthread_mutex_lock(&st->edit_lock);
     for (size_t i = 0; rc == 0 && i < l->count; i++)
-        rc = stage(st, &l->items[i]);
+        rc = stage(st, &l->items[i], i < direct ? &created[i] : NULL);
     /* meta_read on another thread must not find the new meta.sum with the old meta.inf. */
     bool goes_on = rc == 0, begun = false, is_locked = replaces_metadata(l, dir);
     if (is_locked)
         path_lock(&lock, dir);
     for (size_t i = 0; goes_on && i < l->count; i++) {
+        if (i < direct && created[i]) {
+            note_edit(st, &l->items[i], 0);
+            begun = true;
+            continue;
+        }
         int placed = put_in_place(st, &l->items[i], &begun);
         rc = rc == 0 ? placed : rc;
         /* A failed removal of a file ends the job, because the files that later edits remove may hold its
@@ -510,7 +552,18 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *l)
     if (is_locked)
         path_unlock(&lock);
     if (rc < 0 && !begun)
-        unstage(st, l);
+        unstage(st, l, created);
+    return rc;
+}
+
+int storage_edits_apply(struct storage *st, const struct storage_edits *l)
+{
+    int rc = 0;
+    if (l->count == 0)
+        return 0;
+    pthread_mutex_lock(&st->edit_lock);
+    if (!apply_in_place(st, l, &rc))
+        rc = apply_staged(st, l);
     pthread_mutex_unlock(&st->edit_lock);
     return rc;
 }

@@ -8,8 +8,8 @@
  *   3. It fsyncs the files and their directories before it retires the segment, in the background.
  *
  * A start after a crash repeats step 2 from the journal. So a file is never replaced by content that is not
- * durable. A job that fails has changed no file, unless a rename failed; it may still take effect if the
- * process crashes soon after.
+ * durable. A job that fails has changed no file, unless a rename or the write of a small file in place
+ * failed; it may still take effect if the process crashes soon after.
  *
  * Two rules follow for all other code. Call storage_await_edits before reading a directory whose owner may
  * have a job in flight. Call storage_settle_edits before moving, deleting or rewriting edited files in any

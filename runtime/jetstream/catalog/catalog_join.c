@@ -78,11 +78,14 @@ bool catalog_check_filters(const struct catalog_stream *s, slice name, const str
     return ok;
 }
 
-static bool check_max_consumers(const struct catalog_stream *s, int64_t max_consumers, uint64_t count,
+/* Only a stream with as many consumers as the limit needs a look at each, unless `counts_all` is set. */
+static bool check_max_consumers(const struct catalog_stream *s, int64_t max_consumers, bool counts_all,
                                 struct js_failure *f)
 {
     int64_t most = consumer_limit(s, max_consumers);
-    return most <= 0 || count < (uint64_t)most || js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
+    return most <= 0 || s->consumers.count < (uint64_t)most ||
+           (!counts_all && count_public(s, true) < (uint64_t)most) ||
+           js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
 struct catalog_consumer *catalog_surplus_consumer(const struct catalog_stream *s)
@@ -112,7 +115,7 @@ bool catalog_charges_leaf_nodes(const struct catalog_stream *s)
 static bool check_count_and_policies(const struct catalog_stream *s, const struct consumer_config *c,
                                      int64_t max_consumers, struct js_failure *f)
 {
-    if (!check_max_consumers(s, max_consumers, count_public(s, true), f))
+    if (!check_max_consumers(s, max_consumers, false, f))
         return false;
     if (s->config.retention != RETENTION_WORKQUEUE)
         return true;
@@ -126,7 +129,7 @@ bool catalog_check_rejoin(const struct catalog_stream *s, const struct consumer_
 {
     int64_t of_stream = s->config.max_consumers > 0 ? INT64_MAX : 0;
     /* A client can edit a backup, so all its consumers count. */
-    if (!check_max_consumers(s, of_stream, s->consumers.count, f))
+    if (!check_max_consumers(s, of_stream, true, f))
         return false;
     return c->direct || c->sourcing || check_count_and_policies(s, c, of_stream, f);
 }
@@ -135,8 +138,7 @@ bool catalog_check_join(const struct catalog_stream *s, slice name, const struct
                         struct js_failure *f)
 {
     if (c->direct || c->sourcing)
-        return !has_counted_key(c) ||
-               check_max_consumers(s, s->config.max_consumers, count_public(s, true), f);
+        return !has_counted_key(c) || check_max_consumers(s, s->config.max_consumers, false, f);
     if (!check_count_and_policies(s, c, s->config.max_consumers, f))
         return false;
     if (s->config.retention == RETENTION_WORKQUEUE && filters_of(c).count == 0 && count_public(s, false) > 0)

@@ -1,6 +1,7 @@
 /* The work of a consumer follows what it does, not how much is pending or how many filters there are. Each
  * case runs a simulated server at two sizes and counts calls, which the linker routes through this file
  * (--wrap in CMakeLists.txt). */
+#include "jetstream/catalog/catalog.h"
 #include "sim/sim_server.h"
 #include "store/consumer/seqmap.h"
 #include "store/store.h"
@@ -12,7 +13,7 @@
 
 enum { SMALL = 100, LARGE = 10 * SMALL, OPERATIONS = 50, BODY_MAX = 32 * LARGE };
 
-static uint64_t map_work, match_work;
+static uint64_t map_work, match_work, catalog_work;
 
 struct seqmap_entry *__real_seqmap_get(const struct seqmap *m, uint64_t key);
 struct seqmap_entry *__wrap_seqmap_get(const struct seqmap *m, uint64_t key);
@@ -44,6 +45,14 @@ bool __wrap_store_filter_matches(struct store_filter f, slice subject)
 {
     match_work += f.index != NULL ? 1 : f.count;
     return __real_store_filter_matches(f, subject);
+}
+
+bool __real_catalog_consumer_is_public(const struct catalog_consumer *c);
+bool __wrap_catalog_consumer_is_public(const struct catalog_consumer *c);
+bool __wrap_catalog_consumer_is_public(const struct catalog_consumer *c)
+{
+    catalog_work++;
+    return __real_catalog_consumer_is_public(c);
 }
 
 struct rig {
@@ -181,6 +190,19 @@ static void a_woken_consumer_starts_at_its_message(void)
         must_not_grow("consumers", work_of_consumers(loops, SMALL / 10), work_of_consumers(loops, SMALL));
 }
 
+static void a_creation_does_not_count_the_other_consumers(void)
+{
+    struct rig r = start(1, "\"max_consumers\":100");
+    catalog_work = 0;
+    for (unsigned i = 0; i < SMALL; i++)
+        consume(&r, i, "\"ack_policy\":\"none\"");
+    CU_ASSERT(catalog_work <= SMALL);
+    request(&r, "$JS.API.CONSUMER.CREATE.S.X", "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"X\"}}",
+            "maximum consumers limit");
+    CU_ASSERT(catalog_work >= SMALL);
+    sim_server_free(r.server);
+}
+
 static void list_page(struct rig *r, const char *body, const char *wanted)
 {
     const char *hdr = "NATS/1.0\r\nNats-Required-Api-Level: midge\r\n\r\n";
@@ -238,5 +260,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_ack_or_a_removal_costs_what_it_settles),
     UNIT_TEST(a_message_costs_the_same_with_many_filters),
     UNIT_TEST(a_woken_consumer_starts_at_its_message),
+    UNIT_TEST(a_creation_does_not_count_the_other_consumers),
 };
 UNIT_MAIN("growth of a consumer's work", tests)

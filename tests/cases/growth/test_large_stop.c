@@ -188,6 +188,40 @@ static void a_stop_writes_only_what_has_changed(void)
     end(&w);
 }
 
+/* ---- the checkpoints of the sync interval ---- */
+
+struct consumer_work {
+    unsigned renames, checkpoints;
+};
+
+static void count_consumer_call(void *ctx, enum sim_disk_op op, const char *path, uint64_t)
+{
+    struct consumer_work *w = ctx;
+    w->renames += op == SIM_RENAME && strstr(path, "/obs/") != NULL;
+    w->checkpoints += op == SIM_WRITE && strstr(path, "/o.dat") != NULL;
+}
+
+/* A rename over a file makes ext4 wait for the device, and the group commit with it. */
+static void small_checkpoints_need_no_rename(void)
+{
+    struct world w;
+    struct consumer_work work = {};
+    begin(&w, 1, WITH_INTERVAL, MANY);
+    sim_disk_on_call(sim_server_disk(w.server), count_consumer_call, &work);
+    sim_conn_close(&w.conn);
+    sim_server_run(w.server, 125 * SECOND);
+    sim_conn_open(&w.conn, w.server, false);
+    CU_ASSERT(work.checkpoints == MANY / CONSUMER_EVERY && work.renames == 0);
+    create(&w, MANY);
+    CU_ASSERT_EQUAL(work.renames, 1); /* A new consumer needs one for its meta.inf. */
+    sim_disk_on_call(sim_server_disk(w.server), NULL, NULL);
+    sim_conn_close(&w.conn);
+    sim_server_end(w.server, SIM_END_POWER);
+    start(&w);
+    check(&w, w.rounds);
+    end(&w);
+}
+
 /* ---- failures ---- */
 
 /* Ends the stop in its n-th changing call. After a first clean stop, the files that it replaces exist.
@@ -257,6 +291,7 @@ static void each_file_is_synced_after_a_failed_shared_sync(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_stop_shares_its_fsyncs),
     UNIT_TEST(a_stop_writes_only_what_has_changed),
+    UNIT_TEST(small_checkpoints_need_no_rename),
     UNIT_TEST(an_interrupted_stop_loses_nothing),
     UNIT_TEST(an_interrupted_stop_with_shared_syncs_loses_nothing),
     UNIT_TEST(each_file_is_synced_after_a_failed_shared_sync),
