@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import json
+import signal
 import sys
 import threading
 import time
@@ -37,6 +38,73 @@ def test_readers_stop_at_the_end_that_they_found(p):
             p.run("stream", "add", name, "--retention", retention, "--max-msgs", 40, "--discard", "new")
             p.run("pub", "-J", name, "old", "--count", 3)
             assert p.run(*command, name, "--raw", "--translate", f"cat; '{MIDGE}' pub -Jq {name} new") == "old\n" * 3
+
+
+def test_last_values_end_and_miss_no_rewritten_key(p):
+    """Each message that is shown adds a subject, and replaces its own message and one that is yet to come."""
+    client = Client(p.serve(JETSTREAM)[1])
+    for name, retention in ("L", "limits"), ("Q", "workqueue"):
+        p.run("stream", "add", name, "--subjects", f"{name}.>", "--retention", retention, "--max-msgs-per-subject", 1)
+        subjects = [f"{name}.{n}" for n in range(600)]
+        for subject in subjects:
+            client.request(subject, b"x" * 1000)
+        reader = p.start("sub", "--stream", name, "--last-per-subject", "-T", "--json", ready=False)
+        shown = []
+        for n, line in zip(range(2000), reader.stdout):
+            shown.append(json.loads(line)["subject"])
+            for subject in f"{name}.new.{n}", shown[-1], subjects[-1 - n % 200]:
+                client.request(subject, b"x" * 1000)
+        assert sorted(shown) == sorted(subjects) and reader.wait() == 0
+
+
+def test_a_list_of_keys_is_whole_under_traffic(p):
+    client = Client(p.serve(JETSTREAM)[1])
+    p.run("kv", "add", "b", "--storage", "memory")
+    keys = [f"k{n}" for n in range(2000)]
+    for key in keys:
+        client.request(f"$KV.b.{key}", b"v")
+    done = threading.Event()
+
+    def rewrite():
+        while not done.is_set():
+            for key in reversed(keys):
+                client.request(f"$KV.b.{key}", b"v")
+
+    writer = threading.Thread(target=rewrite)
+    writer.start()
+    try:
+        for _ in range(3):
+            assert sorted(p.json("kv", "ls", "b")) == sorted(keys)
+    finally:
+        done.set()
+        writer.join()
+
+
+def test_a_discarded_job_never_runs(p):
+    p.program = MIDGE
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "DEAD", "--subjects", "dead")
+    p.run("stream", "add", "Q", "--subjects", "q.*", "--retention", "workqueue")
+    p.run("consumer", "add", "Q", "w", "--order-by", "subject", "--stop-key", "true", "--dead-letter", "dead")
+
+    def held():
+        return p.json("consumer", "info", "Q", "w")["midge_dead_letter"].get("held", 0)
+
+    for n, key in enumerate("abcd"):
+        p.run("pub", "-J", f"q.{key}", key)
+        p.run("consumer", "next", "Q", "w", "--term")
+        while held() <= n:
+            time.sleep(0.02)
+    p.run("pub", "-J", "q.a", "after a")
+    assert "was released" in p.run("stream", "rmm", "DEAD", 1, "-f") and held() == 3
+    assert p.run("consumer", "next", "Q", "w", "--raw") == "after a\n"
+    p.run("request", "$JS.API.STREAM.MSG.DELETE.DEAD", '{"seq":2}')
+    p.run("stream", "purge", "DEAD", "--seq", 4, "-f")
+    run = attempt(p, "consumer", "redrive", "Q", "w")
+    assert run.stdout.endswith(": 1\n") and "expired: 2" in run.stderr and held() == 2, run
+    assert p.run("consumer", "next", "Q", "w", "--raw") == "d\n"
+    assert p.json("consumer", "redrive", "Q", "w", "--key", "q.c", "--without-letter")["redriven"] == 1
+    assert p.run("consumer", "next", "Q", "w", "--raw") == "c\n"
 
 
 def test_the_last_message_may_be_gone(p):
@@ -152,9 +220,11 @@ def test_a_promoted_bucket_takes_writes(p):
     p.run("object", "put", "files", "--name", "old", stdin=b"1")
     wait_for_messages(p, "KV_b", 1)
     wait_for_messages(p, "OBJ_spare", 2)
+    run = attempt(p, "stream", "edit", "KV_b", "--mirror", "", "--subjects", "elsewhere")
+    assert run.returncode == USAGE and "no longer finds them" in run.stderr, run
     run = attempt(p, "apply", "-", stdin="buckets { b { mirror {} } }")
-    assert run.returncode == USAGE and "no longer finds them" in run.stdout, run
-    apply(p, "buckets { b { mirror {} } }", "--force")
+    assert run.returncode == 0 and "new revisions" in run.stderr, run
+    assert p.run("kv", "get", "b", "k", "--raw") == "v"
     p.run("kv", "put", "b", "k", "new")
     p.run("stream", "edit", "OBJ_spare", "--mirror", "")
     p.run("object", "put", "spare", "--name", "new", stdin=b"2")
@@ -163,6 +233,46 @@ def test_a_promoted_bucket_takes_writes(p):
     p.run("stream", "backup", "KV_b", "saved")
     p.run("kv", "del", "b", "-f")
     p.run("stream", "restore", "saved")
+
+
+def test_a_promoted_bucket_keeps_its_history(p):
+    client = Client(p.serve(JETSTREAM)[1])
+    p.run("kv", "add", "a", "--history", 5)
+    keys = [f"key.{n}" for n in range(300)]
+    for key in keys + ["k", "gone", "k"]:
+        client.request(f"$KV.a.{key}", key.encode())
+    p.run("kv", "create", "a", "made", "1")
+    p.run("kv", "del", "a", "gone", "-f")
+    for name in "b", "c":
+        p.run("kv", "add", name, "--mirror", "a", "--history", 5)
+        wait_for_messages(p, f"KV_{name}", 305)
+    p.run("stream", "edit", "KV_b", "--mirror", "")
+    assert p.json("kv", "ls", "b") == keys + ["k", "made"]
+    assert [entry["operation"] for entry in p.json("kv", "history", "b", "gone")] == ["PUT", "DEL"]
+    assert p.json("stream", "info", "KV_b")["state"]["messages"] == 305
+
+    # Another tool promotes this one. A client writes before the entries are adopted, and a limit interrupts that.
+    promoted = dict(p.json("stream", "info", "KV_c")["config"], mirror=None, subjects=["$KV.c.>"], max_msgs=400)
+    client.call("$JS.API.STREAM.UPDATE.KV_c", promoted)
+    p.run("kv", "put", "c", "k", "newer")
+    p.run("stream", "edit", "KV_c", "--max-msgs", 320, "-f")
+    assert "`midge kv adopt c` continues" in p.run("kv", "adopt", "c", "-f", code=REFUSED)
+    p.run("stream", "edit", "KV_c", "--max-msgs", -1)
+    p.run("kv", "adopt", "c", "-f")
+    assert sorted(p.json("kv", "ls", "c")) == sorted(keys + ["k", "made"])
+    assert p.run("kv", "get", "c", "k", "--raw") == "newer"
+    assert p.json("stream", "info", "KV_c")["state"]["messages"] == 304
+
+
+def test_a_promoted_store_keeps_its_objects(p):
+    client = Client(p.serve(JETSTREAM)[1])
+    p.run("object", "add", "files")
+    p.run("object", "put", "files", "--name", "report", "--chunk-size", 4, stdin=b"all the figures")
+    mirror = dict(name="OBJ_spare", mirror={"name": "OBJ_files"}, allow_rollup_hdrs=True, allow_direct=True)
+    client.call("$JS.API.STREAM.CREATE.OBJ_spare", mirror)
+    wait_for_messages(p, "OBJ_spare", 5)
+    p.run("stream", "edit", "OBJ_spare", "--mirror", "")
+    assert p.run("object", "get", "spare", "report", "--output", "-") == "all the figures"
 
 
 def test_a_digest_in_lower_case(p):
@@ -183,6 +293,14 @@ def test_a_short_command_leaves_no_pin(p):
     for command, code in ((["next", "S", "C"], 0), (["work", "S", "C", "--count", 1, "true"], 0),
                           (["next", "S", "C", "--translate", "false"], REFUSED)):
         assert attempt(p, "consumer", *command).returncode == code
+        assert not any(g.get("pinned_client_id") for g in p.json("consumer", "info", "S", "C")["priority_groups"])
+    for command in (["next", "S", "C", "--count", "-1", "--timeout", "1h"], ["next", "S", "C", "--wait", "1h"],
+                    ["work", "S", "C", "echo", "done"]):
+        p.run("pub", "-J", "S", "m")
+        puller = p.start("consumer", *command, ready=False)
+        puller.stdout.readline()
+        puller.terminate()
+        assert puller.wait() == -signal.SIGTERM
         assert not any(g.get("pinned_client_id") for g in p.json("consumer", "info", "S", "C")["priority_groups"])
 
 

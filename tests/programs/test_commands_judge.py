@@ -121,6 +121,33 @@ def test_a_shorter_age_is_counted(p):
     assert "removes 6 of its 6" in attempt(p, "stream", "edit", "S", "--max-age", "100ms", "--dry-run").stderr
 
 
+def test_a_consumers_edit_is_judged_again(p):
+    p.serve(JETSTREAM)
+    for name in "E", "A":
+        p.run("stream", "add", name, "--subjects", f"{name}.*", "--retention", "interest")
+        p.run("consumer", "add", name, "C", "--filter", f"{name}.*")
+        p.run("pub", "-J", f"{name}.old", "m")
+        (p.dir / "f.conf").write_text('streams { A { consumers { C { filter_subject: "A.new" } } } }')
+        command = ["consumer", "edit", "E", "C", "--filter", "E.new"] if name == "E" else ["apply", "f.conf"]
+        questions = confirm(p, command, lambda: p.run("pub", "-J", f"{name}.old", "m", "--count", 9))
+        assert [re.findall(r"up to (\d+) messages", text)[0] for text in questions] == ["1", "10"], questions
+
+
+def test_a_source_is_judged_by_the_worst_that_is_unknown(p):
+    p.serve(JETSTREAM)
+    assert "gets no info" in attempt(p, "stream", "add", "KEEPS", "--source", "O@far").stderr
+    assert "gets no info" in p.run("stream", "add", "DROPS", "--source", "O@far", "--max-age", "1h", code=USAGE)
+    p.run("kv", "add", "copy", "--mirror", "settings@far")
+    p.run("stream", "add", "O")
+    p.run("pub", "-J", "O", "m")
+    p.run("stream", "add", "S", "--subjects", "s", "--source", "O")
+    wait_for_messages(p, "S", 1)
+    p.run("stream", "edit", "S", "--config", "-", "-f", stdin=b'{"name": "S", "subjects": ["s"], "sources": []}')
+    p.run("stream", "purge", "S", "-f")
+    for source, repeats in ("O", True), ('{"name": "O", "opt_start_seq": 2}', False):
+        assert ("second time" in attempt(p, "stream", "edit", "S", "--source", source, "--dry-run").stderr) == repeats
+
+
 def test_another_transform_copies_again(p):
     p.serve(JETSTREAM)
     p.run("stream", "add", "O", "--subjects", "o.*")

@@ -248,6 +248,40 @@ def test_a_backup_is_kept_after_its_sequences_were_used_again(p):
     assert [attempt(p, *command).stderr for command in commands] == ["", ""]
 
 
+def test_a_backup_is_kept_after_a_queue_has_finished_reused_sequences(p):
+    p.program = MIDGE
+    server = p.serve(JETSTREAM)[0]
+    p.run("stream", "add", "Q", "--retention", "workqueue")
+    p.run("consumer", "add", "Q", "w")
+    commands = ["account", "backup", "account", "-f"], ["stream", "backup", "Q", "stream", "-f"]
+
+    def work_and_back_up():
+        """The queue finishes all its jobs and three more, and has a new one. Returns the warnings."""
+        p.run("pub", "-Jq", "Q", "m", "--count", 3)
+        p.run("consumer", "next", "Q", "w", "--count", p.json("stream", "info", "Q")["state"]["messages"])
+        p.run("pub", "-J", "Q", "waits")
+        return [attempt(p, *command).stderr for command in commands]
+
+    def restart(meanwhile):
+        server.terminate()
+        server.wait()
+        meanwhile()
+        return p.serve(JETSTREAM)[0]
+
+    p.run("account", "backup", "empty")
+    assert work_and_back_up() == ["", ""]
+    p.run("account", "restore", "empty", "--replace", "-f")
+    p.run("pub", "-Jq", "Q", "m", "--count", 3)
+    assert all("set back" in said for said in work_and_back_up())
+    p.run("account", "restore", "account", "--replace", "-f")
+    assert work_and_back_up() == ["", ""]
+    server = restart(lambda: shutil.copytree(p.dir / "js", p.dir / "volume"))
+    assert work_and_back_up() == ["", ""]
+    server = restart(lambda: (shutil.rmtree(p.dir / "js"), (p.dir / "volume").rename(p.dir / "js")))
+    p.run("pub", "-Jq", "Q", "m", "--count", 3)
+    assert all("set back" in said for said in work_and_back_up())
+
+
 def test_a_streams_backup_stays_out_of_an_accounts(p):
     p.serve(JETSTREAM)
     fill(p, "S", "m")

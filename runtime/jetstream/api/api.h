@@ -91,6 +91,7 @@ struct js_snapshot_request {
     int64_t window_size; /* the most unacknowledged bytes */
     bool no_consumers;
     bool check; /* verify all messages first */
+    bool runs;  /* The reply names the stream's runs (stream/runs.h). */
 };
 
 /* Names the cluster that a restore tries first, unless the stream's placement names one. */

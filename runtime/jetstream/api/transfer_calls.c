@@ -30,7 +30,7 @@ struct snapshot_body {
     bool no_consumers;
     int64_t chunk_size;
     int64_t window_size;
-    bool jsck;
+    bool jsck, midge_runs;
     slice midge_lease, midge_release;
 };
 
@@ -40,6 +40,7 @@ static const struct codec_json_field snapshot_rows[] = {
     FIELD(struct snapshot_body, chunk_size, CODEC_JSON_T_INT, KEEP),
     FIELD(struct snapshot_body, window_size, CODEC_JSON_T_INT, KEEP),
     FIELD(struct snapshot_body, jsck, CODEC_JSON_T_BOOL, KEEP),
+    FIELD(struct snapshot_body, midge_runs, CODEC_JSON_T_BOOL, KEEP),
     FIELD(struct snapshot_body, midge_lease, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct snapshot_body, midge_release, CODEC_JSON_T_STRING, KEEP),
 };
@@ -89,7 +90,8 @@ void start_stream_snapshot(struct js_call *call)
                                      .chunk_size = chunk,
                                      .window_size = clamp(b->window_size, WINDOW_DEFAULT, chunk, WINDOW_MOST),
                                      .no_consumers = b->no_consumers || releases,
-                                     .check = b->jsck};
+                                     .check = b->jsck,
+                                     .runs = b->midge_runs};
     call->serial = s->serial;
     call_run(call);
 }

@@ -9,8 +9,9 @@
  *
  * A repeated request therefore delivers nothing twice: a marked message does not go out while its letter
  * exists, and a stored one has a message id. A request that reaches the end of the dead-letter stream also
- * performs step 3 for the marks that an interrupted one has left, and redrives the held messages that have no
- * letter.
+ * performs step 3 for the marks that an interrupted one has left, and looks at the held messages that have no
+ * letter. Deleting a letter discards its job, and the consumer cannot tell that from a letter that a limit
+ * has removed. So those messages stay held unless the request has `without_letter`.
  *
  * A marked message keeps its age and its place, so a limit of its stream may remove it at any moment. In such
  * a stream the letter is *kept*: step 2 waits until the message is finished. A *cleanup*, which is a redrive
@@ -42,8 +43,9 @@ struct body {
     void *memory;
     slice key, stream, domain;
     uint64_t start_seq, end_seq, max;
-    bool has_key;    /* The empty key is a key like any other. */
-    bool unverified; /* The client also wants the dead letters that lack this consumer's signature. */
+    bool has_key;        /* The empty key is a key like any other. */
+    bool unverified;     /* The client also wants the dead letters that lack this consumer's signature. */
+    bool without_letter; /* The client also wants the held messages whose dead letters are gone. */
 };
 static const struct codec_json_field body_rows[] = {
     CODEC_JSON_FIELD_HAS(struct body, key, has_key, "key", CODEC_JSON_T_STRING, KEEP),
@@ -53,6 +55,7 @@ static const struct codec_json_field body_rows[] = {
     FIELD(struct body, end_seq, CODEC_JSON_T_UINT, KEEP),
     FIELD(struct body, max, CODEC_JSON_T_UINT, KEEP),
     FIELD(struct body, unverified, CODEC_JSON_T_BOOL, KEEP),
+    FIELD(struct body, without_letter, CODEC_JSON_T_BOOL, KEEP),
 };
 static const struct codec_json_table body_table =
     CODEC_JSON_TABLE("server.JSApiConsumerRedriveRequest", struct body, body_rows);
@@ -149,6 +152,7 @@ struct redrive {
     int64_t until;
     uint64_t acknowledged; /* The message of the current dead letter if a late ack has finished it, or 0. */
     uint64_t done, left, skipped;
+    uint64_t without_letter; /* The held messages that stay held, because their dead letters are gone. */
     /* The reason why the last dead letter that counts in `left` could not be redriven. */
     const char *why_left;
     struct redrive *interrupted; /* the redrive that goes on after this cleanup, or NULL */
@@ -213,6 +217,8 @@ static void send_reply(const struct consumer *c, slice to, bool release, const s
         codec_json_put_uint(&w, "left", r->left);
         if (r->skipped > 0)
             codec_json_put_uint(&w, "skipped", r->skipped);
+        if (r->without_letter > 0)
+            codec_json_put_uint(&w, "without_letter", r->without_letter);
         if (r->why_left != NULL)
             codec_json_put_string(&w, "left_reason", slice_str(r->why_left));
     }
@@ -807,6 +813,10 @@ static void redrive_unseen(struct consumer *c, int64_t now)
         seqmap_remove(unseen, seq);
         if (rc != STORE_OK || !has_key(c, m.subject, m.hdr) || !consumer_matches(c, m.subject))
             continue;
+        if (!c->redrive->body.without_letter) {
+            c->redrive->without_letter++;
+            continue;
+        }
         if (!mark_redriving(c, seq, now))
             return;
         count_redriven(c);

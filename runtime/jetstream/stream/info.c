@@ -1,4 +1,5 @@
 /* Writes the `state` of a stream's info. */
+#include "jetstream/stream/runs.h"
 #include "jetstream/stream/stream_private.h"
 #include "jetstream/stream/figures.h"
 
@@ -92,5 +93,7 @@ void stream_state_write(struct stream *s, struct codec_json_writer *w, const str
     codec_json_put_uint(w, "consumer_count", o->consumers > 0 ? o->consumers : f.consumers);
     misses_write(s, w);
     tiering_write(s, w);
+    if (o->runs)
+        stream_runs_write(s, w);
     codec_json_object_end(w);
 }

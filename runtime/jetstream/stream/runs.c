@@ -105,15 +105,30 @@ static slice with_present_run(const struct stream *s, const struct fact *f, char
                     stream_last(s), text);
 }
 
+/* Returns the runs, and begins their record if there is none. Returns an empty slice if that is not possible
+ * now. */
+static slice recorded_runs(struct stream *s, char text[RUNS_TEXT_MAX])
+{
+    const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
+    if (is_replicated(s) && s->view.epochs.group == 0)
+        return SLICE_EMPTY;
+    slice runs = is_replicated(s) ? past_runs(s, f, text) : with_present_run(s, f, text);
+    /* A replica needs no record yet, because it has its epochs. */
+    return f != NULL || stream_record(s, FACT_RUNS, SLICE_EMPTY, runs) || is_replicated(s) ? runs
+                                                                                           : SLICE_EMPTY;
+}
+
+void stream_runs_begin(struct stream *s)
+{
+    char text[RUNS_TEXT_MAX];
+    (void)recorded_runs(s, text);
+}
+
 void stream_runs_write(struct stream *s, struct codec_json_writer *w)
 {
     char text[RUNS_TEXT_MAX];
-    const struct fact *f = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY);
-    if (is_replicated(s) && s->view.epochs.group == 0)
-        return;
-    slice runs = is_replicated(s) ? past_runs(s, f, text) : with_present_run(s, f, text);
-    /* A replica needs no record yet, because it has its epochs. */
-    if (f != NULL || stream_record(s, FACT_RUNS, SLICE_EMPTY, runs) || is_replicated(s))
+    const slice runs = recorded_runs(s, text);
+    if (runs.len > 0)
         codec_json_put_string(w, "midge_runs", runs);
 }
 

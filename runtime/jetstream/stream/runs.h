@@ -1,10 +1,11 @@
 /* runs.h: lets a source see, without a clock, where a rolled-back origin's history has branched.
  *
- * A *run* of a stream lasts from its opening to its close, and has a random ID. Once a source has read it, a
- * stream without replicas records each run with the first message of that run. The record is the text "ID
- * SEQUENCE ID SEQUENCE ...", with the stream's last sequence before each run. It keeps the newest runs that
- * fit into RUNS_TEXT_MAX bytes. The runs of a replicated stream begin with its epochs (consumer/epochs.h).
- * The record takes those over, so that it outlasts a restore and a change of the number of replicas.
+ * A *run* of a stream lasts from its opening to its close, and has a random ID. Once a source or a backup has
+ * read it, a stream without replicas records each run with the first message of that run. The record is the
+ * text "ID SEQUENCE ID SEQUENCE ...", with the stream's last sequence before each run. It keeps the newest
+ * runs that fit into RUNS_TEXT_MAX bytes. The runs of a replicated stream begin with its epochs
+ * (consumer/epochs.h). The record takes those over, so that it outlasts a restore and a change of the number
+ * of replicas.
  *
  * A machine that is rolled back with its memory stays in its run. A source that notices this gives the stream
  * a random *mark*, by which it later recognizes the backups of the new history. The stream keeps the last 32.
@@ -20,9 +21,11 @@
 
 struct incoming;
 
-/* Writes the member midge_runs for a source's consumer, and begins the record if there is none. Writes
- * nothing if the stream cannot record now. */
+/* Writes the member midge_runs for a source's consumer or a backup, and begins the record if there is none.
+ * Writes nothing if the stream cannot record now. */
 void stream_runs_write(struct stream *, struct codec_json_writer *);
+/* Begins the record if there is none, so that a backup which is taken next has it. */
+void stream_runs_begin(struct stream *);
 /* Records the mark, unless it is empty or malformed, and writes the member midge_marks if the stream has any.
  */
 void stream_marks_write(struct stream *, slice mark, struct codec_json_writer *);

@@ -504,6 +504,7 @@ void stream_list(struct stream *, const struct stream_list_options *, stream_lis
 struct stream_info_options {
     const struct stream_lists *lists; /* NULL: none */
     uint64_t consumers;               /* the cluster-wide consumer count; 0: use stream_consumer_count */
+    bool runs;                        /* The state also has midge_runs (runs.h). */
 };
 /* Writes the `state` of an info document. */
 void stream_state_write(struct stream *, struct codec_json_writer *, const struct stream_info_options *);

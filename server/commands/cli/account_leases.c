@@ -7,7 +7,7 @@
 #define RENEW_INTERVAL NS_PER_SECOND
 
 /* A server without leases refuses the request's member, or misses its deliver subject. */
-enum { API_INVALID_JSON = 10025, API_BAD_DELIVER_SUBJECT = 10015, LEASE_ID_LEN = 22 };
+enum { API_BAD_DELIVER_SUBJECT = 10015, LEASE_ID_LEN = 22 };
 
 static slice request(const struct account_stream *s, const char *member, slice id, bool has_consumers)
 {

@@ -303,6 +303,19 @@ static slice snapshot_request(slice chunks, slice lease)
     return json_set(request, "jsck", flag_on("check") ? SLICE_LIT("true") : SLICE_EMPTY);
 }
 
+/* Asks for the stream's runs too, by which the next backup recognizes its history. Other servers refuse that
+ * member. */
+static slice begin_snapshot(slice stream, slice request)
+{
+    const slice suffix = cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream));
+    slice reply = slice_eq_str(connection_info()->go, "midge")
+                      ? api_try(suffix, json_set(request, "midge_runs", SLICE_LIT("true")))
+                      : SLICE_EMPTY;
+    if (reply.len == 0 || api_error(reply) == API_INVALID_JSON)
+        reply = api_try(suffix, request);
+    return api_check(reply, cli_format("stream %.*s", CLI_S(stream)));
+}
+
 struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc, slice lease)
 {
     const struct backup_files partial = partial_files_in(directory);
@@ -312,9 +325,7 @@ struct backup_totals backup_save(slice stream, const char *directory, bool wants
     FILE *f = file_create(b.archive);
     slice chunks = cli_format("%.*s.chunks", CLI_S(connection_inbox()));
     unsigned sid = connection_subscribe(chunks, NULL);
-    slice reply =
-        api_call(cli_format("stream %.*s", CLI_S(stream)), cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream)),
-                 snapshot_request(chunks, lease));
+    slice reply = begin_snapshot(stream, snapshot_request(chunks, lease));
     b.state = json_get(reply, "state");
     receive_archive(&b, f);
     connection_unsubscribe(sid);

@@ -101,6 +101,39 @@ static bool has_other_history(slice earlier, slice later)
             json_get_time(later, "first_ts") > json_get_time(earlier, "last_ts"));
 }
 
+/* Removes the first run from a list (jetstream/stream/runs.h). Returns its ID, and sets the sequence after
+ * which it began. */
+static slice take_run(slice *runs, int64_t *start)
+{
+    const slice id = cli_split(runs, ' ');
+    *start = json_get_int(cli_split(runs, ' '), "");
+    return id;
+}
+
+/* Returns whether the later state lacks the run that wrote the end of the earlier one, or has left it before
+ * that end. This also holds when the messages are gone. Without the runs of both it returns false. */
+static bool has_left_run(slice earlier, slice later)
+{
+    slice was = json_get_text(earlier, "midge_runs"), is = json_get_text(later, "midge_runs");
+    const int64_t last = json_get_int(earlier, "last_seq");
+    int64_t start;
+    if (was.len == 0 || is.len == 0)
+        return false;
+    slice run = take_run(&was, &start);
+    while (was.len > 0) {
+        const slice id = take_run(&was, &start);
+        run = start < last ? id : run;
+    }
+    bool has_run = false;
+    while (is.len > 0) {
+        const slice id = take_run(&is, &start);
+        if (has_run && start < last)
+            return true;
+        has_run |= slice_eq(id, run);
+    }
+    return !has_run;
+}
+
 /* Returns whether the stream is empty although it does not empty itself, as queues and streams with a max_age
  * or message TTLs do. */
 static bool was_emptied(slice saved)
@@ -125,6 +158,10 @@ const char *backup_lacks(struct backup_files earlier, struct backup_files later)
         return cli_str(
             cli_format("the %lld messages that stream %.*s had before it was created again or set back",
                        messages, CLI_S(name)));
+    /* A mirror gets the same messages again. */
+    if (messages > 0 && json_get(is, "config.mirror").len == 0 &&
+        has_left_run(json_get(was, "state"), json_get(is, "state")))
+        return cli_str(cli_format("proof that stream %.*s was not created again or set back", CLI_S(name)));
     if (messages > 0 && was_emptied(is) && !is_brokers)
         return cli_str(cli_format("all %lld messages of stream %.*s", messages, CLI_S(name)));
     slice listed = is_brokers ? SLICE_EMPTY : non_expiring_consumers(later.archive);

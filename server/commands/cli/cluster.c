@@ -13,7 +13,7 @@
 #define GATHER_PAUSE (NS_PER_SECOND / 2)
 #define NEEDS_SYSTEM "; this needs a user of the system account"
 
-enum { SERVERS_MAX = 4096, API_INVALID_JSON = 10025, API_NO_JETSTREAM = 10039, API_PEER_REMAP = 10075 };
+enum { SERVERS_MAX = 4096, API_NO_JETSTREAM = 10039, API_PEER_REMAP = 10075 };
 
 static const struct flag json_flags[] = {FLAG_JSON, FLAGS_END};
 static const struct flag force_flags[] = {FLAG_FORCE, FLAGS_END};

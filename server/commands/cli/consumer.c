@@ -107,6 +107,8 @@ static const struct flag redrive_flags[] = {
     {"from-domain", FLAG_TEXT, "NAME", "domain", "its JetStream domain"},
     {"unverified", FLAG_SWITCH, NULL, "unverified",
      "also the dead letters that lack the consumer's signature"},
+    {"without-letter", FLAG_SWITCH, NULL, "without_letter",
+     "also the held messages whose dead letters were deleted or have expired"},
     FLAG_JSON,
     FLAGS_END,
 };
@@ -344,14 +346,17 @@ static void run_edit(void)
     if (flag_on("dry-run"))
         config_check_update(&(struct config_kind){.is_consumer = true}, &changes, consumer_label());
     if (flag_on("dry-run") || !question_is_skipped()) {
-        const struct risks risks = risks_of(&changes, info, stream);
+        struct risks risks = risks_of(&changes, info, stream);
         if (flag_on("dry-run")) {
             risks_warn(&risks, consumer_label());
             note_mistakes(info, after);
             return;
         }
-        if (risks_confirm(&risks, "change", consumer_label(), RISKS_STOP))
-            api_check_unchanged(operand(0), operand(1), before);
+        for (bool asks = true; asks && risks_confirm(&risks, "change", consumer_label(), RISKS_STOP);) {
+            const struct risks confirmed = risks;
+            risks = risks_of(&changes, api_check_unchanged(operand(0), operand(1), before), stream);
+            asks = risks_have_grown(&confirmed, &risks, consumer_label());
+        }
     }
     slice updated = put_consumer(metadata_name_removals(before, after), "update");
     print_result(updated, "updated");
@@ -413,10 +418,8 @@ static void print_and_ack(const struct puller *puller, const struct nats_message
     const bool acks = !slice_eq_str(json_get_text(puller->config, "ack_policy"), "none");
     struct codec_ack_reply place = {.delivered = 0};
     slice payload = translate(m->subject, m->payload);
-    if (translate_has_failed()) {
-        puller_close(puller);
+    if (translate_has_failed())
         cli_fail(CLI_FAILED, "the message was not acknowledged");
-    }
     codec_ack_reply_read(m->reply, &place);
     if (flag_on("json")) {
         message_print_json(
@@ -432,7 +435,7 @@ static void print_and_ack(const struct puller *puller, const struct nats_message
         output_message(m->headers, payload);
     }
     output_flush();
-    connection_sleep(flag_number("wait", 0));
+    puller_sleep(flag_number("wait", 0));
     if (!acks || (flag_number("ack", 1) == 0 && !flag_on("nak") && !flag_on("term")))
         return;
     slice ack = slice_str(flag_on("term") ? "+TERM" : flag_on("nak") ? "-NAK" : "+ACK");
@@ -449,15 +452,13 @@ static void run_next(void)
     for (int64_t n = 0; n < count || count < 0; n++) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
-        if (!puller_next(&puller, &m)) {
-            puller_close(&puller);
+        if (!puller_next(&puller, &m))
             cli_fail(CLI_NO_REPLY, "%.*s: no message within %.*s", CLI_S(consumer_label()),
                      CLI_S(output_duration(puller.wait)));
-        }
         print_and_ack(&puller, &m);
         cli_scope_end(outer);
     }
-    puller_close(&puller);
+    puller_close();
 }
 
 static void run_pause(void)
@@ -554,7 +555,7 @@ static slice keyed_request(void)
  * continues. */
 static void run_redrive(void)
 {
-    int64_t most = flag_number("count", INT64_MAX), redriven = 0, left = 0, skipped = 0;
+    int64_t most = flag_number("count", INT64_MAX), redriven = 0, left = 0, skipped = 0, held = 0;
     slice request = keyed_request(), reason = SLICE_EMPTY;
     if (most < 1)
         cli_fail(CLI_USAGE, "--count must be above 0");
@@ -570,6 +571,7 @@ static void run_redrive(void)
                                  : cli_format("%.*s, after %lld dead letters", CLI_S(consumer_label()),
                                               (long long)redriven));
         skipped = api_sum(skipped, json_get_int(reply, "skipped"));
+        held = api_sum(held, json_get_int(reply, "without_letter"));
         left = api_sum(left, json_get_int(reply, "left"));
         reason = json_get_int(reply, "left") > 0 ? json_get_text(reply, "left_reason") : reason;
         more = json_get_bool(reply, "more");
@@ -586,6 +588,11 @@ static void run_redrive(void)
         output_line("Dead letters deleted because their jobs were acknowledged late: %lld",
                     (long long)skipped);
     output_flush();
+    if (held > 0)
+        cli_note(
+            "warning: held messages that were not redriven, because their dead letters were deleted or have "
+            "expired: %lld; release them, or add --without-letter",
+            (long long)held);
     if (left > 0)
         cli_fail(CLI_FAILED, "dead letters that cannot be redriven: %lld; the last because: %.*s",
                  (long long)left, CLI_S(reason));
@@ -595,10 +602,17 @@ static void run_release(void)
 {
     int64_t released = 0;
     slice request = keyed_request(), info = need_midge();
-    const struct risks risks =
-        risks_of_release(info, json_get_text(optional_stream_info(), "config.retention"));
-    risks_confirm_always(&risks, consumer_label(),
-                         cli_format("acknowledge the messages that %.*s holds", CLI_S(consumer_label())));
+    const slice retention = json_get_text(optional_stream_info(), "config.retention");
+    struct risks risks = risks_of_release(info, retention);
+    for (bool asks = true; asks;) {
+        const struct risks confirmed = risks;
+        risks_confirm_always(&risks, consumer_label(),
+                             cli_format("acknowledge the messages that %.*s holds", CLI_S(consumer_label())));
+        if (question_is_skipped())
+            break;
+        risks = risks_of_release(consumer_call("INFO", SLICE_EMPTY), retention);
+        asks = risks_have_grown(&confirmed, &risks, consumer_label());
+    }
     for (bool more = true; more;) {
         slice reply = consumer_call("RELEASE", request);
         released = api_sum(released, json_get_int(reply, "released"));

@@ -5,7 +5,7 @@
 #include <signal.h>
 
 static void (*pending_undo)(void);
-static bool is_undoing;
+static bool is_undoing, is_signal;
 static volatile sig_atomic_t caught;
 
 static void on_signal(int number)
@@ -38,6 +38,11 @@ void interrupt_undo(void)
     is_undoing = false;
 }
 
+bool interrupt_is_signal(void)
+{
+    return is_signal;
+}
+
 void interrupt_flush_output(void)
 {
     signal(SIGPIPE, SIG_IGN);
@@ -50,6 +55,7 @@ void interrupt_check(void)
     if (number == 0 || is_undoing)
         return;
     caught = 0;
+    is_signal = true;
     output_progress_end();
     interrupt_undo();
     fflush(stdout);

@@ -5,6 +5,7 @@
 #include "base/must.h"
 #include "base/table.h"
 #include "base/time_text.h"
+#include "server/commands/cli/adopt.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/bucket.h"
 #include "server/commands/cli/commands.h"
@@ -21,7 +22,7 @@
 #include <midge/headers.h>
 #include <stdlib.h>
 
-enum { API_WRONG_LAST_SEQUENCE = 10071, API_WRONG_LAST_SEQUENCE_IN_FLIGHT = 10164, STATUS_NOT_FOUND = 404 };
+enum { STATUS_NOT_FOUND = 404 };
 
 static const struct flag add_flags[] = {
     {"history", FLAG_NUMBER, "N", "max_msgs_per_subject",
@@ -440,6 +441,11 @@ static void run_compact(void)
     output_line("Removed %lld entries of %lld deleted keys from bucket %s", purged, deleted, operand(0));
 }
 
+static void run_adopt(void)
+{
+    adopt_command(BUCKET_KV);
+}
+
 static void run_info(void)
 {
     bucket_print_info(BUCKET_KV);
@@ -556,6 +562,8 @@ const struct command kv_commands[] = {
      "Set a key to the value of an earlier revision.", NULL},
     {"compact", "BUCKET", run_compact, compact_flags, NULL,
      "Remove the history and the markers of deleted keys.", NULL},
+    {"adopt", "BUCKET", run_adopt, del_flags, NULL,
+     "Move a promoted mirror's entries from its origin's name to its own.", NULL},
     {"purge", "BUCKET KEY", run_purge, del_flags, put_flags, "Delete a key and its history.", NULL},
     {"del rm", "BUCKET [KEY]", run_del, del_flags, NULL, "Delete a key, or the bucket.", NULL},
     {"watch", "BUCKET [PATTERN]", run_watch, watch_flags, NULL, "Print the values, and then each change.",

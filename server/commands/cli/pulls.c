@@ -2,6 +2,7 @@
 
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
+#include "server/commands/cli/interrupt.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/settings.h"
 
@@ -10,6 +11,16 @@
 
 enum { STATUS_NO_MESSAGES = 404, STATUS_TIMEOUT = 408, STATUS_WRONG_PIN = 423 };
 #define RETRY_PAUSE (NS_PER_SECOND / 10)
+
+#define SIGNAL_POLL (NS_PER_SECOND / 10)
+
+/* What the end of the process has to undo. */
+static struct {
+    bool may_be_pinned;
+    unsigned sid;
+    char pin[64];
+    void (*undo)(void);
+} open_puller;
 
 slice consumer_label(void)
 {
@@ -33,28 +44,64 @@ struct puller puller_open(void)
     p.wait = most > 0 && most < timeout ? most : timeout;
     /* A delivery has the subject of its message, not of the inbox, so it needs a subscription of its own to
      * be recognized. */
-    connection_subscribe(p.inbox, NULL);
+    open_puller.sid = connection_subscribe(p.inbox, NULL);
+    open_puller.may_be_pinned = slice_eq_str(json_get_text(p.config, "priority_policy"), "pinned_client");
+    puller_undo_with(NULL);
     return p;
+}
+
+static void undo_all(void)
+{
+    if (open_puller.undo != NULL)
+        open_puller.undo();
+    puller_close();
+}
+
+void puller_undo_with(void (*undo)(void))
+{
+    open_puller.undo = undo;
+    interrupt_undo_with(undo != NULL || open_puller.may_be_pinned ? undo_all : NULL);
+    interrupt_check();
+}
+
+/* Returns the end of the next step of a wait, after which a signal takes effect. */
+static int64_t step_toward(int64_t end)
+{
+    interrupt_check();
+    return open_puller.may_be_pinned && end - cli_now() > SIGNAL_POLL ? cli_now() + SIGNAL_POLL : end;
+}
+
+void puller_sleep(int64_t ns)
+{
+    for (const int64_t end = api_sum(cli_now(), ns); cli_now() < end;)
+        connection_sleep(step_toward(end) - cli_now());
+}
+
+static bool await_delivery(struct nats_message *m, int64_t end)
+{
+    while (cli_now() < end) {
+        if (connection_next(m, step_toward(end)) && m->sid != CONNECTION_INBOX_SID)
+            return true;
+    }
+    return false;
 }
 
 bool puller_next(struct puller *p, struct nats_message *m)
 {
     slice subject = api_subject(cli_format("CONSUMER.MSG.NEXT.%s.%s", operand(0), operand(1))), id;
     for (int64_t end = cli_now() + p->wait, left = p->wait; left > 0; left = end - cli_now()) {
-        const slice pin = p->pin[0] != '\0' ? json_of_text(slice_str(p->pin)) : SLICE_EMPTY;
-        bool got;
+        const slice pin = open_puller.pin[0] != '\0' ? json_of_text(slice_str(open_puller.pin)) : SLICE_EMPTY;
         connection_publish(subject, p->inbox, SLICE_EMPTY,
                            json_set(json_set(p->request, "id", pin), "expires", json_of_int(left)));
-        while ((got = connection_next(m, end + NS_PER_SECOND)) && m->sid == CONNECTION_INBOX_SID) {
-        }
-        if (!got || m->status == STATUS_NO_MESSAGES || m->status == STATUS_TIMEOUT)
+        if (!await_delivery(m, end + NS_PER_SECOND) || m->status == STATUS_NO_MESSAGES ||
+            m->status == STATUS_TIMEOUT)
             break;
         if (m->status == 0 && codec_headers_get(m->headers, SLICE_LIT("Nats-Pin-Id"), &id))
-            snprintf(p->pin, sizeof p->pin, "%.*s", CLI_S(id));
+            snprintf(open_puller.pin, sizeof open_puller.pin, "%.*s", CLI_S(id));
         if (m->status == 0)
             return true;
         if (m->status == STATUS_WRONG_PIN)
-            p->pin[0] = '\0';
+            open_puller.pin[0] = '\0';
         else if (m->status != STATUS_NO_RESPONDERS && !slice_eq_str(m->description, "Leadership Change") &&
                  !slice_eq_str(m->description, "Server Shutdown"))
             cli_fail(CLI_FAILED, "%.*s: %u %.*s", CLI_S(consumer_label()), m->status, CLI_S(m->description));
@@ -68,11 +115,14 @@ static slice optional_call(const char *verb, slice body)
     return api_optional(api_subject(cli_format("CONSUMER.%s.%s.%s", verb, operand(0), operand(1))), body);
 }
 
-void puller_close(const struct puller *p)
+void puller_close(void)
 {
-    const slice info = p->pin[0] != '\0' ? optional_call("INFO", SLICE_EMPTY) : SLICE_EMPTY;
+    if (open_puller.pin[0] == '\0')
+        return;
+    connection_unsubscribe(open_puller.sid); /* A pull that still waits would get the next pin. */
+    const slice info = optional_call("INFO", SLICE_EMPTY);
     for (struct json_walk w = json_walk_of(json_get(info, "priority_groups")); json_next(&w);) {
-        if (!slice_eq_str(json_get_text(w.value, "pinned_client_id"), p->pin))
+        if (!slice_eq_str(json_get_text(w.value, "pinned_client_id"), open_puller.pin))
             continue;
         const slice reply =
             optional_call("UNPIN", json_set(SLICE_LIT("{}"), "group", json_get(w.value, "group")));
@@ -80,6 +130,7 @@ void puller_close(const struct puller *p)
             cli_note("warning: %.*s could not be unpinned, so other clients wait for its priority_timeout",
                      CLI_S(consumer_label()));
     }
+    open_puller.pin[0] = '\0';
 }
 
 bool puller_ack(const struct nats_message *m, slice ack)

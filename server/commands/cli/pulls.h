@@ -1,6 +1,7 @@
 /* pulls.h: takes single messages from the consumer that the first two operands name.
  *
- * A puller lives until the process exits. The functions fail as api.h does. */
+ * A process has one puller, which lives until it exits. The functions fail as api.h does. A failure or a
+ * signal gives up the pin of a priority group. */
 #ifndef SERVER_CLI_PULLS_H
 #define SERVER_CLI_PULLS_H
 
@@ -15,7 +16,6 @@ struct puller {
     slice config; /* the consumer's, as JSON */
     slice request, inbox;
     int64_t wait; /* the ns for which one pull waits */
-    char pin[64];
 };
 
 /* Returns "consumer STREAM > CONSUMER", for errors. */
@@ -28,7 +28,11 @@ struct puller puller_open(void);
 bool puller_next(struct puller *, struct nats_message *);
 /* Gives up the pin of a priority group if the puller still has it, so that a worker need not wait for its
  * timeout. */
-void puller_close(const struct puller *);
+void puller_close(void);
+/* Does what interrupt_undo_with does, and keeps the puller's own undo. */
+void puller_undo_with(void (*undo)(void));
+/* Waits, unless a signal ends the process. */
+void puller_sleep(int64_t ns);
 /* Sends an ack of any kind. Returns whether the server has confirmed it. */
 bool puller_ack(const struct nats_message *, slice ack);
 

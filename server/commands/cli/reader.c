@@ -131,7 +131,7 @@ static enum step pull(struct reader *r, unsigned sid)
     return expired && !r->o->follows ? STEP_LOST : step;
 }
 
-void reader_run(const struct reader_options *given)
+void reader_run_in_order(const struct reader_options *given)
 {
     struct reader_options options = *given, *o = &options;
     if (reader_run_by_gets(o))
@@ -160,4 +160,12 @@ void reader_run(const struct reader_options *given)
         cli_scope_end(outer);
     }
     connection_flush();
+}
+
+void reader_run(const struct reader_options *o)
+{
+    if (!o->follows && o->start_seq == 0 && strcmp(o->policy, "last_per_subject") == 0)
+        reader_run_lasts(o);
+    else
+        reader_run_in_order(o);
 }

@@ -26,7 +26,7 @@ struct reader_options {
     bool headers_only;
     bool follows; /* The reader waits for new messages instead of ending after the stored ones. */
     /* The reader ends after the messages that were stored when it began, however fast others arrive. A reader
-     * of each subject's last message must not, because that message may be replaced before it is read. */
+     * of each subject's last message does not set this, and ends in its own way (reader_lasts.c). */
     bool ends_as_begun;
     /* Called for each message, in a memory scope of its own. Returns false to stop. */
     bool (*each)(void *ctx, const struct nats_message *m, const struct codec_ack_reply *place);

@@ -69,6 +69,16 @@ static void start(struct position *p, slice info, const char *policy, int64_t se
                   : strcmp(policy, "by_start_time") != 0;
 }
 
+struct nats_message reader_message_of(const struct reader_options *o, slice stored,
+                                      struct codec_ack_reply *place)
+{
+    *place = (struct codec_ack_reply){.stream_seq = (uint64_t)json_get_int(stored, "seq"),
+                                      .timestamp = json_get_time(stored, "time")};
+    return (struct nats_message){.subject = json_get_text(stored, "subject"),
+                                 .headers = json_get_bytes(stored, "hdrs"),
+                                 .payload = o->headers_only ? SLICE_EMPTY : json_get_bytes(stored, "data")};
+}
+
 /* Gets the next message and passes it to the `each` callback. Returns false if there is none, and sets *done
  * if the callback wants no more. */
 static bool deliver_next_message(struct position *p, bool *done)
@@ -80,15 +90,12 @@ static bool deliver_next_message(struct position *p, bool *done)
     int64_t seq = json_get_int(stored, "seq");
     if (seq < 1 || seq < p->next || (o->ends_as_begun && seq > p->end))
         return false;
-    const struct nats_message m = {.subject = json_get_text(stored, "subject"),
-                                   .headers = json_get_bytes(stored, "hdrs"),
-                                   .payload = o->headers_only ? SLICE_EMPTY : json_get_bytes(stored, "data")};
+    struct codec_ack_reply place;
+    const struct nats_message m = reader_message_of(o, stored, &place);
     p->next = api_sum(seq, 1);
     p->active = cli_now();
     if (seq >= p->lasts_to || last_sequence_of(o, m.subject) == seq)
-        *done = !o->each(o->ctx, &m,
-                         &(struct codec_ack_reply){.stream_seq = (uint64_t)seq,
-                                                   .timestamp = json_get_time(stored, "time")});
+        *done = !o->each(o->ctx, &m, &place);
     return true;
 }
 

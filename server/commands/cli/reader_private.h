@@ -1,4 +1,4 @@
-/* reader_private.h: the two ways in which reader.h reads a stream. */
+/* reader_private.h: the ways in which reader.h reads a stream. */
 #ifndef SERVER_CLI_READER_PRIVATE_H
 #define SERVER_CLI_READER_PRIVATE_H
 
@@ -8,5 +8,14 @@
  * finished. Otherwise the caller continues with a consumer, at the options' `start_seq`, which this function
  * updates. */
 bool reader_run_by_gets(struct reader_options *);
+
+/* Reads by gets or through a consumer. It does what reader_run does, except for the work of reader_run_lasts.
+ */
+void reader_run_in_order(const struct reader_options *);
+/* Reads the last message of each subject, for a reader that does not follow. */
+void reader_run_lasts(const struct reader_options *);
+/* Returns the message of a reply to a message get, and sets its place. */
+struct nats_message reader_message_of(const struct reader_options *, slice stored,
+                                      struct codec_ack_reply *place);
 
 #endif

@@ -5,6 +5,7 @@
 #include "server/commands/cli/declare/config_file.h"
 #include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/gets.h"
+#include "server/commands/cli/held.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/output.h"
 #include "server/commands/cli/metadata.h"
@@ -470,7 +471,9 @@ static void run_rmm(void)
     enum { API_SEQUENCE_NOT_FOUND = 10043 };
     const char *name = operand_name(0, "stream");
     long long seq = operand_number(1, "SEQUENCE");
-    question_confirm("delete message %lld of stream %s", seq, name);
+    const struct held_job job = held_job_of(name, seq);
+    question_confirm("delete message %lld of stream %s%s", seq, name,
+                     job.seq > 0 ? ", and release the job of this dead letter if it is held" : "");
     slice reply = api_try(cli_format("STREAM.MSG.DELETE.%s", name), cli_format("{\"seq\":%lld}", seq));
     slice why = json_get_text(reply, "error.description");
     if (api_error(reply) == API_SEQUENCE_NOT_FOUND || slice_eq_str(why, "stream store EOF") ||
@@ -478,6 +481,8 @@ static void run_rmm(void)
         cli_fail(CLI_NOT_FOUND, "stream %s has no message %lld", name, seq);
     api_check(reply, stream_label(name));
     output_line("Message %lld of stream %s was deleted", seq, name);
+    if (job.seq > 0)
+        held_job_release(job);
 }
 
 static void run_edit(void)

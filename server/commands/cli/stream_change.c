@@ -1,5 +1,6 @@
 #include "server/commands/cli/stream_change.h"
 
+#include "server/commands/cli/adopt.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
 #include "server/commands/cli/declare/copies.h"
@@ -92,7 +93,11 @@ slice stream_update(slice title, slice info, slice after)
             asks = risks_have_grown(&confirmed, &risks, title);
         }
     }
-    return api_call(title, cli_format("STREAM.UPDATE.%s", name), metadata_name_removals(before, after));
+    const slice updated =
+        api_call(title, cli_format("STREAM.UPDATE.%s", name), metadata_name_removals(before, after));
+    if (copies_adopts(before, after))
+        (void)adopt_entries(name);
+    return updated;
 }
 
 slice stream_fit_window(slice config, const char *flag)

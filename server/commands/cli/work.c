@@ -5,7 +5,6 @@
 #include "server/commands/cli/backoff.h"
 #include "server/commands/cli/commands.h"
 #include "server/commands/cli/files.h"
-#include "server/commands/cli/interrupt.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/message_json.h"
 #include "server/commands/cli/pulls.h"
@@ -179,7 +178,7 @@ static void run_job(const struct nats_message *m, slice config)
     struct codec_ack_reply place = {.delivered = 0};
     codec_ack_reply_read(m->reply, &place);
     const int64_t planned = plain_backoff(config, place.delivered);
-    interrupt_undo_with(kill_program);
+    puller_undo_with(kill_program);
     const int error = start_program(m, &place);
     if (error != 0) {
         running = 0;
@@ -190,7 +189,7 @@ static void run_job(const struct nats_message *m, slice config)
     }
     send_result(m, &place, config,
                 await_program(m, planned > 0 ? planned : json_get_int(config, "ack_wait")));
-    interrupt_undo_with(NULL);
+    puller_undo_with(NULL);
 }
 
 /* Fails unless the program exists, so that a typo does not use up a delivery. */
@@ -228,5 +227,5 @@ void run_work(void)
         }
         cli_scope_end(outer);
     }
-    puller_close(&puller);
+    puller_close();
 }

@@ -8,6 +8,7 @@
 #include "jetstream/stream/bulk_removal.h"
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/history.h"
+#include "jetstream/stream/runs.h"
 #include "jetstream/stream/loss.h"
 #include "store/backup.h"
 
@@ -485,6 +486,8 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     assert(!r->releases || elsewhere == NULL);
     if (r->deliver_subject.len == 0)
         return r->releases ? js_lease_release(h, r->lease, why) : take_lease(h, r, elsewhere, why);
+    if (r->runs)
+        stream_runs_begin(h->engine);
     struct js_snapshot *s = must_calloc(1, sizeof *s);
     bool is_whole = stream_finish_removal(h->engine) == STORE_OK; /* A backup must not have half a rollup. */
     const struct store_state state = hosted_store_state(h);

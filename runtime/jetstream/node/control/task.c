@@ -115,7 +115,7 @@ static void list_stream(struct js_waiter *w)
 
 static void snapshot_stream(struct js_waiter *w)
 {
-    const struct stream_info_options plain = {0};
+    const struct stream_info_options plain = {.runs = w->task->snapshot.runs};
     bool ok = js_snapshot_begin(w->stream, w->task, w->with.saved, &w->failure);
     w->with.saved = NULL;
     if (ok)

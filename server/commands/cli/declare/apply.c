@@ -1,7 +1,9 @@
 /* midge apply: shows the plan of a declaration file, and carries it out. */
 #include "jetstream/config/errors.h"
+#include "server/commands/cli/adopt.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/commands.h"
+#include "server/commands/cli/declare/copies.h"
 #include "server/commands/cli/declare/declare_private.h"
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/output.h"
@@ -121,6 +123,8 @@ static void send_config(const struct item *item)
         api_check(put_stream(item, "CREATE", stream_creatable(stream_unsealed(item->wanted))), what);
     if (!creates || json_get_bool(item->wanted, "sealed"))
         api_check(put_stream(item, "UPDATE", item->wanted), what);
+    if (copies_adopts(json_get(item->info, "config"), item->wanted))
+        (void)adopt_entries(item->stream);
 }
 
 static void take_step(const struct item *item)
@@ -160,7 +164,7 @@ static bool needs_another_question(struct item *steps)
         const bool is_consumer = step->kind == ITEM_CONSUMER;
         const slice info = api_check_unchanged(step->stream, is_consumer ? step->name : NULL,
                                                json_get(step->info, "config"));
-        grown = (!is_consumer && !step->partial && declared_judge_again(step, info)) || grown;
+        grown = (!step->partial && declared_judge_again(step, info)) || grown;
     }
     return grown;
 }

@@ -3,6 +3,7 @@
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
 #include "server/commands/cli/bucket.h"
+#include "server/commands/cli/declare/subjects.h"
 #include "server/commands/cli/json.h"
 
 #include <midge/subject.h>
@@ -66,6 +67,11 @@ static struct bucket bucket_of(slice stream)
     const slice prefix = slice_str(bucket_stream(kind, ""));
     const char *name = slice_starts(stream, prefix) ? cli_str(slice_from(stream, prefix.len)) : "";
     return (struct bucket){kind, bucket_name_is_valid(name) ? name : nullptr};
+}
+
+bool copies_is_bucket(slice stream)
+{
+    return bucket_of(stream).name != nullptr;
 }
 
 /* Returns the name of the source's bucket, or nullptr unless both are buckets of one kind. */
@@ -187,4 +193,13 @@ slice copies_with_promoted_subjects(slice before, slice after)
         json_item_count(json_get(after, "subjects")) > 0)
         return after;
     return json_set(after, "subjects", json_get(bucket_config(own.kind, own.name), "subjects"));
+}
+
+bool copies_adopts(slice before, slice after)
+{
+    const struct bucket own = bucket_of(json_get_text(before, "name"));
+    return copies_has_foreign_subjects(before) && json_get(after, "mirror").len == 0 &&
+           !json_get_bool(after, "sealed") &&
+           json_item_count(subjects_outside(json_get(bucket_config(own.kind, own.name), "subjects"),
+                                            json_get(after, "subjects"))) == 0;
 }

@@ -30,7 +30,11 @@ slice copies_with_explicit_transforms(const char *stream, slice config);
 /* Returns `after` with the subjects of a new bucket, if it promotes a bucket's mirror and names none. */
 slice copies_with_promoted_subjects(slice before, slice after);
 /* Returns whether the configuration is of a bucket's mirror that stores its entries under another bucket's
- * name. The bucket no longer finds them after a promotion. */
+ * name. The bucket finds them after a promotion only if it adopts them (adopt.h). */
 bool copies_has_foreign_subjects(slice config);
+/* Returns whether the update promotes such a mirror to a bucket that takes writes under its own name. */
+bool copies_adopts(slice before, slice after);
+/* Returns whether the stream has the name of a bucket or an object store. */
+bool copies_is_bucket(slice stream);
 
 #endif

@@ -243,7 +243,11 @@ static slice planned_origin(slice source)
 bool declared_judge_again(struct item *step, slice info)
 {
     const struct risks confirmed = step->risks;
-    step->risks = risks_of_planned_stream(&step->changes, info, planned_filters);
+    const struct item *stream = names_get(&streams, slice_str(step->stream));
+    step->risks =
+        step->kind == ITEM_CONSUMER
+            ? risks_of_consumer(&step->changes, info, json_get_text(stream->changes.after, "retention"))
+            : risks_of_planned_stream(&step->changes, info, planned_filters);
     return risks_have_grown(&confirmed, &step->risks, item_title(step));
 }
 

@@ -354,6 +354,13 @@ static bool trims_subjects(slice config)
            !json_get_bool(config, "discard_new_per_subject");
 }
 
+/* Returns whether the stream may remove a copy that no consumer has read, when it has this many. */
+static bool may_drop(slice config, int64_t messages, int64_t bytes)
+{
+    return overflows(config, messages, bytes) || trims_subjects(config) ||
+           json_get_int(config, "max_age") > 0 || has_word(config, "retention", "interest");
+}
+
 /* The messages and bytes of a stream after its new sources have caught up. */
 struct load {
     int64_t messages, bytes;
@@ -367,7 +374,8 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
     long long held = json_get_int(info, "state.messages"), offered = json_get_int(origin, "state.messages");
     if (!known && !replaces && api_error(origin) != API_STREAM_NOT_FOUND)
         add_risk(
-            r, RISK_UNKNOWN,
+            r,
+            may_drop(c->after, INT64_MAX, INT64_MAX) && !copies_is_bucket(name) ? RISK_REMOVES : RISK_UNKNOWN,
             "this user gets no info about %.*s; if that is a work queue or an interest stream, it loses the "
             "messages for which no consumer waits",
             CLI_S(name));
@@ -379,8 +387,7 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
                   : (struct load){INT64_MAX, INT64_MAX};
     bool full = overflows(c->after, load->messages, load->bytes);
     long long unclaimed = is_queue(origin) ? count_unclaimed(source, origin, planned) : 0;
-    bool drops = full || trims_subjects(c->after) || json_get_int(c->after, "max_age") > 0 ||
-                 has_word(c->after, "retention", "interest");
+    bool drops = may_drop(c->after, load->messages, load->bytes);
     count_removed(r, unclaimed);
     if (unclaimed > 0)
         add_risk(r, drops ? RISK_REMOVES : RISK_MOVES,
@@ -393,6 +400,11 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
     again = again || (replaces && json_get_int(info, "state.last_seq") > held);
     if (again)
         add_risk(r, RISK_REPEATS, "it may copy %.*s of %.*s a second time", CLI_S(amount), CLI_S(name));
+    else if (json_get_int(info, "state.last_seq") > held &&
+             json_get(source, "opt_start_seq").len + json_get(source, "opt_start_time").len == 0)
+        add_risk(r, RISK_REPEATS,
+                 "if %.*s was its source before, it may copy %.*s a second time; opt_start_seq prevents that",
+                 CLI_S(name), CLI_S(amount));
     if (held > 0 && (full || (again && trims_subjects(c->after))))
         add_risk(r, RISK_REMOVES, "%.*s of %.*s may push some of its %lld messages out at its limits",
                  CLI_S(amount), CLI_S(name), held);
@@ -456,12 +468,19 @@ static void add_origin_risks(struct risks *r, const struct config_changes *c, sl
             add_ended_source_risks(r, w.value,
                                    !was_mirror && json_index_get(&has_origin, origin_key(w.value)).len == 0);
     }
-    if (json_get(c->after, "mirror").len == 0 && copies_has_foreign_subjects(json_get(info, "config")) &&
-        json_get_int(state, "messages") > 0)
+    const bool has_foreign = json_get(c->after, "mirror").len == 0 &&
+                             copies_has_foreign_subjects(json_get(info, "config")) &&
+                             json_get_int(state, "messages") > 0;
+    if (has_foreign && copies_adopts(json_get(info, "config"), c->after))
+        add_risk(r, RISK_FINAL,
+                 "its %lld entries are written again under its own name, so they get new revisions, and "
+                 "their TTLs begin again",
+                 (long long)json_get_int(state, "messages"));
+    else if (has_foreign)
         add_risk(
             r, RISK_REMOVES,
             "its %lld entries have the subjects of %.*s, so the bucket no longer finds them; to keep them, "
-            "create another bucket with this mirror as its source instead",
+            "give it the subjects of a bucket",
             (long long)json_get_int(state, "messages"), CLI_S(json_get_text(info, "config.mirror.name")));
     if (was_mirror && json_get(c->after, "mirror").len == 0)
         add_risk(r, RISK_FINAL, "it can never be a mirror of %.*s again, and lags by %lld messages",
@@ -538,19 +557,25 @@ static void add_dead_letter_risks(struct risks *r, const struct config_changes *
               held = json_get_int(info, "midge_dead_letter.held"),
               waiting = json_get_int(info, "num_pending");
     bool keeps = slice_eq_str(retention, "limits");
-    if (uncopied > 0 && setting_of(c->after, "midge.dead_letter").len == 0)
+    if (uncopied > 0 && setting_of(c->after, "midge.dead_letter").len == 0) {
+        count_removed(r, uncopied);
         add_risk(r, keeps ? RISK_FINAL : RISK_REMOVES,
                  "it gives up %lld messages whose dead letters are not stored yet%s; to keep them, give it a "
                  "dead-letter subject that a stream takes",
                  uncopied, keeps ? "" : ", and the stream removes the terminated ones");
+    }
     if (held > 0 && stops_keys(c->before) &&
         (!stops_keys(c->after) ||
-         !slice_eq(setting_of(c->before, "midge.order_by"), setting_of(c->after, "midge.order_by"))))
+         !slice_eq(setting_of(c->before, "midge.order_by"), setting_of(c->after, "midge.order_by")))) {
+        count_removed(r, held);
         add_risk(r, RISK_FINAL, "the keys of %lld held messages may go on without them", held);
-    if (waiting > 0 && expiry_of(c->after) < expiry_of(c->before))
+    }
+    if (waiting > 0 && expiry_of(c->after) < expiry_of(c->before)) {
+        count_removed(r, waiting);
         add_risk(r, RISK_FINAL,
                  "those of its %lld waiting messages that are older than %.*s become dead letters", waiting,
                  CLI_S(output_duration(expiry_of(c->after))));
+    }
 }
 
 struct risks risks_of_consumer(const struct config_changes *c, slice info, slice retention)
@@ -562,9 +587,11 @@ struct risks risks_of_consumer(const struct config_changes *c, slice info, slice
                  CLI_S(output_duration(json_get_int(c->after, "inactive_threshold"))));
         r.headline = "lets the server delete it when it is idle";
     }
-    if (slice_eq_str(retention, "interest") && risks_filter_narrows(c))
+    if (slice_eq_str(retention, "interest") && risks_filter_narrows(c)) {
+        count_removed(&r, count_unfinished(info));
         add_risk(&r, RISK_REMOVES, "the stream removes up to %lld messages that only its old filter needs",
                  count_unfinished(info));
+    }
     return r;
 }
 
@@ -617,6 +644,7 @@ struct risks risks_of_release(slice info, slice retention)
     /* The info of a consumer that has lost its dead-letter subject does not count the held messages. */
     if (slice_eq_str(retention, "limits") || (held == 0 && json_get(info, "midge_dead_letter").len > 0))
         return r;
+    count_removed(&r, held);
     add_risk(&r, RISK_REMOVES, "the stream removes %s held messages, and %s",
              held > 0 ? cli_str(cli_format("up to %lld", held)) : "any",
              held > 0 && !stops_keys(json_get(info, "config"))

@@ -17,7 +17,7 @@ enum risk_kind {
     RISK_REPEATS, /* Messages can be copied a second time. */
     RISK_FINAL,   /* No update takes the change back. */
     RISK_REFUSES, /* The stream keeps its messages, but refuses new ones. */
-    RISK_UNKNOWN, /* The command cannot see the origin of a new source. */
+    RISK_UNKNOWN, /* The command cannot see the origin of a new source, whose copies the stream keeps. */
 };
 
 /* The kinds for which a command without a terminal stops. The others get a warning there. */
@@ -28,8 +28,8 @@ struct risks {
     /* The summary of the most serious risk, such as "may remove messages", or NULL. */
     const char *headline;
     struct json_list effects; /* objects with a `kind`, and a `text` that says what will happen */
-    int64_t
-        removed; /* The sum of the messages that the effects count as removed or moved, some by estimate. */
+    int64_t removed; /* The sum of the messages that the effects count as removed, moved or given up, some by
+                        estimate. */
 };
 
 /* `info` is the stream's, or empty for a creation. For a source that changes, this requests the infos of its

@@ -1,5 +1,6 @@
 /* midge object: the table of commands, and those that move no data. */
 #include "base/time_text.h"
+#include "server/commands/cli/adopt.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/commands.h"
 #include "server/commands/cli/interrupt.h"
@@ -163,6 +164,11 @@ static void run_del(void)
     interrupt_undo_with(NULL);
 }
 
+static void run_adopt(void)
+{
+    adopt_command(BUCKET_OBJECTS);
+}
+
 static void run_seal(void)
 {
     question_confirm("seal bucket %s, which cannot be undone", bucket_operand());
@@ -241,6 +247,8 @@ const struct command object_commands[] = {
      NULL},
     {"info show i", "BUCKET [NAME]", run_info, json_flags, NULL, "Show a bucket or an object.", NULL},
     {"del rm", "BUCKET [NAME]", run_del, force_flags, NULL, "Delete an object, or the bucket.", NULL},
+    {"adopt", "BUCKET", run_adopt, force_flags, NULL,
+     "Move a promoted mirror's objects from its origin's name to its own.", NULL},
     {"seal", "BUCKET", run_seal, force_flags, NULL, "Make a bucket read-only for good.", NULL},
     {"watch", "BUCKET", run_watch, watch_flags, NULL, "Print the objects, and then each change.", NULL},
     COMMANDS_END,

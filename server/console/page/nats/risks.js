@@ -209,6 +209,17 @@ function* finalRisks({ config: before, mirror }, after) {
             kind: 'final',
             text: `${before.num_replicas - left} of its ${before.num_replicas} replicas are deleted.`,
         };
+    const [, kind, bucket] = /^(KV|OBJ)_(.+)/.exec(before.name) ?? [];
+    if (
+        before.mirror?.name.startsWith(`${kind}_`) &&
+        before.mirror.name !== before.name &&
+        !before.mirror.subject_transforms?.length &&
+        !after.mirror
+    )
+        yield {
+            kind: 'final',
+            text: `Its entries have the subjects of ${before.mirror.name}. Clients find them only after midge ${kind === 'KV' ? 'kv' : 'object'} adopt ${bucket}.`,
+        };
     if (before.mirror && !after.mirror)
         yield {
             kind: 'final',
@@ -253,6 +264,11 @@ function* sourceRisks(info, after, origins) {
             };
         }
         if (again) yield { kind: 'repeats', text: `It may copy ${amount} of ${source.name} a second time.` };
+        else if (number(info?.state.last_seq) > held && !source.opt_start_seq && !source.opt_start_time)
+            yield {
+                kind: 'repeats',
+                text: `If ${source.name} was its source before, it may copy ${amount} a second time; opt_start_seq prevents that.`,
+            };
         if (held > 0 && (full || (again && trims)))
             yield {
                 kind: 'removes',
