@@ -275,7 +275,8 @@ async function aStoppedKeyNeedsNoDeadLetter(a, disturb) {
     await disturb('WIDE', 'w');
     await a.info('WIDE', 'w', (i) => i.midge_ordering.blocked_keys === 1);
     await a.jsm.streams.purge('WIDE_DEAD');
-    assert.equal((await redrive(a, 'WIDE.w', { key: x })).done, 1);
+    assert.equal((await redrive(a, 'WIDE.w', { key: x })).done, 0);
+    assert.equal((await redrive(a, 'WIDE.w', { key: x, without_letter: true })).done, 1);
     assert.deepEqual((await a.take('WIDE', 'w', 2)).map((m) => m.seq), [1, 3]);
     await a.ack(old, '+TERM'); // is for the delivery before the redrive
     const info = await a.jsm.consumers.info('WIDE', 'w');

@@ -383,7 +383,8 @@ def test_keys_that_change_while_listed(p):
                     p.run("kv", "del", "b", "gone", "-f")
                     changed = True
                 (server if source is client else client).sendall(data)
-    assert changed and ls.communicate()[0] == b"changed\n" and ls.returncode == 0
+    # The list is that of the moment when the command began.
+    assert changed and ls.communicate()[0] == b"changed\ngone\n" and ls.returncode == 0
 
 
 def test_refusal_before_unreachable_server(p):

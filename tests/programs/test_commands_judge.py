@@ -133,11 +133,8 @@ def test_a_consumers_edit_is_judged_again(p):
         assert [re.findall(r"up to (\d+) messages", text)[0] for text in questions] == ["1", "10"], questions
 
 
-def test_a_source_is_judged_by_the_worst_that_is_unknown(p):
+def test_a_source_that_returns_is_announced(p):
     p.serve(JETSTREAM)
-    assert "gets no info" in attempt(p, "stream", "add", "KEEPS", "--source", "O@far").stderr
-    assert "gets no info" in p.run("stream", "add", "DROPS", "--source", "O@far", "--max-age", "1h", code=USAGE)
-    p.run("kv", "add", "copy", "--mirror", "settings@far")
     p.run("stream", "add", "O")
     p.run("pub", "-J", "O", "m")
     p.run("stream", "add", "S", "--subjects", "s", "--source", "O")

@@ -37,12 +37,14 @@ static slice kept_headers(const struct adoption *a, slice headers)
 {
     struct codec_out out = cli_buffer();
     slice value;
-    if (codec_headers_get(headers, SLICE_LIT("Nats-Marker-Reason"), &value) && !codec_headers_get(headers, SLICE_LIT("KV-Operation"), &value))
+    if (codec_headers_get(headers, SLICE_LIT("Nats-Marker-Reason"), &value) &&
+        !codec_headers_get(headers, SLICE_LIT("KV-Operation"), &value))
         codec_out_put(&out, SLICE_LIT("KV-Operation: PURGE\r\n"));
     cli_split(&headers, '\n');
     while (headers.len > 0) {
         const slice line = cli_split(&headers, '\n');
-        const bool is_servers = slice_starts(line, SLICE_LIT("Nats-")) || slice_starts(line, SLICE_LIT("Midge-"));
+        const bool is_servers =
+            slice_starts(line, SLICE_LIT("Nats-")) || slice_starts(line, SLICE_LIT("Midge-"));
         if (line.len > 0 && (!is_servers || (a->allows_ttl && slice_starts(line, SLICE_LIT("Nats-TTL:")))))
             codec_out_put(&out, cli_format("%.*s\r\n", CLI_S(line)));
     }
@@ -62,16 +64,22 @@ static void write_entry(struct adoption *a, slice entry, slice subject)
     const slice kept = kept_headers(a, json_get_bytes(entry, "hdrs"));
     const bool is_plain = strcmp(settings_get()->api_prefix, "$JS.API") == 0 || !slice_eq_str(a->root, "$KV");
     for (int64_t expected = 0;;) {
-        const slice headers = cli_format("NATS/1.0\r\n%.*s" ADOPTED_HEADER ": %lld\r\nNats-Expected-Last-Subject-Sequence: %lld\r\n\r\n", CLI_S(kept), (long long)seq, (long long)expected);
-        const slice ack = api_try_publish(is_plain ? subject : api_subject(subject), headers, json_get_bytes(entry, "data"));
-        if (api_error(ack) != API_WRONG_LAST_SEQUENCE && api_error(ack) != API_WRONG_LAST_SEQUENCE_IN_FLIGHT) {
+        const slice headers = cli_format("NATS/1.0\r\n%.*s" ADOPTED_HEADER
+                                         ": %lld\r\nNats-Expected-Last-Subject-Sequence: %lld\r\n\r\n",
+                                         CLI_S(kept), (long long)seq, (long long)expected);
+        const slice ack = api_try_publish(is_plain ? subject : api_subject(subject), headers,
+                                          json_get_bytes(entry, "data"));
+        if (api_error(ack) != API_WRONG_LAST_SEQUENCE &&
+            api_error(ack) != API_WRONG_LAST_SEQUENCE_IN_FLIGHT) {
             api_check(ack, a->what);
             a->written++;
             return;
         }
         const slice last = get(a, json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(subject)));
         slice original;
-        if (last.len > 0 && (!codec_headers_get(json_get_bytes(last, "hdrs"), SLICE_LIT(ADOPTED_HEADER), &original) || json_get_int(original, "") >= seq))
+        if (last.len > 0 &&
+            (!codec_headers_get(json_get_bytes(last, "hdrs"), SLICE_LIT(ADOPTED_HEADER), &original) ||
+             json_get_int(original, "") >= seq))
             return;
         if (json_get_int(last, "seq") == expected) /* Another client's write is in flight. */
             connection_sleep(NS_PER_SECOND / 10);
@@ -96,12 +104,14 @@ static void adopt_batch(struct adoption *a, const slice *entries, size_t count)
         if (slice_eq(bucket, a->bucket))
             continue;
         interrupt_check();
-        write_entry(a, entries[i], cli_format("%.*s.%.*s.%.*s", CLI_S(a->root), CLI_S(a->bucket), CLI_S(rest)));
+        write_entry(a, entries[i],
+                    cli_format("%.*s.%.*s.%.*s", CLI_S(a->root), CLI_S(a->bucket), CLI_S(rest)));
         if (i + 1 < count && slice_eq(bucket_in(entries[i + 1], &next_rest), bucket))
             continue;
         const slice filter = json_of_text(cli_format("%.*s.%.*s.>", CLI_S(a->root), CLI_S(bucket)));
         api_call(a->what, cli_format("STREAM.PURGE.%s", a->stream),
-                 cli_format("{\"filter\":%.*s,\"seq\":%lld}", CLI_S(filter), (long long)api_sum(json_get_int(entries[i], "seq"), 1)));
+                 cli_format("{\"filter\":%.*s,\"seq\":%lld}", CLI_S(filter),
+                            (long long)api_sum(json_get_int(entries[i], "seq"), 1)));
     }
 }
 
@@ -109,19 +119,28 @@ int64_t adopt_entries(const char *stream)
 {
     const bool is_kv = slice_starts(slice_str(stream), SLICE_LIT(KV_PREFIX));
     const char *name = stream + strlen(is_kv ? KV_PREFIX : OBJECT_PREFIX);
-    snprintf(advice, sizeof advice, "some entries still have their origin's name, and `midge %s adopt %s` continues with them", is_kv ? "kv" : "object", name);
+    snprintf(advice, sizeof advice,
+             "some entries still have their origin's name, and `midge %s adopt %s` continues with them",
+             is_kv ? "kv" : "object", name);
     const char *outer_advice = cli_add_to_failure(advice);
     interrupt_undo_with(note_interruption);
-    struct adoption a = {.stream = stream, .what = cli_format("bucket %s", name), .root = slice_str(is_kv ? "$KV" : "$O"), .bucket = slice_str(name)};
+    struct adoption a = {.stream = stream,
+                         .what = cli_format("bucket %s", name),
+                         .root = slice_str(is_kv ? "$KV" : "$O"),
+                         .bucket = slice_str(name)};
     const slice info = api_call(a.what, cli_format("STREAM.INFO.%s", stream), SLICE_EMPTY);
     a.allows_ttl = json_get_bool(info, "config.allow_msg_ttl");
-    struct gets g = {.stream = stream, .filter = cli_format("%.*s.*.>", CLI_S(a.root)), .next = 1, .last = json_get_int(info, "state.last_seq")};
+    struct gets g = {.stream = stream,
+                     .filter = cli_format("%.*s.*.>", CLI_S(a.root)),
+                     .next = 1,
+                     .last = json_get_int(info, "state.last_seq")};
     for (size_t count = 1; count > 0;) {
         struct arena *outer = cli_scope_begin();
         slice *entries, one;
         count = gets_next(&g, BATCH, &entries);
         if (count == 0 && g.next <= g.last) { /* A single get tells the end from a failure. */
-            one = get(&a, cli_format("{\"seq\":%lld,\"next_by_subj\":%.*s}", (long long)g.next, CLI_S(json_of_text(g.filter))));
+            one = get(&a, cli_format("{\"seq\":%lld,\"next_by_subj\":%.*s}", (long long)g.next,
+                                     CLI_S(json_of_text(g.filter))));
             entries = &one;
             count = json_get_int(one, "seq") >= g.next && json_get_int(one, "seq") <= g.last;
             g.next = api_sum(json_get_int(one, "seq"), 1);
@@ -139,6 +158,9 @@ void adopt_command(enum bucket_kind kind)
 {
     if (json_get(bucket_call(kind, bucket_operand(), "INFO", SLICE_EMPTY), "config.mirror").len > 0)
         cli_fail(CLI_FAILED, "bucket %s is a mirror: promote it first", operand(0));
-    question_confirm("write the entries that bucket %s has under other names again under its own, with new revisions", operand(0));
-    output_line("Entries that bucket %s has adopted: %lld", operand(0), (long long)adopt_entries(bucket_stream(kind, operand(0))));
+    question_confirm(
+        "write the entries that bucket %s has under other names again under its own, with new revisions",
+        operand(0));
+    output_line("Entries that bucket %s has adopted: %lld", operand(0),
+                (long long)adopt_entries(bucket_stream(kind, operand(0))));
 }

@@ -15,35 +15,48 @@ static slice header_of(slice headers, const char *name)
 
 static slice get_if_allowed(slice stream, int64_t seq)
 {
-    return json_get(api_optional(api_subject(cli_format("STREAM.MSG.GET.%.*s", CLI_S(stream))), json_set(SLICE_LIT("{}"), "seq", json_of_int(seq))), "message");
+    return json_get(api_optional(api_subject(cli_format("STREAM.MSG.GET.%.*s", CLI_S(stream))),
+                                 json_set(SLICE_LIT("{}"), "seq", json_of_int(seq))),
+                    "message");
 }
 
 struct held_job held_job_of(const char *stream, int64_t seq)
 {
     const slice headers = json_get_bytes(get_if_allowed(slice_str(stream), seq), "hdrs");
     const struct held_job none = {.seq = 0},
-                          job = {header_of(headers, "Midge-Dead-Letter-Stream"), header_of(headers, "Midge-Dead-Letter-Consumer"),
+                          job = {header_of(headers, "Midge-Dead-Letter-Stream"),
+                                 header_of(headers, "Midge-Dead-Letter-Consumer"),
                                  json_get_int(header_of(headers, "Midge-Dead-Letter-Sequence"), "")};
     if (job.seq <= 0 || !name_is_token(cli_str(job.stream)) || !name_is_token(cli_str(job.consumer)) ||
         header_of(headers, "Nats-Stream-Source").len > 0 ||
-        json_get(api_optional(api_subject(cli_format("STREAM.INFO.%s", stream)), SLICE_EMPTY), "config.mirror").len > 0)
+        json_get(api_optional(api_subject(cli_format("STREAM.INFO.%s", stream)), SLICE_EMPTY),
+                 "config.mirror")
+                .len > 0)
         return none;
-    const slice info = api_optional(api_subject(cli_format("CONSUMER.INFO.%.*s.%.*s", CLI_S(job.stream), CLI_S(job.consumer))), SLICE_EMPTY);
+    const slice info = api_optional(
+        api_subject(cli_format("CONSUMER.INFO.%.*s.%.*s", CLI_S(job.stream), CLI_S(job.consumer))),
+        SLICE_EMPTY);
     if (json_get_int(info, "midge_dead_letter.held") == 0)
         return none;
-    /* A letter of an earlier stream of that name, or of another account, has the sequence of another message. */
+    /* A letter of an earlier stream of that name, or of another account, has the sequence of another message.
+     */
     const int64_t stored = json_get_time(get_if_allowed(job.stream, job.seq), "time");
-    return stored != 0 && stored == json_get_time(json_of_text(header_of(headers, "Midge-Dead-Letter-Time-Stamp")), "") ? job : none;
+    return stored != 0 && stored == json_get_time(
+                                        json_of_text(header_of(headers, "Midge-Dead-Letter-Time-Stamp")), "")
+               ? job
+               : none;
 }
 
 void held_job_release(struct held_job job)
 {
     const slice what = cli_format("consumer %.*s > %.*s", CLI_S(job.stream), CLI_S(job.consumer));
-    const slice request = cli_format("{\"start_seq\":%lld,\"end_seq\":%lld}", (long long)job.seq, (long long)job.seq);
+    const slice request =
+        cli_format("{\"start_seq\":%lld,\"end_seq\":%lld}", (long long)job.seq, (long long)job.seq);
     slice reply;
     cli_add_to_failure("the dead letter is deleted, but its job stays held until `midge consumer release`");
     do
-        reply = api_call(what, cli_format("CONSUMER.RELEASE.%.*s.%.*s", CLI_S(job.stream), CLI_S(job.consumer)), request);
+        reply = api_call(
+            what, cli_format("CONSUMER.RELEASE.%.*s.%.*s", CLI_S(job.stream), CLI_S(job.consumer)), request);
     while (json_get_bool(reply, "more") && json_get_int(reply, "released") == 0);
     cli_add_to_failure(NULL);
     if (json_get_int(reply, "released") > 0)

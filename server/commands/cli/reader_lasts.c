@@ -1,8 +1,8 @@
 /* Reads the last message of each subject, and ends where the stream ended when the reading began.
  *
- * A subject that is written meanwhile can lose its message before the reader gets there, and under traffic the
- * reader may never reach its successor. So the reading stops at the first later message, and then gets the
- * present message of each subject that it has not seen. */
+ * A subject that is written meanwhile can lose its message before the reader gets there, and under traffic
+ * the reader may never reach its successor. So the reading stops at the first later message, and then gets
+ * the present message of each subject that it has not seen. */
 #include "base/env.h"
 #include "base/must.h"
 #include "base/table.h"
@@ -10,7 +10,8 @@
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/reader_private.h"
 
-/* A stream with more subjects lists them only after a later message was met. That list also has the subjects that are new by then. */
+/* A stream with more subjects lists them only after a later message was met. That list also has the subjects
+ * that are new by then. */
 enum { LISTED_FIRST_MAX = 10000 };
 
 struct seen_subject {
@@ -60,7 +61,8 @@ static slice list_subjects(const struct reader_options *o)
     struct json_list all = json_list_new();
     for (bool more = true; more;) {
         const size_t before = all.count;
-        const slice info = request_if_allowed(o, "INFO", json_set(request, "offset", json_of_int((int64_t)before)));
+        const slice info =
+            request_if_allowed(o, "INFO", json_set(request, "offset", json_of_int((int64_t)before)));
         for (struct json_walk w = json_walk_of(json_get(info, "state.subjects")); json_next(&w);)
             json_list_add(&all, json_of_text(w.key));
         more = all.count > before && (int64_t)all.count < json_get_int(info, "total");
@@ -68,14 +70,16 @@ static slice list_subjects(const struct reader_options *o)
     return json_list_end(&all);
 }
 
-/* Passes on the last message of each subject that was not seen. Returns false if the user may not get messages. */
+/* Passes on the last message of each subject that was not seen. Returns false if the user may not get
+ * messages. */
 static bool get_unseen(struct lasts *l, slice subjects)
 {
     bool goes_on = true, may_get = true;
     for (struct json_walk w = json_walk_of(subjects); goes_on && may_get && json_next(&w);) {
         struct arena *outer = cli_scope_begin();
         if (table_get(&l->seen, json_get_text(w.value, "")) == NULL) {
-            const slice reply = request_if_allowed(l->o, "MSG.GET", json_set(SLICE_LIT("{}"), "last_by_subj", w.value)),
+            const slice reply = request_if_allowed(l->o, "MSG.GET",
+                                                   json_set(SLICE_LIT("{}"), "last_by_subj", w.value)),
                         stored = json_get(reply, "message");
             struct codec_ack_reply place;
             const struct nats_message m = reader_message_of(l->o, stored, &place);
@@ -99,7 +103,8 @@ void reader_run_lasts(const struct reader_options *o)
     pass.each = take_unless_later;
     pass.ctx = &l;
     reader_run_in_order(&pass);
-    if (l.later > 0 && (int64_t)l.seen.count < count && !get_unseen(&l, subjects.len > 0 ? subjects : list_subjects(o))) {
+    if (l.later > 0 && (int64_t)l.seen.count < count &&
+        !get_unseen(&l, subjects.len > 0 ? subjects : list_subjects(o))) {
         /* Only the later messages can show this user what was replaced. */
         pass = *o;
         pass.start_seq = l.later;

@@ -69,11 +69,6 @@ static struct bucket bucket_of(slice stream)
     return (struct bucket){kind, bucket_name_is_valid(name) ? name : nullptr};
 }
 
-bool copies_is_bucket(slice stream)
-{
-    return bucket_of(stream).name != nullptr;
-}
-
 /* Returns the name of the source's bucket, or nullptr unless both are buckets of one kind. */
 static const char *origin_bucket(struct bucket own, slice source)
 {

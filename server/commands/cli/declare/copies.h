@@ -34,7 +34,5 @@ slice copies_with_promoted_subjects(slice before, slice after);
 bool copies_has_foreign_subjects(slice config);
 /* Returns whether the update promotes such a mirror to a bucket that takes writes under its own name. */
 bool copies_adopts(slice before, slice after);
-/* Returns whether the stream has the name of a bucket or an object store. */
-bool copies_is_bucket(slice stream);
 
 #endif

@@ -374,8 +374,7 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
     long long held = json_get_int(info, "state.messages"), offered = json_get_int(origin, "state.messages");
     if (!known && !replaces && api_error(origin) != API_STREAM_NOT_FOUND)
         add_risk(
-            r,
-            may_drop(c->after, INT64_MAX, INT64_MAX) && !copies_is_bucket(name) ? RISK_REMOVES : RISK_UNKNOWN,
+            r, RISK_UNKNOWN,
             "this user gets no info about %.*s; if that is a work queue or an interest stream, it loses the "
             "messages for which no consumer waits",
             CLI_S(name));

@@ -17,7 +17,7 @@ enum risk_kind {
     RISK_REPEATS, /* Messages can be copied a second time. */
     RISK_FINAL,   /* No update takes the change back. */
     RISK_REFUSES, /* The stream keeps its messages, but refuses new ones. */
-    RISK_UNKNOWN, /* The command cannot see the origin of a new source, whose copies the stream keeps. */
+    RISK_UNKNOWN, /* The command cannot see the origin of a new source. */
 };
 
 /* The kinds for which a command without a terminal stops. The others get a warning there. */
