@@ -92,15 +92,20 @@ static void a_member_from_before_a_restore_does_not_undo_it(void)
     }
 }
 
-static void a_member_from_before_a_restore_keeps_its_stream_offline(void)
+/* With `had_predecessor`, the snapshot has the stream that the restore has replaced. */
+static void check_member_from_before_a_restore(bool had_predecessor)
 {
     unsigned order[RIG_SERVERS_MAX];
     begin(3, 1);
-    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 5, 1, 20));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 5, 1, 20) && rig_replicas(&rig, 0, order) == 1);
+    const unsigned first = order[0];
     for (unsigned i = 0; i < 3; i++)
         volume_snapshot_take(rig.servers[i]);
-    back_up_and_restore();
-    CU_ASSERT_FATAL(rig_replicas(&rig, 0, order) == 1);
+    for (unsigned n = 0; n < 20 && (n == 0 || (order[0] == first) != had_predecessor); n++) {
+        back_up_and_restore();
+        CU_ASSERT_FATAL(rig_replicas(&rig, 0, order) == 1);
+    }
+    CU_ASSERT_FATAL((order[0] == first) == had_predecessor);
     struct sim_server *holder = rig.servers[order[0]];
     rig_stop(&rig, order[0]);
     volume_copy(holder, "/data", "/newest");
@@ -113,6 +118,12 @@ static void a_member_from_before_a_restore_keeps_its_stream_offline(void)
     rig_start(&rig, order[0]);
     CU_ASSERT(rig_await(&rig, order[1], API "STREAM.INFO.S", "", "\"messages\":5,"));
     rig_close(&rig);
+}
+
+static void a_member_from_before_a_restore_keeps_its_stream_offline(void)
+{
+    check_member_from_before_a_restore(false);
+    check_member_from_before_a_restore(true);
 }
 
 /* Under the early clock, the restore seems to have begun after the server's start. */

@@ -110,6 +110,15 @@ static void add_assignment(const struct js_clustered *c, const struct stream_ass
     e->is_unrestored = js_clustered_is_unrestored(c, s);
 }
 
+/* Returns whether the directory still belongs to the stream that a restore has replaced. */
+static bool is_of_predecessor(const struct js_clustered *c, slice account, const struct stream_assignment *s)
+{
+    const struct js_account *a = js_account_find(c->node, account);
+    const int64_t stored =
+        a != NULL ? stored_created(js_stored(a), s->config.name, SLICE_EMPTY) : STORE_TIME_NONE;
+    return stored != STORE_TIME_NONE && stored != js_time_ns(s->created);
+}
+
 struct copy_evidence js_copy_of_assignment(const struct js_clustered *c, slice account,
                                            const struct stream_assignment *s)
 {
@@ -121,6 +130,8 @@ struct copy_evidence js_copy_of_assignment(const struct js_clustered *c, slice a
     e.state = h != NULL && !h->control->ending ? COPY_OPEN : COPY_ABSENT;
     if (e.state == COPY_ABSENT || e.backup == COPY_BACKUP_WAS_DUE)
         e.has_directory = js_copy_find_directory(c, account, s->config.name);
+    if (e.backup == COPY_BACKUP_WAS_DUE && e.has_directory == COPY_YES && is_of_predecessor(c, account, s))
+        e.has_directory = COPY_NO;
     return e;
 }
 
@@ -145,8 +156,10 @@ struct copy_evidence js_copy_of_change(const struct js_clustered *c, const struc
 {
     const struct stream_assignment *last = m->old_stream != NULL ? m->old_stream : m->stream;
     struct copy_evidence e = js_copy_of_assignment(c, m->account, m->stream);
-    /* A stream that is ending passes its name and its goals on to its successor. */
-    if (js_node_hosted(c->node, m->account, m->stream->config.name) != NULL)
+    /* A stream that is ending passes its name and its goals on to its successor, unless that must stay
+     * offline. */
+    if (js_node_hosted(c->node, m->account, m->stream->config.name) != NULL &&
+        (e.is_replicated || e.has_directory != COPY_NO || !copy_lacks_backup(&e)))
         e.state = COPY_OPEN;
     else if (!m->member)
         e.holder = COPY_SHARED;
