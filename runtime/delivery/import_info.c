@@ -81,7 +81,7 @@ static void build_request_info(const struct delivery *d, const struct origin *fr
  * bare LF. They have then taken it for a part of the value before it. */
 static bool has_passed_unjudged(slice block, slice line)
 {
-    return (line.ptr - block.ptr < 2 || line.ptr[-2] != '\r') &&
+    return header_lines_is_hidden(block, line) &&
            targets_are_in_headers(slice_make(line.ptr - 1, line.len + 1));
 }
 

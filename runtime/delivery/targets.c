@@ -1,6 +1,7 @@
 /* Finds the targets in a message, and applies the rules of targets_rules.c to them. */
 #include "account/grants.h"
 #include "account/reply_prefix.h"
+#include "delivery/stamp_lines.h"
 #include "delivery/targets_private.h"
 #include "store/format/hash.h"
 
@@ -128,11 +129,11 @@ bool targets_is_published_dead_letter(const struct message *m)
 
 bool targets_mark_unchecked(struct message *m, struct unchecked_letter *room)
 {
-    const uint8_t *lf = memchr(m->hdr.ptr, '\n', m->hdr.len);
-    const size_t first = lf == NULL ? m->hdr.len : (size_t)(lf - m->hdr.ptr) + 1;
+    slice lines = m->hdr;
+    (void)stamp_take_line(&lines); /* What the version line hides after a bare LF goes with it. */
     room->hdr = (struct codec_out){.grow = delivery_text_grow};
     codec_out_put(&room->hdr, SLICE_LIT("NATS/1.0\r\n" DEAD_LETTER "Unchecked: true\r\n"));
-    codec_out_put(&room->hdr, slice_from(m->hdr, first));
+    codec_out_put(&room->hdr, lines);
     if (!codec_out_ok(&room->hdr))
         return false;
     m->hdr = codec_out_slice(&room->hdr);

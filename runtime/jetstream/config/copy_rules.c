@@ -1,5 +1,7 @@
 #include "jetstream/config/copy_rules.h"
 
+#include "base/header_lines.h"
+
 #include <strings.h>
 
 static bool allows_ttl(const struct stream_config *c)
@@ -78,14 +80,17 @@ enum copy_action copy_action_for(enum copy_kind kind, slice line, const struct s
 bool copy_header_lines(struct codec_out *out, enum copy_kind kind, slice lines,
                        const struct stream_config *to)
 {
-    bool dropped = false;
+    const slice block = lines;
+    bool dropped = false, is_dropping = false;
     while (lines.len > 0) {
         const uint8_t *end = memchr(lines.ptr, '\n', lines.len);
         slice line = end == NULL ? lines : slice_first(lines, (size_t)(end - lines.ptr) + 1);
-        if (copy_action_for(kind, line, to) == COPY_KEEP)
+        /* What a dropped line hides goes with it, except for the block's empty line. */
+        is_dropping = (is_dropping && header_lines_is_hidden(block, line) && line.len > 2) ||
+                      copy_action_for(kind, line, to) != COPY_KEEP;
+        if (!is_dropping)
             codec_out_put(out, line);
-        else
-            dropped = true;
+        dropped |= is_dropping;
         lines = slice_from(lines, line.len);
     }
     return dropped;

@@ -85,17 +85,27 @@ static bool begins(slice line, const char *prefix)
     return line.len >= len && strncasecmp((const char *)line.ptr, prefix, len) == 0;
 }
 
+/* Returns whether the line has a control header's name, after any number of prefixes. A dead letter adds one
+ * prefix to such a line and a redrive removes one, so only a control header becomes one again. */
+static bool is_renamed(slice line)
+{
+    while (begins(line, COPY_PREFIX))
+        line = slice_from(line, sizeof COPY_PREFIX - 1);
+    return copy_action_for(COPY_DEAD_LETTER, line, NULL) == COPY_RENAME;
+}
+
 static void put_original(struct codec_out *out, slice block)
 {
+    const slice whole = block;
     /* Skips the version line, whose status would make the dead letter look like a status message of the
      * server. */
     (void)header_lines_next(&block);
     while (block.len > 0) {
         slice line = header_lines_next(&block);
-        enum copy_action action = copy_action_for(COPY_DEAD_LETTER, line, NULL);
-        if (line.len == 0 || action == COPY_DROP)
+        if (line.len == 0 || copy_action_for(COPY_DEAD_LETTER, line, NULL) == COPY_DROP)
             continue;
-        if (action == COPY_RENAME)
+        /* A hidden line was no header of the original, so it keeps a prefix after a redrive. */
+        for (int n = is_renamed(line) ? 1 + header_lines_is_hidden(whole, line) : 0; n > 0; n--)
             codec_out_put(out, SLICE_LIT(COPY_PREFIX));
         codec_out_put(out, line);
         codec_out_put(out, CRLF);
@@ -276,8 +286,7 @@ static bool put_inherited_headers(struct codec_out *out, slice block, bool resto
         slice line = header_lines_next(&block), name = slice_from(line, sizeof COPY_PREFIX - 1);
         if (line.len == 0 || copy_action_for(COPY_REDRIVE, line, NULL) == COPY_DROP)
             continue;
-        bool prefixed =
-            begins(line, COPY_PREFIX) && copy_action_for(COPY_DEAD_LETTER, name, NULL) == COPY_RENAME;
+        bool prefixed = begins(line, COPY_PREFIX) && is_renamed(name);
         codec_out_put(out, restore && prefixed ? name : line);
         codec_out_put(out, CRLF);
         any = true;

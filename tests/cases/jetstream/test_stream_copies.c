@@ -1,8 +1,10 @@
 /* Internal copies, pinned settings and absent consumers, each on one server and with three replicas. */
+#include "delivery/targets.h"
 #include "jetstream/config/copy_rules.h"
 #include "sim/cluster_rig.h"
 #include "unit.h"
 
+#include <midge/headers.h>
 #include <stdarg.h>
 
 #define API   "$JS.API."
@@ -303,6 +305,53 @@ ON_BOTH(a_mirror_follows_a_change_of_retention)
     CU_ASSERT(says(API "CONSUMER.NAMES.S", "", "JS_MIRROR_"));
 }
 
+/* S refuses a real rollup header. Its consumer feeds R, which would obey one. */
+ON_BOTH(a_redrive_activates_no_hidden_or_renamed_header)
+{
+    static const char *const hidden[] = {"A: b\nNats-Rollup: all", "Midge-Original-Nats-Rollup: all",
+                                         "A: b\nMidge-Original-Nats-Rollup: all",
+                                         "Midge-Dead-Letter-X: b\nNats-Rollup: all"};
+    enum { COUNT = sizeof hidden / sizeof hidden[0] };
+    create('D', "");
+    create('S', QUEUE);
+    create('R', ",'allow_rollup_hdrs':true");
+    CU_ASSERT(consumer(DEAD, "num_pending") && says("r.old", "", "'seq':1"));
+    for (unsigned i = 0; i < COUNT; i++) {
+        publish("s.a", hidden[i]);
+        for (unsigned round = 0; round < 2; round++) {
+            answer_next("+TERM");
+            CU_ASSERT(says(INFO "S", "", "'messages':0,") &&
+                      says(API "CONSUMER.REDRIVE.S.C", "", "'redriven':1,"));
+        }
+        sim_client_send(rig.clients[0][0], "PUB " API "CONSUMER.MSG.NEXT.S.C r.new 0\r\n\r\n");
+        CU_ASSERT(says(INFO "R", "", text("'last_seq':%u,", i + 2)));
+        CU_ASSERT(strstr(rig.reply, text("'messages':%u,", i + 2)) != NULL);
+        CU_ASSERT(says(API "STREAM.PURGE.S", "", "success"));
+    }
+}
+
+ON_BOTH(a_dropped_header_uncovers_no_other)
+{
+    create('R', ",'allow_rollup_hdrs':true");
+    create('S', ",'republish':{'src':'s.a','dest':'r.a'}");
+    create('G', ",'allow_rollup_hdrs':true,'sources':[{'name':'S'}]");
+    publish("s.a", "A: b");
+    publish("s.a", "Nats-Expected-Nothing: b\nNats-Rollup: all");
+    CU_ASSERT(says(INFO "R", "", "'last_seq':2,") && strstr(rig.reply, "\"messages\":2,") != NULL);
+    CU_ASSERT(says(INFO "G", "", "'last_seq':2,") && strstr(rig.reply, "\"messages\":2,") != NULL);
+}
+
+static void a_mark_uncovers_no_header(void)
+{
+    struct message m = {.hdr =
+                            SLICE_LIT("NATS/1.0\nNats-Rollup: all\r\nMidge-Dead-Letter-Subject: a\r\n\r\n")};
+    struct unchecked_letter room;
+    slice value;
+    CU_ASSERT_FATAL(targets_mark_unchecked(&m, &room));
+    CU_ASSERT(targets_is_dead_letter(m.hdr) && !codec_headers_get(m.hdr, SLICE_LIT("Nats-Rollup"), &value));
+    free(room.hdr.ptr);
+}
+
 ON_BOTH(a_redriven_job_is_copied_once)
 {
     create('D', "");
@@ -411,6 +460,9 @@ ON_BOTH(a_source_soon_finds_an_origin_that_is_created_late)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_source_soon_finds_an_origin_that_is_created_late),
     UNIT_TEST(a_queue_with_steady_traffic_frees_its_copied_jobs),
+    UNIT_TEST(a_redrive_activates_no_hidden_or_renamed_header),
+    UNIT_TEST(a_dropped_header_uncovers_no_other),
+    UNIT_TEST(a_mark_uncovers_no_header),
     UNIT_TEST(a_redriven_job_is_copied_once),
     UNIT_TEST(a_redrive_leaves_the_letter_of_a_message_that_will_be_passed_over),
     UNIT_TEST(a_filter_that_comes_back_copies_nothing_twice),
