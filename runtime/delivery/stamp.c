@@ -83,6 +83,18 @@ struct message *stamp_removed(struct message *m, struct stamped *room)
     return with_value(m, SLICE_EMPTY, room);
 }
 
+struct message *stamp_within(struct message *m, size_t limit, struct stamped *room)
+{
+    struct message *plain = message_size(m) > limit ? stamp_removed(m, room) : unchanged(m, room);
+    if (plain == NULL || plain == m)
+        return m;
+    if (slice_eq_str(plain->hdr, "NATS/1.0\r\n\r\n")) {
+        plain->hdr = SLICE_EMPTY;
+        message_sizes(plain, &room->sizes);
+    }
+    return message_size(plain) <= limit ? plain : m;
+}
+
 /* A consumer's delivery has two subjects, and subscribers see the stored one. */
 static bool has_chosen_subject(const struct share *s, const struct message *m)
 {

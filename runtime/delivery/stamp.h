@@ -45,6 +45,9 @@ struct message *stamp_imported(const struct share *, struct message *m, const st
                                slice before, struct stamped *room);
 /* Removes the header. */
 struct message *stamp_removed(struct message *m, struct stamped *room);
+/* Removes the header if only it makes the message larger than `limit` bytes. It then also removes a header
+ * block that has nothing else. Never returns NULL: after an allocation failure the header stays. */
+struct message *stamp_within(struct message *m, size_t limit, struct stamped *room);
 
 void stamp_release(struct stamped *room);
 

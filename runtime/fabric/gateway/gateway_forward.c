@@ -1,4 +1,6 @@
 /* Messages between clusters: docs/spec/fabric.md 4.9 and 4.10. */
+#include "delivery/run.h"
+#include "delivery/stamp.h"
 #include "delivery/api_guard.h"
 #include "fabric/link/frame.h"
 #include "fabric/gateway/gateway_private.h"
@@ -58,8 +60,8 @@ static bool has_other_jetstream(struct gateway *g)
            atomic_load_explicit(&g->disjoint, memory_order_relaxed);
 }
 
-static bool send_to(struct gateway *g, struct delivery *d, struct account *a, const struct delivery_frame *to,
-                    struct frame_marks marks, struct message *whole)
+static bool write_frame(struct gateway *g, struct delivery *d, struct account *a,
+                        const struct delivery_frame *to, struct frame_marks marks, struct message *whole)
 {
     if (has_other_jetstream(g) && gateway_is_for_own_jetstream(g, whole))
         return false;
@@ -79,6 +81,18 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
     free(reply.ptr);
     if (sent)
         frame_count_out(d, a, ACCOUNT_GATEWAYS, m);
+    return sent;
+}
+
+static bool send_to(struct gateway *g, struct delivery *d, struct account *a, const struct delivery_frame *to,
+                    struct frame_marks marks, struct message *m)
+{
+    const size_t limit = frame_stamp_limit(&g->link, g->peer_is_midge);
+    if (message_size(m) <= limit)
+        return write_frame(g, d, a, to, marks, m);
+    struct stamped room;
+    const bool sent = write_frame(g, d, a, to, marks, frame_fit_stamp(&g->link, m, limit, &room));
+    stamp_release(&room);
     return sent;
 }
 
@@ -116,7 +130,8 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
     struct gateway *g = gateway_of(link_of_peer(to));
     size_t count = 0, pending;
     (void)from;
-    if (!g->headers || has_other_jetstream(g))
+    if (!g->headers || has_other_jetstream(g) ||
+        frame_stamp_limit(&g->link, g->peer_is_midge) < RUN_BYTES_MAX)
         return 0;
     while (count < run.count && run.items[count].reply.len == 0)
         count++;

@@ -133,6 +133,7 @@ static void store_peer_info(struct gateway *g, const struct codec_info *info)
     copy_text(g->id, sizeof g->id, info->server_id);
     copy_text(g->server, sizeof g->server, info->server_name);
     g->headers = info->headers && gateways_of(g)->options.info.headers;
+    g->peer_is_midge = slice_starts(info->go, SLICE_LIT("midge"));
     g->link.peer.traces = info->proto >= LINK_TRACES;
 }
 

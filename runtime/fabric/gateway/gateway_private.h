@@ -47,6 +47,7 @@ struct gateway {
     struct link link; /* first; its owner is the gateways */
     bool registered;  /* it is in gateways.set */
     bool headers;     /* the peer supports headers */
+    bool peer_is_midge;
     bool received_info;
     bool iom; /* the peer uses interest-only mode from the start */
     char id[ROUTE_TEXT], server[ROUTE_NAME];

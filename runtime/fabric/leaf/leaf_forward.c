@@ -165,7 +165,7 @@ static bool send_parts(struct delivery *d, struct origin *from, struct account *
     return sent;
 }
 
-static bool send_message(struct delivery *d, struct origin *from, struct account *a,
+static bool send_checked(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
     struct leaf *f = leaf_of(link_of_peer(to->peer));
@@ -180,6 +180,20 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     struct leaf_error room;
     struct message *error = allowed ? leaf_error_for_reply(f, m, &room) : NULL;
     return allowed && send_frame(d, from, a, to, error != NULL ? error : m);
+}
+
+/* A midge server takes a stamp beyond its max_payload, as one of the headers that servers add. */
+static bool send_message(struct delivery *d, struct origin *from, struct account *a,
+                         const struct delivery_frame *to, struct message *m)
+{
+    const struct leaf *f = leaf_of(link_of_peer(to->peer));
+    const int32_t limit = f->link.header_allowance > 0 ? 0 : leaf_peer_max_payload(f);
+    if (limit <= 0 || message_size(m) <= (size_t)limit)
+        return send_checked(d, from, a, to, m);
+    struct stamped room;
+    const bool sent = send_checked(d, from, a, to, frame_fit_stamp(&f->link, m, (size_t)limit, &room));
+    stamp_release(&room);
+    return sent;
 }
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)
@@ -382,11 +396,24 @@ static void publish_referred(struct leaf *f, struct delivery *d, struct origin *
     d->referral = NULL;
 }
 
+/* The peer does not know the max_payload of its account or user here, so its stamp does not count. */
+static bool takes_size(const struct leaf *f, struct message *m)
+{
+    if (leaf_size_fits(f, message_size(m), m->hdr.len))
+        return true;
+    struct stamped room;
+    const struct message *plain = stamp_within(m, f->principal.max_payload, &room);
+    const bool is_stamp = message_size(m) - message_size(plain) <= f->link.header_allowance &&
+                          leaf_size_fits(f, message_size(plain), plain->hdr.len);
+    stamp_release(&room);
+    return is_stamp || leaf_takes_size(f, message_size(m), m->hdr.len);
+}
+
 /* Returns whether the peer's message passes. It may have become a placeholder in `room`. */
 static bool admit(struct leaf *f, struct message *m, struct placeholder *room)
 {
     struct message unwrapped;
-    if (leaf_takes_size(f, message_size(m), m->hdr.len) && leaf_may_send(f, leaf_mqtt_unwrap(m, &unwrapped)))
+    if (takes_size(f, m) && leaf_may_send(f, leaf_mqtt_unwrap(m, &unwrapped)))
         return true;
     if (!is_mqtt_delivery(m) || f->link.conn.closing)
         return false;

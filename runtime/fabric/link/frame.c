@@ -1,5 +1,6 @@
 #include "fabric/link/frame.h"
 
+#include "delivery/stamp.h"
 #include "base/must.h"
 #include "delivery/mapped_reply.h"
 #include "delivery/mqtt_copy.h"
@@ -86,6 +87,17 @@ void frame_texts_free(struct frame_texts *texts)
 {
     free(texts->queues);
     free(texts->reply);
+}
+
+struct message *frame_fit_stamp(const struct link *l, struct message *m, size_t limit, struct stamped *room)
+{
+    struct message *fitted = stamp_within(m, limit, room);
+    if (fitted != m)
+        log_limited_key(l->params->log, LOG_WRN, SLICE_LIT("stamp payload"),
+                        "A message goes to a Go server without its " STAMP_HEADER
+                        " header, with which it would exceed the max_payload of %zu",
+                        limit);
+    return fitted;
 }
 
 /* ---- from a peer ---- */

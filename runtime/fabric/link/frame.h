@@ -78,4 +78,19 @@ void frame_read(struct frame_message *f, struct origin *from, const struct codec
 /* Frees the queue group list that frame_read may have allocated. */
 void frame_read_free(struct frame_message *f, struct origin *from);
 
+/* ---- the publisher's stamp ----
+ *
+ * A leaf connection to a Go server takes no message above max_payload, and a Go server in a cluster passes
+ * on to its leaf nodes what it gets. So a message that only its stamp puts above that goes without it. */
+
+struct stamped;
+/* Returns the most bytes that a stamped message may have on a route or gateway. */
+static inline size_t frame_stamp_limit(const struct link *l, bool is_midge)
+{
+    const int32_t limit = is_midge ? 0 : link_settings_of(l->params)->max_payload;
+    return limit > 0 ? (size_t)limit : SIZE_MAX;
+}
+/* Works like stamp_within (delivery/stamp.h), and warns if it has removed the stamp. */
+struct message *frame_fit_stamp(const struct link *, struct message *m, size_t limit, struct stamped *room);
+
 #endif

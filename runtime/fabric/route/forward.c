@@ -1,4 +1,6 @@
 /* Messages over a route: docs/spec/fabric.md 3.12. */
+#include "delivery/run.h"
+#include "delivery/stamp.h"
 #include "delivery/api_guard.h"
 #include "base/must.h"
 #include "fabric/link/frame.h"
@@ -73,8 +75,8 @@ static bool is_exported(const struct delivery *d, struct account *a, struct rout
 
 /* Sends one message over the route, and returns whether it was queued. `mark` is a marker that is put in
  * front of the frame's list of queue groups, and may be empty. */
-static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
-                       const struct delivery_frame *to, struct message *whole)
+static bool write_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
+                        const struct delivery_frame *to, struct message *whole)
 {
     struct route *r = route_of(link_of_peer(to->peer));
     if (from->after != NULL)
@@ -105,6 +107,25 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     if (waits > 0)
         frame_count_out(d, a, ACCOUNT_ROUTES, m);
     return waits > 0;
+}
+
+static size_t stamp_limit_of(const struct delivery_peer *to)
+{
+    return frame_stamp_limit(link_of_peer(to), atomic_load_explicit(&to->requeues, memory_order_relaxed));
+}
+
+/* Does the same, after it has removed a stamp that makes the message too large for the peer. */
+static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
+                       const struct delivery_frame *to, struct message *m)
+{
+    const size_t limit = stamp_limit_of(to->peer);
+    if (message_size(m) <= limit)
+        return write_frame(d, from, a, mark, to, m);
+    struct stamped room;
+    const bool sent =
+        write_frame(d, from, a, mark, to, frame_fit_stamp(link_of_peer(to->peer), m, limit, &room));
+    stamp_release(&room);
+    return sent;
 }
 
 #define MARK_MAX (sizeof PEERS_TRIED + ROUTE_TEXT)
@@ -186,7 +207,7 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
     const struct peer_permissions *peer = atomic_load_explicit(&r->peer_permissions, memory_order_acquire);
     size_t waits;
     if (!r->headers || from->after != NULL || route_permissions_of(fabric_of(r))->export != NULL ||
-        (peer != NULL && peer->import.len > 0))
+        (peer != NULL && peer->import.len > 0) || stamp_limit_of(to) < RUN_BYTES_MAX)
         return 0;
     size_t sent = link_send_run(&r->link, d, a, r->account[0] != '\0' ? SLICE_EMPTY : a->name, run, &waits);
     pace(from, waits, run.items[0].payload.len);

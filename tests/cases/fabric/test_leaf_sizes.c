@@ -1,4 +1,5 @@
 /* What a server itself sends over a leaf connection arrives, or somebody learns why it does not. */
+#include "sim/sim_bytes.h"
 #include "sim/sim_conn.h"
 #include "unit.h"
 
@@ -140,8 +141,81 @@ static void test_a_snapshot_that_cannot_cross_is_a_problem(void)
     end();
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(test_a_large_api_reply_becomes_an_error),
-                                         UNIT_TEST(test_only_the_system_account_carries_more),
-                                         UNIT_TEST(test_a_site_gets_a_snapshot_above_max_payload),
-                                         UNIT_TEST(test_a_snapshot_that_cannot_cross_is_a_problem)};
+/* ---- the publisher's stamp ---- */
+
+#define STAMPING(limits)                                                                            \
+    "max_payload: 1000\nno_auth_user: a\naccounts { A { stamp_publisher: [\"t\"], limits { " limits \
+    " }, users: [{user: a, password: a}] } }\n"
+
+/* Publishes a message of that size on the hub, and returns whether the peer then gets this line. */
+static bool peer_gets(struct sim_client *peer, const char *headers, size_t size, const char *line)
+{
+    char body[1000];
+    sim_client_consume(peer, sim_client_received(peer).len);
+    sim_conn_publish(&near, "t", "", headers, slice_make(memset(body, 'x', size), size));
+    sim_server_run(hub, SECOND / 10);
+    return strstr(sim_client_text(peer), line) != NULL;
+}
+
+static void test_a_stamp_puts_no_message_above_the_limit_of_a_go_server(void)
+{
+    static const struct {
+        uint16_t port;
+        const char *hello, *small, *large, *with_header;
+    } peers[] = {
+        {7422, "CONNECT {\"user\":\"a\",\"pass\":\"a\",\"headers\":true,\"name\":\"go\"}\r\nLS+ t\r\n",
+         "HMSG t 32 1000\r\n", "LMSG t 1000\r\n", "HMSG t 18 1000\r\n"},
+        {6222,
+         "CONNECT {\"name\":\"GO\",\"cluster\":\"c\",\"headers\":true}\r\n"
+         "INFO {\"server_id\":\"GO\",\"server_name\":\"go\",\"go\":\"go1.26\",\"cluster\":\"c\",\"proto\":1,"
+         "\"headers\":true}\r\nRS+ A t\r\n",
+         "HMSG A t 32 1000\r\n", "RMSG A t 1000\r\n", "HMSG A t 18 1000\r\n"},
+    };
+    for (size_t i = 0; i < sizeof peers / sizeof peers[0]; i++) {
+        hub = sim_server_new(1, 2,
+                             STAMPING("") "listen: \"10.0.0.1:4222\"\n"
+                                          "leafnodes { listen: \"10.0.0.1:7422\", compression: off }\n"
+                                          "cluster { name: c, listen: \"10.0.0.1:6222\", pool_size: -1 }\n");
+        struct sim_client *peer = sim_peer_new(hub, peers[i].port);
+        sim_conn_open(&near, hub, false);
+        sim_client_send(peer, "%s", peers[i].hello);
+        sim_server_run(hub, SECOND / 2);
+        CU_ASSERT(peer_gets(peer, "", 968, peers[i].small));
+        CU_ASSERT(peer_gets(peer, "", 1000, peers[i].large));
+        CU_ASSERT(peer_gets(peer, "A: b\r\n", 982, peers[i].with_header));
+        end();
+    }
+}
+
+static bool arrives_stamped(struct sim_conn *from, struct sim_conn *to, size_t size)
+{
+    static const uint8_t body[1000];
+    const unsigned inbox = sim_conn_subscribe(to, "t");
+    sim_server_run(hub, SECOND);
+    sim_conn_publish(from, "t", "", "", slice_make(body, size));
+    struct sim_msg *m = sim_conn_take(to, inbox, SECOND);
+    const bool arrived = m != NULL && m->size == size && strstr(m->headers, "Midge-Publisher: a") != NULL;
+    sim_conn_unsubscribe(to, inbox);
+    free(m);
+    return arrived;
+}
+
+static void test_the_stamp_of_a_leaf_node_does_not_count_toward_an_accounts_limit(void)
+{
+    begin(STAMPING("max_payload: 500") "listen: \"10.0.0.1:4222\"\nleafnodes { listen: \"10.0.0.1:7422\" }\n",
+          STAMPING("") "listen: \"10.0.0.2:4222\"\n"
+                       "leafnodes { remotes: [{url: \"nats://a:a@10.0.0.1:7422\", account: A}] }\n",
+          false);
+    CU_ASSERT(arrives_stamped(&far, &near, 500));
+    CU_ASSERT_FALSE(arrives_stamped(&far, &near, 501));
+    end();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_stamp_puts_no_message_above_the_limit_of_a_go_server),
+    UNIT_TEST(test_the_stamp_of_a_leaf_node_does_not_count_toward_an_accounts_limit),
+    UNIT_TEST(test_a_large_api_reply_becomes_an_error),
+    UNIT_TEST(test_only_the_system_account_carries_more),
+    UNIT_TEST(test_a_site_gets_a_snapshot_above_max_payload),
+    UNIT_TEST(test_a_snapshot_that_cannot_cross_is_a_problem)};
 UNIT_MAIN("leaf_sizes", tests)
