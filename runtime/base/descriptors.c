@@ -195,6 +195,20 @@ int disk_open_lasting(struct disk *disk, const char *path, int flags, struct dis
     return 0;
 }
 
+int descriptors_pin(struct disk_file *file)
+{
+    const int rc = file->ops == &budgeted_ops ? begin_call(file_of(file)) : 0;
+    if (rc < 0)
+        descriptors_unpin(file);
+    return rc;
+}
+
+void descriptors_unpin(struct disk_file *file)
+{
+    if (file->ops == &budgeted_ops)
+        end_call(file_of(file), false);
+}
+
 static int lasting_close(struct disk_file *file)
 {
     struct lasting_file *f = file_of(file);

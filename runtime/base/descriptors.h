@@ -37,6 +37,9 @@ void descriptors_free(struct disk *);
 
 /* Opens a lasting file as disk_open does. It cannot be locked, and DISK_DIRECT is not allowed. */
 int disk_open_lasting(struct disk *, const char *path, int flags, struct disk_file **out);
+/* Gives a file a descriptor, which it keeps until descriptors_unpin. Returns 0, or -errno without a pin. */
+int descriptors_pin(struct disk_file *);
+void descriptors_unpin(struct disk_file *);
 /* Closes the descriptors that no call has used for some seconds. Call it once a second. */
 void descriptors_close_idle(struct disk *);
 /* Lowers the budget to `most` for a minute, and closes the descriptors beyond it. */

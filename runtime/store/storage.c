@@ -1,3 +1,4 @@
+#include "base/descriptors.h"
 #include "base/fence.h"
 #include "base/blocking.h"
 #include "base/env.h"
@@ -322,10 +323,42 @@ static void add_time(struct storage *st, const struct storage_job *j)
                                                          .offset = (uint64_t)env_wall_ns(st->opt.env)});
 }
 
+/* Brings the files up to a job that the journal has, except for its `edits`. The writes come first, while
+ * their files are open. A replay would repeat them, so they stay if the rest lacks descriptors. */
+static int follow_journal(struct storage *st, struct storage_job *j)
+{
+    int rc = writes_late(j) ? write_all(j) : 0;
+    if (rc < 0)
+        return rc;
+    rc = storage_edits_apply(st, &j->ahead);
+    j->safe |= storage_lacks_descriptors(rc) && j->write_count > 0;
+    for (size_t i = 0; (rc == 0 || j->safe) && i < j->write_count; i++)
+        storage_list_dirty(st, j->writes[i].file);
+    return rc;
+}
+
+/* A write that follows the journal cannot be refused any more, so its file gets a descriptor before. A large
+ * group would exhaust the descriptors that way, so only its first files are pinned. */
+struct pins {
+    struct disk_file *files[16];
+    size_t count;
+};
+
+static int pin_late_write(struct pins *p, const struct storage_job *j)
+{
+    if (j->ahead.count == 0 || j->write_count == 0 || p->count == sizeof p->files / sizeof p->files[0])
+        return 0;
+    const int rc = descriptors_pin(j->writes[0].file->file);
+    if (rc == 0)
+        p->files[p->count++] = j->writes[0].file->file;
+    return rc;
+}
+
 /* One sync for all: the group's bytes and edits go into the journal. Jobs that it cannot serve are left to
  * sync_each. */
 static void sync_by_journal(struct storage *st, struct storage_job *jobs)
 {
+    struct pins pins = {.count = 0};
     int rc = storage_ready_segment(st);
     uint64_t before = journal_size(st->journal);
     if (rc == 0) {
@@ -333,6 +366,8 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
         add_time(st, jobs);
     }
     for (struct storage_job *j = jobs; rc == 0 && j != NULL; j = j->next) {
+        if (can_journal(j))
+            j->rc = pin_late_write(&pins, j);
         if (can_journal(j))
             j->rc = storage_edits_list(st, &j->ahead);
         if (can_journal(j))
@@ -356,17 +391,15 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
         }
         if (!can_journal(j))
             continue;
-        j->rc = rc == 0 ? storage_edits_apply(st, &j->ahead) : rc;
-        if (j->rc == 0 && writes_late(j))
-            j->rc = write_all(j);
         j->journaled = rc == 0;
-        for (size_t i = 0; j->rc == 0 && i < j->write_count; i++)
-            storage_list_dirty(st, j->writes[i].file);
+        j->rc = rc == 0 ? follow_journal(st, j) : rc;
         if (rc < 0 && j->edits.count > 0 && !writes_late(j)) {
             j->rc = storage_edits_without_journal(st, j, rc);
             j->journaled = j->rc == 0;
         }
     }
+    while (pins.count > 0)
+        descriptors_unpin(pins.files[--pins.count]);
 }
 
 static void sync_each(struct storage_job *jobs, struct storage_file *files)
@@ -466,6 +499,8 @@ static void complete_jobs(struct storage *st, struct storage_job *jobs)
         if (jobs->rc < 0) {
             st->failed_jobs++;
             storage_edits_note_failure(st, &jobs->edits, jobs->rc);
+            if (jobs->safe && jobs->journaled)
+                storage_edits_keep_names(st, &jobs->edits);
             storage_check_space(st);
         }
         deliver(st, jobs);

@@ -315,6 +315,18 @@ static void note_edit(struct storage *st, const struct journal_entry *e, int rc)
     storage_file_unref(f);
 }
 
+void storage_edits_keep_names(struct storage *st, const struct storage_edits *l)
+{
+    pthread_mutex_lock(&st->edit_lock);
+    for (size_t i = 0; i < l->count; i++) {
+        const struct journal_entry *e = &l->items[i];
+        if ((e->kind == JOURNAL_PUT && path_number(e->path, ".key") != 0) ||
+            (e->kind == JOURNAL_WRITE && e->bytes.len == 0 && path_number(e->path, ".blk") != 0))
+            note_edit(st, e, 0);
+    }
+    pthread_mutex_unlock(&st->edit_lock);
+}
+
 /* ---- applying ---- */
 
 static int sync_path_if_dirty(struct storage *st, slice path)

@@ -9,6 +9,8 @@
 
 #include "store/storage_edit.h"
 
+#include <errno.h>
+
 /* A file that is written through the storage. Opened and released by its store; the storage then syncs what
  * the journal alone has of it, and closes it. Only the storage writes and syncs it. */
 struct storage_file;
@@ -90,6 +92,11 @@ struct storage_job {
     uint64_t ticket;      /* of all writes before the job (base/shared_sync.h) */
     int rc;
 };
+
+static inline bool storage_lacks_descriptors(int rc)
+{
+    return rc == -EMFILE || rc == -ENFILE;
+}
 
 /* There is no storage thread: storage_submit has done the job when it returns. */
 bool storage_is_inline(const struct storage_port *);

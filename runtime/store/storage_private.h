@@ -248,6 +248,9 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *);
 int storage_edits_without_journal(struct storage *st, struct storage_job *, int rc);
 /* Records that a job has failed, if it removes a directory. */
 void storage_edits_note_failure(struct storage *, const struct storage_edits *, int rc);
+/* For a failed job whose records stay: has the name and the key of their block synced before the journal
+ * forgets them. Both files exist already. */
+void storage_edits_keep_names(struct storage *, const struct storage_edits *);
 /* Adds the paths of the edits to the current segment's list. Call it before they are written to the journal,
  * because a failed write may still leave them there. */
 int storage_edits_list(struct storage *st, const struct storage_edits *);

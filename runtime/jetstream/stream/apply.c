@@ -74,7 +74,7 @@ void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
         dead_copy_needs_sync(d->hdr))
         reply_when_synced(s, d->entry->message.reply, codec_out_slice(out));
     else
-        reply_despite_no_ack(s, d->entry->message.reply, codec_out_slice(out), reply_mark(s));
+        reply_stored(s, d->entry->message.reply, codec_out_slice(out), seq);
 }
 
 /* ---- storing ---- */

@@ -52,6 +52,14 @@ void reply_despite_no_ack(struct stream *s, slice reply, slice payload, uint64_t
                                               .message = {.subject = reply, .data = payload}});
 }
 
+void reply_stored(struct stream *s, slice reply, slice payload, uint64_t seq)
+{
+    send_or_queue(s, &(struct reply_item){.kind = REPLY_PUBACK,
+                                          .mark = reply_mark(s),
+                                          .seq = seq,
+                                          .message = {.subject = reply, .data = payload}});
+}
+
 void reply_when_synced(struct stream *s, slice reply, slice payload)
 {
     struct store_progress p;

@@ -95,11 +95,12 @@ void reply_queue_resolve(struct reply_queue *w, size_t since, uint64_t mark, enu
     }
 }
 
-void reply_queue_fail(struct reply_queue *w, uint64_t durable, enum store_rc rc)
+void reply_queue_fail(struct reply_queue *w, struct store_progress p, enum store_rc rc)
 {
     for (size_t at = w->head; at < w->len;) {
         struct stored *s = (struct stored *)(void *)(w->ptr + at);
-        if ((s->item.mark > durable || s->item.needs_sync) && s->item.failed == STORE_OK)
+        const bool is_kept = s->item.seq != 0 && s->item.seq <= p.kept_seq;
+        if (((s->item.mark > p.durable && !is_kept) || s->item.needs_sync) && s->item.failed == STORE_OK)
             s->item.failed = rc;
         at += s->size;
     }

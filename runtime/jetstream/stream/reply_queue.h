@@ -28,6 +28,7 @@ struct reply_item {
     stream_done_fn done;
     void *ctx;
     uint64_t count;
+    uint64_t seq;         /* of the stored message that a PubAck confirms, or 0 */
     enum store_rc failed; /* not STORE_OK: the write was rolled back */
 };
 
@@ -46,8 +47,9 @@ bool reply_queue_put(struct reply_queue *, const struct reply_item *);
 bool reply_queue_first(const struct reply_queue *, struct reply_item *);
 /* Removes the first item, which must exist. */
 void reply_queue_drop_first(struct reply_queue *);
-/* Records the error in every item whose mark is above `durable`, or that waits for an fsync. */
-void reply_queue_fail(struct reply_queue *, uint64_t durable, enum store_rc);
+/* Records the error in every item whose mark is above `durable`, or that waits for an fsync. The PubAcks of
+ * the messages up to `kept_seq` stay as they are. */
+void reply_queue_fail(struct reply_queue *, struct store_progress, enum store_rc);
 /* Returns the bytes that the items take. */
 static inline size_t reply_queue_size(const struct reply_queue *w)
 {

@@ -78,7 +78,7 @@ static void on_progress(void *ctx, struct store_progress p, enum store_rc rc)
     if (s->ended)
         return;
     if (rc != STORE_OK) {
-        reply_queue_fail(&s->waiting, p.durable, rc);
+        reply_queue_fail(&s->waiting, p, rc);
         fast_batches_fail(s, p.durable + 1, rc);
         if (s->view.lost_from == 0)
             s->view.lost_from = p.durable + 1;

@@ -225,6 +225,8 @@ uint64_t reply_mark(const struct stream *);
 void reply_to_publisher(struct stream *, slice reply, slice payload, uint64_t mark);
 /* Sends a republished message once `mark` is durable. */
 void reply_republish(struct stream *, const struct stream_message *, uint64_t mark);
+/* Sends the PubAck of the message `seq` once that is durable, also if a later write fails. */
+void reply_stored(struct stream *, slice reply, slice payload, uint64_t seq);
 /* Sends a PubAck with an error, like reply_to_publisher. */
 void reply_error(struct stream *, slice reply, const struct js_failure *, uint64_t mark);
 /* Works like reply_to_publisher even with no_ack, for a fast batch or a dead letter. */

@@ -1,6 +1,7 @@
 /* What a server does on a full disk, and at a start that finds a journal without the owner's record. */
 #include "jetstream/directory/owner.h"
 #include "sim/cluster_rig.h"
+#include "sim/sim_conn.h"
 #include "sim/sim_disk.h"
 #include "store/storage_edit.h"
 #include "unit.h"
@@ -393,6 +394,81 @@ static void publish_refused_for_descriptors_is_not_stored(void)
     }
 }
 
+struct burst {
+    const char *config;
+    unsigned stored, sent; /* The messages before the lack of descriptors, and those during it. */
+    size_t size;
+};
+
+static unsigned send_with_id(struct sim_conn *c, unsigned n, size_t size)
+{
+    static const uint8_t body[600000];
+    char subject[16], id[32];
+    snprintf(subject, sizeof subject, "s.%u", n);
+    snprintf(id, sizeof id, "Nats-Msg-Id: %u\r\n", n);
+    return sim_conn_request(c, subject, id, slice_make(body, size));
+}
+
+static bool is_acknowledged(struct sim_conn *c, unsigned inbox)
+{
+    struct json *reply = sim_conn_take_json(c, inbox, 5 * RIG_SECOND);
+    const int error = sim_error_of(reply);
+    CU_ASSERT(error == 0 || error == 10077);
+    json_free(reply);
+    return error == 0;
+}
+
+/* Sends messages with IDs while the server can open only so many more files. */
+static void burst_without_descriptors(const char *mode, const struct burst *b, unsigned opens, bool cut)
+{
+    struct sim_conn c = {0};
+    unsigned inboxes[16], acknowledged = 0;
+    rig_open(&rig, 1 + opens, 1, mode);
+    CU_ASSERT_FATAL(create(b->config));
+    sim_conn_open(&c, rig.servers[0], false);
+    for (unsigned n = 0; n < b->stored; n++)
+        CU_ASSERT_FATAL(is_acknowledged(&c, send_with_id(&c, 100 + n, b->size)));
+    sim_disk_fail(disk(0),
+                  (struct sim_disk_rule){
+                      .ops = SIM_OP(SIM_OPEN), .path = "*/streams/S/*", .after = opens, .error = -EMFILE});
+    for (unsigned n = 0; n < b->sent; n++)
+        inboxes[n] = send_with_id(&c, n, b->size);
+    for (unsigned n = 0; n < b->sent; n++)
+        acknowledged += is_acknowledged(&c, inboxes[n]);
+    sim_conn_close(&c);
+    if (cut)
+        crash(SIM_END_POWER);
+    sim_disk_heal(disk(0));
+    if (cut)
+        rig_start(&rig, 0);
+    rig_run(&rig, 3 * RIG_SECOND);
+    char wanted[32];
+    snprintf(wanted, sizeof wanted, "\"last_seq\":%u,", b->stored + acknowledged);
+    if (!rig_expect(&rig, 0, API "STREAM.INFO.S", "", wanted)) {
+        printf("With %s, %s, %u of %zu bytes, %u opens, cut %d: no %s\n", mode, b->config, b->sent, b->size,
+               opens, cut, wanted);
+        CU_FAIL("The stream has other messages than the acknowledged ones");
+    }
+    rig_close(&rig);
+}
+
+static void publishes_with_ids_are_stored_only_if_acknowledged(void)
+{
+    static const struct burst bursts[] = {
+        {"\"num_replicas\":1", 0, 1, 1},
+        {"\"num_replicas\":1", 1, 3, 1},
+        {"\"num_replicas\":1", 0, 1, 600000},                /* It bypasses the journal. */
+        {"\"max_bytes\":120000", 1, 8, 7000},                /* These cross into new blocks. */
+        {"\"max_bytes\":120000,\"max_msgs\":1", 4, 1, 7000}, /* This one also removes a block. */
+    };
+    for (size_t i = 0; i < sizeof bursts / sizeof bursts[0]; i++) {
+        for (unsigned opens = 0; opens < 8; opens++) {
+            for (unsigned kind = 0; kind < 5; kind++) /* A sync interval promises nothing for a power cut. */
+                burst_without_descriptors(modes[kind / 2], &bursts[i], opens, kind % 2 != 0);
+        }
+    }
+}
+
 static void committed_publish_is_not_refused(void)
 {
     enum { SIZE = 100000, IN_A_BLOCK = 83 };
@@ -420,6 +496,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(full_cluster_purges_and_deletes),
     UNIT_TEST(cluster_that_others_filled_purges),
     UNIT_TEST(publish_refused_for_descriptors_is_not_stored),
+    UNIT_TEST(publishes_with_ids_are_stored_only_if_acknowledged),
     UNIT_TEST(committed_publish_is_not_refused),
     UNIT_TEST(leader_without_room_steps_down),
     UNIT_TEST(leader_leaves_its_followers_room_to_purge),

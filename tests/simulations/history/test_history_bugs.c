@@ -23,7 +23,7 @@ static void all_is_safe(struct store *s, struct store_progress *p)
 {
     struct store_state state;
     sound.state(s, &state);
-    *p = (struct store_progress){1, 1, state.last};
+    *p = (struct store_progress){1, 1, state.last, 0};
 }
 
 static void only_good_news(void *ctx, struct store_progress p, enum store_rc rc)

@@ -441,6 +441,7 @@ enum store_rc fs_recover_again(struct file_store *fs)
     fs->listed_through = 0;
     fs->durable = ++fs->written;
     fs->durable_seq = fs->last;
+    fs->kept_seq = 0;
     fs->index_stale = true;
     /* The journal may hold what failed, or bytes of a block whose number is going to be used again: they must
      * not come back. */

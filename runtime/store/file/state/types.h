@@ -247,7 +247,7 @@ struct commit {
     uint64_t end; /* The block's plain length after the write. */
     /* The store's mark that becomes durable with this job, or 0 if the job does not write all changes. */
     uint64_t mark;
-    uint64_t last_seq;
+    uint64_t last_seq; /* The job and the earlier ones have all messages up to this sequence. */
     /* The number of the last block when the job was submitted. A directory sync in the job covers the names
      * up to it. */
     uint32_t named;
@@ -291,6 +291,7 @@ struct later_unlink {
     char *path;     /* NULL stands for a sync of the directory. */
     uint32_t block; /* The number of the last block when the unlink was queued. */
     uint64_t end;   /* That block's plain size at that time. */
+    uint64_t last;  /* Its last sequence at that time. */
 };
 
 /* A file in which a failed write has left an invalid tail. */
@@ -384,6 +385,7 @@ struct file_store {
     uint64_t counted; /* `written` at the last storage_count_requests */
     uint64_t durable;
     uint64_t durable_seq;
+    uint64_t kept_seq; /* The last message of the jobs that have succeeded since `durable` has moved, or 0. */
     /* The mark up to which commits have completed. `durable` equals it, but stays below the mark of the first
      * of `erases`. */
     uint64_t committed;

@@ -8,6 +8,7 @@ void fs_order_unlink(const struct file_store *fs, struct later_unlink *u)
 {
     u->block = fs->block_count > 0 ? last_block(fs)->index : 0;
     u->end = fs->block_count > 0 ? last_block(fs)->raw : 0;
+    u->last = fs->block_count > 0 ? last_block(fs)->last : 0;
 }
 
 void fs_unlink_path_later(struct file_store *fs, const char *path)

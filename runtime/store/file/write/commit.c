@@ -141,6 +141,7 @@ static void advance_watermark(struct file_store *fs, uint64_t mark, uint64_t las
     fs->committed = mark;
     fs->durable = mark < fs_erase_mark(fs) ? mark : fs_erase_mark(fs) - 1;
     fs->durable_seq = last_seq;
+    fs->kept_seq = 0;
     fs_trim_removals(fs);
     tell(fs, STORE_OK);
 }
@@ -217,11 +218,13 @@ static bool take_result(struct file_store *fs, int rc)
         fs->backlog -= end - b->durable;
         b->durable = end;
     }
+    /* The journal has the whole job, and only opening one of its other files has failed. The reload keeps the
+     * records, so they must not be refused. It can undo the job's unlinks. */
+    const bool lacks_only_files = safe && journaled && storage_lacks_descriptors(rc);
+    if ((rc == 0 || lacks_only_files) && last_seq > fs->kept_seq)
+        fs->kept_seq = last_seq;
     if (rc < 0) {
-        /* The journal has the records and the name of their block, and only reopening that file has failed.
-         * The reload keeps the records, so they must not be refused. A key file that could not be replaced
-         * may not be durable, so its records get no such promise. */
-        if (safe && journaled && mark > 0 && !unlinks && !fs->encrypted && (rc == -EMFILE || rc == -ENFILE))
+        if (lacks_only_files && mark > 0 && !unlinks)
             advance_watermark(fs, mark, last_seq);
         fs_roll_back_and_reload(fs, files_rc(rc));
         return false;
@@ -578,6 +581,7 @@ static bool submit_one(struct file_store *fs)
     }
     c->block = b;
     c->end = job_end(fs, b);
+    c->last_seq = c->end == b->raw ? b->last : fs->unlinks->block == b->index ? fs->unlinks->last : 0;
     c->named = last_block(fs)->index;
     c->job = (struct storage_job){.writes = &c->write, .done = on_done};
     c->job.write_count =
@@ -863,5 +867,5 @@ bool store_can_sync(struct store *s)
 void fs_progress(struct store *s, struct store_progress *p)
 {
     const struct file_store *fs = fs_of(s);
-    *p = (struct store_progress){fs->written, fs->durable, fs->durable_seq};
+    *p = (struct store_progress){fs->written, fs->durable, fs->durable_seq, fs->kept_seq};
 }

@@ -201,7 +201,7 @@ static void all_is_safe(struct store *s, struct store_progress *p)
 {
     struct store_state st;
     store_state(s, &st);
-    *p = (struct store_progress){1, 1, st.last};
+    *p = (struct store_progress){1, 1, st.last, 0};
 }
 
 /* false: the disk did not let it; then the machine starts once more. */
