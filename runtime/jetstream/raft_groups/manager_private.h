@@ -412,7 +412,7 @@ int js_list_file_load(const struct js_cluster *, const struct js_list_file *, ui
 
 /* ---- restarts.c: the restarts of the whole cluster; all on the API loop ---- */
 
-enum { JS_RESTART_SIZE = 32, JS_RESTARTS_MAX = 16 * JS_RESTART_SIZE };
+enum { JS_RESTART_SIZE = 32, JS_RESTARTS_MAX = UINT8_MAX * JS_RESTART_SIZE };
 
 struct js_restarts {
     uint64_t started; /* The wall clock at this server's start, in ms like a term. */
@@ -490,7 +490,7 @@ struct js_cluster {
     struct js_generations generations;
     struct js_restarts restarts;
     struct js_meetings meetings;
-    uint8_t hello[64 * 1024]; /* Room to write a hello, which can be too large for a thread's stack. */
+    uint8_t hello[72 * 1024]; /* Room to write a hello, which can be too large for a thread's stack. */
     struct js_member_names names;
     struct js_clocks clocks;
     struct js_fitness fitness;

@@ -6,6 +6,9 @@
  * prove a rollback, and the history whose terms begin higher would win elections, whichever clients have
  * used.
  *
+ * The list has the last RECENT restarts. While a member is absent it keeps the older ones too, because that
+ * member may be on a snapshot from a history that one of them has replaced.
+ *
  * Streams can have leaders before the meta group does. So a server also remembers its lowest clock at the
  * starts that have not led to a meta leader, and a restart includes that. A lost or damaged file only hides
  * a branch. */
@@ -16,6 +19,7 @@
 
 /* The fields of a restart, 8 bytes each. MARK is random, or 0 if a later leader has recorded the restart. */
 enum { BEFORE = 0, TERM = 8, LOWEST = 16, MARK = 24 };
+enum { RECENT = 16 * JS_RESTART_SIZE };
 static const struct js_list_file file = {"restarts", "the cluster's restarts", JS_RESTART_SIZE,
                                          JS_RESTARTS_MAX};
 
@@ -56,13 +60,29 @@ uint64_t js_restarts_newest(const struct js_cluster *c)
     return r->len > 0 ? get_u64(r->list + r->len - JS_RESTART_SIZE + TERM) : 0;
 }
 
+/* Drops `bytes` of the restarts that directly precede the recent ones. */
+static void drop_before_recent(struct js_restarts *r, size_t bytes)
+{
+    memmove(r->list + r->len - RECENT - bytes, r->list + r->len - RECENT, RECENT);
+    r->len -= bytes;
+}
+
+/* Returns whether every member has entries of this leader's term, and so shares our history. */
+static bool are_all_present(const struct raft *raft, const struct raft_status *s)
+{
+    struct raft_peer_status p;
+    uint32_t present = 1;
+    for (size_t i = 0; raft_peer_at(raft, i, &p); i++)
+        present += p.member && p.match >= s->commit;
+    return present >= s->peers.count;
+}
+
+/* A full list keeps its oldest restarts, which are those around the time when the member has left. */
 static void append_leap(struct js_cluster *c)
 {
     struct js_restarts *r = &c->restarts;
-    if (r->len == JS_RESTARTS_MAX) {
-        r->len -= JS_RESTART_SIZE;
-        memmove(r->list, r->list + JS_RESTART_SIZE, r->len);
-    }
+    if (r->len == JS_RESTARTS_MAX)
+        drop_before_recent(r, JS_RESTART_SIZE);
     uint8_t *at = memset(r->list + r->len, 0, JS_RESTART_SIZE);
     put_u64(at + BEFORE, r->leap.before);
     put_u64(at + TERM, r->leap.term);
@@ -84,8 +104,11 @@ void js_restarts_record(struct js_cluster *c, const struct raft_status *s)
         return;
     js_meetings_end_claim(c);
     const bool is_new = r->leap.seen_in == s->term && r->leap.term > js_restarts_newest(c);
-    if (!is_new && r->unled == 0)
+    const bool shrinks = r->len > RECENT && are_all_present(raft, s);
+    if (!is_new && !shrinks && r->unled == 0)
         return;
+    if (shrinks)
+        drop_before_recent(r, r->len - RECENT);
     if (is_new)
         append_leap(c);
     r->unled = 0;
@@ -103,7 +126,7 @@ size_t js_restarts_write(const struct js_cluster *c, uint8_t *out)
 static bool read_list(slice part, slice *list)
 {
     const size_t len = part.len > 0 ? (size_t)part.ptr[0] * JS_RESTART_SIZE : 0;
-    *list = len < part.len && len <= JS_RESTARTS_MAX ? slice_make(part.ptr + 1, len) : SLICE_EMPTY;
+    *list = len < part.len ? slice_make(part.ptr + 1, len) : SLICE_EMPTY;
     return part.len > 0 && list->len == len;
 }
 

@@ -3,6 +3,7 @@
 #include "sim/json_edit.h"
 #include "sim/operator_rig.h"
 #include "sim/rig_consumers.h"
+#include "sim/sim_disk.h"
 #include "sim/volume_snapshot.h"
 #include "simulations/snapshot/snapshot_sim.h"
 #include "unit.h"
@@ -307,7 +308,7 @@ static void new_jobs_outlast_a_snapshot_from_a_later_run(void)
 }
 
 /* With MEETS_ONE_TWICE, the third server also runs while the quorum takes the new jobs, and is kept out. */
-enum { JOINS_LAST, JOINS_AT_ONCE, MEETS_ONE, JOININGS, MEETS_ONE_TWICE };
+enum { JOINS_LAST, JOINS_AT_ONCE, MEETS_ONE, JOININGS, MEETS_ONE_TWICE, JOINS_LATE, JOINS_VERY_LATE };
 
 /* As above, but the quorum is restarted with the right time before the third server joins. If `awaits_meta`
  * is false, that can be before the quorum has elected a meta leader. Without `lost_meta`, the third snapshot
@@ -349,7 +350,14 @@ static void check_corrected_clocks(uint64_t seed, unsigned joining, bool awaits_
         sim_server_skew(rig->servers[i], 0);
     }
     start(0, joining == MEETS_ONE ? 0 : 1);
-    if (joining == JOINS_LAST)
+    for (unsigned n = joining == JOINS_LATE ? 20 : joining == JOINS_VERY_LATE ? 270 : 0; n > 0; n--) {
+        CU_ASSERT(operator_await_health(&op, 0) && operator_await_health(&op, 1));
+        rig_run(rig, n < 20 ? 90 * RIG_SECOND : 3 * RIG_SECOND);
+        for (unsigned i = 0; i < 2; i++)
+            operator_end(&op, i, SIM_END_STOP);
+        start(0, 1);
+    }
+    if (joining == JOINS_LAST || joining >= JOINS_LATE)
         rig_run(rig, 20 * RIG_SECOND);
     start(2, 2);
     rig_run(rig, 40 * RIG_SECOND);
@@ -368,6 +376,43 @@ static void new_jobs_outlast_a_correction_of_the_clocks(void)
         check_corrected_clocks(seed, seed % JOININGS, true, true);
         check_corrected_clocks(seed, seed % 2 == 0 ? JOINS_LAST : JOINS_AT_ONCE, false, true);
     }
+}
+
+/* The second number of restarts exceeds what a hello can list. */
+static void new_jobs_outlast_many_restarts_without_the_later_snapshot(void)
+{
+    check_corrected_clocks(1, JOINS_LATE, true, true);
+    check_corrected_clocks(2, JOINS_VERY_LATE, true, true);
+}
+
+static size_t restarts_listed(unsigned server)
+{
+    struct disk_stat st = {0};
+    CU_ASSERT_EQUAL(disk_stat(sim_disk_base(sim_server_disk(rig->servers[server])),
+                              "/data/jetstream/SYS/_js_/_meta_/restarts", &st),
+                    0);
+    return (size_t)st.size / 32;
+}
+
+static void a_member_returns_after_many_restarts(void)
+{
+    open_cluster(1, "");
+    operator_end(&op, 2, SIM_END_STOP);
+    for (unsigned n = 0; n < 20; n++) {
+        for (unsigned i = 0; i < 2; i++)
+            operator_end(&op, i, SIM_END_STOP);
+        rig_run(rig, 90 * RIG_SECOND);
+        start(0, 1);
+        CU_ASSERT(operator_await_health(&op, 0) && operator_await_health(&op, 1));
+        rig_run(rig, 3 * RIG_SECOND);
+    }
+    CU_ASSERT(restarts_listed(0) >= 20);
+    start(2, 2);
+    CU_ASSERT(operator_await_health(&op, 2));
+    rig_run(rig, 5 * RIG_SECOND);
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT_EQUAL(restarts_listed(i), 16);
+    close_cluster();
 }
 
 static void new_jobs_outlast_a_stop_before_the_meta_election(void)
@@ -677,6 +722,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(new_jobs_outlast_a_correction_of_the_clocks),
     UNIT_TEST(new_jobs_outlast_a_stop_before_the_meta_election),
     UNIT_TEST(a_stop_before_the_meta_election_keeps_no_member_out),
+    UNIT_TEST(new_jobs_outlast_many_restarts_without_the_later_snapshot),
+    UNIT_TEST(a_member_returns_after_many_restarts),
     UNIT_TEST(missed_restarts_keep_no_member_out),
     UNIT_TEST(snapshots_around_a_move_lose_nothing),
     UNIT_TEST(the_newest_replica_yields),
