@@ -142,6 +142,11 @@ static bool joins(void *js, bool same_domain)
     return js_node_joins(js, same_domain);
 }
 
+static bool is_apart(void *js)
+{
+    return js_node_is_apart(js);
+}
+
 static void reached(void *js, slice account, bool there)
 {
     js_node_allow_leadership(js, account, there);
@@ -190,6 +195,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
                       !slice_eq_str(o->jetstream.extension_hint, "will_extend");
     lo.joins = js == NULL ? NULL : joins;
+    lo.is_apart = js == NULL ? NULL : is_apart;
     lo.reached = js == NULL ? NULL : reached;
     lo.joins_ctx = lo.reached_ctx = js;
     if (!advertise(o, &lo, err) || !server_leafnodes_prepare(o, h->ocsp, &lo.inbound, err))

@@ -95,26 +95,12 @@ bool mqtt_is_site(const struct options *o)
            !jetstream_is_clustered(o);
 }
 
-/* Returns whether every remote has the first address of the first one. */
-static bool has_one_hub(const struct opt_leafnodes *l)
-{
-    bool same = true;
-    for (size_t i = 1; same && i < l->remote_count; i++) {
-        const struct leaf_remote *r = &l->remotes[i];
-        same = false;
-        for (size_t k = 0; k < r->url_count && l->remotes[0].url_count > 0; k++)
-            same |= slice_eq(r->urls[k].host, l->remotes[0].urls[0].host) &&
-                    r->urls[k].port == l->remotes[0].urls[0].port;
-    }
-    return same;
-}
-
 /* A member counts if it has only one of MQTT and JetStream, because the others may have the second. */
 bool mqtt_is_cluster_site(const struct options *o)
 {
     return (o->mqtt.l.port != 0 || o->jetstream.enabled) && o->jetstream.domain.len == 0 &&
            o->mqtt.js_domain.len == 0 && o->leafnodes.remote_count > 0 && o->cluster.port != 0 &&
-           o->cluster.name.len > 0 && (!jetstream_has_hub(o) || has_one_hub(&o->leafnodes));
+           o->cluster.name.len > 0;
 }
 
 static bool is_alone(const struct options *o)

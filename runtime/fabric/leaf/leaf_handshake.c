@@ -450,7 +450,7 @@ static void handle_info(struct leaf *f, const struct codec_info *info)
         return;
     }
     if (first)
-        f->hub_has_domain = info->domain.len > 0;
+        leaf_mqtt_meet_hub(f, info->domain);
     if (first)
         on_first_hub_info(f, info);
     else if (f->link.pack != NULL && !f->sent_connect)
@@ -464,11 +464,14 @@ static void handle_info(struct leaf *f, const struct codec_info *info)
         leaf_store_urls(d, info);
     if (!f->sent_connect)
         return;
-    if (f->at == NULL && (info->connect_info || !f->info_on_connect))
+    if (f->at == NULL && (info->connect_info || !f->info_on_connect)) {
         finish_solicited_handshake(f, info);
-    else if (f->at != NULL && !first && (info->has_import || info->has_export) &&
-             !leaf_set_rules(f, info, NULL, info->domain))
+        if (f->at != NULL && atomic_load(&f->principal.account->system))
+            leaf_mqtt_meet_system_hub(f, info->domain);
+    } else if (f->at != NULL && !first && (info->has_import || info->has_export) &&
+               !leaf_set_rules(f, info, NULL, info->domain)) {
         link_close(&f->link, "Protocol Violation");
+    }
 }
 
 void leaf_on_info(struct link *l, slice json)

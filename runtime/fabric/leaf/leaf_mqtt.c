@@ -54,13 +54,56 @@ static bool maps_api(const struct account *a)
 static bool is_site(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
-    const bool may_be = o->mqtt_site || (o->mqtt_cluster_site && f->link.dial != NULL && f->link.peer.spoke &&
-                                         (!o->may_extend_hub || f->hub_has_domain));
+    const bool may_be =
+        o->mqtt_site || (o->mqtt_cluster_site && f->link.dial != NULL && f->link.peer.spoke && f->is_apart);
     for (size_t i = 0; may_be && i < o->redirected_account_count; i++) {
         if (slice_eq(o->redirected_accounts[i], f->principal.account->name))
             return false;
     }
     return may_be && !maps_api(f->principal.account);
+}
+
+/* The leader of $MQTT_msgs may run in a hub that the cluster extends, where it would find no bridge. */
+static bool is_known_apart(const struct leaf_nodes *n)
+{
+    const struct leaf_options *o = &n->options;
+    return !o->may_extend_hub || n->has_met_other_domain ||
+           (o->is_apart != NULL && o->is_apart(o->joins_ctx));
+}
+
+/* Returns whether the remote has the first address of the system account's. */
+static bool leads_to_system_hub(const struct leaf *f)
+{
+    const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
+    const struct leaf_remote *own = leaf_remote_of(f);
+    bool same = false;
+    for (const struct leaf_dial *d = leaf_nodes_of(f)->dials; system != NULL && d != NULL; d = d->next) {
+        const struct leaf_remote *r = &d->remote;
+        for (size_t i = 0; slice_eq(r->account, system->name) && r->url_count > 0 && i < own->url_count; i++)
+            same |= slice_eq(own->urls[i].host, r->urls[0].host) && own->urls[i].port == r->urls[0].port;
+    }
+    return same;
+}
+
+/* The hub of the system account takes a cluster of its own domain for a part of its JetStream in any case. */
+void leaf_mqtt_meet_hub(struct leaf *f, slice domain)
+{
+    const struct leaf_nodes *n = leaf_nodes_of(f);
+    f->is_apart = n->options.may_extend_hub && leads_to_system_hub(f) ? domain.len > 0 : is_known_apart(n);
+}
+
+void leaf_mqtt_meet_system_hub(struct leaf *f, slice domain)
+{
+    struct leaf_nodes *n = leaf_nodes_of(f);
+    n->has_met_other_domain |= !slice_eq(domain, n->options.info.domain);
+    if (!n->options.mqtt_cluster_site || !is_known_apart(n))
+        return;
+    for (const struct leaf_dial *d = n->dials; d != NULL; d = d->next) {
+        struct leaf *other = d->leaf;
+        if (other != NULL && other->received_info && other->peer_is_midge && other->link.peer.spoke &&
+            !other->is_apart && !leads_to_system_hub(other))
+            link_close(&other->link, "Client Closed");
+    }
 }
 
 void leaf_mqtt_get_own_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])

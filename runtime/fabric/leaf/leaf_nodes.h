@@ -105,7 +105,7 @@ struct leaf_options {
     bool serves_mqtt;       /* This server has an MQTT listener. */
     slice mqtt_domain;      /* The js_domain of the mqtt block, or empty. */
     bool mqtt_cluster_site; /* This server's cluster is such a site for the hubs that it dials. */
-    bool may_extend_hub;    /* It is then none for a hub without a domain, whose JetStream it may share. */
+    bool may_extend_hub;    /* It is then none until it is known not to share the JetStream of a hub. */
     /* The accounts in default_js_domain. They use another server's streams, so this is no site for them. */
     const slice *redirected_accounts;
     const slice *redirected_domains; /* The domain of each, which may be empty. */
@@ -113,6 +113,8 @@ struct leaf_options {
     /* [any loop] Called when the system account has connected to a hub. Returns whether this server
      * extends the hub's JetStream. If NULL, `same_domain` decides. */
     bool (*joins)(void *ctx, bool same_domain);
+    /* [any loop] Returns whether this server is known not to extend that hub. It may be NULL. */
+    bool (*is_apart)(void *ctx);
     void *joins_ctx;
     /* [first loop] Reports that the hub of a remote with `migrate` is unreachable or, with `there`,
      * reachable again. The same state may be reported more than once. NULL if there is no JetStream. */

@@ -108,10 +108,10 @@ struct leaf {
     bool is_mqtt_guest;         /* The peer has named this domain as that of its MQTT sessions. */
     atomic_bool peer_follows;   /* The peer has shown on this connection that it can follow such a queue. */
     bool peer_is_midge;         /* The `go` field of the peer's INFO identifies it as midge. */
-    bool hub_has_domain;        /* The first INFO of the dialled server has named a domain. */
-    bool headers;               /* the peer supports headers */
-    bool isolated;              /* The peer receives no interest of other leaf nodes. */
-    atomic_bool hides_api;      /* neither this server nor the account has JetStream */
+    bool is_apart;         /* At the dialled server's first INFO, this cluster was known to extend no hub. */
+    bool headers;          /* the peer supports headers */
+    bool isolated;         /* The peer receives no interest of other leaf nodes. */
+    atomic_bool hides_api; /* neither this server nor the account has JetStream */
     bool warned_of_replies;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
@@ -218,6 +218,7 @@ struct leaf_nodes {
     struct leaf_dial *dials;          /* Only the first loop uses this list. */
     struct websocket_loop *websocket; /* for remotes dialled over WebSocket; first loop */
     bool stopped;                     /* Only the first loop uses this flag. */
+    bool has_met_other_domain;        /* The hub of the system account has another domain; first loop. */
     bool took_remotes;                /* the TLS contexts of options.remotes have been handed on */
     pthread_mutex_t alias_lock;
     struct leaf_alias *aliases; /* under the lock */
@@ -394,6 +395,12 @@ void leaf_mqtt_warn_of_loss(struct leaf *f);
  * which has its sessions. The second function takes them from the peer's line. */
 void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out);
 void leaf_mqtt_take_site(struct leaf *f, slice json);
+/* [first loop] Decides, for the connection's lifetime, whether this cluster can be a site for the dialled
+ * hub, which has this domain. */
+void leaf_mqtt_meet_hub(struct leaf *f, slice domain);
+/* [first loop] Call it when the system account has logged in at its hub. Closes the connections that have
+ * begun too early to name this cluster as a site, so that they are dialled again. */
+void leaf_mqtt_meet_system_hub(struct leaf *f, slice domain);
 /* Provides a stored copy for the peer's live message, which a mapping has taken to another subject than its
  * own stored copy. Returns whether there will be one. */
 bool leaf_mqtt_copy_mapped(const struct leaf *f, struct delivery *d, const struct origin *from,

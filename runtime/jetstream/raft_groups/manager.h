@@ -288,6 +288,8 @@ void js_cluster_linked(struct js_cluster *, slice server_name, bool there);
 /* [any] Reports a connection to a hub. Returns true if this server joins the hub's meta group. A server
  * that has once been independent stays so, because it has assignments of its own. */
 bool js_cluster_joins(struct js_cluster *, bool same_domain);
+/* [any] Returns true if the hub's servers lead the meta group, or if the hub has not been reached yet. */
+bool js_hub_leads(const struct js_cluster *);
 /* [each loop] Transfers the leadership of the loop's groups. Call it before a shutdown, while connections
  * still work. */
 void js_cluster_leave(struct js_cluster *, unsigned loop);

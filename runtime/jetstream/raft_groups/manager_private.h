@@ -268,8 +268,6 @@ void js_hub_open(struct js_cluster *);
 /* [API loop] Saves what is known of the hub, if that has changed. It is called before each message of the
  * meta group is handled. */
 void js_hub_save(struct js_cluster *);
-/* [any] Returns true if the hub's servers lead the meta group, or if the hub has not been reached yet. */
-bool js_hub_leads(const struct js_cluster *);
 
 /* ---- cluster_id.c: keeps out the stores of other installations; all on the API loop ---- */
 

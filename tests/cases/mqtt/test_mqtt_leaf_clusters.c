@@ -452,6 +452,35 @@ static void a_cluster_with_a_remote_for_the_system_account_has_forwarding_queues
     }
 }
 
+/* The system account dials a second hub, which comes last, and is down when the member restarts. The first
+ * hub has a domain in half of the rounds. */
+static void a_cluster_with_a_second_hub_for_the_system_account_has_forwarding_queues(void)
+{
+    for (unsigned kind = 0; kind < 4; kind++) {
+        add_cluster(
+            "c", NO_DOMAIN ACCOUNTS, 1,
+            "leafnodes { remotes: [" REMOTE("a", "A") "{url: \"nats://s:p@10.0.0.5:7422\", account: S}] }\n");
+        add_server("", "%s" ACCOUNTS AS_HUB, kind < 2 ? JETSTREAM : NO_DOMAIN);
+        run(5);
+        add_server("", STORE("domain: ops") ACCOUNTS "leafnodes { listen: \"10.0.0.5:7422\" }\n");
+        subscribe_on_both_sides();
+        publish_in_an_outage(kind % 2 * OTHER, 0, OTHER);
+        CU_ASSERT(both_sides_get("12"));
+        if (kind < 2) /* Without a domain, the hub misses the retained values of an outage (MQTT-12). */
+            CU_ASSERT(a_new_subscriber_gets(1, 'f', "2") && a_new_subscriber_gets(OTHER, 'f', "2"));
+        sim_server_end(servers[4], SIM_END_KILL);
+        sim_server_end(servers[0], SIM_END_KILL);
+        run(10);
+        send_from(kind % 2 == 0 ? OTHER : 1, 1, '3');
+        sim_server_again(servers[0], configs[0]);
+        run(20);
+        send_from(1, 1, '4');
+        send_from(OTHER, 1, '5');
+        CU_ASSERT(both_sides_get("345"));
+        end();
+    }
+}
+
 /* The leaf nodes create the hub's streams, so their session records name no domain. In the second round they
  * are single servers that have JetStream for other accounts. */
 static void leaf_nodes_without_a_domain_can_map_the_api_to_their_hub(void)
@@ -488,6 +517,7 @@ static void a_member_without_jetstream_can_have_the_only_remote(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_super_cluster_without_a_domain_has_forwarding_queues),
     UNIT_TEST(a_cluster_with_a_remote_for_the_system_account_has_forwarding_queues),
+    UNIT_TEST(a_cluster_with_a_second_hub_for_the_system_account_has_forwarding_queues),
     UNIT_TEST(a_cluster_that_accepts_leaf_nodes_gets_the_retained_values_of_an_outage_once),
     UNIT_TEST(a_leaf_cluster_forwards_whichever_member_leads),
     UNIT_TEST(a_hub_cluster_forwards_whichever_member_leads),
