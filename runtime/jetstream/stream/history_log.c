@@ -79,6 +79,8 @@ static bool write_checkpoint(struct stream *s, bool with_ids)
     buf_uv(&bytes, ids.len);
     buf_slice(&bytes, buf_view(&ids));
     facts_write_versions(&s->facts, &bytes);
+    s->history.has_noted_text |=
+        s->facts.index.count > (facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY) != NULL);
     bool ok =
         !ids.failed && !bytes.failed && store_notes_start(s->history.store, buf_view(&bytes), !with_ids);
     buf_free(&ids);
@@ -207,6 +209,7 @@ bool history_log_id(struct incoming *d, slice id)
  * has ended. */
 bool history_log_fact(struct stream *s, const struct fact *f)
 {
+    s->history.has_noted_text |= f->kind != FACT_RUNS;
     if (!s->ready && f->as_of > 0)
         history_log_invalidate(s);
     if (!is_open(s))
@@ -268,6 +271,12 @@ void history_log_turn(struct stream *s)
         store_notes_flush(s->history.store);
 }
 
+/* Returns true if the notes show nothing of a message, as in a stream whose messages have no headers. */
+static bool has_only_runs(const struct stream *s)
+{
+    return status_of(s).state == NOTES_OPEN && !s->history.has_noted_text && s->ids.count == 0;
+}
+
 bool history_log_rewrite(struct stream *s)
 {
     if (s->history.store == NULL || status_of(s).state == NOTES_NONE)
@@ -277,6 +286,8 @@ bool history_log_rewrite(struct stream *s)
         history_log_retire(s);
         return true;
     }
+    if (has_only_runs(s))
+        return true;
     if (s->policy.suspended || !may_write_without_message(s) || !store_has_room(s->history.store, 1) ||
         !write_checkpoint(s, true))
         return false;
@@ -343,6 +354,7 @@ static enum store_rc load_note(struct loading *l, struct byte_reader *r, uint64_
     if (r->p[0] > NOTE_NEXT_ID) {
         const struct fact f = fact_read(r);
         *seq = f.as_of;
+        s->history.has_noted_text |= f.kind != FACT_RUNS;
         return r->bad || f.as_of > l->last || facts_set(&s->facts, &f) ? STORE_OK : STORE_NO_MEMORY;
     }
     switch (take_u8(r)) {
@@ -449,6 +461,7 @@ static bool recover_last_id_note(struct stream *s, const struct store_msg *m)
         return true;
     buf_u8(begin_note(s), NOTE_FOUND);
     fact_write(&s->history.note, &f);
+    s->history.has_noted_text = true;
     return facts_set(&s->facts, &f) && end_recovered_note(s, m->seq);
 }
 

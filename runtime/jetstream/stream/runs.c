@@ -80,6 +80,12 @@ static uint32_t id_of_group(const struct stream *s)
     return (uint32_t)(s->view.epochs.group / 2);
 }
 
+/* Names the run in which a stream without replicas was created. It stands for all that precedes a record. */
+static uint32_t id_of_first_run(const struct stream *s)
+{
+    return (uint32_t)hash_fold((uint64_t)s->options.created, FACT_RUNS);
+}
+
 /* Returns the recorded runs, and the epochs that have begun since. Without a record, a replicated stream's
  * list begins with its group, unless the epoch that ended that run may have been replaced. */
 static slice past_runs(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
@@ -91,6 +97,8 @@ static slice past_runs(const struct stream *s, const struct fact *f, char text[R
     slice runs = slice_make(memcpy(text, slice_ptr(recorded), recorded.len), recorded.len);
     if (f == NULL && is_replicated(s) && count < EPOCHS_KEPT)
         runs = with_run(runs, id_of_group(s), 0, text);
+    else if (f == NULL && count == 0)
+        runs = with_run(runs, id_of_first_run(s), 0, text);
     for (size_t i = 0; i < count; i++) {
         if (epochs[i].start >= last_start(runs))
             runs = with_run(runs, epochs[i].id, epochs[i].start, text);
@@ -101,8 +109,14 @@ static slice past_runs(const struct stream *s, const struct fact *f, char text[R
 /* Returns the runs of a stream without replicas. The present one begins now, unless it is among them. */
 static slice with_present_run(const struct stream *s, const struct fact *f, char text[RUNS_TEXT_MAX])
 {
-    return with_run(past_runs(s, f, text), (uint32_t)hash_fold(s->facts.index.seed, FACT_RUNS),
-                    stream_last(s), text);
+    const uint32_t id =
+        s->history.is_first_run ? id_of_first_run(s) : (uint32_t)hash_fold(s->facts.index.seed, FACT_RUNS);
+    return with_run(past_runs(s, f, text), id, stream_last(s), text);
+}
+
+void stream_runs_declare_first(struct stream *s)
+{
+    s->history.is_first_run = true;
 }
 
 /* Returns the runs, and begins their record if there is none. Returns an empty slice if that is not possible
@@ -185,10 +199,7 @@ void runs_keep_epochs(struct stream *s)
 
 bool runs_note_is_due(struct stream *s)
 {
-    if (s->history.has_noted_run || is_replicated(s))
-        return false;
-    s->history.has_noted_run = facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY) == NULL;
-    return !s->history.has_noted_run;
+    return !s->history.has_noted_run && !s->history.is_first_run && !is_replicated(s);
 }
 
 bool runs_note(struct incoming *d)

@@ -1,16 +1,16 @@
 /* runs.h: lets a source see, without a clock, where a rolled-back origin's history has branched.
  *
- * A *run* of a stream lasts from its opening to its close, and has a random ID. Once a source or a backup has
- * read it, a stream without replicas records each run with the first message of that run. The record is the
- * text "ID SEQUENCE ID SEQUENCE ...", with the stream's last sequence before each run. It keeps the newest
- * runs that fit into RUNS_TEXT_MAX bytes. The runs of a replicated stream begin with its epochs
+ * A *run* of a stream lasts from its opening to its close, and has a random ID. A
+ * stream without replicas records each run with the first message of that run, in the same commit. The record
+ * is the text "ID SEQUENCE ID SEQUENCE ...", with the stream's last sequence before each run. It keeps the
+ * newest runs that fit into RUNS_TEXT_MAX bytes. The runs of a replicated stream begin with its epochs
  * (consumer/epochs.h). The record takes those over, so that it outlasts a restore and a change of the number
  * of replicas.
  *
  * A machine that is rolled back with its memory stays in its run. A source that notices this gives the stream
  * a random *mark*, by which it later recognizes the backups of the new history. The stream keeps the last 32.
  *
- * Owner thread: the stream's. The stream must be open. */
+ * Owner thread: the stream's. The stream must be open, unless a comment says otherwise. */
 #ifndef JETSTREAM_STREAM_RUNS_H
 #define JETSTREAM_STREAM_RUNS_H
 
@@ -21,6 +21,9 @@
 
 struct incoming;
 
+/* Declares that no other run with this creation time has been or will be the stream's first one, which then
+ * needs no record. Call it before the stream is opened, on a new and empty store. */
+void stream_runs_declare_first(struct stream *);
 /* Writes the member midge_runs for a source's consumer or a backup, and begins the record if there is none.
  * Writes nothing if the stream cannot record now. */
 void stream_runs_write(struct stream *, struct codec_json_writer *);

@@ -95,7 +95,10 @@ struct history_state {
     uint64_t erased_first, erased_last, erased_mark;
     bool has_snapshot_ids;
     bool gained_sources; /* see stream_gained_sources */
+    bool is_first_run;   /* see stream_runs_declare_first */
     bool has_noted_run;  /* The next message need not record the run (runs.h). */
+    bool has_noted_text; /* The notes have had a fact other than the runs, which may show an ID or a subject.
+                          */
     struct byte_buf note;
 };
 

@@ -229,6 +229,39 @@ static void copy_origin(bool back)
     rig_run(&w.rig, 15 * RIG_SECOND);
 }
 
+/* The source is held back until the origin has been restarted on the image, with `restarts` further runs. */
+static void check_image_from_before_the_first_source(unsigned seed, unsigned restarts)
+{
+    begin(seed);
+    configure("CREATE", "S", "\"subjects\":[\"s.>\"]");
+    publish_one();
+    if (restarts == 1) /* The image is then not from the stream's first run. */
+        restart();
+    publish_one();
+    copy_origin(false);
+    publish_one();
+    configure("CREATE", "G", SOURCE);
+    publish_one();
+    expect("G", w.copied = w.origin);
+    configure("UPDATE", "G", SOURCE ",\"max_msg_size\":1");
+    copy_origin(true);
+    w.origin = 3;
+    for (unsigned n = 0; n < restarts; n++) {
+        publish();
+        restart();
+    }
+    publish_one();
+    configure("UPDATE", "G", SOURCE);
+    expect("G", w.copied |= w.origin);
+    end();
+}
+
+static void an_image_from_before_the_first_source_is_not_copied_again(void)
+{
+    for (unsigned n = 0; n < 6; n++)
+        check_image_from_before_the_first_source(n % 2 == 0 ? 1 : 3, n / 2);
+}
+
 /* The first backup has a message of the lost history that was never copied, under a sequence that is reused.
  */
 static void check_backup_from_after_a_rollback(unsigned seed)
@@ -457,6 +490,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_source_copies_each_message_once),
     UNIT_TEST(an_older_stream_brings_its_backlog_back),
     UNIT_TEST(a_backup_from_many_origins_ago_is_not_copied_again),
+    UNIT_TEST(an_image_from_before_the_first_source_is_not_copied_again),
     UNIT_TEST(a_backup_from_after_a_rollback_is_not_copied_again),
     UNIT_TEST(a_backup_of_a_lost_history_brings_its_backlog_back),
     UNIT_TEST(a_backup_from_after_a_rollback_with_memory_is_not_copied_again),

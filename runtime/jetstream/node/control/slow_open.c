@@ -1,3 +1,5 @@
+#include "jetstream/config/tier_settings.h"
+#include "jetstream/stream/runs.h"
 #include "jetstream/node/control/control.h"
 #include "base/must.h"
 #include "jetstream/node/hosted/hosted_log.h"
@@ -141,6 +143,9 @@ bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config
     struct js_store_opening *f = prepare(h, c, created);
     if (f == NULL)
         return false;
+    /* A cluster, or a recovery from the tier, can create a stream again with the same creation time. */
+    if (!takes_long && s->node->clustered == NULL && !stream_wants_tier(c))
+        stream_runs_declare_first(h->engine);
     f->fn = fn;
     f->ctx = ctx;
     hosted_stream_pause(h);
