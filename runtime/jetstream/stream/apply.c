@@ -258,6 +258,8 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
     uint64_t last = 0;
     bool copied = republish_to(s, d->subject, now, &copy_to) && dead_copy_addressee(d->hdr).len == 0 &&
                   (stream_last_of(s, d->subject, &last) == STORE_OK || s->tier != NULL);
+    if (copied && !is_replicated(s))
+        mqtt_copies_prepare(d);
     enum store_rc rc = history_begin(d) ? store_append(s->store, &a, d->ts, seq) : STORE_NO_MEMORY;
     if (rc != STORE_OK) {
         history_abort(d);
@@ -284,7 +286,8 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
         const struct store_msg m = {*seq, d->ts, d->subject, d->hdr, d->data};
         if (mqtt_republish_awaited(d, copy_to, &m, last))
             return STREAM_APPLIED;
-        republish(s, copy_to, &m, last, is_revocable ? REPLY_MARK_OPEN : reply_mark(s));
+        if (!mqtt_copies_republish(d, copy_to, &m, last))
+            republish(s, copy_to, &m, last, is_revocable ? REPLY_MARK_OPEN : reply_mark(s));
     }
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;

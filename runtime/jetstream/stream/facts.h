@@ -35,7 +35,8 @@ enum fact_kind {
     FACT_EPOCH = 'E',
     /* Named by sequence: the log index of an erase that a member may have missed (stream_group_erases.c). */
     FACT_ERASED = 'X',
-    FACT_LEASED = 'L', /* The leader postpones removals for a backup (stream_lease_take). */
+    FACT_LEASED = 'L',   /* The leader postpones removals for a backup (stream_lease_take). */
+    FACT_UNCOPIED = 'Q', /* The first message whose copy $MQTT_msgs may lack (mqtt_copies.h). */
     /* Named by a durable consumer with mem_storage: whether a restart has ended it, and its filters. */
     FACT_VOLATILE = 'v',
     FACT_LAST_ID = 'l',    /* the ID of the message `as_of` */

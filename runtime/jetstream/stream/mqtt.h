@@ -55,6 +55,20 @@ void mqtt_count_refusal(struct stream *, slice reply, enum js_error);
  * place. The live message comes first, and has that reply subject only to tell the sink of the copy. Without
  * a reply the publisher repeats its message, so a duplicate yields the copy again, with the same ID. */
 
+static inline bool mqtt_has_qos(slice hdr)
+{
+    return slice_starts(hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:1\r\n")) ||
+           slice_starts(hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:2\r\n"));
+}
+/* Returns the number that names the stream in the IDs of its copies. */
+static inline uint64_t mqtt_copy_origin(const struct stream *s)
+{
+    return hash_bytes(s->config.name, (uint64_t)s->options.created);
+}
+/* Returns whether an MQTT publisher waits for this stream's PubAck of the message. */
+bool mqtt_has_waiting_publisher(const struct incoming *);
+/* Gives the sink the copy of `m`, which must have a QoS and is republished to `to`. */
+void mqtt_send_copy(struct stream *, slice to, slice reply, const struct store_msg *m);
 /* Republishes the new message `m` to `to` in that way. Returns false, and does nothing, if no MQTT publisher
  * waits for it. */
 bool mqtt_republish_awaited(const struct incoming *, slice to, const struct store_msg *m, uint64_t last);

@@ -11,21 +11,19 @@ void mqtt_count_refusal(struct stream *s, slice reply, enum js_error error)
 }
 
 /* The reply to a write on one of MQTT's own subjects must come from the publisher's own domain. */
-static bool has_waiting_publisher(const struct incoming *d)
+bool mqtt_has_waiting_publisher(const struct incoming *d)
 {
     const struct stream_entry *e = d->entry;
-    return (slice_starts(d->hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:1\r\n")) ||
-            slice_starts(d->hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:2\r\n"))) &&
+    return mqtt_has_qos(d->hdr) &&
            slice_starts(reply_prefix_strip(e->message.reply), SLICE_LIT("$MQTT.JSA.")) && e->batch.len == 0 &&
            !e->more && !e->trace_only && !d->s->config.no_ack &&
            !slice_starts(e->message.subject, SLICE_LIT("$MQTT."));
 }
 
-/* The copy has an ID if the message has, because only then can it come again. That takes the place of the
- * message's own, which another stream may see too. */
-static void send_awaited_copy(const struct incoming *d, slice to, uint64_t seq)
+/* The copy has an ID only if it can come again: if the message has one, or mqtt_copies.h covers it. That
+ * takes the place of the message's own, which another stream may see too. */
+void mqtt_send_copy(struct stream *s, slice to, slice reply, const struct store_msg *m)
 {
-    struct stream *s = d->s;
     struct codec_out *out = &s->copy_hdr;
     const size_t head = sizeof "NATS/1.0\r\nNmqtt-Pub:1\r\n" - 1;
     uint8_t digits[20];
@@ -33,9 +31,9 @@ static void send_awaited_copy(const struct incoming *d, slice to, uint64_t seq)
     codec_out_put(out, SLICE_LIT("$MQTT.msgs."));
     codec_out_put(out, to);
     const size_t subject = out->len;
-    codec_out_put(out, slice_first(d->hdr, head));
-    bool has_id = false;
-    slice rest = slice_from(d->hdr, head);
+    codec_out_put(out, slice_first(m->hdr, head));
+    bool has_id = s->mqtt_copies.from != 0;
+    slice rest = slice_from(m->hdr, head);
     for (const uint8_t *end; rest.len > 2 && (end = memchr(rest.ptr, '\n', rest.len)) != NULL;) {
         const slice line = slice_first(rest, (size_t)(end - rest.ptr) + 1);
         const bool is_id = slice_starts(line, SLICE_LIT("Nats-Msg-Id:"));
@@ -46,38 +44,39 @@ static void send_awaited_copy(const struct incoming *d, slice to, uint64_t seq)
     }
     if (has_id) {
         codec_out_put(out, SLICE_LIT("Nats-Msg-Id:copy-"));
-        codec_out_put(out, sink_digits(digits, hash_bytes(s->config.name, (uint64_t)s->options.created)));
+        codec_out_put(out, sink_digits(digits, mqtt_copy_origin(s)));
         codec_out_byte(out, '-');
-        codec_out_put(out, sink_digits(digits, seq));
+        codec_out_put(out, sink_digits(digits, m->seq));
         codec_out_put(out, SLICE_LIT("\r\n"));
     }
     codec_headers_end(out);
-    if (!codec_out_ok(out)) /* The publisher gets no reply, and repeats its message. */
+    if (!codec_out_ok(out)) /* Without a reply, the message or its copy is repeated. */
         return;
     reply_republish(
         s,
         &(struct stream_message){.subject = slice_first(codec_out_slice(out), subject),
-                                 .reply = d->entry->message.reply,
+                                 .reply = reply,
                                  .hdr = slice_from(codec_out_slice(out), subject),
-                                 .data = s->config.republish.headers_only ? SLICE_EMPTY : d->data},
+                                 .data = s->config.republish.headers_only ? SLICE_EMPTY : m->data},
         reply_mark(s));
 }
 
 bool mqtt_republish_awaited(const struct incoming *d, slice to, const struct store_msg *m, uint64_t last)
 {
-    if (!has_waiting_publisher(d) || to.ptr[0] == '$')
+    if (!mqtt_has_waiting_publisher(d) || to.ptr[0] == '$')
         return false;
     republish_live(d->s, to, d->entry->message.reply, m, last, reply_mark(d->s));
-    send_awaited_copy(d, to, m->seq);
+    mqtt_send_copy(d->s, to, d->entry->message.reply, m);
     return true;
 }
 
 bool mqtt_republish_repeat(const struct incoming *d, uint64_t seq)
 {
     slice to;
-    if (d->s->mappings.republish == NULL || !has_waiting_publisher(d) || policy_skips(d) ||
+    if (d->s->mappings.republish == NULL || !mqtt_has_waiting_publisher(d) || policy_skips(d) ||
         !republish_to(d->s, d->subject, d->now, &to) || to.ptr[0] == '$')
         return false;
-    send_awaited_copy(d, to, seq);
+    mqtt_send_copy(d->s, to, d->entry->message.reply,
+                   &(struct store_msg){.seq = seq, .hdr = d->hdr, .data = d->data});
     return true;
 }

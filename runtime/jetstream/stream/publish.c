@@ -66,6 +66,7 @@ bool propose_message(const struct incoming *d, const struct stream_entry *e)
                                        .hdr = d->hdr,
                                        .data = d->data};
     struct stream_entry timed = *e;
+    mqtt_copies_prepare(d);
     timed.ts = e->ts == STORE_TIME_NONE ? d->ts : e->ts;
     timed.decision = (struct stream_decision){.made = s->options.log.decides,
                                               .no_interest = policy_skips(d),

@@ -312,6 +312,7 @@ void stream_free(struct stream *s)
     mappings_free(&s->mappings);
     registry_free(&s->consumer_registry);
     awaited_copies_free(&s->awaited_copies);
+    mqtt_copies_free(&s->mqtt_copies);
     msg_ids_free(&s->ids);
     reply_queue_free(&s->waiting);
     reply_queue_free(&s->owed);
@@ -644,6 +645,7 @@ void stream_turn(struct stream *s, int64_t now)
     int64_t future_at = expire_future_stamps(s, now);
     int64_t tier_at = s->tier != NULL ? tiering_turn(s, now) : STORE_TIME_NONE;
     uint64_t tier_saw = s->tier != NULL ? stream_visible(s) : 0;
+    const int64_t copies_at = mqtt_copies_turn(s, now);
     history_turn(s);
     if (!may_defer_commit(s))
         store_commit(s->store); /* on_progress reports a failure. */
@@ -654,7 +656,7 @@ void stream_turn(struct stream *s, int64_t now)
     maintain(s, now);
     s->in_turn = false;
     int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
-    due = sooner(due, future_at);
+    due = sooner(due, sooner(future_at, copies_at));
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */
         stream_wake(s, more ? STREAM_NOW : s->ready ? sooner(due, tier_at) : now + NS_PER_S);
 }

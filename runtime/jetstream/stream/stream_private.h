@@ -16,6 +16,7 @@
 #include "jetstream/stream/inflight.h"
 #include "jetstream/stream/jobs.h"
 #include "jetstream/stream/consumer_registry.h"
+#include "jetstream/stream/mqtt_copies.h"
 #include "jetstream/stream/msg_ids.h"
 #include "jetstream/stream/policy.h"
 #include "base/hash.h"
@@ -153,6 +154,7 @@ struct stream {
 
     struct consumer_registry consumer_registry;
     struct awaited_copies awaited_copies;
+    struct mqtt_copies mqtt_copies;
     struct reply_queue waiting;
     struct reply_queue owed;     /* see owed.h */
     struct inflight inflight;    /* proposed and not yet applied */

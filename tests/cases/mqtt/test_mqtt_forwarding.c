@@ -358,6 +358,86 @@ static void a_republished_copy_survives_its_server(void)
     }
 }
 
+/* R copies from O, so no MQTT publisher waits for it. */
+static void create_republishing_source(unsigned replicas)
+{
+    char body[160];
+    snprintf(body, sizeof body, "{\"name\":\"O\",\"subjects\":[\"in\"],\"num_replicas\":%u}", replicas);
+    NEED(api_says("$JS.API.STREAM.CREATE.O", body, "\"created\""));
+    snprintf(body, sizeof body,
+             "{\"name\":\"R\",\"sources\":[{\"name\":\"O\"}],\"num_replicas\":%u,"
+             "\"republish\":{\"src\":\"in\",\"dest\":\"t\"}}",
+             replicas);
+    NEED(api_says("$JS.API.STREAM.CREATE.R", body, "\"created\""));
+}
+
+/* The leader of R crashes while $MQTT_msgs has not got its copies, or has not confirmed them. */
+static void the_copy_of_a_sourced_message_survives_its_server(void)
+{
+    for (unsigned kind = 0; kind < 3; kind++) {
+        grow_to(3);
+        if (kind == 2)
+            remove_mqtt_block();
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        create_republishing_source(3);
+        struct sim_client *c = log_in(0, 'p', false);
+        run(10);
+        move_leader("O", 0);
+        move_leader("R", 2);
+        move_leader("$MQTT_sess", 0);
+        move_leader("$MQTT_msgs", 1);
+        run(10);
+        publish(c, TO("in", 1), '1', 1);
+        run(2);
+        sim_cut(sim_server_host(servers[kind == 1 ? 1 : 2]), sim_server_host(servers[kind == 1 ? 2 : 1]),
+                true);
+        publish(c, TO("in", 1), '2', 1);
+        publish(c, TO("in", 1), '3', 1);
+        NEED(api_says("$JS.API.STREAM.INFO.R", "", "\"messages\":3,"));
+        sim_server_end(servers[2], SIM_END_KILL);
+        run(20);
+        CU_ASSERT(receives(log_in(0, 's', true), "123"));
+        end();
+    }
+}
+
+static void limit_messages(int most)
+{
+    char body[160];
+    snprintf(body, sizeof body,
+             "{\"name\":\"$MQTT_msgs\",\"subjects\":[\"$MQTT.msgs.>\"],\"retention\":\"interest\","
+             "\"discard\":\"new\",\"max_msgs\":%d}",
+             most);
+    NEED(api_says("$JS.API.STREAM.UPDATE.$MQTT_msgs", body, "\"created\""));
+}
+
+/* $MQTT_msgs is full until the server has crashed, or until the relay has given up. A later crash, beyond the
+ * duplicate window, repeats nothing. */
+static void a_single_server_keeps_the_copies_of_sourced_messages(void)
+{
+    enum { MANY = 300 };
+    for (unsigned crashes = 0; crashes < 2; crashes++) {
+        add_server("", JETSTREAM);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        create_republishing_source(1);
+        struct sim_client *nats = sim_client_new(servers[0], true);
+        limit_messages(1);
+        for (unsigned n = 0; n < MANY; n++)
+            sim_client_send(nats, "HPUB in 25 26\r\nNATS/1.0\r\nNmqtt-Pub:1\r\n\r\nm\r\n");
+        run(crashes ? 1 : 300);
+        if (crashes)
+            crash();
+        limit_messages(-1);
+        run(crashes ? 10 : 70);
+        CU_ASSERT(api_says(MESSAGES, "{\"subjects_filter\":\">\"}", "\"$MQTT.msgs.t\":300,"));
+        run(200);
+        crash();
+        run(70);
+        CU_ASSERT(api_says(MESSAGES, "{\"subjects_filter\":\">\"}", "\"$MQTT.msgs.t\":300,"));
+        end();
+    }
+}
+
 /* No MQTT publisher waits for this message. */
 static void a_single_server_retries_a_republished_copy(void)
 {
@@ -654,6 +734,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_mapping_keeps_the_qos_without_a_forwarding_queue),
     UNIT_TEST(a_leaf_cluster_makes_one_copy_of_a_mapped_message),
     UNIT_TEST(a_republished_copy_survives_its_server),
+    UNIT_TEST(the_copy_of_a_sourced_message_survives_its_server),
+    UNIT_TEST(a_single_server_keeps_the_copies_of_sourced_messages),
     UNIT_TEST(a_single_server_retries_a_republished_copy),
     UNIT_TEST(an_imported_request_waits_for_its_responder_and_gets_its_response),
     UNIT_TEST(a_forged_response_topic_gets_no_way_back),

@@ -251,6 +251,7 @@ static void begin_close(struct hosted_stream *h, bool destroy)
     hosted_source_close(h);
     js_unsubscribe(&h->box, h->account, h->subs.subjects, h->subs.count);
     js_unsubscribe(&h->box, h->account, h->subs.direct, 2);
+    js_unsubscribe(&h->box, h->account, &h->subs.copied, 1);
     (void)hosted_redrive_listen(h, false, HOSTED_TAG_REDRIVE); /* unsubscribing cannot fail */
     hosted_consumers_drop_prepared(h);
     if (destroy && hosted_stream_is_open(h) && h->dir != NULL && h->shard->node->clustered == NULL)

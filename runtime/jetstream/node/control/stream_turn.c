@@ -1,5 +1,6 @@
 /* The turns of a hosted stream, and the messages in its queue (control.h). */
 #include "delivery/msg_trace.h"
+#include "jetstream/stream/mqtt_copies.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -167,6 +168,8 @@ bool hosted_stream_serve(struct hosted_stream *h, const struct internal_msg *l)
     } else if (l->tag == HOSTED_TAG_QUEUES) {
         if (!stream_keeps_up(h->engine, m.data.len) || !hosted_queues_take(h, l, now))
             return false;
+    } else if (l->tag == HOSTED_TAG_COPIED) {
+        stream_confirm_mqtt_copy(h->engine, &m);
     } else if (l->tag == HOSTED_TAG_REDRIVE) {
         if (!hosted_redrive_take(h, &m, now))
             return false;
@@ -218,7 +221,7 @@ static enum handover_verdict hand_over_traced(struct handover *handover, const s
  * served here: it must not be stored, and a held clone would not show that. */
 static enum handover_verdict offer_to_handover(struct hosted_stream *h, const struct internal_msg *l)
 {
-    if (h->replica == NULL || l->tag == HOSTED_TAG_DIRECT ||
+    if (h->replica == NULL || l->tag == HOSTED_TAG_DIRECT || l->tag == HOSTED_TAG_COPIED ||
         !handover_is_active(&replica_member(h)->handover) ||
         (l->traced != NULL && msg_trace_part_only(l->traced)))
         return HANDOVER_SERVE;

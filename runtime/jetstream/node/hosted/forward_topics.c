@@ -5,6 +5,7 @@
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_edge.h"
 #include "interest/transform.h"
+#include "jetstream/stream/mqtt_copies.h"
 #include "jetstream/catalog/captures.h"
 #include "jetstream/mqtt_queues/wire.h"
 #include "jetstream/node/hosted/forward_private.h"
@@ -273,6 +274,12 @@ static bool domain_has_messages_stream(const struct hosted_stream *h)
 static void write_awaited(struct hosted_stream *h, struct stream_message m)
 {
     struct byte_buf reply = {0};
+    if (slice_starts(m.reply, SLICE_LIT(MQTT_COPIES_REPLY))) {
+        const uint8_t *dot = memrchr(m.reply.ptr, '.', m.reply.len);
+        /* Without the subscription the copy is repeated. */
+        (void)js_subscribe(&h->box, h->account, &h->subs.copied, HOSTED_TAG_COPIED, "%.*s.*",
+                           (int)(dot - m.reply.ptr), (const char *)m.reply.ptr);
+    }
     if (!domain_has_messages_stream(h)) {
         js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = m.reply});
         return;

@@ -164,6 +164,8 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     h->subs.subjects = subs;
     h->subs.count = count;
     atomic_store(&h->ingest.accepts, leads);
+    if (!leads)
+        js_unsubscribe(&h->box, h->account, &h->subs.copied, 1);
     ok = hosted_queues_listen(h, leads, HOSTED_TAG_QUEUES) && ok;
     ok = hosted_redrive_listen(h, leads, HOSTED_TAG_REDRIVE) && ok;
     if (c->allow_direct && !h->role.leaves_gets && (h->replica == NULL || hosted_stream_is_open(h)))

@@ -24,7 +24,13 @@
 #define HOSTED_LEADERLESS_NS (10 * NS_PER_SECOND)
 
 /* The tags of the messages in a stream's queue. */
-enum hosted_tag { HOSTED_TAG_PUBLISH, HOSTED_TAG_DIRECT, HOSTED_TAG_QUEUES, HOSTED_TAG_REDRIVE };
+enum hosted_tag {
+    HOSTED_TAG_PUBLISH,
+    HOSTED_TAG_DIRECT,
+    HOSTED_TAG_QUEUES,
+    HOSTED_TAG_REDRIVE,
+    HOSTED_TAG_COPIED
+};
 
 /* The Raft group name that a cluster assigns to an R1 stream or consumer, although no such group runs.
  * Monitoring shows it. It is empty on a standalone server. */
@@ -112,6 +118,7 @@ struct hosted_subs {
     struct sub *direct[2];
     struct sub *redrives; /* in the account `redrives_in`, or NULL */
     struct account *redrives_in;
+    struct sub *copied; /* for the replies to its MQTT copies (stream/mqtt_copies.h), from the first one on */
 };
 
 /* quota.c */
