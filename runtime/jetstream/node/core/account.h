@@ -8,6 +8,7 @@
 #define JETSTREAM_NODE_ACCOUNT_H
 
 #include "base/names.h"
+#include "base/table.h"
 #include "delivery/internal_sub.h"
 #include "jetstream/catalog/usage_report.h"
 
@@ -42,6 +43,7 @@ struct js_account {
     struct js_task *purge;
     struct js_loader *loader;
     struct js_unrecovered *unrecovered; /* streams on disk that are not open; load.c */
+    struct table unrecovered_by_name;
 
     struct account_usage usage;
     /* The time at which quota.c last logged a refusal by the account's limits. */

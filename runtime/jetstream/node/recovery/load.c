@@ -1,5 +1,6 @@
 #include "base/must.h"
 #include "base/sync_exemption.h"
+#include "base/list.h"
 #include "base/log_fields.h"
 #include "jetstream/catalog/restored_consumer.h"
 #include "jetstream/directory/account_dirs.h"
@@ -38,7 +39,8 @@ struct js_loader {
 };
 
 struct js_unrecovered {
-    struct js_unrecovered *next;
+    struct table_item item; /* Must be the first member. */
+    struct js_unrecovered *next, **link;
     bool opening; /* The stream's loop has not reported yet whether the stream could be opened. */
     bool missing; /* The stream has no directory, although nobody has deleted it. */
     char name[];
@@ -61,19 +63,17 @@ static struct js_unrecovered *mark_unrecovered(struct js_account *a, const char 
 {
     size_t len = strlen(name) + 1;
     struct js_unrecovered *l = must_malloc(sizeof *l + len);
-    *l = (struct js_unrecovered){.next = a->unrecovered};
+    *l = (struct js_unrecovered){};
     memcpy(l->name, name, len);
-    a->unrecovered = l;
+    DLIST_PUSH(&a->unrecovered, l, next, link);
+    table_put(&a->unrecovered_by_name, &l->item, slice_str(l->name));
     catalog_count_unrecovered(a->node->meta, true);
     return l;
 }
 
 static struct js_unrecovered *find_unrecovered(const struct js_account *a, slice stream)
 {
-    struct js_unrecovered *l = a->unrecovered;
-    while (l != NULL && !slice_eq_str(stream, l->name))
-        l = l->next;
-    return l;
+    return table_get(&a->unrecovered_by_name, stream);
 }
 
 static void set_opening(const struct js_account *a, slice stream, bool opening)
@@ -95,13 +95,9 @@ size_t js_load_failed_streams(const struct js_account *a, struct js_failed_strea
 
 void js_load_mark_recovered(struct js_account *a, slice name)
 {
-    for (struct js_unrecovered **at = &a->unrecovered; *at != NULL;) {
-        struct js_unrecovered *l = *at;
-        if (name.len > 0 && !slice_eq_str(name, l->name)) {
-            at = &l->next;
-            continue;
-        }
-        *at = l->next;
+    for (struct js_unrecovered *l; (l = name.len > 0 ? find_unrecovered(a, name) : a->unrecovered) != NULL;) {
+        DLIST_UNLINK(l, next, link);
+        table_drop(&a->unrecovered_by_name, &l->item);
         catalog_count_unrecovered(a->node->meta, false);
         free(l);
     }
