@@ -11,8 +11,10 @@
 #include <sodium.h>
 #include <stdio.h>
 
-#define INDEX_LONG  (512u << 10)
-#define SUMMARY_MIN (64u << 10) /* A smaller block is read as quickly as a summary. */
+/* A stop leaves so much reserved space to the next run, because returning it costs more than index.db. */
+#define RESERVE_KEPT (16u << 10)
+#define INDEX_LONG   (512u << 10)
+#define SUMMARY_MIN  (64u << 10) /* A smaller block is read as quickly as a summary. */
 
 static void fs_state(struct store *s, struct store_state *st)
 {
@@ -475,7 +477,8 @@ static enum store_rc fs_close(struct store *s, int64_t now)
     notes_sync_later(fs);
     /* This returns the reserved space. It changes the block's mtime, which must not be after index.db's. */
     struct block *b = last_block(fs);
-    if (rc == STORE_OK && b->file != NULL && b->reserved > b->raw)
+    const uint64_t kept = fs_shares_stop(fs) ? RESERVE_KEPT : 0;
+    if (rc == STORE_OK && b->file != NULL && b->reserved > b->raw + kept)
         storage_file_truncate(b->file, b->raw);
     if (rc == STORE_OK)
         rc = fs_write_index(fs);
