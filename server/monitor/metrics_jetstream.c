@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define ROW_BYTES    5120 /* The samples of a stream or consumer with short names fit into so many bytes. */
 
 struct writer {
     const struct metrics *m;
@@ -533,6 +534,8 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
                           z == NULL);
     if (z == NULL)
         return;
+    /* A page of megabytes would otherwise be copied into fresh memory at each doubling. */
+    text_reserve(m->text, ROW_BYTES * (w.rows.count + at_most(z->consumers, METRICS_ROWS)));
     put_server(&w);
     put_accounts(&w);
     put_streams(&w);

@@ -31,6 +31,12 @@ void text_init(struct text *t)
     *t = (struct text){.out = {.grow = grow}};
 }
 
+void text_reserve(struct text *t, size_t more)
+{
+    if (codec_out_ok(&t->out) && more > t->out.cap - t->out.len)
+        (void)grow(&t->out, t->out.len + more); /* After a failure the text grows as it is written. */
+}
+
 void text_free(struct text *t)
 {
     free(t->body);
