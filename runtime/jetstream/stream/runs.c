@@ -97,7 +97,7 @@ static slice past_runs(const struct stream *s, const struct fact *f, char text[R
     slice runs = slice_make(memcpy(text, slice_ptr(recorded), recorded.len), recorded.len);
     if (f == NULL && is_replicated(s) && count < EPOCHS_KEPT)
         runs = with_run(runs, id_of_group(s), 0, text);
-    else if (f == NULL && count == 0)
+    else if (f == NULL && count == 0 && s->history.store != NULL)
         runs = with_run(runs, id_of_first_run(s), 0, text);
     for (size_t i = 0; i < count; i++) {
         if (epochs[i].start >= last_start(runs))
@@ -199,7 +199,12 @@ void runs_keep_epochs(struct stream *s)
 
 bool runs_note_is_due(struct stream *s)
 {
-    return !s->history.has_noted_run && !s->history.is_first_run && !is_replicated(s);
+    if (s->history.has_noted_run || s->history.is_first_run || is_replicated(s))
+        return false;
+    /* No disk image has a memory stream, so its record can wait for the first reader. */
+    s->history.has_noted_run =
+        s->history.store == NULL && facts_get(&s->facts, FACT_RUNS, SLICE_EMPTY) == NULL;
+    return !s->history.has_noted_run;
 }
 
 bool runs_note(struct incoming *d)
