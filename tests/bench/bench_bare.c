@@ -276,9 +276,9 @@ static void measure_sockets(void)
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     listener = socket(AF_INET, SOCK_STREAM, 0);
     require(listener >= 0 && bind(listener, (const struct sockaddr *)&address, len) == 0 &&
-                listen(listener, 1) == 0 && getsockname(listener, (struct sockaddr *)&address, &len) == 0 &&
-                pthread_create(&client, NULL, run_client, NULL) == 0,
+                listen(listener, 1) == 0 && getsockname(listener, (struct sockaddr *)&address, &len) == 0,
             "listen");
+    require(pthread_create(&client, NULL, run_client, NULL) == 0, "pthread_create");
     measure("A connection with two requests", serve_connection, CONNECTIONS, 1);
     require((accepted = accept(listener, NULL, NULL)) >= 0, "accept");
     measure("One end of a round trip", reply, ROUND_TRIPS, 1);
@@ -286,7 +286,7 @@ static void measure_sockets(void)
     uint8_t *windows = cache; /* It is freed later, so that the page gets fresh memory too. */
     cache = must_malloc((size_t)SENT_MIB * MIB);
     measure("Sending a consumer's metrics from fresh memory", send_page, SENT_MIB,
-            (double)MIB / PAGE_OF_CONSUMER);
+            (double)MIB / (double)PAGE_OF_CONSUMER);
     close(accepted);
     close(listener);
     pthread_join(client, NULL);
@@ -317,9 +317,9 @@ int main(void)
     require(cipher != NULL && EVP_EncryptInit(cipher, EVP_aes_256_ctr(), text, text) == 1, "AES");
     measure("Reading and decrypting a window into fresh memory", read_window, FILES, 1);
     EVP_CIPHER_CTX_free(cipher);
-    measure("S2 for a message", encode_s2, 10, (double)MIB / MESSAGE);
+    measure("S2 for a message", encode_s2, 10, (double)MIB / (double)MESSAGE);
     require(deflateInit2(&deflater, Z_BEST_SPEED, Z_DEFLATED, -15, 8, Z_DEFAULT_STRATEGY) == Z_OK, "deflate");
-    measure("zlib for a message", deflate_burst, 100, 2.0 * WINDOW / MESSAGE);
+    measure("zlib for a message", deflate_burst, 100, 2 * (double)WINDOW / (double)MESSAGE);
     deflateEnd(&deflater);
     measure_sockets();
     return chdir("/") != 0 || files_remove_tree(disk_posix(), top) != STORE_OK;
