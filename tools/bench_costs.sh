@@ -31,7 +31,7 @@ measure() {
     part tests/bench/wide.py --midge "$MIDGE" --go "$go"
     part node tests/tier/subjects.mjs 10000000 1
     part node tests/tier/archive.mjs
-    for name in store_readers sublist codec; do part "$build/bench/bench_$name"; done
+    for name in bare store_readers sublist codec; do part "$build/bench/bench_$name"; done
     part tools/codec_size.sh
     return "$failed"
 }
