@@ -26,6 +26,8 @@ struct fast_batch {
     uint64_t stored; /* The stream sequence of the batch's last stored message, or 0. */
     uint64_t coming; /* messages that were proposed and are not applied yet */
     uint64_t mark;   /* the reply_mark of its latest message */
+    /* The stream's last sequence after its latest message. An ack holds if a rollback keeps that. */
+    uint64_t through;
     /* STORE_OK, or the error of a failed write that has rolled back some of the batch's messages. */
     enum store_rc failed;
     int64_t touched;
@@ -65,10 +67,10 @@ void fast_batches_drop(struct stream *s)
         drop(s, &s->fast);
 }
 
-void fast_batches_fail(struct stream *s, uint64_t from, enum store_rc rc)
+void fast_batches_fail(struct stream *s, uint64_t from, uint64_t kept_seq, enum store_rc rc)
 {
     for (struct fast_batch *b = s->fast; b != NULL; b = b->next) {
-        if (b->mark >= from)
+        if (b->mark >= from && (kept_seq == 0 || b->through > kept_seq))
             b->failed = rc;
     }
 }
@@ -107,6 +109,7 @@ static struct fast_batch **open_batch(struct stream *s, const struct fast_positi
     b->id_len = p->id.len;
     memcpy(b->id, slice_ptr(p->id), p->id.len);
     b->gap_ok = p->gap_ok;
+    b->through = stream_last(s);
     b->reply = js_out();
     b->touched = now;
     b->next = s->fast;
@@ -125,7 +128,8 @@ static void send_ack(struct stream *s, slice reply, const struct fast_batch *b)
     char text[100];
     int n =
         snprintf(text, sizeof(text), "{\"type\":\"ack\",\"seq\":%" PRIu64 ",\"msgs\":%u}", b->acked, b->flow);
-    reply_despite_no_ack(s, reply, slice_make(text, (size_t)n), reply_mark(s));
+    if (reply.len > 0 && s->leads)
+        reply_stored(s, reply, slice_make(text, (size_t)n), b->through);
 }
 
 static void send_gap(const struct incoming *d, uint64_t expected, uint64_t seq)
@@ -165,8 +169,8 @@ static void send_batch_end(const struct incoming *d, const struct fast_batch *b,
     codec_quote(out, slice_make(b->id, b->id_len));
     codec_out_put(out,
                   slice_make(text, (size_t)snprintf(text, sizeof(text), ",\"count\":%" PRIu64 "}", count)));
-    if (codec_out_ok(out))
-        reply_despite_no_ack(d->s, d->entry->message.reply, codec_out_slice(out), reply_mark(d->s));
+    if (codec_out_ok(out) && d->entry->message.reply.len > 0 && d->s->leads)
+        reply_stored(d->s, d->entry->message.reply, codec_out_slice(out), b->through);
 }
 
 /* Sends an ack if one is due, with the ack interval adapted to the number of open batches. Returns true if it
@@ -232,7 +236,7 @@ static void stored(const struct incoming *d, const struct fast_position *p, stru
                    uint64_t seq)
 {
     struct fast_batch *b = *at;
-    b->stored = seq;
+    b->stored = b->through = seq;
     b->mark = reply_mark(d->s);
     b->landed = p->seq;
     advance_landed(b);
@@ -245,6 +249,7 @@ static void stored(const struct incoming *d, const struct fast_position *p, stru
 static void refused(const struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     struct fast_batch *b = *at;
+    b->through = stream_last(d->s); /* The refusal may rest on another publisher's message. */
     advance_landed(b);
     if (!p->gap_ok && b->last == 1) {
         reply_error(d->s, d->entry->message.reply, d->why, d->reveals_state ? reply_mark(d->s) : 0);
@@ -265,6 +270,7 @@ static void handle_duplicate(const struct incoming *d, const struct fast_positio
 {
     struct fast_batch *b = *at;
     b->mark = reply_mark(d->s);
+    b->through = stream_last(d->s);
     advance_landed(b);
     if (b->coming == 0 && (of > 0 || d->s->inflight.msgs == 0))
         acknowledge(d, b);

@@ -37,8 +37,8 @@ static void send_or_queue(struct stream *s, const struct reply_item *it)
 {
     if (s->waiting.len == 0 && is_due(s, it)) {
         emit(s, it);
-    } else if (!reply_queue_put(&s->waiting, it)) { /* The client retries after its timeout. */
-        fast_batches_fail(s, 0, STORE_NO_MEMORY);   /* The reply may have reported a gap or a refusal. */
+    } else if (!reply_queue_put(&s->waiting, it)) {  /* The client retries after its timeout. */
+        fast_batches_fail(s, 0, 0, STORE_NO_MEMORY); /* The reply may have reported a gap or a refusal. */
         stream_log(s, 3, "Out of memory for a reply on stream '%.*s'", (int)s->config.name.len,
                    (const char *)s->config.name.ptr);
     }

@@ -79,7 +79,7 @@ static void on_progress(void *ctx, struct store_progress p, enum store_rc rc)
         return;
     if (rc != STORE_OK) {
         reply_queue_fail(&s->waiting, p, rc);
-        fast_batches_fail(s, p.durable + 1, rc);
+        fast_batches_fail(s, p.durable + 1, p.kept_seq, rc);
         if (s->view.lost_from == 0)
             s->view.lost_from = p.durable + 1;
         s->rewound = s->schedules_invalid = s->consumer_registry.owes_sweep = true;

@@ -402,9 +402,10 @@ void fast_lost(const struct incoming *);
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
 void fast_batches_drop(struct stream *);
-/* Marks as failed the batches whose latest message has the reply_mark `from` or a later one. The next message
- * of such a batch ends it with an error. */
-void fast_batches_fail(struct stream *, uint64_t from, enum store_rc);
+/* Marks as failed the batches whose latest message has the reply_mark `from` or a later one, unless the
+ * rollback keeps it (`kept_seq` of store_progress). The next message of such a batch ends it with an error.
+ */
+void fast_batches_fail(struct stream *, uint64_t from, uint64_t kept_seq, enum store_rc);
 
 /* ---- publish.c ---- */
 

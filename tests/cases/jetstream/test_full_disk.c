@@ -469,6 +469,63 @@ static void publishes_with_ids_are_stored_only_if_acknowledged(void)
     }
 }
 
+/* Sends a fast batch with an ack for each message, and its end after those acks. */
+static void fast_batch_without_descriptors(const char *mode, const struct burst *b, unsigned opens)
+{
+    static const uint8_t body[7000];
+    struct sim_conn c = {0};
+    char text[64];
+    unsigned acknowledged = 0;
+    rig_open(&rig, 1 + opens, 1, mode);
+    CU_ASSERT_FATAL(create(b->config));
+    sim_conn_open(&c, rig.servers[0], false);
+    const unsigned inbox = sim_conn_subscribe(&c, "acks.>");
+    for (unsigned n = 0; n < b->stored; n++)
+        CU_ASSERT_FATAL(is_acknowledged(&c, send_with_id(&c, 100 + n, b->size)));
+    sim_disk_fail(disk(0),
+                  (struct sim_disk_rule){
+                      .ops = SIM_OP(SIM_OPEN), .path = "*/streams/S/*", .after = opens, .error = -EMFILE});
+    for (unsigned n = 1; n <= b->sent; n++) {
+        snprintf(text, sizeof text, "acks.b.1.fail.%u.%d.$FI", n, n > 1);
+        sim_conn_publish(&c, "s.a", text, "", slice_make(body, b->size));
+    }
+    for (int error = 0; error != SIM_NO_REPLY;) {
+        struct json *reply = sim_conn_take_json(&c, inbox, RIG_SECOND);
+        error = sim_error_of(reply);
+        const unsigned count = (unsigned)json_int_at(reply, "count"); /* A refusal ends the batch early. */
+        if (error == 0)
+            acknowledged = count > 0 ? count : (unsigned)json_int_at(reply, "seq");
+        json_free(reply);
+    }
+    snprintf(text, sizeof text, "acks.b.1.fail.%u.3.$FI", b->sent + 1);
+    sim_conn_publish(&c, "s.a", text, "", SLICE_EMPTY);
+    struct json *last = sim_conn_take_json(&c, inbox, RIG_SECOND);
+    const bool is_whole = json_int_at(last, "count") == b->sent;
+    json_free(last);
+    sim_conn_close(&c);
+    sim_disk_heal(disk(0));
+    rig_run(&rig, 3 * RIG_SECOND);
+    snprintf(text, sizeof text, "\"last_seq\":%u,", b->stored + acknowledged);
+    if (!rig_expect(&rig, 0, API "STREAM.INFO.S", "", text) || is_whole != (acknowledged == b->sent)) {
+        printf("With %s, %s, %u opens: %u acknowledged, whole %d\n", mode, b->config, opens, acknowledged,
+               is_whole);
+        CU_FAIL("The stream has other messages than the acknowledged ones");
+    }
+    rig_close(&rig);
+}
+
+static void fast_batch_is_acknowledged_as_far_as_it_is_stored(void)
+{
+    static const struct burst bursts[] = {
+        {"\"allow_batched\":true,\"max_bytes\":120000", 1, 8, 7000},
+        {"\"allow_batched\":true,\"max_bytes\":120000,\"max_msgs\":1", 4, 1, 7000},
+    };
+    for (size_t i = 0; i < sizeof bursts / sizeof bursts[0]; i++) {
+        for (unsigned kind = 0; kind < 3 * 8; kind++)
+            fast_batch_without_descriptors(modes[kind % 3], &bursts[i], kind / 3);
+    }
+}
+
 static void committed_publish_is_not_refused(void)
 {
     enum { SIZE = 100000, IN_A_BLOCK = 83 };
@@ -497,6 +554,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(cluster_that_others_filled_purges),
     UNIT_TEST(publish_refused_for_descriptors_is_not_stored),
     UNIT_TEST(publishes_with_ids_are_stored_only_if_acknowledged),
+    UNIT_TEST(fast_batch_is_acknowledged_as_far_as_it_is_stored),
     UNIT_TEST(committed_publish_is_not_refused),
     UNIT_TEST(leader_without_room_steps_down),
     UNIT_TEST(leader_leaves_its_followers_room_to_purge),
