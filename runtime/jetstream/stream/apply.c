@@ -286,8 +286,9 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
         const struct store_msg m = {*seq, d->ts, d->subject, d->hdr, d->data};
         if (mqtt_republish_awaited(d, copy_to, &m, last))
             return STREAM_APPLIED;
-        if (!mqtt_copies_republish(d, copy_to, &m, last))
-            republish(s, copy_to, &m, last, is_revocable ? REPLY_MARK_OPEN : reply_mark(s));
+        const uint64_t mark = is_revocable ? REPLY_MARK_OPEN : reply_mark(s);
+        if (!mqtt_copies_republish(d, copy_to, &m, last, mark))
+            republish(s, copy_to, &m, last, mark);
     }
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;

@@ -56,7 +56,6 @@ static void record(struct stream *s, uint64_t from)
 static bool needs_copy(const struct incoming *d)
 {
     return d->s->mappings.republish != NULL && mqtt_has_qos(d->hdr) && !mqtt_has_waiting_publisher(d) &&
-           d->entry->batch.len == 0 && !d->entry->more &&
            transform_matches(d->s->mappings.republish, d->subject);
 }
 
@@ -64,6 +63,8 @@ static bool needs_copy(const struct incoming *d)
 void mqtt_copies_prepare(const struct incoming *d)
 {
     struct stream *s = d->s;
+    if (d->entry->batch.len > 0 || d->entry->more) /* No fact may come between the messages of a batch. */
+        return;
     if (!needs_copy(d) || !load(s) || s->mqtt_copies.from != 0)
         return;
     record(s, stream_last(s) + 1);
@@ -77,7 +78,8 @@ static slice reply_for(const struct stream *s, uint64_t seq, char text[REPLY_MAX
                                              mqtt_copy_origin(s), seq));
 }
 
-bool mqtt_copies_republish(const struct incoming *d, slice to, const struct store_msg *m, uint64_t last)
+bool mqtt_copies_republish(const struct incoming *d, slice to, const struct store_msg *m, uint64_t last,
+                           uint64_t mark)
 {
     struct stream *s = d->s;
     char text[REPLY_MAX];
@@ -85,8 +87,8 @@ bool mqtt_copies_republish(const struct incoming *d, slice to, const struct stor
         return false;
     seqset_insert(&s->mqtt_copies.unconfirmed, m->seq);
     const slice reply = reply_for(s, m->seq, text);
-    republish_live(s, to, reply, m, last, reply_mark(s));
-    mqtt_send_copy(s, to, reply, m);
+    republish_live(s, to, reply, m, last, mark);
+    mqtt_send_copy(s, to, reply, m, mark);
     return true;
 }
 
@@ -117,7 +119,7 @@ static bool send_again(struct stream *s, uint64_t seq, int64_t now, size_t *byte
     if (rc == STORE_AGAIN || store_error_is_transient(rc))
         return false;
     if (rc == STORE_OK && mqtt_has_qos(m.hdr) && republish_to(s, m.subject, now, &to) && to.ptr[0] != '$') {
-        mqtt_send_copy(s, to, reply_for(s, seq, text), &m);
+        mqtt_send_copy(s, to, reply_for(s, seq, text), &m, reply_mark(s));
         c->awaited++;
         *bytes += m.data.len;
     } else {

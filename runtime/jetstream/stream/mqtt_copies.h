@@ -1,9 +1,9 @@
 /* mqtt_copies.h: repeats the copy in $MQTT_msgs of a republished MQTT message for which no publisher waits.
  *
- * Such a message has come from a source, an import or another domain. Before it stores the first one, the
- * leader records FACT_UNCOPIED, the sequence from which copies may be missing. It advances that as
- * $MQTT_msgs confirms them, and erases it after the last. A leader that finds the fact sends the copies of
- * the stored messages from there on again. Their IDs make them duplicates if they had arrived.
+ * Such a message has come from a source, an import or another domain, or in an atomic batch. Before it stores
+ * the first one, the leader records FACT_UNCOPIED, the sequence from which copies may be missing. It advances
+ * that as $MQTT_msgs confirms them, and erases it after the last. A leader that finds the fact sends the
+ * copies of the stored messages from there on again. Their IDs make them duplicates if they had arrived.
  *
  * Owner thread: the stream's. A message that the stream has removed meanwhile gets no further copy.
  *
@@ -35,11 +35,13 @@ void stream_confirm_mqtt_copy(struct stream *, const struct stream_message *);
 /* ---- for the stream's own files ---- */
 
 struct incoming;
-/* [leader] Records the fact if the message will need it. Call it before the message is proposed or stored. */
+/* [leader] Records the fact if the message will need it. Call it before the message is proposed or stored,
+ * and for an atomic batch while its messages are admitted. */
 void mqtt_copies_prepare(const struct incoming *);
-/* Republishes the new message `m` to `to`, with a copy that is repeated until it is confirmed. Returns false,
- * and does nothing, if mqtt_copies_prepare has not covered it. */
-bool mqtt_copies_republish(const struct incoming *, slice to, const struct store_msg *m, uint64_t last);
+/* Republishes the new message `m` to `to` once `mark` is durable, with a copy that is repeated until it is
+ * confirmed. Returns false, and does nothing, if mqtt_copies_prepare has not covered it. */
+bool mqtt_copies_republish(const struct incoming *, slice to, const struct store_msg *m, uint64_t last,
+                           uint64_t mark);
 /* Repeats copies, and advances the fact. Returns when that is due again, or STORE_TIME_NONE. */
 int64_t mqtt_copies_turn(struct stream *, int64_t now);
 /* Advances the fact at once, before the stream is closed. */

@@ -22,7 +22,7 @@ bool mqtt_has_waiting_publisher(const struct incoming *d)
 
 /* The copy has an ID only if it can come again: if the message has one, or mqtt_copies.h covers it. That
  * takes the place of the message's own, which another stream may see too. */
-void mqtt_send_copy(struct stream *s, slice to, slice reply, const struct store_msg *m)
+void mqtt_send_copy(struct stream *s, slice to, slice reply, const struct store_msg *m, uint64_t mark)
 {
     struct codec_out *out = &s->copy_hdr;
     const size_t head = sizeof "NATS/1.0\r\nNmqtt-Pub:1\r\n" - 1;
@@ -58,7 +58,7 @@ void mqtt_send_copy(struct stream *s, slice to, slice reply, const struct store_
                                  .reply = reply,
                                  .hdr = slice_from(codec_out_slice(out), subject),
                                  .data = s->config.republish.headers_only ? SLICE_EMPTY : m->data},
-        reply_mark(s));
+        mark);
 }
 
 bool mqtt_republish_awaited(const struct incoming *d, slice to, const struct store_msg *m, uint64_t last)
@@ -66,7 +66,7 @@ bool mqtt_republish_awaited(const struct incoming *d, slice to, const struct sto
     if (!mqtt_has_waiting_publisher(d) || to.ptr[0] == '$')
         return false;
     republish_live(d->s, to, d->entry->message.reply, m, last, reply_mark(d->s));
-    mqtt_send_copy(d->s, to, d->entry->message.reply, m);
+    mqtt_send_copy(d->s, to, d->entry->message.reply, m, reply_mark(d->s));
     return true;
 }
 
@@ -77,6 +77,6 @@ bool mqtt_republish_repeat(const struct incoming *d, uint64_t seq)
         !republish_to(d->s, d->subject, d->now, &to) || to.ptr[0] == '$')
         return false;
     mqtt_send_copy(d->s, to, d->entry->message.reply,
-                   &(struct store_msg){.seq = seq, .hdr = d->hdr, .data = d->data});
+                   &(struct store_msg){.seq = seq, .hdr = d->hdr, .data = d->data}, reply_mark(d->s));
     return true;
 }

@@ -438,6 +438,73 @@ static void a_single_server_keeps_the_copies_of_sourced_messages(void)
     }
 }
 
+/* Publishes a part of an atomic batch of three on "in". A NATS client passes an MQTT message on. */
+static void publish_in_batch(struct sim_client *c, char number, bool is_mqtt)
+{
+    if (!is_mqtt) {
+        char hdr[128], text[192];
+        const int size = snprintf(
+            hdr, sizeof hdr, "NATS/1.0\r\nNmqtt-Pub:1\r\nNats-Batch-Id:b\r\nNats-Batch-Sequence:%c\r\n%s\r\n",
+            number, number == '3' ? "Nats-Batch-Commit:1\r\n" : "");
+        snprintf(text, sizeof text, "HPUB in %d %d\r\n%s%c\r\n", size, size + 1, hdr, number);
+        sim_client_send(c, "%s", text);
+        return;
+    }
+    char packet[] = "\x32.\0\2in\0\1.\x26\0\15Nats-Batch-Id\0\1b\x26\0\23Nats-Batch-Sequence\0\1?"
+                    "\x26\0\21Nats-Batch-Commit\0\0011";
+    char *at = memchr(packet, '?', sizeof packet);
+    const size_t size = number == '3' ? sizeof packet : (size_t)(at + 2 - packet);
+    *at = packet[size - 1] = number;
+    packet[1] = (char)(size - 2);
+    packet[8] = (char)(size - 10);
+    NEED(exchange(c, slice_make(packet, size), PUBACK));
+}
+
+/* A single server crashes while $MQTT_msgs is full. In a cluster, the leader of R crashes while it is cut off
+ * from that of $MQTT_msgs. */
+static void the_copies_of_a_batch_survive_their_server(void)
+{
+    for (unsigned replicas = 1; replicas <= 3; replicas += 2) {
+        char body[160];
+        if (replicas == 1)
+            add_server("", JETSTREAM);
+        else
+            grow_to(3);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        snprintf(body, sizeof body,
+                 "{\"name\":\"R\",\"subjects\":[\"in\"],\"num_replicas\":%u,\"allow_atomic\":true,"
+                 "\"republish\":{\"src\":\"in\",\"dest\":\"t\"}}",
+                 replicas);
+        NEED(api_says("$JS.API.STREAM.CREATE.R", body, "\"created\""));
+        struct sim_client *c = sim_peer_new(servers[0], MQTT_PORT);
+        NEED(exchange(c, SLICE_LIT("\x10\x0e\0\4MQTT\5\2\0\0\0\0\1v"), SLICE_LIT("\x20")));
+        sim_client_consume(c, 1u + sim_client_received(c).ptr[0]);
+        struct sim_client *nats = sim_client_new(servers[0], true);
+        run(10);
+        if (replicas == 1) {
+            limit_messages(1);
+        } else {
+            move_leader("R", 2);
+            move_leader("$MQTT_sess", 0);
+            move_leader("$MQTT_msgs", 1);
+            run(10);
+            sim_cut(sim_server_host(servers[2]), sim_server_host(servers[1]), true);
+        }
+        for (char number = '1'; number <= '3'; number++)
+            publish_in_batch(replicas == 3 ? c : nats, number, replicas == 3);
+        NEED(api_says("$JS.API.STREAM.INFO.R", "", "\"messages\":3,"));
+        if (replicas == 1) {
+            crash();
+            limit_messages(-1);
+        } else {
+            sim_server_end(servers[2], SIM_END_KILL);
+        }
+        run(40); /* The single server's first pass finds $MQTT_msgs still full. */
+        CU_ASSERT(receives(log_in(0, 's', true), "123"));
+        end();
+    }
+}
+
 /* No MQTT publisher waits for this message. */
 static void a_single_server_retries_a_republished_copy(void)
 {
@@ -736,6 +803,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_republished_copy_survives_its_server),
     UNIT_TEST(the_copy_of_a_sourced_message_survives_its_server),
     UNIT_TEST(a_single_server_keeps_the_copies_of_sourced_messages),
+    UNIT_TEST(the_copies_of_a_batch_survive_their_server),
     UNIT_TEST(a_single_server_retries_a_republished_copy),
     UNIT_TEST(an_imported_request_waits_for_its_responder_and_gets_its_response),
     UNIT_TEST(a_forged_response_topic_gets_no_way_back),
