@@ -70,12 +70,11 @@ if [[ ${1:-} =~ ^(page|speed|slow-disk|cloud-disk)$ ]]; then
     export NODE_PATH SERVER_UNDER_TEST
     {
         tools/bench_page.py
-        tests/bench/slow_disk.py --midge "$midge" --go "$go"
-        for setup in '--fsync-ms 2' '--rtt-ms 1' '--fsync-ms 0'; do
-            printf '\ncloud-disk %s\n\n' "$setup"
-            # shellcheck disable=SC2086 # It is an option and its value.
-            tests/bench/cloud_disk.py --midge "$midge" --go "$go" $setup
+        for delay in 0 2; do
+            printf '\ncloud-disk --fsync-ms %s\n\n' $delay
+            tests/bench/cloud_disk.py --midge "$midge" --go "$go" --fsync-ms $delay --seconds "$seconds" --rounds "$rounds"
         done
+        tests/bench/wide.py --midge "$midge" --go "$go" --sizes 1
         tests/bench/mqtt_fleet.py "$(PATH=$PATH:/usr/sbin command -v mosquitto)" "$midge"
         build/release/bench/keys-load --server "$midge" --go "$go" rate stuck
         LOOPS=2 node tests/tier/bench.mjs 512

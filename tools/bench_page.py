@@ -15,8 +15,9 @@ import tempfile
 from bench_speed import COSTS, CPU, Results, Row, measure, midge_program, plan, samples, shown
 
 # Each JetStream load has a name that ends in "-durable", for `sync_interval: always`, and one that ends in "-lazy".
-ONE_REPLICA = [("1 in flight", "js-load", "one-128"), ("512 in flight", "js-load", "publish-512")]
-PUBLISHES = [(f"1 replica, {title}", generator, load) for title, generator, load in ONE_REPLICA] + [
+PUBLISHES = [
+    ("1 replica, 1 in flight", "js-load", "one-128"),
+    ("1 replica, 512 in flight", "js-load", "publish-512"),
     ("3 replicas, 1 in flight", "cluster-load", "r3-one"),
     ("3 replicas, 512 in flight", "cluster-load", "r3-512"),
     ("3 replicas, 8 of 128 KiB in flight", "cluster-load", "r3-128k"),
@@ -25,6 +26,7 @@ RATES = {
     "Nothing is stored": [
         Row("TLS, 300 publishers to one of 4 subscribers", "nats-load", "typical-4"),
         Row("libnats publishes and receives", "libnats-load", "libnats-messages"),
+        Row("Bursts of 16 bytes without a subscriber", "nats-load", "publish-16"),
         Row("Bursts of 16 bytes with a header", "nats-load", "headers"),
         Row("Fan-out of 64 KiB to 4 subscribers", "nats-load", "fanout-64k-4"),
         Row("1 KiB across a route", "fabric-load", "route-1k"),
@@ -32,13 +34,14 @@ RATES = {
     ],
     "Both servers fsync": [Row(title, generator, f"{load}-durable") for title, generator, load in PUBLISHES],
     "Neither server fsyncs": [
-        *(Row(f"1 replica, {title}", generator, f"{load}-lazy") for title, generator, load in ONE_REPLICA),
+        Row("1 replica, 512 in flight", "js-load", "publish-512-lazy"),
         Row("Pull in batches of 100", "js-load", "pull-100-lazy"),
         Row("Push with acks", "js-load", "push-lazy"),
         Row("Direct get, 64 in flight", "js-load", "kv-get-lazy"),
     ],
     "Only midge fsyncs": [
-        *(Row(title, generator, f"{load}-durable", f"{load}-lazy") for title, generator, load in PUBLISHES),
+        Row("1 replica, 512 in flight", "js-load", "publish-512-durable", "publish-512-lazy"),
+        Row("3 replicas, 8 of 128 KiB in flight", "cluster-load", "r3-128k-durable", "r3-128k-lazy"),
         Row("libnats publishes, fetches and acks jobs", "libnats-load", "libnats-jobs"),
         Row("MQTT with QoS 1 from 8 publishers", "mqtt-load", "publish-qos1-8"),
     ],
