@@ -50,7 +50,7 @@ void *held_new(struct held_budget *budget, enum held_kind kind, size_t struct_si
                const struct internal_msg *m)
 {
     assert(struct_size >= sizeof(struct held_request));
-    size_t size = struct_size + m->subject.len + m->reply.len + m->hdr.len + m->data.len;
+    size_t size = struct_size + m->subject.len + m->shown.len + m->reply.len + m->hdr.len + m->data.len;
     bool fits = budget->count < bounds[kind].count && size <= bounds[kind].bytes - budget->bytes;
     struct held_request *r = fits ? malloc(size) : NULL;
     if (r == NULL)
@@ -61,6 +61,7 @@ void *held_new(struct held_budget *budget, enum held_kind kind, size_t struct_si
     r->msg = (struct internal_msg){
         .tag = m->tag, .from = m->from, .client = m->client, .came = m->came, .number = m->number};
     r->msg.subject = bytes_keep(&to, m->subject);
+    r->msg.shown = bytes_keep(&to, m->shown);
     r->msg.reply = bytes_keep(&to, m->reply);
     r->msg.hdr = bytes_keep(&to, m->hdr);
     r->msg.data = bytes_keep(&to, m->data);

@@ -28,7 +28,7 @@ struct held_request {
     struct held_request *next;
     struct held_budget *budget;
     size_t size;             /* The size of the allocation in bytes. */
-    struct internal_msg msg; /* a copy without `shown` and `traced`; its slices point into the allocation */
+    struct internal_msg msg; /* a copy without `traced`; its slices point into the allocation */
 };
 
 struct held_queue {
