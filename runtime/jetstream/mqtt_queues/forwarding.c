@@ -70,6 +70,27 @@ void queues_report_followers(const struct queues *t, void (*fn)(void *ctx, slice
     }
 }
 
+bool queues_end_account_followers(struct queues *t, int64_t now)
+{
+    bool are_left = false;
+    if (t->term.followers == 0)
+        return false;
+    t->now = now;
+    EACH_QUEUE(t, q)
+    {
+        if (!queue_forwards(q) || queue_forwards_to_domain(q))
+            continue;
+        if (t->state != QUEUES_SERVING || queue_messages(q) > 0) {
+            are_left = true;
+            continue;
+        }
+        queue_log_drops(t, q);
+        queue_clear(t, q);
+        queue_write(t, q);
+    }
+    return are_left;
+}
+
 static void warn_if_expired(struct queues *t, slice hdr, int64_t wall)
 {
     const uint32_t expires = queue_expiry_of(hdr);

@@ -46,6 +46,8 @@ struct queues_sink {
     struct queues_share (*smallest_share)(void *ctx);
     /* Returns whether all servers of the JetStream domain know queues. */
     bool (*is_supported)(void *ctx);
+    /* Returns whether they all know forwarding queues too. */
+    bool (*may_forward)(void *ctx);
     /* Returns the name of a running server that has announced no support, valid in this turn; or an empty
      * one. */
     slice (*older_server)(void *ctx);
@@ -94,6 +96,8 @@ bool queues_followers_have_changed(struct queues *);
 /* Calls `fn` with the target of each forwarding queue, and with a reply subject that names this store. */
 void queues_report_followers(const struct queues *, void (*fn)(void *ctx, slice target, slice own_reply),
                              void *ctx);
+/* Deletes the forwarding queues of accounts that hold no message. Returns whether others are left. */
+bool queues_end_account_followers(struct queues *, int64_t now);
 
 enum queues_verdict {
     QUEUES_STORED, /* or proposed */

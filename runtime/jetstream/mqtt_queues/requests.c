@@ -370,7 +370,8 @@ static void on_part(struct queues *t, const struct stream_message *m)
     free_upload(t, u);
 }
 
-/* A Go server or an earlier release that leads this stream would serve no follower. */
+/* A Go server or an earlier release that leads this stream would serve no follower, and one that leads the
+ * follower would not read the queue. So both sides must agree to a new one. */
 static void on_follow(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
@@ -382,7 +383,8 @@ static void on_follow(struct queues *t, const struct stream_message *m)
         spec.inbox = mqtt_bridge_wrap(spec.inbox, MQTT_BRIDGE_OUT, (const char *)bridge.ptr, inbox);
     is_valid = is_valid && spec.inbox.len > 0 && spec.inbox.len <= QUEUE_INBOX_MAX;
     const struct queue *q = is_valid ? queue_find(t, spec.name) : NULL;
-    if (!is_valid || (q != NULL ? !queue_forwards(q) : !t->sink.is_supported(t->sink.ctx))) {
+    if (!is_valid ||
+        (q != NULL ? !queue_forwards(q) : !spec.may_create || !t->sink.may_forward(t->sink.ctx))) {
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
         return;
     }

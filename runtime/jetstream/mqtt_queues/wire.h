@@ -7,7 +7,7 @@
  *   open    struct queue_spec  ticket, link, did_create, positions (in the order of the filters),
  *                              newest (the last message that waits, or 0), and
  *                              delivered.stream_seq, the newest message that the client may have got
- *   follow  struct queue_spec  as open, for a forwarding queue
+ *   follow  struct queue_spec  as open, for a forwarding queue, which only `may_create` creates
  *   ack     struct queue_ack   none, but a follower gets an error if its ticket, which is `seq`, is unknown
  *   delete  name [uv fence]    success
  *   sweep   name, uv fence     as delete, but a queue with a connected session stays

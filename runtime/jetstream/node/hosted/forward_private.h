@@ -23,6 +23,15 @@ void hosted_forward_free(struct hosted_forwarder *);
 bool hosted_forward_take(struct hosted_forwarder *, const struct internal_msg *, int64_t now, bool *taken);
 /* Call it after each turn of the queues. Returns when it is due again, or STORE_TIME_NONE. */
 int64_t hosted_forward_turn(struct hosted_forwarder *, bool wants_have_changed, int64_t now);
+
+/* ==== hosted_mqtt.c: a Go server or an earlier release neither follows nor heeds a marker. */
+
+/* Returns whether the stream's replicas and all online servers of its domain are known to take part. */
+bool hosted_forward_is_supported(const struct hosted_stream *);
+/* Returns whether an online server is known not to take part. One that has not reported yet does not count.
+ */
+bool hosted_forward_has_older_server(const struct hosted_stream *);
+
 /* ==== forward_topics.c */
 
 /* Appends the filters of a forwarding queue: for what this account gets from the account `from`, or from a

@@ -78,6 +78,8 @@ struct hosted_forwarder {
     int64_t poll_at, hello_at, markers_at;
     int64_t known_at; /* when a follower that is found now counts as known */
     bool has_new_follower;
+    bool is_mixed; /* A server of this domain cannot take part, so no account has a marker. */
+    bool has_ending_followers;
     bool markers_are_due, filters_are_due;
     char domain[MQTT_NAME_HASH], inbox[INBOX + 1];
 };
@@ -194,6 +196,7 @@ static void follow(struct hosted_forwarder *f, struct source *s)
         queue_spec_write(&body, &(struct queue_spec){.name = slice_make(name, sizeof name),
                                                      .label = write_label(f, s, label, name),
                                                      .inbox = inbox_for(s, inbox),
+                                                     .may_create = hosted_forward_is_supported(f->stream),
                                                      .credit = credit_after(f, s->read.received)});
         buf_slice(&body, buf_view(&filters));
         body.failed |= filters.failed;
@@ -420,6 +423,8 @@ static void mark_follower(void *forwarder, slice target, slice own_reply)
 {
     const char *hash = (const char *)target.ptr + 1;
     struct hosted_forwarder *f = forwarder;
+    if (f->is_mixed && target.ptr[0] == MQTT_TARGET_ACCOUNT)
+        return;
     struct mqtt_want *w = mark(f, (enum mqtt_target)target.ptr[0], hash, SLICE_EMPTY);
     if (w == NULL || target.ptr[0] != MQTT_TARGET_DOMAIN)
         return;
@@ -437,6 +442,7 @@ static void renew_markers(struct hosted_forwarder *f)
 {
     f->markers_at++;
     f->markers_are_due = f->has_new_follower = false;
+    f->is_mixed = hosted_forward_has_older_server(f->stream);
     queues_report_followers(f->queues, mark_follower, f);
     EACH_SOURCE(f, s)
     {
@@ -444,6 +450,15 @@ static void renew_markers(struct hosted_forwarder *f)
             mark(f, MQTT_TARGET_FOLLOWED, s->target + 1, SLICE_EMPTY);
     }
     mqtt_wants_expire(&f->markers, f->stream->account, &f->stream->shard->loop->reader, f->markers_at);
+}
+
+/* An older server that joins may lead an importer's stream, whose subscribers would then wait in vain. So
+ * imports go back to the direct copy. A queue ends once its follower has taken all that it holds. */
+static void heed_older_servers(struct hosted_forwarder *f, int64_t now)
+{
+    const bool is_mixed = hosted_forward_has_older_server(f->stream);
+    f->markers_are_due |= is_mixed != f->is_mixed;
+    f->has_ending_followers = is_mixed && queues_end_account_followers(f->queues, now);
 }
 
 /* ---- what a source sends ---- */
@@ -661,6 +676,7 @@ static void poll_sources(struct hosted_forwarder *f, int64_t now)
     struct hosted_stream *h = f->stream;
     f->poll_at = now + POLL;
     f->markers_are_due |= f->has_new_follower;
+    heed_older_servers(f, now);
     listen_in(f, h->account, f->inbox, f->subs);
     js_subscribe(&h->box, h->account, &f->subs[3], HOSTED_TAG_QUEUES, MQTT_DOMAINS "%.8s", f->domain);
     EACH_SOURCE(f, s)
@@ -723,7 +739,11 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
     }
     if (f->busy != NULL)
         acknowledge_durable(f);
-    return f->sources.count > 0 || h->shard->node->options.has_leaf_links ? f->poll_at : STORE_TIME_NONE;
+    const bool is_followed = f->markers.count > 0 || f->has_ending_followers;
+    return f->sources.count > 0 || h->shard->node->options.has_leaf_links ||
+                   (is_followed && h->shard->node->cluster != NULL)
+               ? f->poll_at
+               : STORE_TIME_NONE;
 }
 
 /* ---- lifetime ---- */

@@ -158,13 +158,26 @@ static struct queues_share smallest_share(void *ctx)
     return least;
 }
 
-/* Returns an online server whose release lacks the session queues, or NULL. A server without JetStream counts
- * too, since it may serve MQTT clients. */
-static const struct js_peer *find_older(const struct js_cluster *c)
+typedef bool peer_feature_fn(const struct js_peer *);
+
+static bool knows_queues(const struct js_peer *p)
+{
+    return p->is_midge;
+}
+
+/* Forwarding queues came with the same release as that consumer setting. */
+static bool knows_forwarding(const struct js_peer *p)
+{
+    return p->knows_backoff;
+}
+
+/* Returns an online server whose release lacks the feature, or NULL. A server without JetStream counts too,
+ * since it may serve MQTT clients. */
+static const struct js_peer *find_older(const struct js_cluster *c, peer_feature_fn *knows)
 {
     const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
     for (size_t i = 0; peers != NULL && i < peers->count; i++) {
-        if (peers->list[i].online && !peers->list[i].is_midge)
+        if (peers->list[i].online && !knows(&peers->list[i]))
             return &peers->list[i];
     }
     return NULL;
@@ -174,26 +187,55 @@ static const struct js_peer *find_older(const struct js_cluster *c)
  * statistics yet is not named, because it may just have started. */
 static slice older_server(void *ctx)
 {
-    const struct js_peer *p = find_older(((const struct hosted_stream *)ctx)->shard->node->cluster);
+    const struct js_peer *p =
+        find_older(((const struct hosted_stream *)ctx)->shard->node->cluster, knows_queues);
     return p != NULL && p->reported_at != 0 ? p->name : SLICE_EMPTY;
 }
 
-static bool is_supported(void *ctx)
+/* Returns whether the stream's replicas and all online servers have the feature. */
+static bool all_servers_know(const struct hosted_stream *h, peer_feature_fn *knows)
 {
-    const struct js_cluster *c = ((const struct hosted_stream *)ctx)->shard->node->cluster;
+    const struct js_cluster *c = h->shard->node->cluster;
     if (c == NULL)
         return true;
     const struct js_peers *peers = js_cluster_peers(c);
-    const struct raft_group *g = ((const struct hosted_stream *)ctx)->role.raft;
+    const struct raft_group *g = h->role.raft;
     struct raft_status status = {.quorum = 0};
     if (g != NULL)
         js_group_status(g, &status);
     for (size_t i = 0; i < status.peers.count; i++) {
         const struct js_peer *p = js_peers_find(peers, status.peers.ids[i]);
-        if (p == NULL || !p->is_midge)
+        if (p == NULL || !knows(p))
             return false;
     }
-    return find_older(c) == NULL;
+    return find_older(c, knows) == NULL;
+}
+
+static bool is_supported(void *ctx)
+{
+    return all_servers_know(ctx, knows_queues);
+}
+
+static bool may_forward(void *ctx)
+{
+    return all_servers_know(ctx, knows_forwarding);
+}
+
+bool hosted_forward_is_supported(const struct hosted_stream *h)
+{
+    return all_servers_know(h, knows_forwarding);
+}
+
+bool hosted_forward_has_older_server(const struct hosted_stream *h)
+{
+    const struct js_cluster *c = h->shard->node->cluster;
+    const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
+    for (size_t i = 0; peers != NULL && i < peers->count; i++) {
+        const struct js_peer *p = &peers->list[i];
+        if (p->online && p->reported_at != 0 && !knows_forwarding(p))
+            return true;
+    }
+    return false;
 }
 
 static void count_drop(void *ctx)
@@ -294,17 +336,10 @@ static uint32_t queue_store_id(const struct hosted_stream *h)
 
 void hosted_queues_open(struct hosted_stream *h)
 {
-    const struct queues_sink sink = {h,
-                                     reply,
-                                     deliver,
-                                     room,
-                                     smallest_share,
-                                     is_supported,
-                                     older_server,
-                                     register_filter_interest,
-                                     count_drop,
-                                     warn,
-                                     captures};
+    const struct queues_sink sink = {h,           reply,          deliver,
+                                     room,        smallest_share, is_supported,
+                                     may_forward, older_server,   register_filter_interest,
+                                     count_drop,  warn,           captures};
     uint64_t seed;
     char hash[MQTT_NAME_HASH];
     forward_own_hash(&h->shard->node->options, hash);
