@@ -551,6 +551,8 @@ struct mqtt {
         struct mqtt_capture_lane *lanes;
         uint64_t publisher, count; /* a random ID, or 0 before the first message; the messages so far */
         size_t bytes;
+        uint64_t accepted; /* a bit for each stream that has had its trial, chosen by the stream's key */
+        struct mqtt_capture_trial *trial; /* or NULL */
     } captures;
     uint32_t ack_count;
     bool greeted; /* CONNACK has been sent */

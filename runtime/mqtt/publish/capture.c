@@ -5,7 +5,11 @@
  * missing reply only the oldest is repeated. When that has been stored, the others are sent again.
  *
  * A server that does not know the streams has a lane for each subject. It also asks the leader of the queues,
- * which replies in the stream's place if there is none. */
+ * which replies in the stream's place if there is none.
+ *
+ * An MQTT 3.1.1 client repeats a refused message of QoS 1 on each new connection. So a connection's first
+ * such message for a stream is a *trial*: the copy for the sessions and the client's later packets wait for
+ * the stream's reply, in a lane for SILENCE at most. */
 #include "base/list.h"
 #include "base/must.h"
 #include "delivery/mqtt_capture.h"
@@ -56,6 +60,67 @@ static size_t size_of(const struct capture *x)
     return sizeof *x + x->message->subject.len + mqtt_message_size(x->message);
 }
 
+/* ---- trials ---- */
+
+struct mqtt_capture_trial {
+    struct mqtt_ack *ack;
+    struct mqtt_session *session; /* held while there is a copy */
+    struct mqtt_message *copy;    /* for the sessions, or NULL */
+    uint64_t bit;                 /* of mqtt_captures.accepted */
+};
+
+static bool is_on_trial(const struct mqtt_ack *a)
+{
+    const struct mqtt_capture_trial *t = mqtt_of(a->client)->captures.trial;
+    return t != NULL && t->ack == a;
+}
+
+static void begin_trial(struct mqtt_ack *a, uint32_t key)
+{
+    struct mqtt_captures *all = &mqtt_of(a->client)->captures;
+    const uint64_t bit = UINT64_C(1) << (key >> 1) % 64;
+    if (a->type != CODEC_MQTT_PUBACK || mqtt_is_v5(a->client) || (all->accepted & bit) != 0 ||
+        all->trial != NULL || mqtt_settings_now(mqtt_of(a->client)->host).ack_when_stream_full)
+        return;
+    all->trial = must_malloc(sizeof *all->trial);
+    *all->trial = (struct mqtt_capture_trial){.ack = a, .bit = bit};
+}
+
+bool mqtt_capture_defer(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy)
+{
+    if (copy == NULL || !is_on_trial(a))
+        return false;
+    struct mqtt_capture_trial *t = mqtt_of(a->client)->captures.trial;
+    t->session = s;
+    t->copy = copy;
+    mqtt_session_hold(s);
+    net_conn_park(&a->client->conn);
+    return true;
+}
+
+/* Ends the trial of this acknowledgement, if it has one. The caller holds a wait. The client's next packets
+ * are handled before this returns, and may add captures. */
+static void end_trial(struct mqtt_ack *a, bool is_refused)
+{
+    struct client *c = a->client;
+    struct mqtt_captures *all = &mqtt_of(c)->captures;
+    if (!is_on_trial(a))
+        return;
+    const struct mqtt_capture_trial t = *all->trial;
+    free(all->trial);
+    all->trial = NULL;
+    all->accepted |= t.bit;
+    if (t.copy == NULL)
+        return;
+    if (is_refused)
+        mqtt_message_drop(t.copy);
+    else
+        mqtt_store_deferred(a, t.session, t.copy);
+    mqtt_session_settle(t.session);
+    if (!c->conn.closing)
+        net_conn_resume(&c->conn);
+}
+
 /* ---- outcomes ---- */
 
 /* Returns true if the client stays connected when the stream has not stored its message. Only the PUBACK of
@@ -76,10 +141,12 @@ static void report_failure(struct mqtt_ack *a, const struct mqtt_js_response *an
         a->client->host->log, LOG_WRN, SLICE_LIT("mqtt capture"),
         "%s - The stream that captures an MQTT topic has not stored a message: %s (stream '%.*s')",
         a->client->label, mqtt_error_text(&answer->error, why), LOG_SLICE(answer->stream));
-    if (!stays_connected(a, answer->outcome))
+    if (!stays_connected(a, answer->outcome)) {
         mqtt_ack_fail(a, answer);
-    else if (a->type == CODEC_MQTT_PUBACK)
+        end_trial(a, true);
+    } else if (a->type == CODEC_MQTT_PUBACK) {
         a->reason = answer->outcome == MQTT_FULL ? MQTT_QUOTA : MQTT_UNSPECIFIED;
+    }
 }
 
 /* Parses the reply, and returns whether it is a success. A message within an atomic batch gets an empty one.
@@ -170,6 +237,7 @@ static void end_first(struct mqtt_capture_lane *l)
     mqtt_cancel(&x->call);
     mqtt_message_drop(x->message);
     free(x);
+    end_trial(a, false);
     mqtt_ack_settle(a);
 }
 
@@ -224,6 +292,8 @@ static void on_tick(void *ctx, const struct mqtt_reply *unused)
     struct capture *x = l->first;
     const int64_t now = l->client->conn.loop->now;
     (void)unused;
+    for (struct capture *y = x; now - l->progress_at >= SILENCE && y != NULL; y = y->next)
+        end_trial(y->ack, false);
     if (is_abandoned(l) || !check_after(l, TICK)) {
         give_up(l, l->client->conn.loop->stopping ? "server shutdown" : "out of memory", false);
     } else if (now - l->progress_at >= mqtt_of(l->client)->host->api_timeout) {
@@ -244,8 +314,12 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     struct mqtt_js_response answer;
     /* The leader of the queues refuses the question if it runs an earlier release. */
     const bool stored = is_stored(reply, &answer) || answer.error.err_code == QUEUE_BAD_REQUEST;
-    x->has_ended |= stored || answer.outcome != MQTT_TRANSIENT;
-    if (!stored && answer.outcome != MQTT_TRANSIENT)
+    /* A disconnect before the earlier acknowledgements would make the client repeat their messages too. */
+    const bool is_final =
+        answer.outcome != MQTT_TRANSIENT && (answer.outcome != MQTT_FULL || !is_on_trial(x->ack) ||
+                                             x->ack->dropped || mqtt_of(l->client)->acks == x->ack);
+    x->has_ended |= stored || is_final;
+    if (!stored && is_final)
         report_failure(x->ack, &answer);
     free(answer.memory);
     if (x->has_ended)
@@ -300,6 +374,7 @@ static bool begin_capture(struct origin *from, struct message *m, struct mqtt_ac
     QUEUE_APPEND(l, x, next);
     all->bytes += size_of(x);
     mqtt_ack_wait(a);
+    begin_trial(a, captor.stream);
     return send_attempt(x,
                         how.is_repeat      ? MQTT_ATTEMPT_REPEAT
                         : m->reply.len > 0 ? MQTT_ATTEMPT_REQUEST
@@ -315,6 +390,7 @@ static void on_confirmed(void *ctx, const struct mqtt_reply *reply)
     if (!is_stored(reply, &answer))
         report_failure(ctx, &answer);
     free(answer.memory);
+    end_trial(ctx, false);
     mqtt_ack_settle(ctx);
 }
 
@@ -338,6 +414,7 @@ static bool publish_confirmed(const struct mqtt_publisher *s, struct message *m,
     if (m->reply.len == 0)
         return false;
     mqtt_ack_wait(a);
+    begin_trial(a, 0);
     mqtt_deliver_live(s->account, s->loop, s->from, m);
     m->reply = SLICE_EMPTY;
     return true;

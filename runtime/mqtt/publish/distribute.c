@@ -269,20 +269,31 @@ static void publish_birth_certificate(const struct mqtt_publisher *s, const stru
     free(to);
 }
 
+static bool write_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy,
+                       mqtt_written_fn *fn, void *ctx)
+{
+    if (!mqtt_write(s, copy, MQTT_WRITE_ORDERED | MQTT_WRITE_ACKED, fn, ctx))
+        return false;
+    mqtt_of(a->client)->stored_at = s->loop->now;
+    mqtt_ack_wait(a);
+    return true;
+}
+
+void mqtt_store_deferred(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy)
+{
+    if (!write_copy(a, s, copy, on_stored, a))
+        mqtt_ack_fail(a, &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));
+}
+
 /* Stores the copy for sessions, and calls `fn` with the outcome. Returns false on allocation failure. */
 static bool store(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
                   struct mqtt_ack *a, mqtt_written_fn *fn, void *ctx)
 {
     struct codec_out hdr;
     slice block = pub_header(s, p, true, &hdr);
-    bool stores = block.len > 0 && mqtt_write(s->session, mqtt_message_new(to, block, p->payload, 0),
-                                              MQTT_WRITE_ORDERED | MQTT_WRITE_ACKED, fn, ctx);
-    if (stores) {
-        mqtt_of(a->client)->stored_at = s->loop->now;
-        mqtt_ack_wait(a);
-    }
+    struct mqtt_message *copy = block.len > 0 ? mqtt_message_new(to, block, p->payload, 0) : NULL;
     free(hdr.ptr);
-    return stores;
+    return mqtt_capture_defer(a, s->session, copy) || write_copy(a, s->session, copy, fn, ctx);
 }
 
 static bool release(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,

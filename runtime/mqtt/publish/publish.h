@@ -40,6 +40,9 @@ struct mqtt_publisher {
  * writes. */
 void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publication *p, struct mqtt_ack *a);
 
+/* Stores the copy that mqtt_capture_defer has taken, and lets `a` wait for it. It takes the reference. */
+void mqtt_store_deferred(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
+
 /* [loop] Passes a live copy to the account's subscribers. */
 void mqtt_deliver_live(struct mqtt_account *a, struct net_loop *l, struct origin *from, struct message *m);
 
@@ -52,6 +55,8 @@ struct mqtt_live_copy {
  * failure, and the caller then fails `a`. */
 bool mqtt_publish_awaited(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
                           struct mqtt_live_copy how);
+/* Returns true, and takes the reference, if the copy for the sessions must wait for that stream's reply. */
+bool mqtt_capture_defer(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
 
 /* publish.c: applies the account's `stamp_publisher` to the header lines of a message. `c` is NULL for a will
  * whose connection has closed, because other users can write the record that has kept it. */

@@ -193,6 +193,52 @@ static void the_id_does_not_make_a_message_too_large(void)
     end();
 }
 
+/* The device sends its unacknowledged messages on each connection. Only the second one is captured. */
+static void a_refused_message_does_not_pile_up_in_the_queues(void)
+{
+    const slice first = SLICE_LIT("\x32\6\0\1o\0\1"
+                                  "1"),
+                all = SLICE_LIT("\x32\6\0\1o\0\1"
+                                "1"
+                                "\x32\6\0\1r\0\2"
+                                "2"
+                                "\x32\6\0\1o\0\3"
+                                "3"),
+                rest = slice_from(all, first.len);
+    for (unsigned kind = 0; kind < 2; kind++) {
+        if (kind == 0)
+            add_server("", JETSTREAM);
+        else
+            grow_to(3);
+        create(",\"max_msgs\":1,\"discard\":\"new\"");
+        publish(log_in(0, 'f', false), TO("r", 1), 'f', 1);
+        subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
+        for (unsigned attempt = 0; attempt < 5; attempt++) {
+            struct sim_client *c = log_in(0, 'p', attempt > 0);
+            CU_ASSERT(attempt > 0 || exchange(c, all, PUBACK));
+            CU_ASSERT(!exchange(c, attempt > 0 ? rest : SLICE_EMPTY, SLICE_LIT("\x40")) &&
+                      sim_client_is_closed(c));
+        }
+        NEED(api_says("$JS.API.STREAM.PURGE.R", "", "\"purged\""));
+        CU_ASSERT(exchange(log_in(0, 'p', true), rest, SLICE_LIT("\x40\2\0\2\x40\2\0\3")));
+        CU_ASSERT(api_says(R_INFO, "", "\"last_seq\":2,") && receives(log_in(0, 's', true), "123"));
+        end();
+    }
+}
+
+static void a_device_that_leaves_without_its_acknowledgement_reaches_the_sessions(void)
+{
+    add_server("", JETSTREAM);
+    create("");
+    subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1r\1"));
+    struct sim_client *c = log_in(0, 'p', false);
+    sim_client_put(c, QOS1_TO_R);
+    sim_client_put(c, SLICE_LIT("\xe0\0"));
+    NEED(sim_client_closed(c));
+    CU_ASSERT(receives(log_in(0, 's', true), "x"));
+    end();
+}
+
 /* The first PUBREL fails at the capturing stream, or at the stream of the sessions. */
 static void a_repeated_pubrel_reaches_each_subscriber_once(void)
 {
@@ -298,6 +344,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_server_without_jetstream_waits_too),
     UNIT_TEST(a_stream_that_is_away_ends_the_wait_when_it_returns_or_is_deleted),
     UNIT_TEST(the_id_does_not_make_a_message_too_large),
+    UNIT_TEST(a_refused_message_does_not_pile_up_in_the_queues),
+    UNIT_TEST(a_device_that_leaves_without_its_acknowledgement_reaches_the_sessions),
     UNIT_TEST(a_repeated_pubrel_reaches_each_subscriber_once),
     UNIT_TEST(a_pubrel_after_a_long_outage_reaches_only_the_capturing_stream),
     UNIT_TEST(a_pubrel_that_a_crash_has_interrupted_is_recognized_at_any_time),

@@ -697,6 +697,7 @@ static void a_full_stream_may_be_told_to_keep_its_devices(void)
     publish(c, TO("r", 1), '2', 1);
     publish(c, TO("r", 2), '3', 1);
     CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP) && has_logged("(stream 'R')"));
+    CU_ASSERT_TRUE(exchange(log_in_v5(0), SLICE_LIT("\x32\7\0\1r\0\1\0x"), OVER_QUOTA));
     end();
 }
 
