@@ -40,6 +40,9 @@ struct record {
     uint64_t key;
     uint64_t hashed; /* a digest of the name and the bcrypt hash, which any server with that hash can match */
     uint64_t site;   /* a digest of the site's name; 0: it has none */
+    /* The writer keeps its keys where it can. Release 0.6.0 lacks the member: its key for a plaintext
+     * password ended with the process. */
+    bool lasting;
 };
 
 #define ROW(T, member, kind) \
@@ -65,6 +68,7 @@ static const struct codec_json_field record_fields[] = {
     ROW(record, key, UINT),
     ROW(record, hashed, UINT),
     ROW(record, site, UINT),
+    ROW(record, lasting, BOOL),
 };
 static const struct codec_json_table record_table = CODEC_JSON_TABLE("login", struct record, record_fields);
 
@@ -221,6 +225,7 @@ static bool describe_configured(const struct client *c, struct record *r, bool *
     const struct user *u = accounts_user(t, said.user, false);
     const struct credentials credentials = credentials_of(c->host, u);
     *configured = u != NULL;
+    r->lasting = credentials.secret.len > 0;
     return credentials.secret.len == 0 ||
            digest_password(c->host, credentials, key_for(c->host, credentials.secret), r);
 }
@@ -399,6 +404,21 @@ static bool read_record(slice text, uint8_t room[CLIENT_INFO_ROOM], struct recor
     return text.len == 0 || codec_json_read(&record_table, r, text, &options, &error);
 }
 
+/* Returns whether the check lacks only a password that an earlier release has stored in no checkable form.
+ * The user must still exist, and check_login has found that it may publish. */
+static bool is_of_earlier_release(const struct login_record_check *c, const struct record *r)
+{
+    if (r->lasting || (r->key == 0 && c->record.len > 0) ||
+        client_settings(c->host)->hardening.discard_unchecked_wills)
+        return false;
+    if (c->configured) {
+        const struct user *u = accounts_user(accounts_now(&c->host->accounts), c->user, false);
+        return u != NULL && u->account == c->account;
+    }
+    const struct credentials single = credentials_of(c->host, NULL);
+    return single.secret.len > 0 && (single.name.len == 0 || slice_eq(single.name, c->user));
+}
+
 const char *login_record_refusal(struct login_record_check *c)
 {
     uint8_t room[CLIENT_INFO_ROOM];
@@ -408,10 +428,11 @@ const char *login_record_refusal(struct login_record_check *c)
     const char *why = check_login(c, &r);
     if (why != NULL || !c->incomplete)
         return why;
-    return refuse_unknown(c, &r,
-                          r.key != 0 ? "this server cannot check its password: give the user the same bcrypt "
-                                       "hash on every server"
-                                     : "this server cannot check its user");
+    why = refuse_unknown(c, &r,
+                         r.key != 0 ? "this server cannot check its password: give the user the same bcrypt "
+                                      "hash on every server"
+                                    : "this server cannot check its user");
+    return why != NULL && why != no_memory && is_of_earlier_release(c, &r) ? NULL : why;
 }
 
 bool login_record_awaits_account(struct client_host *h, slice record)

@@ -33,7 +33,7 @@ struct login_record_check {
 };
 
 /* Returns why the user may no longer publish to the subject, as a static text, or NULL. A login at this site
- * that cannot be checked is refused. */
+ * that cannot be checked is refused, except for a password that an earlier release has stored. */
 const char *login_record_refusal(struct login_record_check *c);
 /* Returns true while an account that the check needs is being loaded. Ask again after ACCOUNTS_RETRY_NS. */
 bool login_record_awaits_account(struct client_host *h, slice record);

@@ -389,6 +389,40 @@ static void test_the_will_of_a_changed_user_is_discarded(void)
     }
 }
 
+/* Release 0.6.0 has keyed the digest of a plaintext password with a secret of its process. */
+static void test_the_will_of_an_earlier_release_is_published_if_its_user_may(void)
+{
+#define OF_0_6_0 ",\"login\":{\"password\":1,\"key\":2}"
+#define LISTED   ",\"configured\":true"
+    static const struct {
+        const char *users, *members, *refusal;
+    } rows[] = {
+        {USERS(USER("p"), ""), LISTED OF_0_6_0, NULL},
+        {USERS(USER("p"), ""), LISTED, NULL},
+        {USERS(USER("p"), ""), LISTED ",\"login\":{\"password\":1,\"key\":2,\"lasting\":true}",
+         "cannot check its password"},
+        {USERS(USER("p"), "") "hardening { discard_unchecked_wills: true }", LISTED OF_0_6_0,
+         "cannot check its password"},
+        {USERS("", USER("p")), LISTED OF_0_6_0, "does not have its user"},
+        {USERS("{user: u, password: p, permissions: {publish: other}}", ""), LISTED OF_0_6_0,
+         "no longer publish"},
+        {"authorization { user: admin, password: p }", OF_0_6_0, "cannot check its password"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        char hash[8];
+        hash_name8(SLICE_LIT("d"), hash);
+        start(configure(rows[i].users));
+        struct sim_client *c = connect_device("admin", "p");
+        request(log_in("admin"), token_format("$MQTT.sess.%.8s", hash), "_INBOX.r", "",
+                token_format(
+                    "{\"id\":\"d\",\"left\":1,\"will\":{\"due\":%lld,\"subject\":\"gone\",\"user\":\"u\"%s}}",
+                    (long long)(wall() + WILL_DELAY) * SECOND, rows[i].members));
+        disconnect(c, true);
+        expect_will(log_in("admin"), rows[i].refusal);
+        end();
+    }
+}
+
 static void test_an_anonymous_will_ends_when_a_login_is_required(void)
 {
 #define GUEST(subject)                                                                             \
@@ -669,6 +703,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_will_waits_for_the_account_of_its_callout),
     UNIT_TEST(test_a_will_follows_a_reauthentication),
     UNIT_TEST(test_a_will_without_a_known_login_is_discarded),
+    UNIT_TEST(test_the_will_of_an_earlier_release_is_published_if_its_user_may),
     UNIT_TEST(test_the_will_of_a_changed_user_is_discarded),
     UNIT_TEST(test_an_anonymous_will_ends_when_a_login_is_required),
     UNIT_TEST(test_a_will_outlasts_a_reload_that_its_client_has_passed),
