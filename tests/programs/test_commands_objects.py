@@ -129,6 +129,20 @@ def test_a_put_that_outlasts_the_ttl_fails(p):
     assert put.returncode == REFUSED and "longer than the TTL" in error and stored(p) == 0, error
 
 
+def test_a_put_whose_chunks_are_purged_fails(p):
+    p.serve(JETSTREAM)
+    p.run("object", "add", "B")
+    put = subprocess.Popen([MIDGE, "object", "put", "B", "--name", "f"], env=p.env, stdin=subprocess.PIPE,
+                           stderr=subprocess.PIPE)
+    put.stdin.write(bytes(4 * MIB))
+    put.stdin.flush()
+    while stored(p) == 0:
+        time.sleep(0.1)
+    p.run("stream", "purge", "OBJ_B", "-f")
+    error = put.communicate(b"the end")[1].decode()
+    assert put.returncode == REFUSED and "was not stored" in error and stored(p) == 0, error
+
+
 def test_a_late_signal_orphans_no_chunks(p):
     _, port = p.serve(JETSTREAM)
     p.run("object", "add", "B")

@@ -28,7 +28,7 @@ struct held_job held_job_of(const char *stream, int64_t seq)
                                  header_of(headers, "Midge-Dead-Letter-Consumer"),
                                  json_get_int(header_of(headers, "Midge-Dead-Letter-Sequence"), "")};
     if (job.seq <= 0 || !name_is_token(cli_str(job.stream)) || !name_is_token(cli_str(job.consumer)) ||
-        header_of(headers, "Nats-Stream-Source").len > 0 ||
+        header_of(headers, "Nats-Stream-Source").len > 0 || header_of(headers, "Nats-Stream").len > 0 ||
         json_get(api_optional(api_subject(cli_format("STREAM.INFO.%s", stream)), SLICE_EMPTY),
                  "config.mirror")
                 .len > 0)

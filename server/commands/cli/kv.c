@@ -351,13 +351,12 @@ static void run_get(void)
 }
 
 /* Puts the value only if the key's last revision is `revision`, where 0 means that the key has none. Returns
- * the reply, or an empty slice if the revision differs. A `ttl` that is not empty becomes the header
- * Nats-TTL. */
-static slice put_if_last_revision(int64_t revision, slice value, slice ttl)
+ * the reply, or an empty slice if the revision differs. `lines` are further headers, each with its CRLF. */
+static slice put_if_last_revision(int64_t revision, slice value, slice lines)
 {
-    slice headers =
-        cli_format("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: %lld\r\n\r\n", (long long)revision);
-    slice ack = try_put(ttl.len > 0 ? with_ttl_header(headers, ttl) : headers, value);
+    slice headers = cli_format("NATS/1.0\r\n%.*sNats-Expected-Last-Subject-Sequence: %lld\r\n\r\n",
+                               CLI_S(lines), (long long)revision);
+    slice ack = try_put(headers, value);
     return api_error(ack) == API_WRONG_LAST_SEQUENCE || api_error(ack) == API_WRONG_LAST_SEQUENCE_IN_FLIGHT
                ? SLICE_EMPTY
                : ack;
@@ -394,17 +393,36 @@ static void run_purge(void)
     output_line("%s > %s was purged", operand(0), operand(1));
 }
 
+/* Returns the header lines that describe a value, without those of one write or of the server. */
+static slice own_header_lines(slice headers)
+{
+    char *kept = cli_alloc(2 * headers.len + 1);
+    size_t len = 0;
+    cli_split(&headers, '\n');
+    for (slice line; (line = cli_split(&headers, '\n')).len > 0;) {
+        if (slice_starts(line, SLICE_LIT("Nats-")) || slice_starts(line, SLICE_LIT("Midge-")) ||
+            slice_starts(line, SLICE_LIT("KV-Operation:")))
+            continue;
+        memcpy(kept + len, slice_ptr(line), line.len);
+        len += line.len;
+        kept[len++] = '\r';
+        kept[len++] = '\n';
+    }
+    return slice_make(kept, len);
+}
+
 /* The earlier value becomes a new revision, so the history shows the revert. The key keeps its time to live,
  * which begins again. A deleted key gets that of the earlier value. */
 static void run_revert(void)
 {
     slice earlier = entry_of(operand_number(2, "REVISION")), last = find_entry(0), ttl;
-    if (!codec_headers_get(json_get_bytes(has_value(last) ? last : earlier, "hdrs"), SLICE_LIT("Nats-TTL"),
-                           &ttl))
-        ttl = SLICE_EMPTY;
+    slice lines = own_header_lines(json_get_bytes(earlier, "hdrs"));
+    if (codec_headers_get(json_get_bytes(has_value(last) ? last : earlier, "hdrs"), SLICE_LIT("Nats-TTL"),
+                          &ttl))
+        lines = cli_format("%.*sNats-TTL: %.*s\r\n", CLI_S(lines), CLI_S(ttl));
     question_confirm("replace revision %lld of key %s of bucket %s by the value of revision %s",
                      (long long)json_get_int(last, "seq"), operand(1), operand(0), operand(2));
-    slice ack = put_if_last_revision(json_get_int(last, "seq"), json_get_bytes(earlier, "data"), ttl);
+    slice ack = put_if_last_revision(json_get_int(last, "seq"), json_get_bytes(earlier, "data"), lines);
     if (ack.len == 0)
         cli_fail(CLI_FAILED, "%s > %s was changed by someone else meanwhile, and was not reverted",
                  operand(0), operand(1));

@@ -6,6 +6,7 @@ import { api } from '../monitored.mjs';
 import { load, nats, runAll } from '../peer.mjs';
 import { expectWarnings, PLAINTEXT, PLAIN_ERASE, VIOLATION } from '../warnings.mjs';
 import losses from './faults/losses.mjs';
+import races from './faults/races.mjs';
 import reports from './faults/reports.mjs';
 import searches from './faults/searches.mjs';
 import tasks from './faults/tasks.mjs';
@@ -54,7 +55,7 @@ expectWarnings({
 await runAll({
     faults: withUser(async (user) => {
         const site = await openSite(), failed = [];
-        for (const [name, test] of Object.entries({ ...losses, ...reports, ...searches, ...tasks }).filter(([title]) => only.test(title))) {
+        for (const [name, test] of Object.entries({ ...losses, ...races, ...reports, ...searches, ...tasks }).filter(([title]) => only.test(title))) {
             await user.visit(`${site.link.url}#publish`);
             await user.sees('Not subscribed');
             try {

@@ -11,8 +11,6 @@
 
 #include <sys/stat.h>
 
-#define TTL_MIN (NS_PER_SECOND / 10)
-
 enum { CHUNK = 128 << 10, IN_FLIGHT_BYTES = 2 << 20, IN_FLIGHT_MAX = 256, NUID_LEN = 22, API_SEALED = 10109 };
 
 static struct {
@@ -107,22 +105,26 @@ static void send_chunks(FILE *from, const char *path, size_t chunk, uint64_t tot
     upload.record = json_set(record, "digest", json_of_text(object_digest_end()));
 }
 
-/* Fails if the bucket's TTL has removed the first chunks during the upload. A faster upload than 100 ms needs
- * no check, because no TTL is shorter. */
+/* Fails if a purge or a limit has removed chunks during the upload. A user who may not read the stream's info
+ * cannot count them. */
 static void check_chunks_remain(int64_t began)
 {
-    if (cli_now() - began < TTL_MIN)
-        return;
     slice subject = object_chunk_subject(operand(0), upload.record);
     slice info =
         api_optional(api_subject(cli_format("STREAM.INFO.%s", bucket_stream(BUCKET_OBJECTS, operand(0)))),
                      json_set(SLICE_LIT("{}"), "subjects_filter", json_of_text(subject)));
-    if (json_get_int(info, "config.max_age") > 0 &&
-        json_get_int(json_get_key(json_get(info, "state.subjects"), subject), "") <
-            json_get_int(upload.record, "chunks"))
+    const int64_t stored = json_get_int(json_get_key(json_get(info, "state.subjects"), subject), ""),
+                  ttl = json_get_int(info, "config.max_age");
+    if (json_get(info, "state").len == 0 || stored == json_get_int(upload.record, "chunks"))
+        return;
+    if (ttl > 0 && cli_now() - began >= ttl)
         cli_fail(CLI_FAILED,
                  "the upload took longer than the TTL of bucket %s, which has removed its first chunks",
                  operand(0));
+    cli_fail(
+        CLI_FAILED,
+        "a purge or a limit of bucket %s has removed chunks during the upload, so the object was not stored",
+        operand(0));
 }
 
 /* If the reply is lost, the record may be stored. So its chunks are removed only after a refusal. */
@@ -171,8 +173,8 @@ void run_object_put(void)
     const int64_t began = cli_now();
     send_chunks(from, path, (size_t)chunk, S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0);
     fclose(from);
-    check_chunks_remain(began);
     earlier = object_find(bucket, name); /* Another client may have replaced the object meanwhile. */
+    check_chunks_remain(began);
     send_record(name);
     cli_add_to_failure("the object was stored, but the chunks of the earlier one remain");
     object_purge(bucket, earlier);

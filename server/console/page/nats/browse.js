@@ -52,7 +52,8 @@ async function readWindow(js, stream, filter, low, high, stride) {
 
 /**
  * Yields the messages from `low` to `high` that match the filter, in batches. The stride grows where few sequences
- * match, so the cost depends on the matches and not on the range.
+ * match, so the cost depends on the matches and not on the range. A message that is replaced during the walk can be
+ * missed at both of its sequences, so a reader of keys or records goes on with `catchUp`.
  * @param {JetStream} js
  * @param {StreamInfo} stream
  * @param {{ filter?: string, low?: bigint, high?: bigint, newestFirst?: boolean }} range
@@ -95,9 +96,35 @@ export async function* walk(js, stream, { filter = '>', low = 1n, high, newestFi
     }
 }
 
+/** Of so many rounds of `catchUp`, one also walks to the stream's end. */
+const ROUNDS_PER_WALK = 8;
+
+/**
+ * Passes on the matches after a sequence in order, also those that arrive meanwhile. Returns true when a get has found
+ * no further one, which proves that it has passed on every match that was stored at that moment. Returns false if the
+ * publishers have stayed ahead for all rounds.
+ * @param {JetStream} js
+ * @param {StreamInfo} stream
+ * @param {{ filter: string, after: bigint, rounds: number }} range
+ * @param {(messages: StoredMessage[]) => void} take
+ */
+export async function catchUp(js, stream, { filter, after, rounds }, take) {
+    for (let round = 0; round < rounds; round++) {
+        const next = await js.message(stream, { seq: after + 1n, next_by_subj: filter });
+        if (next === undefined) return true;
+        take([next]);
+        after = next.seq;
+        if (round % ROUNDS_PER_WALK > 0) continue;
+        const { state } = await js.streamInfo(stream.config.name);
+        for await (const { messages } of walk(js, { ...stream, state }, { filter, low: after + 1n })) take(messages);
+        after = max(after, BigInt(state.last_seq));
+    }
+    return false;
+}
+
 /** How many messages may be tested at once, each perhaps while it is decompressed. */
 const TESTED_TOGETHER = 16;
-const FOUND_BYTES = 32 << 20;
+export const FOUND_BYTES = 32 << 20;
 
 /**
  * Collects the messages of a walk that a test accepts. It works in the background, and can be stopped and continued.
@@ -132,6 +159,7 @@ export class Search {
      * @param {number} options.size the most matches
      * @param {(message: StoredMessage) => boolean | Promise<boolean>} [options.accept]
      * @param {(message: StoredMessage) => T} [options.summarize] returns what to keep of a match, without its payload
+     * @param {(search: Search<any>) => Promise<void>} [options.finish] amends the result before the search counts as ended
      */
     constructor(source, options) {
         this.#walk = source;
@@ -164,6 +192,25 @@ export class Search {
         if (this.state === 'running') this.state = 'stopped';
     }
 
+    /** Returns the search as it is now. A view draws from this, because the search goes on while the view loads more. */
+    snapshot() {
+        const { found, examined, done, state, resume } = this;
+        return {
+            found: found.slice(),
+            examined,
+            done,
+            state,
+            resume,
+            run: this.run.bind(this),
+            stop: this.stop.bind(this),
+        };
+    }
+
+    async #end() {
+        await this.#options.finish?.(this);
+        this.state = 'ended';
+    }
+
     async #step() {
         const { size, accept = () => true, summarize } = this.#options;
         const { value: batch } = await this.#walk.next();
@@ -176,8 +223,7 @@ export class Search {
             for (const [i, message] of some.entries()) {
                 if (verdicts[i] && (this.found.length >= size || this.#bytes > FOUND_BYTES)) {
                     this.resume = message.seq;
-                    this.state = 'ended';
-                    return;
+                    return this.#end();
                 }
                 this.examined++;
                 if (!verdicts[i]) continue;
@@ -186,7 +232,7 @@ export class Search {
             }
         }
         this.done = batch?.done ?? 1;
-        if (this.done === 1) this.state = 'ended';
+        if (this.done === 1) await this.#end();
     }
 }
 
@@ -201,27 +247,4 @@ export async function page(source, signal, options) {
     signal.throwIfAborted();
     if (search.error !== undefined) throw search.error;
     return search;
-}
-
-/**
- * Returns a search for the last messages of the subjects that match the filter, with the latest change first. That is
- * how buckets and MQTT's records are listed: the cost depends on the page, and not on the number of subjects.
- * @param {JetStream} js
- * @param {StreamInfo} stream
- * @param {{ filter: string, from?: bigint, size: number, accept(message: StoredMessage): boolean }} query
- * @returns {Search}
- */
-export function lastValues(js, stream, { filter, from, size, accept }) {
-    const seen = new Set(),
-        hasHistory = stream.state.messages > (stream.state.num_subjects ?? 0);
-    return new Search(walk(js, stream, { filter, high: from, newestFirst: true }), {
-        size,
-        accept(message) {
-            if (seen.has(message.subject)) return false;
-            if (hasHistory) seen.add(message.subject);
-            if (!accept(message)) return false;
-            if (!hasHistory || from === undefined) return true;
-            return js.message(stream, { last_by_subj: message.subject }).then((last) => last?.seq === message.seq);
-        },
-    });
 }

@@ -1,7 +1,7 @@
 // The object store, in the format of the NATS client libraries: chunks on $O.BUCKET.C.NUID, and a record on $O.BUCKET.M.NAME.
 import { concat, decode, encode, randomToken, toBase64Url } from '../text/bytes.js';
 import { parseObject, stringify } from '../text/json.js';
-import { walk } from './browse.js';
+import { catchUp, walk } from './browse.js';
 import { NoReplyError, PermissionError } from './connection.js';
 import { ApiError, ERRORS, hasCode, mapSome, token } from './jetstream.js';
 
@@ -12,6 +12,7 @@ const CHANGED = 'Another client has stored or deleted an object of that name mea
 const CLEANUP_RETRY_MS = 1000;
 /** A running upload also has chunks that no record names, so only those that have not grown for so long are left over. */
 const LEFT_OVER_MS = 86400000;
+const CATCH_UP_ROUNDS = 256;
 
 /** @typedef {{ nuid: string, chunks: number, lastSeq: bigint }} Leftover */
 
@@ -119,6 +120,7 @@ export class ObjectStore {
             const { message } = await this.find(name);
             if (message?.seq !== earlier.message?.seq || message?.time !== earlier.message?.time)
                 throw new Error(CHANGED);
+            await this.#checkChunks(record);
             cancelled.throwIfAborted();
             recording = true;
             await this.#write(earlier.subject, record, earlier.message);
@@ -143,16 +145,23 @@ export class ObjectStore {
         const info = await js.streamInfo(this.stream, { subjects_filter: `${prefix}*` }, 30000),
             uploads = new Map(Object.entries(info.state.subjects ?? {}));
         if (uploads.size < (info.total ?? 0)) throw new Error('The store has too many objects to look for leftovers.');
-        for await (const { messages } of walk(js, await js.streamInfo(this.stream), {
-            filter: `$O.${this.bucket}.M.>`,
-        })) {
+        /** @param {StoredMessage[]} messages */
+        const spare = (messages) => {
             for (const { seq, data } of messages) {
                 const record = parseObject(decode(data));
                 if (record === undefined)
                     throw new Error(`The record in message ${seq} cannot be read, so it may name any chunks.`);
                 if (!record.deleted) uploads.delete(prefix + record.nuid);
             }
-        }
+        };
+        // A follower that answers a direct get may lack the latest records.
+        const allowsDirect = info.config.allow_direct && !(info.config.num_replicas > 1),
+            source = { ...info, config: { ...info.config, allow_direct: allowsDirect } },
+            records = { filter: `$O.${this.bucket}.M.>`, after: 0n, rounds: CATCH_UP_ROUNDS };
+        if (!(await catchUp(js, source, records, spare)) && uploads.size > 0)
+            throw new Error(
+                'The records change faster than this page reads them, so it cannot tell which chunks are left over.',
+            );
         const found = await mapSome([...uploads], async ([subject, chunks]) => {
             const last = await js.message(info, { last_by_subj: subject });
             return last && Date.parse(info.ts ?? '') - Date.parse(last.time) >= LEFT_OVER_MS
@@ -233,6 +242,16 @@ export class ObjectStore {
             .catch((error) => {
                 throw hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight) ? new Error(CHANGED) : error;
             });
+    }
+
+    /** @param {{ nuid: string, chunks: number }} record Throws unless the store has all chunks of an upload. */
+    async #checkChunks(record) {
+        const subject = this.#chunks(record),
+            { state } = await this.#context.js.streamInfo(this.stream, { subjects_filter: subject });
+        if ((state.subjects?.[subject] ?? 0) !== record.chunks)
+            throw new Error(
+                'A purge or a limit of the store has removed chunks during the upload, so the object was not stored.',
+            );
     }
 
     /** @param {ObjectRecord | undefined} record A purge of chunks that do not exist tests the right, before the record is gone. */

@@ -5,6 +5,7 @@ import { remembered } from './place.js';
 import { button } from './widgets.js';
 
 /** @template [T=StoredMessage] @typedef {import('../nats/browse.js').Search<T>} Search */
+/** @typedef {ReturnType<Search<any>['snapshot']>} Snapshot */
 
 const FIRST_WAIT_MS = 300;
 /** A search that has taken long is repeated only after so many times its duration. */
@@ -24,8 +25,8 @@ const versionOf = ({ created, state }) => `${created} ${state.last_seq} ${state.
  * @param {string} [how.name] tells the searches of one view and stream apart
  * @param {() => string} how.query changes when the user asks for something else
  * @param {(info: StreamInfo) => Promise<Result>} how.begin
- * @param {() => boolean} [how.holds] While it is true, the search is not repeated, and only deletions are shown.
- * @returns {(forced: boolean) => Promise<Result & { info: StreamInfo, latest: StreamInfo, isOld: boolean }>}
+ * @param {(search: Search<T>) => boolean} [how.holds] While it is true, the search is not repeated, and only deletions are shown.
+ * @returns {(forced: boolean) => Promise<Omit<Result, 'search'> & { search: ReturnType<Result['search']['snapshot']>, info: StreamInfo, latest: StreamInfo, isOld: boolean }>}
  */
 export function searchLoader({ js, signal }, stream, { name = '', query, begin, holds }) {
     /** @typedef {Result & { info: StreamInfo, query: string, ended: Promise<unknown> }} Run */
@@ -54,7 +55,7 @@ export function searchLoader({ js, signal }, stream, { name = '', query, begin, 
             state.next = undefined;
             await briefly((state.shown = shown = await start(latest)));
         } else if (shown.search.state === 'ended' && versionOf(shown.info) !== versionOf(latest)) {
-            if (holds?.()) {
+            if (holds?.(shown.search)) {
                 const { search } = shown,
                     before = search.found;
                 const now = forced
@@ -73,7 +74,8 @@ export function searchLoader({ js, signal }, stream, { name = '', query, begin, 
             }
         }
         if (shown.search.error !== undefined) throw shown.search.error;
-        return { ...shown, latest, isOld: versionOf(shown.info) !== versionOf(latest) };
+        const search = /** @type {ReturnType<Result['search']['snapshot']>} */ (shown.search.snapshot());
+        return { ...shown, search, latest, isOld: versionOf(shown.info) !== versionOf(latest) };
     };
     // A refresh that overtakes another would start a second search.
     /** @type {Promise<unknown>} */
@@ -86,10 +88,10 @@ export function searchLoader({ js, signal }, stream, { name = '', query, begin, 
     };
 }
 
-/** @type {(result: { search: Search<any> }) => boolean} the `partial` of a panel */
+/** @type {(result: { search: Snapshot }) => boolean} the `partial` of a panel */
 export const isRunning = ({ search }) => search.state === 'running';
 
-/** @type {(context: Context, search: Search<any>, text: string) => Child} shows how far an unfinished search is */
+/** @type {(context: Context, search: Snapshot, text: string) => Child} shows how far an unfinished search is */
 export function searchProgress({ signal }, search, text) {
     const runs = search.state === 'running';
     const toggle = () => {

@@ -56,6 +56,9 @@ const removal = (m) =>
 /** @type {(m?: Message) => string | undefined} the time to live of a value; a plain number is seconds */
 const ttlOf = (m) => (m && !removal(m) ? header(m, 'Nats-TTL')?.replace(/^\d+$/, '$&s') : undefined);
 
+/** @type {(m?: Message) => Fields} the headers that describe a value, without those of one write or of the server */
+const ownHeaders = (m) => m?.headers.filter(([key]) => !/^(Nats-|Midge-|KV-Operation$)/.test(key)) ?? [];
+
 /** @type {(info: StreamInfo) => string} A mirror without transforms stores the subjects of its origin. */
 const prefixOf = ({ config: { name: own, mirror } }) =>
     `$KV.${(mirror?.name.startsWith('KV_') && !mirror.subject_transforms ? mirror.name : own).slice(3)}.`;
@@ -85,10 +88,11 @@ const conflictText = (theirs) =>
  * @param {Context} context
  * @param {StreamInfo} info
  * @param {{ key?: string, seen?: StoredMessage, from?: StoredMessage, ttl?: string }} start nothing for a new key;
- *     otherwise its last revision, and the one whose value the editor begins with
+ *     otherwise its last revision, and the one whose value the editor begins with and whose headers it keeps
  */
 function editKey({ js }, info, { key: given, seen, from, ttl }) {
     const bucket = info.config.name.slice(3),
+        kept = ownHeaders(from),
         text = from ? asText(from.data) : '',
         keyField = input('key', given, 'shop.currency'),
         value = textarea('value', text ?? '', 10);
@@ -105,6 +109,7 @@ function editKey({ js }, info, { key: given, seen, from, ttl }) {
             from && text === undefined
                 ? payload(from, keyOf(from))
                 : field('Value', value, ttl && `It keeps its time to live of ${ttl}, which begins again.`),
+            kept.length > 0 && h('p', 'soft', `It keeps these headers: ${kept.map(([key]) => key).join(', ')}.`),
         ],
         async look() {
             last = await lastOf(js, bucket, given ?? keyField.value.trim());
@@ -123,9 +128,12 @@ function editKey({ js }, info, { key: given, seen, from, ttl }) {
                 hasChanged = given !== undefined && identity(last) !== identity(seen),
                 theirs = hasChanged && last && !removal(last) ? last : undefined;
             // That is so after a save whose reply was lost.
-            const isSaved = theirs?.data.length === data.length && theirs.data.every((byte, i) => byte === data[i]);
+            const isSaved =
+                theirs?.data.length === data.length &&
+                theirs.data.every((byte, i) => byte === data[i]) &&
+                JSON.stringify(ownHeaders(theirs)) === JSON.stringify(kept);
             /** @type {Fields} */
-            const headers = [['Nats-Expected-Last-Subject-Sequence', `${expected}`]];
+            const headers = [...kept, ['Nats-Expected-Last-Subject-Sequence', `${expected}`]];
             if (ttl) headers.push(['Nats-TTL', ttl]);
             const warnings = [
                 hasChanged && !isSaved && conflictText(last),
@@ -145,7 +153,7 @@ function editKey({ js }, info, { key: given, seen, from, ttl }) {
                               {},
                               fitsOperand(data) ? undefined : data,
                           )
-                        : text !== undefined && KEY.test(key)
+                        : text !== undefined && KEY.test(key) && kept.length === 0
                           ? js.command('kv update', [bucket, key, typed, expected], { ttl })
                           : js.command(
                                 'pub',

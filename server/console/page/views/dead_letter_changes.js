@@ -1,5 +1,5 @@
 // Reads a dead letter's headers, and has the dialogs that redrive and discard dead letters and release keys.
-import { NoRespondersError, PermissionError } from '../nats/connection.js';
+import { NoReplyError, NoRespondersError, PermissionError } from '../nats/connection.js';
 import { ERRORS, hasCode, isName, mapSome, token } from '../nats/jetstream.js';
 import { header } from '../nats/protocol.js';
 import { releaseEffects } from '../nats/risks.js';
@@ -19,6 +19,7 @@ const REDRIVE_TIMEOUT_MS = 15000;
 /** No stream reaches this sequence, so deleting it only tests the right to delete. */
 const NO_SEQUENCE = 1n << 62n;
 const REASONS_MAX = 5;
+const CHECKED_TOGETHER = 32;
 const STAYS =
     'If its stream has a limit such as a maximum age, a redriven message stays listed until a worker acknowledges it.';
 
@@ -33,7 +34,7 @@ const STAYS =
  * @property {string} reason
  * @property {string} [detail]
  * @property {string} [deliveries]
- * @property {boolean} isSourced its stream has copied it from another
+ * @property {boolean} isCopy its stream has sourced it, or another has republished it. The server renames such headers of a job.
  * @property {string} [sequence] that of the original
  * @property {string} [stored] when the original was stored
  */
@@ -61,7 +62,7 @@ export function deadLetterOf(storedIn, message) {
               reason,
               detail,
               deliveries,
-              isSourced: header(message, 'Nats-Stream-Source') !== undefined,
+              isCopy: ['Nats-Stream-Source', 'Nats-Stream'].some((key) => header(message, key) !== undefined),
               sequence,
               stored,
           }
@@ -170,21 +171,37 @@ function byReason(letters) {
 
 /**
  * Throws if the dead-letter stream was created again after the letters were read, because their sequences then name others.
+ * One letter that is still there proves that it was not. It also throws if all are gone.
  * @type {(context: Context, letters: DeadLetter[]) => Promise<void>}
  */
 async function checkSameStream({ js }, letters) {
     const { storedIn } = letters[0],
         info = await js.streamInfo(storedIn);
-    const now = await js.nextMessages(
-        info,
-        '>',
-        letters.slice(0, 32).map(({ seq }) => seq),
-    );
-    const same = now.map((m, i) => (m?.seq === letters[i].seq ? m.time === letters[i].time : undefined));
-    if (same.includes(false) || !same.includes(true))
-        throw new Error(
-            `${storedIn} no longer has ${these(letters)}, so nothing was changed. Cancel, and choose again.`,
-        );
+    for (let rest = letters.toSorted((a, b) => Number(a.seq - b.seq)); rest.length > 0;) {
+        const some = rest.slice(0, CHECKED_TOGETHER),
+            now = await js.nextMessages(
+                info,
+                '>',
+                some.map(({ seq }) => seq),
+            );
+        const same = now.map((m, i) => (m?.seq === some[i].seq ? m.time === some[i].time : undefined)),
+            next = now.at(-1);
+        if (same.includes(false)) break;
+        if (same.includes(true)) return;
+        rest = rest.filter(({ seq }) => next !== undefined && seq >= next.seq);
+    }
+    throw new Error(`${storedIn} no longer has ${these(letters)}, so nothing was changed. Cancel, and choose again.`);
+}
+
+/**
+ * Adds to an error how far the action has come. A request without a reply may have done more.
+ * @type {(error: unknown, done: string, count: number) => unknown}
+ */
+function withProgress(error, done, count) {
+    if (count === 0 || !(error instanceof Error)) return error;
+    return error instanceof NoReplyError
+        ? new NoReplyError(`${error.message} ${done} so far: at least ${count}.`)
+        : new Error(`${error.message} ${done} so far: ${count}.`);
 }
 
 /**
@@ -244,9 +261,7 @@ export function redriveSome(context, letters) {
                         progress((i + 1) / runs.length);
                     }
                 } catch (error) {
-                    throw tally.redriven > 0 && error instanceof Error
-                        ? new Error(`${error.message} Redriven so far: ${tally.redriven}.`)
-                        : error;
+                    throw withProgress(error, 'Redriven', tally.redriven);
                 }
                 return report(tally);
             },
@@ -319,7 +334,7 @@ async function withHeldOriginals(context, letters) {
     if ((await context.js.streamInfo(letters[0].storedIn)).config.mirror) return new Set();
     return withOriginals(
         context,
-        letters.filter(({ isSourced }) => !isSourced),
+        letters.filter(({ isCopy }) => !isCopy),
         async (c, range) => (c.midge_dead_letter?.held ? jobsOf(context, c, { ...range, state: 'held' }) : []),
     );
 }
@@ -371,11 +386,14 @@ export function discard(context, letters) {
     /** @type {import('../ui/action.js').Plan['run']} */
     const run = async (progress, cancelled) => {
         let erased = 0;
+        /** @type {Set<DeadLetter>} After a failure, the dialog goes on with the others. */
+        const gone = new Set();
         /** @param {DeadLetter} letter */
         const discardOne = async (letter) => {
             if (cancelled.aborted) throw new Error('You have cancelled the rest.');
             if (held.has(letter)) await releaseHeld(context, ...releaseOf(letter));
             if (await erase(context, storedIn, letter.seq)) progress(++erased / letters.length);
+            gone.add(letter);
         };
         try {
             // No release may happen if the letters cannot be erased.
@@ -387,9 +405,9 @@ export function discard(context, letters) {
                 discardOne,
             );
         } catch (error) {
-            throw erased > 0 && error instanceof Error
-                ? new Error(`${error.message} Discarded so far: ${erased}.`)
-                : error;
+            letters = letters.filter((letter) => !gone.has(letter));
+            gone.forEach((letter) => held.delete(letter));
+            throw withProgress(error, 'Discarded', erased);
         }
         return isOne && erased === 1 ? 'The dead letter was discarded' : `Discarded ${plural(erased, 'dead letter')}`;
     };

@@ -107,11 +107,12 @@ export function lettersIn(context, storedIn, filter) {
     /** @type {{ letters: DeadLetter[] }} the page as it was last shown, also before Back */
     const last = remembered(`page ${storedIn}`, () => ({ letters: [] }));
     const load = async (/** @type {boolean} */ forced) => {
-        const result = await find(forced);
+        const result = await find(forced),
+            seen = { ...result.seen };
         /** @type {DeadLetter[]} */
         const found = result.search.found,
             causes = Map.groupBy(found, causeOf);
-        const chosen = params.reason ? (causes.get(params.reason) ?? []) : found.slice();
+        const chosen = params.reason ? (causes.get(params.reason) ?? []) : found;
         // While a line is open, the page keeps its letters, and new ones count as an earlier page.
         const kept = new Set(last.letters.some((letter) => list.hasOpened(letter)) ? last.letters.map(identity) : []),
             anchor = kept.size > 0 ? chosen.findIndex((letter) => kept.has(identity(letter))) : -1;
@@ -139,7 +140,15 @@ export function lettersIn(context, storedIn, filter) {
         bodies = new Map(rows.map((m) => [identity(m), m]));
         // The letters are listed also while their consumers are offline.
         const running = await withRunningJobs(context, letters).catch(() => undefined);
-        return { ...result, causes, chosen, offset, rows, running: running && new Set([...running].map(identity)) };
+        return {
+            ...result,
+            seen,
+            causes,
+            chosen,
+            offset,
+            rows,
+            running: running && new Set([...running].map(identity)),
+        };
     };
     /** @param {Params} changes */
     const change = (changes) => {

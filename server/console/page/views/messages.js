@@ -31,6 +31,7 @@ const FOLLOWED_MAX = 200;
 const FOLLOW_MS = 500;
 const FOLLOW_EXAMINED = 5000n;
 const MATCHES_MAX = 100;
+const REPEATED_EXAMINED = 5000;
 
 /** @type {(text: string | undefined) => bigint | undefined} */
 export const sequenceOf = (text) => (/^\d{1,20}$/.test(text ?? '') ? BigInt(text ?? '') : undefined);
@@ -167,22 +168,30 @@ function pages(context, stream, list, filter) {
         searches = isSearch(params);
     const load = searchLoader(context, stream, {
         query: () => '', // Another query has another address, and so another view.
-        // A page that the user reads holds still, and a search is not repeated unasked.
-        holds: () => searches || list.isInUse,
+        // A page that the user reads holds still. A search is repeated unasked only if it was short and has found nothing.
+        holds: ({ found, examined }) =>
+            list.isInUse || (searches && (found.length > 0 || examined > REPEATED_EXAMINED)),
         async begin(info) {
             const start = params.from
                 ? await resolveStart(context, info, params.from)
                 : (sequenceOf(params.to) ?? BigInt(info.state.last_seq));
             const range = params.from ? { filter, low: start } : { filter, high: start, newestFirst: true };
-            const undecoded = { count: 0 };
-            return {
-                start,
-                undecoded,
-                search: new Search(walk(js, info, range), {
-                    size: searches ? MATCHES_MAX : PAGE,
-                    accept: matcher(params, () => undecoded.count++),
-                }),
-            };
+            const undecoded = { count: 0 },
+                accept = matcher(params, () => undecoded.count++);
+            /** @type {Search<StoredMessage>} */
+            const search = new Search(walk(js, info, range), {
+                size: searches ? MATCHES_MAX : PAGE,
+                accept,
+                // The only match may have been replaced during the walk.
+                async finish() {
+                    if (search.found.length > 0 || params.from || params.to) return;
+                    const last = await js.message(info, { last_by_subj: filter });
+                    if (last === undefined || last.seq <= start || !(await accept(last))) return;
+                    search.found.push(last);
+                    search.examined++;
+                },
+            });
+            return { start, undecoded, search };
         },
     });
 
@@ -197,10 +206,10 @@ function pages(context, stream, list, filter) {
             const older = params.from ? start > state.first_seq && start > 1n && `${start - 1n}` : onward;
             const order = params.from ? 'Oldest first' : 'Newest first';
             const tally = `${exact(found.length)} of ${plural(search.examined, 'searched message')} match.`;
-            if (state.messages === 0) {
+            if (latest.state.messages === 0 && found.length === 0) {
                 return empty(
                     'No messages',
-                    state.last_seq > 0
+                    latest.state.last_seq > 0
                         ? 'All messages were consumed or removed. New ones will appear here.'
                         : "Publish to one of the stream's subjects, and the message will appear here.",
                 );
@@ -213,6 +222,10 @@ function pages(context, stream, list, filter) {
                         'note',
                         `The search could not decode ${plural(undecoded.count, 'payload')}, and may have missed matches there.`,
                     ),
+                searches &&
+                    !params.to &&
+                    latest.state.last_seq > state.last_seq &&
+                    h('p', 'soft', 'Messages have arrived since this search began, and it may lack those.'),
                 found.length > 0
                     ? lines
                     : search.state === 'ended' && empty('Nothing matches', `There is no such message${scope}.`),

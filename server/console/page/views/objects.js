@@ -8,7 +8,7 @@ import { address, link } from '../ui/address.js';
 import { ask, confirm, field, fields, input } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { identity } from '../ui/message.js';
-import { panel, refresh } from '../ui/panel.js';
+import { explain, panel, refresh } from '../ui/panel.js';
 import { isRunning } from '../ui/search.js';
 import { timeKey } from '../ui/table.js';
 import {
@@ -119,6 +119,8 @@ function deleteObject({ js }, store, row) {
 function removeLeftovers({ js }, store) {
     /** @type {import('../nats/objects.js').Leftover[] | undefined} */
     let found;
+    /** @type {unknown} why the last look has failed */
+    let failure;
     ask(`Leftovers in ${store.bucket}`, {
         verb: 'Remove',
         body: h(
@@ -127,13 +129,20 @@ function removeLeftovers({ js }, store) {
             'An interrupted upload leaves chunks that no object names. A running one looks the same, so only those without a new chunk for a day are removed.',
         ),
         counts: true,
-        look: async () => (found = await store.leftovers()),
+        async look() {
+            try {
+                [found, failure] = [await store.leftovers(), undefined];
+            } catch (error) {
+                [found, failure] = [undefined, error];
+            }
+        },
         plan() {
             const leftovers = found ?? [],
                 chunks = leftovers.reduce((sum, leftover) => sum + leftover.chunks, 0);
             return {
-                preview:
-                    chunks === 0 && h('p', 'soft', found ? 'There are no such leftovers.' : 'Looking for leftovers…'),
+                preview: failure
+                    ? explain(failure)
+                    : chunks === 0 && h('p', 'soft', found ? 'There are no such leftovers.' : 'Looking for leftovers…'),
                 destroys:
                     chunks > 0
                         ? {
@@ -150,6 +159,7 @@ function removeLeftovers({ js }, store) {
                     }),
                 ),
                 async run(progress, cancelled) {
+                    if (failure) throw new Error('Nothing was removed.');
                     let purged = 0;
                     for (const leftover of leftovers) {
                         if (cancelled.aborted)

@@ -1,5 +1,5 @@
 // Lists the last message of each subject: the keys of a bucket, the objects of a store, and MQTT's records.
-import { lastValues } from '../nats/browse.js';
+import { lastValues } from '../nats/lasts.js';
 import { folded } from '../text/match.js';
 import { exact } from '../text/units.js';
 import { changed } from '../ui/address.js';
@@ -57,7 +57,7 @@ export function valuesLoader(context, stream, { filter, nameOf, exactly }) {
     };
 }
 
-/** @typedef {{ whole: boolean, search: import('../nats/browse.js').Search, rows: unknown[] }} Values */
+/** @typedef {{ whole: boolean, search: import('../ui/search.js').Snapshot, rows: unknown[] }} Values */
 
 /**
  * Returns the table of the rows. A sorted list has more than a page.
