@@ -1,6 +1,8 @@
 /* The notices of -t about what the server does for a user (docs/security.md), and about quotas. */
 #include "server/config/options_read_private.h"
 
+#include <stdlib.h>
+
 #define SEE " (docs/security.md)"
 
 static bool may_call_some(const struct permissions *p, const char *local, const char *in_domain)
@@ -56,12 +58,33 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
             name);
 }
 
+/* Compiles the lists without the entries for acks and flow control, which would pass for the API of a domain
+ * with the name ACK or FC. Returns NULL as permissions_new does. */
+static struct permissions *compile_without_acks(const struct permissions_config *all)
+{
+    const struct permission_list *allow = &all->publish.allow;
+    struct permission_entry *kept = calloc(allow->count + 1, sizeof *kept);
+    struct permissions_config rest = *all;
+    if (kept == NULL)
+        return NULL;
+    rest.publish.allow = (struct permission_list){kept, 0};
+    rest.publish.restricted |= allow->count > 0;
+    for (size_t i = 0; i < allow->count; i++) {
+        const slice subject = allow->items[i].subject;
+        if (!slice_starts(subject, SLICE_LIT("$JS.ACK.")) && !slice_starts(subject, SLICE_LIT("$JS.FC.")))
+            kept[rest.publish.allow.count++] = allow->items[i];
+    }
+    struct permissions *p = permissions_new(&rest, NULL);
+    free(kept);
+    return p;
+}
+
 static void note_user(struct opt_reader *r, const struct user_config *u, bool reaches_streams)
 {
     const struct hardening *h = &r->o->hardening;
     const bool has_grants = u->permissions->has_grants;
     const char *name = opt_quote(r, u->user.len > 0 ? u->user : u->nkey);
-    struct permissions *p = permissions_new(u->permissions, NULL);
+    struct permissions *p = compile_without_acks(u->permissions);
     if (p ==
         NULL) /* The server reports an invalid entry, or the lack of memory, when it compiles the lists. */
         return;
