@@ -3,12 +3,12 @@
 
     cloud_disk.py [--fsync-ms 2] [--rtt-ms 0] [--seconds 2] [--rounds 3] [--baseline PROGRAM] [LOAD...]
 
-delay_syncs.py adds the time to every fsync, and relays add the round trip between the servers. All clusters run side by
-side, and take turns in each round: midge with `replica_ack: synced` and `written`, the Go server with its defaults, and
-the baseline with its defaults. The `written` cluster also has a sync interval, which only its streams with one replica
-use. The clients connect to the stream's leader. A cell has the median of the operations a second and its ratio to the
-Go server's; for requests that arrive at random, the mean time to a PubAck. Without a round trip, the last column has the
-plain publishes on bench_replicator, which shows the machine's limit for `written`. Linux only.
+delay_syncs.py adds the time to every fsync, and relays add the round trip between the servers. All clusters run side
+by side, and take turns in each round: midge with `replica_ack: synced` and `written`, the Go server with its defaults,
+and the baseline with its defaults. The `written` cluster also has a sync interval, which only its streams with one
+replica use. The clients connect to the stream's leader. A cell has the median of the operations a second and its ratio
+to the Go server's; for requests that arrive at random, the mean time to a PubAck. Without a round trip, the last
+column has the plain publishes on bench_replicator, which shows the machine's limit for `written`. Linux only.
 """
 import argparse
 import contextlib
