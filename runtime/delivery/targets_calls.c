@@ -108,9 +108,17 @@ static bool find_call(struct delivery *d, struct account *a, slice subject, stru
     return f->call.len > 0 && goes_to_leaf(d, a, subject);
 }
 
+/* Returns "STREAM.CONSUMER" for a pull from the account's own JetStream, and otherwise an empty slice. */
+static slice pulled_from(slice subject)
+{
+    const slice pull = SLICE_LIT("$JS.API" NEXT);
+    return slice_starts(subject, pull) ? slice_from(subject, pull.len) : SLICE_EMPTY;
+}
+
 bool targets_find_call(struct delivery *d, const struct principal *p, slice subject)
 {
-    return find_call(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
+    return (p->denies_reading && pulled_from(subject).len > 0) ||
+           find_call(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
 }
 
 /* Returns the subject without the call, or an empty slice if a mapping or import has renamed the call. */
@@ -167,6 +175,11 @@ bool targets_allow_request(struct targets_check *c, const struct message *m)
 {
     struct codec_out copy = {.grow = delivery_text_grow};
     struct found f = {.copy = &copy, .with_gets = c->principal->denies_reading && c->leaf_subject.len == 0};
+    /* A pull counts as a get, whose `rest` is the consumer's name. */
+    struct targets_call pull = {.kind = TARGETS_CALL_GET, .rest = pulled_from(m->subject), .is_local = true};
+    if (f.with_gets && pull.rest.len > 0 && codec_subject_token(&pull.rest, &pull.stream) &&
+        !c->delivery->host->judge_request(c, &pull, m))
+        return false;
     const bool allowed = !find_call(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
     free(copy.ptr);
     return allowed;

@@ -342,6 +342,40 @@ static bool note_republish(void *judge, const struct effect *e)
     return true;
 }
 
+/* ---- consumers that would finish a withheld message ---- */
+
+/* A consumer on another server does not learn that a message was withheld. Without explicit acks it finishes
+ * that message, and its stream removes it. So its filters must leave out all that the user is denied. */
+static bool may_drain(const struct judge *j, const struct consumer_config *c)
+{
+    static const char what[] = "consumer without explicit acks would lose withheld messages of";
+    for (size_t i = 0; i < c->filter_subjects.count; i++) {
+        if (!may_get_bare(j, what, c->filter_subjects.items[i]))
+            return false;
+    }
+    return c->filter_subjects.count > 0 || may_get_bare(j, what, c->filter_subject);
+}
+
+static bool may_pull(const struct judge *j)
+{
+    struct consumer_config c;
+    if (j->catalog == NULL || !catalog_find_drain(j->catalog, j->account, j->call->stream, j->call->rest, &c))
+        return true;
+    const bool allowed = may_drain(j, &c);
+    consumer_config_free(&c);
+    return allowed;
+}
+
+/* A user who cannot receive on the deliver subject creates the consumer for others. */
+static bool may_be_pushed_to(const struct judge *j, const struct consumer_config *c)
+{
+    const struct permissions *p = j->check->permissions;
+    return j->catalog == NULL || !permissions_deny_reading(p) ||
+           !codec_subject_is_valid(c->deliver_subject) ||
+           !permissions_receive(p, c->deliver_subject, c->deliver_group) ||
+           !catalog_would_drain(j->catalog, j->account, j->call->stream, c) || may_drain(j, c);
+}
+
 /* ---- requests ---- */
 
 struct consumer_body {
@@ -406,7 +440,7 @@ static bool may_restore(const struct judge *j, slice subject)
 static bool allows_body(struct judge *j, union request_body *b, slice subject)
 {
     if (j->call->kind == TARGETS_CALL_CONSUMER)
-        return consumer_effects(&b->consumer.config, allows, j) &&
+        return consumer_effects(&b->consumer.config, allows, j) && may_be_pushed_to(j, &b->consumer.config) &&
                (consumer_settings_of(&b->consumer.config).dead_letter.len == 0 ||
                 may_get_bare(j, "dead letters of", b->consumer.config.filter_subject));
     if (j->call->kind == TARGETS_CALL_GET)
@@ -438,14 +472,17 @@ bool js_guard_request(struct targets_check *c, const struct targets_call *call, 
                                                             [TARGETS_CALL_GET] = &get_table};
     const struct account *a = c->principal->account;
     const bool is_strict = c->targets == TARGETS_STRICT || c->reads == TARGETS_STRICT;
-    /* The system account carries the requests of other accounts, which were judged where they entered. */
-    if ((!is_strict && a->system) || (call->kind == TARGETS_CALL_GET && m->data.len == 0))
-        return true;
     struct judge j = {.check = c,
                       .call = call,
                       .catalog = call->is_local ? atomic_load(&c->delivery->host->catalog) : NULL,
-                      .account = a->name,
-                      .administers = targets_administers(c, call)};
+                      .account = a->name};
+    if (call->kind == TARGETS_CALL_GET && slice_starts(m->subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT.")) &&
+        call->is_local)
+        return may_pull(&j);
+    /* The system account carries the requests of other accounts, which were judged where they entered. */
+    if ((!is_strict && a->system) || (call->kind == TARGETS_CALL_GET && m->data.len == 0))
+        return true;
+    j.administers = targets_administers(c, call);
     union request_body body;
     struct js_failure why = {0};
     memset(&body, 0, sizeof body);

@@ -5,6 +5,7 @@
 #include <midge/slice.h>
 
 struct catalog;
+struct consumer_config;
 struct stream_config;
 
 /* Returns a hash, other than 0, of the name of the account's stream that captures the subject and sends
@@ -32,5 +33,14 @@ bool catalog_copy_stream(struct catalog *, slice account, slice stream, struct s
 
 /* Returns whether that consumer exists, and has this deliver subject. */
 bool catalog_delivers_to(struct catalog *, slice account, slice stream, slice consumer, slice subject);
+
+/* Returns whether the stream exists, and would remove a message that a consumer with this configuration has
+ * sent but no client has acknowledged by itself. */
+bool catalog_would_drain(struct catalog *, slice account, slice stream, const struct consumer_config *);
+
+/* Returns whether that consumer exists, and the same holds for it. It then copies its configuration, which
+ * the caller frees. After an allocation failure the copy has no filters. */
+bool catalog_find_drain(struct catalog *, slice account, slice stream, slice consumer,
+                        struct consumer_config *out);
 
 #endif

@@ -158,6 +158,32 @@ bool catalog_delivers_to(struct catalog *m, slice account, slice stream, slice c
     return delivers;
 }
 
+static bool drains(const struct catalog_stream *s, const struct consumer_config *c)
+{
+    return s != NULL && s->config.retention != RETENTION_LIMITS && c->ack_policy != CONSUMER_ACK_EXPLICIT;
+}
+
+bool catalog_would_drain(struct catalog *m, slice account, slice stream, const struct consumer_config *c)
+{
+    pthread_mutex_lock(&m->lock);
+    const bool would = drains(find_stream(m, account, stream), c);
+    pthread_mutex_unlock(&m->lock);
+    return would;
+}
+
+bool catalog_find_drain(struct catalog *m, slice account, slice stream, slice consumer,
+                        struct consumer_config *out)
+{
+    pthread_mutex_lock(&m->lock);
+    const struct catalog_stream *s = find_stream(m, account, stream);
+    const struct catalog_consumer *c = s == NULL ? NULL : catalog_consumer(s, consumer);
+    const bool found = c != NULL && drains(s, &c->config);
+    if (found && !consumer_config_copy(out, &c->config))
+        *out = (struct consumer_config){0};
+    pthread_mutex_unlock(&m->lock);
+    return found;
+}
+
 bool catalog_check_twins(const struct catalog *m, const struct names *siblings, slice name,
                          enum js_error error, struct js_failure *f)
 {

@@ -61,6 +61,9 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
  * another receiver can get it after the ack wait. */
 static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, int64_t now)
 {
+    /* Without explicit acks the stream would remove it unread, so it waits for a receiver that may get it. */
+    if (c->config.ack_policy != CONSUMER_ACK_EXPLICIT && keeps_interest(c))
+        return retry_later(c, now);
     if (c->config.ack_policy == CONSUMER_ACK_NONE) {
         skip(c, m->msg.seq, now);
         return SENT_ELSE;

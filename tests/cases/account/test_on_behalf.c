@@ -645,6 +645,111 @@ static void test_a_denied_message_leaves_under_no_other_subject(void)
     play(CLERK, rows, COUNT(rows));
 }
 
+#define WORKER "subscribe {deny: '*.secret'}"
+#define LOSES  "would lose withheld messages"
+
+static const char *add_consumer(struct sim_client *c, const char *stream, const char *acks, const char *more)
+{
+    return api(c, text_of("CONSUMER.CREATE.%s.c", stream),
+               token_format("{'stream_name':'%s','config':{'durable_name':'c','ack_policy':'%s'%s}}", stream,
+                            acks, more));
+}
+
+/* Makes a stream with the consumer c and three jobs, of which the second is denied to the worker. */
+static void fill_jobs(struct sim_client *admin, const char *name, const char *retention, const char *acks,
+                      const char *more)
+{
+    static const char *const jobs[] = {"first", "secret", "last"};
+    add_stream(admin, name, token_format(",'subjects':['%s.*'],'retention':'%s'", name, retention));
+    CU_ASSERT(has(add_consumer(admin, name, acks, more), "\"ack_floor\""));
+    for (size_t i = 0; i < COUNT(jobs); i++)
+        CU_ASSERT(has(request(admin, text_of("%s.%s", name, jobs[i]), "_INBOX.r", "", "job"), "\"seq\""));
+}
+
+static const char *pull_jobs(struct sim_client *c, const char *stream)
+{
+    return api(c, text_of("CONSUMER.MSG.NEXT.%s.c", stream), "{'batch':3,'no_wait':true}");
+}
+
+static void check_workers(struct sim_server *const *servers, size_t count)
+{
+    static const struct {
+        const char *name, *retention, *acks, *more;
+        bool is_refused;
+    } rows[] = {{"A", "interest", "none", "", true},
+                {"B", "interest", "all", "", true},
+                {"C", "interest", "none", ",'filter_subjects':['C.first','C.secret']", true},
+                {"D", "interest", "none", ",'filter_subjects':['D.first','D.last']", false},
+                {"E", "interest", "all", ",'filter_subject':'E.first'", false},
+                {"F", "interest", "explicit", "", false},
+                {"G", "workqueue", "explicit", "", false},
+                {"H", "limits", "none", "", false}};
+    struct sim_client *admin = log_in("admin");
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const char *name = rows[i].name;
+        fill_jobs(admin, name, rows[i].retention, rows[i].acks, rows[i].more);
+        for (size_t s = 0; s < count; s++) {
+            struct sim_client *c = connect_to(servers[s], "\"user\":\"u\",\"pass\":\"p\"");
+            const char *got = pull_jobs(c, name);
+            CU_ASSERT_EQUAL(has(got, LOSES), rows[i].is_refused);
+            CU_ASSERT_EQUAL(has(got, ".first"), !rows[i].is_refused && s == 0);
+            if (rows[i].is_refused)
+                CU_ASSERT(has(add_consumer(c, name, rows[i].acks, ",'deliver_subject':'to'"), LOSES));
+            sim_client_send(c, "UNSUB r\r\n");
+            sim_client_sync(c);
+        }
+        CU_ASSERT(!rows[i].is_refused || has(pull_jobs(admin, name), ".secret"));
+        sim_client_send(admin, "UNSUB r\r\n");
+    }
+}
+
+static void test_a_worker_finishes_no_withheld_message(void)
+{
+    start(config_with(DEFAULT, WORKER));
+    check_workers(&server, 1);
+    end();
+}
+
+static const char *member_config(unsigned n)
+{
+    return token_format("server_name: s%u\nlisten: \"10.0.0.%u:4222\"\n" JETSTREAM
+                        "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.1:6222\", "
+                        "\"nats://10.0.0.2:6222\", \"nats://10.0.0.3:6222\"] }\n" ACCOUNT("jetstream: on",
+                                                                                          "permissions {%s}"),
+                        n, n, n, quoted(WORKER));
+}
+
+/* Each consumer has one replica, so two of its three workers are on other servers. */
+static void test_a_worker_finishes_no_withheld_message_in_a_cluster(void)
+{
+    start(member_config(1));
+    struct sim_server *servers[3] = {server};
+    for (unsigned i = 1; i < COUNT(servers); i++)
+        servers[i] = sim_server_beside(server, 1, member_config(i + 1));
+    sim_server_run(server, 20 * SECOND);
+    check_workers(servers, COUNT(servers));
+    end();
+}
+
+static void test_a_push_consumer_waits_at_a_withheld_message(void)
+{
+    static const char *const policies[] = {"none", "all"};
+    for (size_t i = 0; i < COUNT(policies); i++) {
+        start(config_with(DEFAULT, WORKER));
+        struct sim_client *admin = log_in("admin"), *c = log_in("u");
+        fill_jobs(admin, "A", "interest", policies[i], ",'deliver_subject':'to'");
+        sim_client_send(c, "SUB to 1\r\n");
+        sim_server_run(server, 5 * SECOND);
+        const char *got = sim_client_sync(c);
+        CU_ASSERT(has(got, "A.first") && !has(got, "A.secret") && !has(got, "A.last"));
+        sim_client_send(admin, "SUB to 1\r\n");
+        sim_server_run(server, 5 * SECOND);
+        got = sim_client_sync(admin);
+        CU_ASSERT(has(got, "A.secret") && has(got, "A.last"));
+        end();
+    }
+}
+
 /* ---- the shared inbox ---- */
 
 static void test_a_user_with_grants_reads_only_inboxes_that_it_names(void)
@@ -791,6 +896,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_deny_entry_covers_stored_messages),
     UNIT_TEST(test_a_deny_entry_covers_the_streams_of_another_server),
     UNIT_TEST(test_a_denied_message_leaves_under_no_other_subject),
+    UNIT_TEST(test_a_worker_finishes_no_withheld_message),
+    UNIT_TEST(test_a_worker_finishes_no_withheld_message_in_a_cluster),
+    UNIT_TEST(test_a_push_consumer_waits_at_a_withheld_message),
     UNIT_TEST(test_a_user_with_grants_reads_only_inboxes_that_it_names),
     UNIT_TEST(test_calls_are_found_by_where_they_lead),
     UNIT_TEST(test_only_an_administrator_restores_through_an_import),
