@@ -199,9 +199,10 @@ static uint64_t bytes_of_a_start(struct world *w, bool with_file)
     return sim_disk_counts(disk)->bytes_read - before;
 }
 
-static void test_a_clean_stop_spares_the_start_reading_messages_without_ids(void)
+enum { MESSAGES = 1000, SIZE = 10000 };
+
+static struct world with_messages_without_ids(void)
 {
-    enum { MESSAGES = 1000, SIZE = 10000 };
     struct world w = {.server = sim_server_with_disk(1, 2, CONFIG), .config = CONFIG};
     connect_client(&w);
     CU_ASSERT_FATAL(says(&w, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}", "\"created\""));
@@ -214,7 +215,17 @@ static void test_a_clean_stop_spares_the_start_reading_messages_without_ids(void
     }
     CU_ASSERT_FATAL(says(&w, "$JS.API.STREAM.INFO.S", "", "\"messages\":1000"));
     sim_client_sync(w.client);
-    uint64_t with_file = bytes_of_a_start(&w, true), without = bytes_of_a_start(&w, false);
+    return w;
+}
+
+/* Each start gets its own store, because the first message after a start begins the notes. */
+static void test_a_clean_stop_spares_the_start_reading_messages_without_ids(void)
+{
+    struct world w = with_messages_without_ids();
+    const uint64_t without = bytes_of_a_start(&w, false);
+    sim_server_free(w.server);
+    w = with_messages_without_ids();
+    const uint64_t with_file = bytes_of_a_start(&w, true);
     CU_ASSERT(with_file + MESSAGES * SIZE / 2 < without);
     restart(&w, SIM_END_STOP);
     CU_ASSERT_FALSE(is_duplicate(&w, 1));
