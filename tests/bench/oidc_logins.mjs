@@ -27,7 +27,7 @@ const each = (make) => Array.from({ length: CLIENTS }, (_, i) => make(i));
 // A load has a configuration, and for each client a function from the nonce to its credentials.
 function nkeyLoad() {
     const nkeys = load('@nats-io/nkeys');
-    const { Codec } = load('@nats-io/nkeys/lib/codec.js');
+    const { Codec } = load(`${process.env.NODE_PATH}/@nats-io/nkeys/lib/codec.js`); // The package does not export it.
     const users = each(() => {
         const { jwk, privateKey } = new Key('EdDSA', '');
         const nkey = Buffer.from(Codec.encode(nkeys.Prefix.User, Buffer.from(jwk.x, 'base64url'))).toString();
