@@ -58,9 +58,20 @@ static void note_streams(struct opt_reader *r, const char *name, const struct pe
             name);
 }
 
-/* Compiles the lists without the entries for acks and flow control, which would pass for the API of a domain
- * with the name ACK or FC. Returns NULL as permissions_new does. */
-static struct permissions *compile_without_acks(const struct permissions_config *all)
+/* Returns true if the entry's second token is one of JetStream's own words, and so names no domain. */
+static bool is_beside_api(slice entry)
+{
+    static const char *const prefixes[] = {"$JS.ACK.", "$JS.FC.", "$JS.EVENT.", "$JS.SNAPSHOT."};
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+        if (slice_starts(entry, slice_str(prefixes[i])))
+            return true;
+    }
+    return false;
+}
+
+/* Compiles the lists without such entries, which would otherwise pass for the API of a domain. Returns NULL
+ * as permissions_new does. */
+static struct permissions *compile_for_notices(const struct permissions_config *all)
 {
     const struct permission_list *allow = &all->publish.allow;
     struct permission_entry *kept = calloc(allow->count + 1, sizeof *kept);
@@ -70,8 +81,7 @@ static struct permissions *compile_without_acks(const struct permissions_config 
     rest.publish.allow = (struct permission_list){kept, 0};
     rest.publish.restricted |= allow->count > 0;
     for (size_t i = 0; i < allow->count; i++) {
-        const slice subject = allow->items[i].subject;
-        if (!slice_starts(subject, SLICE_LIT("$JS.ACK.")) && !slice_starts(subject, SLICE_LIT("$JS.FC.")))
+        if (!is_beside_api(allow->items[i].subject))
             kept[rest.publish.allow.count++] = allow->items[i];
     }
     struct permissions *p = permissions_new(&rest, NULL);
@@ -84,7 +94,7 @@ static void note_user(struct opt_reader *r, const struct user_config *u, bool re
     const struct hardening *h = &r->o->hardening;
     const bool has_grants = u->permissions->has_grants;
     const char *name = opt_quote(r, u->user.len > 0 ? u->user : u->nkey);
-    struct permissions *p = compile_without_acks(u->permissions);
+    struct permissions *p = compile_for_notices(u->permissions);
     if (p ==
         NULL) /* The server reports an invalid entry, or the lack of memory, when it compiles the lists. */
         return;

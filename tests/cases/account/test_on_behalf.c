@@ -856,6 +856,7 @@ static void test_each_user_that_is_held_more_strictly_gets_a_notice(void)
         {"publish: a, subscribe: '_INBOX_u.>'", NULL},
         {"publish: '$JS.API.>', subscribe: '_INBOX.>'", NULL},
         {"publish: ['$JS.API.CONSUMER.MSG.NEXT.>', '$JS.ACK.>', '$JS.FC.>'], subscribe: '_INBOX.>'", NULL},
+        {"publish: ['$JS.SNAPSHOT.>', '$JS.EVENT.>'], subscribe: '_INBOX.>'", NULL},
         {"publish: a, subscribe: b", "user \"u\" may name only reply subjects"},
         {"publish: '$JS.API.STREAM.CREATE.S'", "may give a stream only"},
         {"publish: '$JS.hub.API.CONSUMER.CREATE.S.>'", "may give a consumer only"},
